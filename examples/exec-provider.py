@@ -19,7 +19,7 @@ class Pool:
 
     def __init__(self) -> None:
         self.directory = Path("rented")
-        self.directory.mkdir(exist_ok=True)
+        self.directory.mkdir(mode=0o700, exist_ok=True)
         # Levelhead makes several calls at once.
         self.lock = (self.directory / "lock").open("w")
         fcntl.flock(self.lock, fcntl.LOCK_EX)

@@ -143,7 +143,7 @@ async fn ensure(path: &Path, upgrades: bool) -> io::Result<()> {
     }
     create_private_dir(path)?;
     // Two runs must not both start one. The lock ends with the file.
-    let dir = File::open(path)?;
+    let dir = executor_plugin::lock_file::open_dir(path)?;
     let dir = spawn_blocking(move || dir.lock().map(|()| dir)).await??;
     if is_good(path, upgrades).await? {
         return dir.unlock();

@@ -10,7 +10,7 @@
 
 use std::{
     collections::HashMap,
-    fs::{self, DirBuilder, File, TryLockError},
+    fs::{self, DirBuilder, File},
     io,
     os::unix::fs::DirBuilderExt as _,
     path::{Path, PathBuf},
@@ -19,7 +19,7 @@ use std::{
 };
 
 use executor_plugin::{
-    atomic_file,
+    atomic_file, lock_file,
     volume::error::{cannot, if_found},
 };
 use executor_remote::wire::calls::not_begun;
@@ -29,6 +29,7 @@ use reconciler_core::{
 };
 
 const IDENTITY: &str = "identity";
+const LOCKS: &str = "locks";
 const FENCE: &str = "fence";
 const CONNECTION: &str = "connection";
 /// The delay between tries for a lock, which is contended only during a takeover.
@@ -49,6 +50,9 @@ impl Directory {
     /// Creates nothing, but shuts out the client's earlier connections.
     pub(super) fn open(root: PathBuf, connection: (String, u64)) -> io::Result<Self> {
         let this = Self { root, connection, identity: OnceLock::new(), turns: Mutex::default() };
+        // Releases up to 0.1.2 let other users in.
+        let locks = this.root.join(LOCKS);
+        if_found(lock_file::close_dir(&locks)).map_err(cannot("open", &locks))?;
         let (client, number) = &this.connection;
         if this.identity()?.is_some() && *number > 1 {
             let _writing = this.lock_records()?;
@@ -80,9 +84,10 @@ impl Directory {
     pub(super) fn claim(&self) -> io::Result<Option<&str>> {
         if self.identity()?.is_none() {
             // Nodes that run as another user have to pass through.
-            let locks = self.root.join("locks");
+            let locks = self.root.join(LOCKS);
             let made = DirBuilder::new().recursive(true).mode(0o711).create(&locks);
-            made.map_err(cannot("create", &self.root))?;
+            made.and_then(|()| lock_file::close_dir(&locks))
+                .map_err(cannot("create", &self.root))?;
             let _writing = self.lock_records()?;
             if self.identity()?.is_none() {
                 self.write(IDENTITY, &fs::read_to_string("/proc/sys/kernel/random/uuid")?)?;
@@ -143,12 +148,8 @@ impl Directory {
         if let Some(turn) = turns.get(key).and_then(Weak::upgrade) {
             return Ok(Some(turn));
         }
-        let file = Arc::new(self.lock_file(key)?);
-        match file.try_lock() {
-            Ok(()) => drop(turns.insert(key.to_owned(), Arc::downgrade(&file))),
-            Err(TryLockError::WouldBlock) => return Ok(None),
-            Err(TryLockError::Error(error)) => return Err(error),
-        }
+        let Some(file) = self.try_lock(key)?.map(Arc::new) else { return Ok(None) };
+        turns.insert(key.to_owned(), Arc::downgrade(&file));
         Ok(Some(file))
     }
 
@@ -174,14 +175,19 @@ impl Directory {
         Ok(seen)
     }
 
+    #[expect(clippy::disallowed_methods, reason = "another server holds it for one small write")]
     fn lock_records(&self) -> io::Result<File> {
-        let file = self.lock_file(".records")?;
-        file.lock().map(|()| file)
+        loop {
+            if let Some(file) = self.try_lock(".records")? {
+                return Ok(file);
+            }
+            std::thread::sleep(RETRY);
+        }
     }
 
-    fn lock_file(&self, name: &str) -> io::Result<File> {
-        let path = self.root.join("locks").join(name);
-        File::options().append(true).create(true).open(&path).map_err(cannot("open", &path))
+    fn try_lock(&self, name: &str) -> io::Result<Option<File>> {
+        let path = self.root.join(LOCKS).join(name);
+        lock_file::try_lock(&path).map_err(cannot("open", &path))
     }
 
     fn read(&self, name: &str) -> io::Result<Option<String>> {
@@ -214,7 +220,24 @@ pub(super) fn unavailable(why: impl std::fmt::Display) -> EffectFailure {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::fs::PermissionsExt as _;
+
     use super::*;
+
+    #[tokio::test]
+    async fn locks_are_closed_to_other_users_also_after_an_earlier_release() {
+        let home = tempfile::tempdir().unwrap();
+        let locks = home.path().join(LOCKS);
+        for _new_then_released in 0..2 {
+            let directory = Directory::open(home.path().to_owned(), ("a".to_owned(), 1)).unwrap();
+            directory.claim().unwrap();
+            directory.enter(&["web-0"], Fence::new(1), Instant::now()).await.unwrap();
+            for (path, released) in [(locks.clone(), 0o711), (locks.join("web-0"), 0o644)] {
+                assert_eq!(path.metadata().unwrap().permissions().mode() & 0o077, 0, "{path:?}");
+                fs::set_permissions(path, fs::Permissions::from_mode(released)).unwrap();
+            }
+        }
+    }
 
     #[tokio::test]
     async fn an_old_server_finishes_its_effect_first_and_begins_no_other() {

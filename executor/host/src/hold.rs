@@ -15,7 +15,7 @@ use std::{
 };
 
 use executor_plugin::{
-    atomic_file,
+    atomic_file, lock_file,
     volume::error::{cannot, if_found},
 };
 use executor_remote::wire::calls::Operator;
@@ -140,7 +140,7 @@ impl Hold {
 
     /// Locks all records of the run. `None` if the run has no directory.
     fn lock(&self) -> io::Result<Option<File>> {
-        let dir = if_found(File::open(self.run_dir()))?;
+        let dir = if_found(lock_file::open_dir(self.run_dir()))?;
         dir.iter().try_for_each(File::lock).map(|()| dir)
     }
 

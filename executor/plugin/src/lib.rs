@@ -13,6 +13,7 @@ mod compat;
 pub mod documents;
 pub mod duration;
 pub mod gpus;
+pub mod lock_file;
 pub mod logs;
 pub mod mutex;
 pub mod offer;

@@ -26,6 +26,7 @@ use std::{
 };
 
 use executor_os::{fd_limit, ports::free_ports};
+use executor_plugin::lock_file;
 use tokio::{
     io::{AsyncReadExt as _, copy_bidirectional},
     net::{TcpStream, UnixStream},
@@ -66,6 +67,7 @@ pub fn offer_as(dir: &Path, destination: &str) -> io::Result<()> {
 /// Fails if the directory cannot be written or the address is taken.
 pub fn start(dir: &Path, listen: SocketAddr, socket: &str) -> io::Result<SocketAddr> {
     fs::create_dir_all(dir)?;
+    lock_file::close_dir(dir)?;
     for entry in fs::read_dir(dir)?.flatten() {
         if entry.file_type()?.is_socket() && entry.file_name() != socket {
             fs::remove_file(entry.path())?;
@@ -74,10 +76,10 @@ pub fn start(dir: &Path, listen: SocketAddr, socket: &str) -> io::Result<SocketA
     let next = dir.join(format!("{CURRENT}.{}", std::process::id()));
     symlink(socket, &next)?;
     fs::rename(next, dir.join(CURRENT))?;
-    let (lock, saved) = (File::create(dir.join("lock"))?, dir.join("address"));
-    if lock.try_lock().is_err() {
+    let saved = dir.join("address");
+    let Some(lock) = lock_file::try_lock(&dir.join("lock"))? else {
         return fs::read_to_string(saved)?.parse().map_err(io::Error::other);
-    }
+    };
     let listener = match listen.port() {
         0 => TcpListener::bind((listen.ip(), free_ports().next().unwrap_or(0)))?,
         _ => TcpListener::bind(listen)?,

@@ -1,7 +1,7 @@
 //! Small file operations that the other modules share.
 
 use std::{
-    fs::{self, File, OpenOptions},
+    fs::{self, File},
     io::{self, BufRead as _, BufReader, Read, Write},
     os::unix::fs::PermissionsExt as _,
     path::Path,
@@ -28,11 +28,6 @@ pub(crate) fn copy_hashing(from: impl Read, mut to: impl Write) -> io::Result<(S
 /// The first 16 digits of the SHA-256 of `content`.
 pub(crate) fn short_hash(content: impl AsRef<[u8]>) -> String {
     hex::encode(&digest(&SHA256, content.as_ref()).as_ref()[..8])
-}
-
-/// Opens a file that exists only to be locked.
-pub(crate) fn lock_file(path: &Path) -> io::Result<File> {
-    OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)
 }
 
 /// The names in `dir`, which may be missing.

@@ -19,12 +19,13 @@ use std::{
 use executor_plugin::{
     atomic_file,
     documents::Documents,
+    lock_file,
     volume::{create_private_dir, error::if_found},
 };
 use tempfile::NamedTempFile;
 
 use crate::{
-    files::{copy_hashing, lock_file, names_in, sync_all},
+    files::{copy_hashing, names_in, sync_all},
     snapshot::{Entry, Snapshot},
 };
 
@@ -64,7 +65,7 @@ impl Store {
     /// Creates the store, and keeps a prune away for as long as the result lives.
     pub fn begin_writing(&self) -> io::Result<File> {
         create_private_dir(&self.dir.join("objects"))?;
-        let lock = lock_file(&self.dir.join("lock"))?;
+        let lock = lock_file::open(&self.dir.join("lock"))?;
         lock.lock_shared().map(|()| lock)
     }
 
@@ -153,7 +154,7 @@ impl Store {
         grace: Duration,
         is_needed: impl Fn(&str) -> bool,
     ) -> io::Result<()> {
-        let Some(lock) = if_found(lock_file(&self.dir.join("lock")))? else { return Ok(()) };
+        let Some(lock) = if_found(lock_file::open(&self.dir.join("lock")))? else { return Ok(()) };
         if lock.try_lock().is_err() {
             return Ok(());
         }

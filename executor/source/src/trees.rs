@@ -12,14 +12,14 @@
 use std::{
     collections::BTreeSet,
     fmt::Write as _,
-    fs::{self, File, TryLockError},
+    fs::{self, File},
     io,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
-use executor_plugin::{atomic_file, boot_files, volume::error::if_found};
+use executor_plugin::{atomic_file, boot_files, lock_file, volume::error::if_found};
 use reconciler_core::{
     desired::NodeSpec,
     id::{GroupId, Uuid},
@@ -27,7 +27,7 @@ use reconciler_core::{
 };
 
 use crate::{
-    files::{lock_file, names_in, remove_tree, short_hash, sync_all},
+    files::{names_in, remove_tree, short_hash, sync_all},
     snapshot::id_of,
 };
 
@@ -177,16 +177,15 @@ impl Trees {
 
     #[expect(clippy::disallowed_methods, reason = "callers run this on a blocking thread")]
     fn lock(&self, key: &str, deadline: Instant) -> io::Result<File> {
-        let lock = lock_file(&self.0.join(format!("{key}.lock")))?;
+        let path = self.0.join(format!("{key}.lock"));
         loop {
-            match lock.try_lock() {
-                Ok(()) => return Ok(lock),
-                Err(TryLockError::Error(error)) => return Err(error),
-                Err(TryLockError::WouldBlock) if Instant::now() >= deadline => {
+            match lock_file::try_lock(&path)? {
+                Some(lock) => return Ok(lock),
+                None if Instant::now() >= deadline => {
                     let text = "another command is still setting up the same code";
                     return Err(io::Error::new(io::ErrorKind::TimedOut, text));
                 }
-                Err(TryLockError::WouldBlock) => std::thread::sleep(LOCK_RETRY),
+                None => std::thread::sleep(LOCK_RETRY),
             }
         }
     }

@@ -4,7 +4,7 @@
 //! Every call but `monitor` blocks, so none may run on the reactor.
 
 use std::{
-    fs::{self, File, Permissions},
+    fs::{self, Permissions},
     io::{self, BufRead as _, BufReader},
     os::{
         fd::{AsRawFd as _, OwnedFd},
@@ -302,7 +302,7 @@ impl Link {
     }
 
     fn connect(&self, need: Need) -> io::Result<Option<UnixStream>> {
-        let dir = match File::open(&self.dir) {
+        let dir = match executor_plugin::lock_file::open_dir(&self.dir) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             dir => dir?,
         };

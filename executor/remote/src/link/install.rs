@@ -155,7 +155,7 @@ impl Link {
     /// Without the lock an upload is still safe.
     async fn wait_for_other_uploads(&self) -> Option<File> {
         let name = format!("{}.upload", short_name(&self.target().to_string()));
-        let file = File::create(self.0.dir.join(name)).ok()?;
+        let file = executor_plugin::lock_file::open(&self.0.dir.join(name)).ok()?;
         while matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
             tokio::time::sleep(LOCK_RETRY).await;
         }

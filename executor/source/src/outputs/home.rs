@@ -1,6 +1,6 @@
 //! The outputs of one slot on the driver's machine.
 //!
-//! `TO/SLOT/` has the files. `TO/.levelhead/SLOT/` has their list, the partial files, and the
+//! `TO/SLOT/` has the files. `TO/.levelhead/SLOT/` has a lock, their list, the partial files, and the
 //! previous version of each file that was replaced.
 
 use std::{
@@ -9,7 +9,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::atomic_file::{if_found, write_private};
+use executor_plugin::{
+    atomic_file::{if_found, write_private},
+    lock_file,
+};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -43,7 +46,7 @@ impl Home {
         let own = to.join(".levelhead").join(slot);
         let open = || {
             fs::create_dir_all(&own)?;
-            let lock = File::open(&own)?;
+            let lock = lock_file::open(&own.join("lock"))?;
             lock.lock()?;
             ignore(to, slot).map(|()| lock)
         };

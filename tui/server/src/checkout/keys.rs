@@ -16,12 +16,17 @@ use crate::{
 };
 
 /// Appends the line `$1` unless it is there. A script is one line, for the sake of csh.
-const ADD: &str = "umask 077; cd; mkdir -p .ssh && cd .ssh || exit 1; exec 9<.; flock 9 2>/dev/null; \
+///
+/// The lock is the directory, unless other users can open that and so could hold it.
+const ADD: &str = "umask 077; cd; mkdir -p .ssh && cd .ssh || exit 1; \
+    case $(ls -ld .) in d???-??-*) exec 9<.;; *) exec 9>>levelhead.lock;; esac; flock 9 2>/dev/null; \
     f=authorized_keys; grep -qxF -- \"$1\" $f 2>/dev/null && exit 0; \
     test -z \"$(tail -c1 $f 2>/dev/null)\" || echo >>$f; \
     printf '%s\\n' \"$1\" >>$f && echo && echo levelhead-added";
 /// Removes the lines with the comment `$1` that have the key `$2` or, if `$3` is 0, that do not.
-const REMOVE: &str = "cd; test -f .ssh/authorized_keys || exit 0; exec 9<.ssh; flock 9 2>/dev/null; \
+const REMOVE: &str = "umask 077; cd; test -f .ssh/authorized_keys || exit 0; \
+    case $(ls -ld .ssh/.) in d???-??-*) exec 9<.ssh;; *) exec 9>>.ssh/levelhead.lock;; esac; \
+    flock 9 2>/dev/null; \
     f=$(readlink -f .ssh/authorized_keys) && t=\"$f.levelhead\" && cp -p \"$f\" \"$t\" || exit 1; \
     awk -v c=\"$1\" -v k=\"$2\" -v own=\"$3\" '$NF == c && (index($0, k) > 0) == own {next} {print}' \
     \"$f\" >\"$t\" && { cmp -s \"$f\" \"$t\" || mv -f \"$t\" \"$f\"; }; s=$?; rm -f \"$t\"; exit $s";
