@@ -65,6 +65,8 @@ impl Program {
         let passed = Needles::of(passed.iter().map(AsRef::as_ref));
         let mut env: BTreeMap<_, _> = ENV_ALWAYS.iter().filter_map(|name| value(name)).collect();
         env.extend(listed);
+        let words: Vec<_> = argv.iter().map(|word| word.to_string_lossy()).collect();
+        secrets.hide(executor_plugin::secret::written::in_command(&words));
         Self { argv, directory, env, passed, secrets }
     }
 

@@ -146,6 +146,7 @@ impl Setup<'_> {
         let signalled = status.signal().map_or(ExitStatus::Unknown, ExitStatus::Signal);
         let ended = has_ended?.then(|| status.code().map_or(signalled, ExitStatus::Code));
         let secrets = &self.provider.env.secrets;
+        secrets.hide(executor_plugin::secret::written::in_command(argv));
         failure("`boot.setup`", ended.as_ref(), &log, secrets).map_or(Ok(()), Err)
     }
 

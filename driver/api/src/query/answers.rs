@@ -15,6 +15,7 @@ use driver_protocol::{
 use reconciler_core::time::Timestamp;
 
 use super::{
+    access,
     answer::{Answer, Answered, blocking, from_snapshot},
     console, events,
     route::route,
@@ -205,7 +206,9 @@ impl Answer for query::Metrics {
 impl Answer for query::AccessLog {
     async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
         let (snapshot, providers) = source.providers().await?;
-        Ok(driver_gateway::access_log(snapshot.shape(), &providers, &self).await)
+        let page = driver_gateway::access_log(snapshot.shape(), &providers, &self).await;
+        let secrets = source.secrets().clone();
+        Ok(blocking(move || access::redacted(page, snapshot.shape(), &secrets)).await?)
     }
 }
 

@@ -3,6 +3,7 @@
 //! Each has one [`Answer`], which reads from a [`Source`]. The source is a driver in this process,
 //! which also serves the query's route, or the journal of a run without a driver.
 
+mod access;
 pub(crate) mod answer;
 pub(crate) mod answers;
 pub mod console;

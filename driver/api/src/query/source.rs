@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use checkpoint::{etcd::Cluster, local::paths::StatePaths};
 use driver_controller::{backend::Providers, clock::Clock, snapshot::published::Snapshot};
 use driver_protocol::{BundleView, Drivers, ExplainView, NodeView, Refusal, RunView, UsageView};
+use executor_plugin::secret::Secrets;
 use reconciler_core::{
     drift::DriftKind,
     effect::OwnedLease,
@@ -37,6 +38,9 @@ pub trait Source: Sync {
     fn providers(
         &self,
     ) -> impl Future<Output = Result<(Arc<Snapshot>, Providers), Self::Error>> + Send;
+
+    /// The values to redact. They are complete once [`Self::providers`] has returned.
+    fn secrets(&self) -> &Secrets;
 
     /// Measures the nodes.
     fn usage(&self) -> impl Future<Output = Result<UsageView, Self::Error>> + Send;
@@ -153,6 +157,10 @@ impl Source for Live<'_> {
 
     async fn providers(&self) -> Result<(Arc<Snapshot>, Providers), Refusal> {
         Ok((self.handle.current().await?, self.handle.reach().access.providers()))
+    }
+
+    fn secrets(&self) -> &Secrets {
+        &self.handle.reach().secrets
     }
 
     async fn usage(&self) -> Result<UsageView, Refusal> {

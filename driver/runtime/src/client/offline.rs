@@ -157,9 +157,12 @@ impl Offline {
     pub fn fleet_text(&self, run: &RunName, uuid: Uuid, now: Timestamp) -> String {
         let state = self.state(self.setup(run, uuid), false, now);
         let catalogue = Catalogue::of(state.cluster(), [state.shape().as_ref()]);
-        let kinds = catalogue
-            .kinds()
-            .map(|(name, kind)| format!("# {name}: {}\n", kind.spec.canon().redacted().write()));
+        let kinds = catalogue.kinds().map(|(name, kind)| {
+            format!(
+                "# {name}: {}\n",
+                kind.spec.with_stored_commands_redacted().canon().redacted().write()
+            )
+        });
         kinds.collect::<String>() + &fixture::print(state.cluster(), &catalogue, uuid)
     }
 

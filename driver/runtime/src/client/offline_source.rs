@@ -15,6 +15,7 @@ use driver_controller::{
     backend::Providers, hosts::declared, options::Options, snapshot::published::Snapshot,
 };
 use driver_protocol::{Drivers, Refusal, RefusalKind, UsageView, legacy, refusal::refuse};
+use executor_plugin::secret::Secrets;
 use reconciler_core::{desired::ClusterShape, effect::OwnedLease, id::Uuid, time::Timestamp};
 use tokio::sync::OnceCell;
 
@@ -140,6 +141,10 @@ impl Source for OfflineSource<'_> {
         let journal = self.journal()?;
         let (providers, state) = journal.checked_controller(self.options, false)?;
         Ok((Arc::new(journal.publish(state, self.now())), providers))
+    }
+
+    fn secrets(&self) -> &Secrets {
+        &self.options.secrets
     }
 
     async fn usage(&self) -> Result<UsageView, OfflineError> {

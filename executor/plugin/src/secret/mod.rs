@@ -8,6 +8,8 @@ pub mod document;
 pub mod redact;
 mod source;
 mod vault;
+#[doc(hidden)]
+pub mod written;
 
 pub use redact::{lines::Lines, matcher::Needles};
 pub use source::Secret;

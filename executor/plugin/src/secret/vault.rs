@@ -20,6 +20,7 @@ use super::{
     credential,
     redact::{lines::Lines, matcher::Needles, stream::Cleaner},
     source::{self, Secret},
+    written,
 };
 use crate::agent_api::join_token::Grants;
 
@@ -53,7 +54,13 @@ impl fmt::Display for Missing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         // Put no colon after the names: redaction would treat the text after `PASSWORD:` as a
         // value.
-        write!(f, "{} for {} cannot be read ({})", self.reference, self.variable, self.why)
+        write!(
+            f,
+            "{} for {} cannot be read ({})",
+            written::shown(&self.reference),
+            self.variable,
+            self.why
+        )
     }
 }
 
@@ -232,6 +239,7 @@ impl Secrets {
     }
 
     fn output(&self, line: &str, rerun: Rerun) -> Result<String, String> {
+        self.hide(written::in_command(&[line]));
         let check = |output: &str| source::of_output(output).map(drop).map_err(|it| it.to_string());
         self.0.commands.output((line, &self.0.base_dir), rerun, |it| self.cleaned(it), check)
     }
@@ -284,6 +292,14 @@ impl Secrets {
         let mut known = self.write();
         known.values.extend(values.into_iter().map(Secret::new));
         known.index();
+    }
+
+    /// Redacts credentials that a file writes out. Repeating a value costs no memory.
+    #[doc(hidden)]
+    pub fn hide(&self, credentials: Vec<String>) {
+        for credential in credentials {
+            self.remember(&Secret::new(credential));
+        }
     }
 
     /// Stops redacting the values that are part of a name in `shape`, such as the password

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use driver_protocol::plan::config_change::ConfigChange;
 use reconciler_core::{
-    desired::{ClusterShape, Guardrail, Origin, RunNodeGroupSpec, RunSettings},
+    desired::{ClusterShape, Guardrail, Origin, RunNodeGroupSpec, RunSettings, Webhook},
     id::GroupId,
     observed::ClusterState,
     plan::{ChangeKind, LifecyclePlan},
@@ -56,7 +56,7 @@ pub(crate) fn config_changes(
     }
     changes.extend(guardrails(base.guardrails(), target.guardrails()));
     changes.extend(run_settings(base, target));
-    changes.extend(deploy::input_changes(base.origin(), target.origin()));
+    changes.extend(deploy::input_changes(base, target));
     changes
 }
 
@@ -111,7 +111,29 @@ fn shown_settings(settings: &RunSettings) -> BTreeMap<String, Value> {
     let destroy_after = settings
         .destroy_orphans_after
         .map(|after| ("orphans.destroy_after".to_owned(), duration(after)));
-    keys.chain(replace_after).chain(destroy_after).collect()
+    keys.chain(replace_after).chain(destroy_after).chain(with_credentials(settings)).collect()
+}
+
+/// The commands and URLs among `settings` that have a credential, which their hashed form may show.
+fn with_credentials(settings: &RunSettings) -> Vec<(String, Value)> {
+    let mut found = Vec::new();
+    for (volume, backup) in &settings.backups {
+        found.push((format!("volume.{volume}.backup.after"), Value::List(backup.after.clone())));
+    }
+    if let Some(notify) = &settings.notify {
+        if let Some(command) = &notify.command {
+            found.push(("notify.command".to_owned(), Value::List(command.clone())));
+        }
+        if let Some(Webhook::Secret(reference)) = &notify.url {
+            found.push(("notify.url".to_owned(), Value::Reference(reference.clone())));
+        }
+    }
+    if let Some(url) = settings.ingress.as_ref().and_then(|ingress| ingress.acme.directory.clone())
+    {
+        found.push(("ingress.acme.directory".to_owned(), Value::Text(url)));
+    }
+    found.retain(|(_, value)| value.has_credential());
+    found
 }
 
 /// Guardrails have no name, so an edited one is listed as removed and added.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use driver_protocol::plan::config_change::{ConfigChange, ROLLING_RESTART};
+use executor_plugin::secret::written;
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec, Origin},
     id::GroupId,
@@ -60,17 +61,26 @@ pub(super) fn hide_added_surge(keys: [&mut Keys; 2], shapes: [&ClusterShape; 2],
 }
 
 /// The overlays, env files and variables that differ between two applications of a file.
-pub(super) fn input_changes(base: &Origin, target: &Origin) -> Vec<ConfigChange> {
-    if base.path.is_none() || target.path.is_none() {
+pub(super) fn input_changes(base: &ClusterShape, target: &ClusterShape) -> Vec<ConfigChange> {
+    if base.origin().path.is_none() || target.origin().path.is_none() {
         return Vec::new();
     }
+    // A variable with a harmless name may fill the `--password` of a command.
+    let credentials = [base, target].map(written::in_shape).concat();
+    let variable = |name: &str, value: &String| {
+        if credentials.contains(value) {
+            Value::Sensitive(value.clone())
+        } else {
+            Value::named(name, value)
+        }
+    };
     let mut pairs: BTreeMap<String, [Option<Value>; 2]> = BTreeMap::new();
-    for (side, inputs) in [&base.inputs, &target.inputs].into_iter().enumerate() {
+    for (side, inputs) in [&base.origin().inputs, &target.origin().inputs].into_iter().enumerate() {
         let files = [("--overlay", &inputs.overlays), ("--env-file", &inputs.env_files)];
         let files = files.into_iter().filter(|(_, paths)| !paths.is_empty());
         let files = files.map(|(flag, paths)| (flag.to_owned(), Value::List(paths.clone())));
         let variables = inputs.variables.iter();
-        let variables = variables.map(|(name, it)| (format!("${name}"), Value::named(name, it)));
+        let variables = variables.map(|(name, value)| (format!("${name}"), variable(name, value)));
         for (key, value) in files.chain(variables) {
             pairs.entry(key).or_default()[side] = Some(value);
         }

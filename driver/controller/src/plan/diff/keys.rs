@@ -49,9 +49,18 @@ impl Keys {
         keys.table("shape.labels", spec.declared_labels());
         keys.boot(boot);
         keys.code(spec);
+        let redacted = spec.with_stored_commands_redacted();
+        let redacted: BTreeMap<_, _> = redacted.stored_settings().collect();
         for (key, value) in spec.stored_settings().filter(|it| !NodeSpec::is_code_setting(it.0)) {
+            let shown = redacted.get(key).copied().unwrap_or(value);
+            let masked = |form: Value| {
+                if shown == value {
+                    return form;
+                }
+                Value::Masked { raw: value.to_owned(), shown: Box::new(form) }
+            };
             if let Some(key) = key.strip_prefix("for.") {
-                keys.set(key, Value::Literal(value.to_owned()));
+                keys.set(key, masked(Value::Literal(shown.to_owned())));
                 continue;
             }
             if key == NodeSpec::TOGETHER {
@@ -64,7 +73,10 @@ impl Keys {
             }
             let table = if key == "platform" { "shape" } else { "boot" };
             let is_secret = key.starts_with("secret_files.");
-            let value = if is_secret { Value::Reference(value.to_owned()) } else { text(value) };
+            let value = match value.parse() {
+                Ok(reference) if is_secret => Value::Reference(reference),
+                Ok(_) | Err(_) => masked(text(shown)),
+            };
             keys.set(&format!("{table}.{key}"), value);
         }
         // These are stored in milliseconds.
@@ -175,7 +187,7 @@ impl Keys {
         self.set("boot.command", list(command));
         self.table("boot.env", env.iter());
         for (name, source) in secret_env {
-            self.set(&member("boot.secret_env", name), Value::Reference(source.to_string()));
+            self.set(&member("boot.secret_env", name), Value::Reference(source.clone()));
         }
         self.set("boot.workdir", workdir.as_deref().map(text));
         self.set("boot.ports", list(ports));

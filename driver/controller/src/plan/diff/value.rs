@@ -1,7 +1,8 @@
 //! Formats config values for display: TOML syntax, credentials redacted, bounded length.
 
-use executor_plugin::secret::credential::has_token;
+use executor_plugin::secret::{credential::has_token, written};
 use reconciler_core::{
+    desired::SecretRef,
     limits,
     redact::{self, MARK, Redacted},
 };
@@ -20,7 +21,9 @@ pub(super) enum Value {
     /// A string that may contain a credential.
     Text(String),
     /// A reference to a secret. It names the source and never contains the secret.
-    Reference(String),
+    Reference(SecretRef),
+    /// A value with a credential that only its source can find, and the value to show for it.
+    Masked { raw: String, shown: Box<Self> },
     /// A string that is never shown.
     Sensitive(String),
     /// A command line or another array of strings.
@@ -37,11 +40,17 @@ impl Value {
         }
     }
 
+    /// True if a part of it is not shown.
+    pub(super) fn has_credential(&self) -> bool {
+        self.to_toml().contains(MARK)
+    }
+
     fn to_toml(&self) -> String {
         match self {
             Self::Literal(text) => text.clone(),
             Self::Text(text) => redacted(text, Redacted::new(text).as_str()),
-            Self::Reference(text) => quoted(text),
+            Self::Reference(reference) => quoted(&written::shown(reference)),
+            Self::Masked { shown, .. } => shown.to_toml(),
             Self::Sensitive(_) => quoted(MARK),
             Self::List(items) => {
                 let cleaned = redact::arguments(items.iter().map(String::as_str));

@@ -301,7 +301,9 @@ impl<'a> DryRun<'a> {
         let (attempt, revision) = (record.attempt, record.revision);
         let (requires, timeout) = (Condition::of(record), command.timeout(&record.policy));
         if self.steps.last().is_none_or(|last| last.revision != revision) {
-            self.specs.entry(revision).or_insert_with(|| record.spec.declared().canon().redacted());
+            self.specs.entry(revision).or_insert_with(|| {
+                record.spec.declared().with_stored_commands_redacted().canon().redacted()
+            });
         }
         let action = command.kind();
         if action == CommandKind::CreateLease {

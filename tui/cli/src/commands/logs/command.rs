@@ -7,6 +7,7 @@ use std::time::Duration;
 use driver_controller::StartMode;
 use driver_protocol::{LogBatch, LogNotice, LogNoticeKind, LogQuery};
 use driver_runtime::{LogStream, Offline};
+use executor_plugin::secret::written;
 use reconciler_core::{desired::GroupKind, id::LogicalNodeId};
 use tui_session::{
     context::Context,
@@ -122,6 +123,8 @@ pub(crate) async fn open(
     let (offline, options) =
         (Offline::open(&context.paths)?, context.options(StartMode::Waiting, Duration::ZERO));
     offline.expect_secrets(&options.secrets);
+    // A setup that failed has left output, although its file never reached the journal.
+    options.secrets.hide(written::in_shape(&context.loaded.shape));
     let mut is_withheld = false;
     for slot in offline.records().iter().map(|it| &it.slot).filter(is_named) {
         found(slot);

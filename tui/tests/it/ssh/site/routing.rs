@@ -95,6 +95,12 @@ fn requests_are_routed_by_domain_and_path_and_are_logged() {
     world.drive();
     let counted = r#"levelhead_http_requests_total{service="api",host="driver",code="2xx"} 1"#;
     until_true("the request is counted", || world.expect(0, &["metrics"]).out.contains(counted));
+    let leaving = "--path-as-is -o /dev/null -w '%{http_code}' https://shop.localhost/api/%2e%2e/x";
+    assert_eq!(get(leaving), "400");
+    get("https://shop.localhost/api/password=canary");
+    until_true("the path is logged without its credential", || {
+        world.expect(0, &["logs", "--access", "api"]).out.contains("/api/password=[redacted] ")
+    });
     world.expect(0, &["stop", "api", "--yes"]);
     until_true("the service has no node", || {
         get("-w '%{http_code}' https://shop.localhost/api").ends_with("503")

@@ -1,6 +1,7 @@
 //! The settings that only containers have.
 
 mod callers;
+mod commands;
 pub(crate) mod health;
 pub(crate) mod mount;
 pub(crate) mod settings;
