@@ -11,7 +11,7 @@ use reconciler_core::{
 
 use crate::{HostAction, RecoveryVerb};
 
-/// An edit and its options. The plan's hash covers all of it, except for the override.
+/// An edit and its options. The plan's hash covers all of it, except for the override and the rights.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Change {
     pub edit: Edit,
@@ -19,6 +19,18 @@ pub struct Change {
     pub delete_volumes: DeleteVolumes,
     /// The reason to apply it although no maintenance window allows that. It is journaled.
     pub override_maintenance: Option<String>,
+    /// The rights of the caller. They are not sent: the driver takes them from the credential.
+    pub rights: Rights,
+}
+
+/// The limit on what the driver does for a caller.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rights {
+    /// The caller may change the run, and so may run any command as the driver's user.
+    Full,
+    /// The caller may only read and plan. Its plan runs, reads and contacts nothing that the live
+    /// shape does not name.
+    ReadOnly,
 }
 
 impl Change {
@@ -31,7 +43,12 @@ impl Change {
 
 impl From<Edit> for Change {
     fn from(edit: Edit) -> Self {
-        Self { edit, delete_volumes: DeleteVolumes::None, override_maintenance: None }
+        Self {
+            edit,
+            delete_volumes: DeleteVolumes::None,
+            override_maintenance: None,
+            rights: Rights::Full,
+        }
     }
 }
 

@@ -7,7 +7,7 @@ use axum::{
     extract::Request,
     http::{Method, StatusCode, header},
 };
-use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{Refusal, RefusalKind, Rights, refusal::refuse};
 
 use super::{grants::Grant, tokens::Tokens};
 use crate::server::response::Refused;
@@ -32,13 +32,19 @@ pub(crate) enum Guard {
     Tokens(Tokens),
 }
 
-/// `POST` routes that change nothing, and so accept read-only tokens.
+/// `POST` routes that change nothing, and so accept read-only tokens. Each must obey [`Rights`].
 const READ_ONLY_POSTS: [&str; 1] = ["/v1/plan"];
 
 impl Guard {
-    /// Authorizes a request and attaches its [`Caller`].
+    /// Authorizes a request and attaches its [`Caller`] and its [`Rights`].
     pub(crate) fn admit(&self, request: &mut Request) -> Result<(), Refused> {
-        let Self::Tokens(tokens) = self else { return Ok(()) };
+        let rights = self.authorize(request)?;
+        request.extensions_mut().insert(rights);
+        Ok(())
+    }
+
+    fn authorize(&self, request: &mut Request) -> Result<Rights, Refused> {
+        let Self::Tokens(tokens) = self else { return Ok(Rights::Full) };
         let credentials = request.headers().get(header::AUTHORIZATION);
         let peer = request.extensions().get::<Peer>();
         let needed = Grant::for_path(request.uri().path());
@@ -56,7 +62,7 @@ impl Guard {
                     }
                 };
                 request.extensions_mut().insert(Caller(caller));
-                return Ok(());
+                return Ok(Rights::Full);
             }
             return Err(unauthorized("a token or a client certificate is required"));
         };
@@ -74,7 +80,7 @@ impl Guard {
             return Err(not_granted(&format!("the token `{}`", token.name), &token.name, grant));
         }
         request.extensions_mut().insert(Caller(format!("token {}", token.name)));
-        Ok(())
+        Ok(if token.read_only { Rights::ReadOnly } else { Rights::Full })
     }
 }
 

@@ -5,6 +5,7 @@
 
 use std::{collections::BTreeSet, fmt, path::Path, str::FromStr};
 
+use driver_protocol::query::{AccessLog, Query as _};
 use reconciler_core::time::Timestamp;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -21,7 +22,7 @@ const DOCUMENT: &str = "grants.json";
 #[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Grant {
-    /// Reading the output of nodes.
+    /// Reading the output of nodes, and the access log.
     Logs,
     /// Running commands in nodes.
     Exec,
@@ -30,6 +31,9 @@ pub enum Grant {
 impl Grant {
     /// The grant that a request for `path` needs.
     pub(super) fn for_path(path: &str) -> Option<Self> {
+        if path == AccessLog::PATH {
+            return Some(Self::Logs);
+        }
         path.strip_prefix("/v1/")?.split('/').next()?.parse().ok()
     }
 }

@@ -11,7 +11,7 @@ use axum::{
     routing::{MethodRouter, get, post},
 };
 use driver_protocol::{
-    HealthView, ReadyView, Refusal, RefusalCode, RefusalKind, refusal::refuse,
+    Change, HealthView, ReadyView, Refusal, RefusalCode, RefusalKind, Rights, refusal::refuse,
     resource::WithResources,
 };
 use tokio::time::timeout;
@@ -215,8 +215,13 @@ async fn snapshot(
     Ok(response.await?)
 }
 
-async fn plan(State(api): State<Api>, call: Body<PlanCall>) -> Result<Response, Refused> {
-    Ok(Json(api.handle.propose(body(call)?.try_into()?).await?).into_response())
+async fn plan(
+    State(api): State<Api>,
+    Extension(rights): Extension<Rights>,
+    call: Body<PlanCall>,
+) -> Result<Response, Refused> {
+    let change = Change { rights, ..body(call)?.try_into()? };
+    Ok(Json(api.handle.propose(change).await?).into_response())
 }
 
 async fn apply(

@@ -16,6 +16,7 @@ use reconciler_core::{
     ownership::holds,
 };
 
+use super::unchecked::Unchecked;
 use crate::state::StateRef;
 
 /// The ports of this machine that a change needs and the run does not have yet, each with its user.
@@ -56,6 +57,17 @@ impl NewPorts {
             needed.retain(|(_, port, _)| port.host_port.is_some_and(|port| !ours.contains(&port)));
         }
         Self(needed)
+    }
+
+    /// Keeps only the ports that `live` declares, and returns the others. Trying those would tell
+    /// the caller which addresses this machine listens on.
+    pub(super) fn narrow_to(&mut self, live: &ClusterShape) -> Vec<Unchecked> {
+        let mut known: Vec<_> = live.groups().flat_map(|group| group.spec.fixed_ports()).collect();
+        known.extend(live.services().map(|(_, service)| service.port_spec()));
+        let dropped = self.0.extract_if(.., |(_, port, _)| !known.contains(port));
+        dropped
+            .filter_map(|(user, port, _)| Some(Unchecked::Port { user, number: port.host_port? }))
+            .collect()
     }
 
     pub(super) fn check(&self) -> Result<(), Refusal> {

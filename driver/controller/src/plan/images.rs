@@ -9,10 +9,14 @@ use driver_protocol::{
 use executor_dispatch::supply::Subject;
 use executor_plugin::{ImageRequest, ImageResponse, ImageWant};
 use reconciler_core::{
-    desired::RunNodeGroupSpec, effect::FailureClass, id::GroupId, plan::ImageNeed, supply::Supply,
+    desired::{ClusterShape, RunNodeGroupSpec},
+    effect::FailureClass,
+    id::GroupId,
+    plan::ImageNeed,
+    supply::Supply,
 };
 
-use super::supply::SupplyCheck;
+use super::{supply::SupplyCheck, unchecked::Unchecked};
 
 /// The images that a plan needs, with each provider's response.
 #[derive(Clone, Debug, Default)]
@@ -26,6 +30,21 @@ pub struct Images {
 impl Images {
     pub fn new(needs: Vec<ImageNeed>, supply: SupplyCheck) -> Self {
         Self { needs, answers: Vec::new(), supply: Box::new(supply) }
+    }
+
+    /// Keeps only the images that `live` has at the same provider, and returns the others.
+    pub(super) fn narrow_to(&mut self, live: &ClusterShape) -> Vec<Unchecked> {
+        let is_new = |need: &mut ImageNeed| {
+            let image = ImageRequest::image_of(&need.group.spec);
+            !live.groups().any(|known| {
+                known.spec.provider == need.group.spec.provider
+                    && known.spec.shape.image == need.group.spec.shape.image
+                    && ImageRequest::image_of(&known.spec) == image
+            })
+        };
+        let dropped = self.needs.extract_if(.., is_new);
+        let unchecked = dropped.map(|need| Unchecked::Image(need.group.group.clone()));
+        unchecked.chain(self.supply.narrow_to(live)).collect()
     }
 
     /// True if both need the same images.

@@ -21,4 +21,5 @@ mod run_notes;
 pub mod secrets;
 mod supply;
 pub(crate) mod to_view;
+mod unchecked;
 pub(crate) mod update_control;

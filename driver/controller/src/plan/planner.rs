@@ -7,7 +7,7 @@ use std::{
 
 use checkpoint::model::record::UsedPlan;
 use driver_protocol::{
-    Change, DriftView, Edit, Plan, RecoveryVerb, Refusal, RefusalCode, RefusalKind,
+    Change, DriftView, Edit, Plan, RecoveryVerb, Refusal, RefusalCode, RefusalKind, Rights,
     plan::bindings::Bindings, refusal::refuse, requester::Frontend,
 };
 use executor_plugin::{ImageRequest, ImageResponse, Warning, secret::Secrets};
@@ -42,6 +42,7 @@ use super::{
     secrets::SecretNeeds,
     supply::SupplyCheck,
     to_view::{downtime_notes, note_lease_data, note_surge_data, plan_view},
+    unchecked::Unchecked,
     update_control::pauses,
 };
 use crate::{
@@ -97,6 +98,9 @@ pub struct PlanJob {
     /// Set if no maintenance window allows the change now.
     outside_window: Option<driver_protocol::OutsideWindow>,
     face: Frontend,
+    rights: Rights,
+    /// The checks that `rights` rule out, apart from those of secrets, which depend on the steps.
+    unchecked: BTreeSet<Unchecked>,
     /// The orphans that the plan gives records to.
     claims: Claims,
     /// Where the nodes are after the plan, once that has been made.
@@ -114,9 +118,27 @@ impl PlanJob {
         self.images.found(found)
     }
 
-    /// The desired state before the change, and after it.
-    pub fn shapes(&self) -> (&ClusterShape, &ClusterShape) {
-        (&self.base, &self.target)
+    /// The shapes before and after the change, for checks that read files or contact hosts. The
+    /// shape of a read-only caller never leaves the job, so such checks then find nothing new.
+    pub fn shapes_to_check(&self) -> (&ClusterShape, &ClusterShape) {
+        match self.rights {
+            Rights::Full => (&self.base, &self.target),
+            Rights::ReadOnly => (&self.base, &self.base),
+        }
+    }
+
+    pub(super) fn target(&self) -> &ClusterShape {
+        &self.target
+    }
+
+    /// Drops the checks of images, ports and gateways that the caller may not cause.
+    fn within_rights(mut self) -> Self {
+        if self.rights == Rights::ReadOnly {
+            self.unchecked.extend(self.images.narrow_to(&self.base));
+            self.unchecked.extend(self.new_ports.narrow_to(&self.base));
+            self.unchecked.extend(Unchecked::of_ingress(&self.base, &self.target));
+        }
+        self
     }
 
     pub fn add_warnings(&mut self, warnings: Vec<Warning>) {
@@ -227,9 +249,15 @@ impl PlanJob {
     pub fn view(&self) -> Result<Plan, Refusal> {
         let plan = self.plan()?;
         let demanded = self.demanded(&plan)?;
-        self.needs(&plan).check(&self.secrets)?;
+        let mut secrets = self.needs(&plan);
+        let mut unchecked = self.unchecked.clone();
+        if self.rights == Rights::ReadOnly {
+            unchecked.extend(secrets.narrow_to(&self.base));
+        }
+        secrets.check(&self.secrets)?;
+        let not_checked = unchecked.iter().map(ToString::to_string).collect();
         let demand = demanded.as_ref().map(guardrails::demand_view);
-        Ok(Plan { demand, ..self.view_of(&plan) })
+        Ok(Plan { not_checked, demand, ..self.view_of(&plan) })
     }
 
     pub(super) fn view_of(&self, plan: &LifecyclePlan) -> Plan {
@@ -368,13 +396,15 @@ impl Planner {
         });
         // Other edits, and rollbacks in particular, must not be blocked by a port.
         let adds_ports = matches!(edit, Edit::Counts { .. } | Edit::File { .. });
-        Ok(PlanJob {
+        let job = PlanJob {
             new_ports: if adds_ports { NewPorts::of(state, &target) } else { NewPorts::default() },
             resources: ResourcePlan::new(&cluster, state.shape, &target, change, face, now)?,
             with_data: with_data.map(|group| group.group.clone()).collect(),
             losing_data: state.providers.fit().losing_data(),
             outside_window: state.outside_window(change, &target, now),
             face,
+            rights: change.rights,
+            unchecked: BTreeSet::new(),
             goes_back: matches!(
                 edit,
                 Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }
@@ -405,6 +435,7 @@ impl Planner {
             decisions: OnceLock::new(),
             forecast: OnceLock::new(),
             is_judged: guardrails::is_judged(edit),
-        })
+        };
+        Ok(job.within_rights())
     }
 }

@@ -8,7 +8,7 @@ use std::{
 
 use checkpoint::model::recovered::Recovered;
 use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
-use executor_plugin::secret::{Missing, Secrets, credential};
+use executor_plugin::secret::{Missing, Secrets, credential, written};
 use reconciler_core::{
     desired::{BootSpec, ClusterShape},
     effect::{ActionKind, CommandKind},
@@ -17,13 +17,18 @@ use reconciler_core::{
     plan::{LifecyclePlan, PlanStep},
 };
 
+use super::unchecked::Unchecked;
+
 const HINT: &str = "make the referenced file, variable or command available to the driver, then plan \
     again; `up` passes on the variables of its environment";
 
 /// Registers every secret that a node may have received. Call it before reading any node's output,
 /// so that the output can be redacted.
 pub fn expect(recovered: &Recovered, secrets: &Secrets) {
-    recovered.shape.iter().for_each(|row| secrets.set_public_names(&row.shape));
+    if let Some(row) = &recovered.shape {
+        secrets.set_public_names(&row.shape);
+        secrets.hide(written::in_shape(&row.shape));
+    }
     let shape = recovered.shape.iter().flat_map(|row| row.shape.groups());
     let wanted = shape.map(|group| (&group.group, &group.spec));
     let records = recovered.records.iter().flat_map(NodeRecord::attempts);
@@ -31,10 +36,12 @@ pub fn expect(recovered: &Recovered, secrets: &Secrets) {
     let mut seen = BTreeSet::new();
     for (group, spec) in wanted.chain(implemented) {
         let boot = &spec.boot;
-        if seen.insert((group, &boot.secret_env, &boot.env, &boot.command, &spec.shape.labels))
-            && let boot = &spec.all_secrets()
-            && credential::any_in(boot)
-        {
+        if !seen.insert((group, &boot.secret_env, &boot.env, &boot.command, &spec.shape.labels)) {
+            continue;
+        }
+        secrets.hide(written::in_spec(spec));
+        let boot = &spec.all_secrets();
+        if credential::any_in(boot) {
             secrets.were_given(group, boot);
         }
     }
@@ -70,6 +77,27 @@ impl SecretNeeds {
             need.slots.insert(step.slot.clone());
         }
         Self(all.into_values().collect())
+    }
+
+    /// Keeps only the references that `live` has too, and returns the others.
+    pub(super) fn narrow_to(&mut self, live: &ClusterShape) -> Vec<Unchecked> {
+        let mut known = BTreeSet::new();
+        for group in live.groups() {
+            known.extend(group.spec.all_secrets().secret_env.values().cloned());
+        }
+        let mut unchecked = Vec::new();
+        for need in &mut self.0 {
+            // The command and the variables go too. A check remembers the credentials in them, and
+            // enough made-up ones would push the real secrets out of the list for redaction.
+            for (variable, reference) in std::mem::take(&mut need.boot).secret_env {
+                if known.contains(&reference) {
+                    need.boot.secret_env.insert(variable, reference);
+                } else {
+                    unchecked.push(Unchecked::Secret { group: need.group.clone(), variable });
+                }
+            }
+        }
+        unchecked
     }
 
     pub const fn is_empty(&self) -> bool {

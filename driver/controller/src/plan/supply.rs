@@ -12,6 +12,8 @@ use reconciler_core::{
     supply::{ImageVerdict, Supply, groups_to_verify},
 };
 
+use super::unchecked::Unchecked;
+
 /// The default checks nothing.
 #[derive(Clone, Debug, Default)]
 pub struct SupplyCheck {
@@ -29,6 +31,22 @@ impl SupplyCheck {
             return Self::default();
         }
         Self { policy: target.supply().clone(), subjects, verdicts: Vec::new() }
+    }
+
+    /// Keeps only the images that their groups have in `live`, and returns the others. Under another
+    /// policy it keeps none, because a policy names key files and URLs.
+    pub(super) fn narrow_to(&mut self, live: &ClusterShape) -> Vec<Unchecked> {
+        let has_new_policy = self.policy != *live.supply();
+        self.policy = live.supply().clone();
+        let is_live = |subject: &Subject| {
+            let Some(group) = live.group(&subject.group) else { return false };
+            Subject::of_group(live, group).into_iter().any(|mut known| {
+                known.request.revision = subject.request.revision;
+                known == *subject
+            })
+        };
+        let dropped = self.subjects.extract_if(.., |subject| has_new_policy || !is_live(subject));
+        dropped.map(|subject| Unchecked::Supply(subject.group)).collect()
     }
 
     /// True if both check the same images against the same policy.

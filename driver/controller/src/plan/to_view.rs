@@ -30,6 +30,7 @@ pub(crate) fn plan_view(plan: &LifecyclePlan) -> Plan {
         cost: None,
         outside_window: None,
         deletes_history: false,
+        not_checked: Vec::new(),
         steps: step_views(plan),
         create: 0,
         replace: 0,

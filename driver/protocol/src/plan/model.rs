@@ -224,6 +224,9 @@ pub struct Plan {
     /// True if the plan lowers `[retention]` for the journal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub deletes_history: bool,
+    /// The checks that were left out because the caller may only read, one phrase for each.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_checked: Vec<String>,
     /// The steps in a stable topological order.
     pub steps: Vec<StepView>,
     /// Nodes to create.
@@ -306,6 +309,11 @@ impl Plan {
         self.deletes_history.then_some(Self::HISTORY_NOTE)
     }
 
+    /// One line for each check that was left out.
+    pub fn unchecked_notes(&self) -> impl Iterator<Item = String> {
+        self.not_checked.iter().map(|check| format!("not checked with a read-only token: {check}"))
+    }
+
     pub fn deletes_volumes(&self) -> bool {
         self.resources.iter().any(ResourceChangeView::is_deletion)
     }
@@ -381,6 +389,8 @@ impl Plan {
     /// wording of earlier releases is accepted.
     pub fn is_shown_as(&self, made: &Self) -> bool {
         let mut saved = Self { drift: made.drift.clone(), ..self.clone() };
+        // A plan that a read-only caller saved is applied by another, who makes every check.
+        saved.not_checked.clone_from(&made.not_checked);
         plan_wording::update(&mut saved, made);
         saved == *made
     }

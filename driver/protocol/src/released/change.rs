@@ -249,12 +249,14 @@ impl TryFrom<Change> for crate::Change {
                 return Err(refuse(RefusalKind::Invalid, "`fleet` needs the edit `none`"));
             }
         };
-        Ok(Self { edit, delete_volumes, override_maintenance })
+        Ok(Self { edit, delete_volumes, override_maintenance, rights: crate::Rights::Full })
     }
 }
 
 impl From<crate::Change> for Change {
-    fn from(crate::Change { edit, delete_volumes, override_maintenance }: crate::Change) -> Self {
+    fn from(
+        crate::Change { edit, delete_volumes, override_maintenance, .. }: crate::Change,
+    ) -> Self {
         Self { delete_volumes, override_maintenance, ..Self::of(edit) }
     }
 }

@@ -207,6 +207,7 @@ impl PlanView {
             cost: extras.cost,
             outside_window: extras.outside_window,
             deletes_history: extras.deletes_history,
+            not_checked: extras.not_checked,
         }
     }
 }
@@ -229,6 +230,7 @@ impl From<Plan> for PlanView {
             cost: plan.cost,
             outside_window: plan.outside_window,
             deletes_history: plan.deletes_history,
+            not_checked: plan.not_checked,
         };
         extras.store_in(&mut plan.bound);
         Self {
@@ -275,6 +277,8 @@ struct Extras {
     outside_window: Option<OutsideWindow>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     deletes_history: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    not_checked: Vec<String>,
 }
 
 impl Extras {

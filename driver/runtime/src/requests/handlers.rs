@@ -77,7 +77,8 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
                     drop(tokio::task::spawn_blocking(move || {
                         let view = job.images.supply.verified(verdicts).and_then(|()| job.view());
                         let view = view.and_then(|view| {
-                            let ((base, target), providers) = (job.shapes(), access.providers());
+                            let ((base, target), providers) =
+                                (job.shapes_to_check(), access.providers());
                             runtime.block_on(driver_gateway::check(base, target, &providers))?;
                             Ok(view)
                         });

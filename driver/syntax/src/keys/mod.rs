@@ -4,6 +4,8 @@ mod advice;
 mod group;
 mod policy;
 mod providers;
+#[cfg(test)]
+mod reach;
 mod resources;
 mod run;
 mod table;

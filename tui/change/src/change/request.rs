@@ -33,9 +33,9 @@ impl<'c> ChangeRequest<'c> {
     /// `edit` with the options of this request.
     pub fn change(&self, edit: &Edit) -> Change {
         Change {
-            edit: edit.clone(),
             delete_volumes: self.delete_volumes.clone(),
             override_maintenance: self.flags.override_maintenance.clone(),
+            ..edit.clone().into()
         }
     }
 

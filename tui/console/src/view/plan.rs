@@ -29,6 +29,8 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
     body.extend(maintenance(theme, prompt, width));
     let history = plan.history_note().into_iter().flat_map(|note| text::wrap(note, width));
     body.extend(history.map(|line| Line::of(Role::Strong, line)));
+    let unchecked = plan.unchecked_notes().flat_map(|note| text::wrap(&note, width));
+    body.extend(unchecked.map(|line| Line::of(Role::Strong, line)));
     body.extend(plan.resources.iter().flat_map(|it| resource(theme, it, width)));
     if matches!(prompt.edit(), Edit::File { .. }) {
         body.extend(file_diff(model, width));

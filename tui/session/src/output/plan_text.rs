@@ -46,6 +46,7 @@ pub fn lines_with(plan: &Plan, mut additions: Vec<String>) -> Vec<String> {
             .chain(guardrails(plan))
             .chain(window)
             .chain(plan.history_note().map(str::to_owned))
+            .chain(plan.unchecked_notes())
             .collect(),
     );
     let cost = plan.cost.map(|cost| cost.to_string());

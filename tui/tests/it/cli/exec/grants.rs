@@ -7,7 +7,7 @@ use rustix::process::Signal;
 
 use crate::support::world::{World, ended, group, send, until_true};
 
-fn write_certificates(world: &World) {
+pub(crate) fn write_certificates(world: &World) {
     let mut params = CertificateParams::default();
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.distinguished_name.push(DnType::CommonName, "authority");

@@ -1,6 +1,6 @@
 //! `levelhead exec`, one-off commands, and the grants of network clients.
 
 pub(crate) mod checks;
-mod grants;
+pub(crate) mod grants;
 mod one_off;
 mod process;

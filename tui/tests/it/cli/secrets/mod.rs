@@ -5,3 +5,5 @@ pub(crate) mod commands;
 mod delivery;
 pub(crate) mod file_modes;
 pub(crate) mod logs;
+mod read_only;
+mod written;

@@ -1,0 +1,83 @@
+//! Fails for a new key until its effect on a read-only plan, and on redaction, has been decided.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::{KINDS, LABELLED, PROVIDER, ROOT, TableSchema, Type};
+
+#[derive(Default)]
+struct Keys {
+    all: BTreeSet<String>,
+    commands: BTreeSet<String>,
+}
+
+impl Keys {
+    fn of_file() -> Self {
+        let mut keys = Self::default();
+        let of_kinds = KINDS.iter().flat_map(|(_, tables)| tables.iter().copied());
+        of_kinds.chain([&ROOT, &PROVIDER, &LABELLED]).for_each(|table| keys.add_table(table));
+        keys
+    }
+
+    fn add_table(&mut self, table: &TableSchema) {
+        for key in table.keys {
+            self.add(&format!("{}.{}", table.id, key.name), &key.value);
+        }
+    }
+
+    fn add(&mut self, name: &str, value: &Type) {
+        self.all.insert(name.to_owned());
+        match value {
+            Type::Command => {
+                self.commands.insert(name.to_owned());
+            }
+            Type::Table(table) => self.add_table(table),
+            Type::List(inner) | Type::Several(inner) | Type::Map(inner) => self.add(name, inner),
+            Type::Either(choices) => choices.iter().for_each(|choice| self.add(name, choice)),
+            Type::Text
+            | Type::Flag
+            | Type::Number
+            | Type::Whole(..)
+            | Type::Duration
+            | Type::Period
+            | Type::Size
+            | Type::Scalars
+            | Type::Words(_)
+            | Type::Provider
+            | Type::Anything => {}
+        }
+    }
+}
+
+#[test]
+fn every_key_has_exactly_one_class() {
+    let mut classes = BTreeMap::new();
+    let mut class = "";
+    for line in include_str!("reach.txt").lines().filter(|line| !line.starts_with('#')) {
+        if line.starts_with('[') {
+            class = line;
+        } else if let Some((table, names)) = line.split_once(' ') {
+            for key in names.split(' ').map(|name| format!("{table}.{name}")) {
+                assert_eq!(classes.insert(key.clone(), class), None, "{key} is listed twice");
+            }
+        }
+    }
+    let keys = Keys::of_file();
+    let listed = classes.keys().cloned().collect();
+    let differing: Vec<_> = keys.all.symmetric_difference(&listed).collect();
+    assert!(differing.is_empty(), "classify these in reach.txt, or remove them: {differing:?}");
+    for key in &keys.commands {
+        assert!(!matches!(classes[key], "[plain]" | "[selects]"), "{key} holds a command");
+    }
+}
+
+#[test]
+fn every_command_is_known_to_redaction() {
+    let known = "AUTOSCALE.command BACKUP.after BOOT.command BOOT.entrypoint BOOT.setup EXEC.program \
+                 HEALTHCHECK.command HOOK.command NOTIFY.command PROBE.exec VERIFY.command";
+    assert_eq!(
+        Keys::of_file().commands,
+        known.split(' ').map(str::to_owned).collect(),
+        "add a new command to `secret/written.rs` of executor-plugin and to the end-to-end test of \
+         that name, and then to this list"
+    );
+}
