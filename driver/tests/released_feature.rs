@@ -1,4 +1,4 @@
-//! Compiles against the items that the feature `sim` had in release 0c5449bb. `tui/tests/released_api` checks the rest.
+//! Compiles against the items that the feature `sim` had in each release. `tui/tests/released_api` checks the rest.
 #![cfg(all(test, feature = "sim"))]
 #![expect(
     unused,
@@ -11,6 +11,14 @@
 #[path = "../../tui/tests/released_api/checks.rs"]
 mod checks;
 
-use checks::*;
+mod v0_1_1 {
+    use crate::checks::*;
 
-include!("../../tui/tests/released_api/0c5449bb/driver.sim.in");
+    include!("../../tui/tests/released_api/0c5449bb/driver.sim.in");
+}
+
+mod v0_1_2 {
+    use crate::checks::*;
+
+    include!("../../tui/tests/released_api/d3b35d42/driver.sim.in");
+}

@@ -2,9 +2,10 @@
 
 Usage: api.py JSON_FOLDER OUTPUT_FOLDER. To make the JSON, run this in a checkout of the release:
 
-    RUSTC_BOOTSTRAP=1 RUSTDOCFLAGS='-Zunstable-options --output-format json --document-hidden-items' \\
+    RUSTC_BOOTSTRAP=1 RUSTDOCFLAGS='-Zunstable-options --output-format json' \\
         cargo doc --workspace --all-features --no-deps --lib
 
+Hidden items are not promised, unless the list of an earlier release has them.
 The output has one file for each crate, and one for each feature that adds public items. Its lines
 call the macros in tui/tests/released_api/checks.rs.
 """
@@ -55,6 +56,15 @@ def header(syntax: Syntax, generics: list[Json], first: list[str]) -> tuple[str,
 
 
 def call(syntax: Syntax, function: Item, path: str, outer: list[Json], first: list[str]) -> str:
+    try:
+        return typed_call(syntax, function, path, outer, first)
+    except PrivateTypeError:
+        return f"exists!({path});"
+
+
+def typed_call(
+    syntax: Syntax, function: Item, path: str, outer: list[Json], first: list[str]
+) -> str:
     """A function with the released signature, whose body calls the current one."""
     signature, flags = function.inner["sig"], function.inner["header"]
     inputs = [syntax.type(type_) for _, type_ in signature["inputs"]]
@@ -260,8 +270,8 @@ def checks(names: Names, item: Item) -> Iterator[str]:
 
 def write(api: Api, folder: Path, crate: str, feature: str | None) -> None:
     names = Names(api)
-    chosen = [i for i in api.items.values() if (i.crate.name, i.feature) == (crate, feature)]
-    public = sorted((item for item in chosen if item.paths), key=lambda item: item.paths[0])
+    chosen = [i for i in api.items.values() if i.paths and (i.facade, i.feature) == (crate, feature)]
+    public = sorted(chosen, key=lambda item: item.paths[0])
     lines = [line for item in public for line in checks(names, item)]
     modules = [
         path for path, gate in api.modules if (path.split("::")[0], gate) == (crate, feature)
@@ -278,7 +288,7 @@ def main() -> None:
     source, folder = (Path(argument) for argument in sys.argv[1:])
     api = Api(source, CRATES)
     folder.mkdir(parents=True, exist_ok=True)
-    for crate, feature in {(i.crate.name, i.feature) for i in api.items.values() if i.paths}:
+    for crate, feature in {(i.facade, i.feature) for i in api.items.values() if i.paths}:
         write(api, folder, crate, feature)
 
 

@@ -47,6 +47,11 @@ class Item:
         return str(self.json["name"])
 
     @property
+    def facade(self) -> str:
+        """The lowest public crate that exports it."""
+        return self.paths[0].split("::")[0]
+
+    @property
     def kind(self) -> str:
         return str(next(iter(self.json["inner"])))
 
@@ -56,7 +61,8 @@ class Item:
 
     @property
     def is_exhaustive(self) -> bool:
-        return "non_exhaustive" not in self.json["attrs"]
+        has_hidden_variants = self.inner.get("has_stripped_variants", False)
+        return "non_exhaustive" not in self.json["attrs"] and not has_hidden_variants
 
     @property
     def own_feature(self) -> str | None:
@@ -66,10 +72,11 @@ class Item:
 
 
 class Api:
-    """The items of several crates, by the path at which each is defined."""
+    """The items of several crates, by the path at which each is defined. Only `names` are public."""
 
     def __init__(self, folder: Path, names: list[str]) -> None:
-        self.crates = [Crate(n, json.loads((folder / f"{n}.json").read_text())) for n in names]
+        files = sorted(folder.glob("*.json"))
+        self.crates = [Crate(file.stem, json.loads(file.read_text())) for file in files]
         self.items: dict[Key, Item] = {}
         self.modules: list[tuple[str, str | None]] = []
         for crate in self.crates:
@@ -79,9 +86,10 @@ class Api:
                 if summary["crate_id"] == 0 and number in crate.json["index"]:
                     self.items[crate.key(number)] = crate.item(number)
         for crate in self.crates:
-            self.walk(crate.item(crate.json["root"]), crate.name, None)
+            if crate.name in names:
+                self.walk(crate.item(crate.json["root"]), crate.name, None)
         for item in self.items.values():
-            item.paths.sort(key=lambda path: (not path.startswith(item.crate.name), path))
+            item.paths.sort(key=lambda path: (names.index(path.split("::")[0]), path))
 
     def find(self, crate: Crate, number: int) -> Item:
         """Follows a reference. Private modules have no entry in the table of paths."""

@@ -76,6 +76,8 @@ class Names:
             raise PrivateTypeError
         key = crate.key(number)
         if key not in self.api.items:
+            if any(key[0].startswith(f"{own.name}::") for own in self.api.crates):
+                raise PrivateTypeError
             return self.foreign(key[0])
         if not self.api.items[key].paths:
             raise PrivateTypeError

@@ -11,14 +11,6 @@ impl<T: Send + Sync + Unpin + UnwindSafe + RefUnwindSafe> Auto for T {}
 
 pub(crate) use serde::de::DeserializeOwned as Readable;
 
-/// A caller's type that implements only the required methods of every public trait.
-#[derive(Debug)]
-pub(crate) struct Least;
-
-/// A caller's type that overrides every method of every public trait.
-#[derive(Debug)]
-pub(crate) struct Most;
-
 pub(crate) fn never() -> ! {
     unreachable!("the checks are never run")
 }
@@ -107,6 +99,15 @@ macro_rules! call {
     };
     ($function:expr, ($($name:ident: $type:ty),*) -> $result:ty $(, [$($g:tt)*] [$($w:tt)*])?) => {
         call!(@[] ($($name: $type),*) -> $result, [$($($g)*)?] [$($($w)*)?] $function($($name),*));
+    };
+}
+
+/// Names a function whose signature has a type without a public path.
+macro_rules! exists {
+    ($function:expr) => {
+        const _: fn() = || {
+            let _ = $function;
+        };
     };
 }
 
