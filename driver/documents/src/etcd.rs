@@ -140,7 +140,7 @@ impl EtcdDocuments {
         Ok(Sharing { _store: Some(attach(Arc::new(store))), _stop: Some(stop) })
     }
 
-    /// Keeps sharing files, because a standby of release 0c5449bb needs them.
+    /// Keeps sharing files, because a standby of release 0.1.1 needs them.
     fn lead_with_files(&self, leadership: &Leadership) -> Result<Sharing, EtcdError> {
         self.0.upload_keys(leadership)?;
         let stop = self.poll(STANDBY_INTERVAL, |this| this.update(true))?;

@@ -38,7 +38,7 @@ use checkpoint::{
 };
 pub use etcd::{EtcdDocuments, Sharing};
 use executor_plugin::documents::{Attachment, Documents, attach, attach_default};
-pub use legacy::export::to_files;
+pub use legacy::{export::to_files, tokens::TOKEN_FILES};
 
 use crate::{
     legacy::import,
@@ -59,6 +59,11 @@ pub fn own(paths: &StatePaths, journal: &Journal) -> io::Result<Attachment> {
     // A command that finds no documents in the journal writes a file, so look again afterwards.
     if store.import(|_| true)? {
         store.import(|_| true)?;
+    }
+    let written =
+        journal.documents().read(|reader| legacy::tokens::write_missing(paths.dir(), reader));
+    if let Err(error) = written {
+        tracing::warn!(%error, "cannot write the token files that versions up to 0.1.1 read");
     }
     Ok(attach(Arc::new(store)))
 }
@@ -81,6 +86,10 @@ pub fn supplement(
     let mut writes = Vec::new();
     if journal.is_none() && !legacy::names::present(dir).is_empty() {
         writes = import::changes(dir, None, |_| true)?;
+    } else if let Some(journal) = &journal
+        && !journal.is_copy()?
+    {
+        writes = import::changes(dir, Some(journal), |name| TOKEN_FILES.contains(&name))?;
     }
     let stale = keys::without_current_copy(dir, journal.as_ref(), key)?;
     if !stale.sealed.is_empty() && journal.is_some_and(|it| it.is_copy().is_ok_and(|is| !is)) {

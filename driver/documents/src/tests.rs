@@ -145,6 +145,50 @@ fn an_imported_file_never_undoes_a_later_change() {
 }
 
 #[test]
+fn tokens_are_shared_with_versions_that_use_only_files() {
+    for name in crate::TOKEN_FILES {
+        let run = Run::new();
+        let command = run.documents();
+        let driver = run.drive();
+        command.put(name, b"ada").unwrap();
+        assert_eq!(run.file(name).unwrap(), "ada");
+
+        run.write_file(name, "revoked");
+        assert_eq!(run.get(name).unwrap(), "revoked");
+        assert_eq!(command.get(name).unwrap().unwrap(), b"revoked");
+        // The journal has this content already, and the file does not.
+        run.put(name, "ada");
+        assert_eq!(run.file(name).unwrap(), "ada");
+
+        run.write_file(name, "revoked");
+        let other = Run::new();
+        other.restore(run.back_up(None).0);
+        drop(other.drive());
+        assert_eq!(other.file(name).unwrap(), "revoked");
+        other.documents().remove(name).unwrap();
+        assert_eq!((other.get(name), other.file(name)), (None, None));
+
+        drop(driver);
+        crate::to_files(run.dir()).unwrap();
+        assert_eq!(run.file(name).unwrap(), "revoked");
+    }
+}
+
+#[test]
+fn a_change_of_tokens_that_the_journal_refuses_is_undone() {
+    let run = Run::new();
+    drop(run.drive());
+    run.put("grants.json", "logs");
+    let changes = vec![("grants.json".to_owned(), Some(b"exec".to_vec()))];
+    let refused = crate::legacy::tokens::write_or_undo(run.dir(), changes, |_| {
+        run.write_file("grants.json", "exec");
+        Err(std::io::ErrorKind::StorageFull.into())
+    });
+    assert!(refused.is_err());
+    assert_eq!(run.get("grants.json").unwrap(), "logs");
+}
+
+#[test]
 fn a_document_of_any_name_is_in_the_backup() {
     let (run, other) = (Run::new(), Run::new());
     let _driver = run.drive();

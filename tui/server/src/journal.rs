@@ -301,7 +301,8 @@ fn set_aside(paths: &StatePaths) -> io::Result<()> {
     let aside = paths.quarantine().join(format!("moved-{}", system_clock()().as_millis()));
     // The lock says that the directory has had a journal. The database goes last, so that a new one
     // never meets an old write-ahead log.
-    for name in ["lock", "journal.db.next", "journal.db-shm", "journal.db-wal", "journal.db"] {
+    let journal = ["lock", "journal.db.next", "journal.db-shm", "journal.db-wal", "journal.db"];
+    for name in driver_documents::TOKEN_FILES.into_iter().chain(journal) {
         let file = paths.dir().join(name);
         if file.exists() {
             create_private_dir(&aside)?;

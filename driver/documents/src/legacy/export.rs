@@ -8,7 +8,7 @@ use checkpoint::{
 };
 use executor_plugin::documents::Files;
 
-use super::names;
+use super::{names, tokens};
 
 /// Moves the documents of the journal in `dir` to the files that an earlier release reads. No
 /// driver may be running. A journal in etcd is left alone.
@@ -20,7 +20,8 @@ pub fn to_files(dir: &Path) -> io::Result<()> {
     let mut removed = Vec::new();
     for document in journal.list("")? {
         if names::is_document(&document.name) {
-            Files::new(dir).set(&document.name, Some(&document.content))?;
+            let content = tokens::current(dir, &journal, &document.name)?;
+            Files::new(dir).set(&document.name, content.as_deref())?;
         } else if document.name != ORIGIN {
             continue;
         }

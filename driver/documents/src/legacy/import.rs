@@ -17,7 +17,7 @@ use crate::{
 
 /// The writes that bring `journal` up to date with the files in `dir` that `is_current` accepts.
 ///
-/// A file that differs from its document is newer, because changing a document removes its file.
+/// A file that differs from its document is newer, because a change removes or updates the file first.
 pub(crate) fn changes(
     dir: &Path,
     journal: Option<&DocumentReader>,

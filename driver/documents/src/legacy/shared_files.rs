@@ -1,4 +1,4 @@
-//! Copies the files between a state directory and etcd, as release 0c5449bb does.
+//! Copies the files between a state directory and etcd, as release 0.1.1 does.
 //!
 //! This lets its drivers and ours share a run while the machines are upgraded one by one.
 

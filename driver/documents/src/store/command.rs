@@ -18,7 +18,7 @@ use executor_plugin::{
 };
 
 use super::access;
-use crate::keys;
+use crate::{keys, legacy::tokens};
 
 #[derive(Debug)]
 pub(crate) struct CommandStore {
@@ -48,8 +48,10 @@ impl CommandStore {
             }
             return Ok(());
         }
-        let writes = access::prepare(&self.dir, journal, changes)?;
-        if writes.is_empty() { Ok(()) } else { documents::write(&self.dir, &writes) }
+        tokens::write_or_undo(&self.dir, changes, |changes| {
+            let writes = access::prepare(&self.dir, journal, changes)?;
+            if writes.is_empty() { Ok(()) } else { documents::write(&self.dir, &writes) }
+        })
     }
 }
 

@@ -14,7 +14,10 @@ use checkpoint::{
 use executor_plugin::documents::{Change, Document, DocumentStore, Files};
 
 use super::{access, command::CommandStore};
-use crate::{keys, legacy::import};
+use crate::{
+    keys,
+    legacy::{import, tokens},
+};
 
 #[derive(Clone, Debug)]
 pub(crate) struct OwnerStore {
@@ -51,7 +54,7 @@ impl OwnerStore {
 
 impl DocumentStore for OwnerStore {
     fn get(&self, name: &str) -> io::Result<Option<Vec<u8>>> {
-        let found = self.journal.read(|journal| journal.get(name));
+        let found = self.journal.read(|journal| tokens::current(&self.dir, journal, name));
         found.or_else(|error| self.after_close().ok_or(error)?.get(name))
     }
 
