@@ -9,6 +9,7 @@ use reconciler_core::id::{Generation, PlanHash};
 use super::{
     error::{CallError, RequestError},
     http::Client,
+    old_changes::Needed,
 };
 use crate::wire::{ApplyCall, PlanCall};
 
@@ -17,7 +18,11 @@ impl Client {
     #[doc(hidden)]
     pub async fn propose(&self, change: Change) -> Result<Plan, RequestError> {
         self.refuse_unknown_keys(&change).await?;
-        self.post("/v1/plan", &PlanCall::from(change)).await
+        let needed = Needed::by(&change);
+        match self.post("/v1/plan", &PlanCall::from(change)).await {
+            Ok(plan) => Ok(plan),
+            Err(error) => Err(self.explain_old_driver(error, needed).await),
+        }
     }
 
     /// Applies `change` if `consent` covers its current plan.
@@ -29,7 +34,11 @@ impl Client {
         source: Requester,
     ) -> Result<Accepted, RequestError> {
         self.refuse_unknown_keys(&change).await?;
-        self.change("/v1/apply", &ApplyCall::new(change, consent, source)).await
+        let needed = Needed::by(&change);
+        match self.change("/v1/apply", &ApplyCall::new(change, consent, source)).await {
+            Ok(accepted) => Ok(accepted),
+            Err(error) => Err(self.explain_old_driver(error, needed).await),
+        }
     }
 }
 

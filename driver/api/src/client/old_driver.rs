@@ -19,10 +19,10 @@ pub(super) fn response<'a>(
 ) -> BoxFuture<'a, Result<Option<Vec<u8>>, RequestError>> {
     Box::pin(async move {
         let body = match path {
-            // Release 0c5449bb has a route for each part.
+            // Release 0.1.1 has a route for each part.
             query::Status::PATH => query::Status::encode(&status(client).await?),
             query::Features::PATH => query::Features::encode(&features(client).await?),
-            // Release 0.1 has neither these routes nor the features behind them.
+            // Release 0.1.0 has neither these routes nor the features behind them.
             query::Bundles::PATH => query::Bundles::encode(&Vec::new()),
             query::Cost::PATH => query::Cost::encode(&None),
             query::Drivers::PATH => query::Drivers::encode(&None),

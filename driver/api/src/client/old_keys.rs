@@ -1,4 +1,4 @@
-//! Keeps a file with newer keys away from a driver of release 0c5449bb or earlier.
+//! Keeps a file with newer keys away from a driver of release 0.1.1 or earlier.
 //!
 //! Such a driver ignores the fields that it does not know. It would, for example, run a scheduled job
 //! at once. The lists here say what it does know and never change, so a new setting of the run, of a
@@ -12,7 +12,7 @@ use driver_protocol::{
 use reconciler_core::desired::{ClusterShape, NodeSpec};
 use serde::Serialize;
 
-use super::{error::RequestError, http::Client};
+use super::{error::RequestError, http::Client, old_changes::UPGRADE_HINT};
 
 const RUN: &str = "budget destroy_orphans_after limits maintenance placement rented replace_after \
     restart_budget retention supply";
@@ -48,13 +48,11 @@ impl Client {
             answer => return answer.map(drop),
         }
         let message = format!("the running driver is an earlier release, and does not know {key}");
-        let hint = "run `levelhead driver --stop` and `levelhead up -d` on its machine, or \
-                    `levelhead systemd upgrade` under systemd; the nodes keep running";
-        Err(refuse(RefusalKind::Forbidden, message).with_hint(hint).into())
+        Err(refuse(RefusalKind::Forbidden, message).with_hint(UPGRADE_HINT).into())
     }
 }
 
-/// Names a key of `file` that release 0c5449bb does not have.
+/// Names a key of `file` that release 0.1.1 does not have.
 fn first_new_key(file: &ClusterShape) -> Option<String> {
     let of_groups = file.groups().filter_map(|group| {
         let setting = file.settings(&group.group).and_then(|it| new_field(it, GROUP));

@@ -114,6 +114,15 @@ fn query_that_an_older_driver_cannot_answer_suggests_a_restart() {
 }
 
 #[test]
+fn rollback_that_an_older_driver_refuses_suggests_an_upgrade() {
+    let world = converged();
+    let relay = Relay::start(&world, &["/v1/status", "/v1/query/"]);
+    let refused = world.expect(65, &["rollback", "--yes", "--attach", &relay.socket]);
+    assert!(refused.err.contains("older than 0.1.2"), "{refused:?}");
+    assert!(!world.expect(65, &["rollback", "--yes"]).err.contains("older than"));
+}
+
+#[test]
 fn older_driver_is_not_sent_keys_that_it_would_ignore() {
     let mut world = World::new("");
     let head = format!("run = 'it'\nuuid = '{}'\n", world.uuid());
