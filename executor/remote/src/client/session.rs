@@ -90,7 +90,10 @@ impl Session {
         let start = async move {
             let (from, to) = child.stdout.take().zip(child.stdin.take()).ok_or_else(lost)?;
             let mut from = BufReader::new(from);
-            expect_greeting(&mut from).await?;
+            if !expect_greeting(&mut from).await? {
+                let advice = "set the provider's `binary` to a build of this version";
+                tracing::warn!(host = %hello.host, "the host runs another Levelhead; {advice}");
+            }
             let (peer, outbox) = Peer::new();
             let (mut ends, pumped) = (peer.call(&hello)?, Arc::clone(&peer));
             let task = tokio::spawn(async move {

@@ -11,8 +11,11 @@ use tokio::io::{AsyncBufRead, AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _
 
 /// Starts the greeting. A shell's start-up files may print anything before it.
 const MARKER: &str = "levelhead-host ";
-/// The protocol and the release, which must be equal on both sides.
-const VERSION: &str = concat!("1/", env!("CARGO_PKG_VERSION"));
+/// Must be equal on both sides. It does not follow Levelhead's version: a provider's `binary` may be
+/// replaced before or after the driver, and a host that is refused counts as unreachable.
+const PROTOCOL: &str = "1/0.1.0";
+/// The line before the greeting. Versions up to 0.1.2 do not send it, and skip it.
+const VERSION_LINE: &str = concat!("levelhead-version ", env!("CARGO_PKG_VERSION"));
 /// The most output that is skipped before the greeting.
 const NOISE_MAX: u64 = 1 << 20;
 /// The largest frame. A listing of 10,000 nodes fits.
@@ -48,20 +51,23 @@ pub(super) enum Header {
 }
 
 pub fn greeting() -> String {
-    format!("\n{MARKER}{VERSION}\n")
+    format!("\n{VERSION_LINE}\n{MARKER}{PROTOCOL}\n")
 }
 
-/// Reads up to the end of the greeting.
-pub(crate) async fn expect_greeting(from: &mut (impl AsyncBufRead + Unpin)) -> io::Result<()> {
+/// Reads up to the end of the greeting. Returns true if the host runs this version of Levelhead.
+pub(crate) async fn expect_greeting(from: &mut (impl AsyncBufRead + Unpin)) -> io::Result<bool> {
     // tidy: reads the handshake of the host protocol
     let (mut from, mut line) = (from.take(NOISE_MAX), Vec::new());
+    let mut is_same_version = false;
     while from.read_until(b'\n', &mut line).await? > 0 {
+        is_same_version |= line.trim_ascii() == VERSION_LINE.as_bytes();
         match line.strip_prefix(MARKER.as_bytes()).map(<[u8]>::trim_ascii) {
-            Some(version) if version == VERSION.as_bytes() => return Ok(()),
+            Some(protocol) if protocol == PROTOCOL.as_bytes() => return Ok(is_same_version),
             Some(other) => {
                 let other = String::from_utf8_lossy(other);
                 return Err(io::Error::other(format!(
-                    "its Levelhead is version {other}, but this one is {VERSION}"
+                    "its Levelhead has protocol version {other}, but this one has {PROTOCOL}; set \
+                     the provider's `binary` to a build of this version"
                 )));
             }
             None => line.clear(),
@@ -114,6 +120,14 @@ mod tests {
         assert!(expect_greeting(&mut &b"sh: not found\n"[..]).await.is_err());
         let error = read(&mut &[0xff_u8; 8][..]).await.err().unwrap();
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
+    }
+
+    #[tokio::test]
+    async fn the_released_greeting_is_sent_and_accepted() {
+        let released = "\nlevelhead-host 1/0.1.0\n";
+        assert!(greeting().ends_with(released));
+        assert!(expect_greeting(&mut greeting().as_bytes()).await.unwrap());
+        assert!(!expect_greeting(&mut released.as_bytes()).await.unwrap());
     }
 
     #[tokio::test]
