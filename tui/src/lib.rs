@@ -18,7 +18,7 @@ pub mod cli {
 
     /// Runs the command line with the providers of `catalogue`.
     pub fn main(catalogue: &ProviderRegistry) -> ExitCode {
-        tui_cli::main(catalogue, executor::serve_host)
+        tui_cli::main(catalogue, executor::serve_host, env!("LEVELHEAD_COMMIT"))
     }
 }
 

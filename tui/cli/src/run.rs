@@ -42,7 +42,8 @@ use super::{
 pub type ServeHost = fn() -> std::io::Result<()>;
 
 /// Runs the command line with the providers of `catalogue`.
-pub fn main(catalogue: &ProviderRegistry, serve_host: ServeHost) -> ExitCode {
+pub fn main(catalogue: &ProviderRegistry, serve_host: ServeHost, commit: &str) -> ExitCode {
+    tui_session::version::Build::set_own_commit(commit);
     let (mut cli, mut file, mut line) = match parse(std::env::args_os().collect()) {
         Ok(parsed) => parsed,
         Err(error) => return usage(&error),

@@ -25,4 +25,5 @@ mod shared;
 pub mod signals;
 pub mod store;
 pub mod systemd;
+pub mod version;
 pub mod visit;

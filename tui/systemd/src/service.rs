@@ -20,6 +20,7 @@ use tui_session::{
         exit::{Exit, Failure},
         print,
     },
+    version::Build,
 };
 use tui_text::command_hint::quoted;
 
@@ -263,8 +264,18 @@ pub(super) fn not_levelhead(binary: &Path) -> Failure {
 /// The version of a Levelhead binary, or `None` if it does not run.
 pub(super) async fn version(binary: &Path) -> Option<String> {
     // tidy: reads the output of `--version` of another binary
+    let text = String::from_utf8(output_of(binary, &["version"]).await?).ok()?;
+    text.strip_prefix("levelhead ")?.split_whitespace().next().map(str::to_owned)
+}
+
+/// The build of `binary`, if this program is older.
+pub(super) async fn newer_build(binary: &Path) -> Option<Build> {
+    let json = output_of(binary, &["version", "--json"]).await?;
+    serde_json::from_slice(&json).ok().filter(|build| Build::own().is_older_than(build))
+}
+
+async fn output_of(binary: &Path, arguments: &[&str]) -> Option<Vec<u8>> {
     let mut command = Command::new(binary);
-    let output = command.arg("version").stdin(Stdio::null()).kill_on_drop(true).output();
-    let output = timeout(VERSION_TIMEOUT, output).await.ok()?.ok()?;
-    Some(String::from_utf8(output.stdout).ok()?.strip_prefix("levelhead ")?.trim().to_owned())
+    let output = command.args(arguments).stdin(Stdio::null()).kill_on_drop(true).output();
+    Some(timeout(VERSION_TIMEOUT, output).await.ok()?.ok()?.stdout)
 }

@@ -19,6 +19,7 @@ use tui_session::{
         exit::{Exit, Failure},
         print,
     },
+    version::Build,
 };
 
 use super::{
@@ -94,7 +95,7 @@ pub async fn retire(context: &Context) -> Result<(), Failure> {
     install::uninstall(&service).await
 }
 
-/// Switches an installed driver to this program, unless it has a later version. It also finishes
+/// Switches an installed driver to this program, unless it is a newer build. It also finishes
 /// an interrupted switch, and does only that without `is_new`.
 pub async fn upgrade(context: &Context, is_new: bool) -> Result<(), Failure> {
     let Some(record) = Record::read(context)? else { return Ok(()) };
@@ -102,20 +103,21 @@ pub async fn upgrade(context: &Context, is_new: bool) -> Result<(), Failure> {
         switch::finish(&mut Service::installed(context)?, START_TIMEOUT).await?;
     }
     let current = service::path(context, CURRENT);
-    if !is_new || files::are_equal(Path::new(OWN_BINARY), &current) {
-        return Ok(());
+    if let Some(newer) = service::newer_build(&current).await {
+        print::note(format!(
+            "note: the driver stays at {newer}, which is newer than this program, {}; `{}` would \
+             replace it",
+            Build::own(),
+            context.command("systemd upgrade")
+        ));
+        // After a crash, the command would otherwise become the driver itself.
+        return if context.is_driven()? { Ok(()) } else { keep(context).await };
     }
-    let (own, theirs) = (env!("CARGO_PKG_VERSION"), service::version(&current).await);
-    if let Some(theirs) = theirs.filter(|theirs| numbers(theirs) > numbers(own)) {
-        print::note(format!("note: the driver has version {theirs}, and this program only {own}"));
+    if !is_new || files::are_equal(Path::new(OWN_BINARY), &current) {
         return Ok(());
     }
     print::note("upgrading the driver to this program; the nodes keep running");
     switch::upgrade(Service::installed(context)?, None, START_TIMEOUT).await.map(drop)
-}
-
-fn numbers(version: &str) -> Vec<u64> {
-    version.split(['.', '-', '+', ' ']).map_while(|part| part.parse().ok()).take(3).collect()
 }
 
 async fn with_unit(context: &Context, is_system: bool) -> Result<(), Failure> {
@@ -238,15 +240,4 @@ pub(super) async fn start_in_background(
         return Err(failure("it exited right away"));
     }
     Ok(u32::try_from(pid).unwrap_or_default())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::numbers;
-
-    #[test]
-    fn versions_are_compared_by_number() {
-        assert!(numbers("0.10.0") > numbers("0.9.3"));
-        assert_eq!(numbers("1.2.3-rc.1 (abc)"), numbers("1.2.3"));
-    }
 }

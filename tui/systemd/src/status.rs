@@ -60,11 +60,13 @@ pub(crate) async fn run(context: &Context) -> Outcome {
     record.backup.iter().for_each(|backup| row("backup", backup.display().to_string()));
     row("log", manager.log_command());
     let install = if manager.is_system { "install --system" } else { "install" };
+    let is_newer = service::newer_build(&binary).await.is_some();
     let next = match pending {
         _ if file == "missing" => Some((install, "the unit file is missing")),
         Some(verb) => Some((verb, "it was interrupted")),
         None if file != "managed" => None,
         None if !is_well => Some(("restart", "the driver is not running")),
+        None if is_newer => None,
         None if !files::are_equal(Path::new(OWN_BINARY), &binary) => {
             Some(("upgrade", "the unit runs another binary than this command"))
         }

@@ -18,7 +18,8 @@ use crate::{
 
 /// Run processes and containers declared in one TOML file, and keep them running.
 #[derive(Debug, Parser)]
-#[command(name = "levelhead", version, about, long_about = None)]
+#[command(name = "levelhead", about, long_about = None)]
+#[command(version = tui_session::version::Build::own().to_string())]
 pub(crate) struct Cli {
     #[command(flatten)]
     file: FileFlag,

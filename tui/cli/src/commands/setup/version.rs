@@ -1,16 +1,18 @@
 //! `levelhead version`.
 
-use tui_session::output::{
-    exit::{Exit, Outcome},
-    print,
+use tui_session::{
+    output::{
+        exit::{Exit, Outcome},
+        print,
+    },
+    version::Build,
 };
 
 pub(crate) fn run(as_json: bool) -> Outcome {
-    let version = env!("CARGO_PKG_VERSION");
     if as_json {
-        print::json(&serde_json::json!({ "version": version }))?;
+        print::json(Build::own())?;
     } else {
-        print::line(format!("levelhead {version}"));
+        print::line(format!("levelhead {}", Build::own()));
     }
     Ok(Exit::Done)
 }

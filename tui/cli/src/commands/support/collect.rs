@@ -134,6 +134,7 @@ fn system(run: &Run<'_>) -> Value {
     let disk = rustix::fs::statvfs(dir).ok();
     json!({
         "version": env!("CARGO_PKG_VERSION"),
+        "commit": tui_session::version::Build::own().commit,
         "kernel": uname.release().to_string_lossy(),
         "architecture": std::env::consts::ARCH,
         "is_root": rustix::process::geteuid().is_root(),

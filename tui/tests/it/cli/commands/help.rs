@@ -28,6 +28,18 @@ fn no_arguments_suggests_the_next_step() {
 }
 
 #[test]
+fn version_names_the_commit() {
+    let world = World::new("");
+    let commit = env!("LEVELHEAD_COMMIT").split_whitespace().next();
+    let shown = commit.map(|id| format!(" ({id:.8})")).unwrap_or_default();
+    let version = env!("CARGO_PKG_VERSION");
+    assert_eq!(world.expect(0, &["version"]).out, format!("levelhead {version}{shown}\n"));
+    let json = world.expect(0, &["version", "--json"]).out;
+    let json: serde_json::Value = serde_json::from_str(&json).unwrap();
+    assert_eq!((json["version"].as_str(), json["commit"].as_str()), (Some(version), commit));
+}
+
+#[test]
 fn help_and_version_are_subcommands() {
     let world = World::new("");
     let out = |words: &[&str]| world.expect(0, words).out;

@@ -141,3 +141,30 @@ fn a_new_client_upgrades_the_driver_once_and_a_failed_upgrade_is_undone() {
     ada.expect(0, "levelhead driver -d");
     assert_eq!(ada.driver_host(&rig), Some(1));
 }
+
+#[test]
+fn an_older_client_leaves_a_newer_driver_alone_and_starts_it_after_a_crash() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    ada.declare(&rig, Some(1), WEB);
+    ada.expect(0, "levelhead up --yes");
+    let driver = ada.driver_pid().unwrap();
+
+    // The installed binary now claims a later version, and the server has never had Ada's build.
+    let installed = home(&rig, 1).join("state/systemd/levelhead");
+    let newer = installed.with_extension("newer");
+    fs::rename(&installed, &newer).unwrap();
+    let script = r#"[ "$1" = version ] && exec echo '{"version":"9.0.0"}'; exec "$0.newer" "$@""#;
+    fs::write(&installed, format!("#!/bin/sh\n{script}\n")).unwrap();
+    fs::set_permissions(&installed, fs::metadata(&newer).unwrap().permissions()).unwrap();
+    fs::remove_file(home(&rig, 1).join("builds.json")).unwrap();
+
+    assert_has(&ada.expect(0, "levelhead up --yes").err, &["the driver stays at 9.0.0"]);
+    assert_eq!(ada.driver_pid(), Some(driver));
+
+    kill(driver);
+    until_true("the driver is gone", || ada.driver_pid().is_none());
+    ada.expect(0, "levelhead up -d --yes");
+    let program = fs::read_link(format!("/proc/{}/exe", ada.driver_pid().unwrap())).unwrap();
+    assert_eq!(program.file_name(), newer.file_name());
+}
