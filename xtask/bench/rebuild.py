@@ -42,4 +42,4 @@ if __name__ == "__main__":
     trees = {commit: prepare(commit) for commit in EDITED}
     rounds = [[rebuild(commit, tree) for commit, tree in trees.items()] for _ in range(ROUNDS)]
     head, release = (statistics.median(times) for times in zip(*rounds))
-    print(f"| HEAD | 0c5449bb | Ratio |\n|---|---|---|\n| {head:.1f} s | {release:.1f} s | {head / release:.2f} |")
+    print(f"| HEAD | 0.1.1 | Ratio |\n|---|---|---|\n| {head:.1f} s | {release:.1f} s | {head / release:.2f} |")

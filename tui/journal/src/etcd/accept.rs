@@ -34,7 +34,7 @@ pub(crate) fn run(
             let message = "the hash does not match the current preview; nothing was changed";
             return Err(Failure::new(Exit::Stale, message).hint(again));
         }
-        // The files of release 0c5449bb change without a commit, so they may be newer even if the
+        // The files of release 0.1.1 change without a commit, so they may be newer even if the
         // copy is not. A machine that never led may lack files that etcd still has.
         let has_led = journal.paths.lock().exists();
         if (restore.is_copy_complete && has_led) || (is_local && !run.cluster.holds_journal()?) {
