@@ -76,21 +76,16 @@ impl StateRef<'_> {
         }
         let Edit::Counts { counts } = &change.edit else { return Ok(()) };
 
-        let mut wanted = counts.iter().filter(|(_, count)| **count > 0);
-        let first =
-            wanted.find_map(|(name, count)| Some((name, count, budget.expiry.groups.get(name)?)));
-        let Some((name, count, expired)) = first else { return Ok(()) };
-        let fewer = if *count < expired.count {
-            format!(
-                "; clearing brings back {} nodes, unless you scale it to 0 first",
-                expired.count
-            )
-        } else {
-            String::new()
-        };
-        let message =
-            format!("group `{name}` is expired: it reached {}{fewer}", expired.cause.as_str());
-        Err(with_hint(message, clear_command(is_spent)))
+        for (name, count) in counts {
+            let Some(expired) = budget.expiry.groups.get(name) else { continue };
+            // A lower count starts nothing. It is the count that a clear brings back.
+            if *count > 0 && *count >= expired.count {
+                let limit = expired.cause.as_str();
+                let message = format!("group `{name}` is expired: it reached {limit}");
+                return Err(with_hint(message, clear_command(is_spent)));
+            }
+        }
+        Ok(())
     }
 }
 

@@ -124,9 +124,10 @@ fn max_total_counts_time_without_a_driver_and_destroys_only_rented_nodes() {
     let up = world.expect(72, &UP);
     assert_has(&up.err, "gpu: expired: the run reached budget.max_total");
     assert_has(&up.err, "and has no nodes until `levelhead budget clear");
-    let scale = world.expect(71, &["scale", "gpu=1", "--file", "FILE", "--yes"]);
+    let scale = world.expect(71, &["scale", "gpu=2", "--file", "FILE", "--yes"]);
     assert_has(&scale.err, "group `gpu` is expired");
-    assert_has(&scale.err, "brings back 2 nodes, unless you scale it to 0 first");
+    let fewer = world.expect(72, &["scale", "gpu=1", "--file", "FILE", "--yes"]);
+    assert_has(&fewer.err, "and has no nodes until `levelhead budget clear");
     world.expect(71, &["budget", "clear", "--file", "FILE", "--yes"]);
     world.write(&body(1e6).replace("count = 2", "count = 3"));
     fs::copy(world.file(), world.dir().join("copy.toml")).unwrap();
