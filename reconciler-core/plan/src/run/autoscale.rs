@@ -119,7 +119,7 @@ impl<'a> Subject<'a> {
         let target = desired.with_count(&group.group, wanted);
         let placer = Placer::new(observed, &target);
         let mut hourly =
-            desired.budget().max_per_hour.map(|limit| (Rate::of(observed).total(), limit));
+            desired.budget().max_per_hour.map(|limit| (Rate::committed(observed), limit));
         let mut obstacle = |of: &RunNodeGroupSpec, index| {
             let slot = LogicalNodeId::new(of.group.clone(), index);
             let spec = match observed.record(&slot) {

@@ -20,6 +20,8 @@ pub struct Forecast {
     pub peak: Money,
     /// The number of rented leases after the plan whose price is not known.
     pub unpriced: u32,
+    /// The price after the plan, once the stopped machines run again.
+    committed: Money,
     /// The first group that rents at a provider without a highest price.
     unbounded: Option<(GroupId, ProviderName)>,
     /// True if the current round of the dry run rents a machine.
@@ -60,7 +62,7 @@ impl Forecast {
     #[doc(hidden)]
     pub fn observe(&mut self, state: &ClusterState) {
         if core::mem::take(&mut self.rents) {
-            self.peak = self.peak.max(Rate::of(state).total());
+            self.peak = self.peak.max(Rate::committed(state));
         }
     }
 
@@ -68,8 +70,16 @@ impl Forecast {
     #[must_use]
     pub fn finish(self, before: &ClusterState, after: &ClusterState) -> Self {
         let rate = Rate::of(after);
+        let committed = Rate::committed(after);
         let (before, after) = (Rate::of(before).total(), rate.total());
-        Self { before, after, peak: self.peak.max(after), unpriced: rate.unpriced, ..self }
+        Self {
+            before,
+            after,
+            peak: self.peak.max(after),
+            unpriced: rate.unpriced,
+            committed,
+            ..self
+        }
     }
 
     /// Checks the plan that leads from `base` to `target`.
@@ -87,7 +97,7 @@ impl Forecast {
         unchanged: impl FnOnce() -> Option<Self>,
     ) -> Result<(), OverBudget> {
         let Some(limit) = target.budget().max_per_hour else { return Ok(()) };
-        if self.peak <= limit && self.unbounded.is_none() {
+        if self.peak.max(self.committed) <= limit && self.unbounded.is_none() {
             return Ok(());
         }
         let is_kept = base.budget().max_per_hour.is_some_and(|before| before <= limit);
@@ -97,8 +107,8 @@ impl Forecast {
         {
             return Err(OverBudget::Unbounded(group, provider));
         }
-        if self.after > limit.max(unchanged.after) {
-            return Err(OverBudget::Afterwards(self.after, limit));
+        if self.committed > limit.max(unchanged.committed) {
+            return Err(OverBudget::Afterwards(self.committed, limit));
         }
         if self.peak > limit.max(unchanged.peak) {
             return Err(OverBudget::Meanwhile(self.peak, limit));

@@ -75,7 +75,7 @@ impl<'a> Gate<'a> {
         let Some(price) = price else {
             return Some(MoneyWait::NoPrice(attempt.spec.provider.clone()));
         };
-        let taken = self.taken.get_or_insert_with(|| Rate::of(self.state).total());
+        let taken = self.taken.get_or_insert_with(|| Rate::committed(self.state));
         if taken.plus(price) > limit {
             return Some(MoneyWait::HourlyLimit { taken: *taken, price, limit });
         }

@@ -33,6 +33,9 @@ pub struct Ledger {
     pub(super) closing: Vec<GroupId>,
     /// The number of resets that have been carried out.
     resets: u32,
+    /// When the spend was last reset.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reset_at: Option<Timestamp>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     restarts: Vec<Timestamp>,
 }
@@ -116,7 +119,18 @@ impl Ledger {
         let groups = repriced(&self.groups, elapsed, rate.groups);
         let orphans = repriced(&self.orphans, elapsed, rate.orphans);
         let restarts = state.restarts().to_vec();
-        Some(Self { at: now, groups, orphans, unpriced, started, closing, resets, restarts })
+        let reset_at = if resets == self.resets { self.reset_at } else { Some(now) };
+        Some(Self {
+            at: now,
+            groups,
+            orphans,
+            unpriced,
+            started,
+            closing,
+            resets,
+            reset_at,
+            restarts,
+        })
     }
 
     /// Subtracts the spend of machines that turn out to have been off. True if there was any.
@@ -129,7 +143,9 @@ impl Ledger {
         let elapsed = now.since(core::mem::replace(&mut self.at, now));
         let meters = self.groups.values_mut().chain(self.orphans.values_mut());
         meters.for_each(|meter| *meter = meter.after(elapsed));
-        for (group, per_hour, time) in refunds {
+        for (group, per_hour, off) in refunds {
+            // A reset has already removed the spend before it.
+            let time = off.end.since(off.start.max(self.reset_at.unwrap_or(Timestamp::ZERO)));
             let amount = Meter { per_hour, ..Meter::default() }.after(time).spent.micros();
             if let Some(Meter { spent, .. }) = self.groups.get_mut(&group) {
                 *spent = Money::from_micros(spent.micros().saturating_sub(amount));

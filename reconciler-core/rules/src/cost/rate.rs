@@ -60,6 +60,24 @@ impl Rate {
         self.groups.values().chain(self.orphans.values()).copied().sum()
     }
 
+    /// The price of the whole run once its stopped machines run again. `max_per_hour` applies to
+    /// this, since nothing holds back the start of a machine whose outputs must be fetched.
+    pub(crate) fn committed(state: &ClusterState) -> Money {
+        let mut total = Self::of(state).total();
+        if state.prices().providers.is_empty() {
+            return total;
+        }
+        let records = state.groups().flat_map(|(_, group)| group.records());
+        for record in records.filter(|record| record.is_machine_stopped() && record.may_own()) {
+            let prices = record.job().and_then(|job| job.stop).map(|stop| stop.prices);
+            if let Some((Some(running), Some(stopped))) = prices {
+                total = total
+                    .plus(Money::from_micros(running.micros().saturating_sub(stopped.micros())));
+            }
+        }
+        total
+    }
+
     fn known(&mut self, price: Option<Money>) -> Money {
         self.unpriced = self.unpriced.saturating_add(price.is_none().into());
         price.unwrap_or_default()

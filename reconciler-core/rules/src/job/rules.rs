@@ -36,7 +36,7 @@ pub fn concerned(observed: &ClusterState) -> impl Iterator<Item = &NodeRecord> {
             || group.records().next().is_some_and(|first| first.is_of_job())
     });
     let records = groups.flat_map(|group| group.records().map(AsRef::as_ref));
-    records.filter(|record| record.is_of_job() || record.has_machine())
+    records.filter(|record| record.is_of_job() || record.attempts().any(NodeRecord::has_machine))
 }
 
 pub fn decide(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> Vec<JobDecision> {

@@ -8,12 +8,13 @@ use super::{
     stages, transition::begin_delete,
 };
 use crate::{
-    desired::settings::job::JobTerms,
-    effect::OwnedLease,
+    desired::{GroupKind, settings::job::JobTerms},
+    effect::{FailureClass, OwnedLease},
     id::{AttemptId, LogicalNodeId, SessionId},
     money::Money,
     observed::{
-        ClusterState, DeleteReason, NodeRecord, NodeStage, ProviderMetadata, Remains,
+        AttemptSide, ClusterState, DeleteReason, FailureFacts, LeaseFacts, LeaseId, NodeRecord,
+        NodeStage, ProviderMetadata, Remains,
         node::job::{Fetched, Release, Roster, Setback, Stop},
     },
     redact::Redacted,
@@ -71,9 +72,9 @@ impl ClusterState {
             (change, stop)
         {
             let [running, stopped] = [prices.0, prices.1].map(|it| it.map_or(0, Money::micros));
-            let unnoticed = Millis::new(ago.get().saturating_sub(now.since(noticed_at).get()));
+            let stopped_at = Timestamp::from_millis(now.as_millis().saturating_sub(ago.get()));
             let saved = Money::from_micros(running.saturating_sub(stopped));
-            self.refunds.push((slot.group.clone(), saved, unnoticed));
+            self.refunds.push((slot.group.clone(), saved, stopped_at..noticed_at));
         }
         self.with(slot, attempt, now, |f| {
             let needs_lease = !matches!(
@@ -100,6 +101,7 @@ impl ClusterState {
             return;
         }
         let listed: BTreeMap<_, _> = owned.iter().map(|it| (&it.lease.id, &it.lease)).collect();
+        self.fail_stopped_candidates(round, &listed, now);
         let records = self.groups().flat_map(|(_, group)| group.records());
         let rented = records.filter(|it| it.spec.provider == round.provider && it.has_machine());
         for record in rented.cloned().collect::<Vec<_>>() {
@@ -108,7 +110,7 @@ impl ClusterState {
             let Some(seen) = listed.get(&lease.id) else {
                 let ended = job.and_then(|job| job.destroys_at).filter(|at| *at < round.asked_at);
                 if let Some((at, price)) = ended.filter(|_| is_complete).zip(lease.price()) {
-                    self.refunds.push((slot.group.clone(), price, now.since(at)));
+                    self.refunds.push((slot.group.clone(), price, at..now));
                     let _applied =
                         self.fold_job(slot, record.attempt, &JobChange::Armed(None), now);
                 }
@@ -127,6 +129,40 @@ impl ClusterState {
                     Verdict::Applied
                 });
             }
+        }
+    }
+
+    /// Only the machine of a slot's current attempt is started again. The candidate of a service has
+    /// nothing to keep, so it fails at once instead of stalling its update.
+    fn fail_stopped_candidates(
+        &mut self,
+        round: &ListingContext,
+        listed: &BTreeMap<&LeaseId, &LeaseFacts>,
+        now: Timestamp,
+    ) {
+        let records = self.groups().flat_map(|(_, group)| group.records());
+        let mut stopped = Vec::new();
+        for candidate in records.filter_map(|record| record.side(AttemptSide::Second)) {
+            let Some(lease) = candidate.stage.lease() else { continue };
+            let is_stopped = candidate.spec.provider == round.provider
+                && listed
+                    .get(&lease.id)
+                    .is_some_and(|seen| seen.handle.get(ProviderMetadata::STOPPED).is_some());
+            if is_stopped
+                && candidate.is_live()
+                && !candidate.is_open()
+                && candidate.policy.kind == GroupKind::Service
+            {
+                stopped.push((candidate.slot.clone(), lease.clone()));
+            }
+        }
+        for (slot, lease) in stopped {
+            let _applied = self.with_side(&slot, AttemptSide::Second, now, |f| {
+                let message = Redacted::new("its machine has stopped");
+                let failure = FailureFacts { at: now, class: FailureClass::Unavailable, message };
+                classify::fail(f, failure, Remains::Lease { lease });
+                Verdict::Applied
+            });
         }
     }
 }

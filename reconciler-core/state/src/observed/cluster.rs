@@ -70,7 +70,7 @@ pub struct ClusterState {
     pub(crate) restarts: Arc<Vec<Timestamp>>,
     pub(crate) outages: Arc<super::Outages>,
     /// The hourly prices and the times for which the ledger has counted a machine that was off.
-    pub(crate) refunds: Vec<(GroupId, crate::money::Money, crate::time::Millis)>,
+    pub(crate) refunds: Vec<(GroupId, crate::money::Money, core::ops::Range<Timestamp>)>,
     pub(crate) gauges: Arc<BTreeMap<GroupId, super::load::Gauge>>,
     pub(crate) gpus: Arc<BTreeMap<ProviderName, super::gpus::GpuProvider>>,
     /// The supply checks of the updates and restarts in progress.
