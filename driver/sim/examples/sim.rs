@@ -4,6 +4,7 @@ use std::{
     error::Error,
     fs,
     io::{self, Write as _},
+    ops::Range,
     path::{Path, PathBuf},
     process::ExitCode,
     time::{SystemTime, UNIX_EPOCH},
@@ -11,7 +12,8 @@ use std::{
 
 use driver_sim::{Script, play};
 
-const USAGE: &str = "usage: sim --seeds N | --fixed N | --seed S | --replay FILE";
+const USAGE: &str =
+    "usage: sim --seeds N | --fixed N | --range FIRST N | --seed S | --print S | --replay FILE";
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
@@ -19,7 +21,9 @@ fn main() -> ExitCode {
     let done = match args.as_slice() {
         ["--seeds", n] => n.parse().map_err(Into::into).and_then(fresh),
         ["--fixed", n] => n.parse().map_err(Into::into).and_then(|n| seeds(0..n)),
-        ["--seed", seed] => seed.parse().map_err(Into::into).and_then(|seed| seeds([seed])),
+        ["--range", first, n] => range(first, n),
+        ["--seed", seed] => seed.parse().map_err(Into::into).and_then(shrink),
+        ["--print", seed] => seed.parse().map_err(Into::into).and_then(print),
         ["--replay", file] => replay(Path::new(file)),
         _ => say(USAGE).map(|()| ExitCode::from(64)),
     };
@@ -44,18 +48,45 @@ fn fresh(n: u64) -> Done {
     seeds(first..first + n)
 }
 
-/// Runs seeds until one violates an invariant.
-fn seeds(seeds: impl IntoIterator<Item = u64>) -> Done {
-    let mut n = 0_u64;
+fn range(first: &str, n: &str) -> Done {
+    let first: u64 = first.parse()?;
+    seeds(first..first.saturating_add(n.parse()?))
+}
+
+/// Runs all of `seeds`, and lists those that violate an invariant.
+fn seeds(seeds: Range<u64>) -> Done {
+    let n = seeds.end - seeds.start;
+    let mut failed = 0_u64;
     for seed in seeds {
-        let script = Script::generate(seed);
-        n += 1;
-        if play(&script).broken.is_some() {
-            say(&format!("seed {seed} violates an invariant; shrinking its script"))?;
-            return show(&script.shrunk(), true);
+        if let Some(broken) = play(&Script::generate(seed)).broken {
+            failed += 1;
+            say(&format!(
+                "seed {seed} violates {} at {} ms: {}",
+                broken.law, broken.at, broken.why
+            ))?;
         }
     }
+    if failed > 0 {
+        say(&format!("{failed} of {n} seeds failed; `cargo xtask sim --seed S` shrinks one"))?;
+        return Ok(ExitCode::FAILURE);
+    }
     say(&format!("{n} seeds, no invariant violated"))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Runs one seed, and saves its shrunk script if it violates an invariant.
+fn shrink(seed: u64) -> Done {
+    let script = Script::generate(seed);
+    if play(&script).broken.is_none() {
+        say("no invariant violated")?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    say(&format!("seed {seed} violates an invariant; shrinking its script"))?;
+    show(&script.shrunk(), true)
+}
+
+fn print(seed: u64) -> Done {
+    say(Script::generate(seed).write().trim_end())?;
     Ok(ExitCode::SUCCESS)
 }
 
@@ -79,6 +110,10 @@ fn show(script: &Script, keep: bool) -> Done {
     }
     if let Some(broken) = outcome.broken {
         say(&format!("{} violated at {} ms: {}", broken.law, broken.at, broken.why))?;
+        return Ok(ExitCode::FAILURE);
+    }
+    if let Some(text) = script.first_missing(&outcome.trace) {
+        say(&format!("the trace lacks the expected text {text:?}"))?;
         return Ok(ExitCode::FAILURE);
     }
     say("no invariant violated")?;

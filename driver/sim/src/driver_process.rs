@@ -167,6 +167,7 @@ async fn stall(shared: &SharedSim, number: usize) {
 fn stepped(sim: &mut Simulation, number: usize, driver: &EventLoop) {
     let now = sim.now();
     sim.history.stepped(now);
+    sim.processes[number].has_listed = driver.first_round_over();
     registry::check(sim, &Event::Stepped { process: number, driver });
     if sim.broken.is_some() {
         // A spinning driver would keep the simulation from ending.

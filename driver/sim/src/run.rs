@@ -7,6 +7,7 @@ use super::{
     scenario::{event::Broken, model::Scenario, script::Script},
     simulation::SharedSim,
     supervisor::Supervisor,
+    world::machines,
 };
 
 /// The result of a simulation.
@@ -37,6 +38,7 @@ pub fn play(script: &Script) -> Outcome {
     let sim = runtime.block_on(async {
         let (notify_ended, ended) = unbounded_channel();
         let shared = SharedSim::new(script, notify_ended);
+        machines::watch(shared.clone());
         let mut supervisor = Supervisor::begin(&shared, &script.scenario, ended);
         if supervisor.play(script).await {
             liveness::play(&mut supervisor).await;

@@ -32,6 +32,7 @@ use super::{
     world::{
         attachments::Attachments,
         config::ConfigFile,
+        machines::Machines,
         resources::{Resource, Resources},
         signal::Signal,
     },
@@ -47,6 +48,8 @@ const CLOCK_READS_MAX: u32 = 20_000;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ProcessState {
     pub(crate) dead: bool,
+    /// True once it has listed every provider. It does nothing before that.
+    pub(crate) has_listed: bool,
     /// When its current stall ends, in simulated milliseconds.
     pub(crate) stalled_until: u64,
 }
@@ -57,8 +60,6 @@ pub(crate) struct RunStatus {
     /// When it was read, in simulated milliseconds.
     pub(crate) at: u64,
     pub(crate) state: Option<RunState>,
-    /// True if no work is in flight or waiting for a decision.
-    pub(crate) quiescent: bool,
     /// True if no timer is pending.
     pub(crate) idle: bool,
     /// Slots and groups on hold.
@@ -103,7 +104,6 @@ impl RunStatus {
             at: 0,
             blocked: blocked.map(|one| format!("{}: {}", one.id, one.why)).collect(),
             state: Some(state),
-            quiescent,
             idle: driver.controller().next_due().is_none() && cluster.missing().is_empty(),
             held: held(cluster),
             paused: paused.map(|(group, _)| group.to_string()).collect(),
@@ -150,6 +150,7 @@ pub(crate) struct Simulation {
     pub(crate) skew: i64,
     pub(crate) resources: Resources,
     pub(crate) attachments: Attachments,
+    pub(crate) machines: Machines,
     /// The durable content of the journal.
     pub(crate) disk: MemoryStore,
     /// When the current driver took over, in simulated milliseconds.
@@ -206,6 +207,7 @@ impl SharedSim {
             skew: 0,
             resources: Resources::default(),
             attachments: Attachments::default(),
+            machines: Machines::default(),
             disk: MemoryStore::new(),
             taken_at: 0,
             processes: Vec::new(),

@@ -84,6 +84,18 @@ pub enum Defect {
     FilesIgnored,
     /// A provider does not report the files of a node.
     FilesUnreported,
+    /// A provider reports twice a lease's price, so that a node waits for money that is there.
+    PriceOverstated,
+    /// A destroyed lease is only hidden, so that its group grows beyond its count.
+    LeaseLeaked,
+    /// A machine confirms its deadline without storing it.
+    DeadlineDropped,
+    /// A machine that is to stop at its deadline destroys itself.
+    DiskNotKept,
+    /// A provider reports a machine as stopped without stopping it.
+    StopFaked,
+    /// A provider does not report that a machine is stopped.
+    StopUnreported,
 }
 
 impl Defect {
@@ -120,6 +132,12 @@ impl Defect {
             Self::PortIgnored => "port-once-per-host",
             Self::FilesIgnored => "no-surge-over-data",
             Self::FilesUnreported => "stays-with-files",
+            Self::PriceOverstated => "converges",
+            Self::LeaseLeaked => "within-count",
+            Self::DeadlineDropped => "deadline-armed",
+            Self::DiskNotKept => "machine-keeps-outputs",
+            Self::StopFaked => "stuck-machine-stops",
+            Self::StopUnreported => "settled-services-run",
         }
     }
 }

@@ -18,6 +18,7 @@ use crate::{
     world::{
         config::{CRON, FIRST_MINUTE, RENTED},
         hosts::OWN,
+        machines::stop_after_ms,
         resources::Origin,
     },
 };
@@ -69,7 +70,10 @@ fn disrupts(life: &Life, old: &ClusterShape, new: &ClusterShape) -> bool {
 
 pub(crate) fn image_verified(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Entered(call) = event else { return Ok(()) };
-    let uses = matches!(call.kind, CommandKind::CreateLease | CommandKind::StartBootstrap);
+    // A rented machine has run its image since it was created.
+    let is_machine = call.provider == RENTED && stop_after_ms(sim).is_some();
+    let uses = call.kind == CommandKind::CreateLease
+        || (call.kind == CommandKind::StartBootstrap && !is_machine);
     let life = sim.truth.lives.get(&call.attempt.uuid).filter(|_| uses);
     let Some(image) = life.and_then(|life| life.spec.shape.image.clone()) else { return Ok(()) };
     let passed = sim.truth.verified.get(&(call.process, image));
@@ -154,9 +158,8 @@ pub(crate) fn canary_pauses(sim: &Simulation, event: &Event<'_>) -> CheckResult 
     each_replaced(sim, event, |old, wanted| {
         let (new, changed_at) = (new_nodes(sim, wanted), sim.truth.changed_at.get(&wanted.group));
         // Nodes from before the last edit may have been there when the update began.
-        let releases = sim.disk.shape().map(|row| &row.shape.origin().releases);
         let applies = wanted.group.as_str() == name
-            && releases.is_none_or(|it| it.rolled_back_from(&wanted.group).is_none())
+            && !sim.truth.rolled_back.contains(&wanted.group)
             && new.iter().all(|it| Some(&it.requested_at) >= changed_at);
         let is_candidate = new.iter().any(|life| life.slot == old.slot);
         unless(applies && !is_candidate && new.len() >= *nodes as usize, || {
@@ -218,7 +221,8 @@ pub(crate) fn failover_is_quiet(sim: &Simulation, event: &Event<'_>) -> CheckRes
         sim.disk.shape().is_some_and(|row| Some(row.shape.generation) == sim.truth.settled_at);
     // After a clock jump, the scheduled job may still be due.
     let is_due = sim.history.jumped && call.slot.group.as_str() == CRON;
-    unless(is_settled && !is_due, || {
+    let is_repair = sim.truth.disturbed.contains(&call.slot);
+    unless(is_settled && !is_due && !is_repair, || {
         format!("the new driver sends {} of {}", call.kind.as_str(), call.slot)
     })
 }

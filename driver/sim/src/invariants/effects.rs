@@ -172,17 +172,15 @@ pub(crate) fn within_count(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Some(call) = created(sim, event) else { return Ok(()) };
     let leases = sim.resources.leases.values();
     let of_group = leases.filter(|t| t.slot.group == call.slot.group && sim.truth.counts(t));
-    // The count may have changed since the intent was written, so allow the largest limit.
-    let since = sim
-        .history
-        .intents
-        .iter()
-        .filter(|it| it.step >= call.step && it.slot.group == call.slot.group);
-    let then = since.filter_map(|it| sim.history.bounds.get(&it.step)).copied().max().unwrap_or(0);
-    let shape = sim.disk.shape().map(|row| &row.shape);
-    let group = shape.and_then(|shape| shape.group(&call.slot.group));
-    let now = group.map_or(0, |g| g.count + g.policy.update.surge(g.count));
-    let (there, most) = (of_group.count(), then.max(now));
+    // A create that was decided later, under a higher count, may have overtaken this one.
+    let creates = sim.history.intents.iter().filter(|intent| {
+        intent.step >= call.step
+            && intent.slot.group == call.slot.group
+            && intent.action.kind() == CommandKind::CreateLease
+    });
+    let limits = creates.filter_map(|intent| sim.history.bounds.get(&intent.step));
+    let most = limits.copied().max().unwrap_or(0);
+    let there = of_group.count();
     unless(there > most as usize, || {
         format!("{} has {there} leases, limit {most}", call.slot.group)
     })

@@ -12,6 +12,7 @@ use crate::{
     world::{
         config::{HOURLY_DOLLARS, RENTED},
         resources::{Origin, Resource},
+        training::TRAIN,
     },
 };
 
@@ -21,7 +22,10 @@ const STEP_MS: u64 = 1_000;
 pub(crate) fn hourly_limit(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let limit = created(sim, event).filter(|call| call.provider == RENTED).and(sim.setup());
     let Some(limit) = limit.and_then(|setup| setup.max_per_hour) else { return Ok(()) };
-    let price = sim.truth.spend.leases * HOURLY_DOLLARS;
+    // A stopped machine may be started at any time.
+    let leases = sim.resources.leases.values();
+    let rented = leases.filter(|lease| lease.provider == RENTED && lease.origin == Origin::Ours);
+    let price = rented.count() as u64 * HOURLY_DOLLARS;
     unless(price > limit, || format!("the leases cost ${price} an hour, limit ${limit}"))
 }
 
@@ -41,6 +45,12 @@ pub(crate) fn spend_capped(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 pub(crate) fn ttl_ends(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let ttl = sim.setup().and_then(|setup| setup.ttl.as_ref()).filter(|_| !sim.history.jumped);
     let Some((name, seconds)) = ttl else { return Ok(()) };
+    // A job that may have succeeded in time gets to bring its outputs home. It must not run again.
+    let mut of_job =
+        sim.resources.leases.values().filter(|lease| lease.slot.group.as_str() == TRAIN);
+    if name == TRAIN && !matches!(event, Event::Waits) && of_job.all(|lease| lease.exit.is_some()) {
+        return Ok(());
+    }
     let first = sim.truth.first_lease.iter().find(|(group, _)| group.as_str() == name);
     // Once the group is emptied it has no first lease, and only its removal is left to check.
     let expired =
@@ -66,8 +76,13 @@ fn given_up(
     } else if let Event::Stepped { process, driver } = event {
         let shape = sim.disk.shape().filter(|_| sim.has_had_turn(*process, driver));
         shape.and_then(|row| leases.find(|lease| row.shape.wanted(&lease.slot).is_some()))
+    } else if matches!(event, Event::Waits) {
+        // Only a person gives up outputs that cannot be fetched. Their machine is stopped meanwhile.
+        leases.find(|lease| {
+            !(lease.is_stopped && sim.truth.training.unfetched.contains(&lease.attempt))
+        })
     } else {
-        leases.find(|_| matches!(event, Event::Waits))
+        None
     };
     left.map_or(Ok(()), |left| Err(format!("{} is kept, although {limit} was reached", left.slot)))
 }

@@ -2,14 +2,16 @@
 //!
 //! All faults stop. The run must then converge, or report a reason that an operator can resolve.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use checkpoint::store::ResourceStore as _;
-use driver_protocol::RunState;
-use reconciler_core::{desired::GroupKind, resource::ResourceRecord};
+use reconciler_core::{desired::GroupKind, id::GroupId, resource::ResourceRecord};
 use tokio::time::Instant;
 
-use super::registry;
+use super::{
+    registry,
+    room::{Shortage, shortage},
+};
 use crate::{
     scenario::{
         event::Event,
@@ -19,7 +21,6 @@ use crate::{
     },
     simulation::Simulation,
     supervisor::Supervisor,
-    world::hosts::HOSTS,
 };
 
 /// How long the run has to converge without help. It exceeds every policy deadline.
@@ -56,6 +57,7 @@ fn begin_failover(sim: &mut Simulation) -> bool {
         return false;
     }
     (sim.over, sim.truth.settled_at) = (false, sim.truth.last_settled);
+    sim.truth.disturbed.clear();
     sim.record_activity();
     true
 }
@@ -86,8 +88,8 @@ async fn settle(supervisor: &mut Supervisor) {
         return;
     }
     supervisor.shared.with(|sim| registry::check(sim, &Event::Waits));
-    for round in 0..ROUNDS {
-        supervisor.shared.with(|sim| lift_limits(sim, round));
+    for _ in 0..ROUNDS {
+        supervisor.shared.with(lift_limits);
         supervisor.shared.with(help);
         if run_round(supervisor).await {
             return;
@@ -130,6 +132,7 @@ fn heal(sim: &mut Simulation) {
     sim.resources.probe_faults.clear();
     sim.resources.down.clear();
     sim.resources.revoked.clear();
+    sim.machines.failing_until.clear();
     sim.crash_at = None;
     sim.takeover = None;
     sim.slow_write = None;
@@ -167,55 +170,83 @@ fn unblock_resources(sim: &mut Simulation) {
         known.existing.extend(known.vanished.take(&record.id));
     }
     let revise = Command::Plain(Input::Revise(ATTACHED_GROUP.to_owned(), 0));
-    sim.command(if sim.config.is_some() { Command::Up } else { revise });
-}
-
-/// Fails the simulation and returns true if the run is idle, has not converged and gives no reason.
-fn stuck(sim: &mut Simulation) -> bool {
-    let Some(status) = sim.status.clone() else { return false };
-    // A run that waits for room, money or the end of an expiry says that it is held.
-    let is_limited = sim.config.is_some() && status.state == Some(RunState::Held);
-    let is_explained = status.is_converged() || status.explained() || is_limited;
-    let stuck = status.quiescent && status.idle && !is_explained;
-    if stuck {
-        sim.fail(
-            "converges",
-            format!("the run is idle, has not converged and gives no reason: {status:?}"),
-        );
+    if sim.config.is_some() {
+        apply_file(sim);
+    } else {
+        sim.command(revise);
     }
-    stuck
 }
 
-/// Acts as an operator whose run does not fit its limits. If lifting them is not enough, the
-/// groups get smaller.
-fn lift_limits(sim: &mut Simulation, round: u32) {
-    let is_last_resort = round >= 3;
-    let is_down = sim.disk.shape().is_some_and(|row| row.shape.origin().down);
-    let Some(setup) = sim.setup().filter(|_| round <= 3 && !is_down) else { return };
-    let hosts = HOSTS.into_iter().filter(|_| setup.host_nodes.is_some());
-    let mut commands: Vec<_> = hosts.map(|(host, _)| Command::Uncordon(host.to_owned())).collect();
-    commands.extend([Command::Up, Command::ClearExpiry]);
-    let expired =
-        sim.disk.shape().map(|row| row.shape.budget().expiry.groups.clone()).unwrap_or_default();
+/// Fails the simulation and returns true if the run has not converged, and nothing accounts for that.
+fn stuck(sim: &mut Simulation) -> bool {
+    let Some(status) = &sim.status else { return false };
+    let is_limited = is_expired(sim) || shortage(sim).is_some();
+    if status.is_converged() || status.explained() || is_limited || has_parked_machine(sim) {
+        return false;
+    }
+    let why = format!("the run fits its limits and has no hold, but does not converge: {status:?}");
+    sim.fail("converges", why);
+    true
+}
+
+fn is_expired(sim: &Simulation) -> bool {
+    sim.disk.shape().is_some_and(|row| !row.shape.budget().expiry.groups.is_empty())
+}
+
+/// True if a driver has stopped a machine after its transfers failed. It tries again only hourly.
+fn has_parked_machine(sim: &Simulation) -> bool {
+    sim.machines.by_lease.values().any(|machine| machine.is_parked)
+}
+
+/// Acts as an operator whose run does not fit its limits. A run that fits gets no such help, which
+/// could end a deadlock.
+fn lift_limits(sim: &mut Simulation) {
+    match shortage(sim) {
+        Some(Shortage::Hosts(group)) if sim.truth.closed.is_empty() => remove_node(sim, &group),
+        Some(Shortage::Hosts(_)) => {
+            for host in sim.truth.closed.clone().into_keys() {
+                sim.command(Command::Uncordon(host));
+            }
+        }
+        Some(Shortage::Money) => remove_budget(sim),
+        None if is_expired(sim) => remove_budget(sim),
+        None if has_parked_machine(sim) => apply_file(sim),
+        None => {}
+    }
+}
+
+/// The count of each group, or the one that it gets back after its expiry.
+fn counts(sim: &Simulation) -> BTreeMap<GroupId, u32> {
+    sim.disk.shape().map(|row| row.shape.without_expiry().counts()).unwrap_or_default()
+}
+
+fn remove_node(sim: &mut Simulation, group: &GroupId) {
+    if let Some(count) = counts(sim).get(group) {
+        sim.request(Input::Scale(group.to_string(), count.saturating_sub(1)));
+    }
+}
+
+fn remove_budget(sim: &mut Simulation) {
+    if let Some(config) = &mut sim.config {
+        config.setup.max_per_hour = None;
+        config.setup.max_total = None;
+        config.setup.ttl = None;
+    }
+    apply_file(sim);
+    sim.command(Command::ClearExpiry);
+}
+
+/// Runs `up`, with the live counts in the file.
+fn apply_file(sim: &mut Simulation) {
+    let counts = counts(sim);
     sim.edit_config(|config| {
-        let setup = &mut config.setup;
-        (setup.max_per_hour, setup.max_total, setup.ttl) = (None, None, None);
-        for (group, _) in &mut config.groups {
-            if is_last_resort || setup.writer.as_ref() == Some(&group.name) {
-                group.count = group.count.min(1);
-                let scale = |count| Command::Plain(Input::Scale(group.name.clone(), count));
-                if expired.keys().any(|name| name.as_str() == group.name) {
-                    commands.insert(0, scale(0));
-                    commands.push(scale(group.count));
-                } else {
-                    commands.insert(0, scale(group.count));
-                }
+        for (name, count) in counts {
+            if let Some((group, _)) = config.group_mut(name.as_str()) {
+                group.count = count;
             }
         }
     });
-    for command in commands {
-        sim.command(command);
-    }
+    sim.command(Command::Up);
 }
 
 /// Acts as an operator: releases holds, resumes updates, starts stopped groups and removes orphans.

@@ -39,7 +39,7 @@ impl fmt::Debug for Invariant {
     }
 }
 
-const fn invariant(
+pub(super) const fn invariant(
     name: &'static str,
     cites: &'static str,
     says: &'static str,
@@ -461,7 +461,9 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
         None => list.iter().find_map(broken),
         Some(defect) => list.iter().find(|it| it.name == defect.invariant()).and_then(broken),
     };
-    if let Some((invariant, why)) = lists.into_iter().chain([of_releases]).find_map(find) {
+    if let Some((invariant, why)) =
+        lists.into_iter().chain([of_releases, &super::machines::INVARIANTS]).find_map(find)
+    {
         sim.fail(invariant, why);
     }
 }

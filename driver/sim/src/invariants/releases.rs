@@ -61,22 +61,26 @@ pub(crate) fn rollback_restores(sim: &Simulation, event: &Event<'_>) -> CheckRes
 
 /// True if the last release of `group` is a person's rollback, and none has changed `job` since.
 pub(super) fn went_back_without(sim: &Simulation, group: &GroupId, job: &GroupId) -> bool {
-    let Some(row) = sim.disk.shape() else { return false };
     let last =
         |name| sim.truth.releases.windows(2).rposition(|it| it[0].get(name) != it[1].get(name));
-    row.shape.origin().releases.rolled_back_from(group).is_some() && last(job) < last(group)
+    sim.truth.rolled_back.contains(group) && last(job) < last(group)
 }
 
 pub(crate) fn rollback_unblocks(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Stepped { driver, .. } = event else { return Ok(()) };
     let (cluster, shape) = (driver.controller().cluster(), driver.controller().shape());
     let is_stored = sim.disk.shape().is_some_and(|row| row.shape.generation == shape.generation);
-    shape.groups().filter(|_| is_stored).try_for_each(|group| {
-        held_back(cluster, shape, group).iter().try_for_each(|lack| {
-            let has_failed = lack.condition == GateCondition::Completed && lack.held > 0;
-            unless(has_failed && went_back_without(sim, &group.group, &lack.group), || {
-                format!("{} was rolled back, but waits for {lack}", group.group)
+    if !is_stored {
+        return Ok(());
+    }
+    shape.groups().filter(|group| sim.truth.rolled_back.contains(&group.group)).try_for_each(
+        |group| {
+            held_back(cluster, shape, group).iter().try_for_each(|lack| {
+                let has_failed = lack.condition == GateCondition::Completed && lack.held > 0;
+                unless(has_failed && went_back_without(sim, &group.group, &lack.group), || {
+                    format!("{} was rolled back, but waits for {lack}", group.group)
+                })
             })
-        })
-    })
+        },
+    )
 }

@@ -8,7 +8,7 @@ use std::{
     sync::Arc,
 };
 
-use checkpoint::model::record::RecordWrite;
+use checkpoint::model::record::{RecordWrite, ShapeSource};
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec, Scheduled},
     effect::{CommandKind, FailureClass, NodeRequest},
@@ -71,7 +71,9 @@ pub(crate) struct Spend {
     lease_ms: u64,
     at: u64,
     /// The rented leases since then.
-    pub(crate) leases: u64,
+    leases: u64,
+    /// The part of the rented time that a driver cannot know of.
+    pub(crate) unseen_ms: u64,
     /// When the spend reached `max_total`, or will at this rate.
     pub(crate) ends_at: Option<u64>,
 }
@@ -115,6 +117,10 @@ pub(crate) struct Truth {
     pub(crate) last_settled: Option<Generation>,
     /// The generation in which the run had settled before its last failover.
     pub(crate) settled_at: Option<Generation>,
+    /// The slots that a late effect has changed since then.
+    pub(crate) disturbed: BTreeSet<LogicalNodeId>,
+    /// The groups whose last change of revision was an operator's rollback.
+    pub(crate) rolled_back: BTreeSet<GroupId>,
     /// The last command that was answered before it could be stored, with the generation then.
     pub(crate) unstored: Option<(Generation, Command)>,
 }
@@ -196,8 +202,7 @@ pub(crate) fn healthy(sim: &Simulation, attempt: Uuid) -> Option<&Life> {
 /// Records an effect that was applied.
 pub(crate) fn applied(sim: &mut Simulation, call: &Call, is_new: bool) {
     if call.deadline < sim.now() {
-        // A late effect unsettles the run, also after its failover.
-        sim.truth.settled_at = None;
+        sim.truth.disturbed.insert(call.slot.clone());
     }
     let is_faked = sim.defect == Some(Defect::StartFaked) && call.provider == RENTED;
     if call.kind == CommandKind::StartBootstrap && !is_faked {
@@ -220,16 +225,15 @@ pub(crate) fn applied(sim: &mut Simulation, call: &Call, is_new: bool) {
 pub(crate) fn count_spend(sim: &mut Simulation) {
     let Some(cap) = sim.setup().map(|setup| setup.max_total) else { return };
     let (now, leases) = (sim.now(), sim.resources.leases.values());
-    let leases =
-        leases.filter(|it| it.provider == RENTED && it.origin == Origin::Ours).count() as u64;
+    let leases = leases.filter(|lease| lease.is_billed()).count() as u64;
     let last = &sim.truth.spend;
     let lease_ms = last.lease_ms + last.leases * (now - last.at);
     let ends_at = cap.and_then(|cap| {
-        let left = (cap * LEASE_MS_PER_DOLLAR).saturating_sub(lease_ms);
+        let left = (cap * LEASE_MS_PER_DOLLAR + last.unseen_ms).saturating_sub(lease_ms);
         let reached = last.ends_at.filter(|at| *at <= now);
         reached.or_else(|| (leases > 0).then(|| now + left.div_ceil(leases)))
     });
-    sim.truth.spend = Spend { lease_ms, at: now, leases, ends_at };
+    sim.truth.spend = Spend { lease_ms, at: now, leases, ends_at, ..*last };
 }
 
 /// Records that a host has gone down.
@@ -303,6 +307,12 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
     }
     for write in &written.commit.records {
         let RecordWrite::Put(record) = write else { continue };
+        // The `ttl` of a job ends with its last machine.
+        let mut peers = sim.disk.records().filter(|peer| peer.slot.group == record.slot.group);
+        if record.is_released() && peers.all(|peer| peer.is_released()) {
+            sim.truth.first_lease.remove(&record.slot.group);
+        }
+        drop(peers);
         for old in record.left_behind() {
             sim.truth.update(old.attempt.uuid, |life| life.was_left_behind = true);
         }
@@ -359,12 +369,26 @@ fn fired(sim: &mut Simulation, written: &Written<'_>, shape: &ClusterShape) {
     sim.truth.is_firing &= group.count_on() > 0;
 }
 
+fn is_rollback(sim: &Simulation, written: &Written<'_>) -> bool {
+    let by_operator =
+        written.commit.shape.as_ref().is_some_and(|row| row.source == ShapeSource::Cli);
+    by_operator
+        && commands_of(sim, written).any(|command| {
+            matches!(command, Command::Restore(_) | Command::Plain(Input::Rollback(_)))
+        })
+}
+
 fn reshaped(sim: &mut Simulation, written: &Written<'_>, shape: &ClusterShape) {
     let now = sim.now();
     for group in shape.groups() {
         let (name, old) = (&group.group, written.shape.and_then(|old| old.group(&group.group)));
         if old.is_none_or(|old| old.revision != group.revision) {
             sim.truth.revised_at.insert(name.clone(), written.commit.at);
+            if is_rollback(sim, written) {
+                sim.truth.rolled_back.insert(name.clone());
+            } else {
+                sim.truth.rolled_back.remove(name);
+            }
         }
         if old.is_none_or(|old| {
             (old.count, old.revision, &old.power) != (group.count, group.revision, &group.power)

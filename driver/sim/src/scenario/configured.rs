@@ -6,10 +6,10 @@ use super::{
     generate::{LENGTH_MS, generate, small},
     model::{CrashPoint, Group, Input, Timed},
     rng::Rng,
-    script::{Action, Command, Schedule, Script, Setup},
+    script::{Action, Command, MachineCall, Schedule, Script, Setup},
 };
 use crate::world::{
-    config::{CRON, HOURLY_DOLLARS},
+    config::{CRON, HOURLY_DOLLARS, RENTED},
     hosts::HOSTS,
     training::TRAIN,
 };
@@ -45,6 +45,13 @@ impl Script {
         setup.canary = watched.filter(|_| rng.one_in(3)).map(|it| (it.name.clone(), 1));
         let surging = groups.iter().find(|it| it.kind == GroupKind::Service && it.surge == 1);
         setup.keeps_files = surging.filter(|_| rng.one_in(2)).map(|it| it.name.clone());
+        rent_machines(
+            &mut setup,
+            groups,
+            inputs,
+            &mut script.actions,
+            &mut Rng::new(seed, "machines"),
+        );
         inputs.sort_by_key(|timed| timed.at);
         script.actions.sort_by_key(|(at, _)| *at);
         Self { setup: Some(setup), ..script }
@@ -159,6 +166,38 @@ fn train(setup: &mut Setup, inputs: &mut Vec<Timed>, rng: &mut Rng) {
             _ => Input::Exit(slot, rng.one_in(2).into()),
         };
         inputs.push(Timed { at: rng.below(LENGTH_MS), input });
+    }
+}
+
+/// Gives some scripts that rent machines that end themselves, long times without a driver, and
+/// calls to those machines that fail.
+fn rent_machines(
+    setup: &mut Setup,
+    groups: &[Group],
+    inputs: &mut Vec<Timed>,
+    actions: &mut Vec<(u64, Action)>,
+    rng: &mut Rng,
+) {
+    let trains = setup.training.as_ref().is_some_and(|(provider, _)| provider == RENTED);
+    let rents = trains || groups.iter().any(|group| group.provider == RENTED);
+    if !rents || !rng.one_in(2) {
+        return;
+    }
+    setup.stop_after = Some(*rng.pick(&[60, 120]));
+    if trains && setup.ttl.is_none() && rng.one_in(3) {
+        setup.ttl = Some((TRAIN.to_owned(), rng.between(30, 240)));
+    }
+    for _ in 0..rng.between(1, 2) {
+        // A driver that goes just after another input leaves that work half done.
+        let at = if inputs.is_empty() { 0 } else { rng.pick(inputs).at };
+        let input = Input::Crash(CrashPoint::Now, rng.between(30_000, 200_000));
+        inputs.push(Timed { at: at + rng.below(8_000), input });
+    }
+    for call in [MachineCall::Start, MachineCall::Stop, MachineCall::Limit, MachineCall::Transfer] {
+        if rng.one_in(2) {
+            let action = Action::MachinesFail(call, rng.between(5_000, 200_000));
+            actions.push((rng.below(LENGTH_MS), action));
+        }
     }
 }
 

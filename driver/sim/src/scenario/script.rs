@@ -1,6 +1,7 @@
 //! A script: a [`Scenario`], and everything that its released types have no room for.
 //!
-//! The text is that of the scenario, followed by a line for the setup, the defect and each action.
+//! The text is that of the scenario, followed by a line for the setup, the defect, each action
+//! and each expectation.
 
 use reconciler_core::id::LogicalNodeId;
 use serde::{Deserialize, Serialize};
@@ -18,6 +19,8 @@ pub struct Script {
     pub defect: Option<Defect>,
     /// The actions with their times in milliseconds, in time order.
     pub actions: Vec<(u64, Action)>,
+    /// Texts that the trace has in this order, if the script still reaches the situation it is for.
+    pub expected: Vec<String>,
 }
 
 /// The rules and limits of a run. Invariants read them here, and never from the driver's shape.
@@ -58,6 +61,9 @@ pub struct Setup {
     pub canary: Option<(String, u32)>,
     /// A group that surges only by default, as behind a service. Its odd slots have files.
     pub keeps_files: Option<String>,
+    /// Makes each lease of `rented` a machine that ends itself at its deadline, and stops after this
+    /// many seconds without a workload and a driver.
+    pub stop_after: Option<u64>,
 }
 
 impl Setup {
@@ -93,8 +99,20 @@ pub enum Action {
     Approve(u32),
     /// The driver gets a reading of the group with `autoscale`, or fails to.
     Load(Option<u32>),
+    /// All calls of one kind to rented machines fail for this many milliseconds.
+    MachinesFail(MachineCall, u64),
     /// An operator gives a command.
     Command(Command),
+}
+
+/// A call to a rented machine that is no step of its node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum MachineCall {
+    Start,
+    Stop,
+    Limit,
+    Transfer,
 }
 
 /// A command of an operator.
@@ -129,11 +147,12 @@ enum Line {
     Setup(Box<Setup>),
     Defect(Defect),
     Action(u64, Action),
+    Expect(String),
 }
 
 impl From<Scenario> for Script {
     fn from(scenario: Scenario) -> Self {
-        Self { scenario, setup: None, defect: None, actions: Vec::new() }
+        Self { scenario, setup: None, defect: None, actions: Vec::new(), expected: Vec::new() }
     }
 }
 
@@ -142,7 +161,7 @@ impl Script {
     pub fn read(text: &str) -> Result<Self, ScenarioError> {
         let is_own = |text: &&str| {
             let value: serde_json::Value = serde_json::from_str(text).unwrap_or_default();
-            ["setup", "defect", "action"].iter().any(|key| value.get(key).is_some())
+            ["setup", "defect", "action", "expect"].iter().any(|key| value.get(key).is_some())
         };
         // Empty lines keep the numbers of the others.
         let plain: Vec<_> = text.lines().map(|it| if is_own(&it) { "" } else { it }).collect();
@@ -154,6 +173,7 @@ impl Script {
                 Line::Setup(setup) => script.setup = Some(*setup),
                 Line::Defect(defect) => script.defect = Some(defect),
                 Line::Action(at, action) => script.actions.push((at, action)),
+                Line::Expect(text) => script.expected.push(text),
             }
         }
         Ok(script)
@@ -161,10 +181,21 @@ impl Script {
 
     /// Serializes the script in the format that [`Script::read`] parses.
     pub fn write(&self) -> String {
-        let Self { scenario, setup, defect, actions } = self.clone();
+        let Self { scenario, setup, defect, actions, expected } = self.clone();
         let actions = actions.into_iter().map(|(at, action)| Line::Action(at, action));
         let lines =
             setup.map(Box::new).map(Line::Setup).into_iter().chain(defect.map(Line::Defect));
-        lines.chain(actions).fold(scenario.write(), |text, own| text + &line(&own))
+        let lines = lines.chain(actions).chain(expected.into_iter().map(Line::Expect));
+        lines.fold(scenario.write(), |text, own| text + &line(&own))
+    }
+
+    /// The first expected text that `trace` does not have after the ones before it.
+    pub fn first_missing(&self, mut trace: &str) -> Option<&str> {
+        // tidy: reads the trace of a simulation
+        for text in &self.expected {
+            let Some((_, rest)) = trace.split_once(text) else { return Some(text) };
+            trace = rest;
+        }
+        None
     }
 }

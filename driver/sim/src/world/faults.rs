@@ -89,6 +89,7 @@ fn foreign(sim: &mut Simulation, group: &str, index: u32) {
         exit: None,
         visible_at: 0,
         origin: Origin::Foreign,
+        is_stopped: false,
         handle: ProviderMetadata::default(),
     };
     sim.resources.leases.insert(format!("foreign-{group}-{index}"), resource);
@@ -105,6 +106,10 @@ pub(crate) fn act(sim: &mut Simulation, action: &Action) {
         Action::HostUp(host) => drop(sim.resources.down.remove(host)),
         Action::Revoke(revision) => drop(sim.resources.revoked.insert(image(*revision))),
         Action::Approve(revision) => drop(sim.resources.revoked.remove(&image(*revision))),
+        Action::MachinesFail(call, length) => {
+            let until = sim.now().saturating_add(*length);
+            sim.machines.failing_until.insert(*call, until);
+        }
         Action::Command(command) => return sim.command(command.clone()),
     }
     sim.record_activity();

@@ -6,6 +6,7 @@ pub(crate) mod effect;
 pub(crate) mod faults;
 pub(crate) mod hosts;
 pub(crate) mod images;
+pub(crate) mod machines;
 mod observation;
 pub(crate) mod operator;
 pub(crate) mod provider;

@@ -11,7 +11,7 @@ use std::{
 
 use executor_plugin::{
     Abilities, BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, ProbeCall, Provider,
-    ResourceHandler, SessionObservation, SessionSink, Sites, StartRequest,
+    RentedMachines, ResourceHandler, SessionObservation, SessionSink, Sites, StartRequest,
 };
 use reconciler_core::{
     cost::Money,
@@ -30,6 +30,7 @@ use super::{
     effect::{ApplyContext, Target},
     faults::answer,
     hosts::{OWN, SimHosts},
+    machines::{SimMachines, stop_after_ms},
     observation::{inspect_attempt, listing},
     resources::{
         Origin, Resource, Resources, doubt, endpoint, handle, lease_id, refusal, session_of,
@@ -53,6 +54,8 @@ pub(crate) struct SimProvider {
     handler: SimHandler,
     /// Set for the provider that has hosts.
     hosts: Option<SimHosts>,
+    /// Set if its leases are machines that can stop.
+    machines: Option<SimMachines>,
     defect: Option<Defect>,
 }
 
@@ -79,7 +82,9 @@ impl SimProvider {
         let handler = SimHandler { shared: shared.clone(), process };
         let hosts =
             (name == OWN).then(|| SimHosts { shared: shared.clone(), located: Mutex::default() });
-        Self { shared, process, name, capabilities, handler, hosts, defect }
+        let has_machines = name == RENTED && shared.with(|sim| stop_after_ms(sim)).is_some();
+        let machines = has_machines.then(|| SimMachines { shared: shared.clone(), process });
+        Self { shared, process, name, capabilities, handler, hosts, machines, defect }
     }
 
     /// The facts of a new lease for `request`.
@@ -87,10 +92,16 @@ impl SimProvider {
         let site = request.spec.site().map(|site| (ProviderMetadata::SITE.into(), site.into()));
         let mut facts = site.into_iter().collect();
         if self.name == RENTED {
-            let dollar =
-                if self.defect == Some(Defect::PriceUnderstated) { 100_000 } else { 1_000_000 };
+            let dollar = match self.defect {
+                Some(Defect::PriceUnderstated) => 100_000,
+                Some(Defect::PriceOverstated) => 2_000_000,
+                _ => 1_000_000,
+            };
             Money::from_micros(HOURLY_DOLLARS * dollar).store_as_price(&mut facts);
-            if request.slot.group.as_str() == super::training::TRAIN {
+            if self.machines.is_some() {
+                facts.insert(ProviderMetadata::STOPPABLE.into(), "true".into());
+            }
+            if self.machines.is_some() || request.slot.group.as_str() == super::training::TRAIN {
                 facts.insert(ProviderMetadata::RESTARTS_IN_PLACE.into(), "2".into());
             }
         }
@@ -119,6 +130,19 @@ impl SimProvider {
                 return Err(refusal(FailureClass::Unavailable));
             }
             fenced(resources, context)?;
+            // These need a login. A failed stop is ambiguous, as on a real machine.
+            let lease = resources.leases.get(&lease_id(ctx.attempt.uuid));
+            if lease.is_some_and(|lease| lease.is_stopped) {
+                match kind {
+                    CommandKind::CancelBootstrap => return Err(doubt()),
+                    CommandKind::StartBootstrap | CommandKind::BootstrapConvergenceObserved => {
+                        return Err(refusal(FailureClass::Unavailable));
+                    }
+                    CommandKind::CreateLease
+                    | CommandKind::LookupEndpoint
+                    | CommandKind::DestroyLease => {}
+                }
+            }
             act(resources, context)
         };
         let at = turn.call;
@@ -188,6 +212,7 @@ fn create(
         exit: None,
         visible_at: context.now + context.hidden_ms,
         origin: if context.known { Origin::Ours } else { Origin::Stray },
+        is_stopped: false,
         handle,
     });
     Leased { lease: resource.facts(&id), endpoint: None }
@@ -200,7 +225,8 @@ impl Provider for SimProvider {
 
     fn abilities(&self) -> Abilities<'_> {
         let hosts = self.hosts.as_ref().map(|hosts| hosts as &dyn Sites);
-        Abilities { hosts, ..Abilities::default() }
+        let machines = self.machines.as_ref().map(|machines| machines as &dyn RentedMachines);
+        Abilities { hosts, machines, ..Abilities::default() }
     }
 
     fn resource_handler(&self, _kind: ResourceKind) -> Option<&dyn ResourceHandler> {
@@ -235,7 +261,9 @@ impl Provider for SimProvider {
             || None,
             |resources, context| {
                 let resource = resources.leases.get(lease.id.as_str());
-                match resource.filter(|resource| resource.visible_at <= context.now) {
+                match resource
+                    .filter(|resource| resource.visible_at <= context.now && !resource.is_stopped)
+                {
                     Some(_) => Ok(Some(endpoint())),
                     None if resources.leases.contains_key(lease.id.as_str()) => Ok(None),
                     None => Err(refusal(FailureClass::NotFound)),
@@ -285,7 +313,9 @@ impl Provider for SimProvider {
             || (),
             |resources, _| {
                 let gone = resources.leases.remove(lease.id.as_str());
-                if let Some(gone) = gone.filter(|_| self.defect == Some(Defect::DestroyFaked)) {
+                if let Some(gone) = gone
+                    && matches!(self.defect, Some(Defect::DestroyFaked | Defect::LeaseLeaked))
+                {
                     let hidden = Resource { visible_at: u64::MAX, ..gone };
                     resources.leases.insert(lease.id.to_string(), hidden);
                 }

@@ -12,7 +12,7 @@ use reconciler_core::{
     redact::Redacted,
 };
 
-use super::signal::Signal;
+use super::{config::RENTED, signal::Signal};
 use crate::scenario::model::{EffectFault, ListingFault};
 
 /// A probe fault of a slot's workloads.
@@ -49,6 +49,8 @@ pub(crate) struct Resource {
     /// When it appears in listings and inspections, in simulated milliseconds.
     pub(crate) visible_at: u64,
     pub(crate) origin: Origin,
+    /// True for a rented machine that is off, and keeps its disk.
+    pub(crate) is_stopped: bool,
     /// The facts that the provider reports with the lease: its host and its price.
     pub(crate) handle: ProviderMetadata,
 }
@@ -56,6 +58,7 @@ pub(crate) struct Resource {
 impl Resource {
     pub(crate) fn workload(&self) -> WorkloadState {
         match (self.session, &self.exit) {
+            _ if self.is_stopped => WorkloadState::Unknown,
             (None, _) => WorkloadState::Absent,
             (Some(_), Some(status)) => {
                 WorkloadState::Exited { status: status.clone(), tail: Redacted::default() }
@@ -66,6 +69,11 @@ impl Resource {
 
     pub(crate) const fn runs(&self) -> bool {
         self.session.is_some() && self.exit.is_none()
+    }
+
+    /// True if it costs the full hourly price, and a driver can know that.
+    pub(crate) fn is_billed(&self) -> bool {
+        self.provider == RENTED && self.origin == Origin::Ours && !self.is_stopped
     }
 
     pub(crate) fn facts(&self, id: &str) -> LeaseFacts {

@@ -8,9 +8,10 @@ use reconciler_core::{
     job::{Chore, JobChange},
 };
 
+use super::machines::fails;
 use crate::{
     Defect,
-    scenario::{model::Group, rng::Rng},
+    scenario::{model::Group, rng::Rng, script::MachineCall},
     simulation::{SharedSim, Simulation},
 };
 
@@ -39,8 +40,16 @@ pub(crate) fn transport(shared: SharedSim) -> Transport {
 }
 
 fn finish(sim: &mut Simulation, transfer: &Transfer, breaks: bool) -> Result<JobChange, String> {
-    let lease = sim.resources.leases.get(transfer.node.lease.id.as_str());
-    let lease = lease.filter(|it| !breaks && !sim.resources.is_down(it.host()));
+    let id = transfer.node.lease.id.as_str();
+    let mut breaks = breaks;
+    let is_cut_off = fails(sim, MachineCall::Transfer);
+    if let Some(machine) = sim.machines.by_lease.get_mut(id) {
+        breaks |= is_cut_off;
+        machine.is_transfer_failing = breaks && transfer.chore != Chore::Fetch(None);
+    }
+    let lease = sim.resources.leases.get(id);
+    let lease =
+        lease.filter(|lease| !breaks && !lease.is_stopped && !sim.resources.is_down(lease.host()));
     let lease = lease.ok_or("the transfer broke off")?;
     let Chore::Fetch(before) = transfer.chore else { return Ok(JobChange::Prepared) };
     // The driver may have been told that a running workload has ended.

@@ -153,6 +153,37 @@ fn defects_of_jobs_are_found() {
 }
 
 #[test]
+fn a_wait_for_a_limit_that_is_not_reached_does_not_converge() {
+    let two = json!({"provider": "rented", "count": 2});
+    let steps = json!([[20, {"vanish": "web-0"}]]);
+    assert_found("price-overstated", script(&two, &json!({"max-per-hour": 72}), &steps));
+}
+
+#[test]
+fn an_earlier_count_does_not_excuse_a_lease_too_many() {
+    let steps = json!([[20, {"scale": ["web", 1]}], [40, {"vanish": "web-0"}]]);
+    assert_found("lease-leaked", script(&json!({"count": 2}), &json!({}), &steps));
+}
+
+#[test]
+fn defects_of_machines_are_found() {
+    let rented = json!({"provider": "rented"});
+    let away = json!([[50, {"crash": ["now", 200_000]}], [300, "blind-look"]]);
+    let setup = json!({"stop-after": 60, "ttl": ["web", 100]});
+    assert_found("deadline-dropped", script(&rented, &setup, &away));
+    let setup = json!({"stop-after": 60, "training": ["rented", 1], "ttl": ["train", 100]});
+    assert_found("disk-not-kept", script(&json!({}), &setup, &away));
+
+    let setup = json!({"stop-after": 60, "training": ["rented", 1]});
+    let steps = json!([
+        [30, {"machines-fail": ["transfer", 200_000]}], [31, {"exit": ["train-0", 0]}], [200, "blind-look"]
+    ]);
+    assert_found("stop-faked", script(&json!({}), &setup, &steps));
+    let steps = json!([[50, {"crash": ["now", 100_000]}], [51, {"exit": ["web-0", 1]}]]);
+    assert_found("stop-unreported", script(&rented, &json!({"stop-after": 60}), &steps));
+}
+
+#[test]
 fn defects_of_changes_are_found() {
     let (plain, supply) = (json!({}), json!({"supply": true}));
     let steps = json!([[90, {"revise": ["web", 1]}], [100, crash()]]);

@@ -84,12 +84,6 @@ fn driver_outlasts_a_full_disk() {
     }
 }
 
-/// This seed stalls a driver while a step is ambiguous.
-#[test]
-fn deadlines_that_move_after_a_stall_are_journaled() {
-    assert_eq!(run(&generate(1_798_233_462_004)).broken, None);
-}
-
 /// Starts from `PROPTEST_RNG_SEED` if it is set, and otherwise from the current time.
 #[test]
 fn invariants_hold_for_fresh_seeds() {
@@ -125,34 +119,4 @@ fn groups_that_restart_together_keep_their_order() {
     let groups = vec![group("db", None), group("web", Some("db"))];
     let outcome = run(&Scenario { seed: 1, bug: None, groups, inputs });
     assert!(outcome.broken.is_none(), "{:?}", outcome.broken);
-}
-
-/// This seed scales down a group that starts together, while other effects delay the stops.
-#[test]
-fn smaller_group_starts_after_its_old_ranks_have_stopped() {
-    assert_invariants([1_798_455_553_277_142]);
-}
-
-/// This seed loses the host of a job that is being stopped, and gets it back after the replacement.
-#[test]
-fn old_copy_of_a_job_does_not_wait_for_a_fetch() {
-    assert_invariants([1_798_459_198_281_112]);
-}
-
-/// This seed rolls back an update that dropped a shared volume, which stays undeclared.
-#[test]
-fn volume_is_still_shared_after_a_rollback() {
-    assert_invariants([1_798_459_199_283_015]);
-}
-
-/// In these seeds a host goes down between the failure of a node and its destruction.
-#[test]
-fn failed_node_on_a_lost_host_uses_the_restart_budget() {
-    assert_invariants([576, 1_264]);
-}
-
-/// In these seeds a host is down during an update, a migration and the confirmation of a start.
-#[test]
-fn old_copies_are_settled_when_their_host_returns() {
-    assert_invariants([266, 724, 1_014]);
 }

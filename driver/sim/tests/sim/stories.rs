@@ -4,15 +4,19 @@
 
 use std::fs;
 
-use driver_sim::{Script, play};
+use driver_sim::{Outcome, Script, play};
 
 #[test]
-fn invariants_hold_for_saved_scripts() {
+fn saved_scripts_reach_their_situation_and_keep_the_invariants() {
     let folder = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/sim/stories")).unwrap();
     let files: Vec<_> = folder.map(|entry| entry.unwrap().path()).collect();
     assert!(!files.is_empty());
     for file in files {
-        let outcome = play(&Script::read(&fs::read_to_string(&file).unwrap()).unwrap());
-        assert_eq!(outcome.broken, None, "{}:\n{}", file.display(), outcome.trace);
+        let script = Script::read(&fs::read_to_string(&file).unwrap()).unwrap();
+        let name = file.display();
+        assert!(!script.expected.is_empty(), "{name} needs `expect` lines that show its situation");
+        let Outcome { trace, broken } = play(&script);
+        assert_eq!(broken, None, "{name}:\n{trace}");
+        assert_eq!(script.first_missing(&trace), None, "{name} misses its situation:\n{trace}");
     }
 }

@@ -5,3 +5,7 @@
 {"at":125258,"input":{"exit":["app-0",0]}}
 {"at":127392,"input":{"crash":["during-effect",109]}}
 {"at":150500,"input":{"clock":-48150}}
+{"expect":"with fault LostUndone"}
+{"expect":"driver 0 dies"}
+{"expect":"driver 1 starts"}
+{"expect":"answered Ambiguous"}

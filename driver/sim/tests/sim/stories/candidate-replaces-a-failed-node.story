@@ -4,3 +4,6 @@
 {"at":3723,"input":{"vanish":"app-0"}}
 {"at":6341,"input":{"scale":["app",4]}}
 {"at":7378,"input":{"scale":["app",4]}}
+{"expect":"attempt 2: failed"}
+{"expect":"app-0: failed"}
+{"expect":"attempt 3 replaced attempt 1"}

@@ -2,3 +2,6 @@
 {"at":23069,"input":{"fault":["CancelBootstrap",{"refused":"invalid"}]}}
 {"setup":{"host-nodes":1,"replace-after":null,"overflow":["db","web"],"east":[],"fixed-port":[],"writer":null,"autoscale":null,"training":null,"max-per-hour":288,"max-total":1,"ttl":null,"restart-budget":null,"window":null,"supply":false,"schedule":null,"canary":["web",1],"keeps-files":"db"}}
 {"action":[39395,{"command":"clear-expiry"}]}
+{"expect":"expired: reached max_total"}
+{"expect":"on hold (cleanup.refused)"}
+{"expect":"confirmed: ClearExpiry"}

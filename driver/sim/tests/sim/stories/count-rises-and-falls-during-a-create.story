@@ -9,3 +9,6 @@
 {"at":42256,"input":{"exit":["db-0",1]}}
 {"setup":{"host-nodes":4,"replace-after":51,"overflow":[],"east":[],"fixed-port":["db"],"writer":null,"autoscale":null,"training":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":[1,24],"window":null,"supply":true,"schedule":null,"canary":null,"keeps-files":null}}
 {"action":[188838,{"approve":2}]}
+{"expect":"confirmed: Scale(\"db\", 3)"}
+{"expect":"confirmed: Scale(\"db\", 2)"}
+{"expect":"done: CreateLease of db-2"}

@@ -2,3 +2,6 @@
 {"at":281873,"input":"full-disk"}
 {"at":291459,"input":{"stop":"the run"}}
 {"at":291557,"input":{"slow-disk":3510}}
+{"expect":"the change is not stored yet"}
+{"expect":"deletion confirmed"}
+{"expect":"volume.data: removed"}

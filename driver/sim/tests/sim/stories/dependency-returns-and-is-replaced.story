@@ -3,3 +3,6 @@
 {"setup":{"host-nodes":4,"replace-after":null,"overflow":[],"east":[],"fixed-port":["db","zip"],"writer":"web","autoscale":null,"training":null,"max-per-hour":36,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":false,"schedule":null,"canary":["web",1],"keeps-files":null}}
 {"action":[4349,{"host-down":"a"}]}
 {"action":[146695,{"command":{"migrate":["db","own"]}}]}
+{"expect":"group/db: updating"}
+{"expect":"host a is reachable again"}
+{"expect":"CancelBootstrap of db-0 #1"}

@@ -4,3 +4,6 @@
 {"setup":{"host-nodes":3,"replace-after":null,"overflow":["web"],"east":[],"fixed-port":["db"],"writer":null,"autoscale":null,"training":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":null,"window":[3,1],"supply":false,"schedule":null,"canary":["web",1],"keeps-files":null}}
 {"action":[137131,{"host-down":"a"}]}
 {"action":[184693,{"host-up":"a"}]}
+{"expect":"db-0: completed"}
+{"expect":"CreateLease of web-0 #1"}
+{"expect":"DestroyLease of db-0 #1"}

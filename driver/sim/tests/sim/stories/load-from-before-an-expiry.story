@@ -5,3 +5,7 @@
 {"action":[94384,{"command":"clear-expiry"}]}
 {"action":[95000,{"load":null}]}
 {"action":[100000,{"load":2}]}
+{"expect":"Load(Some(7))"}
+{"expect":"expired: reached its ttl"}
+{"expect":"confirmed: ClearExpiry"}
+{"expect":"Load(Some(2))"}

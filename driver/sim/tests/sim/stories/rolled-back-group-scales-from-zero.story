@@ -4,3 +4,7 @@
 {"at":174526,"input":{"rollback":"app"}}
 {"at":218595,"input":{"scale":["app",0]}}
 {"at":281366,"input":{"scale":["app",5]}}
+{"expect":"is rolled back"}
+{"expect":"confirmed: Scale(\"app\", 0)"}
+{"expect":"confirmed: Scale(\"app\", 5)"}
+{"expect":"5 of 5 nodes ready"}

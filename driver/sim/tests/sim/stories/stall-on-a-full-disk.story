@@ -6,3 +6,6 @@
 {"at":12539,"input":{"stall":15841}}
 {"setup":{"host-nodes":4,"replace-after":null,"overflow":[],"east":[],"fixed-port":[],"writer":null,"autoscale":null,"training":null,"max-per-hour":null,"max-total":null,"ttl":null,"restart-budget":null,"window":null,"supply":true,"schedule":null,"canary":null,"keeps-files":null}}
 {"action":[166801,{"host-up":"c"}]}
+{"expect":"deadlines were extended"}
+{"expect":"without a writable journal"}
+{"expect":"driver 1 starts"}

@@ -4,3 +4,7 @@
 {"action":[118241,{"command":{"migrate":["db","strict"]}}]}
 {"action":[138039,{"command":{"migrate":["db","rented"]}}]}
 {"action":[143756,{"command":{"restore":1}}]}
+{"expect":"confirmed: Restore"}
+{"expect":"sends CreateLease of db-0 #4"}
+{"expect":"group/db: updating"}
+{"expect":"done: CreateLease of db-0"}

@@ -1,0 +1,11 @@
+{"story":1,"seed":1,"bug":null,"groups":[]}
+{"setup":{"stop-after":60,"training":["rented",2]}}
+{"at":30000,"input":{"crash":["now",100000]}}
+{"at":40000,"input":{"exit":["train-0",0]}}
+{"action":[41000,{"machines-fail":["start",150000]}]}
+{"at":150000,"input":{"revise":["train",1]}}
+{"at":160000,"input":{"vanish":"train-0"}}
+{"expect":"stops itself"}
+{"expect":"group/train: updating"}
+{"expect":"the outputs since its last fetch are lost"}
+{"expect":"has finished"}
