@@ -65,7 +65,7 @@ pub(crate) enum Verb {
     /// This compiles the lists of public items in `tui/tests/released_api`.
     Semver,
     /// Start real servers with each release, and check that this build adopts them and works with their drivers
-    Upgrade,
+    Upgrade(crate::released::UpgradeArgs),
     /// Run all tests of the Kubernetes provider, including the slow faults; needs root
     Kubernetes,
     /// Install units under a real systemd, reboot, and check the order of the stops; needs root and mmdebstrap

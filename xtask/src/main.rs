@@ -50,7 +50,7 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Semver => released::semver(&shell),
         Verb::Kubernetes => long::kubernetes(&shell),
         Verb::Systemd { vm, binary } => long::systemd(&shell, vm, binary),
-        Verb::Upgrade => released::upgrade(&shell),
+        Verb::Upgrade(args) => released::upgrade(&shell, &args),
         Verb::Demo => shell.run(&Cmd::new("cargo run -- console examples/local.toml --pace 500ms")),
         Verb::Screenshot(args) => screenshot::run(&shell, &args),
         Verb::Sim { seed: Some(seed), .. } => long::sim(&shell, "--seed", &seed.to_string()),

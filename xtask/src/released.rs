@@ -1,15 +1,40 @@
 //! Checks against the releases. Both build them, which is too slow for CI; there, tests check fixtures
 //! that the releases produced.
 
-use anyhow::Result;
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use anyhow::{Context as _, Result, ensure};
 
 use crate::shell::{Cmd, Shell};
 
-const RELEASES: [&str; 2] = ["7a3f68c", LATEST];
-const LATEST: &str = "0c5449bb";
-const CURRENT: &str = "target/debug/levelhead";
-/// The scenarios in which commands talk to a driver.
-const DRIVEN: [&str; 6] = ["changes", "hosts", "limits", "resources", "routes", "trouble"];
+struct Release {
+    version: &'static str,
+    commit: &'static str,
+    /// The scripts that use both its binary and the current one.
+    upgrades: &'static [&'static str],
+    /// Its recorded scenarios in which commands talk to a driver.
+    driven: &'static [&'static str],
+}
+
+const RELEASES: [Release; 3] = [
+    Release { version: "0.1.0", commit: "7a3f68c", upgrades: &["tokens"], driven: &[] },
+    Release {
+        version: "0.1.1",
+        commit: "0c5449bb",
+        upgrades: &["tokens", "rollback"],
+        driven: &["changes", "hosts", "limits", "resources", "routes", "trouble"],
+    },
+    Release {
+        version: "0.1.2",
+        commit: "d3b35d42",
+        upgrades: &["tokens", "site", "host-binary"],
+        driven: &["changes", "deploys", "routes"],
+    },
+];
+const RUNNER: &str = "python3 -B tui/tests/it/released/transcript/run.py";
 
 /// Fails if the public Rust API has changed in a way that breaks callers of a release.
 pub(crate) fn semver(shell: &Shell) -> Result<()> {
@@ -18,32 +43,69 @@ pub(crate) fn semver(shell: &Shell) -> Result<()> {
     shell.run(&Cmd::new(lists))
 }
 
+#[derive(Debug, clap::Args)]
+pub(crate) struct UpgradeArgs {
+    /// Check only these releases
+    #[arg(value_parser = RELEASES.map(|release| release.version))]
+    versions: Vec<String>,
+    /// The folder that keeps each released binary as COMMIT/levelhead; missing ones are built
+    #[arg(long, value_name = "DIR", default_value = "target/released")]
+    released: PathBuf,
+    /// Check this binary instead of a new build
+    #[arg(long, value_name = "PATH")]
+    binary: Option<PathBuf>,
+}
+
 /// Starts real servers with each released binary, and checks that the current one adopts them. Then
-/// it repeats the latest release's scenarios with a client of one version and a driver of the other.
-pub(crate) fn upgrade(shell: &Shell) -> Result<()> {
-    shell.run(&Cmd::new("cargo build").env("CARGO_TARGET_DIR", "target"))?;
-    for release in RELEASES {
-        let old = build(shell, release)?;
-        shell.run(&Cmd::new("xtask/upgrade.sh").args([old.as_str(), CURRENT]))?;
+/// it repeats the release's scenarios with a client of one version and a driver of the other.
+pub(crate) fn upgrade(shell: &Shell, args: &UpgradeArgs) -> Result<()> {
+    let new = shell.levelhead(args.binary.as_deref(), "dev")?.display().to_string();
+    let mut failures = Vec::new();
+    for release in &RELEASES {
+        if !args.versions.is_empty() && !args.versions.iter().any(|name| name == release.version) {
+            continue;
+        }
+        let old = binary(shell, &args.released, release.commit)?.display().to_string();
+        for check in checks(release, &old, &new) {
+            if let Err(error) = shell.run(&check) {
+                failures.push(format!("{}: {error:#}", release.version));
+            }
+        }
     }
-    let old = binary(LATEST);
-    for (client, driver) in [(CURRENT, old.as_str()), (old.as_str(), CURRENT)] {
-        let check = Cmd::new("python3 -B tui/tests/it/released/transcript/run.py check");
-        shell.run(&check.args([LATEST, client, "--driver", driver]).args(DRIVEN))?;
-    }
+    ensure!(failures.is_empty(), "these checks failed:\n{}", failures.join("\n"));
     Ok(())
 }
 
-fn binary(release: &str) -> String {
-    format!("target/released/{release}/target/debug/levelhead")
+fn checks(release: &Release, old: &str, new: &str) -> Vec<Cmd> {
+    let runner = |action: &str, client: &str, driver: &str, script: &str| {
+        Cmd::new(RUNNER).args([action, release.commit, client, "--driver", driver, script])
+    };
+    let mut checks = vec![Cmd::new("xtask/upgrade.sh").args([old, new])];
+    for script in release.upgrades {
+        checks.push(runner("upgrade", new, old, script));
+    }
+    for scenario in release.driven {
+        checks.push(runner("check", new, old, scenario));
+        checks.push(runner("check", old, new, scenario));
+    }
+    checks
 }
 
-/// Builds a release in a folder of its own, and returns the path of its binary.
-fn build(shell: &Shell, release: &str) -> Result<String> {
-    let folder = format!("target/released/{release}");
-    let export = format!("mkdir -p {folder} && git archive {release} | tar -xC {folder}");
-    shell.run(&Cmd::new("sh -c").args([export]))?;
-    let build = Cmd::new(&format!("cargo build --locked --manifest-path {folder}/Cargo.toml"));
-    shell.run(&build.env("CARGO_TARGET_DIR", format!("{folder}/target")))?;
-    Ok(binary(release))
+/// The path of the binary of `commit` below `folder`. It is built unless it is there.
+fn binary(shell: &Shell, folder: &Path, commit: &str) -> Result<PathBuf> {
+    let folder = shell.root().join(folder).join(commit);
+    let binary = folder.join("levelhead");
+    if binary.exists() {
+        return Ok(binary);
+    }
+    let source = folder.join("source");
+    let export = format!(r#"mkdir -p "$0" && git archive {commit} | tar -xC "$0""#);
+    shell.run(&Cmd::new("sh -c").args([export]).args([source.display()]))?;
+    let build = Cmd::new("cargo build --locked").env("CARGO_TARGET_DIR", "target");
+    Shell::at(&source).run(&build.env("CARGO_INCREMENTAL", 0))?;
+    fs::rename(source.join("target/debug/levelhead"), &binary)
+        .with_context(|| format!("could not create {}", binary.display()))?;
+    fs::remove_dir_all(&source)
+        .with_context(|| format!("could not remove {}", source.display()))?;
+    Ok(binary)
 }

@@ -1,10 +1,11 @@
-//! Repeats the scenarios of release 0c5449bb, and compares exit codes and JSON with what its binary printed.
+//! Repeats the scenarios of releases 0.1.1 and 0.1.2, and compares exit codes and JSON with what their binaries printed.
 //!
-//! | Folder of `0c5449bb/` | Content |
+//! | Folder of `0c5449bb/` and `d3b35d42/` | Content |
 //! |---|---|
 //! | `scenarios/` | Shell scripts, in the functions of `transcript/steps.sh` |
+//! | `upgrade/` | Scripts that need the released binary too; `cargo xtask upgrade` runs them |
 //! | `expected/` | The release's output for each step, as patterns of `transcript/pattern.py` |
-//! | `stored/` | A state directory, an etcd and two SSH hosts as the release left them, and the scripts that made them |
+//! | `stored/` | State directories, an etcd, SSH hosts and a driver's server as the release left them, and the scripts that made them |
 //!
 //! `transcript/run.py` makes the last two again, from the released binary only. JSON may gain fields, and sentences
 //! may be reworded. List any other intended difference in `expected/corrections.txt`.
@@ -16,7 +17,12 @@ use crate::{etcd::cluster::tool, skip};
 
 const RUNNER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/released/transcript/run.py");
 
+/// Checks a scenario of 0.1.1, also against its record by 0.1.2.
 fn assert_as_released(scenario: &str, programs: &[&str]) {
+    assert_as_in("0c5449bb", scenario, programs);
+}
+
+fn assert_as_in(release: &str, scenario: &str, programs: &[&str]) {
     let mut unshare = Command::new("unshare");
     unshare.args(["--net", "--mount", "--pid", "--fork", "--mount-proc", "true"]);
     if !unshare.output().is_ok_and(|output| output.status.success()) {
@@ -30,7 +36,7 @@ fn assert_as_released(scenario: &str, programs: &[&str]) {
         return skip::missing(name);
     }
     let mut runner = Command::new("python3");
-    runner.args(["-B", RUNNER, "check", "0c5449bb", env!("CARGO_BIN_EXE_levelhead"), scenario]);
+    runner.args(["-B", RUNNER, "check", release, env!("CARGO_BIN_EXE_levelhead"), scenario]);
     let output = runner.output().unwrap();
     let [out, err] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
     assert!(output.status.success(), "{out}{err}");
@@ -73,7 +79,7 @@ fn holds_orphans_and_recovery_keep_their_output() {
 
 #[test]
 fn hosts_and_placement_keep_their_output() {
-    assert_as_released("hosts", &["sshd"]);
+    assert_as_released("hosts", &["openssl", "sshd"]);
 }
 
 #[test]
@@ -94,5 +100,25 @@ fn etcd_journal_opens_on_a_new_machine() {
 
 #[test]
 fn host_directories_are_recognised() {
-    assert_as_released("stored-hosts", &["sshd"]);
+    assert_as_released("stored-hosts", &["openssl", "sshd"]);
+}
+
+#[test]
+fn keys_of_releases_sites_and_jobs_keep_their_revisions() {
+    assert_as_in("d3b35d42", "keys", &[]);
+}
+
+#[test]
+fn releases_schedules_and_domains_keep_their_output() {
+    assert_as_in("d3b35d42", "deploys", &[]);
+}
+
+#[test]
+fn stored_snapshots_schedules_and_outputs_are_used() {
+    assert_as_in("d3b35d42", "stored-deploys", &[]);
+}
+
+#[test]
+fn a_drivers_server_and_its_gateways_come_back() {
+    assert_as_in("d3b35d42", "stored-server", &["openssl", "sshd"]);
 }

@@ -3,6 +3,10 @@
     run.py check RELEASE BINARY [--driver OTHER] [SCENARIO...]
     run.py record RELEASE BINARY [SCENARIO...]     writes RELEASE/expected, from several runs
     run.py store RELEASE BINARY [SCENARIO...]      writes RELEASE/stored; record again afterwards
+    run.py upgrade RELEASE BINARY --driver OLD [SCENARIO...]     runs the scripts in RELEASE/upgrade
+
+A release may also record a scenario of an earlier one. Without --driver, `check` compares one run with the
+records of all releases.
 
 Only the binary of RELEASE may record or store. With --driver, drivers run from another binary than
 commands do. It needs root: see sandbox.sh.
@@ -18,6 +22,7 @@ import sys
 import tempfile
 import time
 from collections import Counter
+from copy import deepcopy
 from functools import reduce
 from pathlib import Path
 
@@ -25,12 +30,20 @@ from pattern import Json, compare, loosen, merge
 
 HERE = Path(__file__).resolve().parent
 TIMEOUT_SECONDS = 900
+# The binaries of all recorded releases print this version.
+RECORDED_VERSION = "0.1.0"
+VERSION = re.findall(r'^version = "(.+)"', (HERE.parents[4] / "Cargo.toml").read_text(), re.M)[0]
 Steps = dict[str, tuple[str, Json]]
+
+
+def read_output(file: Path) -> str:
+    """The text of a file, with the recorded version in place of this tree's."""
+    return file.read_text().replace(f'"{VERSION}"', f'"{RECORDED_VERSION}"')
 
 
 def parse(file: Path) -> Json:
     """A JSON value, a list for JSON lines, or else only the fact that there is text."""
-    text = file.read_text().strip() if file.exists() else ""
+    text = read_output(file).strip() if file.exists() else ""
     try:
         return json.loads(text) if text else None
     except ValueError:
@@ -47,7 +60,7 @@ def read_step(stem: Path) -> tuple[str, str, Json]:
         return (
             name,
             kind,
-            {"$includes": sorted(set(stem.with_suffix(".out").read_text().splitlines()))},
+            {"$includes": sorted(set(read_output(stem.with_suffix(".out")).splitlines()))},
         )
     out, err = (parse(stem.with_suffix(suffix)) for suffix in (".out", ".err"))
     step = {"code": int(code), "out": out, "err": err if isinstance(err, dict) else None}
@@ -104,13 +117,19 @@ def record(options: argparse.Namespace, script: Path, expected: Path) -> bool:
 
 
 def check(options: argparse.Namespace, script: Path, expected: Path) -> bool:
+    with tempfile.TemporaryDirectory() as folder:
+        steps = play(options, script, Path(folder))
+    others = [] if options.driver else list(HERE.parent.glob(f"*/expected/{expected.name}"))
+    results = [matches(deepcopy(steps), script, file) for file in sorted({expected, *others})]
+    return all(results)
+
+
+def matches(steps: Steps, script: Path, expected: Path) -> bool:
     patterns = dict(
         json.loads(line) for line in gzip.decompress(expected.read_bytes()).splitlines()
     )
     listed = (expected.parent / "corrections.txt").read_text().splitlines()
     corrected = tuple(line for line in listed if line and not line.startswith("#"))
-    with tempfile.TemporaryDirectory() as folder:
-        steps = play(options, script, Path(folder))
     if "config show" in patterns:
         # It prints a list, which gains an entry with each new key binding.
         for step in (patterns["config show"], steps["config show"][1]):
@@ -125,7 +144,8 @@ def check(options: argparse.Namespace, script: Path, expected: Path) -> bool:
             verdict = "reworded" if difference.is_rewording else "BROKEN"
             released, found = json.dumps(difference.released), json.dumps(difference.found)
             print(f"{verdict}: {place}\n  was {released:.500}\n  now {found:.500}")
-    print(f"{script.stem}: {len(patterns)} steps, {broken} broken values")
+    release = expected.parents[1].name
+    print(f"{script.stem} of {release}: {len(patterns)} steps, {broken} broken values")
     return broken == 0
 
 
@@ -136,9 +156,21 @@ def store(options: argparse.Namespace, script: Path, _: Path) -> bool:
     return True
 
 
+def upgrade(options: argparse.Namespace, script: Path, _: Path) -> bool:
+    with tempfile.TemporaryDirectory() as folder:
+        play(options, script, Path(folder))
+    print(f"{script.stem} of {options.release}: passed")
+    return True
+
+
+def find_script(folder: Path, name: str) -> Path:
+    """The script in `folder`, or in that folder of another release."""
+    return next(HERE.parent.glob(f"*/{folder.name}/{name}.sh"), folder / f"{name}.sh")
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(usage=__doc__)
-    actions = {"check": check, "record": record, "store": store}
+    actions = {"check": check, "record": record, "store": store, "upgrade": upgrade}
     parser.add_argument("action", choices=actions)
     parser.add_argument("release")
     parser.add_argument("binary")
@@ -147,8 +179,9 @@ def main() -> int:
     parser.add_argument("--runs", type=int, default=5)
     options = parser.parse_intermixed_args()
     release = HERE.parent / options.release
-    folder = release / ("stored" if options.action == "store" else "scenarios")
-    scripts = [folder / f"{name}.sh" for name in options.scenarios] or sorted(folder.glob("*.sh"))
+    folder = release / {"store": "stored", "upgrade": "upgrade"}.get(options.action, "scenarios")
+    named = [find_script(folder, name) for name in options.scenarios]
+    scripts = named or sorted(folder.glob("*.sh"))
     act = actions[options.action]
     results = [
         act(options, script, release / f"expected/{script.stem}.jsonl.gz") for script in scripts

@@ -27,6 +27,8 @@ cat /proc/sys/kernel/random/uuid >"$root/boot-id"
 mount --bind "$root/boot-id" /proc/sys/kernel/random/boot_id
 mount --rbind "$root" /mnt
 mount -t tmpfs -o mode=755 tmpfs /run
+# A driver's server adds a line to the crontab.
+[ ! -d /var/spool/cron ] || mount -t tmpfs tmpfs /var/spool/cron
 umask 022
 hostname released
 ip link set lo up

@@ -42,6 +42,12 @@ change() {
 # Runs a command that only prepares later steps.
 given() { levelhead "$@" >/mnt/tmp/given 2>&1 || { cat /mnt/tmp/given >&2 && false; }; }
 
+# Runs a function of this file, or `levelhead`, with the binary of --driver.
+old() { PATH=/mnt/driver:$PATH "$@"; }
+
+# equal WHAT EXPECTED FOUND
+equal() { [ "$2" = "$3" ] || { printf '%s\n  expected %s\n  found    %s\n' "$@" >&2 && exit 1; }; }
+
 eventually() {
     local deadline=$((SECONDS + 120))
     until "$@" >/mnt/tmp/eventually 2>&1; do
@@ -111,25 +117,40 @@ start_etcd() {
     eventually etcdctl get probe
 }
 
-# Starts the SSH server of host N at 127.0.0.1N. Its home, /mnt/hostN, already has the binaries.
+# start_host N [ADDRESS [WRAPPER...]]: starts the SSH server of host N, by default at 127.0.0.1N. Its home, /mnt/hostN,
+# already has the binaries.
 start_host() {
-    local keys=/mnt/tmp binary digest
+    local keys=/mnt/tmp address=${2:-127.0.0.1$1} binary digest
     if [ ! -e $keys/id ]; then
         mkdir /run/sshd
         for key in id host; do ssh-keygen -q -t ed25519 -N '' -f $keys/$key; done
         echo "* $(cat $keys/host.pub)" >$keys/known_hosts
         printf '%s\n' "IdentityFile $keys/id" 'IdentityAgent none' "UserKnownHostsFile $keys/known_hosts" \
             'GlobalKnownHostsFile /dev/null' 'KexAlgorithms curve25519-sha256' >$keys/ssh_config
-        sha256sum /mnt/{bin,driver}/levelhead >$keys/digests
+        openssl sha256 -r /mnt/{bin,driver}/levelhead | tr -d '*' >$keys/digests
     fi
     while read -r digest binary; do
         mkdir -p "/mnt/host$1/.levelhead/bin/${digest:0:16}"
         ln -sf "$binary" "/mnt/host$1/.levelhead/bin/${digest:0:16}/levelhead"
     done <$keys/digests
-    /usr/sbin/sshd -f /dev/null -h $keys/host -E $keys/sshd.log -o PidFile=$keys/sshd"$1".pid \
-        -o ListenAddress=127.0.0.1"$1" -o AuthorizedKeysFile=$keys/id.pub -o StrictModes=no -o UsePAM=no \
-        -o PasswordAuthentication=no -o SetEnv=HOME=/mnt/host"$1"
+    "${@:3}" /usr/sbin/sshd -f /dev/null -h $keys/host -E $keys/sshd.log -o PidFile=$keys/sshd"$1".pid \
+        -o ListenAddress="$address" -o "AuthorizedKeysFile $keys/id.pub /mnt/host$1/.ssh/authorized_keys" \
+        -o StrictModes=no -o UsePAM=no -o PasswordAuthentication=no -o SetEnv=HOME=/mnt/host"$1"
     eventually test -s $keys/sshd"$1".pid
+}
+
+# Starts host N at 192.0.2.1N, with ports of its own, as its gateway needs.
+start_server() {
+    if ! ip link show hosts >/dev/null 2>&1; then
+        ip link add hosts address 02:00:00:00:00:01 up type bridge
+        ip address add 192.0.2.1/24 dev hosts
+    fi
+    ip netns add "host$1"
+    ip link add "host$1" master hosts up type veth peer name eth0 netns "host$1"
+    ip -n "host$1" address add "192.0.2.1$1/24" dev eth0
+    ip -n "host$1" link set eth0 up
+    ip -n "host$1" link set lo up
+    start_host "$1" "192.0.2.1$1" nsenter --net="/run/netns/host$1"
 }
 
 # Ends the SSH server of host N and its connections. Its nodes keep running.
