@@ -96,6 +96,7 @@ fn describe(record: &NodeRecord, decision: &JobDecision) -> Option<String> {
         }
         JobChange::Terms(_)
         | JobChange::Admit(_)
+        | JobChange::Inherit(_)
         | JobChange::Prepared
         | JobChange::Fetched { before: None, .. }
         | JobChange::Stopped(false)

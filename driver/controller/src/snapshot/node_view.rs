@@ -124,6 +124,7 @@ fn node(
     let why = overruled
         .or_else(|| left_dead(snapshot, record, rule))
         .unwrap_or_else(|| describe_rule(snapshot, rule.unwrap_or(&Rule::at_rest(record)), wait));
+    let attempts = used_attempts(record, rule).unwrap_or_default();
     let is_silent = record.misses_agent() && record.outage().is_none();
     let doubt = if is_silent { "suspect: its agent is not responding; " } else { "" };
     NodeView {
@@ -146,7 +147,7 @@ fn node(
                     || record.outage().is_some()
             })
             .and_then(|reason| reason.until),
-        reason: format!("{}{doubt}{why}", NodeView::reason_prefix(location.as_deref())),
+        reason: format!("{}{doubt}{why}{attempts}", NodeView::reason_prefix(location.as_deref())),
         wait: wait.map(Wait::code),
         blocked_by: rule.and_then(blocking_hold),
         unsupervised: snapshot.driver.is_none(),
@@ -157,6 +158,15 @@ fn node(
         second: None,
         ribbon,
     }
+}
+
+/// The end of the reason of a job that has failed before. A hold or a backoff gives the count itself.
+fn used_attempts(record: &NodeRecord, rule: Option<&Rule>) -> Option<String> {
+    let failed = record.failed_attempts()?;
+    if failed == 0 || matches!(rule, Some(Rule::Held(..) | Rule::Backoff { .. })) {
+        return None;
+    }
+    Some(format!("; {failed} of {} attempts failed", record.policy.restart.attempts))
 }
 
 /// The reason of a failed node that a driver would replace, while none is running.

@@ -40,6 +40,8 @@ pub enum Defect {
     TtlForgotten,
     /// A new driver loses the restarts that the budget has counted.
     RestartsForgotten,
+    /// A new driver loses the failed attempts of a job.
+    AttemptsForgotten,
     /// A missing reading counts as no load.
     MissingIsZero,
     /// `down_after` is read as a millisecond.
@@ -112,6 +114,7 @@ impl Defect {
             Self::SpendForgotten => "spend-capped",
             Self::TtlForgotten => "ttl-ends",
             Self::RestartsForgotten => "restarts-budgeted",
+            Self::AttemptsForgotten => "attempts-counted",
             Self::MissingIsZero | Self::DelaySkipped => "count-follows-load",
             Self::TogetherIgnored => "starts-together",
             Self::FetchFaked => "outputs-kept",
@@ -146,6 +149,9 @@ impl Defect {
 pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
     if defect == Some(Defect::StandbyBehind) {
         recovered.records.pop();
+    }
+    if defect == Some(Defect::AttemptsForgotten) {
+        recovered.records.iter_mut().for_each(|record| record.backoff.failures = 0);
     }
     for record in recovered.records.iter_mut().filter(|_| defect == Some(Defect::RunForgotten)) {
         record.round = 0;

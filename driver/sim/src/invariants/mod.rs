@@ -1,6 +1,7 @@
 //! The invariants that every simulation checks.
 
 pub(crate) mod attachments;
+mod attempts;
 pub(crate) mod autoscale;
 pub(crate) mod changes;
 pub(crate) mod commits;

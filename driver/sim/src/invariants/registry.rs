@@ -230,12 +230,20 @@ const OF_RESOURCES: [Invariant; 8] = [
 ];
 
 /// Further invariants of nodes.
-const OF_NODES: [Invariant; 1] = [invariant(
-    "restarts-in-order",
-    "ordering",
-    "a node restarts only after the groups that it depends on have",
-    commits::restarts_in_order,
-)];
+const OF_NODES: [Invariant; 2] = [
+    invariant(
+        "restarts-in-order",
+        "ordering",
+        "a node restarts only after the groups that it depends on have",
+        commits::restarts_in_order,
+    ),
+    invariant(
+        "attempts-counted",
+        "backoff",
+        "a job's failed attempts count over its whole run",
+        super::attempts::attempts_counted,
+    ),
+];
 
 const OF_JOURNAL: [Invariant; 1] = [invariant(
     "pauses-while-full",

@@ -126,6 +126,17 @@ fn defects_of_limits_are_found() {
 }
 
 #[test]
+fn job_that_always_fails_late_uses_up_its_attempts() {
+    let exit = json!({"exit": ["web-0", 1]});
+    let steps =
+        json!([[30, exit], [60, exit], [80, crash()], [90, {"vanish": "web-0"}], [200, exit]]);
+    let script = script(&json!({"kind": "job"}), &json!({}), &steps);
+    let trace = play(&script).trace;
+    assert!(trace.contains("restart.crash-loop"), "{trace}");
+    assert_found("attempts-forgotten", script);
+}
+
+#[test]
 fn defects_of_autoscaling_are_found() {
     let loads = [Some(9), Some(0), None, Some(0)].into_iter().flat_map(|load| [load; 5]);
     let mut steps: Vec<_> =

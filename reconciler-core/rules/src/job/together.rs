@@ -35,7 +35,7 @@ pub(super) fn decide(
                 && (record.may_own() || job.admitted.is_some() || record.own_failures() > 0)
         });
         if !others.is_empty() || !failed.is_live() {
-            return others;
+            return keeping_failures(observed, failed, others);
         }
         // It is held before its create, and its retry comes first.
         return each(JobChange::Admit(unit.roster()), None, &|it, job| {
@@ -52,9 +52,10 @@ pub(super) fn decide(
     }
     if let Some(stranded) = unit.members().find(|record| record.is_stranded()) {
         // The others would be billed for as long as they wait.
-        return each(JobChange::Abandon, Some(stranded.slot.clone()), &|record, _| {
+        let others = each(JobChange::Abandon, Some(stranded.slot.clone()), &|record, _| {
             record.may_own() && record.outputs().is_some() && !record.is_machine_stopped()
         });
+        return keeping_failures(observed, stranded, others);
     }
     let admitted = each(JobChange::Admit(roster), None, &|_, job| job.admitted.is_none());
     if !admitted.is_empty() {
@@ -66,6 +67,21 @@ pub(super) fn decide(
     }
     let failures = unit.members().map(NodeRecord::own_failures).max().unwrap_or(0);
     each(JobChange::Launch(failures), None, &|_, _| true)
+}
+
+/// Abandoned nodes forget their failures, so that releasing one slot resumes the group. `heir`, the
+/// node that they wait for, takes over their count.
+fn keeping_failures(
+    observed: &ClusterState,
+    heir: &NodeRecord,
+    mut abandoned: Vec<JobDecision>,
+) -> Vec<JobDecision> {
+    let records = abandoned.iter().filter_map(|decision| observed.record(&decision.slot));
+    let failures = records.filter_map(|record| record.failed_attempts()).max().unwrap_or(0);
+    if failures > heir.own_failures() {
+        abandoned.push(JobDecision::new(heir, JobChange::Inherit(failures)));
+    }
+    abandoned
 }
 
 /// True if the node is about to start, runs or has completed, as part of the group's last start.

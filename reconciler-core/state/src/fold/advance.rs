@@ -73,10 +73,8 @@ fn advance_by_time(f: &mut NodeUpdate<'_>, transition: &Transition) -> Verdict {
     if !advanced {
         return Verdict::Illegal;
     }
-    // Otherwise a job that always crashes late would keep all machines of its group for ever.
-    let counts_on = || f.record.spec.is_together() && f.record.may_complete();
-    if matches!(transition, Transition::Rest) && !counts_on() {
-        f.record.forget_failures();
+    if matches!(transition, Transition::Rest) {
+        f.record.note_stable();
     }
     Verdict::Applied
 }

@@ -30,6 +30,8 @@ pub enum JobChange {
     Admit(Roster),
     /// It may start, and shares this number of failures with its group.
     Launch(u32),
+    /// It keeps this number of failures for its group, whose other nodes give up their leases.
+    Inherit(u32),
     /// It stops because of another node, and starts again with the whole group.
     Halt,
     /// It gives up its lease, because another node is held.
@@ -79,7 +81,11 @@ impl ClusterState {
         self.with(slot, attempt, now, |f| {
             let needs_lease = !matches!(
                 change,
-                JobChange::Terms(_) | JobChange::Admit(_) | JobChange::Halt | JobChange::Abandon
+                JobChange::Terms(_)
+                    | JobChange::Admit(_)
+                    | JobChange::Inherit(_)
+                    | JobChange::Halt
+                    | JobChange::Abandon
             );
             if needs_lease && f.record.stage.lease().is_none() {
                 return Verdict::Stale;
@@ -168,7 +174,8 @@ impl ClusterState {
 }
 
 fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
-    let (now, session, own) = (f.now, f.record.next_session, f.record.own_failures());
+    let now = f.now;
+    let session = f.record.next_session;
     let job = f.record.job_mut();
     match change {
         JobChange::Terms(terms) => {
@@ -180,9 +187,9 @@ fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
         JobChange::Admit(roster) => job.admitted = Some(roster.clone()),
         JobChange::Launch(failures) => {
             job.launch = Some(session);
-            let backoff = &mut f.record.backoff;
-            backoff.failures = backoff.failures.saturating_add(failures.saturating_sub(own));
+            f.record.raise_failures(*failures);
         }
+        JobChange::Inherit(failures) => f.record.raise_failures(*failures),
         JobChange::Halt => halt(f),
         JobChange::Abandon => {
             (job.launch, job.admitted) = (None, None);

@@ -225,6 +225,10 @@ fn retune(f: &mut NodeUpdate<'_>, spec: LogicalNodeSpec, side: AttemptSide) -> V
             // A requested restart waits for neither the backoff nor the restart budget.
             f.record.retry = None;
         }
+        if f.record.round < spec.round && f.record.counts_whole_run() && f.record.hold.is_none() {
+            // A requested restart is a new run of the job, with all its attempts.
+            f.record.forget_failures();
+        }
         // Only the next start satisfies a restart request, so a running workload keeps its round.
         f.record.round = spec.round;
     }

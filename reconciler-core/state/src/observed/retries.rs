@@ -184,6 +184,35 @@ impl NodeRecord {
         }
     }
 
+    /// Resets the backoff of a node that has become stable. A job keeps its failed attempts, because
+    /// one that always crashes late would otherwise restart, and be billed, for ever.
+    pub(crate) fn note_stable(&mut self) {
+        let failures = self.own_failures();
+        self.forget_failures();
+        if failures > 0 && self.counts_whole_run() {
+            self.raise_failures(failures);
+        }
+    }
+
+    /// Raises the number of failures that count towards the limit to `failures`.
+    pub(crate) fn raise_failures(&mut self, failures: u32) {
+        if failures > self.own_failures() {
+            let outages = self.retries.as_ref().map_or(0, |retries| retries.outages);
+            self.backoff.failures = failures.saturating_add(outages);
+        }
+    }
+
+    /// True if `restart.attempts` limits all failures until it completes, however far apart.
+    pub(crate) fn counts_whole_run(&self) -> bool {
+        self.policy.kind == GroupKind::Job || (self.spec.is_together() && self.may_complete())
+    }
+
+    /// How many of its `restart.attempts` a job has used up. `None` for a service.
+    #[doc(hidden)]
+    pub fn failed_attempts(&self) -> Option<u32> {
+        self.counts_whole_run().then(|| self.own_failures())
+    }
+
     fn has_default_liveness_budget(&self) -> bool {
         self.policy.probes.budget == LivenessBudget::default()
     }

@@ -175,3 +175,14 @@ fn interrupted_create_is_placed_again_and_its_lease_is_found_later() {
     fleet.cut(&[]);
     assert_eq!(fleet.placed(), ["a:web-0", "a:web-2", "b:web-1"]);
 }
+
+#[test]
+fn job_that_is_lost_with_its_host_has_used_an_attempt() {
+    let job = Policy { kind: reconciler_core::desired::GroupKind::Job, ..Policy::default() };
+    let mut fleet = Fleet::new(stateless());
+    fleet.reshape(replacing(on_hosts(3, &job, false)));
+    fleet.cut(&["a"]);
+    fleet.run(200);
+    let failed: Vec<_> = fleet.records().iter().map(|record| record.failed_attempts()).collect();
+    assert_eq!(failed, [Some(1), Some(0), Some(0)]);
+}

@@ -2,4 +2,5 @@
 
 mod crash_loop;
 mod in_place;
+mod job_attempts;
 mod time_gap;

@@ -72,6 +72,13 @@ pub(crate) fn charge(f: &mut NodeUpdate<'_>, failure: &FailureFacts, was_dormant
     count(f, failure, was_dormant);
 }
 
+/// Counts an attempt of a job that was lost with its host. The next one may start at once.
+pub(crate) fn charge_loss(f: &mut NodeUpdate<'_>, message: Redacted) {
+    let failure = FailureFacts { at: f.now, class: FailureClass::NotFound, message };
+    crash_loop::note_failure(f, failure.class, true);
+    count(f, &failure, true);
+}
+
 /// Counts a failure, schedules the next attempt, and holds the slot if no attempt is left.
 pub(super) fn count(f: &mut NodeUpdate<'_>, failure: &FailureFacts, was_dormant: bool) {
     let policy = f.record.policy.restart.clone();

@@ -9,7 +9,7 @@ use alloc::boxed::Box;
 use super::{classify, crash_loop};
 use crate::{
     fold::{node_update::NodeUpdate, stages::without_workload},
-    observed::{FailureFacts, NodeRecord, ProviderMetadata, Remains, Retry},
+    observed::{FailureFacts, NodeRecord, NodeStage, ProviderMetadata, Remains, Retry},
 };
 
 /// Handles a workload that has exited: it restarts on its lease if it may, or else the attempt fails.
@@ -46,11 +46,24 @@ pub(crate) fn limit(record: &NodeRecord) -> u64 {
     entry.and_then(|limit| limit.parse().ok()).unwrap_or(0)
 }
 
+/// The failures since the node was last stable. A job also counts older ones, but those are no
+/// reason to give up its machine and its files.
+fn recent_failures(record: &NodeRecord) -> u32 {
+    if !record.counts_whole_run() {
+        record.backoff.failures
+    } else if matches!(record.stage, NodeStage::Dormant { .. }) {
+        0
+    } else {
+        // Each of them was followed by a delay, except that of a stable node.
+        record.backoff.failures.min(record.backoff.delays.saturating_add(1))
+    }
+}
+
 fn may_restart(record: &NodeRecord) -> bool {
     let failures = record.backoff.failures;
     // The slot's failures may be those of earlier leases, and the restarts of this lease may have
     // been requested, or be long past.
-    let in_a_row = record.next_session.get().saturating_sub(2).min(failures.into());
+    let in_a_row = record.next_session.get().saturating_sub(2).min(recent_failures(record).into());
     // With `together`, a healthy node crashes whenever another one is lost.
     let in_a_row = if record.spec.is_together() { 0 } else { in_a_row };
     record.is_live()

@@ -6,7 +6,7 @@ use super::listing::ListingContext;
 use crate::{
     desired::{ClusterShape, VolumeSpec},
     effect::OwnedLease,
-    fold::{EventKind, StepEnd, Verdict, node_update::NodeUpdate},
+    fold::{EventKind, StepEnd, Verdict, failure::classify, node_update::NodeUpdate},
     id::{LogicalNodeId, ProviderName},
     observed::{
         AttemptSide, ClusterState, DeleteReason, Deletion, NodeRecord, NodeStage, Outage, Outages,
@@ -227,6 +227,7 @@ fn set_outage(record: &mut NodeRecord, outages: &Outages, now: Timestamp) {
 /// Marks the attempt as destroyed. Returns a copy to clean up later, if it may have a lease.
 fn end_without_site(f: &mut NodeUpdate<'_>) -> Option<NodeRecord> {
     let (now, may_own) = (f.now, f.record.may_own());
+    let was_working = f.record.is_live() && f.record.may_run() && !f.record.is_completed();
     let site = f.record.spec.site().unwrap_or_default();
     let message = Redacted::new(&format!("left behind on unreachable host {site}"));
     f.settle(StepEnd::Ambiguous, message.clone());
@@ -239,7 +240,10 @@ fn end_without_site(f: &mut NodeUpdate<'_>) -> Option<NodeRecord> {
         old.stage = NodeStage::New;
     }
     if old.deletion.is_none() && may_own {
-        f.emit(EventKind::Failure { command: None, message });
+        f.emit(EventKind::Failure { command: None, message: message.clone() });
+    }
+    if was_working && f.record.counts_whole_run() {
+        classify::charge_loss(f, message);
     }
     old.deletion.get_or_insert(Deletion { reason: DeleteReason::Superseded, since: now });
     f.record.served |= matches!(f.record.stage, NodeStage::Dormant { completed: None, .. });

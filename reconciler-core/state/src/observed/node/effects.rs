@@ -59,7 +59,7 @@ pub struct Retry {
 /// The restart backoff of a slot. It carries over from one attempt to the next.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Backoff {
-    /// Consecutive failures without reaching `Dormant`.
+    /// Consecutive failures without reaching `Dormant` or, for a job, without completing.
     pub failures: u32,
     /// The number of delays so far, which is the exponent of the next.
     pub delays: u32,

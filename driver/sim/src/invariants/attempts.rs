@@ -1,0 +1,60 @@
+//! The invariant that bounds what a failing job can cost.
+
+use reconciler_core::{
+    desired::GroupKind,
+    observed::{DeleteReason, NodeRecord, NodeStage},
+};
+
+use super::{
+    commits::each,
+    registry::{CheckResult, unless},
+};
+use crate::{scenario::event::Event, simulation::Simulation, world::config::CRON};
+
+/// Within one run of a job, each workload that fails or is lost is counted, and stays counted.
+pub(super) fn attempts_counted(_sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    each(event, |slot, before, after| {
+        let Some((before, after)) = before.zip(after) else { return Ok(()) };
+        if !is_same_run(before, after) {
+            return Ok(());
+        }
+        let has_ended = has_failed(before, after);
+        // The count of a group with `together` moves between its nodes while they do not run.
+        if after.spec.is_together() && !has_ended && !(runs(before) && runs(after)) {
+            return Ok(());
+        }
+        let least = before.failed_attempts().unwrap_or(0) + u32::from(has_ended);
+        let counted = after.failed_attempts().unwrap_or(0);
+        unless(counted < least, || {
+            format!("{slot} has failed {least} times, but counts {counted}")
+        })?;
+        let limit = after.policy.restart.attempts;
+        unless(has_ended && counted >= limit && after.hold.is_none(), || {
+            format!("{slot} has used up its {limit} attempts, and is not held")
+        })
+    })
+}
+
+/// False if the job has completed, or if a change, a release or its schedule may have started it anew.
+fn is_same_run(before: &NodeRecord, after: &NodeRecord) -> bool {
+    [before, after].iter().all(|record| record.policy.kind == GroupKind::Job)
+        && (before.revision, before.round) == (after.revision, after.round)
+        && before.hold.is_none()
+        && !after.is_completed()
+        && after.slot.group.as_str() != CRON
+}
+
+fn runs(record: &NodeRecord) -> bool {
+    record.is_live() && record.stage.has_workload() && !record.is_completed()
+}
+
+/// True if the workload of `before` has failed since, or was left behind on its host.
+fn has_failed(before: &NodeRecord, after: &NodeRecord) -> bool {
+    let is_lost = |old: &NodeRecord| {
+        old.attempt == before.attempt
+            && old.deletion.is_some_and(|deletion| deletion.reason == DeleteReason::Superseded)
+    };
+    let has_crashed =
+        after.attempt == before.attempt && matches!(after.stage, NodeStage::Failed { .. });
+    runs(before) && (has_crashed || after.left_behind().iter().any(is_lost))
+}
