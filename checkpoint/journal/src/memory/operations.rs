@@ -112,7 +112,8 @@ impl OperationRows for State {
                 row.failure = step.failure.map(|failure| failure.to_string().into());
             }
             row.checkpoint = Ok(step.checkpoint);
-            (row.result, row.finished_at) = (write.result.clone(), write.finished_at);
+            row.result = write.result.clone();
+            row.finished_at = write.finished_at.or(row.finished_at);
         }
         Ok(())
     }

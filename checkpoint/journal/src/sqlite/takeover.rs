@@ -75,6 +75,7 @@ pub(super) fn take(
         if is_elected {
             capture::begin(&tx)?;
         }
+        crate::sqlite::rows::step::finish_reopened(&tx)?;
         let mut recovered = recovered::scan(&tx)?;
         let (used, event_dedup) = (recovered::used_plans(&tx)?, EventDedup::read(&tx)?);
         recovered.fence = owner::take(&tx, claim, recovered.previous_owner.as_ref(), lowest)?;

@@ -6,6 +6,7 @@ use checkpoint::{
     model::{
         operation::{OperationStatus, OperationWrite, Outcome},
         recovered::Recovered,
+        step::StepWrite,
     },
     sqlite::{
         Journal,
@@ -14,7 +15,11 @@ use checkpoint::{
     },
     store::{Commit, OpenError},
 };
-use reconciler_core::id::OperationId;
+use reconciler_core::{
+    checkpoint::StepMark,
+    id::{OperationId, StepId},
+    time::Timestamp,
+};
 use rusqlite::Connection;
 
 use crate::support::builders::{
@@ -264,4 +269,35 @@ fn journal_is_healthy_again_after_a_bad_operation_is_closed() {
             assert_eq!(other.unwrap().row.closed_at.is_none(), by_number, "{damage}");
         }
     }
+}
+
+/// A reset connection makes a step ambiguous, and the same pass leaves its node behind.
+#[test]
+fn step_that_ends_twice_stays_finished_and_the_journal_healthy() {
+    let home = home();
+    let dir = home.path().join("run");
+    let (mut journal, recovered) = open(&dir);
+    persist(&mut journal, first_commit()).unwrap();
+    persist(&mut journal, step_commit(1, 1, 0, recovered.fence)).unwrap();
+    let end = |finished_at| StepWrite {
+        step: StepId::new(1),
+        mark: StepMark::AmbiguousEffect,
+        failure: None,
+        result: "connection reset".into(),
+        finished_at,
+    };
+    let steps = vec![end(Some(Timestamp::from_millis(2))), end(None)];
+    persist(&mut journal, Commit { steps, ..Commit::default() }).unwrap();
+    drop(journal);
+    let db = || Connection::open(dir.join("journal.db")).unwrap();
+    let has_open_step = || {
+        db().prepare("SELECT 1 FROM step WHERE finished_at IS NULL").unwrap().exists([]).unwrap()
+    };
+    assert!(!has_open_step());
+
+    // This is the row as earlier releases left it.
+    db().execute("UPDATE step SET finished_at = NULL", []).unwrap();
+    assert_eq!(verify::journal(&dir).unwrap().integrity, Integrity::Healthy);
+    drop(open(&dir));
+    assert!(!has_open_step());
 }

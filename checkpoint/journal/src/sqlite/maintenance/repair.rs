@@ -208,7 +208,7 @@ impl<'a> Repair<'a> {
         if record_is(conn, key, is_intact)? {
             return Ok((None, "the record is as it was written; use the version that wrote it"));
         }
-        let open = "SELECT 1 FROM step WHERE slot = ?1 AND finished_at IS NULL";
+        let open = "SELECT 1 FROM step WHERE slot = ?1 AND finished_at IS NULL AND command <> x''";
         if conn.prepare(open)?.exists([key])? {
             return Ok((
                 None,

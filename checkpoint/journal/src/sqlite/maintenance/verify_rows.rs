@@ -1,6 +1,6 @@
 //! Decodes every row, and reports each bad one with its consequence for a driver.
 
-use reconciler_core::{effect::Action, redact::Redacted};
+use reconciler_core::{checkpoint::StepMark, effect::Action, redact::Redacted};
 use rusqlite::{Connection, Row, types::Type};
 
 use super::finding::{Finding, Integrity};
@@ -160,9 +160,12 @@ pub(crate) fn check(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite:
 /// Checks a step, and its stored command if it still has one.
 fn step(row: &Row<'_>) -> rusqlite::Result<()> {
     let step = StepRow::read(row)?;
-    step.checkpoint.map_err(|error| decode_error(Type::Text, error))?;
+    let mark = step.checkpoint.map_err(|error| decode_error(Type::Text, error))?.mark;
     let command = row.get_ref("command")?.as_blob()?;
-    if command.is_empty() && step.finished_at.is_some() {
+    // Earlier releases could mark a finished step as ambiguous again. The next driver finishes it.
+    let may_be_reopened =
+        matches!(mark, StepMark::AmbiguousEffect | StepMark::AmbiguousAfterResume);
+    if command.is_empty() && (step.finished_at.is_some() || may_be_reopened) {
         return Ok(());
     }
     let sent: Result<Action, _> = serde_json::from_slice(command);

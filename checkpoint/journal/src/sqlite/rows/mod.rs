@@ -11,5 +11,5 @@ pub(crate) mod ownership;
 pub(crate) mod recovered;
 pub(crate) mod resource;
 mod shape;
-mod step;
+pub(crate) mod step;
 pub(crate) mod unreadable;

@@ -6,7 +6,7 @@ use reconciler_core::{
     redact::Redacted,
     time::Timestamp,
 };
-use rusqlite::{Row, types::Type};
+use rusqlite::{Connection, Row, types::Type};
 
 use crate::{
     model::step::StepRow,
@@ -38,6 +38,14 @@ impl StepRow {
             finished_at: time_if_any(row, "finished_at")?,
         })
     }
+}
+
+/// Finishes the steps that an earlier release finished and then marked as open again, which it did
+/// when a host was lost during a step. Nothing waits for them, and they would never be pruned.
+pub(crate) fn finish_reopened(conn: &Connection) -> rusqlite::Result<()> {
+    let sql =
+        "UPDATE step SET finished_at = started_at WHERE finished_at IS NULL AND command = x''";
+    conn.execute(sql, []).map(drop)
 }
 
 /// Reads a step's command or hook.

@@ -175,8 +175,9 @@ impl OperationRows for Apply<'_> {
         self.current.settle(write.step, step.checkpoint.mark);
         self.current.note_hold(step.operation, write.step, &step.checkpoint);
         // The full command helps to investigate an unknown outcome. A finished step needs only its
-        // kind.
-        let sql = "UPDATE step SET checkpoint = ?2, result = ?3, finished_at = ?4, \
+        // kind, and so it must stay finished.
+        let sql = "UPDATE step SET checkpoint = ?2, result = ?3, \
+                   finished_at = coalesce(?4, finished_at), \
                    command = CASE WHEN ?4 IS NULL THEN command ELSE x'' END, \
                    failure = CASE WHEN ?5 THEN failure ELSE ?6 END WHERE id = ?1";
         let values = params![

@@ -147,8 +147,9 @@ impl Operations {
         let record = sent.as_ref().and_then(|sent| cx.cluster.record(&sent.slot));
         let attempts = || record.into_iter().flat_map(|record| record.attempts());
         // An ambiguous step that a cleanup has given up on keeps its checkpoint, but it is over.
+        // It ends twice in one pass if its host is lost, and is no longer in `sent` the second time.
         let awaited = |one: &NodeRecord| one.ambiguity.as_ref().is_some_and(|it| it.step == step);
-        let is_open = settlement.end.is_open() && (sent.is_none() || attempts().any(awaited));
+        let is_open = settlement.end.is_open() && attempts().any(awaited);
         let inverse = record.filter(|_| sent.as_ref().is_some_and(|sent| sent.is_inverse));
         let mark = inverse.and_then(|record| failed_inverse(&settlement, record));
         let write = StepWrite {
