@@ -136,7 +136,8 @@ impl FenceFile {
     fn read_open(&self, file: &File) -> Result<Fence, FenceError> {
         let mut digits = [0; DIGITS];
         match file.read_at(&mut digits, 0).map_err(|error| self.io_error("read", error))? {
-            0 => Ok(Fence::default()),
+            // The first write is missing or was torn by a power loss, so no effect has followed it.
+            _ if digits.iter().all(|digit| matches!(digit, 0 | b'0')) => Ok(Fence::default()),
             DIGITS => self.parse(&digits),
             _ => Err(FenceError::Corrupt(self.path())),
         }

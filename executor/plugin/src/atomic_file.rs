@@ -34,7 +34,7 @@ pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
 }
 
 /// Creates or replaces a private file without syncing it. This is only for the state of running
-/// processes, which a power loss ends too.
+/// processes, which a power loss ends too. Its readers must expect it empty or torn after a boot.
 pub fn replace_unsynced(path: &Path, bytes: &[u8]) -> io::Result<()> {
     through_temporary(path, |file| io::Write::write_all(file, bytes))
 }

@@ -60,7 +60,9 @@ pub(super) const fn capabilities() -> Capabilities {
 
 impl ProcessPlugin {
     pub(super) fn new(env: ProviderEnv, log_max_bytes: u64, gpus: Option<Vec<u32>>) -> Self {
-        Self { gpus, provider: Arc::new(ProcessContext::new(env, log_max_bytes)) }
+        let provider = ProcessContext::new(env, log_max_bytes);
+        crate::lease::torn::clear(&provider);
+        Self { gpus, provider: Arc::new(provider) }
     }
 
     /// Runs an effect that may wait for a workload or a command, on a thread of its own.

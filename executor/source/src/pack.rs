@@ -59,7 +59,7 @@ pub fn write_files(
     let files = chosen(snapshot, missing);
     let total = files.iter().map(|(_, size)| size).sum();
     let mut out = Counted { to: compressing(to), done: 0, report: |done| report(done, total) };
-    files.iter().try_for_each(|(hash, _)| store.copy_object(hash, &mut out))?;
+    files.iter().try_for_each(|(hash, _)| store.copy_object(snapshot, hash, &mut out))?;
     out.to.finish()?.flush()
 }
 
@@ -72,12 +72,15 @@ pub fn read_files(
     from: impl Read,
 ) -> io::Result<()> {
     let mut from = GzDecoder::new(from);
+    let mut added = Vec::new();
     for (hash, size) in chosen(snapshot, missing) {
         if store.add_object((&mut from).take(size))?.0 != hash {
             return Err(io::Error::other("a file of the snapshot arrived damaged"));
         }
+        added.push(hash.to_owned());
     }
     io::copy(&mut from, &mut io::sink())?;
+    store.sync(&added)?;
     store.add_list(id, snapshot)
 }
 

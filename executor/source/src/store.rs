@@ -123,7 +123,7 @@ impl Store {
             }
             if let Entry::File { mode, hash, .. } = entry {
                 let file = OpenOptions::new().write(true).create_new(true).open(&path)?;
-                self.copy_object(hash, &file)?;
+                self.copy_object(&snapshot, hash, &file)?;
                 file.set_permissions(fs::Permissions::from_mode(mode & 0o777))?;
             }
         }
@@ -135,12 +135,30 @@ impl Store {
         })
     }
 
-    /// Copies a file. One that is damaged is dropped, so that it is stored again.
-    pub(crate) fn copy_object(&self, hash: &str, to: impl io::Write) -> io::Result<()> {
+    /// Like [`Self::check_out`], and syncs the files to disk.
+    pub fn check_out_synced(&self, id: &str, to: &Path) -> io::Result<()> {
+        self.check_out(id, to)?;
+        sync_all(to)
+    }
+
+    /// Copies a file of `snapshot`. If it is damaged, all damaged ones are dropped so that they are
+    /// stored again, because a power loss may have torn many.
+    pub(crate) fn copy_object(
+        &self,
+        snapshot: &Snapshot,
+        hash: &str,
+        to: impl io::Write,
+    ) -> io::Result<()> {
         if copy_hashing(File::open(self.object(hash))?, to)?.0 == hash {
             return Ok(());
         }
-        fs::remove_file(self.object(hash))?;
+        for (other, _) in snapshot.files() {
+            if let Some(file) = if_found(File::open(self.object(other)))?
+                && copy_hashing(file, io::sink())?.0 != other
+            {
+                if_found(fs::remove_file(self.object(other)))?;
+            }
+        }
         Err(io::Error::other("a file of the snapshot was damaged; run `levelhead up` again"))
     }
 

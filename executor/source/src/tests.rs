@@ -250,3 +250,19 @@ fn an_image_is_written_without_the_layers_below_the_first_difference() {
     };
     assert_eq!([0, 2, 3].map(layers), ["ab", "a", ""]);
 }
+
+#[test]
+fn files_that_a_power_loss_has_torn_are_all_sent_again_at_once() {
+    let dir = folder(&[("a", "one"), ("b", "two"), ("c", "six"), ("d", "ten")]);
+    let state = tempdir().unwrap();
+    let here = Store::of(&state.path().join("here"));
+    let host = Store::of(&state.path().join("host"));
+    let snapshot = take(&here, dir.path());
+    send(&here, &host, &snapshot);
+    for ((hash, _), torn) in snapshot.files().zip(["\0\0\0", "\0\0\0", ""]) {
+        fs::write(host.dir.join("objects").join(hash), torn).unwrap();
+    }
+    assert!(host.check_out(&snapshot.id(), &state.path().join("first")).is_err());
+    assert_eq!(send(&here, &host, &snapshot).0, 3);
+    host.check_out(&snapshot.id(), &state.path().join("second")).unwrap();
+}

@@ -113,7 +113,7 @@ impl Trees {
     pub fn note_release(&self, group: &GroupId, key: &str) -> io::Result<()> {
         fs::create_dir_all(self.0.join("recent"))?;
         let path = self.0.join("recent").join(group.as_str());
-        let known = if_found(fs::read_to_string(&path))?.unwrap_or_default();
+        let known = read_keys(&path)?;
         // A release whose setup failed has no directory.
         let earlier = known.lines().filter(|it| *it != key && self.is_ready(it)).take(KEPT);
         fs::write(path, [key].into_iter().chain(earlier).collect::<Vec<_>>().join("\n"))
@@ -168,7 +168,7 @@ impl Trees {
         let mut used = BTreeSet::new();
         for dir in ["users", "recent"].map(|name| self.0.join(name)) {
             for name in names_in(&dir)? {
-                let keys = if_found(fs::read_to_string(dir.join(name)))?.unwrap_or_default();
+                let keys = read_keys(&dir.join(name))?;
                 used.extend(keys.lines().map(str::to_owned));
             }
         }
@@ -197,6 +197,12 @@ impl Trees {
     fn user(&self, attempt: Uuid) -> PathBuf {
         self.0.join("users").join(attempt.to_string())
     }
+}
+
+/// Reads a list of keys. It is not synced, so after a power loss it may hold anything.
+fn read_keys(path: &Path) -> io::Result<String> {
+    let bytes = if_found(fs::read(path))?.unwrap_or_default();
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// Changes when a file below `dir` is added, written or removed.

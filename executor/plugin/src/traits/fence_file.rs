@@ -30,8 +30,8 @@ pub fn highest_fence(providers: &Path) -> io::Result<Fence> {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             Err(error) => return Err(error),
         };
-        // The file was created but not yet written, so no fence has been accepted.
-        if text.is_empty() {
+        // The file was created but not yet written and synced, so no fence has been accepted.
+        if text.bytes().all(|byte| matches!(byte, 0 | b'0')) {
             continue;
         }
         let number = text.trim().parse().map_err(|_not_a_number| {

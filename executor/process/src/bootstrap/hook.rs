@@ -144,7 +144,11 @@ pub(crate) fn last_hook(
     dir: &LeaseDir,
     owner: &Owner,
 ) -> Result<HookSight, Problem> {
-    let Some(record) = dir.hook()? else { return Ok(HookSight::Nothing) };
+    if !dir.had_hook()? {
+        return Ok(HookSight::Nothing);
+    }
+    // A torn record does not tell which hook has run.
+    let Some(record) = dir.hook()? else { return Ok(HookSight::Untold) };
     let ended = |status| {
         let tail = tail_of(&dir.hook_log(record.point), &provider.env.secrets);
         HookSight::Begun { key: record.key, state: HookState::Ended { status, tail } }

@@ -151,7 +151,7 @@ impl Session<'_> {
         if let Some(started) = self.adopt()? {
             return Ok(started.handle());
         }
-        if self.dir.started()?.is_some() {
+        if self.dir.was_started()? {
             // Processes left by an earlier workload on this lease must not run beside the new one.
             stop_all(self.provider, self.dir, self.owner, LEFTOVER_GRACE)?;
         }

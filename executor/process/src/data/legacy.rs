@@ -15,20 +15,23 @@ use executor_kit::ledger::names_in;
 use reconciler_core::desired::{HookPoint, ProbeKind};
 
 /// The files that the provider writes in a lease directory, apart from logs.
-const LEASE_FILES: [&str; 8] = [
+const LEASE_FILES: [&str; 9] = [
     "owner.json",
     "starting",
     "process.json",
     "hook.json",
     "hook.json.new",
     "hook.exit",
+    "volumes.json",
     "stdout.pipe",
     "stderr.pipe",
 ];
 
 /// True for a file that the provider wrote, and not the workload.
 fn is_lease_file(name: &str) -> bool {
-    let Some((log, "" | ".1" | ".1.new" | ".turn")) = name.split_once(".log") else {
+    let Some((log, "" | ".1" | ".1.new" | ".turn" | ".times" | ".1.times")) =
+        name.split_once(".log")
+    else {
         return LEASE_FILES.contains(&name);
     };
     matches!(log, "stdout" | "stderr" | "verify")
@@ -37,7 +40,7 @@ fn is_lease_file(name: &str) -> bool {
 }
 
 /// True if the workload left anything in its lease directory.
-pub(super) fn has_data(lease: &Path) -> io::Result<bool> {
+pub(crate) fn has_data(lease: &Path) -> io::Result<bool> {
     for entry in fs::read_dir(lease)? {
         if !entry?.file_name().to_str().is_some_and(is_lease_file) {
             return Ok(true);

@@ -14,4 +14,5 @@ pub(super) use claims::{Claims, claim, release};
 pub(super) use directory::{
     create_shared_parents, is_empty, prepare, runs_as_other_user, shared_dir,
 };
+pub(super) use legacy::has_data;
 pub(super) use store::Store;

@@ -15,8 +15,9 @@
 //! cheaper than a new file, and counts only once the line is complete.
 //!
 //! Nothing is synced to disk. The page cache survives a crash of the driver. After a power loss the
-//! processes are gone too, and the journal holds every intent. An inspection then finds a lease
-//! with a process from an earlier boot, or no lease, and either is correct.
+//! processes are gone too, and the journal holds every intent. Any of these files may then be torn:
+//! empty, cut short or filled with zeros. A torn record tells nothing about its process, and
+//! [`super::torn`] removes a lease whose owner file is torn.
 
 use std::{
     collections::BTreeMap,
@@ -35,7 +36,10 @@ use reconciler_core::{
     id::{AttemptOrdinal, Fence, IdempotencyKey, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
 };
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde::{
+    Deserialize, Serialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 
 pub(crate) use super::records::{Ended, HookRecord, ShimFacts, Started, StopSettings};
 use crate::error::Problem;
@@ -178,7 +182,17 @@ impl LeaseDir {
     pub(crate) fn started(&self) -> Result<Option<Started>, Problem> {
         let path = self.file(PROCESS);
         let Some(bytes) = read_bytes(&path)? else { return Ok(None) };
-        parse(&path, lines(&bytes).0).map(Some)
+        parse_unless_torn(&path, lines(&bytes).0)
+    }
+
+    /// True if a workload was recorded, even if the record is torn.
+    pub(crate) fn was_started(&self) -> Result<bool, Problem> {
+        exists(&self.file(PROCESS))
+    }
+
+    /// True if the owner file is missing or torn.
+    pub(crate) fn has_lost_owner(&self) -> Result<bool, Problem> {
+        Ok(read_bytes(&self.file("owner.json"))?.is_none_or(|bytes| is_torn(&bytes)))
     }
 
     /// The exit of `process`, if it was recorded.
@@ -186,8 +200,8 @@ impl LeaseDir {
         let path = self.file(PROCESS);
         let Some(bytes) = read_bytes(&path)? else { return Ok(None) };
         let Some(line) = lines(&bytes).1 else { return Ok(None) };
-        let ended: Ended = parse(&path, line)?;
-        Ok((ended.process == *process).then_some(ended))
+        let ended: Option<Ended> = parse_unless_torn(&path, line)?;
+        Ok(ended.filter(|ended| ended.process == *process))
     }
 
     /// True if a start is in progress or was interrupted.
@@ -236,7 +250,14 @@ impl LeaseDir {
 
     /// The record of the hook that was started last.
     pub(crate) fn hook(&self) -> Result<Option<HookRecord>, Problem> {
-        read(&self.file("hook.json"))
+        let path = self.file("hook.json");
+        let Some(bytes) = read_bytes(&path)? else { return Ok(None) };
+        parse_unless_torn(&path, &bytes)
+    }
+
+    /// True if a hook was recorded, even if the record is torn.
+    pub(crate) fn had_hook(&self) -> Result<bool, Problem> {
+        exists(&self.file("hook.json"))
     }
 
     pub(crate) fn record_hook(&self, record: &HookRecord) -> Result<(), Problem> {
@@ -338,6 +359,21 @@ fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Problem> {
 fn parse<T: DeserializeOwned>(path: &Path, bytes: &[u8]) -> Result<T, Problem> {
     serde_json::from_slice(bytes)
         .map_err(|source| Problem::Corrupt { path: path.to_owned(), source: source.into() })
+}
+
+fn parse_unless_torn<T: DeserializeOwned>(path: &Path, bytes: &[u8]) -> Result<Option<T>, Problem> {
+    match parse(path, bytes) {
+        Err(_) if is_torn(bytes) => {
+            tracing::debug!(path = %path.display(), "ignoring a torn record");
+            Ok(None)
+        }
+        parsed => parsed.map(Some),
+    }
+}
+
+/// JSON with other fields is not torn: another version may have written it.
+fn is_torn(bytes: &[u8]) -> bool {
+    serde_json::from_slice::<IgnoredAny>(bytes).is_err()
 }
 
 fn read_bytes(path: &Path) -> Result<Option<Vec<u8>>, Problem> {

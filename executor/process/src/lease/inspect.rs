@@ -59,16 +59,13 @@ pub(crate) fn inspect_plain(
     let owner = owned_by(&dir, run, slot, attempt).ok()??;
     let workload = match provider.running(attempt.uuid) {
         Some(workload) => WorkloadState::Running { workload },
-        None if dir.is_starting().ok()?
-            || dir.started().ok()?.is_some()
-            || was_spawned(&dir).ok()? =>
-        {
+        None if dir.is_starting().ok()? || dir.was_started().ok()? || was_spawned(&dir).ok()? => {
             return None;
         }
         None => WorkloadState::Absent,
     };
     let (lease, endpoint) = (owner.lease(), Some(owner.endpoint()));
-    dir.hook().ok()?.is_none().then_some(Inspection::Present {
+    (!dir.had_hook().ok()?).then_some(Inspection::Present {
         lease,
         endpoint,
         workload,
@@ -127,6 +124,9 @@ fn workload(
         return unrecorded(provider, dir, owner);
     }
     let Some(started) = dir.started()? else {
+        if dir.was_started()? {
+            return unrecorded(provider, dir, owner);
+        }
         // The record may have been lost. Log files show that a workload may exist.
         let lost =
             if was_spawned(dir)? { find_unrecorded(provider, dir, owner.attempt)? } else { None };
@@ -141,8 +141,8 @@ fn workload(
     Ok(WorkloadState::Exited { status: exit.status, tail: exit.tail })
 }
 
-/// The state of a start that is in progress or was interrupted, which only the process table can
-/// show.
+/// The state of a start that is in progress or was interrupted, or whose record is torn. Only the
+/// process table can show it.
 fn unrecorded(
     provider: &ProcessContext,
     dir: &LeaseDir,

@@ -168,7 +168,7 @@ fn destroy_or_finish(provider: &ProcessContext, ctx: &EffectContext) -> Result<(
         return remove_tree(&gone);
     };
     stop_all(provider, &dir, &owner, LEFTOVER_GRACE)?;
-    if let Err(problem) = archive::keep(provider, &dir, &owner) {
+    if let Err(problem) = archive::keep(provider, &dir, &owner.slot, owner.ordinal) {
         // Failing to keep the logs, for example on a full disk, must not block the destroy.
         tracing::warn!(problem = %problem.message(), "cannot keep the output of an attempt");
     }

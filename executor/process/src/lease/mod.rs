@@ -8,3 +8,4 @@ pub(crate) mod lifecycle;
 pub(crate) mod owners;
 pub(crate) mod ports;
 pub(crate) mod records;
+pub(crate) mod torn;

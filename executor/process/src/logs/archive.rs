@@ -3,7 +3,7 @@
 use std::{fs, io, path::Path};
 
 use executor_plugin::output::{Archive, older, times_file, turn_file};
-use reconciler_core::id::LogicalNodeId;
+use reconciler_core::id::{AttemptOrdinal, LogicalNodeId};
 
 use super::files::log_names;
 use crate::{
@@ -11,7 +11,7 @@ use crate::{
     error::Problem,
     lease::{
         cleanup::remove_tree,
-        files::{LeaseDir, Owner, exists},
+        files::{LeaseDir, exists},
     },
 };
 
@@ -19,7 +19,8 @@ use crate::{
 pub(crate) fn keep(
     provider: &ProcessContext,
     dir: &LeaseDir,
-    owner: &Owner,
+    slot: &LogicalNodeId,
+    ordinal: AttemptOrdinal,
 ) -> Result<(), Problem> {
     let names = log_names();
     let is_log = |name: &str| names.iter().any(|log| log == name.trim_end_matches(".1"));
@@ -31,8 +32,8 @@ pub(crate) fn keep(
     let mut files = logs.flat_map(|log| {
         [times_file(&older(&log)), times_file(&log), older(&log), turn_file(&log), log]
     });
-    Archive::new(&provider.env.state_dir, &owner.slot)
-        .add(owner.ordinal, |to| files.try_for_each(|file| link_into(&file, to)))
+    Archive::new(&provider.env.state_dir, slot)
+        .add(ordinal, |to| files.try_for_each(|file| link_into(&file, to)))
         .map_err(Problem::io("archive the output in", dir.path()))
 }
 

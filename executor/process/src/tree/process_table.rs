@@ -19,6 +19,7 @@ use rustix::process::{Pid, getpid};
 
 use crate::{
     error::Problem,
+    lease::files::LeaseDir,
     os::identity::{EnvMarkers, settled_environment},
 };
 
@@ -49,6 +50,15 @@ pub(crate) struct Snapshot {
 pub(crate) struct ProcessTable(Mutex<Option<Arc<Snapshot>>>);
 
 impl ProcessTable {
+    /// True if a process names `dir` as its lease, in a snapshot from `moment` or later.
+    pub(crate) fn has_process_of(&self, dir: &LeaseDir, moment: Instant) -> Result<bool, Problem> {
+        let mark = dir.mark();
+        Ok(self.since(moment)?.entries.iter().any(|entry| {
+            entry.markers.lease.as_ref() == Some(&mark)
+                || entry.logs.iter().any(|log| log.starts_with(dir.path()))
+        }))
+    }
+
     /// A snapshot that was started at `moment` or later.
     pub(super) fn since(&self, moment: Instant) -> Result<Arc<Snapshot>, Problem> {
         let mut last = locked(&self.0);

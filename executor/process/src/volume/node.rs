@@ -3,13 +3,14 @@
 use std::{
     collections::BTreeMap,
     fs,
+    io::{self, ErrorKind},
     path::{Path, PathBuf},
 };
 
 use executor_kit::{template::VolumePaths, volumes};
 use executor_plugin::{
     atomic_file,
-    volume::{Lock, VolumeUser, backend::Part, error::if_found},
+    volume::{Lock, VolumeUser, backend::Part},
 };
 use reconciler_core::{
     desired::NodeSpec,
@@ -63,7 +64,7 @@ pub(crate) fn attach(
         paths.insert(mount.name.to_string(), path.to_string_lossy().into_owned());
         owned.extend((!volume.spec.external).then_some(path));
     }
-    if let Some(lease) = lease.filter(|lease| !lease.file(MOUNTS_FILE).exists()) {
+    if let Some(lease) = lease.filter(|lease| read_mounts(lease).is_err()) {
         let writes: BTreeMap<_, _> =
             mounted.iter().map(|(it, _)| (&it.name, !it.read_only)).collect();
         // A probe may overlap the lease's destruction, so this must not create its directory.
@@ -75,6 +76,10 @@ pub(crate) fn attach(
     Ok(Attached { paths, owned, _locks: locks })
 }
 
+fn read_mounts(lease: &LeaseDir) -> io::Result<BTreeMap<String, bool>> {
+    Ok(serde_json::from_slice(&fs::read(lease.file(MOUNTS_FILE))?)?)
+}
+
 /// The nodes that were given `part`. A node runs while any of its processes does, hooks included.
 pub(super) fn users(state_dir: &Path, part: Part<'_>) -> Result<Vec<VolumeUser>, Problem> {
     let (leases, table) = (owners(state_dir)?, ProcessTable::default());
@@ -84,19 +89,34 @@ pub(super) fn users(state_dir: &Path, part: Part<'_>) -> Result<Vec<VolumeUser>,
     let mut users = Vec::new();
     for owner in leases.readable.iter().filter(|it| part.slot.is_none_or(|slot| *slot == it.slot)) {
         let dir = LeaseDir::new(state_dir.join(lease_name(&owner.slot, owner.ordinal)));
-        let read = || Ok(serde_json::from_slice(&fs::read(dir.file(MOUNTS_FILE))?)?);
-        let mounts: Option<BTreeMap<String, bool>> =
-            if_found(read()).map_err(Problem::io("read", dir.file(MOUNTS_FILE)))?;
-        let Some(writes) = mounts.and_then(|mut it| it.remove(part.volume.name.as_str())) else {
-            continue;
+        // `None` if a power loss has torn the file.
+        let writes = match read_mounts(&dir) {
+            Ok(mounts) => {
+                let Some(writes) = mounts.get(part.volume.name.as_str()) else { continue };
+                Some(*writes)
+            }
+            Err(error) if error.kind() == ErrorKind::NotFound => continue,
+            Err(error)
+                if matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof) =>
+            {
+                None
+            }
+            Err(error) => return Err(Problem::io("read", dir.file(MOUNTS_FILE))(error)),
         };
         let workload = dir.started()?.map(|it| liveness(&it.process, owner.attempt)).transpose()?;
         let running = matches!(workload, Some(Liveness::Running(_)))
             || !Tree::new(&table, &dir, owner.attempt, None).members()?.is_empty();
+        if writes.is_none() && !running {
+            tracing::debug!(
+                lease = dir.name(),
+                "ignoring the torn list of a stopped node's volumes"
+            );
+            continue;
+        }
         users.push(VolumeUser {
             name: owner.slot.to_string(),
             is_node: true,
-            writes,
+            writes: writes.unwrap_or(true),
             running,
             non_exhaustive: (),
         });

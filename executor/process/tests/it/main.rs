@@ -4,6 +4,7 @@
 mod abilities;
 mod hooks;
 mod lifecycle;
+mod power_loss;
 mod probes;
 mod recovery;
 mod sandbox;

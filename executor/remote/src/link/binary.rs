@@ -53,7 +53,10 @@ impl Binary {
         let cache = cache_dir.join(format!("{}.sha256", short_name(&path.to_string_lossy())));
         let _hashing = locked(&HASHING);
         let cached = fs::read_to_string(&cache).unwrap_or_default();
-        let sha256 = if let Some(known) = cached.strip_prefix(&stamp).filter(|it| it.len() == 64) {
+        // The cache is not synced, so a power loss may have torn it.
+        let is_whole =
+            |text: &&str| text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let sha256 = if let Some(known) = cached.strip_prefix(&stamp).filter(is_whole) {
             known.to_owned()
         } else {
             let digest = digest(&file)?;
@@ -75,7 +78,7 @@ impl Binary {
         let write = || {
             let mut encoder = GzEncoder::new(File::create(&part)?, Compression::fast());
             io::copy(&mut BufReader::with_capacity(1 << 20, &self.file), &mut encoder)?;
-            encoder.finish()?;
+            encoder.finish()?.sync_all()?;
             let archive = File::open(&part)?;
             fs::rename(&part, path).map(|()| archive)
         };

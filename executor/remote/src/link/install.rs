@@ -1,6 +1,7 @@
 //! Puts the Levelhead binary on a host, at `ROOT/bin/DIGEST/levelhead`.
 //!
-//! A file gets that name only after it is complete and has run once, so its presence is enough.
+//! A file gets that name only after it is complete, has run once and is synced, so its presence is
+//! enough. On a host without `sync`, a power loss may leave it empty, and it is uploaded again.
 
 use std::{
     fs::{self, File, TryLockError},
@@ -40,7 +41,8 @@ const REJECTION_LASTS: Duration = Duration::from_mins(5);
 const SURVEY: &str = "umask 077; cd; mkdir -p -- \"$1\" && cd -- \"$1\" || exit 1; echo; \
     echo \"levelhead-platform $(uname -sm)\"; printf 'levelhead-root %s\\n' \"$PWD\"; \
     command -v gzip >/dev/null && echo levelhead-gzip; \
-    for f in bin/*/levelhead; do test -x \"$f\" && echo \"levelhead-has $f\"; done; exit 0";
+    for f in bin/*/levelhead; do test -x \"$f\" && test -s \"$f\" && \
+    echo \"levelhead-has $f\"; done; exit 0";
 
 /// Follows a survey whose shell waits for the path of a program to run.
 const PROMPT: &str = "levelhead-waits";
@@ -55,7 +57,8 @@ const UPLOAD: &str = "umask 022; mkdir -p \"$1\" && cd \"$1\" || exit 1; \
     t=./part.$$; trap 'rm -f $t' EXIT; $4 >$t && chmod 755 $t || exit 1; \
     test $(wc -c <$t) -eq $2 || exit 3; \
     if command -v sha256sum >/dev/null; then sha256sum <$t | grep -q $3 || exit 3; fi; \
-    $t --version | grep -q '^levelhead ' || exit 4; sync $t 2>/dev/null; mv -f $t levelhead";
+    $t --version | grep -q '^levelhead ' || exit 4; \
+    sync $t 2>/dev/null || sync 2>/dev/null; mv -f $t levelhead";
 
 struct Survey {
     platform: String,

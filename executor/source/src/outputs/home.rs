@@ -120,7 +120,10 @@ fn ignore(to: &Path, slot: &str) -> io::Result<()> {
     if known.as_ref().is_some_and(|known| known.lines().any(|line| line == folder)) {
         return Ok(());
     }
-    let first = if known.is_none() { "/.gitignore" } else { "" };
+    // A power loss may have left it empty.
+    let first = if known.is_none_or(|known| known.is_empty()) { "/.gitignore" } else { "" };
     let lines = format!("{first}\n/.levelhead/\n{folder}\n/{slot}.*/\n");
-    File::options().create(true).append(true).open(path)?.write_all(lines.as_bytes())
+    let mut file = File::options().create(true).append(true).open(path)?;
+    file.write_all(lines.as_bytes())?;
+    file.sync_all()
 }

@@ -91,7 +91,7 @@ pub(super) fn unpack_boot_files(dir: &Path, visit: &Visit, context: &Context) ->
         let unpack = |id: String| {
             let scratch = tempfile::tempdir_in(dir)?;
             let files = scratch.path().join("files");
-            store.check_out(&id, &files).and_then(|()| merge(&files, &project))
+            store.check_out_synced(&id, &files).and_then(|()| merge(&files, &project))
         };
         let failed = cannot(format!("write the `boot.files` of `{}`", group.group));
         id_of(&group.spec).map(unpack).transpose().map_err(failed)?;

@@ -28,7 +28,7 @@ fn foreign_directory_does_not_hide_a_lost_process() {
     world.expect(0, &["stop", "web-0", "--file", "FILE", "--yes"]);
     let leases = world.state().join("providers/process");
     fs::create_dir(leases.join("other-0.1")).unwrap();
-    fs::write(leases.join("other-0.1/owner.json"), "{").unwrap();
+    fs::write(leases.join("other-0.1/owner.json"), "{}").unwrap();
     world.drive();
     // A stopped node has no process to watch, so only a listing can notice this.
     let before = node(&world.status(), "web-0")["attempt"].clone();
