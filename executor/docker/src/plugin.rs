@@ -189,7 +189,10 @@ impl ProviderPlugin for DockerPlugin {
 
     fn close(&self) -> BoxFuture<'_, ()> {
         self.provider.exit_waiters.close();
-        Box::pin(self.provider.pins.update(&self.provider))
+        Box::pin(async {
+            self.provider.data.ledgers.flush().await;
+            self.provider.pins.update(&self.provider).await;
+        })
     }
 }
 

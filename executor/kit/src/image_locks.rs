@@ -1,13 +1,9 @@
 //! Locks each revision to the digest that its tag named when the revision was planned.
 
-use std::{
-    io,
-    path::Path,
-    sync::{Arc, Mutex},
-};
+use std::{io, path::Path, sync::Arc};
 
 use executor_plugin::{
-    BoxFuture, ImageRequest, ImageResponse, ImageWant, Images, documents::Documents, mutex::locked,
+    BoxFuture, ImageRequest, ImageResponse, ImageWant, Images, documents::Documents,
 };
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
@@ -50,8 +46,6 @@ struct Lock {
 pub struct Locks {
     documents: Documents,
     is_on: bool,
-    /// Held while the document is changed.
-    writing: Mutex<()>,
     /// Held while a node resolves a tag, so that its siblings use the same answer.
     resolving: tokio::sync::Mutex<()>,
 }
@@ -64,8 +58,7 @@ impl Images for Locks {
 
 impl Locks {
     pub fn new(dir: &Path, is_on: bool) -> Self {
-        let (writing, resolving) = Default::default();
-        Self { documents: Documents::of(dir), is_on, writing, resolving }
+        Self { documents: Documents::of(dir), is_on, resolving: tokio::sync::Mutex::default() }
     }
 
     /// Handles an image request of a plan.
@@ -85,9 +78,9 @@ impl Locks {
                 Some(digest) => Ok(digest),
                 None => resolve(image).await.map(Some),
             },
-            ImageWant::Lock(digest) => self.save(revision, image, Some(digest.clone())),
-            ImageWant::Fetch => self.save(revision, image, resolve(image).await.ok()),
-            ImageWant::Unlock => self.save(revision, image, None),
+            ImageWant::Lock(digest) => self.save(revision, image, Some(digest.clone())).await,
+            ImageWant::Fetch => self.save(revision, image, resolve(image).await.ok()).await,
+            ImageWant::Unlock => self.save(revision, image, None).await,
         }
     }
 
@@ -104,7 +97,7 @@ impl Locks {
         let _turn = self.resolving.lock().await;
         let digest = match self.find(revision, image)? {
             Some(lock) => lock.digest,
-            None => self.save(revision, image, resolve(image).await.ok())?,
+            None => self.save(revision, image, resolve(image).await.ok()).await?,
         };
         let name = Reference::parse(image).name;
         Ok(digest.map_or_else(|| image.to_owned(), |digest| format!("{name}@{digest}")))
@@ -141,16 +134,21 @@ impl Locks {
         Ok(all.into_iter().find(|lock| lock.revision == revision && lock.image == image))
     }
 
-    fn save(&self, revision: RevisionDigest, image: &str, digest: Option<String>) -> ImageResponse {
-        let _turn = locked(&self.writing);
-        let write = || {
-            let mut all = self.read()?;
-            all.retain(|lock| lock.revision != revision || lock.image != image);
-            all.insert(0, Lock { revision, image: image.to_owned(), digest: digest.clone() });
+    async fn save(
+        &self,
+        revision: RevisionDigest,
+        image: &str,
+        digest: Option<String>,
+    ) -> ImageResponse {
+        let new = Lock { revision, image: image.to_owned(), digest: digest.clone() };
+        let saved = self.documents.submit(move |documents| {
+            let mut all: Vec<Lock> = documents.get_json(DOCUMENT)?.unwrap_or_default();
+            all.retain(|lock| lock.revision != new.revision || lock.image != new.image);
+            all.insert(0, new);
             all.truncate(LOCKS_MAX);
-            self.documents.put_json(DOCUMENT, &all)
-        };
-        write().map_err(|error| self.store_error(&error))?;
+            documents.put_json(DOCUMENT, &all)
+        });
+        saved.await.map_err(|error| self.store_error(&error))?;
         Ok(digest)
     }
 

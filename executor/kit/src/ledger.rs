@@ -13,10 +13,14 @@ use std::{
     collections::BTreeMap,
     fs, io,
     path::{Path, PathBuf},
-    sync::Mutex,
+    sync::{Arc, Mutex},
 };
 
-use executor_plugin::{EffectContext, documents::Documents, mutex::locked};
+use executor_plugin::{
+    EffectContext,
+    documents::{Documents, Queued},
+    mutex::locked,
+};
 use reconciler_core::{
     effect::LeaseRevision,
     id::{LogicalNodeId, OperationId, RevisionDigest, Uuid},
@@ -132,23 +136,23 @@ impl Ledger {
 }
 
 /// The ledgers of one provider.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Ledgers {
     dir: PathBuf,
     documents: Documents,
-    writing: Mutex<()>,
+    writing: Arc<Mutex<()>>,
 }
 
 impl Ledgers {
     pub fn new(state_dir: &Path) -> Self {
         let dir = state_dir.join("data");
-        Self { documents: Documents::of(&dir), dir, writing: Mutex::default() }
+        Self { documents: Documents::of(&dir), dir, writing: Arc::default() }
     }
 
     /// Like [`Self::new`], for data in [`Self::dir`]. Its ledgers are files beside it.
     pub fn with_data(state_dir: &Path) -> Self {
         let dir = state_dir.join("data");
-        Self { documents: Documents::files(&dir), dir, writing: Mutex::default() }
+        Self { documents: Documents::files(&dir), dir, writing: Arc::default() }
     }
 
     pub fn dir(&self) -> &Path {
@@ -165,8 +169,45 @@ impl Ledgers {
         self.with(slot, |name| Ok(self.documents.get_json(name)?.unwrap_or_default()))
     }
 
-    /// Applies `change`, and syncs the result to disk if it differs.
+    /// Waits for the promotions that are not written yet.
+    pub async fn flush(&self) {
+        self.documents.flush().await;
+    }
+
+    /// Like [`Self::flush`], on a thread that may block.
+    pub fn flush_blocking(&self) {
+        self.documents.flush_blocking();
+    }
+
+    /// Applies `change`, and syncs the result to disk if it differs. This blocks.
     pub fn update<T>(
+        &self,
+        slot: &LogicalNodeId,
+        change: impl FnOnce(&mut Ledger) -> T,
+    ) -> io::Result<T> {
+        self.flush_blocking();
+        self.apply(slot, change)
+    }
+
+    pub fn update_async<T: Send + 'static>(
+        &self,
+        slot: &LogicalNodeId,
+        change: impl FnOnce(&mut Ledger) -> T + Send + 'static,
+    ) -> Queued<T> {
+        self.submit(slot, move |ledgers, slot| ledgers.apply(slot, change))
+    }
+
+    fn submit<T: Send + 'static>(
+        &self,
+        slot: &LogicalNodeId,
+        work: impl FnOnce(&Self, &LogicalNodeId) -> io::Result<T> + Send + 'static,
+    ) -> Queued<T> {
+        let ledgers = self.clone();
+        let slot = slot.clone();
+        self.documents.submit(move |_| work(&ledgers, &slot))
+    }
+
+    fn apply<T>(
         &self,
         slot: &LogicalNodeId,
         change: impl FnOnce(&mut Ledger) -> T,
@@ -182,22 +223,30 @@ impl Ledgers {
     }
 
     /// Makes the set of `attempt` the current one, because that attempt serves the slot.
+    ///
+    /// The event loop calls this, so it does not wait. Flush before the other attempt is destroyed.
     pub fn promote(&self, slot: &LogicalNodeId, attempt: Uuid) {
-        let other = |ledger: Ledger| {
-            ledger.surge.get(&attempt).copied().filter(|set| *set != ledger.current)
-        };
-        let promoted = self.read(slot).and_then(|ledger| match other(ledger) {
-            Some(set) => self.update(slot, |ledger| ledger.current = set),
-            None => Ok(()),
-        });
-        if let Err(error) = promoted {
-            tracing::error!(%slot, %error, "cannot record which data the slot uses");
+        if self.read(slot).is_ok_and(|ledger| !ledger.surge.contains_key(&attempt)) {
+            return;
         }
+        let promote = move |ledger: &mut Ledger| {
+            ledger.current = ledger.surge.get(&attempt).copied().unwrap_or(ledger.current);
+        };
+        let promoted = self.submit(slot, move |ledgers, slot| {
+            ledgers.apply(slot, promote).inspect_err(|error| {
+                tracing::error!(%slot, %error, "cannot record which data the slot uses");
+            })
+        });
+        promoted.detach();
     }
 
     /// Removes the ledger of a slot that has no data left.
     pub fn remove(&self, slot: &LogicalNodeId) -> io::Result<()> {
         self.with(slot, |name| self.documents.remove(name))
+    }
+
+    pub fn remove_async(&self, slot: &LogicalNodeId) -> Queued<()> {
+        self.submit(slot, Self::remove)
     }
 
     /// Calls `access` with the name of a slot's document, and adds that to its error.

@@ -206,8 +206,11 @@ impl ProviderPlugin for ProcessPlugin {
 
     fn close(&self) -> BoxFuture<'_, ()> {
         let swept = on_blocking_thread(&self.provider, |provider| provider.sweeper.sweep());
-        // If this panics, the next listing removes what is left.
-        Box::pin(async move { swept.await.unwrap_or_default() })
+        Box::pin(async move {
+            self.provider.data.flush().await;
+            // If this panics, the next listing removes what is left.
+            swept.await.unwrap_or_default();
+        })
     }
 }
 

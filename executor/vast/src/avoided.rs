@@ -17,15 +17,19 @@ impl Avoided {
     }
 
     pub(super) fn add(&self, machine: u64, why: &str) {
-        let old = self.0.list().into_iter().flatten().filter(|it| !is_recent(it));
-        let pruned = self.0.write(old.map(|it| (it.name, None)));
-        if let Err(error) = pruned.and_then(|()| self.0.put(&machine.to_string(), why.as_bytes())) {
-            tracing::warn!(machine, %error, "cannot record a machine that failed to boot");
-        }
+        let new = (machine.to_string(), Some(why.as_bytes().to_vec()));
+        let added = self.0.submit(move |documents| {
+            let old = documents.list().into_iter().flatten().filter(|known| !is_recent(known));
+            documents.write(old.map(|known| (known.name, None)).chain([new])).inspect_err(|error| {
+                tracing::warn!(machine, %error, "cannot record a machine that failed to boot");
+            })
+        });
+        added.detach();
     }
 
     /// The machines to avoid at present, with the reasons.
-    pub(super) fn read(&self) -> BTreeMap<u64, String> {
+    pub(super) async fn read(&self) -> BTreeMap<u64, String> {
+        self.0.flush().await;
         let recent = self.0.list().into_iter().flatten().filter(is_recent);
         let entry =
             |it: Document| Some((it.name.parse().ok()?, String::from_utf8(it.content).ok()?));

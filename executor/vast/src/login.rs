@@ -48,6 +48,8 @@ impl Login {
     }
 
     async fn load(&self) -> io::Result<String> {
+        // A call that was cancelled may still be writing its key.
+        self.documents.flush().await;
         if !self.identity.exists() {
             DirBuilder::new()
                 .recursive(true)
@@ -58,7 +60,7 @@ impl Login {
             let key = fs::read(&new)?;
             fs::remove_file(new.with_extension("pub"))?;
             fs::remove_file(new)?;
-            self.documents.write_key(KEY, &key)?;
+            self.documents.submit(move |documents| documents.write_key(KEY, &key)).await?;
         }
         keygen(&["-y"], &self.identity).await
     }
@@ -88,14 +90,14 @@ impl Login {
             }
             Ok(_) | Err(_) => {}
         }
-        self.documents.put(&marker(instance), key.as_bytes()).map_err(|error| {
+        self.documents.put_async(&marker(instance), key.as_bytes()).await.map_err(|error| {
             ApiError::new(Kind::Unsent, format!("cannot record that the key is attached: {error}"))
         })
     }
 
-    pub(super) fn forget(&self, instance: u64) {
+    pub(super) async fn forget(&self, instance: u64) {
         // Ids are not used again, so a marker that stays does no harm.
-        drop(self.documents.remove(&marker(instance)));
+        drop(self.documents.remove_async(&marker(instance)).await);
     }
 }
 

@@ -135,8 +135,8 @@ impl Machines {
             (None, None) => inventory::by_label(&self.api, label).await?,
         };
         if let (None, Some(id)) = (&found, id) {
-            self.login.forget(id);
-            self.forget_power(id);
+            self.login.forget(id).await;
+            self.forget_power(id).await;
             locked(&self.notes).remove(&id);
         }
         Ok(found)

@@ -110,7 +110,9 @@ impl Market {
         wanted: &Wanted,
         avoided: &Avoided,
     ) -> Result<Candidate, ApiError> {
-        let (mut state, key, avoided) = (self.0.lock().await, key(wanted), avoided.read());
+        let mut state = self.0.lock().await;
+        let key = key(wanted);
+        let avoided = avoided.read().await;
         let State { results, taken, quota } = &mut *state;
         taken.retain(|_, at| at.elapsed() < FRESH_FOR);
         quota.take_if(|(until, _)| *until <= Instant::now());

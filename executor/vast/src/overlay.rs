@@ -55,7 +55,8 @@ impl Machines {
 
     /// The clusters that have `count` machines for `wanted`, cheapest first.
     async fn clusters(&self, wanted: &Wanted, count: u32) -> Result<Vec<u64>, ApiError> {
-        let (avoided, mut seen) = (self.avoided.read(), BTreeSet::new());
+        let avoided = self.avoided.read().await;
+        let mut seen = BTreeSet::new();
         let mut prices: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         for found in market::search(&self.api, wanted).await? {
             let counts = !avoided.contains_key(&found.machine) && seen.insert(found.machine);

@@ -195,7 +195,7 @@ impl Offers for Machines {
         Box::pin(async move {
             let wanted = Wanted::of(spec).map_err(|error| error.message)?;
             let found = market::search(&self.api, &wanted).await.map_err(|error| error.message)?;
-            let avoided = self.avoided.read();
+            let avoided = self.avoided.read().await;
             let offer = |candidate: market::Candidate| Offer {
                 avoided: avoided.get(&candidate.machine).cloned(),
                 ..candidate.offer

@@ -59,14 +59,14 @@ impl Machines {
                 || matches!(documents.get(&marker(id)), Ok(Some(_))))
     }
 
-    pub(super) fn forget_power(&self, id: u64) {
+    pub(super) async fn forget_power(&self, id: u64) {
         drop(fs::remove_file(self.contact(id)));
-        drop(Documents::of(&self.state_dir).remove(&marker(id)));
+        drop(Documents::of(&self.state_dir).remove_async(&marker(id)).await);
     }
 
     async fn switch(&self, node: &NodeRef, state: &str) -> Result<u64, ApiError> {
         let id = id_of(&node.lease).ok_or_else(|| ApiError::new(Kind::Gone, "no such instance"))?;
-        let marked = Documents::of(&self.state_dir).put(&marker(id), state.as_bytes());
+        let marked = Documents::of(&self.state_dir).put_async(&marker(id), state.as_bytes()).await;
         marked.map_err(|error| {
             ApiError::new(Kind::Unsent, format!("cannot write the journal: {error}"))
         })?;
@@ -80,7 +80,7 @@ impl Machines {
             tokio::time::sleep(START_POLL).await;
             let listed = self.inventory.recent(&self.api, START_POLL).await?;
             if listed.instances.get(&id).is_some_and(|it| it.state == State::Running) {
-                self.forget_power(id);
+                self.forget_power(id).await;
                 return Ok(());
             }
         }

@@ -8,7 +8,7 @@ use driver_protocol::{
     requester::{Consent, Requester},
 };
 use executor_dispatch::{Access, Pulls};
-use executor_plugin::PullProgress;
+use executor_plugin::{PullProgress, documents::Documents};
 use reconciler_core::id::{LogicalNodeId, PlanHash};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -96,7 +96,11 @@ impl Handle {
         consent: Consent,
         source: Requester,
     ) -> Result<Accepted, Refusal> {
-        self.request(|answer| Request::Apply { change, consent, source, answer }).await
+        let accepted =
+            self.request(|answer| Request::Apply { change, consent, source, answer }).await?;
+        // On etcd, the providers of an applied file are written beside its commit.
+        Documents::of(self.reach.paths.dir()).flush().await;
+        Ok(accepted)
     }
 
     /// Inspects a held slot or group and describes its holds. Ends them if `confirm` is their hash.

@@ -74,7 +74,7 @@ impl Guarded {
         }
         let began = self.admit(None).await?;
         let unwritten = |error| paused(format!("cannot record the backend: {error}").into());
-        let before = guard.bind().map_err(unwritten)?;
+        let before = guard.bind_async().await.map_err(unwritten)?;
         let mut leased = guard.provider.create_lease(ctx, request).await?;
         let _unreachable = guard.vouch(began).await;
         if let Err(why) = guard.check_lease(None) {
@@ -91,7 +91,7 @@ impl Guarded {
             return Err(unknown_outcome(text.into()));
         }
         // The response may have brought the first id.
-        guard.bind().unwrap_or(before).stamp(&mut leased.lease);
+        guard.bind_async().await.unwrap_or(before).stamp(&mut leased.lease);
         Ok(leased)
     }
 
@@ -115,7 +115,7 @@ impl Guarded {
             return Listing::Unknown(why);
         }
         if !owned.is_empty() || !guard.binding().held().is_empty() {
-            let record = guard.bind().unwrap_or_else(|error| {
+            let record = guard.bind_async().await.unwrap_or_else(|error| {
                 tracing::warn!(provider = %guard.name, %error, "cannot record the backend");
                 guard.binding().wanted_record()
             });

@@ -59,11 +59,15 @@ impl Guard {
             !matches!(listing, Listing::Unknown(_)) && self.identify(Instant::now()).await.is_ok()
         };
         if tokio::time::timeout(PATIENCE, answers).await == Ok(true) {
-            let mut binding = self.binding();
-            let is_same = binding.check().is_ok();
-            let record = if is_same { binding.wanted_record() } else { binding.confirmed_record() };
-            if !self.may_write || record.write(&self.documents, &self.name).is_ok() {
-                binding.record = Some(record);
+            let record = {
+                let binding = self.binding();
+                if binding.check().is_ok() {
+                    binding.wanted_record()
+                } else {
+                    binding.confirmed_record()
+                }
+            };
+            if self.save(record).await.is_ok() {
                 return false;
             }
         }

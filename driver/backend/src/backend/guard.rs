@@ -216,6 +216,34 @@ impl Guard {
     }
 
     /// Records the present backend as the one of new leases. Call it only after a successful check.
+    pub(super) async fn bind_async(&self) -> io::Result<Record> {
+        let wanted = self.binding().wanted_record();
+        if self.binding().record.as_ref() != Some(&wanted) {
+            self.save(wanted.clone()).await?;
+        }
+        self.binding().gained = true;
+        Ok(wanted)
+    }
+
+    /// Makes `record` the present one, once it is durable.
+    pub(super) async fn save(&self, record: Record) -> io::Result<()> {
+        if self.may_write {
+            let name = self.name.clone();
+            let new = record.clone();
+            let saved = self.documents.submit(move |documents| {
+                // The first creates of a run all arrive here at once.
+                if Record::read(documents, &name).as_ref() == Some(&new) {
+                    return Ok(());
+                }
+                new.write(documents, &name)
+            });
+            saved.await?;
+        }
+        self.binding().record = Some(record);
+        Ok(())
+    }
+
+    /// Like [`Self::bind_async`], before the event loop runs. This blocks.
     pub(super) fn bind(&self) -> io::Result<Record> {
         let mut binding = self.binding();
         let wanted = binding.wanted_record();

@@ -59,11 +59,12 @@ impl ResourceHandler for Guarded {
             }
             let (handler, own) = self.admit_resource(call).await?;
             let unwritten = |error| refused(format!("cannot record the backend: {error}").into());
-            let (before, began) = (self.0.bind().map_err(unwritten)?, Instant::now());
+            let before = self.0.bind_async().await.map_err(unwritten)?;
+            let began = Instant::now();
             let handle = handler.ensure(&own).await?;
             self.vouch_for(call, began).await.map_err(unknown_outcome)?;
             // The response may have brought the first id.
-            Ok(self.0.bind().unwrap_or(before).stamped(&handle))
+            Ok(self.0.bind_async().await.unwrap_or(before).stamped(&handle))
         })
     }
 

@@ -55,6 +55,7 @@ impl EventLoop {
         let mut server = JoinSet::new();
         let (closing, closed) = oneshot::channel::<()>();
         let path = paths.socket();
+        let documents = executor_plugin::documents::Documents::of(paths.dir());
         let (sender, listen_requests) = mpsc::unbounded_channel();
         self.agents.set_listener(sender);
         let (handle, clock, inbox) =
@@ -94,6 +95,7 @@ impl EventLoop {
         {
             tracing::debug!(%error, "cannot remove the control socket");
         }
+        documents.flush().await;
         // The run lock is released last, so that no other driver creates a socket before this
         // point.
         cx.journal.close().await;

@@ -7,6 +7,7 @@ use std::{
 };
 
 use driver_config::ProviderDecl;
+use executor_plugin::documents::{Documents, Queued};
 use reconciler_core::{desired::ClusterShape, id::ProviderName};
 use tokio::time::Instant;
 
@@ -22,8 +23,10 @@ const RETRY: Duration = Duration::from_secs(2);
 /// This machine's copy of the file, in a run that several machines share.
 pub(super) struct FileCopy {
     dir: PathBuf,
-    /// The digest of the file whose providers the other machines know.
+    /// The digest of the file whose providers the other machines know, or are being given.
     published: Option<String>,
+    /// The write of those providers, until its result is taken.
+    publishing: Option<Queued<()>>,
     retry_at: Option<Instant>,
     /// The digest of the applied content that the copy was last seen to have.
     matched: Option<String>,
@@ -38,9 +41,10 @@ pub(super) struct FileCopy {
 impl FileCopy {
     /// `None` unless the state directory `dir` is shared.
     pub(super) fn of(dir: &Path) -> Option<Self> {
-        executor_plugin::documents::Documents::of(dir).is_shared().then(|| Self {
+        Documents::of(dir).is_shared().then(|| Self {
             dir: dir.to_owned(),
             published: Applied::read(dir).map(|it| it.digest().to_owned()),
+            publishing: None,
             retry_at: None,
             matched: None,
             base: None,
@@ -51,7 +55,9 @@ impl FileCopy {
 
     /// True if the copy is unread, and never had the content with the digest `applied`.
     pub(super) fn may_be_older(&self, applied: Option<&str>) -> bool {
-        !self.was_read && applied.is_some_and(|digest| !matched(&self.dir, digest))
+        let has_matched =
+            |digest| self.matched.as_deref() == Some(digest) || matched(&self.dir, digest);
+        !self.was_read && applied.is_some_and(|digest| !has_matched(digest))
     }
 
     /// True if the copy, which has `digest`, was not edited since this driver first read it. Call
@@ -84,9 +90,14 @@ impl FileCopy {
             return;
         }
         (self.matched, self.base) = (Some(digest.to_owned()), Some(shape.clone()));
-        if let Err(error) = note_match(&self.dir, digest) {
-            tracing::warn!(%error, "cannot record that the config file is up to date");
-        }
+        let dir = self.dir.clone();
+        let digest = digest.to_owned();
+        let noted = Documents::of(&self.dir).submit(move |_| {
+            note_match(&dir, &digest).inspect_err(|error| {
+                tracing::warn!(%error, "cannot record that the config file is up to date");
+            })
+        });
+        noted.detach();
     }
 
     /// Gives the other machines the providers of the applied file, unless they have them.
@@ -95,16 +106,20 @@ impl FileCopy {
         digest: &str,
         providers: &BTreeMap<ProviderName, ProviderDecl>,
     ) {
-        let is_early = self.retry_at.is_some_and(|at| Instant::now() < at);
-        if is_early || self.published.as_deref() == Some(digest) {
-            return;
-        }
-        match Applied::new(digest, providers).write(&self.dir, false) {
-            Ok(()) => self.published = Some(digest.to_owned()),
-            Err(error) => {
+        if let Some(result) = self.publishing.as_mut().and_then(Queued::try_take) {
+            self.publishing = None;
+            if let Err(error) = result {
+                self.published = None;
                 self.retry_at = Some(Instant::now() + RETRY);
                 tracing::warn!(%error, "cannot share the settings of the providers");
             }
         }
+        let is_early = self.retry_at.is_some_and(|at| Instant::now() < at);
+        if is_early || self.published.as_deref() == Some(digest) {
+            return;
+        }
+        self.published = Some(digest.to_owned());
+        let applied = Applied::new(digest, providers);
+        self.publishing = Some(applied.write_async(&Documents::of(&self.dir)));
     }
 }

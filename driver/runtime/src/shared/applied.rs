@@ -9,7 +9,10 @@ use std::{collections::BTreeMap, fs, io, path::Path};
 use checkpoint::local::paths::StatePaths;
 use driver_config::ProviderDecl;
 use driver_controller::private_file;
-use executor_plugin::ProviderOptions;
+use executor_plugin::{
+    ProviderOptions,
+    documents::{Documents, Queued},
+};
 use reconciler_core::{id::ProviderName, ownership::Capacity};
 use serde::{Deserialize, Serialize};
 
@@ -62,10 +65,15 @@ impl Applied {
         digest == self.digest || matched(dir, &self.digest)
     }
 
-    /// Stores it. `is_here` says that it came from this machine's copy.
-    pub(crate) fn write(&self, dir: &Path, is_here: bool) -> io::Result<()> {
+    /// Stores it in the run's `documents`.
+    pub(crate) fn write_async(&self, documents: &Documents) -> Queued<()> {
+        documents.put_json_async(DOCUMENT, self)
+    }
+
+    /// Stores it, and records that it came from this machine's copy. This blocks.
+    pub(crate) fn write(&self, dir: &Path) -> io::Result<()> {
         driver_documents::of(&StatePaths::new(dir)).put_json(DOCUMENT, self)?;
-        if is_here { note_match(dir, &self.digest) } else { Ok(()) }
+        note_match(dir, &self.digest)
     }
 }
 

@@ -42,7 +42,7 @@ impl Shared {
         let dir = self.documents.dir();
         if !self.documents.has_complete_copy()? {
             let failed = |error| OpenError::Io { path: dir.to_owned(), source: Box::new(error) };
-            self.providers.write(dir, true).map_err(failed)?;
+            self.providers.write(dir).map_err(failed)?;
         }
         self.documents.upload(leadership)
     }

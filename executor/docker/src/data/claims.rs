@@ -30,7 +30,7 @@ use crate::{
 /// The provider's state for slot volumes.
 #[derive(Debug)]
 pub(crate) struct Claims {
-    pub(super) ledgers: Ledgers,
+    pub(crate) ledgers: Ledgers,
     /// By image id, whose content never changes.
     images: AsyncMutex<BTreeMap<String, ImageConfig>>,
     /// Locked while a container of the slot is created.
@@ -65,14 +65,14 @@ impl Claims {
         self.ledgers.promote(slot, attempt);
     }
 
-    pub(super) fn update<T>(
+    pub(super) async fn update<T: Send + 'static>(
         &self,
         slot: &LogicalNodeId,
-        change: impl FnOnce(&mut Ledger) -> T,
+        change: impl FnOnce(&mut Ledger) -> T + Send + 'static,
     ) -> Result<T, Problem> {
         let failed =
             |error| Problem::Unavailable(format!("cannot record the volumes of {slot}: {error}"));
-        self.ledgers.update(slot, change).map_err(failed)
+        self.ledgers.update_async(slot, change).await.map_err(failed)
     }
 }
 
@@ -109,10 +109,13 @@ pub(crate) async fn claim(
     let slot = Arc::clone(locked(&provider.data.slots).entry(ctx.slot.clone()).or_default());
     let slot = slot.lock_owned().await;
     let holders = holders(provider, ctx).await?;
-    let (set, mut adopted) = provider.data.update(&ctx.slot, |ledger| {
-        let set = ledger.assign(ctx, request.revision, &holders);
+    let context = ctx.clone();
+    let revision = request.revision;
+    let assigned = provider.data.update(&ctx.slot, move |ledger| {
+        let set = ledger.assign(&context, revision, &holders);
         (set, ledger.adopted.get(&set).cloned().unwrap_or_default())
-    })?;
+    });
+    let (set, mut adopted) = assigned.await?;
     let mut data = NodeData { set, volumes: BTreeMap::new() };
     for path in paths {
         let name = adopted.remove(&path);

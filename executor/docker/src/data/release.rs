@@ -27,6 +27,7 @@ pub(crate) async fn release(
     let identity =
         Identity::read(&container.labels).ok().filter(|identity| identity.role == Role::Node);
     let Some(identity) = identity else { return Ok(Vec::new()) };
+    provider.data.ledgers.flush().await;
     let mut volumes = match &identity.data {
         Some(data) => data.volumes.clone(),
         None => anonymous_volumes(provider, &container.id, &identity, ctx.deadline).await?,
@@ -40,12 +41,13 @@ pub(crate) async fn release(
     }
     if identity.data.is_none() && !volumes.is_empty() {
         let holders = holders(provider, ctx).await?;
-        provider.data.update(&ctx.slot, |ledger| {
+        let adopted = provider.data.update(&ctx.slot, move |ledger| {
             if !ledger.adopted.values().any(|known| *known == volumes) {
                 let set = ledger.adopt(&holders, ledger.adopted.contains_key(&DataSet::FIRST));
                 ledger.adopted.insert(set, volumes);
             }
-        })?;
+        });
+        adopted.await?;
     }
     Ok(empty)
 }

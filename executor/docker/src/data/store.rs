@@ -30,6 +30,7 @@ type Found = BTreeMap<(LogicalNodeId, String), Option<DataSet>>;
 impl DataStore for Store {
     fn list(&self) -> BoxFuture<'_, io::Result<Vec<SlotData>>> {
         Box::pin(async {
+            self.provider.data.ledgers.flush().await;
             let mut found = self.adopted().await?;
             found.extend(self.labelled().await.map_err(io::Error::other)?);
             found.extend(self.in_use().await.map_err(io::Error::other)?);
@@ -51,8 +52,10 @@ impl DataStore for Store {
                 removed.map_err(|error| io::Error::other(format!("{}: {error}", one.location)))?;
             }
             let staying: BTreeSet<_> = self.list().await?.into_iter().map(|one| one.slot).collect();
-            let mut emptied = data.iter().filter(|one| !staying.contains(&one.slot));
-            emptied.try_for_each(|one| self.provider.data.ledgers.remove(&one.slot))
+            for emptied in data.iter().filter(|one| !staying.contains(&one.slot)) {
+                self.provider.data.ledgers.remove_async(&emptied.slot).await?;
+            }
+            Ok(())
         })
     }
 }

@@ -81,6 +81,8 @@ pub(crate) struct Images {
     /// The option `platform`.
     platform: Option<String>,
     locks: Mutex<Option<Locks>>,
+    /// Held while the locks are changed.
+    saving: Turn<()>,
     pulls: Pulls,
     pub(super) pulled: Pulled,
     /// Held while an image is removed. True once one may have been.
@@ -99,6 +101,7 @@ impl Images {
             pull,
             platform,
             locks: Mutex::default(),
+            saving: Turn::default(),
             pulls: Pulls::default(),
             resolving: Mutex::default(),
         }
@@ -134,16 +137,16 @@ impl Images {
                     self.resolve(engine, wanted, Some(id.clone())).await?;
                 }
                 if self.known(&revision, image)?.as_ref() != Some(id) {
-                    self.unlock(&revision)?;
+                    self.unlock(&revision).await?;
                 }
-                self.lock(&revision, image, id.clone()).map(Some)
+                self.lock(&revision, image, id.clone()).await.map(Some)
             }
             ImageWant::Fetch => {
-                self.unlock(&revision)?;
+                self.unlock(&revision).await?;
                 let limit = Instant::now() + PULL_TIMEOUT;
                 self.fetch(engine, revision, wanted, (limit, request.timeout)).await.map(Some)
             }
-            ImageWant::Unlock => self.unlock(&revision).map(|()| None),
+            ImageWant::Unlock => self.unlock(&revision).await.map(|()| None),
         }
     }
 
@@ -180,11 +183,11 @@ impl Images {
         }
     }
 
-    pub(super) fn unlock(&self, revision: &str) -> Result<(), Problem> {
-        let mut locks = locked(&self.locks);
-        let known = self.all(&mut locks)?;
+    pub(super) async fn unlock(&self, revision: &str) -> Result<(), Problem> {
+        let _turn = self.saving.lock().await;
+        let mut known = self.all(&mut locked(&self.locks))?.clone();
         if known.remove(revision).is_some() {
-            write(&self.documents, known).map_err(|error| self.store_error(&error))?;
+            self.save(known).await?;
         }
         Ok(())
     }
@@ -222,9 +225,13 @@ impl Images {
             return Ok(id);
         }
         let found = self.resolve_or_pull(engine, wanted, limit, stall).await;
+        let saved = match found {
+            Ok(id) => self.lock(&revision, image, id).await,
+            Err(problem) => Err(problem),
+        };
         // Tasks that are waiting for the mutex already hold a reference to it.
         locked(&self.resolving).remove(&revision);
-        self.lock(&revision, image, found?)
+        saved
     }
 
     /// The id that `revision` is locked to, if any.
@@ -236,9 +243,9 @@ impl Images {
     }
 
     /// Locks `revision` to `id` and saves the locks. An existing lock wins.
-    fn lock(&self, revision: &str, image: &str, id: String) -> Result<String, Problem> {
-        let mut locks = locked(&self.locks);
-        let known = self.all(&mut locks)?;
+    async fn lock(&self, revision: &str, image: &str, id: String) -> Result<String, Problem> {
+        let _turn = self.saving.lock().await;
+        let mut known = self.all(&mut locked(&self.locks))?.clone();
         if let Some(lock) = known.get(revision).filter(|lock| lock.image == image) {
             return Ok(lock.id.clone());
         }
@@ -247,8 +254,17 @@ impl Images {
         while known.len() > LOCKS_MAX {
             known.retain(|_, lock| lock.nth > nth.saturating_sub(LOCKS_MAX as u64));
         }
-        write(&self.documents, known).map_err(|error| self.store_error(&error))?;
+        self.save(known).await?;
         Ok(id)
+    }
+
+    /// No node gets a new lock before it is durable.
+    async fn save(&self, locks: Locks) -> Result<(), Problem> {
+        let saved =
+            self.documents.submit(move |documents| write(documents, &locks).map(|()| locks));
+        let locks = saved.await.map_err(|error| self.store_error(&error))?;
+        *locked(&self.locks) = Some(locks);
+        Ok(())
     }
 
     /// All locks, read from disk on first use.
@@ -277,14 +293,18 @@ impl Images {
             let known = self.pulled.read()?;
             // If the engine does not say what it has, the image never counts as this run's.
             let before = Stock::read(engine, soon()).await.ok();
-            before.iter().try_for_each(|before| self.pulled.begin(before, image, &known))?;
+            if let Some(before) = &before {
+                self.pulled.begin(before, image, &known).await?;
+            }
             let pulling = self.pulls.begin(image);
             let result = pull::pull(engine, image, platform, &pulling, limit, stall).await;
             if result.is_ok() {
                 found = inspect(engine, image, soon()).await;
             }
             let id = found.as_ref().ok().and_then(|it| it.id.as_deref()).filter(|_| result.is_ok());
-            before.iter().try_for_each(|before| self.pulled.end(before, image, id))?;
+            if let Some(before) = &before {
+                self.pulled.end(before, image, id).await?;
+            }
             result?;
         }
         let found = match found {

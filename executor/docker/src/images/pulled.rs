@@ -1,9 +1,9 @@
 //! Records the images that this run brought to an engine. Only those may be pruned.
 
-use std::{collections::BTreeSet, io, sync::Mutex, time::Instant};
+use std::{collections::BTreeSet, io, time::Instant};
 
 use bollard::{Docker, models::ImageSummary, query_parameters::ListImagesOptions};
-use executor_plugin::{documents::Documents, mutex::locked};
+use executor_plugin::documents::Documents;
 use serde::{Deserialize, Serialize};
 
 use crate::{
@@ -52,13 +52,11 @@ impl Stock {
 #[derive(Debug)]
 pub(super) struct Pulled {
     documents: Documents,
-    /// Held while the document is changed.
-    writing: Mutex<()>,
 }
 
 impl Pulled {
-    pub(super) fn new(documents: Documents) -> Self {
-        Self { documents, writing: Mutex::default() }
+    pub(super) const fn new(documents: Documents) -> Self {
+        Self { documents }
     }
 
     pub(super) fn read(&self) -> Result<Vec<Record>, Problem> {
@@ -67,7 +65,7 @@ impl Pulled {
     }
 
     /// Records that `image` is about to be pulled, and forgets the images that are gone.
-    pub(super) fn begin(
+    pub(super) async fn begin(
         &self,
         before: &Stock,
         image: &str,
@@ -75,39 +73,55 @@ impl Pulled {
     ) -> Result<(), Problem> {
         let present: BTreeSet<_> = before.images.iter().map(|it| &it.id).collect();
         // A pull that ended after `known` was read may be missing from `before`.
-        let is_gone = |it: &Record| {
-            let is_absent = it.id.as_ref().is_some_and(|id| !present.contains(id));
-            is_absent && it.engine == before.engine && known.contains(it)
+        let is_gone = |record: &&Record| {
+            let is_absent = record.id.as_ref().is_some_and(|id| !present.contains(id));
+            is_absent && record.engine == before.engine
         };
+        let gone: Vec<_> = known.iter().filter(is_gone).cloned().collect();
         let begun = before.record(image, None);
-        self.change(|all| {
-            all.retain(|it| *it != begun && !is_gone(it));
+        self.change(move |all| {
+            all.retain(|record| *record != begun && !gone.contains(record));
             all.push(begun);
         })
+        .await
     }
 
     /// Records the end of a pull, which got `id` unless it failed. An image that the engine had
     /// under another name stays someone else's.
-    pub(super) fn end(&self, before: &Stock, image: &str, id: Option<&str>) -> Result<(), Problem> {
+    pub(super) async fn end(
+        &self,
+        before: &Stock,
+        image: &str,
+        id: Option<&str>,
+    ) -> Result<(), Problem> {
         let (begun, done) = (before.record(image, None), before.record(image, id));
         let is_new = !before.images.iter().any(|it| Some(it.id.as_str()) == id);
-        self.change(|all| {
+        self.change(move |all| {
             let is_ours =
                 is_new || all.iter().any(|it| it.engine == done.engine && it.id == done.id);
             all.retain(|it| *it != begun && *it != done);
-            all.extend((id.is_some() && is_ours).then_some(done));
+            all.extend((done.id.is_some() && is_ours).then_some(done));
         })
+        .await
     }
 
-    pub(super) fn forget(&self, engine: &str, id: &str) -> Result<(), Problem> {
-        self.change(|all| all.retain(|it| it.engine != engine || it.id.as_deref() != Some(id)))
+    pub(super) async fn forget(&self, engine: &str, id: &str) -> Result<(), Problem> {
+        let engine = engine.to_owned();
+        let id = Some(id.to_owned());
+        self.change(move |all| all.retain(|record| record.engine != engine || record.id != id))
+            .await
     }
 
-    fn change(&self, edit: impl FnOnce(&mut Vec<Record>)) -> Result<(), Problem> {
-        let _turn = locked(&self.writing);
-        let mut all = self.read()?;
-        edit(&mut all);
-        self.documents.put_json(DOCUMENT, &all).map_err(|error| self.store_error(&error))
+    async fn change(
+        &self,
+        edit: impl FnOnce(&mut Vec<Record>) + Send + 'static,
+    ) -> Result<(), Problem> {
+        let changed = self.documents.submit(move |documents| {
+            let mut all = documents.get_json(DOCUMENT)?.unwrap_or_default();
+            edit(&mut all);
+            documents.put_json(DOCUMENT, &all)
+        });
+        changed.await.map_err(|error| self.store_error(&error))
     }
 
     fn store_error(&self, error: &io::Error) -> Problem {

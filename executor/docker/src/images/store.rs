@@ -153,7 +153,7 @@ async fn remove(provider: &DockerContext, image: &StoredImage) -> Result<(), Pro
     *has_pruned = true;
     // A revision that returns later must pull again.
     for (revision, _) in survey.locks.iter().filter(|(_, (_, id))| *id == found.id) {
-        images.unlock(revision)?;
+        images.unlock(revision).await?;
     }
     // The engine refuses to remove an id that has a container or a second tag. One tag therefore
     // stays until then, so that a tag which is added meanwhile saves the image.
@@ -163,5 +163,5 @@ async fn remove(provider: &DockerContext, image: &StoredImage) -> Result<(), Pro
         let call = |client: Docker| async move { client.remove_image(&name, options, None).await };
         engine.call(limit, call).await?;
     }
-    images.pulled.forget(&survey.stock.engine, &found.id)
+    images.pulled.forget(&survey.stock.engine, &found.id).await
 }

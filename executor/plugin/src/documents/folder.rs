@@ -7,6 +7,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use super::{
     attached,
     files::Files,
+    queue::{self, Queued},
     store::{Change, Document, DocumentStore},
 };
 
@@ -76,6 +77,46 @@ impl Documents {
     /// See [`DocumentStore::write_key`].
     pub fn write_key(&self, name: &str, content: &[u8]) -> io::Result<()> {
         self.store.write_key(&self.full_name(name), content)
+    }
+
+    /// Runs `work` on another thread, after all that was submitted for this run before. It may
+    /// therefore read, change and write a document without a lock. It must not flush.
+    pub fn submit<T: Send + 'static>(
+        &self,
+        work: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
+    ) -> Queued<T> {
+        let documents = self.clone();
+        queue::submit(self.root(), move || work(&documents))
+    }
+
+    pub fn write_async(&self, changes: impl IntoIterator<Item = Change>) -> Queued<()> {
+        let changes: Vec<_> = changes.into_iter().collect();
+        self.submit(move |documents| documents.write(changes))
+    }
+
+    pub fn put_async(&self, name: &str, content: &[u8]) -> Queued<()> {
+        self.write_async([(name.to_owned(), Some(content.to_vec()))])
+    }
+
+    pub fn put_json_async(&self, name: &str, value: &impl Serialize) -> Queued<()> {
+        match serde_json::to_vec(value) {
+            Ok(content) => self.put_async(name, &content),
+            Err(error) => self.submit(move |_| Err(error.into())),
+        }
+    }
+
+    pub fn remove_async(&self, name: &str) -> Queued<()> {
+        self.write_async([(name.to_owned(), None)])
+    }
+
+    /// Waits for all that was submitted, so that a read sees it.
+    pub async fn flush(&self) {
+        queue::flush(self.root()).await;
+    }
+
+    /// Like [`Self::flush`], on a thread that may block.
+    pub fn flush_blocking(&self) {
+        queue::flush_blocking(self.root());
     }
 
     /// The run's state directory or, outside of one, the directory of these documents.

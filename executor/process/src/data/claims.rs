@@ -43,6 +43,11 @@ impl Claims {
         self.ledgers.promote(slot, attempt);
     }
 
+    /// Waits for the promotions that are not written yet.
+    pub(crate) async fn flush(&self) {
+        self.ledgers.flush().await;
+    }
+
     /// True if the data directory of `owner` holds anything.
     pub(crate) fn has_files(&self, owner: &Owner) -> bool {
         let list = |set: DataSet| self.ledgers.dir().join(set.name(&owner.slot)).read_dir().ok();
@@ -88,6 +93,7 @@ pub(crate) fn release(
     owner: &Owner,
 ) -> Result<bool, Problem> {
     let ledgers = &provider.data.ledgers;
+    ledgers.flush_blocking();
     let path = |set: DataSet| ledgers.dir().join(set.name(&owner.slot));
     if let Some(set) = owner.data {
         let path = path(set);

@@ -32,6 +32,7 @@ impl DataStore for Store {
 
 fn list(state_dir: &Path) -> io::Result<Vec<SlotData>> {
     let ledgers = Ledgers::with_data(state_dir);
+    ledgers.flush_blocking();
     let path = |slot: &LogicalNodeId, set: DataSet| ledgers.dir().join(set.name(slot));
     let mut found = BTreeMap::new();
     for (slot, set) in names_in(ledgers.dir())?.iter().filter_map(|name| DataSet::parse(name)) {

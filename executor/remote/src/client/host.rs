@@ -201,7 +201,7 @@ impl RemoteProvider {
     /// Disconnects from a machine that was destroyed, and forgets it.
     pub fn discard(&self) {
         self.0.connector.stop();
-        self.0.record.remove();
+        self.0.record.remove().detach();
     }
 }
 
@@ -291,7 +291,7 @@ impl Host {
         if *locked(&session.holds) == Some(is_up) {
             return;
         }
-        let pinned = if is_up { operator::pin(&self.record.documents) } else { Ok(()) };
+        let pinned = if is_up { operator::pin(&self.record.documents).await } else { Ok(()) };
         let held = session.call::<()>(Call::Hold(is_up), Supplies::default()).await;
         *locked(&session.holds) = (pinned.is_ok() && held.is_ok()).then_some(is_up);
     }
@@ -336,9 +336,8 @@ impl Host {
         let identity = self.claim(&session).await?;
         self.update_hold(&session, false).await;
         if effect.lease().is_none() {
-            let mut creates = locked(&self.creates);
-            *creates += 1;
-            self.record.bind(identity).map_err(|error| self.unsent(&error))?;
+            *locked(&self.creates) += 1;
+            self.record.bind(identity).await.map_err(|error| self.unsent(&error))?;
         }
         let send = || async {
             if let Some(attempt) = locked(&self.serving).get(&ctx.slot).copied() {

@@ -30,10 +30,10 @@ pub(super) fn of(provider: &Documents) -> Operator {
 }
 
 /// Keeps the id as it is now. Only a driver may call this.
-pub(super) fn pin(provider: &Documents) -> io::Result<()> {
+pub(super) async fn pin(provider: &Documents) -> io::Result<()> {
     let root = Documents::of(provider.root());
     match (root.get(PINNED)?, root.get(ORIGIN)?) {
-        (None, Some(origin)) => root.put(PINNED, &origin),
+        (None, Some(origin)) => root.put_async(PINNED, &origin).await,
         (Some(_), _) | (None, None) => Ok(()),
     }
 }

@@ -42,12 +42,16 @@ impl Host {
         }
         let is_empty = listing == Listing::Complete(Vec::new());
         self.update_hold(&session, is_empty && quiet.is_some()).await;
-        let creates = locked(&self.creates);
-        if is_empty
-            && quiet == Some(*creates)
-            && self.record.read().is_ok_and(|record| record.is_some_and(|it| !it.confirmed))
-        {
-            self.record.remove();
+        // It is submitted under the lock, so that the record of a later create is written after it.
+        let removal = {
+            let creates = locked(&self.creates);
+            let is_unused = is_empty
+                && quiet == Some(*creates)
+                && matches!(self.record.read(), Ok(Some(record)) if !record.confirmed);
+            is_unused.then(|| self.record.remove())
+        };
+        if let Some(removal) = removal {
+            drop(removal.await);
         }
         Ok(listing)
     }

@@ -5,7 +5,7 @@
 
 use std::io;
 
-use executor_plugin::documents::Documents;
+use executor_plugin::documents::{Documents, Queued};
 use serde::{Deserialize, Serialize};
 
 /// It exists from before the first create until the host is seen to have no leases.
@@ -28,21 +28,26 @@ impl StoredRecord {
         self.documents.get_json(&self.name)
     }
 
+    /// This blocks, so it is only for a command.
     pub(super) fn write(&self, record: &Record) -> io::Result<()> {
         self.documents.put_json(&self.name, record)
     }
 
     /// Records `identity`, unless that is done.
-    pub(super) fn bind(&self, identity: &str) -> io::Result<()> {
-        let record = self.read()?.unwrap_or_default();
-        if record.identity.is_some() {
-            return Ok(());
-        }
-        self.write(&Record { identity: Some(identity.to_owned()), ..record })
+    pub(super) fn bind(&self, identity: &str) -> Queued<()> {
+        let name = self.name.clone();
+        let identity = Some(identity.to_owned());
+        self.documents.submit(move |documents| {
+            let record: Record = documents.get_json(&name)?.unwrap_or_default();
+            if record.identity.is_some() {
+                return Ok(());
+            }
+            documents.put_json(&name, &Record { identity, ..record })
+        })
     }
 
-    pub(super) fn remove(&self) {
-        // A record that stays only makes a later change of the host need a confirmation.
-        drop(self.documents.remove(&self.name));
+    /// If this fails, a later change of the host needs a confirmation.
+    pub(super) fn remove(&self) -> Queued<()> {
+        self.documents.remove_async(&self.name)
     }
 }

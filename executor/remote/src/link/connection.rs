@@ -27,7 +27,7 @@ use super::{
     files::{create_private, short_name},
     install::Rejected,
     options::{SshOptions, resolve},
-    pin::{FirstContact, Pin},
+    pin::Pin,
     quote::command_line,
     target::Target,
 };
@@ -182,7 +182,7 @@ impl Link {
     pub async fn discard(&self) {
         self.disconnect(&self.0.commands).await;
         if let Some(pin) = &self.0.pin {
-            pin.forget();
+            pin.forget().await;
         }
     }
 
@@ -233,7 +233,8 @@ impl Link {
             return Err(LinkError::unreachable(format!("the login to {target} hangs; {advice}")));
         };
         if status.map_err(cannot_run)?.code().is_some_and(|code| code != 255) {
-            let Some(Err(error)) = first_contact.map(FirstContact::record) else { return Ok(()) };
+            let Some(first_contact) = first_contact else { return Ok(()) };
+            let Err(error) = first_contact.record().await else { return Ok(()) };
             self.disconnect(master).await;
             return Err(self.unpinned("record", &error));
         }

@@ -45,6 +45,8 @@ impl Pin {
     /// Writes the file for a login. Returns `None` if a key is pinned.
     pub(super) async fn prepare(&self) -> io::Result<Option<FirstContact<'_>>> {
         let turn = self.pinning.lock().await;
+        // A login that was cancelled may still be pinning its key.
+        self.documents.flush().await;
         if let Some(key) = self.documents.get(&self.name)? {
             return replace_unsynced(&self.file(), &key).map(|()| None);
         }
@@ -52,9 +54,9 @@ impl Pin {
         Ok(Some(FirstContact { pin: self, _turn: turn }))
     }
 
-    pub(super) fn forget(&self) {
+    pub(super) async fn forget(&self) {
         // The name is that of one lease, so a key that stays is never used.
-        drop(self.documents.remove(&self.name));
+        drop(self.documents.remove_async(&self.name).await);
         drop(fs::remove_file(self.file()));
     }
 
@@ -66,8 +68,8 @@ impl Pin {
 
 impl FirstContact<'_> {
     /// Pins the key that `ssh` has accepted. Call it before the connection is used.
-    pub(super) fn record(self) -> io::Result<()> {
-        let key = if_found(fs::read(self.pin.file()))?;
-        key.map_or(Ok(()), |key| self.pin.documents.put(&self.pin.name, &key))
+    pub(super) async fn record(self) -> io::Result<()> {
+        let Some(key) = if_found(fs::read(self.pin.file()))? else { return Ok(()) };
+        self.pin.documents.put_async(&self.pin.name, &key).await
     }
 }

@@ -80,12 +80,12 @@ fn is_stopped(lease: &LeaseFacts) -> bool {
 }
 
 /// The machine exists, whatever it says about its node.
-fn found(machines: &Machines, machine: &Machine, inspection: Option<Inspection>) -> Found {
+async fn found(machines: &Machines, machine: &Machine, inspection: Option<Inspection>) -> Found {
     match inspection {
         Some(Inspection::Present { lease, endpoint, workload, hook }) => {
             let endpoint = endpoint.filter(|_| machine.record.notes.failed_setup.is_none());
             let is_new = machine.record.node.is_none();
-            let saved = is_new.then(|| machines.save_node(machine, lease).ok()).flatten();
+            let saved = if is_new { machines.save_node(machine, lease).await.ok() } else { None };
             (endpoint, saved.as_ref().unwrap_or(machine).journaled_state(workload), hook)
         }
         Some(Inspection::Absent) => (None, WorkloadState::Absent, HookSight::Nothing),
@@ -118,7 +118,10 @@ impl Leases {
         let notes = known.as_ref().map(|it| it.record.notes.clone()).unwrap_or_default();
         let (slot, node) = (slot.clone(), known.and_then(|it| it.record.node.clone()));
         let (target, lease) = (target(lease, ssh)?, lease.id.clone());
-        self.machines.save(Record { run, slot, attempt, lease, target, node, notes }).map(Some)
+        self.machines
+            .save(Record { run, slot, attempt, lease, target, node, notes })
+            .await
+            .map(Some)
     }
 
     async fn lookup(
@@ -166,27 +169,27 @@ impl Leases {
         }
         machine.connection.remote.connect(ctx.run).await?;
         let Some(request) = self.machines.request(ctx.attempt.uuid) else {
-            let (endpoint, ..) = found(&self.machines, machine, machine.inspect().await);
+            let (endpoint, ..) = found(&self.machines, machine, machine.inspect().await).await;
             return endpoint.map(Some).ok_or_else(not_prepared);
         };
         let peer_address =
             if request.spec.is_together() { peer_address(machine, rented).await? } else { None };
         let provider = &machine.connection.provider;
-        let save = |failed_setup, node: Option<LeaseFacts>| {
+        let save = |failed_setup, node: LeaseFacts| {
             let notes = Notes { peer_address: peer_address.clone(), failed_setup };
             let updated = Machine {
                 record: Arc::new(Record { notes, ..Record::clone(&machine.record) }),
                 ..machine.clone()
             };
-            node.map(|node| self.machines.save_node(&updated, node))
-                .transpose()
-                .map_err(|error| error.failure())
+            async move { self.machines.save_node(&updated, node).await.map_err(|error| error.failure()) }
         };
         match provider.create_lease(ctx, &request).await {
-            Ok(Leased { lease, endpoint }) => save(None, Some(lease)).map(|_| endpoint),
+            Ok(Leased { lease, endpoint }) => save(None, lease).await.map(|_| endpoint),
             Err(failure) if failure.class == FailureClass::Workload => {
-                let bare = provider.create_lease(ctx, &without_setup(request)).await;
-                save(Some(failure.message.clone()), bare.ok().map(|it| it.lease)).and(Err(failure))
+                if let Ok(bare) = provider.create_lease(ctx, &without_setup(request)).await {
+                    save(Some(failure.message.clone()), bare.lease).await?;
+                }
+                Err(failure)
             }
             Err(failure) => Err(failure),
         }
@@ -226,7 +229,7 @@ impl Leases {
             if let Ok((index, inspection, machine)) = joined
                 && let Some(one) = owned.get_mut(index)
             {
-                (one.endpoint, one.workload, _) = found(&self.machines, &machine, inspection);
+                (one.endpoint, one.workload, _) = found(&self.machines, &machine, inspection).await;
             }
         }
         self.stale.notify_one();
@@ -250,7 +253,7 @@ impl ProviderPlugin for Leases {
     ) -> Effect<'a, Leased> {
         Box::pin(async move {
             let is_repeated = self.machines.request(ctx.attempt.uuid).is_some();
-            self.machines.save_request(request).map_err(|error| error.failure())?;
+            self.machines.save_request(request).await.map_err(|error| error.failure())?;
             let leased = self.renter.create_lease(ctx, request).await;
             let is_refused = leased.as_ref().is_err_and(|it| it.certainty == Certainty::Definite);
             if is_refused && !is_repeated && self.machines.get(ctx.attempt.uuid).is_none() {
@@ -300,7 +303,7 @@ impl ProviderPlugin for Leases {
             }
             let machine = self.locate((run, slot, attempt), known.unwrap_or(lease), ssh.as_ref());
             (*endpoint, *workload, *hook) = match machine.await {
-                Ok(Some(machine)) => found(&self.machines, &machine, machine.inspect().await),
+                Ok(Some(machine)) => found(&self.machines, &machine, machine.inspect().await).await,
                 Ok(None) | Err(_) => (None, WorkloadState::Unknown, HookSight::Untold),
             };
             inspection

@@ -31,7 +31,12 @@ pub(super) async fn save(machines: &Machines, machine: &Machine) {
     drop(tokio::join!(connection.provider.logs(&request, sink), collect));
     if chunks.iter().any(|chunk| !chunk.bytes.is_empty()) {
         let json = serde_json::to_vec(&chunks).unwrap_or_default();
-        drop(write_private(&path(machines, &record.slot), &json));
+        let path = path(machines, &record.slot);
+        if let Ok(Err(error)) =
+            tokio::task::spawn_blocking(move || write_private(&path, &json)).await
+        {
+            tracing::warn!(%error, slot = %record.slot, "cannot keep the output of a machine");
+        }
     }
 }
 

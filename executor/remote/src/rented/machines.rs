@@ -87,20 +87,30 @@ impl Machines {
         workload: Option<&ProviderMetadata>,
     ) -> Option<Machine> {
         let known = self.known().values().find(|it| it.record.lease == *lease).cloned();
-        known.or_else(|| self.save(Record::of(workload?)?).ok())
+        known.or_else(|| {
+            let record = Record::of(workload?)?;
+            // The journal has the record, so nothing waits for this copy.
+            self.documents.put_json_async(&name(record.attempt.uuid, "record"), &record).detach();
+            Some(self.remember(record))
+        })
     }
 
-    /// Stores a record. A machine whose address has changed gets new connections.
-    pub(super) fn save(&self, record: Record) -> Result<Machine, LinkError> {
-        let (attempt, mut known) = (record.attempt.uuid, self.known());
-        let before = known.get(&attempt).cloned();
-        if let Some(same) = before.as_ref().filter(|it| *it.record == record) {
-            return Ok(same.clone());
+    /// Stores a record.
+    pub(super) async fn save(&self, record: Record) -> Result<Machine, LinkError> {
+        let attempt = record.attempt.uuid;
+        if let Some(same) = self.get(attempt).filter(|known| *known.record == record) {
+            return Ok(same);
         }
-        self.documents
-            .put_json(&name(attempt, "record"), &record)
-            .map_err(|error| unwritable(&error))?;
-        let machine = match before {
+        let saved = self.documents.put_json_async(&name(attempt, "record"), &record);
+        saved.await.map_err(|error| unwritable(&error))?;
+        Ok(self.remember(record))
+    }
+
+    /// A machine whose address has changed gets new connections.
+    fn remember(&self, record: Record) -> Machine {
+        let attempt = record.attempt.uuid;
+        let mut known = self.known();
+        let machine = match known.get(&attempt).cloned() {
             Some(before) if before.record.target == record.target => {
                 Machine { record: Arc::new(record), ..before }
             }
@@ -111,26 +121,28 @@ impl Machines {
             None => self.machine(record),
         };
         known.insert(attempt, machine.clone());
-        Ok(machine)
+        machine
     }
 
     /// Stores the lease that a machine has given its node.
-    pub(super) fn save_node(
+    pub(super) async fn save_node(
         &self,
         machine: &Machine,
         node: LeaseFacts,
     ) -> Result<Machine, LinkError> {
-        let saved = self.save(Record { node: Some(node), ..Record::clone(&machine.record) })?;
-        drop(self.documents.remove(&name(saved.record.attempt.uuid, "request")));
+        let saved =
+            self.save(Record { node: Some(node), ..Record::clone(&machine.record) }).await?;
+        drop(self.documents.remove_async(&name(saved.record.attempt.uuid, "request")).await);
         Ok(saved)
     }
 
-    pub(super) fn save_request(&self, request: &NodeRequest) -> Result<(), LinkError> {
+    pub(super) async fn save_request(&self, request: &NodeRequest) -> Result<(), LinkError> {
         if self.get(request.attempt.uuid).is_some_and(|it| it.record.node.is_some()) {
             return Ok(());
         }
         self.documents
-            .put_json(&name(request.attempt.uuid, "request"), request)
+            .put_json_async(&name(request.attempt.uuid, "request"), request)
+            .await
             .map_err(|error| unwritable(&error))
     }
 
@@ -147,7 +159,8 @@ impl Machines {
             machine.connection.link.discard().await;
         }
         self.known().remove(&attempt);
-        drop(self.documents.write(["request", "record"].map(|kind| (name(attempt, kind), None))));
+        let removals = ["request", "record"].map(|kind| (name(attempt, kind), None));
+        drop(self.documents.write_async(removals).await);
     }
 }
 

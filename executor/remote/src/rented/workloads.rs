@@ -75,7 +75,7 @@ impl ProvisionPlugin for SshBootstrap {
                 (&machine.connection.provider, StartRequest { lease, ..start.clone() });
             let workload = provider.start_bootstrap(ctx, &start, sink).await?;
             provider.describe_tunnels(ctx.attempt.uuid, &mut start.lease);
-            let saved = self.0.save_node(&machine, start.lease);
+            let saved = self.0.save_node(&machine, start.lease).await;
             Ok(saved.as_ref().unwrap_or(&machine).journaled(&workload))
         })
     }

@@ -82,19 +82,36 @@ impl HostTunnels {
     }
 
     /// Changes the record of an attempt, and returns it. It opens nothing.
-    pub(super) fn update(
+    pub(super) async fn update(
         &self,
         attempt: Uuid,
         change: impl FnOnce(&mut Record) -> Result<(), LinkError>,
     ) -> Result<Record, LinkError> {
-        let mut store = self.store();
-        let mut record = store.get(attempt).unwrap_or_default();
-        record.attempt = Some(attempt);
-        change(&mut record)?;
-        store.put(attempt, record.clone()).map_err(|error| {
+        let record = {
+            let mut store = self.store();
+            let mut record = store.get(attempt).unwrap_or_default();
+            record.attempt = Some(attempt);
+            change(&mut record)?;
+            store.put(attempt, record.clone());
+            record
+        };
+        self.save(attempt).await.map(|()| record)
+    }
+
+    /// Returns once the record of an attempt is durable.
+    async fn save(&self, attempt: Uuid) -> Result<(), LinkError> {
+        let Some((record, write)) = self.store().begin_save(attempt) else { return Ok(()) };
+        let result = write.await;
+        self.store().end_save(attempt, record, result.is_ok());
+        result.map_err(|error| {
             LinkError::unreachable(format!("cannot record the tunnels to {}: {error}", self.name))
-        })?;
-        Ok(record)
+        })
+    }
+
+    /// Removes the record of an attempt. If that fails, the next driver closes its tunnels again.
+    pub(super) async fn forget(&self, attempt: Uuid) {
+        let removal = self.store().remove(attempt);
+        drop(removal.await);
     }
 
     /// Takes the record from the journal if its file is missing, as after a restored backup.
@@ -103,7 +120,7 @@ impl HostTunnels {
         if store.nodes().get(&attempt).is_none_or(|it| it.record.attempt.is_none())
             && let Some(record) = Record::of(lease)
         {
-            drop(store.put(attempt, record));
+            store.put(attempt, record);
             self.wake.notify_one();
         }
     }
@@ -121,7 +138,8 @@ impl HostTunnels {
         for (attempt, lease) in running.filter(|_| !relays.is_empty()) {
             if !store.nodes().contains_key(&attempt) {
                 let (lease, from_node) = (Some(lease.clone()), relays.values().cloned().collect());
-                drop(store.put(attempt, Record { lease, from_node, ..Record::default() }));
+                store.put(attempt, Record { lease, from_node, ..Record::default() });
+                self.wake.notify_one();
             }
         }
     }
@@ -180,7 +198,8 @@ impl HostTunnels {
                 record.from_node.push(shared.map_or_else(new, |shared| FromNode { run, ..shared }));
             }
             Ok(())
-        })?;
+        })
+        .await?;
         drop(closing);
         self.open(attempt).await?;
         let opened = self.store().get(attempt).as_ref().and_then(find);
@@ -230,6 +249,7 @@ impl HostTunnels {
             self.disconnect_if_unused().await;
             return Ok(());
         };
+        self.save(attempt).await?;
         let connection = self.forwarder.connect().await?;
         for tunnel in &record.to_node {
             let refused = |_: &str| {
@@ -253,12 +273,15 @@ impl HostTunnels {
             self.disconnect_if_unused().await;
             return Ok(());
         }
-        let now = self.update(attempt, |now| {
+        self.update(attempt, |now| {
             now.from_node.iter_mut().zip(&record.from_node).for_each(|(a, b)| a.clone_from(b));
             Ok(())
-        })?;
-        let is_all = now.to_node == record.to_node && now.from_node == record.from_node;
-        if let Some(node) = self.store().nodes().get_mut(&attempt).filter(|_| is_all) {
+        })
+        .await?;
+        if let Some(node) = self.store().nodes().get_mut(&attempt)
+            && node.record.to_node == record.to_node
+            && node.record.from_node == record.from_node
+        {
             node.open = Some((connection, Instant::now()));
         }
         self.wake.notify_one();
@@ -327,7 +350,7 @@ impl HostTunnels {
         if self.attempts_with_tunnels().iter().all(|other| *other == attempt) {
             self.forwarder.disconnect().await;
         }
-        self.store().remove(attempt);
+        self.forget(attempt).await;
         Ok(())
     }
 
@@ -335,7 +358,7 @@ impl HostTunnels {
     pub(super) async fn close_all(&self) {
         let attempts: Vec<_> = self.store().nodes().keys().copied().collect();
         for attempt in attempts {
-            self.store().remove(attempt);
+            self.forget(attempt).await;
         }
         self.forwarder.disconnect().await;
     }

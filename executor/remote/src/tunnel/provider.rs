@@ -100,18 +100,22 @@ impl Tunnelled {
         lease: &mut LeaseFacts,
         endpoint: Option<Endpoint>,
     ) -> Result<Option<Endpoint>, LinkError> {
-        let (direct, before) = (self.direct_host().await, self.host.store().get(attempt));
-        let record = self.host.update(attempt, |record| {
-            record.lease = Some(lease.id.clone());
-            // The journal keeps the first endpoint, so that one stays.
-            if let Some(endpoint) = endpoint.filter(|_| record.endpoint.is_none()) {
-                for port in endpoint.ports.values().filter(|_| direct.is_none()) {
-                    HostTunnels::add_port(record, &endpoint.host, *port)?;
+        let direct = self.direct_host().await;
+        let before = self.host.store().get(attempt);
+        let record = self
+            .host
+            .update(attempt, |record| {
+                record.lease = Some(lease.id.clone());
+                // The journal keeps the first endpoint, so that one stays.
+                if let Some(endpoint) = endpoint.filter(|_| record.endpoint.is_none()) {
+                    for port in endpoint.ports.values().filter(|_| direct.is_none()) {
+                        HostTunnels::add_port(record, &endpoint.host, *port)?;
+                    }
+                    record.endpoint = Some(endpoint);
                 }
-                record.endpoint = Some(endpoint);
-            }
-            Ok(())
-        })?;
+                Ok(())
+            })
+            .await?;
         if before.as_ref() != Some(&record) {
             self.host.open_soon();
         }
@@ -216,7 +220,7 @@ impl Tunnelled {
             return Ok((host.to_string(), port));
         }
         let record = self.host.update(attempt, |record| HostTunnels::add_port(record, &host, port));
-        let local = record.map_err(|error| error.why())?.local_port(&host, port);
+        let local = record.await.map_err(|error| error.why())?.local_port(&host, port);
         self.host.open(attempt).await.map_err(|error| error.why())?;
         Ok((LOOPBACK.to_owned(), local.unwrap_or_default()))
     }

@@ -50,7 +50,7 @@ impl StandbyTunnels {
             host.forwarder.remove(&tunnel.forwarding()).await;
         }
         // There is a record if this machine has led before.
-        host.store().remove(attempt);
+        host.forget(attempt).await;
         if open.is_empty() && host.store().nodes().is_empty() {
             host.forwarder.disconnect().await;
         }

@@ -5,13 +5,12 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io,
     os::fd::OwnedFd,
     time::Instant,
 };
 
 use executor_os::ports::hold_for_node;
-use executor_plugin::documents::{Document, Documents};
+use executor_plugin::documents::{Document, Documents, Queued};
 use reconciler_core::id::Uuid;
 
 use super::record::Record;
@@ -19,6 +18,8 @@ use super::record::Record;
 #[derive(Debug)]
 pub(super) struct Node {
     pub(super) record: Record,
+    /// The record as its document has it. It differs while a write is in progress.
+    saved: Option<Record>,
     /// When the record was read or last changed.
     pub(super) changed: Instant,
     /// The connection that has all its tunnels, and since when.
@@ -28,9 +29,9 @@ pub(super) struct Node {
 }
 
 impl Node {
-    fn new(record: Record) -> Self {
+    fn new(record: Record, saved: Option<Record>) -> Self {
         let reserved = reserve(&record);
-        Self { record, changed: Instant::now(), open: None, reserved }
+        Self { record, saved, changed: Instant::now(), open: None, reserved }
     }
 }
 
@@ -51,8 +52,9 @@ impl Store {
     }
 
     pub(super) fn nodes(&mut self) -> &mut BTreeMap<Uuid, Node> {
-        let read = |it: Document| {
-            Some((it.name.parse().ok()?, Node::new(serde_json::from_slice(&it.content).ok()?)))
+        let read = |document: Document| {
+            let record: Record = serde_json::from_slice(&document.content).ok()?;
+            Some((document.name.parse().ok()?, Node::new(record.clone(), Some(record))))
         };
         let documents = &self.documents;
         self.nodes.get_or_insert_with(|| {
@@ -64,20 +66,46 @@ impl Store {
         self.nodes().get(&attempt).map(|node| node.record.clone())
     }
 
-    pub(super) fn put(&mut self, attempt: Uuid, record: Record) -> io::Result<()> {
+    /// Changes a record in memory. It must be saved before its tunnels are opened.
+    pub(super) fn put(&mut self, attempt: Uuid, record: Record) {
         if self.nodes().get(&attempt).is_some_and(|node| node.record == record) {
-            return Ok(());
+            return;
         }
-        self.documents.put_json(&attempt.to_string(), &record)?;
-        let mut node = Node::new(record);
-        node.reserved.extend(self.nodes().remove(&attempt).into_iter().flat_map(|it| it.reserved));
+        let mut node = Node::new(record, None);
+        if let Some(before) = self.nodes().remove(&attempt) {
+            node.saved = before.saved;
+            node.reserved.extend(before.reserved);
+        }
         self.nodes().insert(attempt, node);
-        Ok(())
     }
 
-    pub(super) fn remove(&mut self, attempt: Uuid) {
-        drop(self.documents.remove(&attempt.to_string()));
+    /// Submits the record of `attempt`, unless it is saved. Pass the result to [`Self::end_save`].
+    pub(super) fn begin_save(&mut self, attempt: Uuid) -> Option<(Record, Queued<()>)> {
+        let node = self.nodes().get(&attempt)?;
+        if node.saved.as_ref() == Some(&node.record) {
+            return None;
+        }
+        let record = node.record.clone();
+        let write = self.documents.put_json_async(&attempt.to_string(), &record);
+        Some((record, write))
+    }
+
+    /// Undoes a change that could not be saved, unless a later one includes it.
+    pub(super) fn end_save(&mut self, attempt: Uuid, record: Record, is_saved: bool) {
+        let Some(node) = self.nodes().get_mut(&attempt) else { return };
+        if is_saved {
+            node.saved = Some(record);
+        } else if node.record == record {
+            match &node.saved {
+                Some(saved) => node.record = saved.clone(),
+                None => drop(self.nodes().remove(&attempt)),
+            }
+        }
+    }
+
+    pub(super) fn remove(&mut self, attempt: Uuid) -> Queued<()> {
         self.nodes().remove(&attempt);
+        self.documents.remove_async(&attempt.to_string())
     }
 
     /// Forgets the records that another process has removed, so that they are not opened again.
@@ -87,6 +115,6 @@ impl Store {
         }
         let Ok(stored) = self.documents.list() else { return };
         let stored: BTreeSet<Uuid> = stored.iter().filter_map(|it| it.name.parse().ok()).collect();
-        self.nodes().retain(|attempt, _| stored.contains(attempt));
+        self.nodes().retain(|attempt, node| node.saved.is_none() || stored.contains(attempt));
     }
 }
