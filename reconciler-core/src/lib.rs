@@ -170,7 +170,7 @@ pub mod observed {
     #[doc(hidden)]
     pub use reconciler_state::observed::{
         GpuSurvey, GpuSurveys, Handle, LoadReading, NoWayBack, Note, NoteKind, Respite, Second,
-        Side, Trial,
+        Side, Trial, gateways,
     };
 }
 

@@ -94,6 +94,10 @@ impl Recorder {
         self.unwritten_slots.contains(slot)
     }
 
+    pub(crate) fn has_unwritten_slots(&self) -> bool {
+        !self.unwritten_slots.is_empty()
+    }
+
     /// Makes the next pass journal the records of `slots`, even if it does not change them.
     pub fn mark_unwritten(&mut self, slots: impl IntoIterator<Item = LogicalNodeId>) {
         self.unwritten_slots.extend(slots);

@@ -19,12 +19,12 @@ use reconciler_core::{
     observed::NodeRecord,
 };
 
-use crate::machine::{Machine, Providers};
+use crate::machine::{Machine, Providers, access, host_of, ingress_machines, member_name};
 
 /// The time in which Docker closes a connection to a published port that nothing listens behind.
 const RELAY_MS: u64 = 100;
 
-/// What one gateway must know. A route's `via` is the name of a machine in `peers`.
+/// The routes of one gateway. A route's `via` is the name of a machine in `peers`.
 #[derive(Clone, Default, PartialEq)]
 pub(crate) struct Needs {
     pub(crate) pools: BTreeMap<String, Table>,
@@ -32,10 +32,18 @@ pub(crate) struct Needs {
     pub(crate) inlets: BTreeMap<(reconciler_core::id::Uuid, u16), Route>,
     /// The hosts that it connects to, each with the services that have nodes there.
     pub(crate) peers: BTreeMap<Machine, BTreeSet<String>>,
-    /// For a host of the ingress, the address of each service on the driver's machine, and whether
-    /// its nodes can only be reached through that.
-    pub(crate) detours: BTreeMap<String, (SocketAddr, bool)>,
+    /// For a host of the ingress, by service.
+    pub(crate) detours: BTreeMap<String, Detour>,
     pub(crate) ingress: Option<protocol::Ingress>,
+}
+
+/// The way from a host to a service through the driver's machine.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Detour {
+    /// The address of the service there.
+    pub(crate) target: SocketAddr,
+    /// True if its nodes are not on hosts.
+    pub(crate) is_only_way: bool,
 }
 
 pub(crate) struct Layout<'a> {
@@ -54,7 +62,9 @@ pub(crate) fn routed<'a>(
         let http = spec.http.as_ref()?;
         let provider =
             shape.group(&spec.group).and_then(|group| providers.get(&group.spec.provider));
-        provider.is_none_or(|it| it.abilities().services.is_none()).then_some((name, spec, http))
+        provider
+            .is_none_or(|provider| provider.abilities().services.is_none())
+            .then_some((name, spec, http))
     })
 }
 
@@ -69,15 +79,16 @@ pub(crate) fn ingress_of(shape: &ClusterShape, providers: &Providers) -> Option<
             has_tls: http.tls != Tls::Off,
         })
     });
-    let (rules, certificates, challenges) =
-        (rules.collect::<Vec<_>>(), BTreeMap::new(), BTreeMap::new());
-    let (http, https) = (settings.http, settings.https);
-    (!rules.is_empty()).then_some(protocol::Ingress {
-        http,
-        https,
+    let rules: Vec<_> = rules.collect();
+    if rules.is_empty() {
+        return None;
+    }
+    Some(protocol::Ingress {
+        http: settings.http,
+        https: settings.https,
         rules,
-        certificates,
-        challenges,
+        certificates: BTreeMap::new(),
+        challenges: BTreeMap::new(),
     })
 }
 
@@ -92,14 +103,16 @@ impl<'a> Layout<'a> {
         // This runs after every pass, so the nodes are read only if a group can use an address.
         let has_addresses = view.desired.services().next().is_some()
             || view.desired.groups().any(|group| listed_groups(&group.spec).next().is_some());
-        if has_addresses && providers.values().any(|it| it.abilities().gateways.is_some()) {
+        if has_addresses
+            && providers.values().any(|provider| provider.abilities().gateways.is_some())
+        {
             layout.add_callers();
         }
         layout.machines
     }
 
     fn nodes(&self, group: &GroupId) -> impl Iterator<Item = &'a NodeRecord> + use<'a> {
-        let slots = self.view.observed.group(group).into_iter().flat_map(|it| it.records());
+        let slots = self.view.observed.group(group).into_iter().flat_map(|group| group.records());
         slots.flat_map(|slot| slot.attempts())
     }
 
@@ -108,19 +121,17 @@ impl<'a> Layout<'a> {
     }
 
     fn add_ingress(&mut self) {
-        let (view, shape) = (self.view, &self.view.desired);
-        let Some((settings, ingress)) =
-            shape.run_settings().ingress.as_ref().zip(ingress_of(shape, self.providers))
-        else {
-            return;
-        };
+        let view = self.view;
+        let shape = &view.desired;
+        let Some(settings) = &shape.run_settings().ingress else { return };
+        let Some(ingress) = ingress_of(shape, self.providers) else { return };
         let all: Vec<_> = routed(shape, self.providers).collect();
         if shape.origin().down
             && all.iter().all(|(_, spec, _)| self.nodes(&spec.group).next().is_none())
         {
             return;
         }
-        for machine in Machine::of_ingress(settings) {
+        for machine in ingress_machines(settings) {
             for (name, spec, _) in &all {
                 let Some(table) = self.table(name) else { continue };
                 if machine == Machine::Driver {
@@ -130,9 +141,11 @@ impl<'a> Layout<'a> {
                 let is_direct = self.add_service(&machine, name, spec);
                 let needs = self.needs(&machine);
                 needs.pools.entry(name.to_string()).or_insert(Table { nodes: Vec::new(), ..table });
-                needs
-                    .detours
-                    .extend(view.target(name).map(|at| (name.to_string(), (at, !is_direct))));
+                if let Some(target) = view.target(name) {
+                    needs
+                        .detours
+                        .insert(name.to_string(), Detour { target, is_only_way: !is_direct });
+                }
             }
             self.needs(&machine).ingress = Some(ingress.clone());
         }
@@ -144,17 +157,18 @@ impl<'a> Layout<'a> {
     }
 
     fn add_callers(&mut self) {
-        let (view, mut services, mut groups) = (self.view, BTreeSet::new(), BTreeSet::new());
+        let view = self.view;
+        let mut services = BTreeSet::new();
+        let mut groups = BTreeSet::new();
         for node in view.observed.groups().flat_map(|(name, _)| self.nodes(name)) {
-            let Some(machine) = Machine::of(&node.spec, self.providers) else { continue };
+            let Some(machine) = host_of(&node.spec, self.providers) else { continue };
             services
                 .extend(node.spec.services_used().into_iter().map(|name| (machine.clone(), name)));
             groups.extend(listed_groups(&node.spec).map(|group| (machine.clone(), group)));
         }
         for (machine, name) in services {
-            let Some((spec, target)) = view.service(&name).zip(view.target(&name)) else {
-                continue;
-            };
+            let Some(spec) = view.service(&name) else { continue };
+            let Some(target) = view.target(&name) else { continue };
             if self.add_service(&machine, &name, spec) {
                 self.needs(&machine).outlets.insert(target, name.to_string());
             }
@@ -169,20 +183,26 @@ impl<'a> Layout<'a> {
     /// Gives `machine` the pool of a service. False if some of its nodes are not on hosts.
     fn add_service(&mut self, machine: &Machine, name: &ResourceName, spec: &ServiceSpec) -> bool {
         let is_elsewhere = |node: &NodeRecord| {
-            !node.spec.awaits_place() && Machine::of(&node.spec, self.providers).is_none()
+            !node.spec.awaits_place() && host_of(&node.spec, self.providers).is_none()
         };
-        let table = self.table(name).filter(|_| !self.nodes(&spec.group).any(is_elsewhere));
+        if self.nodes(&spec.group).any(is_elsewhere) {
+            return false;
+        }
+        let Some(mut table) = self.table(name) else { return false };
         // A request must wait for the first node on the way that will lead to it.
         let group = self.view.desired.group(&spec.group);
         let provider = group.and_then(|group| self.providers.get(&group.spec.provider));
         let has_hosts = provider.is_some_and(|provider| provider.abilities().gateways.is_some());
-        let table = table.filter(|table| has_hosts || !table.is_waking);
-        let Some(mut table) = table else { return false };
+        if table.is_waking && !has_hosts {
+            return false;
+        }
         // The way to a node is prepared before the node is ready.
         for node in self.nodes(&spec.group) {
             let Some(seen) = port_of(node, Some(&spec.port)) else { continue };
             let Some(mut route) = self.route(machine, node, seen, name.as_str()) else { continue };
-            if let Some(listed) = table.nodes.iter_mut().find(|it| it.attempt == route.attempt) {
+            if let Some(listed) =
+                table.nodes.iter_mut().find(|listed| listed.attempt == route.attempt)
+            {
                 route.probed |= listed.probed;
                 *listed = route;
             }
@@ -193,11 +213,12 @@ impl<'a> Layout<'a> {
 
     /// Gives `machine` a pool for each port of a node that `{nodes:…}` may list.
     fn add_node(&mut self, machine: &Machine, node: &NodeRecord) {
-        for seen in node.stage.endpoint().iter().flat_map(|it| it.ports.values()) {
+        for seen in node.stage.endpoint().iter().flat_map(|endpoint| endpoint.ports.values()) {
             // The others are used directly, without a relay.
             let route = self.route(machine, node, *seen, "").filter(|route| route.via.is_some());
             let Some(route) = route else { continue };
-            let (name, needs) = (format!("{} {seen}", node.attempt.uuid), self.needs(machine));
+            let name = format!("{} {seen}", node.attempt.uuid);
+            let needs = self.needs(machine);
             needs.outlets.insert((Ipv4Addr::LOCALHOST, *seen).into(), name.clone());
             needs.pools.insert(name, Table { nodes: vec![route], ..Table::default() });
         }
@@ -211,7 +232,8 @@ impl<'a> Layout<'a> {
         seen: u16,
         service: &str,
     ) -> Option<Route> {
-        let (home, endpoint) = (Machine::of(&node.spec, self.providers)?, node.stage.endpoint()?);
+        let home = host_of(&node.spec, self.providers)?;
+        let endpoint = node.stage.endpoint()?;
         let mut route = Route {
             attempt: node.attempt.uuid,
             name: node.slot.to_string(),
@@ -221,18 +243,21 @@ impl<'a> Layout<'a> {
             probed: false,
             via: None,
         };
-        let (gateways, _) = home.access(self.providers)?;
+        let (gateways, _) = access(&home, self.providers)?;
         let Some(on_host) = gateways.on_host(route.attempt, node.stage.lease()?, endpoint) else {
             return Some(route);
         };
         let (name, _) = endpoint.ports.iter().find(|(_, port)| **port == seen)?;
-        (route.host, route.port) = (on_host.host.to_string(), *on_host.ports.get(name)?);
+        route.host = on_host.host.to_string();
+        route.port = *on_host.ports.get(name)?;
         if home == *machine {
             return Some(route);
         }
         self.needs(&home).inlets.insert((route.attempt, route.port), route.clone());
         let services = self.needs(machine).peers.entry(home.clone()).or_default();
-        services.extend((!service.is_empty()).then(|| service.to_owned()));
-        Some(Route { relay_ms: None, via: Some(home.name()), ..route })
+        if !service.is_empty() {
+            services.insert(service.to_owned());
+        }
+        Some(Route { relay_ms: None, via: Some(member_name(&home)), ..route })
     }
 }

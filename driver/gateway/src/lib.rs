@@ -1,22 +1,35 @@
 //! Internal: keeps the gateways of a run current, and gets the certificates of its domains.
 //!
-//! - `layout` derives from the run's state what each machine's gateway must know.
-//! - `hub` has that for all machines, and `worker` delivers it to one.
-//! - `certificates` orders, stores and renews.
-//! - `status` writes what `levelhead status` shows, and `requests` serves plans and `logs`.
+//! The crate has no task or timer. The event loop calls [`refresh`], and the runner does the rest:
 //!
-//! May depend on: `driver-protocol`, `executor-gateway`, `executor-plugin`, `executor-proxy`,
-//! `reconciler-core`.
+//! - `layout` derives from the run's state what each machine's gateway must know.
+//! - `hub` turns that into one table for each machine, and `tables` delivers them.
+//! - `certificates` reads, orders and renews.
+//! - `stored` loads and writes the state that outlives a driver, through `storage`.
+//! - `progress` lets starts and drains of nodes wait for the tables.
+//! - `status` sums up for `levelhead status`, and `requests` serves plans and `logs`.
+//!
+//! May depend on: `driver-protocol`, `driver-work`, `executor-gateway`, `executor-plugin`,
+//! `executor-proxy`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod certificates;
+mod driver;
 mod hub;
 mod layout;
 mod machine;
+mod progress;
 mod requests;
 mod status;
-mod worker;
+mod storage;
+mod stored;
+mod tables;
 
-pub use certificates::CertificateEvent;
-pub use hub::{Gateways, Surroundings};
+pub use certificates::{
+    Authority, Certificate, CertificateError, Failures, Issuers, StoredCertificate,
+};
+pub use driver::{GatewayDriver, register};
+pub use hub::{Hub, Surroundings, refresh};
+pub use progress::{Challenges, SETTLE_MAX};
 pub use requests::{access_log, check};
+pub use storage::{Addresses, Disk, Storage};

@@ -1,96 +1,191 @@
-//! A machine that has a gateway, and the way to it.
+//! Calls the gateway of one machine. A call that changes it takes a permit.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, io, net::SocketAddr, sync::Arc, time::Duration};
 
-use executor_gateway::protocol::{Member, Reply, Request};
-use executor_plugin::{Gateways, Provider};
-use reconciler_core::{
-    desired::{Ingress, NodeSpec},
-    id::{ProviderName, Uuid},
+use executor_gateway::protocol::{Entry, Ingress, Member, Reply, Report, Request};
+use executor_plugin::{
+    Gateways, Provider,
+    permit::{Permit, Revoked},
 };
-use serde::{Deserialize, Serialize};
+pub(crate) use reconciler_core::observed::gateways::Machine;
+use reconciler_core::{
+    desired::{self, NodeSpec},
+    id::{ProviderName, Uuid},
+    redact::Redacted,
+};
 
 /// How long a request may take, with the login and the upload that may precede it.
 const REQUEST_MAX: Duration = Duration::from_mins(1);
 
 pub(crate) type Providers = BTreeMap<ProviderName, Arc<dyn Provider>>;
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Machine {
-    Driver,
-    Host(ProviderName, String),
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CallError {
+    #[error("its provider is not in the file")]
+    NoProvider,
+    #[error("it does not respond")]
+    Silent,
+    #[error("it did not take its table")]
+    NotTaken,
+    #[error("a newer driver controls it")]
+    Superseded,
+    #[error("{0}")]
+    Host(Redacted),
+    #[error(transparent)]
+    Local(#[from] io::Error),
+    #[error(transparent)]
+    Encoding(#[from] serde_json::Error),
+    #[error(transparent)]
+    Revoked(#[from] Revoked),
 }
 
-impl Machine {
-    /// The host of a node, if that can have a gateway.
-    pub(crate) fn of(spec: &NodeSpec, providers: &Providers) -> Option<Self> {
-        let host = Self::Host(
-            spec.provider.clone(),
-            spec.site().filter(|_| !spec.awaits_place())?.to_owned(),
-        );
-        host.access(providers).is_some().then_some(host)
+/// The host of a node, if that can have a gateway.
+pub(crate) fn host_of(spec: &NodeSpec, providers: &Providers) -> Option<Machine> {
+    if spec.awaits_place() {
+        return None;
     }
+    let host = Machine::Host(spec.provider.clone(), spec.site()?.to_owned());
+    access(&host, providers).is_some().then_some(host)
+}
 
-    pub(crate) fn of_ingress(ingress: &Ingress) -> Vec<Self> {
-        let hosts = ingress
-            .hosts
-            .iter()
-            .filter_map(|at| Some(Self::Host(at.provider.clone(), at.site.clone()?)));
-        hosts.chain(ingress.hosts.is_empty().then_some(Self::Driver)).collect()
+pub(crate) fn ingress_machines(ingress: &desired::Ingress) -> Vec<Machine> {
+    if ingress.hosts.is_empty() {
+        return vec![Machine::Driver];
     }
+    let hosts = ingress.hosts.iter();
+    hosts
+        .filter_map(|host| Some(Machine::Host(host.provider.clone(), host.site.clone()?)))
+        .collect()
+}
 
-    /// Its name among the run's gateways.
-    pub(crate) fn name(&self) -> String {
-        match self {
-            Self::Driver => Member::DRIVER.to_owned(),
-            Self::Host(provider, site) => format!("{provider}/{site}"),
-        }
+/// The name of `machine` among the run's gateways.
+pub(crate) fn member_name(machine: &Machine) -> String {
+    match machine {
+        Machine::Driver => Member::DRIVER.to_owned(),
+        Machine::Host(provider, site) => format!("{provider}/{site}"),
     }
+}
 
-    pub(crate) fn member(&self, run: Uuid) -> Member {
-        Member { run, name: self.name() }
-    }
+/// The gateways of a host's provider, and the host's name there.
+pub(crate) fn access<'a>(
+    machine: &'a Machine,
+    providers: &'a Providers,
+) -> Option<(&'a dyn Gateways, &'a str)> {
+    let Machine::Host(provider, site) = machine else { return None };
+    Some((providers.get(provider)?.abilities().gateways?, site))
+}
 
-    /// The gateways of its provider, and its name there.
-    pub(crate) fn access<'a>(
-        &'a self,
-        providers: &'a Providers,
-    ) -> Option<(&'a dyn Gateways, &'a str)> {
-        let Self::Host(provider, site) = self else { return None };
-        Some((providers.get(provider)?.abilities().gateways?, site))
-    }
+/// The gateway of one machine, as one run reaches it.
+pub(crate) struct Client {
+    pub(crate) machine: Machine,
+    pub(crate) run: Uuid,
+    pub(crate) providers: Providers,
+}
 
-    pub(crate) async fn send(
+impl Client {
+    /// Replaces the run's entry. `sequence` orders the calls of this driver.
+    pub(crate) async fn apply(
         &self,
-        providers: &Providers,
-        run: Uuid,
-        request: &Request,
-    ) -> Result<Reply, String> {
-        let exchange = async {
-            if *self == Self::Driver {
-                let root = executor_gateway::local_root().map_err(|error| error.to_string())?;
-                return executor_gateway::send(&root, request)
-                    .await
-                    .map_err(|error| error.to_string());
-            }
-            let (gateways, site) =
-                self.access(providers).ok_or("its provider is not in the file")?;
-            let request = serde_json::to_string(request).map_err(|error| error.to_string())?;
-            let reply = gateways.send(site, run, request).await.map_err(|why| why.to_string())?;
-            serde_json::from_str(&reply).map_err(|error| error.to_string())
+        permit: &Permit,
+        sequence: u64,
+        entry: Entry,
+        upgrades: bool,
+    ) -> Result<Report, CallError> {
+        let version = (permit.fence(), sequence);
+        let entry = Box::new(entry);
+        let request = Request::Apply { member: self.member(), version, entry, upgrades };
+        let Reply::Report(report) = self.send(Some(permit), request).await? else {
+            return Err(CallError::NotTaken);
         };
-        let extra = if let Request::Drain { limit_ms, .. } = request { *limit_ms } else { 0 };
-        let limit = REQUEST_MAX + Duration::from_millis(extra);
-        tokio::time::timeout(limit, exchange).await.map_err(|_elapsed| "it does not respond")?
-    }
-}
-
-impl std::fmt::Display for Machine {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Self::Driver => f.write_str("the driver's machine"),
-            Self::Host(_, site) => write!(f, "host {site}"),
+        if report.version != version {
+            return Err(CallError::Superseded);
         }
+        Ok(report)
+    }
+
+    /// Removes the run's entry and its tunnels.
+    pub(crate) async fn remove(&self, permit: &Permit) -> Result<(), CallError> {
+        let request = Request::Remove { member: self.member(), fence: Some(permit.fence()) };
+        if let Reply::Report(_) = self.send(Some(permit), request).await? {
+            return Err(CallError::Superseded);
+        }
+        self.keep_tunnels(permit, &BTreeMap::new()).await?;
+        Ok(())
+    }
+
+    /// Keeps the tunnels to exactly `targets`, and returns their addresses on the machine.
+    pub(crate) async fn keep_tunnels(
+        &self,
+        permit: &Permit,
+        targets: &BTreeMap<String, SocketAddr>,
+    ) -> Result<BTreeMap<String, SocketAddr>, CallError> {
+        let Some((gateways, site)) = access(&self.machine, &self.providers) else {
+            return Ok(BTreeMap::new());
+        };
+        let wanted: Vec<_> = targets.values().copied().collect();
+        let opened = gateways.tunnels(permit, site, self.run, &wanted).await;
+        Ok(targets.keys().cloned().zip(opened.map_err(CallError::Host)?).collect())
+    }
+
+    /// The name or address at which other hosts reach the machine.
+    pub(crate) async fn peer_host(&self) -> Option<String> {
+        let (gateways, site) = access(&self.machine, &self.providers)?;
+        gateways.peer_address(site).await
+    }
+
+    pub(crate) async fn report(&self) -> Result<Reply, CallError> {
+        self.send(None, Request::Report(self.member())).await
+    }
+
+    pub(crate) async fn load(&self, services: Vec<String>) -> Result<Reply, CallError> {
+        self.send(None, Request::Load(self.member(), services)).await
+    }
+
+    /// Waits for the connections to a node that has left the table.
+    pub(crate) async fn drain(&self, attempt: Uuid, limit: Duration) -> Result<Reply, CallError> {
+        let limit_ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
+        self.send(None, Request::Drain { member: self.member(), attempt, limit_ms }).await
+    }
+
+    pub(crate) async fn check(&self, ingress: Ingress) -> Result<Reply, CallError> {
+        self.send(None, Request::Check(self.run, Box::new(ingress))).await
+    }
+
+    pub(crate) async fn access_log(&self, after: u64, limit: usize) -> Result<Reply, CallError> {
+        self.send(None, Request::AccessLog { run: self.run, after, limit }).await
+    }
+
+    fn member(&self) -> Member {
+        Member { run: self.run, name: member_name(&self.machine) }
+    }
+
+    async fn send(&self, permit: Option<&Permit>, request: Request) -> Result<Reply, CallError> {
+        let mut limit = REQUEST_MAX;
+        if let Request::Drain { limit_ms, .. } = request {
+            limit += Duration::from_millis(limit_ms);
+        }
+        let reply = tokio::time::timeout(limit, self.exchange(permit, &request)).await;
+        reply.unwrap_or(Err(CallError::Silent))
+    }
+
+    async fn exchange(
+        &self,
+        permit: Option<&Permit>,
+        request: &Request,
+    ) -> Result<Reply, CallError> {
+        if let Some(permit) = permit {
+            permit.check()?;
+        }
+        if self.machine == Machine::Driver {
+            return Ok(executor_gateway::send(&executor_gateway::local_root()?, request).await?);
+        }
+        let (gateways, site) =
+            access(&self.machine, &self.providers).ok_or(CallError::NoProvider)?;
+        let request = serde_json::to_string(request)?;
+        let reply = match permit {
+            Some(permit) => gateways.change(permit, site, self.run, request).await,
+            None => gateways.ask(site, self.run, request).await,
+        };
+        Ok(serde_json::from_str(&reply.map_err(CallError::Host)?)?)
     }
 }

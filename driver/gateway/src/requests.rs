@@ -7,36 +7,34 @@ use driver_protocol::{
     query::{AccessLine, AccessLog, AccessPage},
     refusal::refuse,
 };
-use executor_gateway::protocol::{Obstacle, Reply, Request};
+use executor_gateway::protocol::{Obstacle, Reply};
+use futures_util::future::join_all;
 use reconciler_core::desired::{ClusterShape, Tls};
-use tokio::{task::JoinSet, time::timeout};
+use tokio::time::timeout;
 
 use crate::{
     certificates::own_files,
     layout::{ingress_of, routed},
-    machine::{Machine, Providers},
+    machine::{CallError, Client, Machine, Providers, ingress_machines, member_name},
 };
 
 /// How long a host may take. One that is down must not stop a plan.
 const ASK_MAX: Duration = Duration::from_secs(20);
 
-/// Sends each machine of the ingress its request at once.
-async fn ask(
+/// Calls all machines of the ingress at once.
+async fn ask<F: Future<Output = Result<Reply, CallError>>>(
     shape: &ClusterShape,
     providers: &Providers,
-    request: impl Fn(&Machine) -> Request,
-) -> Vec<(Machine, Result<Reply, String>)> {
-    let mut calls = JoinSet::new();
-    for machine in shape.run_settings().ingress.iter().flat_map(Machine::of_ingress) {
-        let (providers, run, request) = (providers.clone(), shape.uuid, request(&machine));
-        calls.spawn(async move {
-            let reply = timeout(ASK_MAX, machine.send(&providers, run, &request)).await;
-            (machine, reply.unwrap_or_else(|_elapsed| Err("it does not respond".to_owned())))
-        });
+    call: impl Fn(Client) -> F,
+) -> BTreeMap<Machine, Result<Reply, CallError>> {
+    let mut calls = Vec::new();
+    for machine in shape.run_settings().ingress.iter().flat_map(ingress_machines) {
+        let client =
+            Client { machine: machine.clone(), run: shape.uuid, providers: providers.clone() };
+        let reply = timeout(ASK_MAX, call(client));
+        calls.push(async move { (machine, reply.await.unwrap_or(Err(CallError::Silent))) });
     }
-    let mut replies = calls.join_all().await;
-    replies.sort_by(|one, other| one.0.cmp(&other.0));
-    replies
+    join_all(calls).await.into_iter().collect()
 }
 
 /// Refuses a change from `base` to `target` whose new domains, ports or certificates cannot be used.
@@ -45,13 +43,19 @@ pub async fn check(
     target: &ClusterShape,
     providers: &Providers,
 ) -> Result<(), Refusal> {
+    if target.origin().down {
+        return Ok(());
+    }
     check_native(target, providers)?;
-    let up = |shape: &ClusterShape| ingress_of(shape, providers).filter(|_| !shape.origin().down);
-    let (before, Some(ingress)) = (up(base), up(target)) else { return Ok(()) };
+    let Some(ingress) = ingress_of(target, providers) else { return Ok(()) };
+    let before = if base.origin().down { None } else { ingress_of(base, providers) };
     for (name, _, http) in routed(target, providers) {
         let is_known = before.is_some() && routed(base, providers).any(|(.., known)| known == http);
         let Tls::Files { cert, key } = &http.tls else { continue };
-        for domain in http.domains.iter().filter(|_| !is_known) {
+        if is_known {
+            continue;
+        }
+        for domain in &http.domains {
             if let Err(why) = own_files(cert, key, domain) {
                 let refusal = refuse(RefusalKind::Invalid, format!("service `{name}`: {why}"));
                 return Err(refusal
@@ -59,18 +63,28 @@ pub async fn check(
             }
         }
     }
-    let hosts =
-        |shape: &ClusterShape| shape.run_settings().ingress.as_ref().map(|it| it.hosts.clone());
+    let hosts = |shape: &ClusterShape| {
+        shape.run_settings().ingress.as_ref().map(|ingress| ingress.hosts.clone())
+    };
     if before.as_ref() == Some(&ingress) && hosts(base) == hosts(target) {
         return Ok(());
     }
-    let request = |_: &Machine| Request::Check(target.uuid, Box::new(ingress.clone()));
+    let ingress = &ingress;
+    let request = |client: Client| async move { client.check(ingress.clone()).await };
     let mut obstacles = Vec::new();
     for (machine, reply) in ask(target, providers, request).await {
-        let Ok(Reply::Refused(obstacle)) = reply else { continue };
+        let obstacle = match reply {
+            Ok(Reply::Refused(obstacle)) => obstacle,
+            Ok(_) => continue,
+            Err(error) => {
+                tracing::debug!(%error, "cannot check the ingress on {machine}");
+                continue;
+            }
+        };
         // A service's own proxy gives up such a port in this change.
         let is_own = |port| {
-            machine == Machine::Driver && base.services().any(|(_, it)| it.listen.port() == port)
+            machine == Machine::Driver
+                && base.services().any(|(_, spec)| spec.listen.port() == port)
         };
         if matches!(obstacle, Obstacle::CannotBind { address, .. } if is_own(address.port())) {
             continue;
@@ -91,7 +105,7 @@ fn check_native(target: &ClusterShape, providers: &Providers) -> Result<(), Refu
     });
     let found =
         with_files.find(|(name, _)| routed(target, providers).all(|(other, ..)| other != *name));
-    let Some((name, _)) = found.filter(|_| !target.origin().down) else { return Ok(()) };
+    let Some((name, _)) = found else { return Ok(()) };
     let text = format!("service `{name}` is an Ingress, which reads its certificate from a Secret");
     let hint = "remove `tls`, and create the Secret that docs/providers/kubernetes.md names";
     Err(refuse(RefusalKind::Invalid, text).with_hint(hint))
@@ -106,21 +120,21 @@ pub async fn access_log(
     // The hosts' clocks differ, so the cursor has a time for each.
     let cursor = query.cursor.as_deref().and_then(|text| serde_json::from_str(text).ok());
     let mut cursor: BTreeMap<String, u64> = cursor.unwrap_or_default();
-    let request = |machine: &Machine| {
-        let after = cursor.get(&machine.name()).copied().unwrap_or(query.since);
-        Request::AccessLog { run: shape.uuid, after, limit: query.limit }
+    let request = |client: Client| {
+        let after = cursor.get(&member_name(&client.machine)).copied().unwrap_or(query.since);
+        async move { client.access_log(after, query.limit).await }
     };
     let mut page = AccessPage::default();
     for (machine, reply) in ask(shape, providers, request).await {
         match reply {
             Ok(Reply::AccessLog(lines)) => {
-                cursor.extend(lines.last().map(|last| (machine.name(), last.at)));
+                cursor.extend(lines.last().map(|last| (member_name(&machine), last.at)));
                 let host = if let Machine::Host(_, site) = machine { Some(site) } else { None };
-                let line = |it: executor_gateway::protocol::Access| AccessLine {
-                    time: it.at,
+                let line = |access: executor_gateway::protocol::Access| AccessLine {
+                    time: access.at,
                     host: host.clone(),
-                    service: it.service,
-                    text: it.text,
+                    service: access.service,
+                    text: access.text,
                 };
                 page.lines.extend(lines.into_iter().map(line));
             }

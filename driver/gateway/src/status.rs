@@ -1,118 +1,142 @@
-//! Sums up the gateways' reports for `status` and the metrics.
+//! Sums up the gateways and certificates for `status` and the metrics.
 
-use executor_plugin::mutex::locked;
 use executor_proxy::{
     gateway_status::{DomainStatus, GatewayStatus},
     service::View,
 };
-
-use crate::{
-    hub::{Hub, State},
-    layout::{Needs, routed},
-    machine::Machine,
+use reconciler_core::{
+    certificate::{CertificateState, Issuer},
+    observed::gateways::{Gateways, Health},
+    time::Timestamp,
 };
 
-/// The state of one machine of the ingress.
-enum Entrance {
-    Starting,
-    Serving,
-    Failing(String),
+use crate::{
+    certificates::authority_path,
+    hub::{BlockedPeer, Hub},
+    layout::{Needs, routed},
+    machine::{Machine, member_name},
+};
+
+/// The machines of the ingress, taken together.
+#[derive(Default)]
+struct Ingress {
+    /// True if a table is on its way to one of them.
+    is_changing: bool,
+    is_serving: bool,
+    first_problem: Option<String>,
 }
 
-fn entrance(state: &State, machine: &Machine) -> Entrance {
-    let Some(link) = state.links.get(machine) else { return Entrance::Starting };
-    let wanted = link.wanted.borrow().0;
-    match &*locked(&link.answer) {
-        Some((_, Err(why))) => {
-            Entrance::Failing(format!("the gateway on {machine} is not current: {why}"))
-        }
-        Some((revision, Ok(report))) if *revision == wanted => match &report.obstacle {
-            Some(obstacle) => {
-                let (what, advice) = obstacle.explain(&machine.to_string());
-                Entrance::Failing(format!("{what}; {advice}"))
+impl Ingress {
+    fn of(observed: &Gateways) -> Self {
+        let mut ingress = Self::default();
+        for (machine, gateway) in observed.all().iter().filter(|(_, gateway)| gateway.is_ingress) {
+            if !gateway.has_settled(gateway.wanted) {
+                ingress.is_changing = true;
+                continue;
             }
-            None => Entrance::Serving,
-        },
-        Some(_) | None => Entrance::Starting,
+            match &gateway.health {
+                Health::Unknown => ingress.is_changing = true,
+                Health::Serving => ingress.is_serving = true,
+                Health::Blocked(why) => {
+                    ingress.first_problem.get_or_insert_with(|| why.clone());
+                }
+                Health::Failing(why) => {
+                    let problem = format!("the gateway on {machine} is not current: {why}");
+                    ingress.first_problem.get_or_insert(problem);
+                }
+            }
+        }
+        ingress
     }
 }
 
-impl State {
-    fn entrances(&self) -> Vec<Entrance> {
-        let machines = self.layout.1.iter().filter(|(_, needs)| needs.ingress.is_some());
-        machines.map(|(machine, _)| entrance(self, machine)).collect()
-    }
-
-    /// True if some machine can answer a challenge.
-    pub(crate) fn is_reachable(&self) -> bool {
-        let machines = self.layout.1.iter().filter(|(_, needs)| needs.ingress.is_some());
-        let mut reports = machines.filter_map(|(machine, _)| self.links.get(machine)?.report());
-        reports.any(|report| report.obstacle.is_none())
-    }
-}
-
-/// Writes the status file if it has changed.
-pub(crate) fn write(hub: &Hub, state: &mut State, view: &View) {
+pub(crate) fn summarize(
+    hub: &Hub,
+    view: &View,
+    observed: &Gateways,
+    before: &GatewayStatus,
+    now: Timestamp,
+) -> GatewayStatus {
     let mut status = GatewayStatus::default();
-    add_domains(hub, state, view, &mut status);
-    for (machine, needs) in &state.layout.1 {
-        add_warnings(state, machine, needs, &mut status);
-        let Some(report) = state.links.get(machine).and_then(|link| link.report()) else {
-            continue;
-        };
-        for (service, counts) in report.counts {
-            status.counts.entry(service).or_default().insert(machine.name(), counts);
+    for (machine, needs) in hub.layout.iter() {
+        add_warnings(hub, machine, needs, &mut status);
+        let Some(report) = hub.report(machine) else { continue };
+        for (service, counts) in &report.counts {
+            let by_machine = status.counts.entry(service.clone()).or_default();
+            by_machine.insert(member_name(machine), counts.clone());
         }
     }
-    if status != state.written {
-        if let Err(error) = status.write(&hub.around.services_dir) {
-            tracing::warn!(%error, "cannot record the state of the gateways");
-        }
-        state.written = status;
+    if view.desired.origin().down {
+        return status;
     }
-}
 
-fn add_domains(hub: &Hub, state: &State, view: &View, status: &mut GatewayStatus) {
-    let all = view.desired.services().filter_map(|(_, spec)| spec.http.as_ref());
-    for domain in all.flat_map(|http| &http.domains).filter(|_| !view.desired.origin().down) {
-        // It stays so if its provider serves it.
-        status
-            .domains
-            .insert(domain.clone(), DomainStatus { is_served: true, ..DomainStatus::default() });
+    // This stays for the domains that their provider serves.
+    let served = DomainStatus { is_served: true, ..DomainStatus::default() };
+    let routes = view.desired.services().filter_map(|(_, spec)| spec.http.as_ref());
+    for domain in routes.flat_map(|http| &http.domains) {
+        status.domains.insert(domain.clone(), served.clone());
     }
-    let entrances = state.entrances();
-    let is_current = entrances.iter().all(|it| !matches!(it, Entrance::Starting));
-    let is_serving = is_current && entrances.iter().any(|it| matches!(it, Entrance::Serving));
-    let failure = entrances
-        .into_iter()
-        .find_map(|it| if let Entrance::Failing(why) = it { Some(why) } else { None });
+
+    let ingress = Ingress::of(observed);
     for domain in routed(&view.desired, &hub.around.providers).flat_map(|(.., http)| &http.domains)
     {
-        let Some(shown) = status.domains.get_mut(domain) else { continue };
-        *shown = state.certificates.status(domain, (hub.around.clock)());
+        let before = before.domains.get(domain).cloned().unwrap_or_default();
+        let was_served = before.is_served;
+        let mut shown = match observed.certificate(domain) {
+            Some(certificate) => certificate_status(certificate, now),
+            // Its certificate is still being read. If it had none, it was served without TLS.
+            None if hub.domains.contains_key(domain) => {
+                let is_served = before.valid_until.is_some_and(|until| until > now);
+                DomainStatus { is_served, problem: None, retry_at: None, ..before }
+            }
+            None => served.clone(),
+        };
         // A domain that is served stays so while a change of its nodes is on the way.
-        let was_served = state.written.domains.get(domain).is_some_and(|it| it.is_served);
-        shown.is_served &= is_serving || (was_served && !is_current);
-        shown.problem = failure.clone().or(shown.problem.take());
+        shown.is_served &= if ingress.is_changing { was_served } else { ingress.is_serving };
+        if ingress.first_problem.is_some() {
+            shown.problem.clone_from(&ingress.first_problem);
+        }
+        status.domains.insert(domain.clone(), shown);
     }
+    status
 }
 
-fn add_warnings(state: &State, machine: &Machine, needs: &Needs, status: &mut GatewayStatus) {
-    for (peer, why) in state.blocked(machine, needs) {
-        let address = state.recorded.get(peer).cloned().flatten().unwrap_or_default();
+/// The state of a domain as far as its certificate decides that.
+fn certificate_status(certificate: &CertificateState, now: Timestamp) -> DomainStatus {
+    let valid_until = certificate.validity.map(|validity| validity.until);
+    let is_served = valid_until.is_some_and(|until| until > now);
+    let mut status = DomainStatus { is_served, valid_until, ..DomainStatus::default() };
+    if let Some(problem) = &certificate.problem {
+        status.problem = Some(problem.to_string());
+        status.retry_at = certificate.orders.last.map(|last| certificate.orders.next(None, last));
+    }
+    // Without that path, no certificate can be issued, and the problem says why.
+    if certificate.issuer == Issuer::Local
+        && let Ok(path) = authority_path()
+    {
+        status.authority = Some(path.to_string_lossy().into_owned());
+    }
+    status
+}
+
+fn add_warnings(hub: &Hub, machine: &Machine, needs: &Needs, status: &mut GatewayStatus) {
+    for BlockedPeer { peer, services, why } in hub.blocked_peers(machine, needs) {
+        let address = hub.addresses().remove(peer).flatten().unwrap_or_default();
         let port = address.rsplit(':').next().unwrap_or_default();
         let text = format!(
             "depends on tunnels through the driver's machine, because {machine} cannot reach {peer} at \
              {address} ({why}); allow TCP port {port} between the hosts in their firewall, or set \
              `peer_address` of {peer}"
         );
+        for service in services {
+            status.warnings.entry(service.clone()).or_insert_with(|| text.clone());
+        }
         // Nodes that are listed by themselves have no service.
-        let services = &needs.peers[peer];
-        for service in services.iter().cloned().chain(services.is_empty().then(String::new)) {
-            status.warnings.entry(service).or_insert_with(|| text.clone());
+        if services.is_empty() {
+            status.warnings.entry(String::new()).or_insert(text);
         }
     }
-    for (service, _) in needs.detours.iter().filter(|(_, (_, is_only_way))| *is_only_way) {
+    for (service, _) in needs.detours.iter().filter(|(_, detour)| detour.is_only_way) {
         let text = "gets its requests through the driver's machine, because its nodes are not on SSH hosts";
         status.warnings.entry(service.clone()).or_insert_with(|| text.to_owned());
     }

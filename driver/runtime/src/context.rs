@@ -28,8 +28,7 @@ pub(crate) struct Context {
     pub(crate) journal: JournalWriter,
     pub(crate) facts: FactQueue,
     pub(crate) notifications: Notifications,
-    /// `None` until the loop runs, and in the simulator.
-    pub(crate) gateways: Option<driver_gateway::Gateways>,
+    pub(crate) work: crate::work::driver::WorkState,
     /// The resource records as of the last commit, shared with the providers.
     pub(crate) directory: ResourceDirectory,
     pub(crate) secrets: executor_plugin::secret::Secrets,

@@ -1,4 +1,5 @@
-//! Submits commits to the journal, and holds back the replies and log lines that depend on them.
+//! Submits commits to the journal, and holds back the permits, replies and log lines that depend
+//! on them.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -9,8 +10,14 @@ use checkpoint::store::{
 use driver_api::mailbox::message::Responder;
 use driver_controller::log_event::{LogEvent, PendingLogEvents};
 use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
-use executor_dispatch::Dispatcher;
-use reconciler_core::{durable::Durable, id::PlanHash, resource::ResourceRecord};
+use driver_work::{Basis, Mark};
+use executor_dispatch::{Dispatcher, FenceReader};
+use executor_plugin::permit::Permit;
+use reconciler_core::{
+    durable::Durable,
+    id::{Fence, Generation, PlanHash},
+    resource::ResourceRecord,
+};
 use tokio::time::Instant;
 
 use super::traces::tracer::{Changes, Tracer};
@@ -45,6 +52,15 @@ pub(crate) struct JournalWriter {
     store: Box<dyn Store>,
     /// The number of commits that were submitted and have no result yet.
     open_commits: usize,
+    fence: Fence,
+    current_fence: FenceReader,
+    /// The last commit that was submitted.
+    submitted: Mark,
+    /// The last commit that the store has written or refused. It stops when the store fails.
+    settled: Mark,
+    /// The last commit with a new generation of the shape, and that generation.
+    shape: Mark,
+    generation: Option<Generation>,
     /// When the store last returned a result, or stopped being idle.
     progressed: Instant,
     /// The commit that must be durable before the next pass.
@@ -55,10 +71,16 @@ pub(crate) struct JournalWriter {
 }
 
 impl JournalWriter {
-    pub(crate) fn new(store: Box<dyn Store>) -> Self {
+    pub(crate) fn new(store: Box<dyn Store>, fence: Fence, current_fence: FenceReader) -> Self {
         Self {
             store,
             open_commits: 0,
+            fence,
+            current_fence,
+            submitted: Mark::default(),
+            settled: Mark::default(),
+            shape: Mark::default(),
+            generation: None,
             progressed: Instant::now(),
             barrier: None,
             replies: Replies::default(),
@@ -105,6 +127,14 @@ impl JournalWriter {
             self.progressed = Instant::now();
         }
         self.open_commits += 1;
+        self.submitted.0 += 1;
+        // A schedule that fires also writes the shape, under the same generation.
+        if let Some(row) = &commit.shape
+            && self.generation != Some(row.shape.generation)
+        {
+            self.generation = Some(row.shape.generation);
+            self.shape = self.submitted;
+        }
         let traced = self.tracer.as_mut().map(|tracer| (tracer, Changes::of(&commit)));
         let ticket = match self.store.resources().filter(|_| !resources.is_empty()) {
             Some(store) => store.submit_with(commit, resources),
@@ -115,6 +145,28 @@ impl JournalWriter {
         }
         self.log.wait(ticket, events);
         ticket
+    }
+
+    /// The last submitted commit that has a part of `basis`.
+    pub(crate) const fn mark(&self, basis: Basis) -> Mark {
+        match basis {
+            Basis::Records => self.submitted,
+            Basis::Shape => self.shape,
+        }
+    }
+
+    /// A permit for work that follows from the commits up to `mark`, once those are durable.
+    pub(crate) fn permit(&self, mark: Mark) -> Option<Permit> {
+        (mark <= self.settled).then(|| self.new_permit())
+    }
+
+    /// Replies with a permit once `ticket` is durable.
+    pub(crate) fn defer_permit(&mut self, ticket: Ticket, responder: Responder<Permit>) {
+        self.defer(ticket, self.new_permit(), responder);
+    }
+
+    fn new_permit(&self) -> Permit {
+        Permit::issue(self.fence, Arc::clone(&self.current_fence))
     }
 
     /// Blocks passes until the commit of `ticket` has a result.
@@ -216,6 +268,7 @@ impl JournalWriter {
             }
             Err(error) => return Err(error),
         }
+        self.settled.0 += 1;
         if is_barrier {
             self.barrier = None;
         }

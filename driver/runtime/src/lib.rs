@@ -5,14 +5,13 @@
 //! through a `context::Context`, and asks for a pass through the `fact_queue::FactQueue`.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
-//! `driver-documents`, `driver-gateway`, `driver-notify`, `driver-protocol`, `executor-agent`,
-//! `executor-dispatch`, `executor-plugin`, `executor-proxy`, `executor-source`, `reconciler-core`.
+//! `driver-documents`, `driver-gateway`, `driver-notify`, `driver-protocol`, `driver-work`,
+//! `executor-agent`, `executor-dispatch`, `executor-plugin`, `executor-proxy`, `executor-source`,
+//! `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;
 mod autoscale;
-mod backups;
-mod chores;
 mod client;
 mod compat;
 mod context;
@@ -39,8 +38,8 @@ mod start;
 mod supply;
 mod time_gap;
 mod traces;
+mod work;
 
-pub use chores::transfer::{Transfer, Transport};
 pub use client::change::PlanError;
 pub use client::{
     connection::DriverClient,
@@ -61,4 +60,8 @@ pub use shared::{applied::Applied, run::Shared};
 pub use standby::driver::Standby;
 pub use start::{
     Backends, Driver, LeadError, StartError, StoreWake, start, start_leading, start_on,
+};
+pub use work::{
+    archive::{AfterError, Archived, Archiver, BackupError, BackupRun},
+    transfer::{Transfer, TransferError, Transport},
 };

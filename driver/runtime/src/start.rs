@@ -51,6 +51,7 @@ use crate::{
     resources::{handlers::Handlers, runner::ResourceRunner},
     shared::run::Shared,
     traces::tracer::Tracer,
+    work::driver::WorkState,
 };
 
 /// The reason that a driver could not start. No node was changed.
@@ -378,15 +379,18 @@ fn assemble(
         directory.clone(),
         report,
     )));
+    let services = handlers.services().clone();
+    let work = WorkState::new(&options, dispatcher.access().providers(), services, mailbox.clone());
+    let journal = JournalWriter::new(store, controller.fence(), Arc::clone(&fence));
     let runner = ResourceRunner::new(handlers, fence);
     let cx = Context {
         controller,
-        gateways: None,
+        work,
         directory,
         secrets: options.secrets.clone(),
         dispatcher,
         verifier,
-        journal: JournalWriter::new(store),
+        journal,
         facts: FactQueue::default(),
         notifications: crate::notifications::Notifications::default(),
         mailbox,

@@ -27,7 +27,6 @@ pub use dispatcher::{Dispatcher, Settings};
 pub use notice::Notice;
 pub use preflights::Now;
 pub use probe::Probing;
-pub use queries::prepare::Preparer;
 pub use queries::{access::Access, images::Pulls};
 pub use report::{Report, ReportSink};
 pub use shared::FenceReader;

@@ -80,7 +80,13 @@ async fn send_once(dir: &Path, request: &Request) -> io::Result<Reply> {
     }
     match request {
         Request::Apply { .. } => Err(io::Error::other("the gateway has exited")),
-        Request::Remove(member) => Stored::remove(dir, member).map(|()| Reply::Done),
+        Request::Remove { member, fence } => {
+            let stored = Stored::all(dir).into_iter().find(|stored| stored.member == *member);
+            match stored.and_then(|stored| stored.refuse_removal(*fence)) {
+                Some(refusal) => Ok(refusal),
+                None => Stored::remove(dir, member).map(|()| Reply::Done),
+            }
+        }
         Request::Check(run, ingress) => {
             let others = Stored::all(dir);
             let claimed = others.iter().find_map(|other| other.claim_against(*run, ingress));

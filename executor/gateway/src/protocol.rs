@@ -18,7 +18,7 @@ use reconciler_core::id::{Fence, Uuid};
 use serde::{Deserialize, Serialize};
 
 /// Raise it when fields are added. A gateway is never replaced by a build with a lower one.
-pub(crate) const LEVEL: u32 = 2;
+pub(crate) const LEVEL: u32 = 3;
 /// The control socket, in the gateway's directory.
 pub(crate) const SOCKET: &str = "control.sock";
 /// The name that it has until its gateway has taken over.
@@ -96,8 +96,15 @@ pub enum Request {
         entry: Box<Entry>,
         upgrades: bool,
     },
-    /// Removes the entry. The gateway exits after its last one.
-    Remove(Member),
+    /// Removes the entry. The gateway exits after its last one. If the entry has a later fence, it
+    /// stays, and the reply is its report.
+    Remove {
+        #[serde(flatten)]
+        member: Member,
+        /// Release 0.1.2 neither sends nor reads it.
+        #[serde(default)]
+        fence: Option<Fence>,
+    },
     Report(Member),
     /// Counts the open connections and requests of these services.
     Load(Member, Vec<String>),

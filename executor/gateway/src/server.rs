@@ -147,7 +147,12 @@ impl Server {
                 share.until_peers_are_known().await;
                 self.state.lock().await.report(&member)
             }
-            Request::Remove(member) => {
+            Request::Remove { member, fence }
+                if let Some(refusal) = state.refuse_removal(&member, fence) =>
+            {
+                refusal
+            }
+            Request::Remove { member, .. } => {
                 state.remove(&member).await?;
                 if state.is_empty() {
                     drop((fs::remove_file(GATEWAY_SOCKET), fs::remove_file(SOCKET)));

@@ -72,6 +72,13 @@ impl Stored {
         files.filter_map(read).collect()
     }
 
+    /// The reply to a removal under `fence`, if a later driver has sent this entry.
+    pub(crate) fn refuse_removal(&self, fence: Option<Fence>) -> Option<Reply> {
+        let (own_fence, _) = self.version;
+        let report = Report { version: self.version, ..Report::default() };
+        (fence? < own_fence).then_some(Reply::Report(report))
+    }
+
     pub(crate) fn remove(dir: &Path, member: &Member) -> io::Result<()> {
         if_found(fs::remove_file(Self::path(dir, member))).map(drop)
     }
@@ -185,6 +192,10 @@ impl State {
         share
     }
 
+    pub(crate) fn refuse_removal(&self, member: &Member, fence: Option<Fence>) -> Option<Reply> {
+        self.entries.get(member)?.refuse_removal(fence)
+    }
+
     pub(crate) async fn remove(&mut self, member: &Member) -> io::Result<()> {
         Stored::remove(".".as_ref(), member)?;
         self.flush_logs();
@@ -284,5 +295,42 @@ impl State {
             log(format_args!("replaced; waiting for open connections"));
             self.listeners.stop_accepting().await;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::Request;
+
+    fn member() -> Member {
+        Member { run: Uuid::from_bytes([7; 16]), name: Member::DRIVER.to_owned() }
+    }
+
+    #[tokio::test]
+    async fn former_leader_cannot_remove_an_entry() {
+        let root = tempfile::tempdir().unwrap();
+        let path = Stored::path(&executor_proxy::relay::gateway_dir(root.path()), &member());
+        let version = (Fence::new(5), 1);
+        let stored = Stored { member: member(), version, entry: Entry::default(), claimed: None };
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(&path, serde_json::to_vec(&stored).unwrap()).unwrap();
+        for (fence, stays) in [(4, true), (5, false)] {
+            let request = Request::Remove { member: member(), fence: Some(Fence::new(fence)) };
+            let reply = crate::send(root.path(), &request).await.unwrap();
+            assert_eq!(matches!(reply, Reply::Report(_)), stays, "{fence}");
+            assert_eq!(path.exists(), stays, "{fence}");
+        }
+    }
+
+    #[test]
+    fn removal_is_understood_with_and_without_a_fence() {
+        let released = serde_json::json!({ "remove": member() }).to_string();
+        let request = serde_json::from_str(&released).unwrap();
+        assert!(matches!(request, Request::Remove { fence: None, .. }));
+        let request = Request::Remove { member: member(), fence: Some(Fence::new(5)) };
+        let sent = serde_json::to_string(&request).unwrap();
+        let as_released: BTreeMap<String, Member> = serde_json::from_str(&sent).unwrap();
+        assert_eq!(as_released["remove"], member());
     }
 }

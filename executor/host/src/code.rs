@@ -8,6 +8,7 @@ use std::{
 
 use executor_plugin::{
     ImageLoader, ImageRequest, ImageWant, Preparation, StageSink, boot_files::bundle_id,
+    permit::Permit,
 };
 use executor_remote::wire::{
     calls::not_begun,
@@ -114,7 +115,12 @@ pub(super) async fn receive_image(
     if is_there { Ok(()) } else { Err(failed("the engine did not load the image")) }
 }
 
-pub(super) async fn prepare(host: &Host, request: &Preparation, sender: &Sender) -> Outcome {
+pub(super) async fn prepare(
+    host: &Host,
+    permit: &Permit,
+    request: &Preparation,
+    sender: &Sender,
+) -> Outcome {
     let spec = &request.spec;
     if let Some(id) = bundle_id(spec) {
         host.files.note_release(&request.group, &id).map_err(failed)?;
@@ -143,7 +149,7 @@ pub(super) async fn prepare(host: &Host, request: &Preparation, sender: &Sender)
     {
         let sender = sender.clone();
         let report: StageSink = Arc::new(move |stage| drop(sender.note(&stage)));
-        able.prepare(request, &report).await?;
+        able.prepare(permit, request, &report).await?;
     }
     let (store, trees) = (host.snapshots.clone(), [host.files.clone(), host.sources.clone()]);
     let prune = move || store.prune(|id| trees.iter().any(|trees| trees.has_snapshot(id)));

@@ -2,7 +2,9 @@
 
 use std::{io, time::Duration};
 
-use executor_plugin::{AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, LogChunk, LogRequest};
+use executor_plugin::{
+    AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, LogChunk, LogRequest, permit::Permit,
+};
 use executor_remote::wire::{
     calls::{STOP_COMMAND, Stream},
     frame::Refusal,
@@ -25,7 +27,12 @@ pub(super) async fn serve(
         Stream::Exec(call) => exec(host, *call, sender, receiver).await,
         Stream::Snapshot(id) => reply(code::receive_snapshot(host, id, (sender, receiver)).await),
         Stream::Image(image) => reply(code::receive_image(host, &image, (sender, receiver)).await),
-        Stream::Prepare(request) => reply(code::prepare(host, &request, sender).await),
+        Stream::Prepare(fence, request) => {
+            let permit = Permit::relayed(fence);
+            // This call is dropped when the driver cancels it or disconnects.
+            let _cancel = permit.cancel_on_drop();
+            reply(code::prepare(host, &permit, &request, sender).await)
+        }
         Stream::Volume(volume, slot, call) => {
             volumes::serve(host, *volume, slot, call, sender, receiver).await
         }

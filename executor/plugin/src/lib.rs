@@ -18,6 +18,7 @@ pub mod logs;
 pub mod mutex;
 pub mod offer;
 pub mod output;
+pub mod permit;
 pub mod placeholder;
 pub mod secret;
 mod traits;

@@ -10,7 +10,7 @@ use executor_plugin::{
     Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
     Fencing, Gpus, Leased, LogRequest, LogSender, Logs, NodeRef, Preparation, Prepare, ProbeCall,
     ProviderEnv, ProviderPlugin, ProvisionPlugin, ResourceDirectory, SessionSink, StageSink,
-    StartRequest, Stopped, Usage, UsageSample, gpus,
+    StartRequest, Stopped, Usage, UsageSample, gpus, permit::Permit,
 };
 use reconciler_core::{
     effect::{EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing, NodeRequest},
@@ -297,12 +297,15 @@ fn crashed() -> Redacted {
 impl Prepare for ProcessPlugin {
     fn prepare<'a>(
         &'a self,
+        permit: &'a Permit,
         request: &'a Preparation,
         report: &'a StageSink,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        let (request, report) = (request.clone(), Arc::clone(report));
+        let permit = permit.clone();
+        let request = request.clone();
+        let report = Arc::clone(report);
         self.effect(move |provider| {
-            let prepared = source::prepare(provider, &request, &report);
+            let prepared = source::prepare(provider, &permit, &request, &report);
             // This machine is always reached, whatever its disk reports.
             prepared.map_err(|it| EffectFailure { class: FailureClass::Workload, ..it.definite() })
         })

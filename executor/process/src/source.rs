@@ -13,13 +13,13 @@ use std::{
     },
     path::{Path, PathBuf},
     process::{Command, Stdio},
-    time::Instant,
+    time::{Duration, Instant},
 };
 
 use executor_kit::program;
 use executor_os::identity::{Process, boot_id, hold, identify};
 use executor_plugin::{
-    Preparation, Stage, StageSink, output::SETUP_LOG, volume::create_private_dir,
+    Preparation, Stage, StageSink, output::SETUP_LOG, permit::Permit, volume::create_private_dir,
 };
 use executor_source::tree_of;
 use reconciler_core::{
@@ -38,6 +38,9 @@ use crate::{
     os::exit_status::{KILL_TIMEOUT, deadline_in, send_to_group, wait},
 };
 
+/// How soon a setup is killed after its permit has ended.
+const PERMIT_CHECK: Duration = Duration::from_millis(100);
+
 /// The key of the directory of `spec`, if it has `boot.source`.
 pub(crate) fn key_of(spec: &NodeSpec) -> Option<String> {
     spec.source().and_then(|_| tree_of(spec))
@@ -46,28 +49,39 @@ pub(crate) fn key_of(spec: &NodeSpec) -> Option<String> {
 /// Makes the directory of a release before any of its nodes exists.
 pub(crate) fn prepare(
     provider: &ProcessContext,
+    permit: &Permit,
     request: &Preparation,
     report: &StageSink,
 ) -> Result<(), Problem> {
     let (Some(key), state_dir) = (key_of(&request.spec), &provider.env.state_dir) else {
         return Ok(());
     };
+    provider.admit(permit.fence())?;
     create_private_dir(state_dir).map_err(Problem::io("create", state_dir))?;
     provider
         .sources
         .note_release(&request.group, &key)
         .map_err(Problem::io("write to", state_dir))?;
     let slot = first_slot(state_dir, &request.group);
-    ensure(provider, &request.spec, &slot, deadline_in(request.timeout), report.as_ref())
+    ensure(
+        provider,
+        &request.spec,
+        &slot,
+        deadline_in(request.timeout),
+        report.as_ref(),
+        Some(permit),
+    )
 }
 
-/// Makes the directory of `spec`, unless it is ready. A setup writes to the logs of `slot`.
+/// Makes the directory of `spec`, unless it is ready. A setup writes to the logs of `slot`. A
+/// step that creates a lease has no `permit`.
 pub(crate) fn ensure(
     provider: &ProcessContext,
     spec: &NodeSpec,
     slot: &LogicalNodeId,
     deadline: Instant,
     report: &dyn Fn(Stage),
+    permit: Option<&Permit>,
 ) -> Result<(), Problem> {
     let Some(source) = spec.source() else { return Ok(()) };
     let (Some(id), Some(key)) = (&source.snapshot, key_of(spec)) else {
@@ -83,7 +97,7 @@ pub(crate) fn ensure(
         provider.snapshots.check_out(id, dir)?;
         if !source.setup.is_empty() {
             report(Stage::Setup);
-            let setup = Setup { provider, dir, slot, lock, deadline };
+            let setup = Setup { provider, dir, slot, lock, deadline, permit };
             setup.run(&source.setup).map_err(Failed::Setup)?;
         }
         Ok(())
@@ -130,6 +144,7 @@ struct Setup<'a> {
     slot: &'a LogicalNodeId,
     lock: &'a File,
     deadline: Instant,
+    permit: Option<&'a Permit>,
 }
 
 impl Setup<'_> {
@@ -186,6 +201,15 @@ impl Setup<'_> {
             let noted = self.lock.set_len(0).and_then(|()| self.lock.write_all_at(&note, 0));
             noted.map_err(Problem::io("write beside", self.dir))?;
         }
-        wait(&fd, self.deadline)
+        let Some(permit) = self.permit else { return wait(&fd, self.deadline) };
+        while !wait(&fd, self.deadline.min(deadline_in(PERMIT_CHECK)))? {
+            if let Err(revoked) = permit.check() {
+                return Err(Problem::Workload(format!("`boot.setup` was killed: {revoked}")));
+            }
+            if Instant::now() >= self.deadline {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 }

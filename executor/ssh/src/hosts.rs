@@ -8,6 +8,7 @@ use std::{
 
 use executor_plugin::{
     BoxFuture, FailedProbe, Gateways, Gpus, Provider, ProviderEnv, Tunnels, mutex::locked,
+    permit::Permit,
 };
 use executor_remote::{RemoteProvider, host_of, link::Link, tunnel::Tunnelled};
 use reconciler_core::{
@@ -146,7 +147,7 @@ impl Gpus for Hosts {
 }
 
 impl Gateways for Hosts {
-    fn send<'a>(
+    fn ask<'a>(
         &'a self,
         site: &'a str,
         run: Uuid,
@@ -155,6 +156,17 @@ impl Gateways for Hosts {
         Box::pin(async move {
             self.named(Some(site)).map_err(|it| it.message)?.remote.ask_gateway(run, request).await
         })
+    }
+
+    fn change<'a>(
+        &'a self,
+        _permit: &'a Permit,
+        site: &'a str,
+        run: Uuid,
+        request: String,
+    ) -> BoxFuture<'a, Result<String, Redacted>> {
+        // The request has the permit's fence, which the gateway checks.
+        Gateways::ask(self, site, run, request)
     }
 
     fn peer_address<'a>(&'a self, site: &'a str) -> BoxFuture<'a, Option<String>> {
@@ -173,12 +185,14 @@ impl Gateways for Hosts {
 
     fn tunnels<'a>(
         &'a self,
+        permit: &'a Permit,
         site: &'a str,
         run: Uuid,
         targets: &'a [SocketAddr],
     ) -> BoxFuture<'a, Result<Vec<SocketAddr>, Redacted>> {
         Box::pin(async move {
             let host = self.named(Some(site)).map_err(|it| it.message)?;
+            permit.check()?;
             host.tunnels.gateway_tunnels(run, targets).await
         })
     }

@@ -17,7 +17,7 @@ use executor_plugin::{
     Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
     ImageStore, Leased, LogRequest, LogSender, Logs, NodeRef, Preparation, Prepare, ProbeCall,
     Provider, ProviderEnv, ResourceDirectory, SessionSink, Sites, StageSink, StartRequest, Stopped,
-    Usage, UsageSample, Warning, Warnings, volume::create_private_dir,
+    Usage, UsageSample, Warning, Warnings, permit::Permit, volume::create_private_dir,
 };
 use executor_remote::host_of;
 use reconciler_core::{
@@ -161,10 +161,15 @@ impl ImageStore for SshProvider {
 }
 
 impl Prepare for SshProvider {
-    fn prepare<'a>(&'a self, request: &'a Preparation, report: &'a StageSink) -> Effected<'a, ()> {
-        Box::pin(
-            async move { self.hosts.of_spec(&request.spec)?.remote.prepare(request, report).await },
-        )
+    fn prepare<'a>(
+        &'a self,
+        permit: &'a Permit,
+        request: &'a Preparation,
+        report: &'a StageSink,
+    ) -> Effected<'a, ()> {
+        Box::pin(async move {
+            self.hosts.of_spec(&request.spec)?.remote.prepare(permit, request, report).await
+        })
     }
 }
 

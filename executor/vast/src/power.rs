@@ -6,7 +6,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{BoxFuture, MachineLimit, NodeRef, RentedMachines, documents::Documents};
+use executor_plugin::{
+    BoxFuture, MachineLimit, NodeRef, RentedMachines, documents::Documents, permit::Permit,
+};
 use executor_remote::rented::watchdog;
 use reconciler_core::redact::Redacted;
 use serde_json::json;
@@ -91,12 +93,17 @@ impl Machines {
     }
 }
 
+/// The rented leases that wrap this have checked the permit and its fence.
 impl RentedMachines for Machines {
-    fn start<'a>(&'a self, node: &'a NodeRef) -> Outcome<'a, Option<Duration>> {
+    fn start<'a>(
+        &'a self,
+        _permit: &'a Permit,
+        node: &'a NodeRef,
+    ) -> Outcome<'a, Option<Duration>> {
         Box::pin(async move { self.restart(node).await.map(|()| None).map_err(|it| it.message) })
     }
 
-    fn stop<'a>(&'a self, node: &'a NodeRef) -> Outcome<'a, ()> {
+    fn stop<'a>(&'a self, _permit: &'a Permit, node: &'a NodeRef) -> Outcome<'a, ()> {
         Box::pin(
             async move { self.switch(node, "stopped").await.map(drop).map_err(|it| it.message) },
         )
@@ -104,6 +111,7 @@ impl RentedMachines for Machines {
 
     fn limit<'a>(
         &'a self,
+        _permit: &'a Permit,
         node: &'a NodeRef,
         limit: MachineLimit,
     ) -> Outcome<'a, Option<Duration>> {

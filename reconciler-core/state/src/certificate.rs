@@ -2,13 +2,39 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::time::Timestamp;
+use crate::{redact::Redacted, time::Timestamp};
 
 /// The pause after each failed order, in minutes. The last one repeats. Let's Encrypt allows five
 /// failed validations of a name in an hour.
 const PAUSES: [u64; 7] = [1, 4, 15, 45, 120, 240, 360];
 /// The time within which there are at most four orders, in milliseconds.
 const WINDOW: u64 = 61 * 60_000;
+/// The user's own certificate is reported this long before it ends, in milliseconds.
+const WARN_BEFORE: u64 = 7 * 24 * 3_600_000;
+
+/// The origin of a domain's certificates.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Issuer {
+    /// An authority that validates the domain through a gateway.
+    Acme,
+    /// The authority for names under `localhost`.
+    Local,
+    /// The files of `tls = { cert, key }`.
+    User,
+}
+
+/// The certificate of one domain.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct CertificateState {
+    /// Its origin.
+    pub issuer: Issuer,
+    /// `None` if the domain has no certificate.
+    pub validity: Option<Validity>,
+    /// The orders since the last good certificate.
+    pub orders: Orders,
+    /// The reason that the domain lacks a new certificate.
+    pub problem: Option<Redacted>,
+}
 
 /// The time in which a certificate is valid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,6 +58,57 @@ pub struct Orders {
     /// A person has asked for the next one, so it skips the pause.
     #[serde(default)]
     is_requested: bool,
+}
+
+impl CertificateState {
+    /// A domain without a certificate.
+    pub fn new(issuer: Issuer) -> Self {
+        Self { issuer, validity: None, orders: Orders::default(), problem: None }
+    }
+
+    /// The time of the next order. It is `now` or later.
+    pub fn next_order(&self, now: Timestamp) -> Timestamp {
+        self.orders.next(self.validity, now)
+    }
+
+    /// The state after an order, or a reading of the user's files. A failure keeps the certificate.
+    #[must_use]
+    pub fn after_attempt(
+        &self,
+        began: Timestamp,
+        result: Result<Validity, Redacted>,
+        now: Timestamp,
+    ) -> Self {
+        let is_order = self.issuer != Issuer::User;
+        let orders = if is_order { self.orders.and_one_at(began) } else { self.orders };
+        let validity = match result {
+            Ok(validity) => validity,
+            Err(why) => return Self { orders, problem: Some(why), ..self.clone() },
+        };
+        let mut next = Self { validity: Some(validity), ..Self::new(self.issuer) };
+        if is_order && validity.renewal() <= now {
+            // It counts as a failure, or else the next order would follow at once.
+            let why = "its new certificate is already due for renewal; check the driver's clock";
+            next.orders = orders;
+            next.problem = Some(Redacted::new(why));
+        } else if !is_order && validity.until.since(now).get() < WARN_BEFORE {
+            let why = "its certificate has less than a week left; replace the files";
+            next.problem = Some(Redacted::new(why));
+        }
+        next
+    }
+
+    /// Skips the pause after an order that failed before a person asked for another.
+    pub fn hasten(&mut self, requested_at: Timestamp, now: Timestamp) {
+        if self.orders.last.is_none_or(|last| last >= requested_at) {
+            return;
+        }
+        self.orders = self.orders.requested();
+        // The domain is pending again, so that `up` waits for the new result.
+        if self.next_order(now) <= now {
+            self.problem = None;
+        }
+    }
 }
 
 impl Validity {

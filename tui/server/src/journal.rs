@@ -260,7 +260,8 @@ pub(crate) async fn clear(paths: &StatePaths) -> Outcome {
     if let Some((row, fence)) = journal.and_then(|it| Some((it.shape?, it.fence))) {
         let nothing = ClusterShape::empty(row.shape.run.clone(), row.shape.uuid);
         stop_proxies(paths, nothing, fence.next()).await;
-        let own = Request::Remove(Member { run: row.shape.uuid, name: Member::DRIVER.to_owned() });
+        let member = Member { run: row.shape.uuid, name: Member::DRIVER.to_owned() };
+        let own = Request::Remove { member, fence: Some(fence.next()) };
         let removed =
             async { executor_gateway::send(&executor_gateway::local_root()?, &own).await };
         removed.await.map_err(cannot("remove the run from the gateway"))?;

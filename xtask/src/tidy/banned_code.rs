@@ -22,7 +22,7 @@ const CORE_SOURCES: &[&str] = &[
     "reconciler-core/state/",
 ];
 
-const BANS: [Ban; 10] = [
+const BANS: [Ban; 12] = [
     Ban {
         within: CORE_SOURCES,
         except: &[],
@@ -58,6 +58,20 @@ const BANS: [Ban; 10] = [
         reason: "only the journal may mark an intent as durable",
     },
     Ban {
+        within: &[""],
+        except: &["driver/runtime/src/journal_writer.rs"],
+        tests_too: false,
+        patterns: &["Permit::issue"],
+        reason: "only the journal may issue a permit",
+    },
+    Ban {
+        within: &[""],
+        except: &["executor/host/src/streams.rs"],
+        tests_too: false,
+        patterns: &["Permit::relayed"],
+        reason: "only a host may take over the permit of its driver",
+    },
+    Ban {
         within: &["checkpoint/etcd/", "checkpoint/journal/"],
         // The released error types of `store` carry a `rusqlite::Error`.
         except: &["checkpoint/journal/src/sqlite/", "checkpoint/journal/src/store/error.rs"],
@@ -67,13 +81,7 @@ const BANS: [Ban; 10] = [
     },
     Ban {
         within: &["driver/"],
-        except: &[
-            "driver/api/",
-            "driver/gateway/",
-            "driver/notify/",
-            "driver/runtime/",
-            "driver/sim/",
-        ],
+        except: &["driver/api/", "driver/notify/", "driver/runtime/", "driver/sim/"],
         tests_too: false,
         patterns: &["tokio::spawn", "task::spawn", "select!"],
         reason: "tasks belong to the event loop, the API server or the notifier",

@@ -73,13 +73,23 @@ impl Handle {
         let state = (snapshot.cluster().snapshot(), Arc::clone(snapshot.shape()));
         let running = self.reach().access.exec(call, io, state).await.map_err(&failed)?;
         let subject = Subject::Slot(slot.clone());
-        self.request(|answer| Request::Record { subject, kind: "exec", text, answer }).await?;
-        let running = async move {
+        let permit =
+            self.request(|answer| Request::Record { subject, kind: "exec", text, answer }).await?;
+        let start_machine = async move {
             if let Some((provider, node)) = &stopped
                 && let Some(machines) = provider.abilities().machines
             {
-                machines.start(node).await.map_err(AccessError::Failed)?;
+                machines.start(&permit, node).await.map_err(AccessError::Failed)?;
             }
+            Ok(())
+        };
+        if !snapshot.is_driving() {
+            // The command's own driver stops before the command runs, which can end the permit.
+            start_machine.await.map_err(&failed)?;
+            return Ok((slot, Box::pin(async move { running.await.map_err(failed) })));
+        }
+        let running = async move {
+            start_machine.await?;
             running.await
         };
         Ok((slot, Box::pin(async move { running.await.map_err(failed) })))

@@ -61,6 +61,7 @@ impl Handle {
 
     async fn record(&self, image: &ImageView, text: String) -> Result<(), Refusal> {
         let subject = Subject::Provider(image.provider.clone());
-        self.request(|answer| Request::Record { subject, kind: "image", text, answer }).await
+        self.request(|answer| Request::Record { subject, kind: "image", text, answer }).await?;
+        Ok(())
     }
 }

@@ -9,7 +9,7 @@ use driver_protocol::{
     requester::{Consent, Requester},
 };
 use executor_dispatch::Report;
-use executor_plugin::Warning;
+use executor_plugin::{Preparation, Warning, permit::Permit};
 use reconciler_core::{
     id::{GroupId, LogicalNodeId, PlanHash, ProviderName, ResourceId},
     observed::{GpuSurveys, LoadReading},
@@ -55,9 +55,8 @@ pub enum Message {
     Checked(Box<Checked>),
     /// Images were checked against the supply policy.
     Verified(Occasion, Vec<ImageVerdict>),
-    BackedUp(Box<BackedUp>),
-    /// A transfer of outputs, or a call to a rented machine, has ended.
-    Chores,
+    /// Work beside the steps has ended, or has news.
+    Work,
     /// The warnings of a provider changed.
     Warnings(ProviderName, Vec<Warning>),
     /// The space in etcd, if it could be read.
@@ -66,22 +65,9 @@ pub enum Message {
     Unattended,
     /// The deliveries of `[notify]` have begun or ceased to fail.
     Deliveries,
-    Certificate(driver_gateway::CertificateEvent),
     Stop(StopReason),
     /// The machine shuts down: its nodes must stop, and then the driver.
     Shutdown,
-}
-
-/// The result of a scheduled backup.
-#[derive(Debug)]
-pub struct BackedUp {
-    pub volume: reconciler_core::id::ResourceName,
-    /// The number of its run.
-    pub number: u32,
-    /// The path of the archive, or the reason for the failure.
-    pub result: Result<String, String>,
-    /// The archives that the schedule has now.
-    pub archives: Vec<reconciler_core::desired::BackupFile>,
 }
 
 /// The reason for a supply-chain check that is not part of a confirmed plan.
@@ -111,6 +97,8 @@ impl Occasion {
 pub struct Checked {
     pub then: DeferredApply,
     pub result: Result<Checks, Refusal>,
+    /// The machines that must still get the code before the change is confirmed.
+    pub unprepared: Vec<Preparation>,
 }
 
 /// A change that is confirmed once its images and secrets are available.
@@ -134,8 +122,8 @@ pub enum Request {
     Apply { change: Change, consent: Consent, source: Requester, answer: Responder<Accepted> },
     /// Gets the last output that a slot's agent reported.
     Output(LogicalNodeId, Responder<OutputView>),
-    /// Journals an event about work outside the event loop.
-    Record { subject: Subject, kind: &'static str, text: String, answer: Responder<()> },
+    /// Journals an event about work outside the event loop, and returns the permit for that work.
+    Record { subject: Subject, kind: &'static str, text: String, answer: Responder<Permit> },
     /// Adds a one-off group that is made from `of`, for as long as `client` exists.
     OneOff { of: GroupId, who: String, client: Weak<()>, answer: Responder<GroupId> },
     /// Checks that the event loop is responsive and not blocked on the journal.
@@ -175,9 +163,8 @@ impl Request {
             Self::Plan(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Output(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::OneOff { answer, .. } => drop(answer.send(Err(refusal.clone()))),
-            Self::Ping(answer) | Self::Record { answer, .. } => {
-                drop(answer.send(Err(refusal.clone())));
-            }
+            Self::Ping(answer) => drop(answer.send(Err(refusal.clone()))),
+            Self::Record { answer, .. } => drop(answer.send(Err(refusal.clone()))),
             Self::Apply { answer, .. } => drop(answer.send(Err(refusal.clone()))),
             Self::Release { answer, .. } => drop(answer.send(Err(refusal.clone()))),
         }

@@ -35,10 +35,12 @@ fn unstamp(node: &mut NodeRef) {
 }
 
 impl Provider for Guarded {
-    /// An ability that is not named here is passed on unchecked. One that takes a lease, or changes
-    /// anything at the backend, has to be wrapped.
+    /// Every field is named, so that a new ability does not compile until it is placed here. One that
+    /// takes a lease, or changes anything at the backend, has to be wrapped.
     fn abilities(&self) -> Abilities<'_> {
-        let (provider, is_here) = (&self.0.provider, self.0.check_machine().is_ok());
+        let provider = &self.0.provider;
+        let own = provider.abilities();
+        let is_here = self.0.check_machine().is_ok();
         Abilities {
             logs: Some(self),
             exec: Some(self),
@@ -49,7 +51,18 @@ impl Provider for Guarded {
             services: self.resource_handler(ResourceKind::Service),
             hosts: provider.sites(),
             tunnels: if is_here { provider.tunnels() } else { Some(self) },
-            ..provider.abilities()
+            prepare: own.prepare.and(Some(self)),
+            gateways: own.gateways.and(Some(self)),
+            machines: own.machines.and(Some(self)),
+            // These only read, or act on what the backend has labelled as this run's.
+            warnings: own.warnings,
+            images: own.images,
+            offers: own.offers,
+            names: own.names,
+            gpus: own.gpus,
+            // Only the server on an SSH host calls this, within a preparation.
+            image_loader: own.image_loader,
+            non_exhaustive: (),
         }
     }
 

@@ -17,6 +17,7 @@ mod resources;
 mod set;
 #[cfg(test)]
 mod tests;
+mod work;
 
 pub use confirm::{ConfirmedBackend, confirm_provider};
 pub use gone::{is_confirmed_gone, unbuilt_provider};

@@ -15,6 +15,7 @@ use futures_util::future::join_all;
 use reconciler_core::{
     id::{ProviderName, Uuid},
     observed::{ClusterState, NodeRecord},
+    redact::Redacted,
     resource::{ResourceRecord, ResourceState},
 };
 
@@ -181,6 +182,14 @@ impl ProviderGuards {
         let now = Instant::now();
         let all = join_all(self.in_use().map(|guard| guard.refresh(now)));
         let _slow = tokio::time::timeout(REFRESH_TIMEOUT, all).await;
+    }
+
+    /// Checks that the provider of `resource` still points to the backend on which that was made.
+    pub async fn admit_resource(&self, resource: &ResourceRecord) -> Result<(), Redacted> {
+        let guard = resource.spec.provider().and_then(|provider| self.guards.get(provider));
+        let Some(guard) = guard else { return Ok(()) };
+        guard.refresh(Instant::now()).await;
+        guard.check_handle(Some(&resource.handle))
     }
 
     fn in_use(&self) -> impl Iterator<Item = &Arc<Guard>> {

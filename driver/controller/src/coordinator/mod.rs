@@ -4,6 +4,7 @@ mod autoscale;
 mod budget;
 mod confirm;
 mod construct;
+mod gateways;
 mod hosts;
 mod jobs;
 mod maintenance;

@@ -150,6 +150,11 @@ impl Controller {
         self.recorder.mark_unwritten([slot]);
     }
 
+    /// True if a record has a change that only the next pass puts into a commit.
+    pub fn has_unwritten_records(&self) -> bool {
+        self.cluster.has_dirty() || self.recorder.has_unwritten_slots()
+    }
+
     /// Queues events from the dispatcher for the next commit.
     pub fn add_notices(&mut self, notices: impl IntoIterator<Item = Notice>) {
         self.recorder.add_notices(notices);
@@ -160,28 +165,6 @@ impl Controller {
         let mut commit = Commit { at: now, ..Commit::default() };
         self.recorder.record(Subject::Run, kind, text, now, &mut commit);
         commit
-    }
-
-    /// Returns a commit that reports a new certificate of `domain`, or why there is none.
-    pub fn record_certificate(
-        &mut self,
-        domain: &str,
-        problem: Option<&str>,
-        now: Timestamp,
-    ) -> Commit {
-        let Some(problem) = problem else {
-            return self.record_event(
-                "certificate",
-                &format!("{domain} has a new certificate"),
-                now,
-            );
-        };
-        self.recorder.notifications.add_failed_order(domain, problem, now);
-        self.record_event(
-            "certificate",
-            &format!("{domain} lacks a new certificate: {problem}"),
-            now,
-        )
     }
 
     /// Returns a commit that holds only this event.

@@ -66,6 +66,9 @@ pub struct Snapshot {
     /// The receivers of `[notify]` to which deliveries fail.
     #[doc(hidden)]
     pub notify_warnings: Vec<DriftView>,
+    /// The state of the domains. Without it, readers use the file that the last driver wrote.
+    #[doc(hidden)]
+    pub gateways: Option<Arc<executor_proxy::gateway_status::GatewayStatus>>,
     /// True while an inspection, a queued fact or a next step may still change the state.
     #[doc(hidden)]
     pub in_progress: bool,
@@ -113,6 +116,7 @@ impl Snapshot {
             warnings: Arc::default(),
             store_warning: None,
             notify_warnings: Vec::new(),
+            gateways: None,
             in_progress: false,
             verifying: false,
             observed: false,

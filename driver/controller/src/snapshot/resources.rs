@@ -39,7 +39,7 @@ impl Snapshot {
     #[doc(hidden)]
     pub fn resources_with_warnings(&self, dir: &std::path::Path) -> Vec<ResourceView> {
         let mut views = self.resources();
-        let gateways = GatewayStatus::read(dir);
+        let gateways = self.gateways.clone().unwrap_or_else(|| Arc::new(GatewayStatus::read(dir)));
         for view in &mut views {
             let (name, Some(spec)) = (view.id.name.as_str(), view.spec.as_service()) else {
                 continue;

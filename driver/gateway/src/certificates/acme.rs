@@ -1,10 +1,10 @@
 //! Orders one certificate from an ACME authority, with the HTTP-01 challenge.
 
-use std::{pin::Pin, sync::Arc, time::Duration};
+use std::{io, pin::Pin, time::Duration};
 
 use bytes::Bytes;
 use executor_gateway::protocol::Pem;
-use executor_plugin::mutex::locked;
+use executor_plugin::permit::Permit;
 use http_body_util::BodyExt as _;
 use hyper::{Request, Response};
 use instant_acme::{
@@ -14,8 +14,11 @@ use instant_acme::{
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use reconciler_core::desired::Acme;
 
-use super::{book::authority_name, keeper::store};
-use crate::hub::Hub;
+use super::{
+    authority::{Issuers, authority_name},
+    error::CertificateError,
+};
+use crate::{progress::Challenges, storage::blocking};
 
 const REQUEST_MAX: Duration = Duration::from_secs(30);
 const POLLS: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_mins(1));
@@ -42,48 +45,42 @@ fn other(error: reqwest::Error) -> Error {
     Error::Other(Box::new(error))
 }
 
-/// The authority's own words, or the error with its causes.
-fn describe(error: &Error) -> String {
-    if let Error::Api(problem) = error {
-        return format!(
-            "the authority says: {}",
-            problem.detail.clone().unwrap_or_else(|| problem.to_string())
-        );
-    }
-    let chain = std::iter::successors(Some(error as &dyn std::error::Error), |it| it.source());
-    chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
-}
-
-fn client(acme: &Acme) -> Result<Http, String> {
+fn client(acme: &Acme) -> Result<Http, CertificateError> {
     let _already_installed = rustls::crypto::ring::default_provider().install_default();
     let agent = concat!("levelhead/", env!("CARGO_PKG_VERSION"));
     let mut builder = reqwest::Client::builder().timeout(REQUEST_MAX).user_agent(agent);
     if let Some(path) = &acme.ca {
         let text = std::fs::read(path)
-            .map_err(|error| format!("cannot read `acme.ca`, {path}: {error}"))?;
-        let roots = reqwest::Certificate::from_pem_bundle(&text).ok().filter(|all| !all.is_empty());
-        builder = builder
-            .tls_certs_only(roots.ok_or_else(|| format!("{path} has no certificate in PEM"))?);
+            .map_err(|source| CertificateError::UnreadableRoots { path: path.clone(), source })?;
+        match reqwest::Certificate::from_pem_bundle(&text) {
+            Ok(roots) if !roots.is_empty() => builder = builder.tls_certs_only(roots),
+            Ok(_) | Err(_) => return Err(CertificateError::NoRoots { path: path.clone() }),
+        }
     }
-    builder.build().map(Http).map_err(|error| describe(&other(error)))
+    Ok(Http(builder.build().map_err(other)?))
 }
 
 /// The run's account, with the current contact address.
-async fn account(hub: &Hub, acme: &Acme) -> Result<Account, String> {
-    let (name, settings) = (format!("account.{}.json", authority_name(acme)), acme.clone());
-    let http = tokio::task::spawn_blocking(move || client(&settings))
-        .await
-        .map_err(|it| it.to_string())??;
+async fn account(issuers: &Issuers, acme: &Acme) -> Result<Account, CertificateError> {
+    let name = format!("account.{}.json", authority_name(acme));
+    let settings = acme.clone();
+    let http = blocking(move || client(&settings)).await?;
     let builder = || Account::builder_with_http(Box::new(http.clone()));
     let contact = acme.email.as_ref().map(|email| format!("mailto:{email}"));
     let contact: Vec<_> = contact.iter().map(String::as_str).collect();
-    if let Some(stored) = hub.read_key(&name).and_then(|text| serde_json::from_str(&text).ok()) {
-        let account = builder().from_credentials(stored).await.map_err(|error| describe(&error))?;
+    if let Some(text) = issuers.read_key(&name).await
+        && let Ok(stored) = serde_json::from_str(&text)
+    {
+        let account = builder().from_credentials(stored).await?;
         match account.update_contacts(&contact).await {
-            // It may have lost the account.
-            Err(Error::Api(problem))
-                if problem.status.is_some_and(|it| [400, 401, 403, 404].contains(&it)) => {}
-            Ok(()) | Err(_) => return Ok(account),
+            Ok(()) => return Ok(account),
+            Err(Error::Api(problem)) if matches!(problem.status, Some(400 | 401 | 403 | 404)) => {
+                tracing::debug!(%problem, "the authority may have lost the account");
+            }
+            Err(error) => {
+                tracing::debug!(%error, "cannot update the contact address");
+                return Ok(account);
+            }
         }
     }
     let new = NewAccount {
@@ -92,39 +89,40 @@ async fn account(hub: &Hub, acme: &Acme) -> Result<Account, String> {
         only_return_existing: false,
     };
     let url = acme.directory.clone().unwrap_or_else(|| LetsEncrypt::Production.url().to_owned());
-    let (account, credentials) =
-        builder().create(&new, url, None).await.map_err(|error| describe(&error))?;
-    let text = serde_json::to_vec(&credentials).map_err(|error| error.to_string())?;
-    store(hub, move |to| to.write_key(&name, &text)).await?;
+    let (account, credentials) = builder().create(&new, url, None).await?;
+    issuers.write_key(name, serde_json::to_vec(&credentials).map_err(io::Error::from)?).await?;
     Ok(account)
 }
 
-pub(super) async fn order(hub: &Arc<Hub>, domain: &str, acme: &Acme) -> Result<Pem, String> {
-    let (account, names) = (account(hub, acme).await?, [Identifier::Dns(domain.to_owned())]);
-    let mut order =
-        account.new_order(&NewOrder::new(&names)).await.map_err(|error| describe(&error))?;
-    answer(hub, &mut order).await.map_err(|error| describe(&error))?;
+pub(super) async fn order(
+    issuers: &Issuers,
+    permit: &Permit,
+    domain: &str,
+    acme: &Acme,
+    challenges: &Challenges,
+) -> Result<Pem, CertificateError> {
+    let account = account(issuers, acme).await?;
+    let names = [Identifier::Dns(domain.to_owned())];
+    permit.check()?;
+    let mut order = account.new_order(&NewOrder::new(&names)).await?;
+    answer(challenges, &mut order).await?;
     let status = order.poll_ready(&POLLS).await;
     if !matches!(status, Ok(OrderStatus::Ready)) {
-        let why = refusal(&mut order).await.or(status.err()).map(|error| describe(&error));
-        let why = why.unwrap_or_else(|| "the authority refused the order".to_owned());
-        return Err(format!(
-            "{domain} must point to the ingress, and its port 80 must be open; {why}"
-        ));
+        let error = refusal(&mut order).await.or(status.err());
+        let cause = Box::new(error.map_or(CertificateError::Refused, CertificateError::from));
+        return Err(CertificateError::NotValidated { domain: domain.to_owned(), cause });
     }
-    let request = || {
-        let (key, mut params) =
-            (KeyPair::generate()?, CertificateParams::new([domain.to_owned()])?);
-        params.distinguished_name = DistinguishedName::new();
-        params.serialize_request(&key).map(|request| (request, key.serialize_pem()))
-    };
-    let (request, key) = request().map_err(|error| error.to_string())?;
-    order.finalize_csr(request.der()).await.map_err(|error| describe(&error))?;
-    Ok(Pem { chain: order.poll_certificate(&POLLS).await.map_err(|error| describe(&error))?, key })
+    let key = KeyPair::generate()?;
+    let mut params = CertificateParams::new([domain.to_owned()])?;
+    params.distinguished_name = DistinguishedName::new();
+    let request = params.serialize_request(&key)?;
+    permit.check()?;
+    order.finalize_csr(request.der()).await?;
+    Ok(Pem { chain: order.poll_certificate(&POLLS).await?, key: key.serialize_pem() })
 }
 
-/// Has every machine of the ingress answer the challenge, since the name may lead to any of them.
-async fn answer(hub: &Arc<Hub>, order: &mut Order) -> Result<(), Error> {
+/// Puts the answers to the order's challenges on the ingress, and tells the authority.
+async fn answer(challenges: &Challenges, order: &mut Order) -> Result<(), Error> {
     let mut authorizations = order.authorizations();
     while let Some(authorization) = authorizations.next().await {
         let mut authorization = authorization?;
@@ -134,13 +132,7 @@ async fn answer(hub: &Arc<Hub>, order: &mut Order) -> Result<(), Error> {
         let challenge = authorization.challenge(ChallengeType::Http01);
         let mut challenge =
             challenge.ok_or(Error::Str("the authority offers no HTTP-01 challenge"))?;
-        let (token, text) =
-            (challenge.token.clone(), challenge.key_authorization().as_str().to_owned());
-        locked(&hub.state).certificates.challenges.insert(token, text);
-        hub.settle(|machine, state| {
-            state.layout.1.get(machine).is_some_and(|it| it.ingress.is_some())
-        })
-        .await;
+        challenges.answer(&challenge.token, challenge.key_authorization().as_str()).await;
         challenge.set_ready().await?;
     }
     Ok(())
@@ -149,7 +141,8 @@ async fn answer(hub: &Arc<Hub>, order: &mut Order) -> Result<(), Error> {
 /// The error of the challenge, which says what the authority saw.
 async fn refusal(order: &mut Order) -> Option<Error> {
     let mut authorizations = order.authorizations();
-    let mut authorization = authorizations.next().await?.ok()?;
-    let challenges = &authorization.refresh().await.ok()?.challenges;
+    let log = |error: &Error| tracing::debug!(%error, "cannot ask why the order was refused");
+    let mut authorization = authorizations.next().await?.inspect_err(log).ok()?;
+    let challenges = &authorization.refresh().await.inspect_err(log).ok()?.challenges;
     challenges.iter().find_map(|challenge| challenge.error.clone()).map(Error::Api)
 }

@@ -2,7 +2,6 @@
 //! connections between gateways.
 
 use std::{
-    error::Error,
     fs::{self, File},
     path::{Path, PathBuf},
     time::Duration,
@@ -20,15 +19,15 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose,
     GeneralSubtree, IsCa, Issuer, KeyPair, KeyUsagePurpose, NameConstraints, date_time_ymd,
 };
-use reconciler_core::time::Timestamp;
+use reconciler_core::{id::Uuid, time::Timestamp};
 
-use crate::hub::Surroundings;
+use super::error::CertificateError;
 
 /// The validity of a local certificate. Browsers refuse one of more than 398 days.
 const VALID_FOR: Duration = Duration::from_hours(365 * 24);
 
 /// The certificate of the user's local authority. All their runs share it, so it is trusted once.
-pub(super) fn authority_path() -> std::io::Result<PathBuf> {
+pub(crate) fn authority_path() -> std::io::Result<PathBuf> {
     Ok(executor_gateway::local_root()?.join("gateway/localhost-ca.pem"))
 }
 
@@ -39,7 +38,7 @@ fn named(name: &str) -> DistinguishedName {
 }
 
 /// It may sign for `localhost` only, so trusting it exposes no other site.
-fn authority(certificate: &Path) -> Result<Issuer<'static, KeyPair>, Box<dyn Error>> {
+fn authority(certificate: &Path) -> Result<Issuer<'static, KeyPair>, CertificateError> {
     let mut params = CertificateParams::default();
     params.distinguished_name = named("Levelhead authority for localhost");
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
@@ -48,12 +47,12 @@ fn authority(certificate: &Path) -> Result<Issuer<'static, KeyPair>, Box<dyn Err
         permitted_subtrees: vec![GeneralSubtree::DnsName("localhost".to_owned())],
         excluded_subtrees: ["0.0.0.0/0", "::/0"]
             .iter()
-            .filter_map(|it| it.parse().ok())
+            .filter_map(|range| range.parse().ok())
             .map(GeneralSubtree::IpAddress)
             .collect(),
     });
-    let (dir, key_path) =
-        (certificate.parent().unwrap_or(certificate), certificate.with_extension("key"));
+    let dir = certificate.parent().unwrap_or(certificate);
+    let key_path = certificate.with_extension("key");
     create_private_dir(dir)?;
     let lock = File::open(dir)?;
     lock.lock()?;
@@ -68,8 +67,9 @@ fn authority(certificate: &Path) -> Result<Issuer<'static, KeyPair>, Box<dyn Err
 }
 
 /// Signs a certificate for `domain` with the local authority.
-pub(super) fn issue(domain: &str, now: Timestamp) -> Result<Pem, Box<dyn Error>> {
-    let (key, mut params) = (KeyPair::generate()?, CertificateParams::new([domain.to_owned()])?);
+pub(super) fn issue(domain: &str, now: Timestamp) -> Result<Pem, CertificateError> {
+    let key = KeyPair::generate()?;
+    let mut params = CertificateParams::new([domain.to_owned()])?;
     params.distinguished_name = named(domain);
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
     params.use_authority_key_identifier_extension = true;
@@ -82,18 +82,18 @@ pub(super) fn issue(domain: &str, now: Timestamp) -> Result<Pem, Box<dyn Error>>
 
 /// The certificate that the run's gateways show each other. It is in no journal or backup: a driver
 /// that lacks it makes another, and gives that to all of them.
-pub(crate) fn identity(around: &Surroundings) -> Pem {
-    let path = around.state_dir.join(Member::IDENTITY_FILE);
+pub(crate) fn identity(state_dir: &Path, run: Uuid) -> Result<Pem, rcgen::Error> {
+    let path = state_dir.join(Member::IDENTITY_FILE);
     let of_text = |text: String| Pem { chain: text.clone(), key: text };
-    if let Some(stored) =
-        fs::read_to_string(&path).ok().map(of_text).filter(|pem| certified_key(pem).is_ok())
-    {
-        return stored;
+    match fs::read_to_string(&path).map(of_text) {
+        Ok(stored) if certified_key(&stored).is_ok() => return Ok(stored),
+        Ok(_) => tracing::debug!("replacing the damaged certificate of the gateways"),
+        Err(error) => tracing::debug!(%error, "making a certificate for the gateways"),
     }
-    let made = rcgen::generate_simple_self_signed([around.run.to_string()]);
-    let text = made.map(|it| it.cert.pem() + &it.signing_key.serialize_pem()).unwrap_or_default();
+    let made = rcgen::generate_simple_self_signed([run.to_string()])?;
+    let text = made.cert.pem() + &made.signing_key.serialize_pem();
     if let Err(error) = write_private(&path, text.as_bytes()) {
         tracing::warn!(%error, "cannot store the certificate of the gateways");
     }
-    of_text(text)
+    Ok(of_text(text))
 }

@@ -1,16 +1,20 @@
 //! The certificates of a run's domains.
 //!
-//! `book` has what is known of each, and `keeper` orders them when the core says so: from `acme`, or
-//! from the authority in `local`. `x509` reads one.
+//! `source` says where each comes from. `orders` loads them, and orders them when the core says so.
+//! `authority` does the I/O for that, through `acme` or `local`. `x509` reads one.
 
 mod acme;
-mod book;
-mod keeper;
+mod authority;
+mod error;
 mod local;
+mod orders;
+mod source;
 mod x509;
 
-pub(crate) use book::Certificates;
-pub use keeper::CertificateEvent;
-pub(crate) use keeper::keep;
-pub(crate) use local::identity;
+pub use authority::{Authority, Failures, Issuers, StoredCertificate};
+pub use error::CertificateError;
+pub(crate) use local::{authority_path, identity};
+pub(crate) use orders::{LoadCertificates, OrderCertificates, ReadOwnFiles};
+pub(crate) use source::{Domain, declared_sources};
+pub use x509::Certificate;
 pub(crate) use x509::own_files;

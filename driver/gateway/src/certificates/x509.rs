@@ -7,9 +7,9 @@ use yasna::{ASN1Result, BERReader, Tag, tags::TAG_UTCTIME};
 
 /// A certificate that fits its key and its domain.
 #[derive(Clone, PartialEq)]
-pub(crate) struct Certificate {
-    pub(super) pem: Pem,
-    pub(super) validity: Validity,
+pub struct Certificate {
+    pub pem: Pem,
+    pub validity: Validity,
 }
 
 impl Certificate {

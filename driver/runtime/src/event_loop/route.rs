@@ -31,8 +31,8 @@ impl EventLoop {
                 self.resources.handle_result(&mut self.cx, id, fact);
             }
             Message::ResourceSuspect(id) => self.resources.handle_watch(&id),
-            Message::Committed => {}
-            Message::Chores => self.publisher.mark_stale(),
+            // Every step polls the journal and the runner.
+            Message::Committed | Message::Work => {}
             Message::FileChanged => self.reload.request(),
             Message::Request(request) if self.first_round_over() => {
                 self.handle_request(request);
@@ -50,10 +50,6 @@ impl EventLoop {
                 crate::supply::handle_verdicts(&mut self.cx, occasion, &verdicts);
                 self.publisher.mark_stale();
             }
-            Message::BackedUp(done) => {
-                self.backups.handle_result(&mut self.cx, *done);
-                self.publisher.mark_stale();
-            }
             Message::Warnings(provider, warnings) => {
                 self.inventory.set_warnings(provider, warnings);
                 self.publisher.mark_stale();
@@ -64,11 +60,6 @@ impl EventLoop {
             }
             Message::Load(group, reading) => self.handle_load(group, reading),
             Message::Unattended => self.one_offs.note_departure(),
-            Message::Certificate(event) => {
-                let (problem, now) = (event.problem.as_deref(), self.cx.now());
-                let commit = self.cx.controller.record_certificate(&event.domain, problem, now);
-                self.cx.submit(commit);
-            }
             Message::Deliveries => {
                 crate::notifications::record_problems(&mut self.cx);
                 self.publisher.mark_stale();
@@ -94,15 +85,13 @@ impl EventLoop {
                     self.requests.postpone(Request::Apply { change, consent, source, answer });
                 }
             }
-            Message::Verified(..) | Message::BackedUp(_) | Message::Certificate(_) => {
-                self.handle_message(message);
-            }
+            Message::Verified(..) => self.handle_message(message),
             // An agent repeats to the next driver whatever this one did not journal.
             Message::Agent(_)
             | Message::ResourceSuspect(_)
             | Message::Surveyed(_, None)
             | Message::Committed
-            | Message::Chores
+            | Message::Work
             | Message::FileChanged
             | Message::Warnings(..)
             | Message::Space(_)
@@ -240,7 +229,7 @@ impl EventLoop {
             Request::Record { subject, kind, text, answer } => {
                 let commit = self.cx.controller.record_alone(subject, kind, &text, self.cx.now());
                 let ticket = self.cx.submit(commit);
-                self.cx.journal.defer(ticket, (), answer);
+                self.cx.journal.defer_permit(ticket, answer);
                 self.publisher.mark_stale();
             }
             Request::OneOff { of, who, client, answer } => {
@@ -260,8 +249,11 @@ impl EventLoop {
     }
 
     /// Continues a confirmation that waited for images or secrets. Its plan may be stale by now.
-    fn handle_checked(&mut self, Checked { then, result }: Checked) {
-        match (then, result) {
+    fn handle_checked(&mut self, checked: Checked) {
+        if checked.result.is_ok() && !checked.unprepared.is_empty() {
+            return self.cx.work.preparations.push(checked);
+        }
+        match (checked.then, checked.result) {
             (DeferredApply::Apply { answer, .. }, Err(refusal)) => drop(answer.send(Err(refusal))),
             // The client disconnected during the image pull, so do not apply its change.
             (DeferredApply::Apply { answer, .. }, Ok(_)) if answer.is_closed() => {}

@@ -69,9 +69,8 @@ impl EventLoop {
         });
         let mut watchers = self.spawn_watchers();
         let deliveries = self.start_deliveries();
-        self.cx.gateways = self.start_gateways();
         let ended = self.run().await;
-        self.cx.gateways = None;
+        self.work.stop();
         if ended.is_ok() {
             self.cx.notifications.notifier.close(deliveries).await;
             crate::notifications::record_problems(&mut self.cx);
@@ -100,19 +99,6 @@ impl EventLoop {
         // point.
         cx.journal.close().await;
         ended
-    }
-
-    fn start_gateways(&self) -> Option<driver_gateway::Gateways> {
-        let (cx, mailbox) = (&self.cx, self.cx.mailbox.clone());
-        Some(driver_gateway::Gateways::start(driver_gateway::Surroundings {
-            run: cx.controller.shape().uuid,
-            services: cx.dispatcher.services()?.clone(),
-            providers: cx.dispatcher.access().providers(),
-            state_dir: cx.paths.dir().to_owned(),
-            services_dir: cx.paths.services(),
-            clock: Arc::clone(&cx.clock),
-            report: Box::new(move |event| drop(mailbox.send(Message::Certificate(event)))),
-        }))
     }
 
     fn start_deliveries(&self) -> JoinSet<driver_notify::Channel> {
@@ -177,6 +163,7 @@ impl EventLoop {
         if let Some(services) = self.cx.dispatcher.services() {
             services.flush().await;
         }
+        self.finish_work().await?;
         // The dispatcher closes the providers, so the calls for resources end first.
         let unfinished_resources = self.resources.shutdown(STOP_TIMEOUT).await;
         self.inventory.retain_images(&self.cx);
@@ -210,6 +197,28 @@ impl EventLoop {
         }
     }
 
+    /// Waits briefly for the gateways to get their last tables, and then cancels all work.
+    async fn finish_work(&mut self) -> Result<(), DriveError> {
+        let deadline = Instant::now() + driver_gateway::SETTLE_MAX;
+        loop {
+            self.fold_work();
+            self.start_work();
+            if self.cx.work.gateways.is_settled(self.cx.controller.cluster().gateways()) {
+                break;
+            }
+            self.cx.journal.flush();
+            let message = tokio::time::timeout_at(deadline, self.inbox.recv()).await;
+            let Ok(Some(message)) = message else {
+                tracing::debug!("stopping, although a gateway lacks its table");
+                break;
+            };
+            self.handle_while_stopping(message);
+            self.poll_journal()?;
+        }
+        self.work.stop();
+        Ok(())
+    }
+
     /// True if `down` has removed every node.
     fn is_down(&self) -> bool {
         let controller = &self.cx.controller;
@@ -223,6 +232,7 @@ impl EventLoop {
         let refusal = error.map_or_else(Refusal::driver_stopped, journal_refusal);
         self.cx.journal.abandon_replies(error);
         self.requests.refuse_all(&refusal);
+        self.cx.work.preparations.refuse_all(&refusal);
         self.inbox.close();
         while let Ok(message) = self.inbox.try_recv() {
             if let Message::Request(request) | Message::Refreshed(request) = message {

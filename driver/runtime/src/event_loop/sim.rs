@@ -1,7 +1,11 @@
 //! Access for the simulator, which steps the event loop itself and checks its state.
 
+use std::sync::Arc;
+
 use driver_api::mailbox::message::{Message, StopReason};
 use driver_controller::{Controller, snapshot::published::Snapshot};
+use driver_gateway::{Authority, Storage};
+use executor_plugin::ResourceHandler;
 use reconciler_core::time::Timestamp;
 use tokio::sync::mpsc;
 
@@ -11,7 +15,24 @@ use crate::context::Context;
 impl EventLoop {
     /// Replaces the transfer of outputs, which needs files and threads.
     pub fn set_transport(&mut self, transport: crate::Transport) {
-        self.chores.transport = transport;
+        self.cx.work.transport = transport;
+    }
+
+    /// Replaces the writing of backups.
+    pub fn set_archiver(&mut self, archiver: crate::Archiver) {
+        self.cx.work.archiver = archiver;
+    }
+
+    /// Replaces the files of the gateways, and the authority that issues their certificates.
+    pub fn set_gateway_io(&mut self, storage: Arc<dyn Storage>, authority: Arc<dyn Authority>) {
+        let around = &mut self.cx.work.gateways.around;
+        around.storage = storage;
+        around.authority = authority;
+    }
+
+    /// Replaces the proxies of services, which are processes. Call it before the first step.
+    pub fn set_service_handler(&mut self, handler: Arc<dyn ResourceHandler>) {
+        self.resources.set_service_handler(handler);
     }
 
     pub const fn controller(&self) -> &Controller {

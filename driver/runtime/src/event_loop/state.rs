@@ -7,13 +7,12 @@ use driver_api::mailbox::{
     message::{Message, StopReason},
 };
 use driver_controller::{options::Options, snapshot::published::Snapshot};
+use driver_work::Runner;
 use tokio::sync::mpsc;
 
 use crate::{
     agents::registry::Agents,
     autoscale::Autoscaler,
-    backups::runner::Backups,
-    chores::runner::Chores,
     context::Context,
     election::health::StoreHealth,
     inventory::collect::Inventory,
@@ -39,8 +38,7 @@ pub struct EventLoop {
     pub(super) inventory: Inventory,
     pub(super) gpus: Surveyor,
     pub(super) resources: ResourceRunner,
-    pub(super) backups: Backups,
-    pub(super) chores: Chores,
+    pub(super) work: Runner<Context>,
     pub(super) probes: Probes,
     pub(super) agents: Agents,
     pub(super) reload: Reload,
@@ -76,8 +74,7 @@ impl EventLoop {
             inventory: Inventory::new(&cx.controller),
             gpus: Surveyor::new(options, &mut cx),
             resources,
-            backups: Backups::new(options, now),
-            chores: Chores::new(options.base_dir.clone()),
+            work: crate::work::driver::runner(&cx),
             probes: Probes::new(),
             agents: Agents::new(options.agents.clone(), options.paths.agents()),
             reload: Reload::new(options),
@@ -177,20 +174,46 @@ impl EventLoop {
             || self.cx.controller.cluster().has_dirty()
     }
 
-    pub(super) fn does_chores(&self) -> bool {
+    fn is_supervising(&self) -> bool {
         let goes_on = self.stop.is_none() && !self.shutdown.has_begun() && !self.is_paused();
         goes_on && self.cx.controller.is_driving() && self.first_round_over()
     }
 
-    /// Follows the records. Call it before they are published.
-    pub(super) fn poll_chores(&mut self) {
-        if self.does_chores() {
-            self.chores.poll(&mut self.cx);
+    /// Folds the results of the work beside the steps.
+    pub(super) fn fold_work(&mut self) {
+        self.cx.work.is_supervising = self.is_supervising();
+        self.cx.work.preparations.cancel_abandoned();
+        self.work.fold_results(&mut self.cx);
+    }
+
+    /// Starts the work that is due. Returns true if the last snapshot is out of date.
+    pub(super) fn start_work(&mut self) -> bool {
+        let delayed_exit = self.work.delays_exit();
+        let has_new_status = driver_gateway::refresh(&mut self.cx);
+        self.cx.work.is_supervising = self.is_supervising();
+        self.work.start_due(&mut self.cx);
+        let has_news = std::mem::take(&mut self.cx.work.has_news);
+        has_news || has_new_status || delayed_exit != self.work.delays_exit()
+    }
+
+    /// Gives the proxies the present state. A step does so before the next one dispatches, so a drain
+    /// sees the stop that it precedes.
+    fn update_services(&self) {
+        let controller = &self.cx.controller;
+        let Some(services) = self.cx.dispatcher.services() else { return };
+        if !controller.is_driving() {
+            return;
+        }
+        let desired = Arc::clone(controller.shape());
+        services.update(controller.fence(), controller.cluster().snapshot(), desired);
+        if self.first_round_over() {
+            services.stop_strays();
         }
     }
 
     pub(super) fn publish(&mut self) {
-        self.poll_chores();
+        self.update_services();
+        self.start_work();
         self.inventory.list_standby_if_used(&self.cx.controller);
         self.inventory.retain_images(&self.cx);
         let controller = &self.cx.controller;
@@ -204,16 +227,9 @@ impl EventLoop {
         self.cx.notifications.notifier.follow(settings, controller.is_driving());
         snapshot.totals.store = self.cx.journal.stats();
         snapshot.in_progress = self.is_in_progress();
-        snapshot.verifying |= self.reload.is_pending() || self.chores.must_finish();
+        snapshot.verifying |= self.reload.is_pending() || self.work.delays_exit();
         snapshot.observed = self.first_round_over();
-        // A step publishes before the next one dispatches, so a drain sees the stop that it precedes.
-        if let Some(services) = self.cx.dispatcher.services().filter(|_| controller.is_driving()) {
-            let (observed, desired) = (snapshot.cluster.snapshot(), Arc::clone(&snapshot.shape));
-            services.update(controller.fence(), observed, desired);
-            if snapshot.observed {
-                services.stop_strays();
-            }
-        }
+        snapshot.gateways = self.cx.work.gateways.status();
         self.publisher.publish(snapshot);
     }
 }

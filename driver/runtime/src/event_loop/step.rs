@@ -69,6 +69,7 @@ impl EventLoop {
         if self.shutdown.poll(&mut self.cx) {
             self.stop = Some(StopReason::Terminated);
         }
+        self.fold_work();
         if self.first_round_over() && self.is_paused() {
             self.run_paused();
         } else if self.first_round_over() {
@@ -79,7 +80,9 @@ impl EventLoop {
         }
         // One sync covers all commits of this step. Start it before the snapshot is built.
         self.cx.journal.flush();
-        if self.publisher.take_due(self.is_in_progress(), self.first_round_over()) {
+        // Publishing starts the work too.
+        let is_stale = self.publisher.take_due(self.is_in_progress(), self.first_round_over());
+        if is_stale || self.start_work() {
             self.publish();
         }
         Ok(())
@@ -174,8 +177,6 @@ impl EventLoop {
         // Nodes whose dependencies stop with the machine must not be judged for that.
         if is_driving && !self.shutdown.has_begun() {
             self.probes.run_due(&mut self.cx, &self.agents);
-            self.backups.poll(&self.cx);
-            self.poll_chores();
         }
         while self.may_pass() && self.has_work() {
             self.run_pass();
@@ -258,6 +259,7 @@ impl EventLoop {
             Instant::now() + MAX_SLEEP,
             &[self.inventory.next_at(), self.resources.next_at(), audit, self.shutdown.next_at()],
         );
+        let at = first(at, &[self.work.next_at()]);
         if self.cx.journal.has_barrier() || !self.first_round_over() {
             return at;
         }
@@ -269,7 +271,6 @@ impl EventLoop {
         if let Some(until) = self.agents.listener_starting_until() {
             return at.min(until);
         }
-        let at = first(at, &[self.chores.next_at(self.cx.now()).filter(|_| self.does_chores())]);
         let probe = self.probes.next_at().filter(|_| is_driving && !self.shutdown.has_begun());
         let deadline = self.next_deadline().map(|deadline| {
             let wait = Duration::from_millis(deadline.since(self.cx.now()).get());

@@ -10,7 +10,6 @@ use driver_controller::{
     plan::{
         deploy::FollowedTags,
         prerequisites::{Checks, MissingPrerequisite},
-        releases::check_prepared,
     },
 };
 use driver_protocol::{
@@ -121,8 +120,8 @@ pub(crate) fn apply(
             if !commit.is_empty() {
                 cx.submit(commit);
             }
-            if let (Some(gateways), Edit::File { .. }) = (&cx.gateways, &change.edit) {
-                gateways.retry_orders();
+            if let Edit::File { .. } = change.edit {
+                cx.controller.retry_orders(now);
             }
             return Some(change.edit);
         }
@@ -135,39 +134,35 @@ pub(crate) fn apply(
 pub(crate) fn check_prerequisite(cx: &Context, missing: MissingPrerequisite, then: DeferredApply) {
     let (secrets, mailbox) = (cx.controller.providers().secrets().clone(), cx.mailbox.clone());
     // If the driver has stopped by then, nothing is confirmed.
-    let send =
-        move |result| drop(mailbox.send(Message::Checked(Box::new(Checked { then, result }))));
+    let send = move |result, unprepared| {
+        drop(mailbox.send(Message::Checked(Box::new(Checked { then, result, unprepared }))));
+    };
     match missing {
         MissingPrerequisite::Images(mut images) => {
             let verify = plan_verifier(cx);
             cx.dispatcher.images(images.lookups(), move |found| {
                 if let Err(refusal) = images.found(found) {
-                    return send(Err(refusal));
+                    return send(Err(refusal), Vec::new());
                 }
                 verify(
                     images.to_verify(),
                     Box::new(move |verdicts| {
                         let result = images.supply.verified(verdicts);
-                        send(result.map(|()| Checks { images, is_complete: false }));
+                        send(result.map(|()| Checks { images, is_complete: false }), Vec::new());
                     }),
                 );
             });
         }
         MissingPrerequisite::LockAndSecrets { images, secrets: needs, backs_up, machines } => {
             let backup = backs_up.then(|| (cx.paths.clone(), cx.now()));
-            let preparer = cx.dispatcher.preparer();
             cx.dispatcher.images(images.locks(), move |locked| {
                 let reads_files = backs_up || !needs.is_empty();
                 let finish = move || {
                     let result = images.locked(&locked).and_then(|()| needs.check(&secrets));
                     if let Err(refusal) = result.and_then(|()| backup.map_or(Ok(()), back_up)) {
-                        return send(Err(refusal));
+                        return send(Err(refusal), Vec::new());
                     }
-                    preparer.prepare(machines, move |failures| {
-                        send(
-                            check_prepared(failures).map(|()| Checks { images, is_complete: true }),
-                        );
-                    });
+                    send(Ok(Checks { images, is_complete: true }), machines);
                 };
                 // The simulator needs a fixed order of tasks, which another thread would change.
                 if reads_files { drop(tokio::task::spawn_blocking(finish)) } else { finish() }

@@ -32,6 +32,8 @@ pub(crate) struct Handlers {
     providers: Providers,
     /// The handler of services, which live on the driver's machine and belong to no provider.
     services: Services,
+    /// The same, except in the simulator.
+    pub(super) proxies: Arc<dyn ResourceHandler>,
 }
 
 impl Handlers {
@@ -45,11 +47,13 @@ impl Handlers {
         for provider in providers.values() {
             provider.set_resources(directory.clone());
         }
+        let services = Services::new(options.paths.services(), providers.clone());
         Self {
             run: (options.uuid, options.run.clone()),
             secrets: options.secrets.clone(),
             providers: providers.clone(),
-            services: Services::new(options.paths.services(), providers.clone()),
+            proxies: Arc::new(services.clone()),
+            services,
         }
     }
 
@@ -113,7 +117,7 @@ impl Handlers {
             return Ok(if kind == ResourceKind::Dns {
                 self.services.dns()
             } else {
-                &self.services
+                self.proxies.as_ref()
             });
         };
         let Some(provider) = self.providers.get(name) else {

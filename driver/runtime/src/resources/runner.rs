@@ -76,6 +76,17 @@ pub(crate) struct ResourceRunner {
 }
 
 impl ResourceRunner {
+    /// Has no effect while a call is running.
+    #[cfg(feature = "sim")]
+    pub(crate) fn set_service_handler(
+        &mut self,
+        handler: Arc<dyn executor_plugin::ResourceHandler>,
+    ) {
+        if let Some(handlers) = Arc::get_mut(&mut self.handlers) {
+            handlers.proxies = handler;
+        }
+    }
+
     /// `fence` reads the fence in force, which is checked before each effect.
     pub(crate) fn new(handlers: Handlers, fence: FenceReader) -> Self {
         let (handlers, calls, tasks) = (Arc::new(handlers), BTreeMap::new(), JoinSet::new());

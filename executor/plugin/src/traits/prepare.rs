@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 
 use super::provider::BoxFuture;
+use crate::permit::Permit;
 
 /// Brings the code of a revision to a machine, and runs its `boot.setup`.
 ///
@@ -18,9 +19,11 @@ use super::provider::BoxFuture;
 /// on a machine that was not prepared.
 #[doc(hidden)]
 pub trait Prepare: Send + Sync {
-    /// A failure of class `Unavailable` means that the machine was not reached.
+    /// A failure of class `Unavailable` means that the machine was not reached. A setup is killed
+    /// when `permit` ends.
     fn prepare<'a>(
         &'a self,
+        permit: &'a Permit,
         request: &'a Preparation,
         report: &'a StageSink,
     ) -> BoxFuture<'a, Result<(), EffectFailure>>;

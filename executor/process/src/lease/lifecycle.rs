@@ -97,7 +97,7 @@ fn make(
     }
     // The setup must end in time for its own error to be reported.
     let deadline = ctx.deadline.checked_sub(KILL_TIMEOUT).unwrap_or(ctx.deadline);
-    source::ensure(provider, &request.spec, &ctx.slot, deadline, &|_| ())
+    source::ensure(provider, &request.spec, &ctx.slot, deadline, &|_| (), None)
         .inspect_err(|_| provider.sources.release(ctx.attempt.uuid))?;
     let ports = provider.ports.reserve(&names, &request.spec, &provider.env.state_dir)?;
     let mut owner = Owner {

@@ -31,9 +31,6 @@ pub trait OtherProxies: Send + Sync {
     /// The connections and requests that they carry or hold for `services`, apart from those that
     /// they pass to a service's own proxy.
     fn load<'a>(&'a self, services: &'a [ResourceName]) -> BoxFuture<'a, LoadReading>;
-
-    /// Delivers the current tables before the driver exits.
-    fn flush(&self) -> BoxFuture<'_, ()>;
 }
 
 /// The groups whose addresses a node gets through `{nodes:…}`.
@@ -66,5 +63,11 @@ impl Services {
     #[doc(hidden)]
     pub fn views(&self) -> watch::Receiver<Option<Arc<View>>> {
         self.0.view.subscribe()
+    }
+
+    /// The state of the run, as it was last set.
+    #[doc(hidden)]
+    pub fn current_view(&self) -> Option<Arc<View>> {
+        self.view()
     }
 }

@@ -207,9 +207,6 @@ impl Services {
             }
         }
         self.send_all(names.into_iter().map(|name| (name, Command::Route)).collect()).await;
-        if let Some(others) = self.0.others.get() {
-            others.flush().await;
-        }
         if let Err(error) = self.0.dns.flush().await {
             tracing::warn!(%error, "the DNS server does not answer");
         }

@@ -7,7 +7,7 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use executor_plugin::{Preparation, Stage, StageSink};
+use executor_plugin::{Preparation, Stage, StageSink, permit::Permit};
 use executor_source::{Store, id_of, image::Saved, pack};
 use reconciler_core::{
     desired::NodeSpec,
@@ -29,13 +29,20 @@ type Outcome<T = ()> = Result<T, EffectFailure>;
 
 impl RemoteProvider {
     /// See [`Prepare`](executor_plugin::Prepare).
-    pub async fn prepare(&self, request: &Preparation, report: &StageSink) -> Outcome {
+    pub async fn prepare(
+        &self,
+        permit: &Permit,
+        request: &Preparation,
+        report: &StageSink,
+    ) -> Outcome {
         let host = &self.0;
         let unreached = |it| EffectFailure { class: FailureClass::Unavailable, ..it };
         let session = host.session(request.run, None).await.map_err(unreached)?;
         host.claim(&session).await?;
         host.upload(&session, &request.spec, report).await?;
-        let mut ends = host.open(&session, Stream::Prepare(Box::new(request.clone())))?;
+        permit.check()?;
+        let stream = Stream::Prepare(permit.fence(), Box::new(request.clone()));
+        let mut ends = host.open(&session, stream)?;
         let on_stage = |stage, _| parse(stage).into_iter().for_each(report.as_ref());
         finish(&mut ends.receiver, on_stage).await.map_err(|error| host.failure(error))?
     }

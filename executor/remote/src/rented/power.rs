@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use executor_plugin::{
     BoxFuture, MachineLimit, NodeRef, ProviderPlugin as _, RentedMachines, mutex::locked,
+    permit::Permit,
 };
 use reconciler_core::{
     effect::{Inspection, WorkloadState},
@@ -36,6 +37,12 @@ impl Machine {
 }
 
 impl Leases {
+    /// Refuses the work of a driver that has been replaced.
+    fn admit(&self, permit: &Permit) -> Result<(), Redacted> {
+        permit.check()?;
+        self.renter.check_fence(permit.fence()).map_err(|failure| failure.message)
+    }
+
     fn switch(&self) -> Result<&dyn RentedMachines, Redacted> {
         self.renter
             .abilities()
@@ -45,9 +52,10 @@ impl Leases {
 }
 
 impl RentedMachines for Leases {
-    fn start<'a>(&'a self, node: &'a NodeRef) -> Outcome<'a, Option<Duration>> {
+    fn start<'a>(&'a self, permit: &'a Permit, node: &'a NodeRef) -> Outcome<'a, Option<Duration>> {
         Box::pin(async move {
-            self.switch()?.start(node).await?;
+            self.admit(permit)?;
+            self.switch()?.start(permit, node).await?;
             let (request, until) = (&node.request, Instant::now() + LOGIN_TIME_MAX);
             // An inspection also records the machine's new address.
             while let Inspection::Present { workload: WorkloadState::Unknown, .. }
@@ -65,19 +73,23 @@ impl RentedMachines for Leases {
         })
     }
 
-    fn stop<'a>(&'a self, node: &'a NodeRef) -> Outcome<'a, ()> {
-        Box::pin(async move { self.switch()?.stop(node).await })
+    fn stop<'a>(&'a self, permit: &'a Permit, node: &'a NodeRef) -> Outcome<'a, ()> {
+        Box::pin(async move {
+            self.admit(permit)?;
+            self.switch()?.stop(permit, node).await
+        })
     }
 
     fn limit<'a>(
         &'a self,
+        permit: &'a Permit,
         node: &'a NodeRef,
         limit: MachineLimit,
     ) -> Outcome<'a, Option<Duration>> {
         Box::pin(async move {
             let command = self.machines.options.shutdown_command.as_deref();
             let period = match self.switch() {
-                Ok(renter) => renter.limit(node, limit).await?,
+                Ok(renter) => renter.limit(permit, node, limit).await?,
                 Err(_) => command.map(|_| watchdog::contact_period(watchdog::STOP_AFTER)),
             };
             let Some(period) = period else { return Ok(None) };
@@ -95,6 +107,7 @@ impl RentedMachines for Leases {
             let script = command.map(|end| watchdog::script(end, watchdog::STOP_AFTER));
             let (left, script) = (left.unwrap_or_default(), script.unwrap_or_default());
             let action = if limit.keeps_disk { "stop" } else { "destroy" };
+            self.admit(permit)?;
             let is_watched =
                 machine.last_line(watchdog::LIMIT, &[&left, action, &script]).await? == "1";
             Ok(is_watched.then_some(period))

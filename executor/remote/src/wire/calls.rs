@@ -195,7 +195,7 @@ pub enum Stream {
     /// Loads this image. If the host lacks it, it sends the layers that it has, and gets an archive.
     Image(String),
     /// The host sends each stage.
-    Prepare(Box<executor_plugin::Preparation>),
+    Prepare(Fence, Box<executor_plugin::Preparation>),
     Volume(Box<Volume>, Option<LogicalNodeId>, VolumeCall),
 }
 

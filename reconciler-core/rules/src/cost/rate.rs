@@ -62,7 +62,8 @@ impl Rate {
 
     /// The price of the whole run once its stopped machines run again. `max_per_hour` applies to
     /// this, since nothing holds back the start of a machine whose outputs must be fetched.
-    pub(crate) fn committed(state: &ClusterState) -> Money {
+    #[doc(hidden)]
+    pub fn committed(state: &ClusterState) -> Money {
         let mut total = Self::of(state).total();
         if state.prices().providers.is_empty() {
             return total;

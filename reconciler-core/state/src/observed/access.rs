@@ -7,7 +7,7 @@ use super::{ClusterState, gpus::GpuProvider, image_checks::ImageChecks, load::Ga
 use crate::{
     id::{GroupId, ProviderName},
     money::Money,
-    time::{Millis, Timestamp},
+    time::Timestamp,
 };
 
 #[doc(hidden)]
@@ -56,7 +56,7 @@ impl ClusterState {
     }
 
     /// Takes the hourly prices and the times for which the ledger has counted a machine that was off.
-    pub fn take_refunds(&mut self) -> Vec<(GroupId, Money, Millis)> {
+    pub fn take_refunds(&mut self) -> Vec<(GroupId, Money, core::ops::Range<Timestamp>)> {
         core::mem::take(&mut self.refunds)
     }
 }

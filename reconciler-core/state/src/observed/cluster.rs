@@ -79,6 +79,7 @@ pub struct ClusterState {
     pub(crate) resumed_at: Timestamp,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
     pub(super) resources: ResourceTable,
+    pub(super) gateways: Arc<super::gateways::Gateways>,
     pub(super) due: TimerQueue,
     /// The slots that changed.
     pub(super) dirty: Marks,
@@ -175,6 +176,7 @@ impl ClusterState {
             resumed_at: self.resumed_at,
             rollouts: self.rollouts.clone(),
             resources: self.resources.snapshot(),
+            gateways: Arc::clone(&self.gateways),
             due: TimerQueue::default(),
             dirty: Marks::default(),
             dirty_groups: BTreeSet::new(),

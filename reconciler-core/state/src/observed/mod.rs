@@ -7,6 +7,8 @@ mod cluster;
 #[cfg(feature = "fixture")]
 pub mod draft;
 mod event;
+#[doc(hidden)]
+pub mod gateways;
 mod gpus;
 mod group;
 pub mod image_checks;

@@ -8,13 +8,22 @@ use reconciler_core::{
     redact::Redacted,
 };
 
-use crate::traits::BoxFuture;
+use crate::{permit::Permit, traits::BoxFuture};
 
 /// The gateways of a provider's hosts. `site` names a host.
 pub trait Gateways: Send + Sync {
-    /// Delivers an encoded request, and returns the encoded reply.
-    fn send<'a>(
+    /// Delivers an encoded request that changes nothing, and returns the encoded reply.
+    fn ask<'a>(
         &'a self,
+        site: &'a str,
+        run: Uuid,
+        request: String,
+    ) -> BoxFuture<'a, Result<String, Redacted>>;
+
+    /// Like [`ask`](Self::ask), for a request that replaces or removes the run's table.
+    fn change<'a>(
+        &'a self,
+        permit: &'a Permit,
         site: &'a str,
         run: Uuid,
         request: String,
@@ -30,6 +39,7 @@ pub trait Gateways: Send + Sync {
     /// the address of each on the host.
     fn tunnels<'a>(
         &'a self,
+        permit: &'a Permit,
         site: &'a str,
         run: Uuid,
         targets: &'a [SocketAddr],

@@ -6,7 +6,7 @@ use std::time::Duration;
 use reconciler_core::{observed::Endpoint, redact::Redacted};
 
 use super::NodeRef;
-use crate::BoxFuture;
+use crate::{BoxFuture, permit::Permit};
 
 /// The limit that a machine enforces on itself.
 #[derive(Clone, Copy, Debug)]
@@ -21,15 +21,24 @@ pub struct MachineLimit {
 /// All calls can be repeated.
 pub trait RentedMachines: Send + Sync {
     /// Starts a stopped machine and waits for it. If it had stopped itself, returns how long ago.
-    fn start<'a>(&'a self, node: &'a NodeRef) -> BoxFuture<'a, Result<Option<Duration>, Redacted>>;
+    fn start<'a>(
+        &'a self,
+        permit: &'a Permit,
+        node: &'a NodeRef,
+    ) -> BoxFuture<'a, Result<Option<Duration>, Redacted>>;
 
     /// Stops a machine, which keeps its disk.
-    fn stop<'a>(&'a self, node: &'a NodeRef) -> BoxFuture<'a, Result<(), Redacted>>;
+    fn stop<'a>(
+        &'a self,
+        permit: &'a Permit,
+        node: &'a NodeRef,
+    ) -> BoxFuture<'a, Result<(), Redacted>>;
 
     /// Gives a machine its limit, which also shows it that a driver runs. Returns the time after
     /// which to repeat that, or `None` if the machine cannot end itself.
     fn limit<'a>(
         &'a self,
+        permit: &'a Permit,
         node: &'a NodeRef,
         limit: MachineLimit,
     ) -> BoxFuture<'a, Result<Option<Duration>, Redacted>>;

@@ -45,7 +45,7 @@ pub struct JobFacts {
     #[doc(hidden)]
     pub switched_at: Timestamp,
     /// When the machine destroys itself.
-    pub(crate) destroys_at: Option<Timestamp>,
+    pub destroys_at: Option<Timestamp>,
 }
 
 /// The facts about a group that a container gets when it is created.
@@ -93,7 +93,7 @@ pub struct Stop {
     /// The next session at that time.
     pub before: SessionId,
     /// The hourly prices while it runs and while it is stopped.
-    pub(crate) prices: (Option<Money>, Option<Money>),
+    pub prices: (Option<Money>, Option<Money>),
     pub(crate) is_over: bool,
 }
 

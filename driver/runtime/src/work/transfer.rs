@@ -7,7 +7,11 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::{BoxFuture, ExecCall, ExecInput, ExecIo, ExecOutput, NodeRef, Provider};
+use driver_work::Task;
+use executor_plugin::{
+    AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, NodeRef, Provider,
+    permit::{Permit, Revoked},
+};
 use executor_source::outputs::Home;
 use reconciler_core::{
     effect::ExitStatus,
@@ -20,7 +24,7 @@ use tokio::{
     time::timeout,
 };
 
-use crate::context::Context;
+use super::chores::Target;
 
 /// The longest silence. A transfer that resumes first hashes what it has.
 const SILENCE_MAX: Duration = Duration::from_mins(15);
@@ -28,8 +32,24 @@ const SILENCE_MAX: Duration = Duration::from_mins(15);
 const PIECE: usize = 64 * 1024;
 
 /// Carries out a transfer. The simulator has its own.
-pub type Transport =
-    Arc<dyn Fn(Transfer) -> BoxFuture<'static, Result<JobChange, String>> + Send + Sync>;
+pub type Transport = Arc<dyn Fn(Permit, Transfer) -> Task<JobChange, TransferError> + Send + Sync>;
+
+#[derive(Debug, thiserror::Error)]
+pub enum TransferError {
+    #[error("the node has stopped responding")]
+    Silent,
+    #[error("the transfer broke off")]
+    BrokeOff,
+    /// The error output of the node's end.
+    #[error("on the node: {0}")]
+    OnNode(String),
+    #[error(transparent)]
+    Local(#[from] io::Error),
+    #[error(transparent)]
+    Access(#[from] AccessError),
+    #[error(transparent)]
+    Revoked(#[from] Revoked),
+}
 
 pub struct Transfer {
     pub node: NodeRef,
@@ -42,18 +62,20 @@ pub struct Transfer {
 }
 
 impl Transfer {
-    /// `None` if `chore` is no transfer.
+    /// `None` if `record` has no outputs.
     pub(super) fn of(
-        cx: &Context,
         record: &NodeRecord,
+        target: &Target,
         chore: Chore,
         base_dir: &Path,
     ) -> Option<Self> {
-        let outputs =
-            record.outputs().filter(|_| matches!(chore, Chore::Prepare | Chore::Fetch(_)))?;
-        let run = cx.controller.shape().uuid;
-        let in_home = Path::new(&outputs.to).strip_prefix("~").ok().zip(std::env::home_dir());
-        let mut node = NodeRef::of(record, run)?;
+        let outputs = record.outputs()?;
+        let mut node = target.node.clone();
+        let run = node.request.run;
+        let to = match (Path::new(&outputs.to).strip_prefix("~"), std::env::home_dir()) {
+            (Ok(rest), Some(home)) => home.join(rest),
+            _ => base_dir.join(&outputs.to),
+        };
         // The transfer must not fail for an address or a secret that only the workload needs.
         let boot = &mut Arc::make_mut(&mut node.request.spec).boot;
         boot.secret_env.clear();
@@ -61,10 +83,10 @@ impl Transfer {
         Some(Self {
             node,
             chore,
-            to: in_home.map_or_else(|| base_dir.join(&outputs.to), |(rest, home)| home.join(rest)),
+            to,
             outputs: outputs.clone(),
             job: format!("{run} {} {} {}", record.born, record.revision, record.round),
-            provider: cx.dispatcher.access().provider(&record.spec.provider).ok()?,
+            provider: Arc::clone(&target.provider),
         })
     }
 
@@ -76,7 +98,10 @@ impl Transfer {
                 .map(|()| JobChange::Prepared);
         };
         let received = home.fetch(from, to)?;
-        if let Some(file) = received.left_out.first().filter(|_| before.is_some()) {
+        // Only the last fetch has to be complete.
+        if before.is_some()
+            && let Some(file) = received.left_out.first()
+        {
             return Err(io::Error::other(format!(
                 "{} changed during the transfer",
                 file.display()
@@ -86,7 +111,8 @@ impl Transfer {
     }
 }
 
-pub(super) async fn run(transfer: Transfer) -> Result<JobChange, String> {
+pub(super) async fn run(permit: Permit, transfer: Transfer) -> Result<JobChange, TransferError> {
+    permit.check()?;
     let verb: &[&str] = match transfer.chore {
         Chore::Fetch(None) => &["on-node", "send", "--running", "--"],
         Chore::Fetch(Some(_)) => &["on-node", "send", "--"],
@@ -94,7 +120,8 @@ pub(super) async fn run(transfer: Transfer) -> Result<JobChange, String> {
     };
     let argv = verb.iter().map(|word| (*word).to_owned()).chain([transfer.outputs.from.clone()]);
     let call = ExecCall { is_own: true, ..ExecCall::new(transfer.node.clone(), argv.collect()) };
-    let ((io, input, output), provider) = (ExecIo::channels(), Arc::clone(&transfer.provider));
+    let (io, input, output) = ExecIo::channels();
+    let provider = Arc::clone(&transfer.provider);
     let progress = Arc::new(Notify::new());
     let moved = Arc::clone(&progress);
     let here = spawn_blocking(move || {
@@ -104,9 +131,10 @@ pub(super) async fn run(transfer: Transfer) -> Result<JobChange, String> {
             errors: Vec::new(),
             moved: Arc::clone(&moved),
         };
-        let result = transfer.exchange(&mut from, &mut ToNode(input, moved));
+        let result = transfer.exchange(&mut from, &mut ToNode { input, moved });
         let has_node_ended = result.as_ref().is_err_and(is_broken);
         if result.is_ok() || has_node_ended {
+            // The node's error output may still be on its way.
             drop(io::copy(&mut from.by_ref().take(PIECE as u64), &mut io::sink()));
         }
         (result, from.errors)
@@ -115,15 +143,17 @@ pub(super) async fn run(transfer: Transfer) -> Result<JobChange, String> {
     let status = tokio::select! {
         biased;
         status = provider.exec(&call, io) => status,
-        () = silence => return Err("the node has stopped responding".to_owned()),
+        () = silence => return Err(TransferError::Silent),
     };
-    let (result, errors) = here.await.map_err(|error| error.to_string())?;
+    let (result, errors) = here.await.map_err(io::Error::from)?;
     match (result, status) {
         (Ok(change), Ok(ExitStatus::Code(0))) => Ok(change),
-        (Err(error), _) if !is_broken(&error) => Err(error.to_string()),
-        (_, Err(error)) => Err(error.to_string()),
-        (_, Ok(_)) if errors.is_empty() => Err("the transfer broke off".to_owned()),
-        (_, Ok(_)) => Err(format!("on the node: {}", String::from_utf8_lossy(&errors).trim())),
+        (Err(error), _) if !is_broken(&error) => Err(error.into()),
+        (_, Err(error)) => Err(error.into()),
+        (_, Ok(_)) if errors.is_empty() => Err(TransferError::BrokeOff),
+        (_, Ok(_)) => {
+            Err(TransferError::OnNode(String::from_utf8_lossy(&errors).trim().to_owned()))
+        }
     }
 }
 
@@ -166,13 +196,16 @@ impl Read for FromNode {
     }
 }
 
-struct ToNode(mpsc::Sender<ExecInput>, Arc<Notify>);
+struct ToNode {
+    input: mpsc::Sender<ExecInput>,
+    moved: Arc<Notify>,
+}
 
 impl Write for ToNode {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let piece = &bytes[..bytes.len().min(PIECE)];
-        self.1.notify_one();
-        let sent = self.0.blocking_send(ExecInput::Stdin(piece.to_vec()));
+        self.moved.notify_one();
+        let sent = self.input.blocking_send(ExecInput::Stdin(piece.to_vec()));
         sent.map(|()| piece.len()).map_err(|_closed| io::ErrorKind::BrokenPipe.into())
     }
 

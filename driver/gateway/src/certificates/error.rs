@@ -1,0 +1,47 @@
+//! The reasons that a domain gets no certificate.
+
+use std::{error::Error, io, iter};
+
+use executor_plugin::permit::Revoked;
+
+#[derive(Debug, thiserror::Error)]
+pub enum CertificateError {
+    #[error("{}", describe(.0))]
+    Authority(Box<instant_acme::Error>),
+    #[error("{domain} must point to the ingress, and its port 80 must be open; {cause}")]
+    NotValidated { domain: String, cause: Box<Self> },
+    #[error("the authority refused the order")]
+    Refused,
+    #[error("the authority did not finish the order in time")]
+    TimedOut,
+    #[error("cannot read `acme.ca`, {path}: {source}")]
+    UnreadableRoots { path: String, source: io::Error },
+    #[error("{path} has no certificate in PEM")]
+    NoRoots { path: String },
+    #[error("cannot write the state directory: {0}")]
+    Store(#[source] io::Error),
+    #[error("{0}")]
+    Invalid(String),
+    #[error(transparent)]
+    Signing(#[from] rcgen::Error),
+    #[error(transparent)]
+    Io(#[from] io::Error),
+    #[error(transparent)]
+    Revoked(#[from] Revoked),
+}
+
+impl From<instant_acme::Error> for CertificateError {
+    fn from(error: instant_acme::Error) -> Self {
+        Self::Authority(Box::new(error))
+    }
+}
+
+/// The authority's own words, or the error with its causes.
+fn describe(error: &instant_acme::Error) -> String {
+    if let instant_acme::Error::Api(problem) = error {
+        let detail = problem.detail.clone().unwrap_or_else(|| problem.to_string());
+        return format!("the authority says: {detail}");
+    }
+    let chain = iter::successors(Some(error as &dyn Error), |&error| error.source());
+    chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
+}

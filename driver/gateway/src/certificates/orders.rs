@@ -1,0 +1,262 @@
+//! Loads each domain's certificate, orders a new one when the core says so, and reads the user's own
+//! again.
+
+use std::{future::ready, sync::Arc, time::Duration};
+
+use driver_work::{Basis, Due, Failure, Task, Work};
+use executor_plugin::permit::Permit;
+use reconciler_core::{
+    certificate::{CertificateState, Issuer, Validity},
+    desired::Acme,
+    observed::gateways::CertificateFact,
+    redact::Redacted,
+    time::{Millis, Timestamp},
+};
+use tokio::time::{Instant, timeout};
+
+use super::{
+    authority::{Authority, Failures, StoredCertificate, issue_locally, read_files},
+    error::CertificateError,
+    source::Source,
+    x509::Certificate,
+};
+use crate::{driver::GatewayDriver, progress::Challenges, stored::READ_MAX};
+
+/// How often the user's own files are read.
+const READ_PERIOD: Duration = Duration::from_secs(2);
+/// The longest that an authority may take for one order.
+const ORDER_MAX: Duration = Duration::from_mins(2);
+
+type Outcome<T> = Result<T, Failure<CertificateError>>;
+
+fn is_undeclared(driver: &impl GatewayDriver, name: &str, source: &Source) -> bool {
+    driver.hub().domains.get(name).is_none_or(|domain| domain.source != *source)
+}
+
+/// Puts a certificate into the next tables. Returns true if the domain had another, or none.
+fn install(driver: &mut impl GatewayDriver, name: &str, certificate: Option<Certificate>) -> bool {
+    let hub = driver.hub_mut();
+    hub.mark_stale();
+    let Some(certificate) = certificate else { return false };
+    let Some(domain) = hub.domains.get_mut(name) else { return false };
+    let before = domain.pem.replace(certificate.pem);
+    before != domain.pem
+}
+
+fn validity_of(result: &Result<Certificate, impl ToString>) -> Result<Validity, Redacted> {
+    match result {
+        Ok(certificate) => Ok(certificate.validity),
+        Err(error) => Err(Redacted::new(&error.to_string())),
+    }
+}
+
+/// Reads the stored state of each new domain.
+pub(crate) struct LoadCertificates;
+
+impl<D: GatewayDriver> Work<D> for LoadCertificates {
+    type Key = String;
+    type Item = Source;
+    type Output = StoredCertificate;
+    type Error = CertificateError;
+
+    const NAME: &'static str = "load certificate";
+    const BASIS: Basis = Basis::Shape;
+    const RUNNING_MAX: usize = 8;
+    const TIME_MAX: Option<Duration> = Some(READ_MAX);
+
+    fn due(driver: &D) -> Vec<Due<String, Source>> {
+        let domains = driver.hub().domains.iter();
+        let new = domains.filter(|(name, _)| driver.observed().certificate(name).is_none());
+        new.map(|(name, domain)| Due::now(name.clone(), domain.source.clone())).collect()
+    }
+
+    fn start(
+        driver: &mut D,
+        name: &String,
+        source: &Source,
+        _: Permit,
+    ) -> Option<Task<StoredCertificate, CertificateError>> {
+        Some(match source {
+            Source::Acme(acme) => driver.hub().around.authority.load(name, acme),
+            Source::Local => Box::pin(ready(Ok(StoredCertificate::default()))),
+            Source::Files { .. } => {
+                let read = read_files(name.clone(), source.clone())?;
+                Box::pin(async move {
+                    let certificate = Some(read.await?);
+                    Ok(StoredCertificate { certificate, failures: Failures::default() })
+                })
+            }
+        })
+    }
+
+    fn fold(
+        driver: &mut D,
+        name: &String,
+        source: &Source,
+        result: Outcome<StoredCertificate>,
+    ) -> Duration {
+        // After a failure the domain has no certificate. The order or reading that follows reports why.
+        let StoredCertificate { certificate, failures } = result.unwrap_or_default();
+        let state = CertificateState {
+            issuer: source.issuer(),
+            validity: certificate.as_ref().map(|certificate| certificate.validity),
+            orders: failures.orders,
+            problem: failures.problem.as_deref().map(Redacted::new),
+        };
+        driver.fold_certificate(name, CertificateFact::Loaded(state));
+        install(driver, name, certificate);
+        Duration::ZERO
+    }
+
+    fn is_obsolete(driver: &D, name: &String, source: &Source) -> bool {
+        is_undeclared(driver, name, source)
+    }
+}
+
+/// Follows the files of `tls = { cert, key }`, which another program renews.
+pub(crate) struct ReadOwnFiles;
+
+impl<D: GatewayDriver> Work<D> for ReadOwnFiles {
+    type Key = String;
+    type Item = Source;
+    type Output = Certificate;
+    type Error = CertificateError;
+
+    const NAME: &'static str = "read certificate";
+    const BASIS: Basis = Basis::Shape;
+    const RUNNING_MAX: usize = 8;
+    // Each read that was given up would keep a thread for as long as its file system hangs.
+    const TIME_MAX: Option<Duration> = None;
+
+    fn due(driver: &D) -> Vec<Due<String, Source>> {
+        let own = driver.hub().domains.iter().filter(|(name, _)| {
+            driver.observed().certificate(name).is_some_and(|state| state.issuer == Issuer::User)
+        });
+        own.map(|(name, domain)| Due::now(name.clone(), domain.source.clone())).collect()
+    }
+
+    fn start(
+        _: &mut D,
+        name: &String,
+        source: &Source,
+        _: Permit,
+    ) -> Option<Task<Certificate, CertificateError>> {
+        read_files(name.clone(), source.clone())
+    }
+
+    fn fold(driver: &mut D, name: &String, _: &Source, result: Outcome<Certificate>) -> Duration {
+        let before = driver.observed().certificate(name).cloned();
+        let fact = CertificateFact::Attempted { began: driver.now(), result: validity_of(&result) };
+        driver.fold_certificate(name, fact);
+        let is_new = install(driver, name, result.ok());
+        if is_new || driver.observed().certificate(name) != before.as_ref() {
+            driver.report_certificate(name);
+        }
+        READ_PERIOD
+    }
+
+    fn is_obsolete(driver: &D, name: &String, source: &Source) -> bool {
+        is_undeclared(driver, name, source)
+    }
+}
+
+pub(crate) struct OrderCertificates;
+
+impl<D: GatewayDriver> Work<D> for OrderCertificates {
+    type Key = String;
+    type Item = Source;
+    type Output = Certificate;
+    type Error = CertificateError;
+
+    const NAME: &'static str = "order certificate";
+    const BASIS: Basis = Basis::Shape;
+    // The first order creates the run's account, which the others use.
+    const RUNNING_MAX: usize = 1;
+    const TIME_MAX: Option<Duration> = Some(ORDER_MAX.saturating_mul(2));
+
+    fn due(driver: &D) -> Vec<Due<String, Source>> {
+        let orders = driver.observed().next_orders(driver.now());
+        let due = orders.filter_map(|(name, at)| {
+            let source = driver.hub().domains.get(name)?.source.clone();
+            Some(Due { key: name.to_owned(), item: source, at })
+        });
+        due.collect()
+    }
+
+    fn start(
+        driver: &mut D,
+        name: &String,
+        source: &Source,
+        permit: Permit,
+    ) -> Option<Task<Certificate, CertificateError>> {
+        let began = driver.now();
+        driver.hub_mut().order_began = began;
+        let Source::Acme(acme) = source else {
+            return Some(issue_locally(&permit, name.clone(), began));
+        };
+        let order = Order {
+            authority: Arc::clone(&driver.hub().around.authority),
+            domain: name.clone(),
+            acme: acme.clone(),
+            before: driver.observed().certificate(name)?.clone(),
+            began,
+            permit,
+        };
+        Some(Box::pin(order.run(driver.hub().challenges())))
+    }
+
+    fn fold(driver: &mut D, name: &String, _: &Source, result: Outcome<Certificate>) -> Duration {
+        let began = driver.hub().order_began;
+        driver.fold_certificate(
+            name,
+            CertificateFact::Attempted { began, result: validity_of(&result) },
+        );
+        install(driver, name, result.ok());
+        driver.report_certificate(name);
+        // The core has the pause, because it must outlast this driver.
+        Duration::ZERO
+    }
+
+    fn is_obsolete(driver: &D, name: &String, source: &Source) -> bool {
+        is_undeclared(driver, name, source)
+    }
+}
+
+/// One order from an ACME authority.
+struct Order {
+    authority: Arc<dyn Authority>,
+    domain: String,
+    acme: Acme,
+    before: CertificateState,
+    began: Timestamp,
+    permit: Permit,
+}
+
+impl Order {
+    async fn run(self, challenges: Challenges) -> Result<Certificate, CertificateError> {
+        let started = Instant::now();
+        // It is journaled as a failure first, so that a driver which keeps crashing also stays within
+        // the authority's rate limits.
+        let interrupted = Redacted::new("the driver stopped during the last order");
+        self.record(Err(interrupted), self.began).await?;
+        self.permit.check()?;
+        let order = self.authority.order(&self.permit, &self.domain, &self.acme, challenges);
+        let result = timeout(ORDER_MAX, order).await.unwrap_or(Err(CertificateError::TimedOut));
+        let ended = self.began.after(Millis::from_secs(started.elapsed().as_secs()));
+        if let Err(error) = self.record(validity_of(&result), ended).await {
+            tracing::warn!(domain = self.domain, "cannot journal the result of an order: {error}");
+        }
+        result
+    }
+
+    fn record(
+        &self,
+        result: Result<Validity, Redacted>,
+        now: Timestamp,
+    ) -> Task<(), CertificateError> {
+        let state = self.before.after_attempt(self.began, result, now);
+        let problem = state.problem.map(|problem| problem.to_string());
+        let failures = Failures { orders: state.orders, problem };
+        self.authority.record(&self.permit, &self.domain, &self.acme, failures)
+    }
+}

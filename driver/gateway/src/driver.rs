@@ -1,0 +1,36 @@
+//! Connects the gateways to a driver.
+
+use std::sync::Arc;
+
+use driver_work::{Driver, Runner};
+use reconciler_core::observed::gateways::{CertificateFact, GatewayFact, Gateways, Machine};
+
+use crate::{
+    certificates::{LoadCertificates, OrderCertificates, ReadOwnFiles},
+    hub::Hub,
+    stored::{LoadIdentity, LoadMachines, WriteStatus},
+    tables::DeliverTables,
+};
+
+/// The driver as the work on gateways sees it.
+pub trait GatewayDriver: Driver + 'static {
+    fn hub(&self) -> &Hub;
+    fn hub_mut(&mut self) -> &mut Hub;
+    /// The gateways and certificates in the observed state.
+    fn observed(&self) -> &Arc<Gateways>;
+    fn fold_gateway(&mut self, machine: &Machine, fact: GatewayFact);
+    fn fold_certificate(&mut self, domain: &str, fact: CertificateFact);
+    /// Journals an event about the certificate of `domain`, which is new or has a problem.
+    fn report_certificate(&mut self, domain: &str);
+}
+
+/// Registers all work on gateways and certificates.
+pub fn register<D: GatewayDriver>(runner: &mut Runner<D>) {
+    runner.register::<LoadMachines>();
+    runner.register::<LoadIdentity>();
+    runner.register::<LoadCertificates>();
+    runner.register::<DeliverTables>();
+    runner.register::<OrderCertificates>();
+    runner.register::<ReadOwnFiles>();
+    runner.register::<WriteStatus>();
+}

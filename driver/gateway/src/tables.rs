@@ -1,0 +1,262 @@
+//! Delivers the table of each machine whenever it changes, and again if its gateway has lost it.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    future::ready,
+    io,
+    sync::Arc,
+    time::Duration,
+};
+
+use driver_work::{Basis, Due, Failure, Task, Work};
+use executor_gateway::protocol::{Entry, Reply, Report};
+use executor_plugin::permit::Permit;
+use reconciler_core::{
+    desired::ClusterShape,
+    id::Uuid,
+    observed::gateways::{GatewayFact, Health},
+};
+
+use crate::{
+    driver::GatewayDriver,
+    hub::{Link, Table},
+    machine::{CallError, Client, Machine},
+    stored::{Loading, MachineList},
+};
+
+/// How often a gateway is asked for its state, and how soon a failed delivery is repeated.
+const PERIOD: Duration = Duration::from_secs(2);
+
+pub(crate) struct DeliverTables;
+
+/// The knowledge that one delivery to a machine passes to the next.
+#[derive(Clone, Default)]
+pub(crate) struct Session {
+    /// The last entry that the gateway took from this driver.
+    sent: Option<Sent>,
+    /// The name at which other hosts reach this one.
+    host: Option<String>,
+}
+
+#[derive(Clone)]
+struct Sent {
+    sequence: u64,
+    entry: Arc<Entry>,
+}
+
+pub(crate) enum Outcome {
+    Applied(Box<Applied>),
+    Removed,
+}
+
+pub(crate) struct Applied {
+    session: Session,
+    report: Report,
+    routes: BTreeSet<Uuid>,
+    /// The gateway has the other routes all the same.
+    tunnel_error: Option<CallError>,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum DeliveryError {
+    #[error("cannot read the list of gateways: {0}")]
+    Machines(Arc<Failure<io::Error>>),
+    #[error("cannot get the certificate that the gateways share: {0}")]
+    Identity(Arc<Failure<io::Error>>),
+    #[error("cannot write the journal: {0}")]
+    Journal(#[from] io::Error),
+    #[error(transparent)]
+    Call(#[from] CallError),
+}
+
+impl<D: GatewayDriver> Work<D> for DeliverTables {
+    type Key = Machine;
+    /// The number of the table.
+    type Item = u64;
+    type Output = Outcome;
+    type Error = DeliveryError;
+
+    const NAME: &'static str = "gateway table";
+    const BASIS: Basis = Basis::Shape;
+    const TIME_MAX: Option<Duration> = Some(Duration::from_mins(5));
+
+    fn due(driver: &D) -> Vec<Due<Machine, u64>> {
+        let hub = driver.hub();
+        let observed = driver.observed();
+        // An incomplete table would replace the complete one of the previous driver.
+        let is_loading = hub.machines.is_pending()
+            || (hub.identity.is_pending() && !hub.layout.is_empty())
+            || hub.domains.keys().any(|domain| observed.certificate(domain).is_none());
+        if is_loading {
+            return Vec::new();
+        }
+        let gateways = observed.all().iter();
+        gateways.map(|(machine, gateway)| Due::now(machine.clone(), gateway.wanted)).collect()
+    }
+
+    fn start(
+        driver: &mut D,
+        machine: &Machine,
+        _: &u64,
+        permit: Permit,
+    ) -> Option<Task<Outcome, DeliveryError>> {
+        let hub = driver.hub_mut();
+        if let Loading::Failed(failure) = &hub.machines {
+            return Some(Box::pin(ready(Err(DeliveryError::Machines(Arc::clone(failure))))));
+        }
+        let sequence = hub.next_sequence();
+        let link = hub.links.get(machine)?;
+        let providers = hub.around.providers.clone();
+        let delivery = Delivery {
+            client: Client { machine: machine.clone(), run: hub.around.run, providers },
+            machines: Arc::clone(hub.machines.value()?),
+            session: link.session.clone(),
+            sequence,
+            permit,
+        };
+        let Some(table) = link.table.clone() else {
+            let is_declared = is_declared(machine, &hub.view.as_ref()?.desired);
+            return Some(Box::pin(delivery.remove(is_declared)));
+        };
+        if let Loading::Failed(failure) = &hub.identity {
+            return Some(Box::pin(ready(Err(DeliveryError::Identity(Arc::clone(failure))))));
+        }
+        Some(Box::pin(delivery.deliver(table)))
+    }
+
+    fn fold(
+        driver: &mut D,
+        machine: &Machine,
+        table: &u64,
+        result: Result<Outcome, Failure<DeliveryError>>,
+    ) -> Duration {
+        let before = driver.observed().all().get(machine);
+        let was_failing =
+            before.is_some_and(|gateway| matches!(gateway.health, Health::Failing(_)));
+        let hub = driver.hub_mut();
+        hub.mark_stale();
+        let link = hub.links.entry(machine.clone()).or_default();
+        link.report = None;
+        let fact = match result {
+            Ok(Outcome::Applied(applied)) => applied.into_fact(machine, *table, link),
+            Ok(Outcome::Removed) => {
+                // If the machine needs a table again by now, the next refresh adds it anew.
+                hub.links.remove(machine);
+                GatewayFact::Removed
+            }
+            Err(failure) => GatewayFact::Failed { table: *table, why: failure.to_string() },
+        };
+        if !was_failing && let GatewayFact::Failed { why, .. } = &fact {
+            tracing::warn!("cannot update the gateway on {machine}: {why}");
+        }
+        driver.fold_gateway(machine, fact);
+        PERIOD
+    }
+}
+
+impl Applied {
+    fn into_fact(self, machine: &Machine, table: u64, link: &mut Link) -> GatewayFact {
+        link.session = self.session;
+        if let Some(error) = self.tunnel_error {
+            return GatewayFact::Failed { table, why: error.to_string() };
+        }
+        let obstacle = self.report.obstacle.as_ref().map(|obstacle| {
+            let (what, advice) = obstacle.explain(&machine.to_string());
+            format!("{what}; {advice}")
+        });
+        link.report = Some(self.report);
+        GatewayFact::Delivered { table, routes: self.routes, obstacle }
+    }
+}
+
+fn is_declared(machine: &Machine, shape: &ClusterShape) -> bool {
+    let Machine::Host(provider, site) = machine else { return true };
+    shape.placement().pools.get(provider).is_some_and(|pool| pool.sites.contains_key(site))
+}
+
+/// One exchange with a gateway.
+struct Delivery {
+    client: Client,
+    machines: Arc<MachineList>,
+    session: Session,
+    sequence: u64,
+    permit: Permit,
+}
+
+impl Delivery {
+    async fn deliver(mut self, table: Arc<Table>) -> Result<Outcome, DeliveryError> {
+        // The machine is journaled first, so that a later driver removes its entry.
+        self.machines
+            .record(&self.permit, |machines| {
+                machines.entry(self.client.machine.clone()).or_default();
+            })
+            .await?;
+        // The other routes must not wait for a tunnel that cannot be opened.
+        let (tunnels, tunnel_error) =
+            match self.client.keep_tunnels(&self.permit, &table.tunnels).await {
+                Ok(tunnels) => (tunnels, None),
+                Err(error) => (BTreeMap::new(), Some(error)),
+            };
+        let report = self.apply(Entry { tunnels, ..table.entry.clone() }).await?;
+        if let Some(port) = report.peer_port {
+            self.record_address(port).await?;
+        }
+        let nodes = table.entry.pools.values().flat_map(|pool| &pool.nodes);
+        let routes = nodes.map(|route| route.attempt).collect();
+        let applied = Applied { session: self.session, report, routes, tunnel_error };
+        Ok(Outcome::Applied(Box::new(applied)))
+    }
+
+    /// Sends `entry`, unless the gateway still has it.
+    async fn apply(&mut self, entry: Entry) -> Result<Report, CallError> {
+        if let Some(sent) = &self.session.sent
+            && *sent.entry == entry
+        {
+            if let Reply::Report(report) = self.client.report().await?
+                && report.version == (self.permit.fence(), sent.sequence)
+            {
+                return Ok(report);
+            }
+            tracing::debug!("the gateway on {} has lost its table", self.client.machine);
+        }
+        // A driver's first table also replaces a gateway of another build.
+        let upgrades = self.session.sent.is_none();
+        let report =
+            self.client.apply(&self.permit, self.sequence, entry.clone(), upgrades).await?;
+        self.session.sent = Some(Sent { sequence: self.sequence, entry: Arc::new(entry) });
+        Ok(report)
+    }
+
+    /// Journals where the other hosts reach this gateway.
+    async fn record_address(&mut self, port: u16) -> io::Result<()> {
+        if self.session.host.is_none() {
+            self.session.host = self.client.peer_host().await;
+        }
+        let address = self.session.host.as_ref().map(|host| {
+            if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
+        });
+        self.machines
+            .record(&self.permit, |machines| {
+                machines.insert(self.client.machine.clone(), address.clone());
+            })
+            .await
+    }
+
+    async fn remove(self, is_declared: bool) -> Result<Outcome, DeliveryError> {
+        let machine = &self.client.machine;
+        if let Err(error) = self.client.remove(&self.permit).await {
+            if is_declared {
+                return Err(error.into());
+            }
+            tracing::warn!(
+                "{machine} has left the file, and its gateway keeps the run's table: {error}"
+            );
+        }
+        self.machines
+            .record(&self.permit, |machines| {
+                machines.remove(machine);
+            })
+            .await?;
+        Ok(Outcome::Removed)
+    }
+}

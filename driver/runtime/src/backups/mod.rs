@@ -1,4 +1,0 @@
-//! Makes the scheduled backups of volumes.
-
-pub(crate) mod runner;
-mod task;

@@ -1,0 +1,136 @@
+//! Connects the runner to the controller and the journal.
+
+use std::sync::Arc;
+
+use driver_api::mailbox::message::Message;
+use driver_controller::{backend::Providers, options::Options};
+use driver_gateway::{Disk, GatewayDriver, Hub, Issuers, Surroundings};
+use driver_work::{Basis, Driver, Mark, Runner};
+use executor_plugin::permit::Permit;
+use executor_proxy::service::Services;
+use reconciler_core::{
+    observed::gateways::{CertificateFact, GatewayFact, Gateways, Machine},
+    time::Timestamp,
+};
+use tokio::sync::mpsc;
+
+use super::{
+    archive::{self, Archiver},
+    backups::Backups,
+    chores::Chores,
+    deadlines::Deadlines,
+    preparations::Preparations,
+    transfer::{self, Transport},
+};
+use crate::context::Context;
+
+/// The inputs of work that are not in the controller.
+pub(crate) struct WorkState {
+    pub(super) options: Arc<Options>,
+    /// The driver's start.
+    pub(super) since: Timestamp,
+    /// True while the driver decides about nodes: it has observed them, and is not paused or stopping.
+    pub(crate) is_supervising: bool,
+    /// Set by a result that changes the snapshot without a pass.
+    pub(crate) has_news: bool,
+    pub(crate) transport: Transport,
+    pub(crate) archiver: Archiver,
+    pub(crate) preparations: Preparations,
+    pub(crate) gateways: Hub,
+}
+
+impl WorkState {
+    pub(crate) fn new(
+        options: &Options,
+        providers: Providers,
+        services: Services,
+        mailbox: mpsc::UnboundedSender<Message>,
+    ) -> Self {
+        let state_dir = options.paths.dir().to_owned();
+        let services_dir = options.paths.services();
+        let gateways = Hub::new(Surroundings {
+            run: options.uuid,
+            services,
+            providers,
+            storage: Arc::new(Disk { state_dir: state_dir.clone(), services_dir }),
+            authority: Arc::new(Issuers { state_dir }),
+            wake: Arc::new(move || drop(mailbox.send(Message::Work))),
+        });
+        Self {
+            options: Arc::new(options.clone()),
+            since: (options.clock)(),
+            is_supervising: false,
+            has_news: false,
+            transport: Arc::new(|permit, transfer| Box::pin(transfer::run(permit, transfer))),
+            archiver: Arc::new(|permit, backup| Box::pin(archive::run(permit, backup))),
+            preparations: Preparations::default(),
+            gateways,
+        }
+    }
+}
+
+/// The runner with every kind of work.
+pub(crate) fn runner(cx: &Context) -> Runner<Context> {
+    let mailbox = cx.mailbox.clone();
+    let mut runner = Runner::new(Arc::new(move || drop(mailbox.send(Message::Work))));
+    runner.register::<Deadlines>();
+    runner.register::<Chores>();
+    runner.register::<Backups>();
+    runner.register::<Preparations>();
+    driver_gateway::register(&mut runner);
+    runner
+}
+
+impl Driver for Context {
+    fn now(&self) -> Timestamp {
+        (self.clock)()
+    }
+
+    fn mark(&mut self, basis: Basis) -> Option<Mark> {
+        if basis == Basis::Records && self.controller.has_unwritten_records() {
+            self.facts.request_pass();
+            return None;
+        }
+        Some(self.journal.mark(basis))
+    }
+
+    fn permit(&self, mark: Mark) -> Option<Permit> {
+        self.journal.permit(mark)
+    }
+
+    fn redact(&self, text: &str) -> String {
+        self.secrets.cleaned(text)
+    }
+}
+
+impl GatewayDriver for Context {
+    fn hub(&self) -> &Hub {
+        &self.work.gateways
+    }
+
+    fn hub_mut(&mut self) -> &mut Hub {
+        &mut self.work.gateways
+    }
+
+    fn observed(&self) -> &Arc<Gateways> {
+        self.controller.cluster().gateways()
+    }
+
+    fn fold_gateway(&mut self, machine: &Machine, fact: GatewayFact) {
+        let before = self.observed().all().get(machine).map(|gateway| gateway.health.clone());
+        self.controller.fold_gateway(machine, fact);
+        let health = self.observed().all().get(machine).map(|gateway| &gateway.health);
+        self.work.has_news |= health != before.as_ref();
+    }
+
+    fn fold_certificate(&mut self, domain: &str, fact: CertificateFact) {
+        self.controller.fold_certificate(domain, fact, Self::now(self));
+    }
+
+    fn report_certificate(&mut self, domain: &str) {
+        if let Some(commit) = self.controller.record_certificate(domain, Self::now(self)) {
+            self.submit(commit);
+            self.work.has_news = true;
+        }
+    }
+}
