@@ -21,7 +21,10 @@ use super::{
         fleet::{PARALLELISM, RUN, digest, run_name},
     },
     simulation::{ProcessState, RunStatus, SharedSim, Simulation},
-    world::{images::SimCheck, operator::Operator, provider::sim_providers, store::SimStore},
+    world::{
+        attachments::SimHandler, images::SimCheck, operator::Operator, provider::sim_providers,
+        store::SimStore, work::Worker,
+    },
 };
 
 /// The time between two readings of the run's status, in milliseconds. One costs more than a step.
@@ -45,7 +48,11 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
     let published = driver.handle().published();
     let check = SimCheck { shared: shared.clone(), process: number };
     let (mut driver, inbox) = driver.with_preflight(Arc::new(check)).into_parts();
-    driver.set_transport(crate::world::training::transport(shared.clone()));
+    let worker = Worker { shared: shared.clone(), process: number };
+    driver.set_transport(crate::world::training::transport(worker.clone()));
+    driver.set_gateway_io(Arc::new(worker.clone()), Arc::new(worker.clone()));
+    driver.set_archiver(worker.archiver());
+    driver.set_service_handler(Arc::new(SimHandler { shared: shared.clone(), process: number }));
     shared.with(|sim| {
         let fence = sim.disk.fence();
         sim.log(&format!("driver {number} starts with fence {fence}"));
@@ -65,7 +72,10 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
 
 fn backends(shared: &SharedSim, number: usize, wake: driver_runtime::StoreWake) -> Backends {
     let (store, recovered) = SimStore::take(shared, number, wake);
-    let (mine, frozen) = shared.with(|s| (s.disk.fence(), s.bug == Some(Bug::StaleFence)));
+    let mine = recovered.fence;
+    let frozen = shared.with(|sim| {
+        sim.bug == Some(Bug::StaleFence) || sim.defect == Some(crate::Defect::PermitUnfenced)
+    });
     let reader = shared.clone();
     let fence = Arc::new(move || if frozen { mine } else { reader.with(|sim| sim.disk.fence()) });
     let providers = sim_providers(shared, number).into_iter();

@@ -15,7 +15,8 @@
 //! None of this is part of the `levelhead` program.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
-//! `driver-protocol`, `driver-runtime`, `executor-plugin`, `reconciler-core`.
+//! `driver-gateway`, `driver-protocol`, `driver-runtime`, `driver-work`, `executor-gateway`,
+//! `executor-plugin`, `executor-proxy`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod bugs;

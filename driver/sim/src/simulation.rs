@@ -31,7 +31,9 @@ use super::{
     },
     world::{
         attachments::Attachments,
+        authority::Certificates,
         config::ConfigFile,
+        gateways::Site,
         machines::Machines,
         resources::{Resource, Resources},
         signal::Signal,
@@ -151,6 +153,8 @@ pub(crate) struct Simulation {
     pub(crate) resources: Resources,
     pub(crate) attachments: Attachments,
     pub(crate) machines: Machines,
+    pub(crate) site: Site,
+    pub(crate) certificates: Certificates,
     /// The durable content of the journal.
     pub(crate) disk: MemoryStore,
     /// When the current driver took over, in simulated milliseconds.
@@ -165,6 +169,8 @@ pub(crate) struct Simulation {
     pub(crate) ended: UnboundedSender<usize>,
     /// The duration of the next write in milliseconds, and whether it fails.
     pub(crate) slow_write: Option<u64>,
+    /// The end of the last slow write.
+    pub(crate) slow_until: u64,
     /// The disk is full until this time.
     pub(crate) full_until: u64,
     /// True if a driver sees that before a write fails.
@@ -208,6 +214,8 @@ impl SharedSim {
             resources: Resources::default(),
             attachments: Attachments::default(),
             machines: Machines::default(),
+            site: Site::default(),
+            certificates: Certificates::default(),
             disk: MemoryStore::new(),
             taken_at: 0,
             processes: Vec::new(),
@@ -215,6 +223,7 @@ impl SharedSim {
             takeover: None,
             ended,
             slow_write: None,
+            slow_until: 0,
             full_until: 0,
             is_seen_full: false,
             has_stepped: false,

@@ -64,6 +64,22 @@ pub enum Defect {
     ProbeFaked,
     /// The table of a service is sent only every ten seconds.
     TableDelayed,
+    /// The journal acknowledges a commit without intents before it has written it.
+    PermitEarly,
+    /// A permit does not notice a takeover.
+    PermitUnfenced,
+    /// A backup never ends.
+    BackupHangs,
+    /// A failed setup is reported as a success.
+    SetupIgnored,
+    /// A gateway confirms a table, and keeps its old routes.
+    RoutesKept,
+    /// A gateway confirms the drain of a node that it still routes to.
+    DrainFaked,
+    /// A gateway ignores the answers to challenges.
+    ChallengeDropped,
+    /// A new driver loses the count of failed orders.
+    OrdersForgotten,
     /// A standby takes over with a copy of the journal that lacks the last record.
     StandbyBehind,
     /// A new driver loses the list of releases.
@@ -125,6 +141,14 @@ impl Defect {
             Self::DestroyFaked => "migration-commits-last",
             Self::ProbeFaked => "only-ready-get-traffic",
             Self::TableDelayed => "unrouted-before-stop",
+            Self::PermitEarly => "work-follows-journal",
+            Self::PermitUnfenced => "work-is-fenced",
+            Self::BackupHangs => "backups-end",
+            Self::SetupIgnored => "setup-before-commit",
+            Self::RoutesKept => "gateways-current",
+            Self::DrainFaked => "drained-at-gateways",
+            Self::ChallengeDropped => "challenge-answered",
+            Self::OrdersForgotten => "orders-limited",
             Self::StandbyBehind => "failover-is-quiet",
             Self::FiringForgotten | Self::RunForgotten => "firing-runs-once",
             Self::ReleasesForgotten => "releases-recorded",

@@ -133,6 +133,8 @@ fn heal(sim: &mut Simulation) {
     sim.resources.down.clear();
     sim.resources.revoked.clear();
     sim.machines.failing_until.clear();
+    sim.site.cut_off_until.clear();
+    sim.certificates.refusing_until = 0;
     sim.crash_at = None;
     sim.takeover = None;
     sim.slow_write = None;

@@ -19,3 +19,4 @@ mod room;
 pub(crate) mod schedules;
 pub(crate) mod traffic;
 pub(crate) mod truth;
+mod work;

@@ -469,8 +469,10 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
         None => list.iter().find_map(broken),
         Some(defect) => list.iter().find(|it| it.name == defect.invariant()).and_then(broken),
     };
-    if let Some((invariant, why)) =
-        lists.into_iter().chain([of_releases, &super::machines::INVARIANTS]).find_map(find)
+    if let Some((invariant, why)) = lists
+        .into_iter()
+        .chain([of_releases, &super::machines::INVARIANTS, &super::work::INVARIANTS])
+        .find_map(find)
     {
         sim.fail(invariant, why);
     }

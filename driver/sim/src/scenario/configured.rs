@@ -52,6 +52,7 @@ impl Script {
             &mut script.actions,
             &mut Rng::new(seed, "machines"),
         );
+        super::site::add(&mut setup, groups, &mut script.actions, &mut Rng::new(seed, "site"));
         inputs.sort_by_key(|timed| timed.at);
         script.actions.sort_by_key(|(at, _)| *at);
         Self { setup: Some(setup), ..script }

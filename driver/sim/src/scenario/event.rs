@@ -12,7 +12,7 @@ use reconciler_core::{
     resource::ResourceRecord,
 };
 
-use crate::invariants::history::Call;
+use crate::{invariants::history::Call, world::work::Effect};
 
 pub(crate) enum Event<'a> {
     /// An effect reached a provider.
@@ -25,6 +25,10 @@ pub(crate) enum Event<'a> {
     },
     /// An effect or an inspection reached the handler of a volume or network.
     ResourceCalled { process: usize, call: &'a ResourceCall, is_effect: bool },
+    /// Work beside the steps is about to change the world, with a permit of this fence.
+    Worked { fence: Fence, effect: Effect<'a> },
+    /// The certificate authority asks the ingress for the answer to a token.
+    Challenged { process: usize, token: &'a str },
     /// A commit became durable.
     Written(&'a Written<'a>),
     /// A driver took over the run and has not acted yet.

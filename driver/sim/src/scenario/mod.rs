@@ -8,3 +8,4 @@ pub(crate) mod model;
 pub(crate) mod rng;
 pub(crate) mod script;
 pub(crate) mod shrink;
+mod site;

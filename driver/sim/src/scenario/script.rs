@@ -55,6 +55,12 @@ pub struct Setup {
     pub window: Option<(u64, u64)>,
     /// True if images must pass a supply check.
     pub supply: bool,
+    /// A group on `own` that gateways serve under a domain, with a certificate.
+    pub site: Option<String>,
+    /// True if the volume of `writer` is backed up in the scenario's first minutes.
+    pub backups: bool,
+    /// A group with `boot.setup`. That of its revision 2 fails.
+    pub shipped: Option<String>,
     /// Adds the scheduled job `cron` on `strict`.
     pub schedule: Option<Schedule>,
     /// A service, and the number of new nodes after which its updates pause.
@@ -94,6 +100,12 @@ pub enum Action {
     /// A host becomes unreachable. Its nodes keep running.
     HostDown(String),
     HostUp(String),
+    /// No driver reaches the gateway of a host for this many milliseconds.
+    GatewayCutOff(String, u64),
+    /// The gateway of a host loses its table.
+    GatewayLost(String),
+    /// Orders of certificates fail for this many milliseconds.
+    AuthorityRefuses(u64),
     /// The images of a revision fail their supply check.
     Revoke(u32),
     Approve(u32),

@@ -137,7 +137,9 @@ impl ResourceHandler for SimHandler {
         &'a self,
         call: &'a ResourceCall,
     ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
-        let location = [(ResourceRecord::LOCATION.to_owned(), call.record.id.name.to_string())];
+        let is_service = call.record.spec.as_service().is_some();
+        let place = if is_service { "127.0.0.1:8000" } else { call.record.id.name.as_str() };
+        let location = [(ResourceRecord::LOCATION.to_owned(), place.to_owned())];
         let handle = ProviderMetadata::new(location.into());
         Box::pin(async move { self.effect(call, true).await.map(|()| handle) })
     }

@@ -104,7 +104,7 @@ impl ConfigFile {
                 error.to_views().into_iter().next().map_or_else(String::new, |view| view.message)
             })?;
         self.providers.clone_from(&resolved.loaded.providers);
-        let shape = resolved.shape_to_apply(&inputs);
+        let shape = self.with_code(resolved.shape_to_apply(&inputs));
         // A service would set this, but its proxy is a process.
         let served = self.setup.keeps_files.as_ref().and_then(|name| name.parse().ok());
         let Some(name) = served.filter(|name| shape.group(name).is_some()) else {
@@ -113,6 +113,22 @@ impl ConfigFile {
         let mut settings = shape.settings(&name).cloned().unwrap_or_default();
         settings.surge_unless_data = self.defect != Some(Defect::FilesIgnored);
         Ok(shape.with_settings(&name, settings))
+    }
+
+    /// Gives the group with a setup its code, as `up` does from a real folder.
+    fn with_code(&self, shape: ClusterShape) -> ClusterShape {
+        let Some(name) = &self.setup.shipped else { return shape };
+        let edited = self.groups.iter().find(|(group, _)| group.name == *name);
+        let declared = shape.groups().find(|group| group.group.as_str() == name);
+        let Some((_, revision)) = edited else { return shape };
+        let Some(declared) = declared else { return shape };
+        let code = reconciler_core::release::Source {
+            dir: ".".to_owned(),
+            snapshot: Some(format!("{revision:016}")),
+            setup: super::work::setup_of(*revision),
+        };
+        let spec = NodeSpec::clone(&declared.spec).with_source(code);
+        shape.with_specs([(declared.group.clone(), Arc::new(spec))])
     }
 
     fn text(&self) -> String {
@@ -134,6 +150,7 @@ impl ConfigFile {
         }));
         lines.extend(self.setup.supply.then(|| "supply.images = 'digests'".to_owned()));
         lines.extend(self.groups.iter().map(|(group, revision)| self.group_text(group, *revision)));
+        lines.extend(self.setup.site.as_deref().map(super::gateways::tables));
         lines.join("\n")
     }
 
@@ -172,6 +189,8 @@ impl ConfigFile {
         if setup.fixed_port.contains(name) {
             let port = if self.defect == Some(Defect::PortIgnored) { "auto" } else { "80:80" };
             add(&format!("boot.ports.http = '{port}'"));
+        } else if setup.site.as_ref() == Some(name) {
+            add("boot.ports.http = 'auto'");
         }
         if setup.supply {
             add(&format!("shape.image = '{}'", image(revision)));
@@ -192,18 +211,27 @@ impl ConfigFile {
             add("boot.volumes = ['data']\n[volume.data]");
             add(if is_shared { "access = 'shared'" } else { "access = 'single'" });
             add(if provider == OWN { "host = 'a'" } else { "" });
+            if setup.backups {
+                add(&format!("backup = {{ schedule = '{}', to = 'backups' }}", cron(30)));
+            }
         }
         text
     }
 }
 
+/// Fires every `every` seconds in the scenario's first minutes.
+fn cron(every: u64) -> String {
+    let day = FIRST_MINUTE / 1_440 + 1;
+    let hour = FIRST_MINUTE / 60 % 24;
+    let first = FIRST_MINUTE % 60;
+    format!("*/{every} {first}-{} {hour} {day} 1 *", first + LAST_CRON_MINUTE)
+}
+
 fn schedule_text(Schedule { every, replaces, time_limit, .. }: Schedule) -> String {
-    let (hour, first) = (FIRST_MINUTE / 60 % 24, FIRST_MINUTE % 60);
-    let (day, last) = (FIRST_MINUTE / 1_440 + 1, first + LAST_CRON_MINUTE);
     let overlap = if replaces { "replace" } else { "skip" };
     let limit =
         time_limit.map(|seconds| format!("\ntime_limit = '{seconds}s'")).unwrap_or_default();
-    format!("schedule = '*/{every} {first}-{last} {hour} {day} 1 *'\noverlap = '{overlap}'{limit}")
+    format!("schedule = '{}'\noverlap = '{overlap}'{limit}", cron(every))
 }
 
 /// Describes a simulated provider to the parser and the planner.

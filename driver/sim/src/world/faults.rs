@@ -104,6 +104,13 @@ pub(crate) fn act(sim: &mut Simulation, action: &Action) {
         }
         Action::Load(load) => sim.truth.loads.push((sim.wall(), *load)),
         Action::HostUp(host) => drop(sim.resources.down.remove(host)),
+        Action::GatewayCutOff(host, length) => {
+            sim.site.cut_off_until.insert(host.clone(), sim.now().saturating_add(*length));
+        }
+        Action::GatewayLost(host) => super::gateways::lose(sim, host),
+        Action::AuthorityRefuses(length) => {
+            sim.certificates.refusing_until = sim.now().saturating_add(*length);
+        }
         Action::Revoke(revision) => drop(sim.resources.revoked.insert(image(*revision))),
         Action::Approve(revision) => drop(sim.resources.revoked.remove(&image(*revision))),
         Action::MachinesFail(call, length) => {

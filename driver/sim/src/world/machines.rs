@@ -5,13 +5,17 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use executor_plugin::{BoxFuture, MachineLimit, NodeRef, RentedMachines};
+use executor_plugin::{BoxFuture, MachineLimit, NodeRef, RentedMachines, permit::Permit};
 use reconciler_core::{
-    cost::Money, effect::ExitStatus, id::LogicalNodeId, observed::ProviderMetadata,
+    cost::Money, effect::ExitStatus, id::LogicalNodeId, job::Chore, observed::ProviderMetadata,
     redact::Redacted,
 };
 
-use super::{config::HOURLY_DOLLARS, resources::Resource};
+use super::{
+    config::HOURLY_DOLLARS,
+    resources::Resource,
+    work::{Effect, Worker},
+};
 use crate::{
     Defect,
     invariants::machines::{self, Overdue},
@@ -200,13 +204,13 @@ impl SimMachines {
     /// Runs one call, from request to response. `act` gets the ID of the lease.
     async fn call<T>(
         &self,
+        permit: &Permit,
+        effect: Effect<'_>,
         call: MachineCall,
         node: &NodeRef,
         act: impl FnOnce(&mut Simulation, &str) -> T,
     ) -> Result<T, Redacted> {
-        if self.shared.is_dead(self.process) {
-            return std::future::pending().await;
-        }
+        Worker { shared: self.shared.clone(), process: self.process }.enter(permit, effect).await;
         let id = node.lease.id.as_str();
         let mut rng = self.shared.with(|sim| Rng::new(sim.seed, (id, sim.now())));
         tokio::time::sleep(Duration::from_millis(rng.between(1, 400))).await;
@@ -227,12 +231,14 @@ impl SimMachines {
 }
 
 impl RentedMachines for SimMachines {
-    fn start<'a>(&'a self, node: &'a NodeRef) -> Outcome<'a, Option<Duration>> {
-        Box::pin(self.call(MachineCall::Start, node, start))
+    fn start<'a>(&'a self, permit: &'a Permit, node: &'a NodeRef) -> Outcome<'a, Option<Duration>> {
+        let effect = Effect::Chore(node, Chore::StartMachine);
+        Box::pin(self.call(permit, effect, MachineCall::Start, node, start))
     }
 
-    fn stop<'a>(&'a self, node: &'a NodeRef) -> Outcome<'a, ()> {
-        Box::pin(self.call(MachineCall::Stop, node, |sim, id| {
+    fn stop<'a>(&'a self, permit: &'a Permit, node: &'a NodeRef) -> Outcome<'a, ()> {
+        let effect = Effect::Chore(node, Chore::StopMachine);
+        Box::pin(self.call(permit, effect, MachineCall::Stop, node, |sim, id| {
             if sim.defect != Some(Defect::StopFaked) {
                 stop(sim, id, Machine { is_parked: true, ..Machine::default() });
             }
@@ -241,9 +247,13 @@ impl RentedMachines for SimMachines {
 
     fn limit<'a>(
         &'a self,
+        permit: &'a Permit,
         node: &'a NodeRef,
         limit: MachineLimit,
     ) -> Outcome<'a, Option<Duration>> {
-        Box::pin(self.call(MachineCall::Limit, node, move |sim, id| arm(sim, id, limit)))
+        let effect = Effect::Limit(node, limit);
+        Box::pin(
+            self.call(permit, effect, MachineCall::Limit, node, move |sim, id| arm(sim, id, limit)),
+        )
     }
 }

@@ -1,9 +1,11 @@
 //! Simulated providers, disk and operators.
 
 pub(crate) mod attachments;
+pub(crate) mod authority;
 pub(crate) mod config;
 pub(crate) mod effect;
 pub(crate) mod faults;
+pub(crate) mod gateways;
 pub(crate) mod hosts;
 pub(crate) mod images;
 pub(crate) mod machines;
@@ -14,3 +16,4 @@ pub(crate) mod resources;
 pub(crate) mod signal;
 pub(crate) mod store;
 pub(crate) mod training;
+pub(crate) mod work;

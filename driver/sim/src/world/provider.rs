@@ -35,6 +35,7 @@ use super::{
     resources::{
         Origin, Resource, Resources, doubt, endpoint, handle, lease_id, refusal, session_of,
     },
+    work::Worker,
 };
 use crate::{
     bugs::defects::Defect,
@@ -52,6 +53,7 @@ pub(crate) struct SimProvider {
     name: &'static str,
     capabilities: Capabilities,
     handler: SimHandler,
+    worker: Worker,
     /// Set for the provider that has hosts.
     hosts: Option<SimHosts>,
     /// Set if its leases are machines that can stop.
@@ -84,7 +86,8 @@ impl SimProvider {
             (name == OWN).then(|| SimHosts { shared: shared.clone(), located: Mutex::default() });
         let has_machines = name == RENTED && shared.with(|sim| stop_after_ms(sim)).is_some();
         let machines = has_machines.then(|| SimMachines { shared: shared.clone(), process });
-        Self { shared, process, name, capabilities, handler, hosts, machines, defect }
+        let worker = Worker { shared: shared.clone(), process };
+        Self { shared, process, name, capabilities, handler, worker, hosts, machines, defect }
     }
 
     /// The facts of a new lease for `request`.
@@ -226,7 +229,13 @@ impl Provider for SimProvider {
     fn abilities(&self) -> Abilities<'_> {
         let hosts = self.hosts.as_ref().map(|hosts| hosts as &dyn Sites);
         let machines = self.machines.as_ref().map(|machines| machines as &dyn RentedMachines);
-        Abilities { hosts, machines, ..Abilities::default() }
+        Abilities {
+            hosts,
+            machines,
+            gateways: hosts.and(Some(&self.worker)),
+            prepare: Some(&self.worker),
+            ..Abilities::default()
+        }
     }
 
     fn resource_handler(&self, _kind: ResourceKind) -> Option<&dyn ResourceHandler> {

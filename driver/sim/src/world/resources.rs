@@ -171,7 +171,7 @@ pub(crate) fn session_of(handle: &ProviderMetadata) -> u64 {
 
 /// The endpoint of every simulated node.
 pub(crate) fn endpoint() -> Endpoint {
-    Endpoint { host: "sim".into(), ports: std::sync::Arc::default() }
+    Endpoint { host: "sim".into(), ports: std::sync::Arc::new([("http".to_owned(), 80)].into()) }
 }
 
 /// A failure that claims to be definite.

@@ -102,6 +102,7 @@ impl SimStore {
     fn delay(&self) -> Duration {
         self.shared.with(|sim| {
             if let Some(slow) = sim.slow_write.take() {
+                sim.slow_until = sim.slow_until.max(sim.full_until).max(sim.now()) + slow;
                 return Duration::from_millis(slow);
             }
             let mut rng = Rng::new(sim.seed, ("disk", self.process, self.last.0));
@@ -149,6 +150,11 @@ impl ResourceStore for SimStore {
             && let Some(answer) = fake_ack(self.last, self.fence, commit.intents.clone())
         {
             locked(&self.answers).push_back(answer);
+        }
+        if self.shared.with(|sim| permits_early(sim, &commit, &writes)) {
+            locked(&self.answers)
+                .push_back(Committed { ticket: self.last, result: Ok(Vec::new()) });
+            locked(&self.wake)();
         }
         self.queue.push((self.last, commit, writes));
         self.last
@@ -208,6 +214,13 @@ impl Store for SimStore {
     }
 }
 
+/// True if the commit is acknowledged before it is written, for [`defects::Defect::PermitEarly`].
+fn permits_early(sim: &Simulation, commit: &Commit, writes: &[ResourceWrite]) -> bool {
+    sim.defect == Some(defects::Defect::PermitEarly)
+        && commit.intents.is_empty()
+        && !writes.iter().any(|write| matches!(write, ResourceWrite::Begin(_)))
+}
+
 /// Fills the disk for a time that depends on the seed.
 pub(crate) fn fill_disk(sim: &mut Simulation) {
     let mut rng = Rng::new(sim.seed, ("full", sim.now()));
@@ -229,7 +242,8 @@ fn write(
     let mut done = Vec::new();
     for (ticket, commit, writes) in batch {
         sim.attachments.writes = writes;
-        let acked = acks_early(sim.bug, &commit);
+        let acked =
+            acks_early(sim.bug, &commit) || permits_early(sim, &commit, &sim.attachments.writes);
         let result = commit_fenced(sim, process, fence, commit);
         if let Err(error) = &result {
             sim.log(&format!("commit of driver {process} failed: {error}"));

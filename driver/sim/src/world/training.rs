@@ -2,17 +2,18 @@
 
 use std::{sync::Arc, time::Duration};
 
-use driver_runtime::{Transfer, Transport};
+use driver_runtime::{Transfer, TransferError, Transport};
 use reconciler_core::{
     desired::GroupKind,
     job::{Chore, JobChange},
 };
 
 use super::machines::fails;
+use super::work::{Effect, Worker};
 use crate::{
     Defect,
     scenario::{model::Group, rng::Rng, script::MachineCall},
-    simulation::{SharedSim, Simulation},
+    simulation::Simulation,
 };
 
 pub(crate) const TRAIN: &str = "train";
@@ -27,10 +28,12 @@ pub(crate) fn keys(defect: Option<Defect>) -> String {
     format!("together = {together}\noutputs = {{ from = 'out', every = '20s' }}")
 }
 
-pub(crate) fn transport(shared: SharedSim) -> Transport {
-    Arc::new(move |transfer| {
-        let shared = shared.clone();
+pub(crate) fn transport(worker: Worker) -> Transport {
+    Arc::new(move |permit, transfer| {
+        let worker = worker.clone();
         Box::pin(async move {
+            worker.enter(&permit, Effect::Chore(&transfer.node, transfer.chore)).await;
+            let shared = worker.shared;
             let mut rng =
                 shared.with(|sim| Rng::new(sim.seed, (&transfer.node.request.slot, sim.now())));
             tokio::time::sleep(Duration::from_millis(rng.between(1, 3_000))).await;
@@ -39,7 +42,11 @@ pub(crate) fn transport(shared: SharedSim) -> Transport {
     })
 }
 
-fn finish(sim: &mut Simulation, transfer: &Transfer, breaks: bool) -> Result<JobChange, String> {
+fn finish(
+    sim: &mut Simulation,
+    transfer: &Transfer,
+    breaks: bool,
+) -> Result<JobChange, TransferError> {
     let id = transfer.node.lease.id.as_str();
     let mut breaks = breaks;
     let is_cut_off = fails(sim, MachineCall::Transfer);
@@ -50,7 +57,7 @@ fn finish(sim: &mut Simulation, transfer: &Transfer, breaks: bool) -> Result<Job
     let lease = sim.resources.leases.get(id);
     let lease =
         lease.filter(|lease| !breaks && !lease.is_stopped && !sim.resources.is_down(lease.host()));
-    let lease = lease.ok_or("the transfer broke off")?;
+    let lease = lease.ok_or(TransferError::BrokeOff)?;
     let Chore::Fetch(before) = transfer.chore else { return Ok(JobChange::Prepared) };
     // The driver may have been told that a running workload has ended.
     let is_misled = before.is_some() && sim.history.causes.contains(&lease.attempt);

@@ -6,3 +6,4 @@ mod scripts;
 mod seeds;
 mod stories;
 mod text;
+mod work;

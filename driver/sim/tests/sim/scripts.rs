@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 /// A script with one group, `web`. `group` overrides its keys, and each step is a time in seconds
 /// with an input or an action.
-fn script(group: &Value, setup: &Value, steps: &Value) -> Script {
+pub(crate) fn script(group: &Value, setup: &Value, steps: &Value) -> Script {
     let mut web =
         json!({"name": "web", "count": 1, "provider": "strict", "kind": "service", "surge": 0});
     web.as_object_mut().unwrap().extend(group.as_object().unwrap().clone());
@@ -27,7 +27,7 @@ fn script(group: &Value, setup: &Value, steps: &Value) -> Script {
 
 /// Asserts that a script violates the invariant of `defect` with it, and none without it.
 #[track_caller]
-fn assert_found(defect: &str, script: Script) {
+pub(crate) fn assert_found(defect: &str, script: Script) {
     let outcome = play(&script);
     assert_eq!(outcome.broken, None, "without {defect}:\n{}", outcome.trace);
     let defect: driver_sim::Defect = serde_json::from_value(json!(defect)).unwrap();
@@ -36,7 +36,7 @@ fn assert_found(defect: &str, script: Script) {
     assert_eq!(law, Some(defect.invariant()), "with {defect:?}:\n{}", outcome.trace);
 }
 
-fn crash() -> Value {
+pub(crate) fn crash() -> Value {
     json!({"crash": ["now", 1000]})
 }
 

@@ -1,0 +1,192 @@
+//! The gateways on the hosts of `own`, and the list of them in the journal.
+//!
+//! A gateway keeps its entry while no driver runs, and refuses an older driver, as the real one does.
+
+use std::{collections::BTreeMap, io, net::SocketAddr};
+
+use driver_gateway::{Addresses, Storage};
+use driver_work::Task;
+use executor_gateway::protocol::{Entry, PEER_PORTS, Pem, Reply, Report, Request};
+use executor_plugin::{BoxFuture, Gateways, permit::Permit};
+use executor_proxy::gateway_status::GatewayStatus;
+use reconciler_core::{
+    id::{Fence, Uuid},
+    observed::{Endpoint, LeaseFacts},
+    redact::Redacted,
+};
+
+use super::{
+    hosts::unreachable,
+    work::{Effect, Worker},
+};
+use crate::{Defect, simulation::Simulation};
+
+/// The hosts that serve the domain.
+pub(crate) const INGRESS: [&str; 2] = ["a", "b"];
+pub(crate) const DOMAIN: &str = "site.test";
+
+#[derive(Default)]
+pub(crate) struct Site {
+    pub(crate) gateways: BTreeMap<String, Gateway>,
+    pub(crate) recorded: Addresses,
+    /// No driver reaches the gateway of a host before this time.
+    pub(crate) cut_off_until: BTreeMap<String, u64>,
+    /// The hosts to which the last call has failed, and when the others last recovered or lost their
+    /// entry.
+    pub(crate) troubled_until: BTreeMap<String, u64>,
+    status: GatewayStatus,
+}
+
+pub(crate) struct Gateway {
+    version: (Fence, u64),
+    pub(crate) entry: Entry,
+}
+
+impl Gateway {
+    /// The attempts that get traffic from it.
+    pub(crate) fn routes(&self) -> impl Iterator<Item = Uuid> {
+        self.entry.pools.values().flat_map(|pool| &pool.nodes).map(|route| route.attempt)
+    }
+
+    fn report(&self) -> Reply {
+        let peer_port = (!self.entry.inlets.is_empty()).then_some(PEER_PORTS.start);
+        Reply::Report(Report { version: self.version, peer_port, ..Report::default() })
+    }
+}
+
+/// The tables of the file that put `group` behind the domain.
+pub(crate) fn tables(group: &str) -> String {
+    format!("[ingress]\nhosts = {INGRESS:?}\n[service.{group}]\ndomains = ['{DOMAIN}']\n")
+}
+
+/// Makes the gateway of `host` start again without its entry, as after a power cut.
+pub(crate) fn lose(sim: &mut Simulation, host: &str) {
+    let now = sim.now();
+    sim.site.gateways.remove(host);
+    let until = sim.site.troubled_until.entry(host.to_owned()).or_default();
+    *until = now.max(*until);
+}
+
+fn answer(sim: &mut Simulation, host: &str, request: Request) -> Reply {
+    let known = sim.site.gateways.get(host);
+    match request {
+        Request::Apply { version, mut entry, .. } => {
+            if let Some(known) = known {
+                if known.version > version {
+                    return known.report();
+                }
+                let is_stuck = matches!(sim.defect, Some(Defect::RoutesKept | Defect::DrainFaked));
+                if is_stuck && known.routes().next().is_some() {
+                    entry.pools.clone_from(&known.entry.pools);
+                }
+            }
+            if let Some(ingress) = &mut entry.ingress
+                && sim.defect == Some(Defect::ChallengeDropped)
+            {
+                ingress.challenges.clear();
+            }
+            let gateway = Gateway { version, entry: *entry };
+            let report = gateway.report();
+            sim.log(&format!("the gateway on {host} has {} routes", gateway.routes().count()));
+            sim.site.gateways.insert(host.to_owned(), gateway);
+            sim.record_activity();
+            report
+        }
+        Request::Remove { fence, .. } => {
+            if let Some(known @ Gateway { version: (own_fence, _), .. }) = known
+                && fence.is_some_and(|fence| fence < *own_fence)
+            {
+                return known.report();
+            }
+            sim.log(&format!("the gateway on {host} removes the run"));
+            sim.site.gateways.remove(host);
+            Reply::Done
+        }
+        Request::Report(_) => known.map_or(Reply::Absent, Gateway::report),
+        Request::Drain { .. } => Reply::Drained(0),
+        Request::Load(..)
+        | Request::Check(..)
+        | Request::AccessLog { .. }
+        | Request::Build
+        | Request::HandOver => Reply::Absent,
+    }
+}
+
+type Outcome<'a, T> = BoxFuture<'a, Result<T, Redacted>>;
+
+impl Gateways for Worker {
+    fn ask<'a>(&'a self, host: &'a str, _run: Uuid, request: String) -> Outcome<'a, String> {
+        Box::pin(async move {
+            self.delay(host, 100).await;
+            self.shared.with(|sim| {
+                let now = sim.now();
+                let is_cut_off = sim.site.cut_off_until.get(host).is_some_and(|until| now < *until);
+                let troubled = sim.site.troubled_until.entry(host.to_owned());
+                if is_cut_off || sim.resources.down.contains(host) {
+                    *troubled.or_default() = u64::MAX;
+                    return Err(unreachable());
+                }
+                troubled.and_modify(|until| *until = now.min(*until));
+                let request = serde_json::from_str(&request).expect("the driver sends a request");
+                Ok(serde_json::to_string(&answer(sim, host, request)).expect("a reply is JSON"))
+            })
+        })
+    }
+
+    fn change<'a>(
+        &'a self,
+        permit: &'a Permit,
+        host: &'a str,
+        run: Uuid,
+        request: String,
+    ) -> Outcome<'a, String> {
+        Box::pin(async move {
+            self.enter(permit, Effect::Table(host)).await;
+            self.ask(host, run, request).await
+        })
+    }
+
+    fn peer_address<'a>(&'a self, host: &'a str) -> BoxFuture<'a, Option<String>> {
+        Box::pin(async move { Some(host.to_owned()) })
+    }
+
+    fn on_host(&self, _attempt: Uuid, _lease: &LeaseFacts, seen: &Endpoint) -> Option<Endpoint> {
+        Some(seen.clone())
+    }
+
+    fn tunnels<'a>(
+        &'a self,
+        permit: &'a Permit,
+        host: &'a str,
+        _run: Uuid,
+        targets: &'a [SocketAddr],
+    ) -> Outcome<'a, Vec<SocketAddr>> {
+        Box::pin(async move {
+            permit.check()?;
+            self.enter(permit, Effect::Table(host)).await;
+            Ok(targets.to_vec())
+        })
+    }
+}
+
+impl Storage for Worker {
+    fn read_machines(&self) -> Task<Addresses, io::Error> {
+        self.at_once(|sim| sim.site.recorded.clone())
+    }
+
+    fn write_machines(&self, permit: &Permit, machines: Addresses) -> Task<(), io::Error> {
+        self.journal(permit, |sim| sim.site.recorded = machines)
+    }
+
+    fn read_status(&self) -> Task<GatewayStatus, io::Error> {
+        self.at_once(|sim| sim.site.status.clone())
+    }
+
+    fn write_status(&self, _permit: &Permit, status: GatewayStatus) -> Task<(), io::Error> {
+        self.at_once(|sim| sim.site.status = status)
+    }
+
+    fn identity(&self, _permit: &Permit, _run: Uuid) -> Task<Pem, io::Error> {
+        self.at_once(|_| Pem::default())
+    }
+}

@@ -1,0 +1,149 @@
+//! The entry of all work beside the steps into the simulated world, and its backups and setups.
+
+use std::{future::pending, io, sync::Arc, time::Duration};
+
+use driver_runtime::{Archived, Archiver, BackupError, BackupRun};
+use driver_work::Task;
+use executor_plugin::{
+    BoxFuture, MachineLimit, NodeRef, Preparation, Prepare, StageSink, permit::Permit,
+};
+use reconciler_core::{
+    desired::NodeSpec,
+    effect::{EffectFailure, FailureClass},
+    job::Chore,
+};
+
+use super::resources::refusal;
+use crate::{
+    Defect,
+    invariants::registry,
+    scenario::{event::Event, rng::Rng},
+    simulation::{SharedSim, Simulation},
+};
+
+/// The revision whose `boot.setup` fails.
+pub(crate) const BAD_SETUP: u32 = 2;
+
+/// A change of the outside world that is no step of a node.
+#[derive(Clone, Copy)]
+pub(crate) enum Effect<'a> {
+    Chore(&'a NodeRef, Chore),
+    Limit(&'a NodeRef, MachineLimit),
+    Backup(&'a BackupRun),
+    Setup,
+    /// A change of the gateway on this host.
+    Table(&'a str),
+    Order,
+}
+
+/// The world as the work of one driver reaches it.
+#[derive(Clone)]
+pub(crate) struct Worker {
+    pub(crate) shared: SharedSim,
+    pub(crate) process: usize,
+}
+
+impl Worker {
+    /// Checks an effect as it leaves the driver. That of a dead driver never does.
+    pub(crate) async fn enter(&self, permit: &Permit, effect: Effect<'_>) {
+        if self.shared.is_dead(self.process) {
+            return pending().await;
+        }
+        let event = Event::Worked { fence: permit.fence(), effect };
+        self.shared.with(|sim| registry::check(sim, &event));
+    }
+
+    /// Waits for up to `longest` milliseconds, and for ever if the driver dies meanwhile.
+    pub(crate) async fn delay(&self, subject: &str, longest: u64) {
+        let mut rng = self.shared.with(|sim| Rng::new(sim.seed, (subject, sim.now())));
+        tokio::time::sleep(Duration::from_millis(rng.between(1, longest))).await;
+        if self.shared.is_dead(self.process) {
+            pending::<()>().await;
+        }
+    }
+
+    /// An access that takes no time and cannot fail.
+    pub(crate) fn at_once<T, E>(
+        &self,
+        access: impl FnOnce(&mut Simulation) -> T + Send + 'static,
+    ) -> Task<T, E> {
+        let shared = self.shared.clone();
+        Box::pin(async move { Ok(shared.with(access)) })
+    }
+
+    /// Writes a document. Like a commit, that needs room and the current fence.
+    pub(crate) fn journal<E: From<io::Error>>(
+        &self,
+        permit: &Permit,
+        write: impl FnOnce(&mut Simulation) + Send + 'static,
+    ) -> Task<(), E> {
+        let worker = self.clone();
+        let fence = permit.fence();
+        Box::pin(async move {
+            worker.delay("document", 15).await;
+            worker.shared.with(|sim| {
+                if sim.now() < sim.full_until {
+                    return Err(io::Error::from(io::ErrorKind::StorageFull).into());
+                }
+                if fence != sim.disk.fence() {
+                    return Err(io::Error::other("the driver is fenced").into());
+                }
+                write(sim);
+                Ok(())
+            })
+        })
+    }
+
+    pub(crate) fn archiver(self) -> Archiver {
+        Arc::new(move |permit, backup| Box::pin(self.clone().back_up(permit, backup)))
+    }
+
+    async fn back_up(self, permit: Permit, backup: BackupRun) -> Result<Archived, BackupError> {
+        self.enter(&permit, Effect::Backup(&backup)).await;
+        self.delay("backup", 40_000).await;
+        if self.shared.with(|sim| sim.defect == Some(Defect::BackupHangs)) {
+            return pending().await;
+        }
+        let path = format!("{}-{}.tar", backup.volume, backup.started.as_millis());
+        self.shared.with(|sim| {
+            sim.record_activity();
+            if sim.now() < sim.full_until {
+                let source = io::ErrorKind::StorageFull.into();
+                return Err(BackupError::Write { path: path.into(), source });
+            }
+            Ok(Archived { path, archives: Vec::new(), problem: None })
+        })
+    }
+}
+
+pub(crate) fn setup_of(revision: u32) -> Vec<String> {
+    vec!["install".to_owned(), revision.to_string()]
+}
+
+pub(crate) fn has_bad_setup(spec: &NodeSpec) -> bool {
+    spec.source().is_some_and(|source| source.setup == setup_of(BAD_SETUP))
+}
+
+impl Prepare for Worker {
+    fn prepare<'a>(
+        &'a self,
+        permit: &'a Permit,
+        request: &'a Preparation,
+        _report: &'a StageSink,
+    ) -> BoxFuture<'a, Result<(), EffectFailure>> {
+        Box::pin(async move {
+            if request.spec.source().is_none() {
+                return Ok(());
+            }
+            self.enter(permit, Effect::Setup).await;
+            self.delay("setup", 8_000).await;
+            self.shared.with(|sim| {
+                sim.log(&format!("driver {} has run the setup of {}", self.process, request.group));
+                if has_bad_setup(&request.spec) && sim.defect != Some(Defect::SetupIgnored) {
+                    return Err(refusal(FailureClass::Workload));
+                }
+                Ok(())
+            })
+        })
+    }
+}
