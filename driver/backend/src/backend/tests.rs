@@ -11,14 +11,14 @@ use std::{
 use executor_plugin::{
     Abilities, AccessError, Backend, BoxFuture, Capabilities, CompositeProvider, EffectContext,
     Exec, ExecCall, ExecIo, ImageRequest, ImageResponse, ImageWant, Leased, LogRequest, LogSender,
-    NodeRef, Offers, Provider, ProviderPlugin, ProvisionPlugin, SessionSink, StartRequest, Stopped,
-    UsageSample, Warning, offer::Offer,
+    MachineLimit, NodeRef, Offers, Provider, ProviderPlugin, ProvisionPlugin, RentedMachines,
+    SessionSink, StartRequest, Stopped, UsageSample, Warning, offer::Offer, permit::Permit,
 };
 use executor_testing::{RUN, lease, name, request, slot};
 use reconciler_core::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus, Inspection, Listing, NodeRequest},
-    id::{AttemptId, LogicalNodeId, RevisionDigest, Uuid},
+    id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},
     observed::{Endpoint, LeaseFacts, ProviderMetadata},
     redact::Redacted,
 };
@@ -55,6 +55,27 @@ impl Cloud {
     }
 }
 
+type Switched<'a, T> = BoxFuture<'a, Result<T, Redacted>>;
+
+impl RentedMachines for Cloud {
+    fn start<'a>(&'a self, _: &'a Permit, _: &'a NodeRef) -> Switched<'a, Option<Duration>> {
+        self.answer("start", Ok(None))
+    }
+
+    fn stop<'a>(&'a self, _: &'a Permit, _: &'a NodeRef) -> Switched<'a, ()> {
+        self.answer("stop", Ok(()))
+    }
+
+    fn limit<'a>(
+        &'a self,
+        _: &'a Permit,
+        _: &'a NodeRef,
+        _: MachineLimit,
+    ) -> Switched<'a, Option<Duration>> {
+        self.answer("limit", Ok(None))
+    }
+}
+
 impl Backend for Cloud {
     fn address(&self) -> String {
         self.address.to_owned()
@@ -79,7 +100,12 @@ impl ProviderPlugin for Cloud {
     }
 
     fn abilities(&self) -> Abilities<'_> {
-        let all = Abilities { exec: Some(self), offers: Some(self), ..Abilities::default() };
+        let all = Abilities {
+            exec: Some(self),
+            offers: Some(self),
+            machines: Some(self),
+            ..Abilities::default()
+        };
         if self.is_able { all } else { Abilities::default() }
     }
 
@@ -247,5 +273,25 @@ async fn no_command_runs_for_a_lease_of_another_backend() {
             assert!(result.unwrap_err().to_string().contains("now points to b"));
         }
         assert!(other.calls.lock().unwrap().is_empty());
+    }
+}
+
+#[tokio::test]
+async fn no_machine_of_another_backend_is_started_stopped_or_limited() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_, node) = Arc::new(Cloud { address: "a", ..Cloud::default() }).guarded(dir.path());
+    let permit = Permit::relayed(Fence::new(1));
+    let limit = MachineLimit { left: None, keeps_disk: false, is_job: false };
+    for (address, expected) in [("a", "start stop limit"), ("b", "")] {
+        let cloud = Arc::new(Cloud { address, is_able: true, ..Cloud::default() });
+        let (provider, _) = cloud.guarded(dir.path());
+        let machines = provider.abilities().machines.unwrap();
+        let passed = [
+            machines.start(&permit, &node).await.is_ok(),
+            machines.stop(&permit, &node).await.is_ok(),
+            machines.limit(&permit, &node, limit).await.is_ok(),
+        ];
+        assert_eq!(passed, [address == "a"; 3]);
+        assert_eq!(cloud.calls.lock().unwrap().join(" "), expected);
     }
 }
