@@ -21,6 +21,7 @@ host = "unix://DIR/engine.sock"
 provider = "engine"
 count = 0
 shape.image = "known:1"
+boot.networks = "none"
 [group.web]
 boot.command = "sleep 3600"
 boot.ports = ["http"]

@@ -19,6 +19,7 @@ after = "true --password canary-after-N"
 provider = "engine"
 count = 0
 shape.image = "known:1"
+boot.networks = "none"
 boot.entrypoint = ["run", "-password", "canary-entrypoint-N"]
 boot.healthcheck.command = ["curl", "-H", "Authorization: Bearer canary-health-N"]
 [group.web]
