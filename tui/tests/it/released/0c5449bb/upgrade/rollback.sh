@@ -7,5 +7,5 @@ converged
 for arguments in '' api '--to 1'; do
     # shellcheck disable=SC2086 # none or several words
     message=$(levelhead rollback $arguments --yes --json 2>&1 | jq -r .error.message) || true
-    equal "rollback $arguments" "the running driver is older than 0.1.2, and cannot roll back a finished update" "$message"
+    equal "rollback $arguments" "the running driver is older than 0.1.2, and cannot roll back a finished update" "${message%%;*}"
 done

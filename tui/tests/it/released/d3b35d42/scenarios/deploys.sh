@@ -20,7 +20,7 @@ eventually has_access_log
 get /v1/status /v1/query/{domains,features,history} '/v1/query/workloads?slots=web-0' '/v1/query/access?since=0&limit=1'
 routes() { local_request /v1/openapi.json | jq -r '.body.paths | to_entries[] | "\(.key) \(.value | keys[])"'; }
 words routes routes
-has_requests() { series | grep levelhead_http_requests_total; }
+has_requests() { series | grep '^levelhead_http_requests_total{'; }
 eventually has_requests
 words metrics series
 post /v1/plan '{"release":{"number":1},"edit":{"edit":"rollback","groups":[]}}'
