@@ -4,6 +4,7 @@ use reconciler_core::{
     desired::{GroupKind, JoinMode, ProbeKind, RunNodeGroupSpec, UpdateWatch},
     id::LogicalNodeId,
     observed::{NodeRecord, NodeStage},
+    release::Kind,
     time::Timestamp,
 };
 
@@ -65,6 +66,17 @@ impl<'a> GroupView<'a> {
         self.trial()?.into_iter().map(|(_, at)| at).min()
     }
 
+    /// True if the last release that changed the group is a person's rollback.
+    fn is_restored(&self) -> bool {
+        let mut kind = None;
+        for release in &self.shape.origin().releases.list {
+            if release.groups.contains_key(self.name) {
+                kind = Some(release.kind);
+            }
+        }
+        kind == Some(Kind::Rollback)
+    }
+
     /// Limits the numbers of candidates to start and of ready nodes to stop.
     pub(super) fn cautious(&self, mut may_add: usize, mut may_take: usize) -> (usize, usize) {
         let Some(spec) = self.advancing() else { return (may_add, may_take) };
@@ -83,6 +95,9 @@ impl<'a> GroupView<'a> {
         if self.trial().is_some() {
             let is_first = may_add == 0 && begun(&|record| !record.spec.awaits_place()) == 0;
             may_take = may_take.min(is_first.into());
+        }
+        if self.is_restored() {
+            return (may_add, may_take);
         }
         let known = self.state.rollout(self.name).filter(|known| known.target == spec.revision);
         let canary = self.shape.settings(self.name).and_then(|settings| settings.canary);

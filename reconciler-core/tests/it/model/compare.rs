@@ -72,7 +72,18 @@ pub(crate) fn agrees(
     now: Timestamp,
     plan: &ReconcilePlan,
 ) {
-    let answers = model_answers((state, shape), &Checks::default(), now);
+    agrees_with_checks(state, shape, &Checks::default(), now, plan);
+}
+
+/// Like [`agrees`], given the model's own account of the supply checks.
+pub(crate) fn agrees_with_checks(
+    state: &ClusterState,
+    shape: &ClusterShape,
+    checks: &Checks,
+    now: Timestamp,
+    plan: &ReconcilePlan,
+) {
+    let answers = model_answers((state, shape), checks, now);
     check_plan(plan, answers, (state, shape), now);
 }
 

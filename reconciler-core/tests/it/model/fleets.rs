@@ -8,6 +8,8 @@ use reconciler_core::{
     desired::{ClusterShape, DesiredRunState, Hooks, Probes},
     observed::ClusterState,
     reconcile::{Reason, reconcile},
+    redact::Redacted,
+    release::{Kind, Release, Step},
     time::Timestamp,
 };
 
@@ -18,7 +20,7 @@ use super::{
 use crate::{
     rollout::caution::cautious,
     rules::table::rows,
-    support::builders::{at, group, powered, state},
+    support::builders::{at, group, node_spec, powered, state},
 };
 
 fn reasons(state: &ClusterState, shape: &ClusterShape, now: Timestamp) -> Vec<Reason> {
@@ -41,22 +43,44 @@ fn check_random_fleet(seed: u64) {
 #[test]
 fn model_agrees_on_cautious_updates() {
     let (mut trials, mut narrowed) = (0, 0);
+    let mut unpaused = 0;
     for seed in 0..500 {
         let mut rng = Generator::new(seed);
         let mut plain = rng.shape();
         for name in ["db", "web"].map(group).iter().filter(|_| seed % 4 != 0) {
             plain = plain.with_own(name, &Probes::default(), &Hooks::default());
         }
-        let (state, canary) = (rng.state(&plain), (seed % 3 == 0).then_some(1 + seed % 2));
+        let (state, canary) = (rng.state(&plain), (seed % 3 != 1).then_some(1 + seed % 2));
         let canary = canary.map(|nodes| nodes.try_into().expect("a small number"));
         let shape =
             ["db", "web"].iter().fold(plain.clone(), |it, name| cautious(&it, name, canary));
-        reasons(&state, &shape, at(NOW));
+        let forward = reasons(&state, &shape, at(NOW));
         let [with, without] = [&shape, &plain].map(|shape| reconcile(&state, shape, at(NOW)));
         trials += usize::from(with.waiting != without.waiting);
         narrowed += usize::from(with.transitions != without.transitions);
+        let back = rolled_back(&shape);
+        unpaused += usize::from(reasons(&state, &back, at(NOW)) != forward);
     }
     assert!(trials > 0 && narrowed > 0, "{trials} trials, {narrowed} narrowed updates");
+    assert!(unpaused > 0, "no rollback goes past its canary");
+}
+
+/// `shape`, as if a person's rollback had given each group its revision.
+fn rolled_back(shape: &ClusterShape) -> ClusterShape {
+    let from = Some(node_spec("v9").revision());
+    let step = |to| Step { from, to, keys: Vec::new(), files: None, end: None };
+    let release = Release {
+        number: 1,
+        at: at(0),
+        author: Redacted::default(),
+        kind: Kind::Rollback,
+        commit: None,
+        message: None,
+        groups: shape.groups().map(|spec| (spec.group.clone(), step(spec.revision))).collect(),
+    };
+    let mut origin = shape.origin().clone();
+    origin.releases.list.push(release.into());
+    shape.with_origin(origin)
 }
 
 /// A regression case that random seeds rarely produce.

@@ -24,5 +24,6 @@ mod supply;
 mod traffic;
 mod update;
 
-pub(crate) use compare::agrees;
+pub(crate) use compare::{agrees, agrees_with_checks};
 pub(crate) use generator::{Generator, NOW};
+pub(crate) use supply::Checks;

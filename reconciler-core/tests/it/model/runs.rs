@@ -124,7 +124,7 @@ impl Run {
     }
 
     fn compare_checks(&mut self) {
-        let expected = self.checks.follow(&Hosts::new(&self.state, &self.shape), self.now);
+        let expected = self.checks.follow(&self.state, &self.shape, self.now);
         let mut changes = BTreeMap::new();
         for decision in self.decide_by(RunRule::SupplyCheck) {
             self.state.fold_run(&decision, self.now);

@@ -3,7 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use reconciler_core::{
-    observed::NodeRecord,
+    desired::ClusterShape,
+    observed::{ClusterState, NodeRecord},
     run::ImageCheck,
     time::{Millis, Timestamp},
 };
@@ -24,7 +25,7 @@ enum Phase {
 
 /// A decision about one check.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Change {
+pub(crate) enum Change {
     Begin,
     Forget,
     Hold,
@@ -32,7 +33,7 @@ pub(super) enum Change {
 
 /// The checks that a driver knows of.
 #[derive(Default)]
-pub(super) struct Checks(BTreeMap<ImageCheck, Phase>);
+pub(crate) struct Checks(BTreeMap<ImageCheck, Phase>);
 
 /// The checks that must pass before a node of the group is replaced or restarted.
 fn needed(view: &GroupView<'_>) -> Vec<ImageCheck> {
@@ -46,11 +47,13 @@ fn needed(view: &GroupView<'_>) -> Vec<ImageCheck> {
 
 impl Checks {
     /// Decides every check, and applies the decisions.
-    pub(super) fn follow(
+    pub(crate) fn follow(
         &mut self,
-        hosts: &Hosts<'_>,
+        state: &ClusterState,
+        shape: &ClusterShape,
         now: Timestamp,
     ) -> BTreeMap<ImageCheck, Change> {
+        let hosts = &Hosts::new(state, shape);
         let views = hosts.shape.groups().map(|spec| GroupView::of(hosts, &spec.group, now));
         let needed: BTreeSet<_> = views.flat_map(|view| needed(&view)).collect();
         let change = |check: &ImageCheck| match (needed.contains(check), self.0.get(check)) {
@@ -86,7 +89,7 @@ impl Checks {
         running.map(|(check, _)| check.clone()).collect()
     }
 
-    pub(super) fn end(&mut self, check: ImageCheck, is_allowed: bool, at: Timestamp) {
+    pub(crate) fn end(&mut self, check: ImageCheck, is_allowed: bool, at: Timestamp) {
         self.0.insert(check, if is_allowed { Phase::Passed } else { Phase::Refused(at) });
     }
 

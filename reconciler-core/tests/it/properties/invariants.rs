@@ -11,11 +11,11 @@ use reconciler_core::{
     observed::{
         AttemptSide, ClusterState, GroupState, NodeRecord, Shared, Slots, StageName, next_due,
     },
-    reconcile::{Pass, ReconcilePlan, Wait, outlook, reconcile, reconcile_some, standing},
+    reconcile::{ReconcilePlan, outlook, reconcile, reconcile_some, standing},
     time::Timestamp,
 };
 
-use crate::model::agrees;
+use crate::model::{Checks, agrees_with_checks};
 
 pub(crate) fn records(state: &ClusterState) -> Vec<Shared<NodeRecord>> {
     state.groups().flat_map(|(_, group)| group.records().cloned()).collect()
@@ -27,14 +27,12 @@ pub(crate) fn decide(
     shape: &ClusterShape,
     now: Timestamp,
     slots: &Slots,
+    checks: &Checks,
 ) -> ReconcilePlan {
     let before = records(state);
-    let Pass { plan: full, waits, .. } = reconciler_core::reconcile::decide(state, shape, now);
+    let full = reconciler_core::reconcile::decide(state, shape, now).plan;
+    agrees_with_checks(state, shape, checks, now, &full);
     assert_eq!(reconcile(state, shape, now), full, "reconciling is deterministic");
-    // The model is not told of these checks. The world has an invariant of its own for them.
-    if waits.iter().all(|(.., wait)| *wait != Wait::SupplyCheck) {
-        agrees(state, shape, now, &full);
-    }
     let mut all: Slots = before.iter().map(|r| r.slot.clone()).collect();
     all.extend(shape.expand().into_iter().map(|spec| spec.slot));
     assert_eq!(

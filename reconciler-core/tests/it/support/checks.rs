@@ -26,6 +26,8 @@ pub(crate) struct Checks {
     running: Vec<ImageCheck>,
     /// The checks that have passed since they were last started.
     passed: BTreeSet<ImageCheck>,
+    /// The same checks as the reference model decides them.
+    pub(super) model: crate::model::Checks,
 }
 
 impl Checks {
@@ -52,6 +54,7 @@ pub(crate) fn verdict(is_allowed: bool) -> ImageVerdict {
 impl World {
     /// Starts the checks that are due, and holds the updates that were refused.
     pub(crate) fn follow_checks(&mut self) {
+        self.checks.model.follow(&self.state, &self.shape, self.now);
         let ledger = Ledger::default();
         let run = RunReconciler::new(&self.state, &self.shape, &ledger, FENCE);
         for decision in run.decide_by(RunRule::SupplyCheck, self.now) {
@@ -70,6 +73,7 @@ impl World {
     pub(crate) fn end_checks(&mut self, is_allowed: bool) {
         for check in std::mem::take(&mut self.checks.running) {
             self.state.fold_verdicts(&check, &[verdict(is_allowed)], self.now);
+            self.checks.model.end(check.clone(), is_allowed, self.now);
             self.checks.passed.extend(is_allowed.then_some(check));
         }
     }

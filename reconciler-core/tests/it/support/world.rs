@@ -127,7 +127,8 @@ impl World {
         let mut slots = self.state.take_dirty();
         slots.merge(std::mem::take(&mut self.waiting));
         self.parked.release(&self.state, &self.shape, &mut slots);
-        let mut plan = invariants::decide(&self.state, &self.shape, self.now, &slots);
+        let mut plan =
+            invariants::decide(&self.state, &self.shape, self.now, &slots, &self.checks.model);
         self.assert_checked(&plan);
         plan.admit(free);
         let whole = plan.clone();

@@ -110,7 +110,9 @@ fn rollback_restores_the_old_probes() {
     let policy = "[group.web.policy.restart]\nattempts = 1\n[group.web.policy.update]\n";
     let Some(fleet) = Fleet::new(&servers(1, "/etc", "")) else { return };
     fleet.world.expect(0, &["up", "FILE", "--yes"]);
-    for (on_failure, ready, holds) in [("rollback", 1, 0), ("hold", 0, 1)] {
+    for (on_failure, ready, holds) in
+        [("rollback", 1, &[][..]), ("hold", 0, &["restart.crash-loop", "update.stalled"])]
+    {
         let bad = servers(1, "/etc/", &format!("{policy}on_failure = \"{on_failure}\"\n"));
         fleet.world.write(
             &bad.replace("readiness = { http = \"/image\"", "startup = { exec = [\"false\"]"),
@@ -118,7 +120,10 @@ fn rollback_restores_the_old_probes() {
         fleet.world.expect(72, &["up", "FILE", "--yes"]);
         let view = fleet.world.status();
         assert_eq!(view["ready"], ready, "{view}");
-        assert_eq!(view["holds"].as_array().unwrap().len().min(1), holds, "{view}");
+        let found = view["holds"].as_array().unwrap().iter();
+        let mut codes: Vec<_> = found.map(|hold| hold["code"].as_str().unwrap()).collect();
+        codes.sort_unstable();
+        assert_eq!(codes, holds, "{view}");
     }
 }
 
