@@ -281,7 +281,9 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
         }
         RunVerb::Change(verb) => runtime.block_on(verb.run(target)).map(print::code),
         RunVerb::Inspect(verb) => runtime.block_on(verb.run(target)).map(print::code),
-        RunVerb::Cp(args) => exec::copy::run(&args).map(ExitCode::from),
+        RunVerb::Cp(args) => {
+            exec::copy::run(&args, &target.global.to_options(target.file)).map(ExitCode::from)
+        }
         // It exits with its command's status.
         RunVerb::Exec(args) => runtime
             .block_on(async { exec::run(&target.lenient()?, &args).await })

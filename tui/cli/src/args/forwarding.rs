@@ -3,12 +3,15 @@
 use std::{
     ffi::OsString,
     io::{self, IsTerminal as _},
-    path::PathBuf,
+    os::unix::ffi::{OsStrExt as _, OsStringExt as _},
+    path::{Path, PathBuf},
 };
 
 use clap::ArgMatches;
 use tui_server::{CommandLine, Deploy, Direction, Kind};
 use tui_session::args::{global::OutputFormat, inputs::ResetFlags};
+
+use super::help;
 
 /// The arguments that name a file on the user's machine, by verb and id.
 const FILES: [(&str, &str, Direction); 9] = [
@@ -24,7 +27,7 @@ const FILES: [(&str, &str, Direction); 9] = [
 ];
 
 /// Returns `None` for a command that needs no run. `words` are those that `matches` came from.
-pub(crate) fn describe(words: Vec<OsString>, matches: &ArgMatches) -> Option<CommandLine> {
+pub(crate) fn describe(mut words: Vec<OsString>, matches: &ArgMatches) -> Option<CommandLine> {
     let (mut names, mut args) = (Vec::new(), matches);
     while let Some((name, inner)) = args.subcommand() {
         names.push(name);
@@ -32,18 +35,62 @@ pub(crate) fn describe(words: Vec<OsString>, matches: &ArgMatches) -> Option<Com
     }
     let verb = names.join(" ");
     let kind = kind(&names, args)?;
-    let listed = FILES.into_iter().filter(|(of, ..)| *of == verb);
-    let listed = listed.filter_map(|(_, id, way)| Some((value::<PathBuf>(args, id)?.clone(), way)));
-    let mut files: Vec<_> = listed.collect();
-    if let Some(OutputFormat::File(path)) = value(args, "output_format") {
-        files.push((path.clone(), Direction::Out));
+    let listed = FILES.into_iter().filter(|(of, ..)| *of == verb).map(|(_, id, way)| (id, way));
+    let mut files = Vec::new();
+    for (id, direction) in listed.chain([("output_format", Direction::Out)]) {
+        let Some(path) = file_named_by(args, id) else { continue };
+        // Any other word is the name of a snapshot.
+        if names != ["volume", "restore"] || path.is_file() {
+            files.push((disambiguate(&mut words, id, path), direction));
+        }
     }
-    // Any other word is the name of a snapshot.
-    files.retain(|(path, _)| names != ["volume", "restore"] || path.is_file());
     let may_ask = value(args, "yes") == Some(&false) && !is_set(args, "dry_run");
     let reads_input =
         matches!(names[..], ["console" | "exec" | "run"]) || (may_ask && io::stdin().is_terminal());
     Some(CommandLine { words, kind, files, reads_input })
+}
+
+/// The value of the argument `id` of the innermost verb, if that is a file.
+fn file_named_by<'a>(args: &'a ArgMatches, id: &str) -> Option<&'a PathBuf> {
+    if let Some((_, inner)) = args.subcommand() {
+        return file_named_by(inner, id);
+    }
+    if let Some(OutputFormat::File(path)) = value(args, id) {
+        return Some(path);
+    }
+    value(args, id)
+}
+
+/// Makes the argument `id` the last word that ends with its `path`, and returns that path.
+///
+/// The server's path replaces the last such word, which in `journal backup json -o json` is the
+/// wrong one. The file is then spelled `./json`. Only the parser knows which word it is.
+fn disambiguate(words: &mut Vec<OsString>, id: &str, path: &Path) -> PathBuf {
+    let typed = path.as_os_str().as_bytes();
+    let prefix = if path.is_absolute() { b"/." } else { b"./" };
+    let mut unique = typed.to_vec();
+    while words.iter().any(|word| word.as_bytes().ends_with(&unique)) {
+        unique = [prefix, unique.as_slice()].concat();
+    }
+    let mut trials = Vec::new();
+    for (index, word) in words.iter().enumerate() {
+        let Some(flag) = word.as_bytes().strip_suffix(typed) else { continue };
+        let mut trial = words.clone();
+        trial[index] = OsString::from_vec([flag, &unique].concat());
+        trials.push(trial);
+    }
+    // If the last one is the file, nothing has to change.
+    trials.pop();
+    for trial in trials {
+        if let Ok(matches) = help::command().try_get_matches_from(&trial)
+            && let Some(respelled) = file_named_by(&matches, id)
+            && respelled.as_os_str().as_bytes() == unique
+        {
+            *words = trial;
+            return respelled.clone();
+        }
+    }
+    path.to_owned()
 }
 
 fn kind(names: &[&str], args: &ArgMatches) -> Option<Kind> {
@@ -92,8 +139,27 @@ fn is_set(args: &ArgMatches, id: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::FILES;
-    use crate::args::help;
+    use super::{FILES, OsString, describe, help};
+
+    #[test]
+    fn file_is_told_apart_from_a_later_word_with_its_text() {
+        for (typed, sent) in [
+            ("journal backup json -o json", "journal backup ./json -o json"),
+            ("journal backup -o json json", "journal backup -o json json"),
+            (
+                "apply --plan=a --typed a --env-file ./a",
+                "apply --plan=././a --typed a --env-file ./a",
+            ),
+            ("apply --plan /a --typed /a", "apply --plan /./a --typed /a"),
+            ("volume backup data data", "volume backup data data"),
+        ] {
+            let words = ["levelhead"].into_iter().chain(typed.split(' '));
+            let words: Vec<OsString> = words.map(Into::into).collect();
+            let matches = help::command().try_get_matches_from(&words).unwrap();
+            let line = describe(words, &matches).unwrap();
+            assert_eq!(line.words[1..].join(" ".as_ref()), sent);
+        }
+    }
 
     #[test]
     fn each_argument_that_names_a_file_exists() {

@@ -1,6 +1,9 @@
 //! Flags that every verb accepts.
 
-use std::path::{Path, PathBuf};
+use std::{
+    ffi::{OsStr, OsString},
+    path::{Path, PathBuf},
+};
 
 use clap::{Args, ValueEnum};
 use tui_text::command_hint::CommandHints;
@@ -74,6 +77,33 @@ impl Global {
         typed.hints().attached(self.driver.flags())
     }
 
+    /// The options that give another `levelhead` process these settings and `file`.
+    pub fn to_options(&self, file: &Path) -> Vec<OsString> {
+        // Every field is named, so that a new flag cannot be forgotten. The format belongs to one
+        // verb, except for JSON, which also sets `json`.
+        let Self { state_dir, json, output_format: _, color, inputs, driver } = self;
+        let InputFlags { overlay, env_file } = inputs;
+        let Attach { attach, ca, token_file, client_cert, client_key } = driver;
+        let mut options = vec![option("--file", file)];
+        for (flag, paths) in [
+            ("--state-dir", state_dir.as_slice()),
+            ("--overlay", overlay.as_slice()),
+            ("--env-file", env_file.as_slice()),
+            ("--ca", ca.as_slice()),
+            ("--token-file", token_file.as_slice()),
+            ("--client-cert", client_cert.as_slice()),
+            ("--client-key", client_key.as_slice()),
+        ] {
+            options.extend(paths.iter().map(|path| option(flag, path)));
+        }
+        options.extend(attach.iter().flatten().map(|address| option("--attach", address)));
+        options.extend(color.to_possible_value().map(|when| option("--color", when.get_name())));
+        if *json {
+            options.push("--json".into());
+        }
+        options
+    }
+
     /// The arguments that select the run of `file`.
     pub fn typed(&self, file: &Path) -> Typed {
         // A pasted command gets the variable from the same shell.
@@ -85,4 +115,9 @@ impl Global {
             env_files: self.inputs.env_file.clone(),
         }
     }
+}
+
+/// `FLAG=VALUE`. As one word, the value cannot be taken for a flag or a verb.
+fn option(flag: &str, value: impl AsRef<OsStr>) -> OsString {
+    [OsStr::new(flag), value.as_ref()].join(OsStr::new("="))
 }

@@ -42,11 +42,11 @@ fn on_node(word: &str) -> Option<(&str, &str)> {
     word.split_once(':').filter(|(node, _)| node.parse::<GroupId>().is_ok())
 }
 
-/// Returns the exit code.
-pub(crate) fn run(args: &Cp) -> Result<u8, Failure> {
+/// Returns the exit code. `options` select the run.
+pub(crate) fn run(args: &Cp, options: &[OsString]) -> Result<u8, Failure> {
     let copied = match (on_node(&args.from), on_node(&args.to)) {
-        (Some(from), None) => args.download(from),
-        (None, Some(to)) => args.upload(to),
+        (Some(from), None) => args.download(options, from),
+        (None, Some(to)) => args.upload(options, to),
         (Some(_), Some(_)) | (None, None) => {
             let failure =
                 Failure::new(Exit::Usage, "exactly one of the two paths must be NODE:PATH");
@@ -60,22 +60,16 @@ pub(crate) fn run(args: &Cp) -> Result<u8, Failure> {
     })
 }
 
-impl Cp {
-    /// `levelhead exec` with the options of this command line.
-    fn exec(&self, (node, path): (&str, &str), script: &str) -> Command {
-        let mut options: Vec<OsString> = std::env::args_os().skip(1).collect();
-        for word in [self.to.as_str(), &self.from, "--", "cp"] {
-            if let Some(at) = options.iter().rposition(|option| option == word) {
-                options.remove(at);
-            }
-        }
-        let mut command = Command::new("/proc/self/exe");
-        command.arg("exec").args(options).args(["-T", node, "--", "sh", "-c"]);
-        command.arg(format!("{FIND}\n{script}")).args(["cp", path]);
-        command
-    }
+/// `levelhead exec` with `options`, which runs `script` on a path of a node.
+fn exec(options: &[OsString], (node, path): (&str, &str), script: &str) -> Command {
+    let mut command = Command::new("/proc/self/exe");
+    command.arg("exec").args(options).args(["-T", node, "--", "sh", "-c"]);
+    command.arg(format!("{FIND}\n{script}")).args(["cp", path]);
+    command
+}
 
-    fn download(&self, from: (&str, &str)) -> io::Result<u8> {
+impl Cp {
+    fn download(&self, options: &[OsString], from: (&str, &str)) -> io::Result<u8> {
         let mut target = std::path::absolute(&self.to)?;
         if target.is_dir() || self.to.ends_with('/') {
             target.extend(Path::new(&from.1.replace("{data}", "data")).file_name());
@@ -85,7 +79,7 @@ impl Cp {
         // Nothing is replaced until all has arrived.
         let scratch = tempfile::Builder::new().prefix(".levelhead-cp.").tempdir_in(folder)?;
         let mut child =
-            self.exec(from, PACK).stdin(Stdio::null()).stdout(Stdio::piped()).spawn()?;
+            exec(options, from, PACK).stdin(Stdio::null()).stdout(Stdio::piped()).spawn()?;
         let unpacked = unpack(
             child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?,
             &scratch.path().join("it"),
@@ -98,10 +92,9 @@ impl Cp {
         }
     }
 
-    fn upload(&self, to: (&str, &str)) -> io::Result<u8> {
+    fn upload(&self, options: &[OsString], to: (&str, &str)) -> io::Result<u8> {
         let (source, name) = (fs::canonicalize(&self.from)?, Path::new(&self.from).file_name());
-        let mut child = self
-            .exec(to, UNPACK)
+        let mut child = exec(options, to, UNPACK)
             .arg(name.unwrap_or(".".as_ref()))
             .stdin(Stdio::piped())
             .spawn()?;

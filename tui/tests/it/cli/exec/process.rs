@@ -23,6 +23,24 @@ fn started(more: &str) -> World {
 }
 
 #[test]
+fn cp_accepts_option_values_that_equal_its_other_words() {
+    let world = started("");
+    for name in ["cp", "vars"] {
+        fs::write(world.dir().join(name), format!("NAME={name}\n")).unwrap();
+    }
+    for (source, line) in [
+        ("cluster.toml", "cp cluster.toml web-0:{data}/copy -f cluster.toml"),
+        ("vars", "cp vars web-0:{data}/copy --env-file vars"),
+        ("cp", "--env-file vars cp --env-file cp -- cp web-0:{data}/copy"),
+    ] {
+        world.expect(0, &line.split(' ').collect::<Vec<_>>());
+        world.expect(0, &["cp", "web-0:{data}/copy", "never", "--color", "never"]);
+        let read = |name| fs::read(world.dir().join(name)).unwrap();
+        assert_eq!(read("never"), read(source), "{line}");
+    }
+}
+
+#[test]
 fn commands_run_through_the_driver_and_end_with_their_node() {
     let mut world = started("");
     world.drive();
