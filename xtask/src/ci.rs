@@ -3,17 +3,18 @@
 use std::{path::Path, time::Instant};
 
 use anyhow::Result;
+use cargo_metadata::MetadataCommand;
 
 use crate::{
     deps,
     shell::{Cmd, Shell},
     test::{self, Linking},
-    tidy,
+    tidy, walk,
 };
 
 type Step = fn(&Shell) -> Result<()>;
 
-const STEPS: [(&str, Step); 8] = [
+const STEPS: [(&str, Step); 9] = [
     ("tidy", tidy::run),
     ("deps", deps::run),
     ("format", |shell| shell.run(&Cmd::new("cargo fmt --all --check"))),
@@ -29,6 +30,7 @@ const STEPS: [(&str, Step); 8] = [
     }),
     ("core without std", core_without_std),
     ("build tests", |shell| test::build(shell, Linking::Static)),
+    ("walk", walk_on_tested_binary),
     ("tests", |shell| test::run(shell, Linking::Static, &[])),
 ];
 
@@ -47,6 +49,13 @@ pub(crate) fn run(shell: &Shell) -> Result<()> {
         Shell::log(&format!("{:>6} s  {name}", time.as_secs()))?;
     }
     result
+}
+
+/// Uses the static binary that was built with the tests.
+fn walk_on_tested_binary(shell: &Shell) -> Result<()> {
+    let metadata = MetadataCommand::new().current_dir(shell.root()).no_deps().exec()?;
+    let binary = metadata.target_directory.join(shell.host()?).join("debug/levelhead");
+    walk::run_fixed(shell, binary.as_std_path())
 }
 
 /// Checks the core alone, with no features. Where a target without an operating system is

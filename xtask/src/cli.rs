@@ -19,10 +19,15 @@ pub(crate) enum Verb {
         /// Link statically, as `dist` does; the tests of agents in containers need this
         #[arg(long = "static")]
         link_static: bool,
+        /// Run only the tests that need no root, no outside program and little time
+        #[arg(long, conflicts_with = "args")]
+        quick: bool,
         /// A crate, to run only its tests; then arguments for the runner, such as part of a test name
         #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
         args: Vec<String>,
     },
+    /// Run seeded sequences of user actions against the binary, and judge them from outside
+    Walk(crate::walk::Args),
     /// Check file sizes, layout and the architecture rules that the compiler cannot check
     Tidy,
     /// Check the dependencies between crates, and the licenses of libraries
@@ -145,7 +150,7 @@ mod tests {
     #[test]
     fn runner_arguments_pass_through() {
         let cli = Cli::parse_from(["xtask", "test", "--static", "-p", "driver", "--no-capture"]);
-        let Verb::Test { link_static: true, args } = cli.verb else { panic!("{cli:?}") };
+        let Verb::Test { link_static: true, args, .. } = cli.verb else { panic!("{cli:?}") };
         assert_eq!(args, ["-p", "driver", "--no-capture"]);
     }
 }

@@ -12,10 +12,12 @@ mod deps;
 mod dist;
 mod finding;
 mod released;
+mod rig;
 mod screenshot;
 mod shell;
 mod test;
 mod tidy;
+mod walk;
 
 use std::process::ExitCode;
 
@@ -38,8 +40,15 @@ fn dispatch(verb: Verb) -> Result<()> {
     let shell = Shell::at_root()?;
     match verb {
         Verb::Ci => ci::run(&shell),
-        Verb::Test { link_static: true, args } => test::run(&shell, Linking::Static, &args),
-        Verb::Test { args, .. } => test::run(&shell, Linking::Dynamic, &args),
+        Verb::Test { link_static, quick, args } => {
+            let linking = if link_static { Linking::Static } else { Linking::Dynamic };
+            if quick {
+                test::quick::run(&shell, linking)
+            } else {
+                test::run(&shell, linking, &args)
+            }
+        }
+        Verb::Walk(args) => walk::run(&shell, &args),
         Verb::Tidy => tidy::run(&shell),
         Verb::Deps => deps::run(&shell),
         Verb::Dist { profile } => dist::run(&shell, &profile),

@@ -6,7 +6,7 @@ use std::{fs, path::Path};
 use anyhow::{Result, ensure};
 
 use super::ssh::{ROUNDS, Rig, levelhead, median};
-use crate::shell::Shell;
+use crate::{rig::NETWORK, shell::Shell};
 
 const CLIENT: &str = "10.77.0.2";
 const SERVER: &str = "10.77.0.3";
@@ -14,19 +14,6 @@ const SERVER: &str = "10.77.0.3";
 const MEGABYTES: u32 = 1_000;
 /// The port on the client of each tunnel, and its options.
 const TUNNELS: [(u16, &str); 2] = [(7001, ""), (7002, "-c aes128-gcm@openssh.com")];
-
-/// The mount hides the names of the namespaces from the rest of the machine.
-const NETWORK: &str = r#"
-    APART=1; mkdir -p /run/netns; mount -t tmpfs none /run/netns
-    ip link add hosts type bridge; ip address add 10.77.0.1/24 dev hosts; ip link set hosts up
-    for host in $HOSTS; do
-        ip netns add "$host"
-        ip link add "$host" type veth peer name eth0 netns "$host"
-        ip link set "$host" master hosts up
-        ip -n "$host" address add "$host/24" dev eth0
-        ip -n "$host" link set eth0 up; ip -n "$host" link set lo up
-    done
-"#;
 
 const NGINX: &str = "daemon off; master_process off; pid nginx.pid; events {}
 http {

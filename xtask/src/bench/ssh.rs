@@ -15,33 +15,16 @@ use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
 
 use super::peers;
-use crate::shell::Shell;
+use crate::{
+    rig::{self, START_HOSTS},
+    shell::Shell,
+};
 
 /// Overrides the number of hosts.
 const HOSTS: &str = "LEVELHEAD_BENCH_HOSTS";
-/// Set inside the namespaces.
-const ISOLATED: &str = "LEVELHEAD_BENCH_ISOLATED";
 const NODES_PER_HOST: usize = 10;
 /// Each figure is the median of this many runs. The programs take turns.
 pub(super) const ROUNDS: usize = 5;
-
-/// Starts one sshd for each of `$HOSTS`, with a home directory of its own. With `$APART`, each
-/// runs in the network namespace that is named after it.
-const START_HOSTS: &str = r#"
-    ip link set lo up; mkdir -p /run/sshd
-    for key in id key; do ssh-keygen -q -t ed25519 -N '' -f $key; done
-    echo "* $(cat key.pub)" >known_hosts
-    printf '%s\n' "IdentityFile $PWD/id" 'IdentitiesOnly yes' 'IdentityAgent none' \
-        "UserKnownHostsFile $PWD/known_hosts" 'BatchMode yes' >ssh_config
-    for host in $HOSTS; do
-        mkdir "home-$host"
-        ${APART:+ip netns exec "$host"} \
-        /usr/sbin/sshd -f /dev/null -h "$PWD/key" -o ListenAddress="$host" -o PidFile=none \
-            -o AuthorizedKeysFile="$PWD/id.pub" -o StrictModes=no -o UsePAM=no \
-            -o PasswordAuthentication=no -o SetEnv=HOME="$PWD/home-$host"
-        until ssh -n -F ssh_config "$host" true; do [ $((tries += 1)) -lt 50 ]; sleep 0.1; done
-    done
-"#;
 
 /// Ends the connections that Levelhead keeps for a while, so that both programs have to log in.
 const LOG_OUT: &str = r#"
@@ -96,7 +79,7 @@ const TIME_DEPLOY: &str = r#"
 /// Runs the benchmark `name` on `binary`, or on a new release build.
 pub(super) fn run(shell: &Shell, name: &str, binary: Option<&Path>) -> Result<()> {
     let binary = shell.levelhead(binary, "release")?;
-    if env::var_os(ISOLATED).is_some() {
+    if rig::is_isolated() {
         return match name {
             "deploy" => compare_deploys(&binary),
             "outputs" => super::outputs::compare(&binary),
@@ -104,11 +87,7 @@ pub(super) fn run(shell: &Shell, name: &str, binary: Option<&Path>) -> Result<()
             _ => compare_starts(&binary),
         };
     }
-    let mut unshare = Command::new("unshare");
-    unshare.args(["--net", "--pid", "--kill-child", "--mount-proc"]).env(ISOLATED, "1");
-    // The shell stays as process 1, and reaps the orphans.
-    unshare.args(["sh", "-c", "\"$@\"; exit", "sh"]).arg(env::current_exe()?);
-    let status = unshare.args(["bench", name, "--binary"]).arg(binary).status()?;
+    let status = rig::isolated()?.args(["bench", name, "--binary"]).arg(binary).status()?;
     ensure!(status.success(), "the benchmark failed; it needs root, `ip` and /usr/sbin/sshd");
     Ok(())
 }

@@ -1,6 +1,7 @@
-//! Runs tests: the whole suite, and the long forms of some tests.
+//! Runs tests: the whole suite, its quick part, and the long forms of some tests.
 
 pub(crate) mod long;
+pub(crate) mod quick;
 mod seed;
 mod skipped;
 mod suite;

@@ -73,7 +73,12 @@ pub(super) fn runner(shell: &Shell) -> &'static str {
 }
 
 /// `--all-features` brings in the simulator and its tests.
-fn cargo(shell: &Shell, subcommand: &str, linking: Linking, package: Option<&str>) -> Result<Cmd> {
+pub(super) fn cargo(
+    shell: &Shell,
+    subcommand: &str,
+    linking: Linking,
+    package: Option<&str>,
+) -> Result<Cmd> {
     let scope = package.map_or_else(|| "--workspace".to_owned(), |name| format!("-p {name}"));
     let cmd = Cmd::new(&format!("cargo {subcommand} {scope} --all-features"));
     Ok(match linking {

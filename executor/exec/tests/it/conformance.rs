@@ -10,7 +10,7 @@ use serde_json::json;
 use tempfile::TempDir;
 
 #[tokio::test]
-async fn a_program_with_its_own_bootstrap_passes_the_conformance_suite() {
+async fn a_python_program_with_its_own_bootstrap_passes_the_conformance_suite() {
     if !Command::new("python3").arg("--version").output().is_ok_and(|out| out.status.success()) {
         return executor_testing::skip::missing("python3");
     }

@@ -1,0 +1,221 @@
+//! The user's checkout: a cluster file and an application, and the edits made to them so far.
+//!
+//! It has a database on a volume, a migration, a web group behind a service, a worker and a
+//! scheduled job.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+    path::PathBuf,
+};
+
+use anyhow::Result;
+use clap::ValueEnum;
+
+use super::machines::Machines;
+
+/// Notes in `rows` if another copy has the volume open.
+const DATABASE: &str = "cd {volume:data}; exec 9>lock; flock -n 9 || echo two writers >>rows; \
+                        export WALK_SLOT={slot}; exec sleep 86400";
+
+/// The number of an edit of the application. It is also the message of its deploys.
+pub(super) type Version = usize;
+
+/// A group, whatever its present name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub(super) enum Role {
+    Db,
+    Migrate,
+    Web,
+    Worker,
+    Tick,
+}
+
+impl Role {
+    /// The role of a group or a slot.
+    pub(super) fn of(name: &str) -> Option<Self> {
+        Self::value_variants().iter().copied().find(|role| name.starts_with(&word(role)))
+    }
+
+    pub(super) const fn is_job(self) -> bool {
+        matches!(self, Self::Migrate | Self::Tick)
+    }
+
+    const fn count(self) -> u32 {
+        if matches!(self, Self::Web) { 2 } else { 1 }
+    }
+}
+
+/// The flaw of a version. A part that is only named exits at once, a late one crashes after some
+/// seconds, a slow one takes that long to start, and a deaf one never listens.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum Fault {
+    None,
+    Setup,
+    Migrate,
+    Web,
+    Worker,
+    LateWeb,
+    LateWorker,
+    SlowMigrate,
+    SlowWeb,
+    DeafWeb,
+}
+
+/// The spelling of `value` in a step, which `app.sh` uses too.
+fn word(value: &impl ValueEnum) -> String {
+    value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+}
+
+pub(super) struct Project {
+    pub(super) dir: PathBuf,
+    uuid: String,
+    /// The version in the working copy.
+    pub(super) version: Version,
+    faults: BTreeMap<Version, Fault>,
+    pub(super) renamed: BTreeSet<Role>,
+    /// The groups that the file leaves out.
+    pub(super) absent: BTreeSet<Role>,
+    /// The value of a variable of each group.
+    pub(super) edits: BTreeMap<Role, u32>,
+    pub(super) has_canary: bool,
+    pub(super) web_port: u16,
+    pub(super) db_port: u16,
+    pub(super) port_name: &'static str,
+}
+
+impl Project {
+    pub(super) fn new(dir: PathBuf) -> Result<Self> {
+        fs::create_dir_all(dir.join("app"))?;
+        fs::write(dir.join("app/app.sh"), include_str!("app.sh"))?;
+        Ok(Self {
+            dir,
+            uuid: fs::read_to_string("/proc/sys/kernel/random/uuid")?.trim().to_owned(),
+            version: 0,
+            faults: BTreeMap::new(),
+            renamed: BTreeSet::new(),
+            absent: BTreeSet::new(),
+            edits: BTreeMap::new(),
+            has_canary: false,
+            web_port: 8000,
+            db_port: 5000,
+            port_name: "http",
+        })
+    }
+
+    pub(super) fn new_version(&mut self, fault: Fault) {
+        self.version = self.faults.len() + 1;
+        self.faults.insert(self.version, fault);
+    }
+
+    pub(super) fn fault(&self, version: Version) -> Fault {
+        self.faults.get(&version).copied().unwrap_or(Fault::None)
+    }
+
+    pub(super) fn ever_had(&self, fault: Fault) -> bool {
+        self.faults.values().any(|had| *had == fault)
+    }
+
+    pub(super) fn versions(&self) -> impl Iterator<Item = Version> {
+        self.faults.keys().copied()
+    }
+
+    pub(super) fn has(&self, role: Role) -> bool {
+        !self.absent.contains(&role)
+    }
+
+    pub(super) fn name(&self, role: Role) -> String {
+        word(&role) + if self.renamed.contains(&role) { "b" } else { "" }
+    }
+
+    fn roles(&self) -> impl Iterator<Item = Role> {
+        Role::value_variants().iter().copied().filter(|role| self.has(*role))
+    }
+
+    /// The sorted slots that the file declares, without those of jobs.
+    pub(super) fn slots(&self) -> Vec<String> {
+        let mut slots = Vec::new();
+        for role in self.roles().filter(|role| !role.is_job()) {
+            slots.extend((0..role.count()).map(|index| format!("{}-{index}", self.name(role))));
+        }
+        slots.sort();
+        slots
+    }
+
+    /// Writes the application and the cluster file.
+    pub(super) fn save(&self, machines: &Machines) -> Result<()> {
+        let release = format!("{} {}\n", self.version, word(&self.fault(self.version)));
+        fs::write(self.dir.join("app/release"), release)?;
+        let mut tables = vec![format!(
+            "run = 'walk'
+             uuid = '{uuid}'
+             {machines}
+             [template.base]
+             provider = '{provider}'
+             policy.restart.initial = '200ms'
+             policy.stable = '2s'
+             [template.app]
+             extends = 'base'
+             boot.source = 'app'
+             boot.setup = 'sh app.sh setup'
+             boot.env.WALK_DB = '{{service:db}}'",
+            uuid = self.uuid,
+            machines = machines.tables(),
+            provider = machines.provider(),
+        )];
+        tables.extend(self.roles().map(|role| self.group(role)));
+        for (role, port) in [(Role::Web, self.web_port), (Role::Db, self.db_port)] {
+            let group = self.name(role);
+            tables.push(format!("[service.{}]\ngroup = '{group}'\nlisten = {port}\n", word(&role)));
+        }
+        // A driver watches the file, and must not see half of it.
+        let next = self.dir.join("next.toml");
+        fs::write(&next, tables.join("\n"))?;
+        Ok(fs::rename(next, self.dir.join("cluster.toml"))?)
+    }
+
+    fn group(&self, role: Role) -> String {
+        let mut lines = vec![
+            format!("[group.{}]", self.name(role)),
+            format!("count = {}", role.count()),
+            format!("boot.env.EDIT = {}", self.edits.get(&role).unwrap_or(&0)),
+        ];
+        if role != Role::Db {
+            let port = if role == Role::Web { " {port}" } else { "" };
+            lines.push("extends = 'app'".to_owned());
+            lines.push(format!("boot.command = 'sh app.sh {} {{slot}}{port}'", word(&role)));
+            lines.push(format!("after.{} = 'ready'", self.name(Role::Db)));
+            if role != Role::Migrate && self.has(Role::Migrate) {
+                lines.push(format!("after.{} = 'completed'", self.name(Role::Migrate)));
+            }
+        }
+        lines.push(match role {
+            Role::Db => format!(
+                "extends = 'base'
+                 boot.command = ['sh', '-c', '{DATABASE}']
+                 boot.volumes = ['data']
+                 boot.ports = ['sql']
+                 policy.update.observation = '500ms'"
+            ),
+            Role::Migrate => "kind = 'job'\npolicy.restart.attempts = 2".to_owned(),
+            Role::Web => self.web_keys(),
+            Role::Worker => "policy.update.observation = '1s'".to_owned(),
+            Role::Tick => "kind = 'job'\nschedule = '*/5 * * * * *'".to_owned(),
+        });
+        lines.join("\n")
+    }
+
+    fn web_keys(&self) -> String {
+        // Only a deaf version needs a short deadline. On a busy machine, good code would miss it.
+        let deadline = if self.ever_had(Fault::DeafWeb) { "15s" } else { "5m" };
+        let canary = if self.has_canary { "policy.update.canary = 1" } else { "" };
+        format!(
+            "boot.ports = ['{}']
+             policy.probes.readiness = {{ http = '/release', interval = '3s' }}
+             policy.update.progress_deadline = '{deadline}'
+             policy.update.observation = '500ms'
+             {canary}",
+            self.port_name
+        )
+    }
+}
