@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{EffectContext, secret::Missing};
+use executor_plugin::{EffectContext, json_lines, secret::Missing};
 use reconciler_core::{
     desired::BootSpec,
     effect::{Certainty, EffectFailure, FailureClass},
@@ -90,9 +90,8 @@ impl ExecPlugin {
         most: usize,
     ) -> Result<Response, CallError> {
         let broken = |why: String| CallError::Broken { class: FailureClass::Unavailable, why };
-        let mut bytes = serde_json::to_vec(request)
+        let bytes = json_lines::encode(request)
             .map_err(|error| broken(format!("cannot serialize the request: {error}")))?;
-        bytes.push(b'\n');
         let response = self.program.call(&bytes, limit, most).await?;
         let (response, backend_id) = Response::read(&response, &self.program).map_err(broken)?;
         let is_listing = request.call == Call::ListOwned && matches!(response, Response::Ok(_));

@@ -14,6 +14,7 @@ pub mod documents;
 pub mod duration;
 pub mod gpus;
 pub mod lock_file;
+pub mod json_lines;
 pub mod logs;
 pub mod mutex;
 pub mod offer;

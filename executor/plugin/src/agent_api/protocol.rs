@@ -12,7 +12,7 @@ use reconciler_core::{
     observed::SessionStage,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite};
 
 /// The protocol version. It increases only if an older peer would misread a newer one.
 pub const VERSION: u32 = 1;
@@ -251,14 +251,13 @@ pub async fn send<T: Serialize + Sync>(
     to: &mut (impl AsyncWrite + Unpin),
     frame: &T,
 ) -> io::Result<()> {
-    let mut bytes = serde_json::to_vec(frame)?;
-    bytes.push(b'\n');
-    to.write_all(&bytes).await?;
-    to.flush().await
+    crate::json_lines::send(to, frame).await
 }
 
 #[cfg(test)]
 mod tests {
+    use tokio::io::AsyncWriteExt as _;
+
     use super::*;
 
     /// Frames survive being split across reads, and a malformed one is an error.

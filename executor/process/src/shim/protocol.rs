@@ -4,12 +4,10 @@
 //! A shim outlives upgrades, so a newer driver must be able to use an older shim. Add only optional
 //! fields, and raise [`VERSION`] when a driver needs to know whether the shim understands one.
 
-use std::{
-    io::{self, Write as _},
-    os::unix::net::UnixStream,
-};
+use std::{io, os::unix::net::UnixStream};
 
 use executor_os::{identity::Process, tag::Tag};
+use executor_plugin::json_lines;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -90,9 +88,7 @@ impl Reply {
 
 /// Sends one message.
 pub(super) fn send(stream: &UnixStream, message: &impl Serialize) -> io::Result<()> {
-    let mut line = serde_json::to_vec(message)?;
-    line.push(b'\n');
-    NoSigpipe(stream).write_all(&line)
+    json_lines::write(&mut NoSigpipe(stream), message)
 }
 
 /// A program that embeds this crate may not ignore SIGPIPE.

@@ -9,6 +9,8 @@ use std::{
 };
 
 use blake3::Hasher;
+pub(super) use executor_plugin::json_lines::write;
+use executor_plugin::json_lines::{self, ReadError};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 /// The longest message. It has room for the list of about a million files.
@@ -39,20 +41,12 @@ impl Version {
     }
 }
 
-pub(super) fn write(to: &mut dyn Write, message: &impl Serialize) -> io::Result<()> {
-    let mut line = serde_json::to_vec(message)?;
-    line.push(b'\n');
-    to.write_all(&line)
-}
-
 pub(super) fn read<T: DeserializeOwned>(from: &mut dyn BufRead) -> io::Result<T> {
-    let mut line = Vec::new();
-    from.take(MESSAGE_MAX).read_until(b'\n', &mut line)?;
-    if line.last() != Some(&b'\n') {
-        let is_long = line.len() as u64 == MESSAGE_MAX;
-        return Err(if is_long { io::Error::other("there are too many files") } else { broken() });
-    }
-    Ok(serde_json::from_slice(&line)?)
+    json_lines::read(from, MESSAGE_MAX).map_err(|error| match error {
+        ReadError::TooLong { .. } => io::Error::other("there are too many files"),
+        ReadError::CutOff => broken(),
+        ReadError::Io(_) | ReadError::Malformed { .. } => error.into(),
+    })
 }
 
 /// Copies exactly `length` bytes, and adds them to `hash`.

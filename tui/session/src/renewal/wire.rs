@@ -10,12 +10,11 @@ use std::{
 
 use driver_config::{Startup, delivered::SecretValues};
 use driver_protocol::Refusal;
+use executor_plugin::json_lines;
+pub(super) use executor_plugin::json_lines::send;
 use reconciler_core::id::Fence;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
-use tokio::{
-    io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
-    net::UnixStream,
-};
+use tokio::{io::BufReader, net::UnixStream};
 
 use super::variables::Variables;
 
@@ -89,15 +88,6 @@ pub(super) fn address(dir: &Path) -> io::Result<(File, PathBuf)> {
     Ok((dir, address.into()))
 }
 
-pub(super) async fn send(stream: &mut UnixStream, message: &impl Serialize) -> io::Result<()> {
-    let mut line = serde_json::to_vec(message)?;
-    line.push(b'\n');
-    stream.write_all(&line).await
-}
-
 pub(super) async fn receive<T: DeserializeOwned>(stream: &mut UnixStream) -> io::Result<T> {
-    let mut line = Vec::new();
-    BufReader::new(stream.take(LINE_BYTES_MAX)).read_until(b'\n', &mut line).await?;
-    // The parser's message may quote a value.
-    serde_json::from_slice(&line).map_err(|_error| io::ErrorKind::InvalidData.into())
+    Ok(json_lines::receive(BufReader::new(stream), LINE_BYTES_MAX).await?)
 }

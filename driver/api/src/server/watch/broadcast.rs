@@ -255,10 +255,8 @@ impl Ring {
 
 /// Serializes one line of a watch stream, with the resources that it reports.
 pub(crate) fn text(line: &WatchLine, resources: Option<&[ResourceView]>) -> Option<Bytes> {
-    let text = serde_json::to_vec(&WithResources { released: line, resources }).map(|mut text| {
-        text.push(b'\n');
-        Bytes::from(text)
-    });
+    let message = WithResources { released: line, resources };
+    let text = executor_plugin::json_lines::encode(&message).map(Bytes::from);
     text.inspect_err(|error| tracing::error!(%error, "cannot serialize a watch line")).ok()
 }
 
