@@ -3,7 +3,7 @@
 use executor_gateway::{certified_key, protocol::Pem};
 use reconciler_core::{certificate::Validity, time::Timestamp};
 use rustls::{client::verify_server_name, pki_types::ServerName, server::ParsedCertificate};
-use yasna::{ASN1Result, BERReader, Tag, tags::TAG_UTCTIME};
+use yasna::{ASN1Result, BERReader, BERReaderSeq, tags::TAG_UTCTIME};
 
 /// A certificate that fits its key and its domain.
 #[derive(Clone, PartialEq)]
@@ -61,22 +61,30 @@ fn time(reader: BERReader<'_, '_>) -> ASN1Result<Timestamp> {
     Ok(Timestamp::from_millis(u64::try_from(seconds).unwrap_or(0).saturating_mul(1_000)))
 }
 
-#[expect(clippy::redundant_closure_for_method_calls, reason = "a method has fixed lifetimes")]
+/// Reads a `Certificate` of RFC 5280, section 4.1. rustls checks it, but gives no dates.
 fn validity(der: &[u8]) -> ASN1Result<Validity> {
-    let items =
-        |der: &[u8]| yasna::parse_der(der, |it| it.collect_sequence_of(|item| item.read_der()));
-    let signed = items(items(der)?.first().map_or(&[], Vec::as_slice))?;
-    // An optional version, the serial number, the algorithm and the issuer come first.
-    let is_version = |field: &&Vec<u8>| {
-        yasna::parse_der(field, |it| it.read_tagged_der())
-            .is_ok_and(|it| it.tag() == Tag::context(0))
-    };
-    let field = signed.iter().skip_while(is_version).nth(3).map_or(&[][..], Vec::as_slice);
-    yasna::parse_der(field, |reader| {
-        reader.read_sequence(|times| {
-            Ok(Validity { from: time(times.next())?, until: time(times.next())? })
+    yasna::parse_der(der, |reader| {
+        reader.read_sequence(|certificate| {
+            let validity = certificate.next().read_sequence(validity_of_signed_part)?;
+            let _algorithm = certificate.next().read_der()?;
+            let _signature = certificate.next().read_der()?;
+            Ok(validity)
         })
     })
+}
+
+fn validity_of_signed_part(fields: &mut BERReaderSeq<'_, '_>) -> ASN1Result<Validity> {
+    // rustls accepts only version 3, which always has this field.
+    let _version = fields.next().read_der()?;
+    let _serial_number = fields.next().read_der()?;
+    let _algorithm = fields.next().read_der()?;
+    let _issuer = fields.next().read_der()?;
+    let validity = fields.next().read_sequence(|times| {
+        Ok(Validity { from: time(times.next())?, until: time(times.next())? })
+    })?;
+    // The parser demands that a sequence is read to its end.
+    while fields.read_optional(|field| field.read_der().map(drop))?.is_some() {}
+    Ok(validity)
 }
 
 #[cfg(test)]
