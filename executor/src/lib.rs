@@ -22,8 +22,8 @@
 //! The features `docker`, `kubernetes` and `vast` enable the providers of those names.
 //!
 //! May depend on: `executor-agent`, `executor-dispatch`, `executor-docker`, `executor-exec`,
-//! `executor-host`, `executor-kit`, `executor-kubernetes`, `executor-os`, `executor-plugin`,
-//! `executor-process`, `executor-proxy`, `executor-ssh`, `executor-vast`.
+//! `executor-gateway`, `executor-host`, `executor-kit`, `executor-kubernetes`, `executor-os`,
+//! `executor-plugin`, `executor-process`, `executor-proxy`, `executor-ssh`, `executor-vast`.
 
 mod compat;
 mod internal;
@@ -31,6 +31,8 @@ mod internal;
 pub mod mirror;
 pub mod provider;
 
+#[doc(hidden)]
+pub use executor_gateway::run_if_daemon;
 #[doc(hidden)]
 pub use executor_host::serve as serve_host;
 

@@ -6,6 +6,7 @@ use driver::config::ProviderRegistry;
 use executor::provider::{exec::ExecFactory, process::ProcessFactory};
 
 fn main() -> ExitCode {
+    executor::run_if_daemon();
     let catalogue = ProviderRegistry::new([
         Arc::new(ProcessFactory) as Arc<dyn executor::plugin::ProviderFactory>,
         Arc::new(ExecFactory),

@@ -3,39 +3,29 @@
 use std::{
     fs::{self, File},
     io::{self, Read as _},
-    os::{
-        fd::{AsRawFd as _, OwnedFd},
-        unix::{fs::MetadataExt as _, net::UnixListener, process::CommandExt as _},
-    },
+    os::unix::{fs::MetadataExt as _, net::UnixListener},
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::Stdio,
     time::Duration,
 };
 
-use executor_os::sys::{GATEWAY_MODE, SHIM_VAR};
 use executor_plugin::{atomic_file::if_found, volume::create_private_dir};
-use executor_proxy::{parts::bind, relay::gateway_dir};
-use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::UnixStream,
-    task::spawn_blocking,
-    time::{sleep, timeout},
+use executor_proxy::{
+    daemon::client::{exchange, socket_in, with_retries},
+    parts::bind,
+    relay::gateway_dir,
 };
+use tokio::task::spawn_blocking;
 
 use crate::{
-    entry::can_reexecute,
+    entry::GATEWAY,
     http::access,
-    protocol::{LEVEL, NEXT_SOCKET, Obstacle, Reply, Request, SOCKET},
+    protocol::{LEVEL, NEXT_SOCKET, Obstacle, Reply, Request},
     state::Stored,
 };
 
-/// The name of the process.
-pub(crate) const NAME: &str = "levelhead-gate";
 /// How long a gateway may take to start and to answer.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(15);
-/// A request fails if it reaches a gateway that is just exiting, so it is repeated this often.
-const RETRIES: u32 = 4;
-const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
 /// Levelhead's directory for this user. It is the one that a login over SSH uses by default, so
 /// that local and remote runs share the gateway.
@@ -53,16 +43,7 @@ pub async fn send_encoded(root: &Path, request: &str) -> io::Result<String> {
 pub async fn send(root: &Path, request: &Request) -> io::Result<Reply> {
     let dir = gateway_dir(root);
     let extra = if let Request::Drain { limit_ms, .. } = request { *limit_ms } else { 0 };
-    let tries = async {
-        for _ in 0..RETRIES {
-            match send_once(&dir, request).await {
-                Ok(reply) => return Ok(reply),
-                Err(_) => sleep(RETRY_PAUSE).await,
-            }
-        }
-        send_once(&dir, request).await
-    };
-    timeout(REPLY_TIMEOUT + Duration::from_millis(extra), tries).await?
+    with_retries(REPLY_TIMEOUT + Duration::from_millis(extra), || send_once(&dir, request)).await
 }
 
 async fn send_once(dir: &Path, request: &Request) -> io::Result<Reply> {
@@ -92,8 +73,9 @@ async fn send_once(dir: &Path, request: &Request) -> io::Result<Reply> {
             let claimed = others.iter().find_map(|other| other.claim_against(*run, ingress));
             let unbound = || {
                 let mut addresses = ingress.addresses();
-                addresses
-                    .find_map(|(at, _)| bind(at).err().map(|it| Obstacle::cannot_bind(at, &it)))
+                addresses.find_map(|(at, _)| {
+                    bind(at).err().map(|error| Obstacle::cannot_bind(at, &error))
+                })
             };
             Ok(claimed.or_else(unbound).map_or(Reply::Done, Reply::Refused))
         }
@@ -104,30 +86,6 @@ async fn send_once(dir: &Path, request: &Request) -> io::Result<Reply> {
         | Request::Build
         | Request::HandOver => Ok(Reply::Absent),
     }
-}
-
-/// A short path to a socket in `dir`, because the address of a socket is limited to 108 bytes.
-fn socket_in(dir: &File, name: &str) -> PathBuf {
-    format!("/proc/self/fd/{}/{name}", dir.as_raw_fd()).into()
-}
-
-/// Connects and sends `request`. `None` if no gateway runs.
-pub(crate) async fn begin(dir: &Path, request: &Request) -> io::Result<Option<UnixStream>> {
-    let Some(dir) = if_found(File::open(dir))? else { return Ok(None) };
-    let mut stream = match if_found(UnixStream::connect(socket_in(&dir, SOCKET)).await) {
-        Ok(Some(stream)) => stream,
-        Err(error) if error.kind() != io::ErrorKind::ConnectionRefused => return Err(error),
-        Ok(None) | Err(_) => return Ok(None),
-    };
-    stream.write_all(format!("{}\n", serde_json::to_string(request)?).as_bytes()).await?;
-    Ok(Some(stream))
-}
-
-async fn exchange(dir: &Path, request: &Request) -> io::Result<Option<Reply>> {
-    let Some(mut stream) = begin(dir, request).await? else { return Ok(None) };
-    let mut line = Vec::new();
-    stream.read_to_end(&mut line).await?;
-    Ok(Some(serde_json::from_slice(&line)?))
 }
 
 /// The device and inode of this program.
@@ -160,21 +118,10 @@ async fn ensure(path: &Path, upgrades: bool) -> io::Result<()> {
 
 /// Starts this program as a gateway, and waits until that has taken over.
 fn start(path: &Path, dir: &File) -> io::Result<()> {
-    if !can_reexecute() {
-        return Err(io::Error::other(
-            "a shared library cannot run a gateway; link it into the program",
-        ));
-    }
     let socket = socket_in(dir, NEXT_SOCKET);
     if_found(fs::remove_file(&socket))?;
-    let mut command = Command::new("/proc/self/exe");
-    command.arg0(NAME).arg(path).current_dir(path).env_clear().env(SHIM_VAR, GATEWAY_MODE);
-    command.envs(std::env::vars_os().filter(|(name, _)| name == "LD_LIBRARY_PATH"));
-    command.stdin(OwnedFd::from(UnixListener::bind(&socket)?));
-    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
-    let output = child.stdout.take();
-    std::thread::Builder::new().name("gateway-reaper".to_owned()).spawn(move || child.wait())?;
-    if output.is_some_and(|mut output| output.read_exact(&mut [0]).is_ok()) {
+    let spawned = GATEWAY.spawn(path, UnixListener::bind(&socket)?, Stdio::piped())?;
+    if spawned.stdout.is_some_and(|mut output| output.read_exact(&mut [0]).is_ok()) {
         return Ok(());
     }
     Err(io::Error::other(format!("the gateway did not start; see {}/proxy.log", path.display())))

@@ -1,12 +1,17 @@
 //! Turns a process into a gateway.
 #![expect(unsafe_code, reason = "a constructor has no safe interface")]
 
-use executor_os::{
-    fd_limit,
-    sys::{
-        GATEWAY_MODE, SingleThread, close_inherited, exit_now, helper_mode, prepare_runtime,
-        runs_on_start,
-    },
+use executor_os::sys::GATEWAY_MODE;
+use executor_proxy::{
+    PROXY,
+    daemon::{self, Daemon},
+};
+
+pub(crate) static GATEWAY: Daemon = Daemon {
+    name: "levelhead-gate",
+    mode: GATEWAY_MODE,
+    constructor: &CONSTRUCTOR,
+    serve: crate::server::serve,
 };
 
 // SAFETY: the C runtime calls each entry of this section as a C function before `main`.
@@ -14,20 +19,13 @@ use executor_os::{
 #[used]
 static CONSTRUCTOR: extern "C" fn() = before_main;
 
+/// The entry for programs that embed the library.
 extern "C" fn before_main() {
-    if helper_mode().is_some_and(|mode| mode == GATEWAY_MODE) {
-        prepare_runtime();
-        fd_limit::raise_own_limit();
-        let serve = || {
-            // SAFETY: no thread is started before `main`, and the value ends with this call.
-            close_inherited(&unsafe { SingleThread::new() })?;
-            super::server::serve()
-        };
-        exit_now(i32::from(!matches!(std::panic::catch_unwind(serve), Ok(Ok(())))))
-    }
+    GATEWAY.run_before_main();
 }
 
-/// True if starting `/proc/self/exe` can make a gateway.
-pub(crate) fn can_reexecute() -> bool {
-    runs_on_start(&CONSTRUCTOR)
+/// Becomes a gateway or a proxy and never returns, if this process was started as one. It must be
+/// the first statement of `main`.
+pub fn run_if_daemon() {
+    daemon::run_from_main(&[&GATEWAY, &PROXY]);
 }

@@ -30,4 +30,5 @@ mod state;
 mod tls;
 
 pub use client::{local_root, send, send_encoded};
+pub use entry::run_if_daemon;
 pub use tls::certified_key;

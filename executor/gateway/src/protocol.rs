@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 /// Raise it when fields are added. A gateway is never replaced by a build with a lower one.
 pub(crate) const LEVEL: u32 = 3;
 /// The control socket, in the gateway's directory.
-pub(crate) const SOCKET: &str = "control.sock";
+pub(crate) const SOCKET: &str = executor_proxy::daemon::SOCKET;
 /// The name that it has until its gateway has taken over.
 pub(crate) const NEXT_SOCKET: &str = "control.next";
 /// The ports for other hosts. Each user of a machine takes the first that is free.

@@ -3,40 +3,38 @@
 use std::{
     fs,
     io::{self, Write as _},
-    os::unix::fs::MetadataExt as _,
     path::Path,
     sync::Arc,
     time::Duration,
 };
 
 use executor_proxy::{
-    parts::{ACCEPT_PAUSE, log},
+    daemon::{
+        self,
+        client::begin,
+        server::{Control, Event, SocketFile, read_request},
+    },
+    parts::log,
     relay::GATEWAY_SOCKET,
 };
 use tokio::{
-    io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
+    io::AsyncWriteExt as _,
     net::{UnixListener, UnixStream},
-    runtime::{Builder, Handle},
+    runtime::Handle,
     sync::{Mutex, Notify},
-    time::{Instant, interval, sleep},
+    time::Instant,
 };
 
 use crate::{
-    client::{NAME, begin, executable},
+    client::executable,
     listeners::Listeners,
     outlet,
     protocol::{LEVEL, NEXT_SOCKET, Reply, Request, SOCKET},
     state::{Shared, State},
 };
 
-/// The longest request.
-const REQUEST_MAX: u64 = 64 << 20;
-/// The most threads that carry traffic.
-const THREADS_MAX: usize = 8;
 /// How often logs are written and ports are tried again.
 const TICK: Duration = Duration::from_millis(250);
-/// How long a gateway waits for its first entry.
-const UNUSED_MAX: Duration = Duration::from_secs(30);
 /// How long a replaced gateway serves the requests that were on their way to it.
 const LINGER: Duration = Duration::from_secs(1);
 
@@ -46,32 +44,9 @@ struct Server {
     stop: Notify,
 }
 
-/// Runs the gateway. Standard input is its listening control socket, and it writes a line to
-/// standard output once it serves.
+/// Runs the gateway. It writes a line to standard output once it serves.
 pub(crate) fn serve() -> io::Result<()> {
-    rustix::process::setsid()?;
-    drop(fs::write("/proc/self/comm", NAME));
-    let control =
-        std::os::unix::net::UnixListener::from(rustix::stdio::stdin().try_clone_to_owned()?);
-    control.set_nonblocking(true)?;
-    // Otherwise the socket would accept connections for as long as a replaced gateway lives.
-    rustix::stdio::dup2_stdin(fs::File::open("/dev/null")?)?;
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let threads = (cores / 2).clamp(1, THREADS_MAX);
-    let traffic = Builder::new_multi_thread().worker_threads(threads).enable_all().build()?;
-    // Control has a thread of its own, so that a slow disk does not delay traffic.
-    let main = Builder::new_current_thread().enable_all().build()?;
-    let ended = main.block_on(async {
-        let control = UnixListener::from_std(control)?;
-        take_over(traffic.handle()).await?.run(control).await
-    });
-    if let Err(error) = &ended {
-        log(format_args!("failed: {error}"));
-    }
-    traffic.shutdown_background();
-    // The connection of the last request ends with the process, which tells its sender that it is gone.
-    std::mem::forget(main);
-    ended
+    daemon::server::run(async |socket, traffic| take_over(traffic).await?.run(socket).await)
 }
 
 /// Serves the stored entries, on the listeners of the running gateway if there is one.
@@ -101,40 +76,35 @@ async fn take_over(traffic: &Handle) -> io::Result<Arc<Server>> {
 }
 
 impl Server {
-    async fn run(self: Arc<Self>, control: UnixListener) -> io::Result<()> {
-        let inode = || fs::symlink_metadata(SOCKET).map(|file| file.ino()).ok();
-        let (own_socket, started, mut ticks) = (inode(), Instant::now(), interval(TICK));
+    async fn run(self: Arc<Self>, socket: UnixListener) -> io::Result<()> {
+        let mut control = Control::new(socket, TICK);
         let mut replaced_at = None;
-        loop {
-            tokio::select! {
-                accepted = control.accept() => match accepted {
-                    Ok((stream, _)) => drop(tokio::spawn(Arc::clone(&self).answer(stream))),
-                    Err(_) => sleep(ACCEPT_PAUSE).await,
-                },
-                () = self.stop.notified() => return Ok(()),
-                _ = ticks.tick() => {
+        while let Some(event) = control.next(&self.stop).await {
+            match event {
+                Event::Connection(stream) => drop(tokio::spawn(Arc::clone(&self).answer(stream))),
+                Event::Tick => {
                     let mut state = self.state.lock().await;
-                    let current = inode();
-                    if current.is_some() && current != own_socket && replaced_at.is_none() {
+                    let socket_file = control.socket_file();
+                    if socket_file == SocketFile::Replaced && replaced_at.is_none() {
                         replaced_at = Some(Instant::now());
                         state.retire().await;
                     }
                     state.tick().await;
-                    let is_over = replaced_at.is_some_and(|at| at.elapsed() > LINGER && self.shared.is_idle());
-                    let is_unused = state.is_empty() && started.elapsed() > UNUSED_MAX;
-                    if current.is_none() || is_over || is_unused {
+                    let has_lingered = replaced_at.is_some_and(|at| at.elapsed() > LINGER);
+                    let is_over = has_lingered && self.shared.is_idle();
+                    let is_unused = state.is_empty() && control.is_past_grace();
+                    if socket_file == SocketFile::Deleted || is_over || is_unused {
                         state.flush_logs();
-                        return Ok(());
+                        break;
                     }
                 }
             }
         }
+        Ok(())
     }
 
     async fn answer(self: Arc<Self>, mut stream: UnixStream) -> io::Result<()> {
-        let mut line = Vec::new();
-        BufReader::new((&mut stream).take(REQUEST_MAX)).read_until(b'\n', &mut line).await?;
-        let request: Request = serde_json::from_slice(&line)?;
+        let request: Request = read_request(&mut stream).await?;
         let mut state = self.state.lock().await;
         if self.shared.is_retired() {
             // Without a reply the sender tries again, and reaches the new gateway.

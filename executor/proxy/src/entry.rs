@@ -1,12 +1,15 @@
 //! Turns a process into a proxy.
 #![expect(unsafe_code, reason = "a constructor has no safe interface")]
 
-use executor_os::{
-    fd_limit,
-    sys::{
-        PROXY_MODE, SingleThread, close_inherited, exit_now, helper_mode, prepare_runtime,
-        runs_on_start,
-    },
+use executor_os::sys::PROXY_MODE;
+
+use crate::daemon::Daemon;
+
+pub static PROXY: Daemon = Daemon {
+    name: "levelhead-proxy",
+    mode: PROXY_MODE,
+    constructor: &CONSTRUCTOR,
+    serve: crate::server::serve,
 };
 
 // SAFETY: the C runtime calls each entry of this section as a C function before `main`.
@@ -14,20 +17,7 @@ use executor_os::{
 #[used]
 static CONSTRUCTOR: extern "C" fn() = before_main;
 
+/// The entry for programs that embed the library.
 extern "C" fn before_main() {
-    if helper_mode().is_some_and(|mode| mode == PROXY_MODE) {
-        prepare_runtime();
-        fd_limit::raise_own_limit();
-        let serve = || {
-            // SAFETY: no thread is started before `main`, and the value ends with this call.
-            close_inherited(&unsafe { SingleThread::new() })?;
-            super::server::serve()
-        };
-        exit_now(i32::from(!matches!(std::panic::catch_unwind(serve), Ok(Ok(())))))
-    }
-}
-
-/// True if starting `/proc/self/exe` can make a proxy.
-pub(crate) fn can_reexecute() -> bool {
-    runs_on_start(&CONSTRUCTOR)
+    PROXY.run_before_main();
 }

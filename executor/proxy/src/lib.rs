@@ -3,6 +3,7 @@
 //! The proxy makes no decisions: the driver sends it a table of nodes through a control socket, and it
 //! keeps using the last table while no driver runs. `service` starts and controls it.
 //!
+//! - `daemon` is the shell of the process, which a gateway has too.
 //! - `server` answers the control socket, and `listeners` accepts connections.
 //! - `pool` picks a node for a connection, and `session` relays it through two `pipe`s.
 //! - `http` finds the gaps between HTTP/1 requests, in which a connection can change nodes.
@@ -13,6 +14,7 @@
 //! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
+pub mod daemon;
 mod descriptors;
 mod dns;
 mod entry;
@@ -32,6 +34,7 @@ mod spawn;
 mod trouble;
 mod upstream;
 
+pub use entry::PROXY;
 pub use trouble::Trouble;
 
 /// The parts of a proxy that a gateway uses too.

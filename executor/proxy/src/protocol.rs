@@ -11,11 +11,6 @@ use std::{
 use reconciler_core::id::{Fence, Uuid};
 use serde::{Deserialize, Serialize};
 
-/// The name of the process.
-pub(crate) const NAME: &str = "levelhead-proxy";
-/// The control socket, in the service's directory.
-pub(crate) const SOCKET: &str = "control.sock";
-
 /// The nodes that get new connections.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Table {

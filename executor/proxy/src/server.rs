@@ -4,43 +4,40 @@ use std::{
     collections::BTreeSet,
     fs, io,
     net::{IpAddr, SocketAddr},
-    os::unix::fs::MetadataExt as _,
     sync::Arc,
     time::Duration,
 };
 
-use executor_plugin::atomic_file;
+use executor_plugin::{atomic_file, json_lines};
 use reconciler_core::id::Fence;
 use serde::{Deserialize, Serialize};
 use tokio::{
-    io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
+    io::AsyncReadExt as _,
     net::{UnixListener, UnixStream},
-    runtime::Builder,
+    runtime::Handle,
     sync::{Mutex, Notify},
-    time::{Instant, interval, sleep},
+    time::{Instant, sleep},
 };
 
 use super::{
+    daemon::{
+        self, SOCKET,
+        server::{Control, Event, SocketFile, read_request},
+    },
     dns::Dns,
-    listeners::{ACCEPT_PAUSE, Listeners},
+    listeners::Listeners,
     log::log,
     pool::Pool,
-    protocol::{Command, NAME, Reply, Request, SOCKET, Table},
+    protocol::{Command, Reply, Request, Table},
     trouble::Trouble,
 };
 
 /// The file from which a proxy continues where a killed one stopped.
 const STATE: &str = "state.json";
-/// The longest request. It has room for a table of the largest group.
-const REQUEST_MAX: u64 = 64 << 20;
-/// The most threads that carry traffic.
-const THREADS_MAX: usize = 8;
 /// How often the proxy checks that it is still needed.
 const CHECK_PERIOD: Duration = Duration::from_secs(1);
 /// How often the proxy tries a port that is about to be freed.
 const PORT_POLL: Duration = Duration::from_millis(10);
-/// How long a proxy without an address waits for one, in case its driver died while starting it.
-const UNUSED_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -65,22 +62,18 @@ struct Server {
     stop: Notify,
 }
 
-/// Runs the proxy until it is stopped or its directory is deleted. Standard input is its listening
-/// control socket.
+/// Runs the proxy until it is stopped or its directory is deleted.
 pub(crate) fn serve() -> io::Result<()> {
-    rustix::process::setsid()?;
-    drop(fs::write("/proc/self/comm", NAME));
-    let control = rustix::stdio::stdin().try_clone_to_owned()?;
-    let control = std::os::unix::net::UnixListener::from(control);
-    control.set_nonblocking(true)?;
-    // The nodes and their clients usually need the other half of this machine.
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let threads = (cores / 2).clamp(1, THREADS_MAX);
-    let traffic = Builder::new_multi_thread().worker_threads(threads).enable_all().build()?;
+    daemon::server::run(async |socket, traffic| restore(traffic).run(socket).await)
+}
+
+/// Continues with the table of a killed proxy, if there is one.
+fn restore(traffic: &Handle) -> Arc<Server> {
     let saved = fs::read(STATE).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
-    let (saved, pool): (Saved, _) = (saved.unwrap_or_default(), Arc::new(Pool::default()));
+    let saved: Saved = saved.unwrap_or_default();
+    let pool = Arc::new(Pool::default());
     pool.replace(&saved.table);
-    let listeners = Listeners::new(traffic.handle().clone(), Arc::clone(&pool));
+    let listeners = Listeners::new(traffic.clone(), Arc::clone(&pool));
     let state = Mutex::new(State {
         saved,
         address: None,
@@ -88,45 +81,32 @@ pub(crate) fn serve() -> io::Result<()> {
         listeners,
         dns: Dns::default(),
     });
-    let server = Arc::new(Server { state, pool, stop: Notify::new() });
-    // Control has a thread of its own, so that a slow disk does not delay traffic.
-    let ended = Builder::new_current_thread().enable_all().build()?.block_on(server.run(control));
-    traffic.shutdown_background();
-    ended
+    Arc::new(Server { state, pool, stop: Notify::new() })
 }
 
 impl Server {
-    async fn run(self: Arc<Self>, control: std::os::unix::net::UnixListener) -> io::Result<()> {
-        let control = UnixListener::from_std(control)?;
-        let inode = || fs::symlink_metadata(SOCKET).map(|file| file.ino()).ok();
-        let (own_socket, started) = (inode(), Instant::now());
-        let mut checks = interval(CHECK_PERIOD);
+    async fn run(self: Arc<Self>, socket: UnixListener) -> io::Result<()> {
+        let mut control = Control::new(socket, CHECK_PERIOD);
         Trouble::clear();
-        loop {
-            tokio::select! {
-                accepted = control.accept() => match accepted {
-                    Ok((stream, _)) => drop(tokio::spawn(Arc::clone(&self).answer(stream))),
-                    Err(_) => sleep(ACCEPT_PAUSE).await,
-                },
-                () = self.stop.notified() => return Ok(()),
-                _ = checks.tick() => {
+        while let Some(event) = control.next(&self.stop).await {
+            match event {
+                Event::Connection(stream) => drop(tokio::spawn(Arc::clone(&self).answer(stream))),
+                Event::Tick => {
                     let mut state = self.state.lock().await;
                     state.check(&self.pool);
-                    let is_unused = state.is_unused();
-                    let is_deleted = own_socket.is_none() || inode() != own_socket;
-                    if is_deleted || (is_unused && started.elapsed() > UNUSED_MAX) {
-                        return Ok(());
+                    let is_unused = state.is_unused() && control.is_past_grace();
+                    if is_unused || control.socket_file() != SocketFile::Own {
+                        break;
                     }
                 }
             }
         }
+        Ok(())
     }
 
     async fn answer(self: Arc<Self>, mut stream: UnixStream) -> io::Result<()> {
-        let mut line = Vec::new();
-        BufReader::new((&mut stream).take(REQUEST_MAX)).read_until(b'\n', &mut line).await?;
-        let request: Request = serde_json::from_slice(&line)?;
-        let (command, counts) = (request.command, request.counts);
+        let request: Request = read_request(&mut stream).await?;
+        let Request { command, counts, .. } = request;
         let mut reply = match command {
             Command::Watch => return stream.read_u8().await.map(drop),
             Command::Ping if request.measures => Reply::Load(self.pool.take_load()),
@@ -147,8 +127,7 @@ impl Server {
         if let (Command::Listen(address), Reply::Done) = (command, reply) {
             tokio::spawn(Arc::clone(&self).take_port(address));
         }
-        let sent =
-            stream.write_all(format!("{}\n", serde_json::to_string(&reply)?).as_bytes()).await;
+        let sent = json_lines::send(&mut stream, &reply).await;
         if (command, reply) == (Command::Stop, Reply::Done) {
             // The connection ends with the process, which tells the driver that it is gone.
             self.stop.notify_one();
@@ -201,7 +180,8 @@ impl State {
         }
         let before = self.saved.clone();
         self.saved.fence = request.fence;
-        if let Some(table) = request.table.filter(|it| it.version > self.saved.table.version) {
+        if let Some(table) = request.table.filter(|table| table.version > self.saved.table.version)
+        {
             pool.replace(&table);
             self.saved.table = table;
         }

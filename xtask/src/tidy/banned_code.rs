@@ -44,6 +44,7 @@ const BANS: [Ban; 12] = [
             "executor/os/src/sys/",
             "executor/gateway/src/entry.rs",
             "executor/process/src/entry.rs",
+            "executor/proxy/src/daemon/entry.rs",
             "executor/proxy/src/entry.rs",
         ],
         tests_too: true,

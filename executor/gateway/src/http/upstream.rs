@@ -65,7 +65,10 @@ impl Idle {
 
     fn take(&self, is_grpc: bool) -> Option<Sender> {
         if is_grpc {
-            return locked(&self.http2).clone().filter(|it| !it.is_closed()).map(Sender::Http2);
+            return locked(&self.http2)
+                .clone()
+                .filter(|sender| !sender.is_closed())
+                .map(Sender::Http2);
         }
         let mut idle = locked(&self.http1);
         let ready = idle.iter().rposition(|(sender, _)| sender.is_ready())?;
@@ -86,15 +89,18 @@ impl Lent {
 }
 
 async fn connection(node: Arc<Node>, is_grpc: bool) -> io::Result<Sender> {
-    let idle = node.kept::<Idle>().filter(|_| !node.is_cut_off());
-    match idle.and_then(|idle| idle.take(is_grpc)) {
-        Some(sender) => Ok(sender),
-        None => Box::pin(connect(&node, is_grpc)).await,
+    if !node.is_cut_off()
+        && let Some(idle) = node.kept::<Idle>()
+        && let Some(sender) = idle.take(is_grpc)
+    {
+        return Ok(sender);
     }
+    Box::pin(connect(&node, is_grpc)).await
 }
 
 async fn connect(node: &Node, is_grpc: bool) -> io::Result<Sender> {
-    let (stream, way) = (TokioIo::new(node.connect().await?), node.way.clone());
+    let stream = TokioIo::new(node.connect().await?);
+    let way = node.way.clone();
     // Otherwise a request to a host that has lost power would wait for minutes.
     let lost = async move {
         match way {
@@ -135,13 +141,14 @@ fn prepare(request: Request<Incoming>, authority: &Authority) -> (Request<Upload
     let kind = head
         .headers
         .get(CONTENT_TYPE)
-        .and_then(|it| it.as_bytes().strip_prefix(b"application/grpc"));
+        .and_then(|value| value.as_bytes().strip_prefix(b"application/grpc"));
     let is_grpc =
         head.version == Version::HTTP_2 && kind.is_some_and(|rest| !rest.starts_with(b"-web"));
     let mut uri = hyper::http::uri::Parts::default();
     uri.path_and_query = head.uri.path_and_query().cloned();
     if is_grpc {
-        (uri.scheme, uri.authority) = (Some(Scheme::HTTP), Some(authority.clone()));
+        uri.scheme = Some(Scheme::HTTP);
+        uri.authority = Some(authority.clone());
         head.headers.remove(HOST);
     } else {
         head.version = Version::HTTP_11;
@@ -156,12 +163,15 @@ fn prepare(request: Request<Incoming>, authority: &Authority) -> (Request<Upload
 
 /// A copy of a request that changes nothing on the server and has no body.
 fn repeatable(request: &Request<Upload>) -> Option<Request<Upload>> {
-    (request.method().is_safe() && request.body().is_end_stream()).then(|| {
-        let mut copy = Request::new(Upload::default());
-        (*copy.method_mut(), *copy.uri_mut()) = (request.method().clone(), request.uri().clone());
-        (*copy.version_mut(), *copy.headers_mut()) = (request.version(), request.headers().clone());
-        copy
-    })
+    if !request.method().is_safe() || !request.body().is_end_stream() {
+        return None;
+    }
+    let mut copy = Request::new(Upload::default());
+    *copy.method_mut() = request.method().clone();
+    *copy.uri_mut() = request.uri().clone();
+    *copy.version_mut() = request.version();
+    *copy.headers_mut() = request.headers().clone();
+    Some(copy)
 }
 
 pub(super) async fn send(
@@ -170,7 +180,8 @@ pub(super) async fn send(
     authority: &Authority,
 ) -> Result<(Response<Incoming>, Lent), Failure> {
     let (mut request, is_grpc) = prepare(request, authority);
-    let (mut resends, mut unsent) = (0, 0);
+    let mut resends = 0;
+    let mut unsent = 0;
     loop {
         let Service { pool, tunnel, .. } = service;
         let pool = if !tunnel.is_empty() && (pool.is_empty() || pool.is_cut_off()) {
@@ -180,7 +191,7 @@ pub(super) async fn send(
         };
         let found = pool.try_nodes(WAIT_MAX, |node| connection(node, is_grpc)).await;
         let (mut sender, hold) = found.ok_or(Failure::NoNode)?;
-        let copy = repeatable(&request).filter(|_| resends < RESENDS_MAX);
+        let copy = if resends < RESENDS_MAX { repeatable(&request) } else { None };
         let sent: Result<_, TrySendError<_>> = match &mut sender {
             Sender::Http1(sender) => sender.try_send_request(request).await,
             Sender::Http2(sender) => sender.try_send_request(request).await,
@@ -189,8 +200,11 @@ pub(super) async fn send(
             Ok(response) => return Ok((response, Lent { hold, sender })),
             Err(error) => error,
         };
-        if let Some(whole) = error.take_message().filter(|_| unsent < UNSENT_MAX) {
-            (request, unsent) = (whole, unsent + 1);
+        if let Some(whole) = error.take_message()
+            && unsent < UNSENT_MAX
+        {
+            request = whole;
+            unsent += 1;
             continue;
         }
         let error = error.into_error();
@@ -199,8 +213,12 @@ pub(super) async fn send(
             return Err(Failure::Upload);
         }
         // Its other idle connections are most likely broken too.
-        hold.node.kept::<Idle>().into_iter().for_each(|idle| locked(&idle.http1).clear());
+        if let Some(idle) = hold.node.kept::<Idle>() {
+            locked(&idle.http1).clear();
+        }
         hold.node.note_refusal(&io::Error::other(error));
-        (request, resends) = (copy.ok_or(Failure::Broken)?, resends + 1);
+        let Some(copy) = copy else { return Err(Failure::Broken) };
+        request = copy;
+        resends += 1;
     }
 }

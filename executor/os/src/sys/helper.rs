@@ -1,4 +1,4 @@
-//! Starts the current executable again as a helper process: the shim, or the proxy of a service.
+//! Starts the current executable again as a helper process: the shim, a proxy or a gateway.
 //!
 //! The crate of each helper has a constructor that calls [`helper_mode`] before `main` runs. Helpers
 //! therefore work in every program that links that crate, with no help from its `main`.
@@ -24,7 +24,7 @@ pub const GATEWAY_MODE: &str = "gateway";
 
 static CONSTRUCTOR_RAN: AtomicBool = AtomicBool::new(false);
 
-/// The value of [`SHIM_VAR`], if this process was started as a helper. Only constructors call this.
+/// The value of [`SHIM_VAR`], if this process was started as a helper.
 pub fn helper_mode() -> Option<OsString> {
     CONSTRUCTOR_RAN.store(true, Ordering::Relaxed);
     let mode = env::var_os(SHIM_VAR)?;

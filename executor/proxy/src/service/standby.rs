@@ -27,7 +27,10 @@ use super::{
     reach::Reach,
     routes::{Services, View},
 };
-use crate::protocol::{Command, Reply, SOCKET};
+use crate::{
+    daemon::SOCKET,
+    protocol::{Command, Reply},
+};
 
 /// How often the proxies are checked, and a failed start is retried.
 const CHECK_PERIOD: Duration = Duration::from_secs(2);
