@@ -12,15 +12,15 @@ use executor_plugin::{
 };
 use executor_remote::wire::{
     calls::not_begun,
+    code::{self, Parts},
     peer::{Receiver, Sender},
-    transfer,
 };
-use executor_source::{id_of, pack, tree_of};
+use executor_source::{id_of, tree_of};
 use reconciler_core::{
     desired::NodeSpec,
     effect::{EffectFailure, FailureClass},
 };
-use tokio::{sync::mpsc, task::spawn_blocking};
+use tokio::task::spawn_blocking;
 
 use super::providers::Host;
 
@@ -79,19 +79,10 @@ pub(super) async fn receive_snapshot(
     if host.files.is_ready(&id) || host.snapshots.has(&id) {
         return Ok(());
     }
-    let (store, mut list) = (host.snapshots.clone(), Vec::new());
-    let receive = async {
-        sender.note(&())?;
-        transfer::receive(receiver, &mut list).await?;
-        let (_writing, snapshot) = (store.begin_writing()?, pack::read_list(&list)?);
-        let missing = store.missing(&snapshot);
-        transfer::send(serde_json::to_vec(&missing)?.as_slice(), sender).await?;
-        let read = move |from: &mut dyn io::Read| {
-            pack::read_files(&store, &id, (&snapshot, &missing), from)
-        };
-        transfer::receive_into(receiver, read).await
-    };
-    receive.await.map_err(|error| failed(format_args!("cannot store the snapshot: {error}")))
+    sender.note(&()).map_err(failed)?;
+    code::receive_snapshot(sender, receiver, &host.snapshots, &id, Parts::ListAndFiles)
+        .await
+        .map_err(|error| failed(format_args!("cannot store the snapshot: {error}")))
 }
 
 pub(super) async fn receive_image(
@@ -99,20 +90,7 @@ pub(super) async fn receive_image(
     image: &str,
     (sender, receiver): (&Sender, &mut Receiver),
 ) -> Outcome {
-    let (loader, refused) = (host.loader()?, |it: EffectFailure| failed(it.message));
-    if loader.has(image).await.map_err(refused)? {
-        return Ok(());
-    }
-    let layers = serde_json::to_vec(&loader.layers().await.map_err(refused)?).map_err(failed)?;
-    sender.note(&()).map_err(failed)?;
-    transfer::send(layers.as_slice(), sender).await.map_err(failed)?;
-    let (chunks, archive) = mpsc::channel(transfer::QUEUED);
-    let (transfer, import) =
-        tokio::join!(transfer::receive_chunks(receiver, chunks), loader.load(archive));
-    transfer.map_err(failed)?;
-    import.map_err(refused)?;
-    let is_there = loader.has(image).await.map_err(refused)?;
-    if is_there { Ok(()) } else { Err(failed("the engine did not load the image")) }
+    code::receive_image(sender, receiver, host.loader()?, image).await.map_err(failed)
 }
 
 pub(super) async fn prepare(
@@ -137,7 +115,7 @@ pub(super) async fn prepare(
             timeout: request.timeout,
         };
         let found = runner.provider().map_err(failed)?.image(&lookup).await;
-        found.map_err(|it| failed(it.message))?;
+        found.map_err(|failure| failed(failure.message))?;
         let repository = image.rsplit_once(':').map_or(image, |(repository, _)| repository);
         drop(host.loader()?.untag_others(repository, &request.images).await);
     } else if let Some(image) = &spec.shape.image {

@@ -1,21 +1,15 @@
 //! Reads calls from standard input, and runs each in a task of its own.
 
-use std::{
-    fs, io,
-    os::fd::{AsFd as _, BorrowedFd, OwnedFd},
-    sync::Arc,
-    time::Duration,
-};
+use std::{fs, io, sync::Arc, time::Duration};
 
 use executor_remote::wire::{
     calls::{Call, Hello, Request, Welcome},
-    frame::{Refusal, greeting},
-    peer::{CHUNK, Ends, Peer, Receiver, Sender, parse},
+    frame::Refusal,
+    peer::{Ends, Peer, Receiver, Sender, parse},
+    pipes,
 };
 use serde_json::Value;
 use tokio::{
-    io::{AsyncWriteExt as _, BufReader},
-    net::unix::pipe,
     runtime::{Builder, Handle},
     sync::{Notify, mpsc},
 };
@@ -48,11 +42,7 @@ pub fn serve() -> io::Result<()> {
 }
 
 async fn run(bulk: &Handle) -> io::Result<()> {
-    // Tokio's own standard streams pass every byte through another thread, and a search for line ends.
-    let stdin = pipe::Receiver::from_owned_fd_unchecked(non_blocking(io::stdin().as_fd())?)?;
-    let mut stdout = pipe::Sender::from_owned_fd_unchecked(non_blocking(io::stdout().as_fd())?)?;
-    stdout.write_all(greeting().as_bytes()).await?;
-    stdout.flush().await?;
+    let pipes = pipes::accept(io::stdin(), io::stdout()).await?;
     let (peer, outbox) = Peer::new();
     // Every task has a clone of the sender.
     let (busy, mut idle) = mpsc::channel::<()>(1);
@@ -67,9 +57,8 @@ async fn run(bulk: &Handle) -> io::Result<()> {
             tokio::spawn(async move { ends.sender.end(result).await });
         }
     };
-    let stdin = BufReader::with_capacity(2 * CHUNK, stdin);
     tokio::select! {
-        _ = peer.run((stdin, stdout), outbox, PATIENCE, on_call) => {}
+        _ = peer.run(pipes, outbox, Some(PATIENCE), on_call) => {}
         () = outdated.notified() => peer.close(),
     }
     drop(busy);
@@ -78,12 +67,6 @@ async fn run(bulk: &Handle) -> io::Result<()> {
         close(&host).await;
     }
     Ok(())
-}
-
-/// A copy of a pipe or a socket, for the reactor.
-fn non_blocking(fd: BorrowedFd<'_>) -> io::Result<OwnedFd> {
-    rustix::io::ioctl_fionbio(fd, true)?;
-    fd.try_clone_to_owned()
 }
 
 /// True if the directory was deleted, or another journal has taken the run.

@@ -4,7 +4,7 @@
 //! Nodes are children of the host's shim or engine, so they outlive the connection.
 //!
 //! - `link`: the connection to one host.
-//! - `wire`: frames, the calls that share one channel, and their arguments.
+//! - `wire`: frames, the calls that share one channel, their arguments, and transfers of code.
 //! - `client`: the provider that makes those calls.
 //! - `tunnel`: carries the traffic of nodes to and from the driver's machine.
 //! - `rented`: the SSH bootstrap for providers that only rent machines.

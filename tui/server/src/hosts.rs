@@ -7,9 +7,8 @@ use executor_plugin::ProviderOptions;
 use executor_remote::link::{SshOptions, Target};
 use reconciler_core::id::ProviderName;
 use serde_json::Value;
-use tui_session::output::exit::{Exit, Failure};
 
-use crate::wire::Outcome;
+use crate::error::InputError;
 
 pub(crate) type Providers = BTreeMap<ProviderName, ProviderDecl>;
 
@@ -44,11 +43,16 @@ pub(crate) struct Host {
 pub(crate) fn all(providers: &Providers) -> Vec<Host> {
     let mut found: Vec<Host> = Vec::new();
     for host in listed(providers) {
-        if found.iter().all(|it| it.target != host.target) {
+        if found.iter().all(|known| known.target != host.target) {
             found.push(host);
         }
     }
     found
+}
+
+/// The address of each host, once.
+pub(crate) fn targets(providers: &Providers) -> Vec<Target> {
+    all(providers).into_iter().map(|host| host.target).collect()
 }
 
 fn listed(providers: &Providers) -> impl Iterator<Item = Host> {
@@ -71,43 +75,38 @@ pub(crate) fn options_for(providers: &Providers, target: &Target) -> Option<Prov
 }
 
 /// The address that the value of `[driver] host` means.
-pub(crate) fn named(providers: &Providers, host: &str) -> Outcome<Target> {
-    let mut found: Vec<_> =
-        listed(providers).filter(|it| it.name == host).map(|it| it.target).collect();
+pub(crate) fn named(providers: &Providers, host: &str) -> Result<Target, InputError> {
+    let mut found: Vec<_> = listed(providers)
+        .filter(|listed| listed.name == host)
+        .map(|listed| listed.target)
+        .collect();
     found.sort();
     found.dedup();
-    let invalid = |why: String| {
-        Failure::new(Exit::Invalid, format!("cannot use `[driver] host`: {why}"))
-            .hint("write the server's address, as in `host = \"USER@HOST:PORT\"`")
-    };
     match found.as_slice() {
-        [] => host.parse().map_err(invalid),
+        [] => host.parse().map_err(|reason| InputError::InvalidHost { reason }),
         [one] => Ok(one.clone()),
-        [..] => Err(invalid(format!("several providers have a host named `{host}`"))),
+        [..] => Err(InputError::AmbiguousHost { name: host.to_owned() }),
     }
 }
 
 /// The listed host of which `host` is probably a misspelling.
 pub(crate) fn similar(providers: &Providers, host: &str) -> Option<String> {
-    let names: Vec<_> = listed(providers).map(|it| it.name).collect();
+    let names: Vec<_> = listed(providers).map(|listed| listed.name).collect();
     let target: Target = host.parse().ok()?;
     let nearest = driver_config::nearest(target.host(), names.iter().map(String::as_str))?;
     (nearest != target.host()).then(|| nearest.to_owned())
 }
 
 /// Makes `providers` log in with the run's files in the server's directory `dir`.
-pub(crate) fn for_server(providers: &mut Providers, dir: &Path) -> Outcome {
+pub(crate) fn for_server(providers: &mut Providers, dir: &Path) -> Result<(), InputError> {
     for (name, ProviderDecl { kind, options, .. }) in providers {
         if kind == KIND {
             use_files_in(dir, options);
             continue;
         }
         for key in ["identity_file", "ssh_config"] {
-            if options.get(key).and_then(Value::as_str).is_some_and(|it| !it.starts_with('/')) {
-                let text =
-                    format!("`{key}` of provider `{name}` is not sent to the driver's server");
-                let hint = format!("remove `{key}`, or set it to an absolute path on that server");
-                return Err(Failure::new(Exit::Invalid, text).hint(hint));
+            if options.get(key).and_then(Value::as_str).is_some_and(|path| !path.starts_with('/')) {
+                return Err(InputError::PersonalFile { provider: name.clone(), key });
             }
         }
     }
@@ -122,8 +121,8 @@ fn use_files_in(dir: &Path, options: &mut ProviderOptions) {
     }
     options.remove("trust_on_first_use");
     let is_personal = |setting: &Value| {
-        let name = setting.as_str().and_then(|it| it.split('=').next()).unwrap_or_default();
-        PERSONAL.iter().any(|it| it.eq_ignore_ascii_case(name.trim()))
+        let name = setting.as_str().and_then(|text| text.split('=').next()).unwrap_or_default();
+        PERSONAL.iter().any(|personal| personal.eq_ignore_ascii_case(name.trim()))
     };
     if let Some(Value::Array(settings)) = options.get_mut("ssh_options") {
         settings.retain(|setting| !is_personal(setting));
@@ -133,6 +132,7 @@ fn use_files_in(dir: &Path, options: &mut ProviderOptions) {
 #[cfg(test)]
 mod tests {
     use serde_json::json;
+    use tui_session::output::exit::{Exit, Failure};
 
     use super::*;
 
@@ -156,8 +156,8 @@ mod tests {
         ]);
         assert_eq!(named(&all, "db").unwrap().to_string(), "me@10.0.0.7:22");
         assert_eq!(named(&all, "ops@other:2222").unwrap().to_string(), "ops@other:2222");
-        assert_eq!(named(&all, "web1").unwrap_err().exit, Exit::Invalid);
-        assert_eq!(named(&all, "other:ssh").unwrap_err().exit, Exit::Invalid);
+        assert_eq!(Failure::from(named(&all, "web1").unwrap_err()).exit, Exit::Invalid);
+        assert_eq!(Failure::from(named(&all, "other:ssh").unwrap_err()).exit, Exit::Invalid);
     }
 
     #[test]
@@ -174,6 +174,9 @@ mod tests {
         });
         assert_eq!(all, providers(&[("a", "ssh", expected)]));
         let mut rented = providers(&[("gpu", "vast", json!({"identity_file": "./key"}))]);
-        assert_eq!(for_server(&mut rented, Path::new("/run")).unwrap_err().exit, Exit::Invalid);
+        assert_eq!(
+            Failure::from(for_server(&mut rented, Path::new("/run")).unwrap_err()).exit,
+            Exit::Invalid
+        );
     }
 }

@@ -39,6 +39,7 @@ use reconciler_core::{
     observed::{ClusterState, NodeRecord},
 };
 use serde::{Deserialize, Serialize};
+use tracing::debug;
 use tui_session::{
     context::Context,
     output::exit::{Exit, Failure, chain},
@@ -47,8 +48,8 @@ use tui_session::{
 
 use crate::{
     code,
+    error::{MoveError, Outcome, cannot},
     messages::Parcel,
-    wire::{Outcome, cannot},
 };
 
 /// How long the proxies of the old machine may take to stop.
@@ -97,12 +98,10 @@ pub(crate) struct Standing {
 
 impl Standing {
     pub(crate) fn of(paths: &StatePaths) -> Outcome<Self> {
-        let has_journal = paths.journal().exists() || paths.next_journal().exists();
-        let is_blank = || matches!(read_journal(paths.dir()).and_then(|it| it.shape()), Ok(None));
         let moved_to: Option<Place> = read_json(&moved_path(paths))?;
-        let owner = moved_to.as_ref().and_then(|_| read_journal(paths.dir()).ok()?.owner().ok()?);
-        let fence = owner.map(|owner| owner.fence).unwrap_or_default();
-        Ok(Self { has_run: has_journal && !is_blank(), moved_to, fence })
+        let has_run = has_journal(paths) && !is_blank(paths);
+        let fence = if moved_to.is_some() { fence_of(paths) } else { Fence::default() };
+        Ok(Self { has_run, moved_to, fence })
     }
 
     /// True if a driver may run there.
@@ -111,15 +110,38 @@ impl Standing {
     }
 }
 
+fn has_journal(paths: &StatePaths) -> bool {
+    paths.journal().exists() || paths.next_journal().exists()
+}
+
+fn is_blank(paths: &StatePaths) -> bool {
+    match read_journal(paths.dir()).and_then(|journal| journal.shape()) {
+        Ok(shape) => shape.is_none(),
+        Err(error) => {
+            debug!(%error, "a journal that cannot be read counts as a run");
+            false
+        }
+    }
+}
+
+fn fence_of(paths: &StatePaths) -> Fence {
+    match read_journal(paths.dir()).and_then(|journal| journal.owner()) {
+        Ok(owner) => owner.map(|owner| owner.fence).unwrap_or_default(),
+        Err(error) => {
+            debug!(%error, "the directory that the run has left has no fence");
+            Fence::default()
+        }
+    }
+}
+
 /// `None` if there is no file.
 pub(crate) fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Outcome<Option<T>> {
-    let read = || -> io::Result<_> {
-        let parse = |bytes: Vec<u8>| serde_json::from_slice(&bytes);
-        // The parser's message may quote a secret.
-        let damaged = |_error| io::Error::other("it is damaged");
-        if_found(fs::read(path))?.map(parse).transpose().map_err(damaged)
-    };
-    read().map_err(cannot(format!("read {}", path.display())))
+    let failed = cannot(format!("read {}", path.display()));
+    let Some(bytes) = if_found(fs::read(path)).map_err(&failed)? else { return Ok(None) };
+    match serde_json::from_slice(&bytes) {
+        Ok(value) => Ok(Some(value)),
+        Err(_may_quote_a_secret) => Err(failed(io::Error::other("it is damaged"))),
+    }
 }
 
 pub(crate) fn write_json(path: &Path, value: &impl Serialize) -> Outcome {
@@ -142,53 +164,51 @@ fn has_lease(record: &NodeRecord) -> bool {
 
 /// True if nothing was applied, or if `down` has finished. A journal that cannot be read is not.
 pub(crate) fn is_down(paths: &StatePaths) -> bool {
-    if !paths.journal().exists() && !paths.next_journal().exists() {
+    if !has_journal(paths) {
         return true;
     }
-    let found = read_journal(paths.dir()).and_then(|mut it| it.recovered_with_resources());
-    found.is_ok_and(|(journal, resources)| {
-        journal.shape.is_none_or(|row| row.shape.origin().down)
-            && !journal.records.iter().any(has_lease)
-            && resources.iter().all(|it| it.holds_data() || it.is_gone())
-    })
+    let found = read_journal(paths.dir()).and_then(|mut reader| reader.recovered_with_resources());
+    let (journal, resources) = match found {
+        Ok(found) => found,
+        Err(error) => {
+            debug!(%error, "a journal that cannot be read does not count as down");
+            return false;
+        }
+    };
+    journal.shape.is_none_or(|row| row.shape.origin().down)
+        && !journal.records.iter().any(has_lease)
+        && resources.iter().all(|resource| resource.holds_data() || resource.is_gone())
 }
 
 /// Refuses a run that has nodes or data on this machine, which another driver could not reach.
 pub(crate) fn check_may_leave(context: &Context) -> Outcome {
     context.migrate_journal()?;
-    let found = read_journal(context.paths.dir()).and_then(|mut it| it.recovered_with_resources());
-    let (journal, resources) = found.map_err(|it| Failure::new(Exit::Journal, chain(&it)))?;
+    let found =
+        read_journal(context.paths.dir()).and_then(|mut reader| reader.recovered_with_resources());
+    let (journal, resources) = found.map_err(|error| Failure::new(Exit::Journal, chain(&error)))?;
     let local = context.options(StartMode::Waiting, Duration::ZERO).machine_local();
-    let nodes =
-        journal.records.iter().filter(|it| has_lease(it) && local.contains(&it.spec.provider));
+    let nodes = journal
+        .records
+        .iter()
+        .filter(|node| has_lease(node) && local.contains(&node.spec.provider));
     let nodes: Vec<_> = nodes.map(|record| record.slot.to_string()).collect();
-    let volumes = resources.iter().filter(|it| it.holds_data() && !it.is_gone());
-    let volumes = volumes.filter(|it| it.spec.provider().is_some_and(|it| local.contains(it)));
+    if !nodes.is_empty() {
+        return Err(MoveError::LocalNodes { machine: host_name(), nodes }.into());
+    }
+
+    let volumes = resources.iter().filter(|resource| resource.holds_data() && !resource.is_gone());
+    let volumes =
+        volumes.filter(|volume| volume.spec.provider().is_some_and(|name| local.contains(name)));
     let mut data: Vec<_> = volumes.map(|record| record.id.to_string()).collect();
     for provider in &local {
         let slots = entries(&context.paths.provider(provider).join("data"));
         let used = slots.filter(|slot| entries(&slot.path()).next().is_some());
         data.extend(used.map(|slot| format!("the data of {}", slot.file_name().display())));
     }
-    let (left, hint) = match (nodes.as_slice(), data.as_slice()) {
-        ([], []) => return Ok(()),
-        ([], _) => (
-            data,
-            "save what you need, as with `levelhead volume backup NAME FILE`; then delete it with \
-             `levelhead down --volumes`, and repeat this command",
-        ),
-        _ => (
-            nodes,
-            "remove those nodes with `levelhead down`, or move them to an `ssh` provider with \
-             `levelhead migrate GROUP --to PROVIDER`; then repeat this command",
-        ),
-    };
-    let (left, machine) = (left.join(", "), host_name());
-    let text =
-        format!("the driver cannot leave {machine}, which also has {left}; nothing was changed");
-    let details =
-        vec!["To keep this run and start a second one, give that another `run`.".to_owned()];
-    Err(Failure { details, ..Failure::new(Exit::Refused, text) }.hint(hint))
+    if !data.is_empty() {
+        return Err(MoveError::LocalData { machine: host_name(), data }.into());
+    }
+    Ok(())
 }
 
 fn entries(dir: &Path) -> impl Iterator<Item = fs::DirEntry> + use<> {
@@ -197,10 +217,10 @@ fn entries(dir: &Path) -> impl Iterator<Item = fs::DirEntry> + use<> {
 
 /// Stops the driver for good, and writes the journal to the new file `backup`.
 pub(crate) async fn leave(context: &Context, to: &Place, backup: &Path) -> Outcome<Parcel> {
-    let (dir, mark) = (context.paths.dir(), moved_path(&context.paths));
+    let dir = context.paths.dir();
+    let mark = moved_path(&context.paths);
     if mark.exists() {
-        let text = "another command is moving the run; nothing was changed";
-        return Err(Failure::new(Exit::Refused, text).hint("levelhead status"));
+        return Err(MoveError::AlreadyLeaving.into());
     }
     tui_systemd::standing::retire(context).await?;
     // The journal of an earlier release can be migrated only now, and only without the mark.
@@ -208,14 +228,13 @@ pub(crate) async fn leave(context: &Context, to: &Place, backup: &Path) -> Outco
     write_json(&mark, to)?;
     if context.is_driven()? {
         remove(&mark)?;
-        let text = "another command has started a driver; nothing was moved";
-        return Err(Failure::new(Exit::Refused, text).hint("levelhead up"));
+        return Err(MoveError::DriverStarted.into());
     }
     let failed = cannot("back up the journal");
     let more = driver_documents::supplement(dir, || None).map_err(&failed)?;
     backup::make_with(dir, backup, system_clock()(), &more.writes)?;
     let live = tui_session::known_runs::KnownRun::read(dir);
-    let specs = || live.iter().flat_map(|it| code::specs(&it.shape));
+    let specs = || live.iter().flat_map(|run| code::specs(&run.shape));
     let kept = SecretValues::kept_in(&context.base_dir()).map_err(&failed)?;
     let mut keys = driver_documents::keys::files(dir).map_err(&failed)?;
     // No journal has this key. Without it, the hosts would refuse each other until all have a new one.
@@ -232,8 +251,7 @@ pub(crate) async fn leave(context: &Context, to: &Place, backup: &Path) -> Outco
 /// Makes `backup` the journal of `paths`.
 pub(crate) fn arrive(paths: &StatePaths, from: &Place, parcel: &Parcel, backup: &Path) -> Outcome {
     if Standing::of(paths)?.is_home() {
-        let text = format!("{} has a run already; nothing was moved", paths.dir().display());
-        return Err(Failure::new(Exit::Refused, text).hint("levelhead up"));
+        return Err(MoveError::Occupied(paths.dir().to_owned()).into());
     }
     let failed = cannot("take over the journal");
     write_json(&came_from_path(paths), from)?;
@@ -249,15 +267,22 @@ pub(crate) fn arrive(paths: &StatePaths, from: &Place, parcel: &Parcel, backup: 
         seen: highest_fence(&paths.providers()).map_err(&failed)?,
         now: system_clock()(),
     };
-    let restored = restore.preview().and_then(|it| restore.confirm(it.hash, &mut |_step| ()));
+    let restored =
+        restore.preview().and_then(|preview| restore.confirm(preview.hash, &mut |_step| ()));
     restored.map_err(|error| failed(io::Error::other(chain(&error))))?;
     remove(&moved_path(paths))
 }
 
 /// Stops the ingress, proxies and tunnels of a run that has arrived elsewhere, and sets its journal aside.
 pub(crate) async fn clear(paths: &StatePaths) -> Outcome {
-    let journal = read_journal(paths.dir()).and_then(|mut it| it.recovered()).ok();
-    if let Some((row, fence)) = journal.and_then(|it| Some((it.shape?, it.fence))) {
+    let journal = read_journal(paths.dir()).and_then(|mut reader| reader.recovered());
+    if let Err(error) = &journal {
+        debug!(%error, "without the old journal, its proxies and ingress cannot be stopped");
+    }
+    if let Ok(journal) = journal
+        && let Some(row) = journal.shape
+    {
+        let fence = journal.fence;
         let nothing = ClusterShape::empty(row.shape.run.clone(), row.shape.uuid);
         stop_proxies(paths, nothing, fence.next()).await;
         let member = Member { run: row.shape.uuid, name: Member::DRIVER.to_owned() };
@@ -269,11 +294,14 @@ pub(crate) async fn clear(paths: &StatePaths) -> Outcome {
     for provider in entries(&paths.providers()) {
         let dir = provider.path().join("ssh");
         let sockets = entries(&dir).map(|entry| PathBuf::from(entry.file_name()));
-        for socket in sockets.filter(|it| it.extension().is_some_and(|it| it == "tunnels")) {
+        for socket in sockets.filter(|name| name.extension().is_some_and(|kind| kind == "tunnels"))
+        {
             let mut ssh = Command::new("ssh");
             ssh.args(["-F", "/dev/null", "-O", "exit", "-S"]).arg(socket).arg("host");
-            // The connection may have ended by itself.
-            drop(ssh.current_dir(&dir).stdin(Stdio::null()).output());
+            // Its exit code does not matter: the connection may have ended by itself.
+            if let Err(error) = ssh.current_dir(&dir).stdin(Stdio::null()).output() {
+                debug!(%error, "cannot run ssh to close a tunnel");
+            }
         }
     }
     set_aside(paths).map_err(cannot("set the old journal aside"))
@@ -294,7 +322,9 @@ async fn stop_proxies(paths: &StatePaths, nothing: ClusterShape, fence: Fence) {
             }
         }
     };
-    drop(tokio::time::timeout(STOP_TIMEOUT, stopped).await);
+    if tokio::time::timeout(STOP_TIMEOUT, stopped).await.is_err() {
+        debug!(dir = %dir.display(), "a proxy of the moved run has not stopped in time");
+    }
 }
 
 /// Moves the journal into the quarantine, so that the directory counts as unused.

@@ -6,6 +6,8 @@
 //! - `checkout`: finds the run, sends the file and the code, authorises the run's key, and moves it.
 //! - `server`: answers those requests, and keeps the driver running afterwards.
 //! - `wire` and `messages`: the first session. `code` sends snapshots and images over it.
+//! - `mark`: separates the output of the second session from that of the login shell.
+//! - `error`: the failures, each with its exit code and next step.
 //! - `journal`: takes a run out of a state directory or puts it into one, on either side.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
@@ -15,8 +17,10 @@
 
 mod checkout;
 mod code;
+mod error;
 mod hosts;
 mod journal;
+mod mark;
 mod messages;
 mod server;
 mod wire;

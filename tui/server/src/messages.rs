@@ -13,7 +13,7 @@ use tui_session::visit::{Typed, Visit};
 
 use crate::journal::{Place, Standing};
 
-/// The first message. The response is a [`Greeting`].
+/// The first request. The response is a [`Greeting`].
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Hello {
     /// Levelhead's directory on the server.
@@ -23,6 +23,8 @@ pub(crate) struct Hello {
     pub(crate) build: String,
     pub(crate) person: String,
     pub(crate) typed: Typed,
+    /// The checkout's `RUST_LOG`. It is not a variable there, so that a driver does not inherit it.
+    pub(crate) log_filter: Option<String>,
     pub(crate) is_quiet: bool,
     /// True for a verb that changes no node.
     pub(crate) only_reads: bool,
@@ -62,6 +64,32 @@ pub(crate) struct NamedFile {
     pub(crate) is_executable: bool,
 }
 
+/// The response to [`Request::PutNamed`].
+#[derive(Serialize, Deserialize)]
+pub(crate) struct WantedFiles {
+    /// The positions in the request of the files that differ.
+    pub(crate) positions: Vec<usize>,
+}
+
+/// The snapshots that one side offers, or those of them that the other side wants.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Snapshots {
+    pub(crate) ids: Vec<String>,
+}
+
+/// The response to [`Request::GetArgument`].
+#[derive(Serialize, Deserialize)]
+pub(crate) enum OutputFile {
+    NotWritten,
+    Follows,
+}
+
+/// The response to [`Request::Pin`].
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Pinned {
+    pub(crate) public_key: String,
+}
+
 /// The changes that are due in the hosts' `authorized_keys`.
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct KeyChanges {
@@ -96,19 +124,19 @@ pub(crate) enum Request {
     Greet,
     /// The checkout sends snapshots.
     PutCode,
-    /// The server sends these snapshots or, without `with_files`, only their lists.
-    GetCode { ids: Vec<String>, with_files: bool },
+    /// The server sends these snapshots.
+    GetCode { ids: Vec<String> },
     /// The checkout sends this built image.
     PutImage(String),
-    /// Responds with the positions of the files that differ, which the checkout then sends.
+    /// Responds with [`WantedFiles`], which the checkout then sends.
     PutNamed(Vec<NamedFile>),
     /// The checkout sends the file of the command line that has this absolute path.
     PutArgument(PathBuf),
     /// Makes room for such a file, which the command writes.
     ExpectArgument(PathBuf),
-    /// Responds whether the command has written it, and then sends it.
+    /// Responds with [`OutputFile`].
     GetArgument(PathBuf),
-    /// Records how to reach hosts, and responds with the run's public key.
+    /// Records how to reach hosts, and responds with [`Pinned`].
     Pin { routes: Vec<Route>, replaces: bool },
     /// Checks that the run's key logs in to these hosts.
     Check(Vec<Target>),
@@ -116,7 +144,7 @@ pub(crate) enum Request {
     Upgrade,
     /// Stores what the command needs.
     Prepare(Box<Visit>),
-    /// Signals the command. There is no response.
+    /// Signals the command.
     Signal(i32),
     /// Starts or retires the driver after the command, and responds with [`Finished`].
     Finish,

@@ -1,36 +1,61 @@
-//! Messages and streams of bytes on one pair of pipes.
+//! Blocking calls on [`executor_remote::wire`], the channel that a driver has to each host too.
 //!
-//! A message is a line of JSON with a value or a failure. A stream is a series of chunks, each after
-//! its length.
+//! A call is a request, the messages and files that belong to it, and its result. Frames move only
+//! while a method here waits. Silence has no limit, since a person may suspend a command.
 
 use std::{
     fs::File,
-    io::{self, BufRead as _, BufReader, BufWriter, Read, Write},
+    io::{self, Read, Write},
+    os::fd::AsFd,
     path::Path,
+    rc::Rc,
+    sync::Arc,
 };
 
-use executor_plugin::atomic_file;
+use executor_plugin::{atomic_file, volume::create_private_dir};
+use executor_remote::wire::{
+    frame::Refusal,
+    peer::{Ends, Incoming, Peer, Receiver, Sender, parse},
+    pipes::{self, Pipes},
+    transfer::{self, TransferError},
+};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use serde_json::Value;
+use tokio::{
+    runtime::{Builder, Runtime},
+    sync::mpsc,
+};
+use tracing::debug;
 use tui_session::output::exit::{Exit, Failure};
 
-/// Precedes the output of Levelhead, since a login shell may print first.
-pub(crate) const MARK: &[u8] = b"\nlevelhead-output-begins\n";
-/// The most that a login shell may print.
-const NOISE_BYTES_MAX: u64 = 1 << 20;
-/// Well above the size of the largest shape.
-const LINE_BYTES_MAX: u64 = 256 << 20;
-const CHUNK_BYTES_MAX: usize = 1 << 16;
-/// In place of a length, these end a stream.
-const END: u32 = 0;
-const BROKEN: u32 = u32::MAX;
+use crate::{
+    error::{Outcome, ServerError, cannot},
+    mark::MARK,
+};
 
-pub(crate) type Outcome<T = ()> = Result<T, Failure>;
+/// The checkout's first byte. A server of 0.1.2 waits for a line of JSON, and exits at this one.
+const OPENING: [u8; 1] = *b"\n";
 
-/// Turns an error of this machine into a failure that says what was being done.
-pub(crate) fn cannot(what: impl std::fmt::Display) -> impl Fn(io::Error) -> Failure {
-    move |error| Failure::new(Exit::Unavailable, format!("cannot {what}: {error}"))
+/// One side of a connection. Dropping it closes the pipes.
+pub(crate) struct Wire {
+    channel: Rc<Channel>,
+    peer: Arc<Peer>,
+    incoming: mpsc::UnboundedReceiver<Ends>,
 }
 
+/// One side of a call.
+pub(crate) struct Call {
+    ends: Ends,
+    channel: Rc<Channel>,
+}
+
+struct Channel {
+    runtime: Runtime,
+    /// The other side, for messages.
+    peer_name: String,
+}
+
+/// A [`Failure`] on its way to the checkout.
 #[derive(Serialize, Deserialize)]
 struct Fault {
     exit: u8,
@@ -39,196 +64,273 @@ struct Fault {
     hint: Option<String>,
 }
 
-pub(crate) struct Wire {
-    from: BufReader<Box<dyn Read>>,
-    to: BufWriter<Box<dyn Write>>,
-    /// The other side, for messages.
-    peer: String,
+impl From<Failure> for Fault {
+    fn from(failure: Failure) -> Self {
+        let Failure { exit, message, details, hint, .. } = failure;
+        Self { exit: exit as u8, message, details, hint }
+    }
+}
+
+impl From<Fault> for Failure {
+    fn from(fault: Fault) -> Self {
+        let passed_on = [Exit::Usage, Exit::Invalid, Exit::Journal, Exit::Refused, Exit::Partial];
+        let exit = passed_on.into_iter().find(|exit| *exit as u8 == fault.exit);
+        let failure = Self::new(exit.unwrap_or(Exit::Unavailable), fault.message);
+        Self { details: fault.details, hint: fault.hint, ..failure }
+    }
+}
+
+impl Channel {
+    fn lost(&self, source: io::Error) -> Failure {
+        ServerError::ConnectionLost { peer: self.peer_name.clone(), source }.into()
+    }
+
+    fn wait<T>(&self, step: impl Future<Output = io::Result<T>>) -> Outcome<T> {
+        self.runtime.block_on(step).map_err(|error| self.lost(error))
+    }
+
+    /// The result that the server has sent.
+    fn outcome(&self, end: Result<Value, Refusal>) -> Outcome {
+        let result: io::Result<Result<(), Fault>> = match end {
+            Ok(value) => parse(value),
+            Err(Refusal::Failed(reason)) => Err(io::Error::other(reason)),
+            Err(Refusal::NeedsFiles) => Err(io::ErrorKind::InvalidData.into()),
+        };
+        result.map_err(|error| self.lost(error))?.map_err(Failure::from)
+    }
 }
 
 impl Wire {
-    pub(crate) fn new(from: impl Read + 'static, to: impl Write + 'static, peer: String) -> Self {
-        Self { from: BufReader::new(Box::new(from)), to: BufWriter::new(Box::new(to)), peer }
+    /// Opens the checkout's side.
+    pub(crate) fn connect(
+        from: impl AsFd,
+        mut to: impl AsFd + Write,
+        server: String,
+    ) -> Outcome<Self> {
+        let channel = Channel { runtime: new_runtime()?, peer_name: server.clone() };
+        to.write_all(&OPENING).map_err(|error| channel.lost(error))?;
+        match channel.runtime.block_on(pipes::connect(from, to)) {
+            Ok(pipes) => Ok(Self::start(channel, pipes)),
+            Err(source) => Err(ServerError::NoGreeting { server, source }.into()),
+        }
     }
 
-    fn lost(&self, error: &io::Error) -> Failure {
-        Failure::new(Exit::Unavailable, format!("lost the connection to {}: {error}", self.peer))
-            .hint("`levelhead status` shows the current state; the command is safe to repeat")
+    /// Opens the server's side.
+    pub(crate) fn accept(mut from: impl AsFd + Read, mut to: impl AsFd + Write) -> Outcome<Self> {
+        let channel = Channel { runtime: new_runtime()?, peer_name: "the checkout".to_owned() };
+        // A checkout of 0.1.2 would wait for this mark for ever.
+        to.write_all(MARK).and_then(|()| to.flush()).map_err(|error| channel.lost(error))?;
+        // Nothing follows this byte before the greeting, so `from` may have a buffer.
+        let mut opening = [0];
+        from.read_exact(&mut opening).map_err(|error| channel.lost(error))?;
+        if opening != OPENING {
+            return Err(ServerError::OlderCheckout.into());
+        }
+        let pipes = channel.wait(pipes::accept(from, to))?;
+        Ok(Self::start(channel, pipes))
     }
 
-    pub(crate) fn send_mark(&mut self) -> Outcome {
-        self.to.write_all(MARK).and_then(|()| self.to.flush()).map_err(|it| self.lost(&it))
+    fn start(channel: Channel, pipes: Pipes) -> Self {
+        let (peer, outbox) = Peer::new();
+        let (arrived, incoming) = mpsc::unbounded_channel();
+        let running = Arc::clone(&peer);
+        channel.runtime.spawn(async move {
+            let reason = running.run(pipes, outbox, None, |_, ends| drop(arrived.send(ends))).await;
+            debug!(%reason, "the connection has ended");
+        });
+        Self { channel: Rc::new(channel), peer, incoming }
     }
 
-    pub(crate) fn expect_mark(&mut self) -> Outcome {
-        skip_to_mark(&mut self.from).map_err(|it| self.lost(&it))
+    /// Sends `request`, runs this side's part of the call, and waits for the server's result.
+    pub(crate) fn call<T>(
+        &self,
+        request: &impl Serialize,
+        exchange: impl FnOnce(&mut Call) -> Outcome<T>,
+    ) -> Outcome<T> {
+        // The request follows as a message, because it may be larger than a frame.
+        let ends = self.peer.call(&()).map_err(|error| self.channel.lost(error))?;
+        let mut call = Call { ends, channel: Rc::clone(&self.channel) };
+        call.send(request)?;
+        let exchanged = exchange(&mut call);
+        if let Some(end) = call.ends.receiver.take_early_end() {
+            // The server's failure says why the exchange broke off.
+            self.channel.outcome(end)?;
+            return exchanged;
+        }
+        let value = exchanged?;
+        match self.channel.wait(call.ends.receiver.next())? {
+            Incoming::End(end) => self.channel.outcome(end)?,
+            Incoming::Item(..) => return Err(self.channel.lost(io::ErrorKind::InvalidData.into())),
+        }
+        Ok(value)
     }
 
-    pub(crate) fn send(&mut self, message: &impl Serialize) -> Outcome {
-        self.write(&Ok::<_, Fault>(message))
+    /// Sends the result of the last call, and waits for another. Returns `None` once the checkout
+    /// is gone.
+    pub(crate) fn next_call(&mut self) -> Option<Call> {
+        let ends = self.channel.runtime.block_on(self.incoming.recv())?;
+        Some(Call { ends, channel: Rc::clone(&self.channel) })
     }
+}
 
-    pub(crate) fn fail(&mut self, failure: Failure) -> Outcome {
-        let Failure { exit, message, details, hint, .. } = failure;
-        self.write(&Err::<(), _>(Fault { exit: exit as u8, message, details, hint }))
-    }
-
-    fn write(&mut self, message: &impl Serialize) -> Outcome {
-        let mut line = serde_json::to_vec(message)
-            .map_err(|error| Failure::internal("cannot serialize a request", &error))?;
-        line.push(b'\n');
-        self.to.write_all(&line).and_then(|()| self.to.flush()).map_err(|it| self.lost(&it))
+impl Call {
+    pub(crate) fn send(&self, message: &impl Serialize) -> Outcome {
+        self.channel.wait(transfer::send_json(&self.ends.sender, message))
     }
 
     pub(crate) fn receive<T: DeserializeOwned>(&mut self) -> Outcome<T> {
-        let mut line = Vec::new();
-        let read = (&mut self.from).take(LINE_BYTES_MAX).read_until(b'\n', &mut line);
-        read.map_err(|it| self.lost(&it))?;
-        // The parser's message may quote a secret.
-        let message: Result<T, Fault> = serde_json::from_slice(&line).map_err(|_error| {
-            let why = if line.is_empty() { "it was closed" } else { "its response is not valid" };
-            self.lost(&io::Error::other(why))
-        })?;
-        message.map_err(|Fault { exit, message, details, hint }| {
-            let known = [Exit::Usage, Exit::Invalid, Exit::Journal, Exit::Refused, Exit::Partial];
-            let exit = known.into_iter().find(|it| *it as u8 == exit).unwrap_or(Exit::Unavailable);
-            Failure { details, hint, ..Failure::new(exit, message) }
-        })
+        self.channel.wait(transfer::receive_json(&mut self.ends.receiver))
     }
 
-    /// Sends `request`, and receives its response.
-    pub(crate) fn ask<T: DeserializeOwned>(&mut self, request: &impl Serialize) -> Outcome<T> {
-        self.send(request)?;
-        self.receive()
-    }
-
-    /// Sends what `write` writes. If that fails, so does the receiver.
-    pub(crate) fn send_stream(
+    /// Runs a transfer. `action` follows "cannot" in its failure.
+    pub(crate) fn transfer(
         &mut self,
-        write: impl FnOnce(&mut dyn Write) -> io::Result<()>,
-    ) -> io::Result<()> {
-        let written = write(&mut Chunks(&mut self.to));
-        self.to.write_all(&if written.is_ok() { END } else { BROKEN }.to_be_bytes())?;
-        self.to.flush().and(written)
+        action: &str,
+        run: impl AsyncFnOnce(&Sender, &mut Receiver) -> Result<(), TransferError>,
+    ) -> Outcome {
+        let result = self.channel.runtime.block_on(run(&self.ends.sender, &mut self.ends.receiver));
+        result.map_err(io::Error::other).map_err(cannot(action))
     }
 
-    /// Passes a stream to `read`, and skips whatever that leaves.
-    pub(crate) fn receive_stream<T>(
-        &mut self,
-        read: impl FnOnce(&mut dyn Read) -> io::Result<T>,
-    ) -> io::Result<T> {
-        let mut stream = Stream { from: &mut self.from, left: Some(0) };
-        let result = read(&mut stream);
-        let rest = io::copy(&mut stream, &mut io::sink());
-        result.and_then(|value| rest.map(|_| value))
+    /// Sends the content of a file that has been read already.
+    pub(crate) fn send_content(&self, content: &[u8]) -> Outcome {
+        self.channel.wait(transfer::send(content, &self.ends.sender))
     }
 
     pub(crate) fn send_file(&mut self, path: &Path) -> Outcome {
-        let sent = self.send_stream(|to| io::copy(&mut File::open(path)?, to).map(drop));
-        sent.map_err(cannot(format!("send {}", path.display())))
+        let action = format!("send {}", path.display());
+        let path = path.to_owned();
+        let copy = move |out: &mut dyn Write| io::copy(&mut File::open(path)?, out).map(drop);
+        self.transfer(&action, async |to, _| transfer::send_from(to, copy).await)
     }
 
-    /// Writes a stream to `path`, which exists only once it is complete.
+    /// Writes a file to `path`, which exists only once it is complete.
     pub(crate) fn receive_file(&mut self, path: &Path, mode: u32) -> Outcome {
-        let received = self.receive_stream(|from| {
-            path.parent().map(executor_plugin::volume::create_private_dir).transpose()?;
-            atomic_file::replace(path, from, mode)
-        });
-        received.map_err(cannot(format!("write {}", path.display())))
+        let action = format!("write {}", path.display());
+        let path = path.to_owned();
+        let store = move |content: &mut dyn Read| {
+            if let Some(dir) = path.parent() {
+                create_private_dir(dir)?;
+            }
+            atomic_file::replace(&path, content, mode)
+        };
+        self.transfer(&action, async |_, from| transfer::receive_into(from, store).await)
     }
-}
 
-/// Reads up to the end of [`MARK`].
-pub(crate) fn skip_to_mark(from: &mut impl io::BufRead) -> io::Result<()> {
-    let (mut from, mut line) = (from.take(NOISE_BYTES_MAX), Vec::new());
-    while from.read_until(b'\n', &mut line)? > 0 {
-        if MARK.strip_prefix(b"\n") == Some(&line) {
-            return Ok(());
+    /// Ends the server's side. The result leaves with [`Wire::next_call`].
+    pub(crate) fn end(self, outcome: Outcome) {
+        let Ends { sender, mut receiver, .. } = self.ends;
+        if let Err(failure) = &outcome {
+            debug!(error = failure.message, "a request has failed");
+            // The checkout reads the result only after it has sent all that it has begun to send.
+            self.channel.runtime.spawn(async move { while receiver.next().await.is_ok() {} });
         }
-        line.clear();
-    }
-    Err(io::Error::other("Levelhead did not start there"))
-}
-
-struct Chunks<W>(W);
-
-impl<W: Write> Write for Chunks<W> {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let Some(chunk) = bytes.chunks(CHUNK_BYTES_MAX).next() else { return Ok(0) };
-        self.0.write_all(&u32::try_from(chunk.len()).map_err(io::Error::other)?.to_be_bytes())?;
-        self.0.write_all(chunk).map(|()| chunk.len())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        self.0.flush()
-    }
-}
-
-struct Stream<R> {
-    from: R,
-    /// The rest of the current chunk. `None` after the end.
-    left: Option<u64>,
-}
-
-impl<R: Read> Read for Stream<R> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        let Some(mut left) = self.left.take() else { return Ok(0) };
-        if left == 0 {
-            let mut length = [0; 4];
-            self.from.read_exact(&mut length)?;
-            left = match u32::from_be_bytes(length) {
-                END => return Ok(0),
-                BROKEN => return Err(io::Error::other("the other side could not read it")),
-                length => length.into(),
-            };
+        let result = serde_json::to_value(outcome.map_err(Fault::from)).map_err(Refusal::from);
+        if let Err(failure) = self.channel.wait(sender.end(result)) {
+            debug!(error = failure.message, "cannot send the result of a request");
         }
-        let count = (&mut self.from).take(left).read(buffer)?;
-        if count == 0 && !buffer.is_empty() {
-            return Err(io::ErrorKind::UnexpectedEof.into());
-        }
-        self.left = Some(left - count as u64);
-        Ok(count)
     }
 }
 
-/// A wire that reads what is written to the result's file.
-#[cfg(test)]
-pub(crate) fn looped() -> Wire {
-    let file = tempfile::NamedTempFile::new().unwrap();
-    Wire::new(file.reopen().unwrap(), file, "the test".to_owned())
+/// A runtime on the calling thread.
+pub(crate) fn new_runtime() -> Outcome<Runtime> {
+    Builder::new_current_thread().enable_all().build().map_err(cannot("start the runtime"))
 }
 
 #[cfg(test)]
-mod tests {
+pub(crate) mod tests {
+    use std::{fs, io::BufRead as _, os::unix::net::UnixStream, thread};
+
     use super::*;
 
-    #[test]
-    fn messages_follow_a_banner_and_a_stream_that_was_not_read() {
-        let mut wire = looped();
-        wire.to.write_all(b"Welcome!\nno newline").unwrap();
-        wire.send_mark().unwrap();
-        wire.send_stream(|to| to.write_all(&vec![7; 3 * CHUNK_BYTES_MAX + 1])).unwrap();
-        wire.fail(Failure::new(Exit::Refused, "no").hint("wait")).unwrap();
-        wire.send(&5).unwrap();
-
-        wire.expect_mark().unwrap();
-        wire.receive_stream(|from| from.read_exact(&mut [0; 9])).unwrap();
-        let failure = wire.receive::<u8>().unwrap_err();
-        assert_eq!((failure.exit, failure.hint.as_deref()), (Exit::Refused, Some("wait")));
-        assert_eq!(wire.receive::<u8>().unwrap(), 5);
-        assert_eq!(wire.receive::<u8>().unwrap_err().exit, Exit::Unavailable);
+    /// Runs `checkout` against a server that prints a banner, and gives each call to `answer`.
+    pub(crate) fn connected(
+        mut answer: impl FnMut(&str, &mut Call) -> Outcome + Send,
+        checkout: impl FnOnce(&Wire),
+    ) {
+        let (from_checkout, to_server) = io::pipe().unwrap();
+        let (from_server, mut to_checkout) = io::pipe().unwrap();
+        to_checkout.write_all(b"Welcome!\nno newline").unwrap();
+        thread::scope(|scope| {
+            scope.spawn(move || {
+                let mut wire = Wire::accept(from_checkout, to_checkout).unwrap();
+                while let Some(mut call) = wire.next_call() {
+                    let request: Outcome<String> = call.receive();
+                    let outcome = request.and_then(|request| answer(&request, &mut call));
+                    call.end(outcome);
+                }
+            });
+            checkout(&Wire::connect(from_server, to_server, "the test".to_owned()).unwrap());
+        });
     }
 
     #[test]
-    fn a_stream_that_breaks_or_is_cut_off_leaves_no_file() {
-        let (mut wire, dir) = (looped(), tempfile::tempdir().unwrap());
-        let broken = |to: &mut dyn Write| to.write_all(b"half").and(Err(io::Error::other("disk")));
-        wire.send_stream(broken).unwrap_err();
-        Chunks(&mut wire.to).write_all(b"half").unwrap();
-        wire.to.flush().unwrap();
-        for _ in 0..2 {
-            wire.receive_file(&dir.path().join("backup"), 0o600).unwrap_err();
-            assert_eq!(dir.path().read_dir().unwrap().count(), 0);
+    fn a_refusal_arrives_in_place_of_a_response_and_after_a_file_that_was_not_read() {
+        let answer = |request: &str, call: &mut Call| match request {
+            "number" => call.send(&5),
+            _ => Err(Failure::new(Exit::Refused, "no").hint("wait")),
+        };
+        connected(answer, |wire| {
+            let unread = wire.call(&"put", |call| call.send_content(&vec![7; 4 << 20]));
+            let unanswered = wire.call(&"get", Call::receive::<()>);
+            for failure in [unread.unwrap_err(), unanswered.unwrap_err()] {
+                assert_eq!((failure.exit, failure.hint.as_deref()), (Exit::Refused, Some("wait")));
+            }
+            assert_eq!(wire.call(&"number", Call::receive::<u8>).unwrap(), 5);
+        });
+    }
+
+    #[test]
+    fn a_peer_that_speaks_lines_of_json_is_refused_on_either_side() {
+        let old_server = |mut stream: &UnixStream| {
+            stream.write_all(MARK).unwrap();
+            io::BufReader::new(stream).read_line(&mut String::new()).unwrap();
+        };
+        let old_checkout = |mut stream: &UnixStream| {
+            crate::mark::skip_to_mark(&mut io::BufReader::new(stream)).unwrap();
+            stream.write_all(b"{}\n").unwrap();
+        };
+        let start = |old: fn(&UnixStream)| {
+            let (near, far) = UnixStream::pair().unwrap();
+            thread::spawn(move || old(&far));
+            near
+        };
+        let server = start(old_server);
+        let checkout = start(old_checkout);
+        for opened in
+            [Wire::connect(&server, &server, "web1".into()), Wire::accept(&checkout, &checkout)]
+        {
+            assert!(opened.err().unwrap().hint.unwrap().contains("`binary`"));
         }
+    }
+
+    #[test]
+    fn only_a_complete_transfer_leaves_a_file() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut stored = Vec::new();
+        let answer = |name: &str, call: &mut Call| {
+            call.send(&())?;
+            let received = call.receive_file(&dir.path().join(name), 0o600);
+            stored.push(received.is_ok());
+            received
+        };
+        connected(answer, |wire| {
+            let put = |name: &str, send: fn(&mut Call) -> Outcome| {
+                wire.call(&name, |call| call.receive().and_then(|()| send(call)))
+            };
+            let half = |call: &mut Call| {
+                let write = |out: &mut dyn Write| {
+                    out.write_all(b"half")?;
+                    Err(io::Error::other("disk"))
+                };
+                call.transfer("send it", async |to, _| transfer::send_from(to, write).await)
+            };
+            assert_eq!(put("broken", half).unwrap_err().message, "cannot send it: disk");
+            put("whole", |call| call.send_content(b"all")).unwrap();
+            put("cut-off", |_| Err(Failure::new(Exit::Interrupted, "gone"))).unwrap_err();
+        });
+        assert_eq!(stored, [false, true, false]);
+        assert_eq!(fs::read(dir.path().join("whole")).unwrap(), b"all");
+        assert_eq!(dir.path().read_dir().unwrap().count(), 1);
     }
 }

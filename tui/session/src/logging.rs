@@ -83,6 +83,15 @@ pub fn start(
     Ok(Guard { _files: guard })
 }
 
+/// Logs the events of this thread to stderr until the result is dropped. It is for code that runs
+/// before a state directory is open. `filter` is in the syntax of `RUST_LOG`.
+pub fn to_stderr(filter: &str) -> tracing::subscriber::DefaultGuard {
+    let filter = EnvFilter::new(filter);
+    let to_stderr = tracing_subscriber::fmt::layer().with_ansi(false).with_writer(|| EscapedStderr);
+    let subscriber = tracing_subscriber::registry().with(filter).with(to_stderr);
+    tracing::subscriber::set_default(subscriber)
+}
+
 /// The number of daily files that the appender keeps.
 pub(crate) fn files_kept(retention: &Retention) -> usize {
     // The driver applies the age itself; the appender must only not delete a file before that.

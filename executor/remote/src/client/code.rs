@@ -1,19 +1,14 @@
 //! Sends a host the code that it lacks: the files of a snapshot, or the layers of a built image.
 
-use std::{
-    collections::BTreeMap,
-    fs::File,
-    io,
-    sync::{Arc, Weak},
-};
+use std::{fs::File, io, sync::Arc};
 
-use executor_plugin::{Preparation, Stage, StageSink, permit::Permit};
-use executor_source::{Store, id_of, image::Saved, pack};
+use executor_plugin::{Preparation, StageSink, permit::Permit};
+use executor_source::{Store, id_of};
 use reconciler_core::{
     desired::NodeSpec,
     effect::{EffectFailure, FailureClass},
 };
-use tokio::{sync::Mutex, task::spawn_blocking};
+use tokio::task::spawn_blocking;
 
 use super::{
     host::{Host, RemoteProvider},
@@ -21,8 +16,9 @@ use super::{
 };
 use crate::wire::{
     calls::{Call, Stream, Supplies, not_begun},
+    code::{self, ImageUpload},
     peer::{Ends, Incoming, parse},
-    transfer,
+    transfer::TransferError,
 };
 
 type Outcome<T = ()> = Result<T, EffectFailure>;
@@ -36,7 +32,7 @@ impl RemoteProvider {
         report: &StageSink,
     ) -> Outcome {
         let host = &self.0;
-        let unreached = |it| EffectFailure { class: FailureClass::Unavailable, ..it };
+        let unreached = |failure| EffectFailure { class: FailureClass::Unavailable, ..failure };
         let session = host.session(request.run, None).await.map_err(unreached)?;
         host.claim(&session).await?;
         host.upload(&session, &request.spec, report).await?;
@@ -61,15 +57,26 @@ impl Host {
             self.send_snapshot(session, spec, id, report).await?;
         }
         let Some(image) = spec.unpushed_image() else { return Ok(()) };
-        let mut saved = None;
-        match self.send_image(session, image, &mut saved, report).await {
-            // Not every image store accepts an archive without some layers.
-            Err(refused) if refused.class == FailureClass::Workload && saved.is_some() => {
+        let store = Store::of(&self.env.state_dir);
+        let mut upload = ImageUpload::new(&store, image, report);
+        match self.send_image(session, image, &mut upload).await {
+            Err(refused) if refused.class == FailureClass::Workload && upload.may_retry() => {
                 tracing::info!(host = self.name, "sending the whole image: {}", refused.message);
-                self.send_image(session, image, &mut saved, report).await
+                self.send_image(session, image, &mut upload).await
             }
             sent => sent,
         }
+    }
+
+    async fn send_image(
+        &self,
+        session: &Session,
+        image: &str,
+        upload: &mut ImageUpload<'_>,
+    ) -> Outcome {
+        let mut ends = self.open(session, Stream::Image(image.to_owned()))?;
+        let sent = upload.send(&ends.sender, &mut ends.receiver).await;
+        self.conclude(ends, sent).await
     }
 
     fn open(&self, session: &Session, stream: Stream) -> Outcome<Ends> {
@@ -101,75 +108,37 @@ impl Host {
         let Some(mut ends) = self.offer(session, Stream::Snapshot(id.clone())).await? else {
             return Ok(());
         };
-        let (env, spec, report) = (self.env.clone(), Arc::clone(spec), Arc::clone(report));
-        let store = Store::of(&env.state_dir);
-        let listing = spawn_blocking(move || {
-            let earlier = File::open(env.state_dir.join(format!("files/{id}.tar")));
-            match earlier.ok().filter(|_| !store.has(&id)) {
-                Some(archive) => store.import(&spec, archive)?,
-                None => store.provide(&spec, &env.base_dir)?,
+        self.provide(Arc::clone(spec), id.clone()).await.map_err(invalid)?;
+        let store = Store::of(&self.env.state_dir);
+        let sent = code::send_snapshot(&ends.sender, &mut ends.receiver, &store, &id, report).await;
+        self.conclude(ends, sent).await
+    }
+
+    /// Puts the snapshot `id` of `spec` into the driver's store, unless it is there.
+    async fn provide(&self, spec: Arc<NodeSpec>, id: String) -> io::Result<()> {
+        let env = self.env.clone();
+        let provide = move || {
+            let store = Store::of(&env.state_dir);
+            // An earlier release kept `boot.files` in an archive.
+            match File::open(env.state_dir.join(format!("files/{id}.tar"))) {
+                Ok(archive) if !store.has(&id) => store.import(&spec, archive),
+                Ok(_) | Err(_) => store.provide(&spec, &env.base_dir),
             }
-            pack::write_list(&store, &id).map(|(snapshot, list)| (store, snapshot, list))
-        });
-        let (store, snapshot, list) = listing.await.map_err(invalid)?.map_err(invalid)?;
-        let unsent = |error: io::Error| self.unsent(&error);
-        transfer::send(list.as_slice(), &ends.sender).await.map_err(unsent)?;
-        let missing: Vec<usize> = receive_json(&mut ends).await.map_err(unsent)?;
-        let write = move |to: &mut dyn io::Write| {
-            let report = |done, total| report(Stage::Sending { done, total });
-            pack::write_files(&store, (&snapshot, &missing), to, report)
         };
-        transfer::send_from(&ends.sender, write).await.map_err(unsent)?.map_err(invalid)?;
-        self.ended(finish(&mut ends.receiver, |_, _| ()).await)
+        spawn_blocking(provide).await?
     }
 
-    /// Sends the layers that the host lacks or, if `saved` is from an earlier try, all of them.
-    async fn send_image(
-        &self,
-        session: &Session,
-        image: &str,
-        saved: &mut Option<Arc<Saved>>,
-        report: &StageSink,
-    ) -> Outcome {
-        let Some(mut ends) = self.offer(session, Stream::Image(image.to_owned())).await? else {
-            return Ok(());
-        };
-        let unsent = |error: io::Error| self.unsent(&error);
-        let present: Vec<Vec<String>> = receive_json(&mut ends).await.map_err(unsent)?;
-        let (archive, shared) = if let Some(archive) = saved.take() {
-            (archive, 0)
-        } else {
-            let archive = save(Store::of(&self.env.state_dir), image).await.map_err(invalid)?;
-            let shared = archive.shared_with(&present);
-            *saved = (shared > 0).then(|| Arc::clone(&archive));
-            (archive, shared)
-        };
-        let report = Arc::clone(report);
-        let write = move |to: &mut dyn io::Write| {
-            archive.write(shared, to, |done, total| report(Stage::Sending { done, total }))
-        };
-        transfer::send_from(&ends.sender, write).await.map_err(unsent)?.map_err(invalid)?;
-        self.ended(finish(&mut ends.receiver, |_, _| ()).await)
+    /// Waits for the host's result of an upload.
+    async fn conclude(&self, mut ends: Ends, sent: Result<(), TransferError>) -> Outcome {
+        if let Some(end) = ends.receiver.take_early_end() {
+            return self.ended(result_of(end));
+        }
+        match sent {
+            Ok(()) => self.ended(finish(&mut ends.receiver, |_, _| ()).await),
+            Err(TransferError::Local(error)) => Err(invalid(error)),
+            Err(TransferError::Peer(error)) => Err(self.unsent(&error)),
+        }
     }
-}
-
-async fn receive_json<T: serde::de::DeserializeOwned>(ends: &mut Ends) -> io::Result<T> {
-    let mut json = Vec::new();
-    transfer::receive(&mut ends.receiver, &mut json).await?;
-    Ok(serde_json::from_slice(&json)?)
-}
-
-/// Saves `image` once for all the hosts that are getting it at the same time.
-async fn save(store: Store, image: &str) -> io::Result<Arc<Saved>> {
-    static SAVED: Mutex<BTreeMap<String, Weak<Saved>>> = Mutex::const_new(BTreeMap::new());
-    let (mut all, name) = (SAVED.lock().await, image.to_owned());
-    all.retain(|_, saved| saved.strong_count() > 0);
-    if let Some(saved) = all.get(image).and_then(Weak::upgrade) {
-        return Ok(saved);
-    }
-    let saved = Arc::new(spawn_blocking(move || Saved::new(&store, &name)).await??);
-    all.insert(image.to_owned(), Arc::downgrade(&saved));
-    Ok(saved)
 }
 
 /// The driver does not have the code.

@@ -98,7 +98,7 @@ impl Session {
             let (mut ends, pumped) = (peer.call(&hello)?, Arc::clone(&peer));
             let task = tokio::spawn(async move {
                 let _ssh = child;
-                pumped.run((from, to), outbox, PATIENCE, |_, _| ()).await
+                pumped.run((from, to), outbox, Some(PATIENCE), |_, _| ()).await
             });
             let pump = Pump(task, Arc::clone(&peer));
             let Welcome { identity, directory, boot, held_by } =

@@ -189,10 +189,10 @@ pub enum Query {
 pub enum Stream {
     Logs(LogRequest),
     Exec(Box<ExecCall>),
-    /// Stores the snapshot with this id. If the host lacks it, it sends one item and gets the list.
-    /// It then sends the positions of the files that it lacks, and gets those.
+    /// Stores the snapshot with this id. If the host lacks it, it sends one item, and the exchange
+    /// of [`code`](super::code) follows.
     Snapshot(String),
-    /// Loads this image. If the host lacks it, it sends the layers that it has, and gets an archive.
+    /// Loads this image, with the exchange of [`code`](super::code).
     Image(String),
     /// The host sends each stage.
     Prepare(Fence, Box<executor_plugin::Preparation>),

@@ -1,6 +1,10 @@
-//! The protocol between a driver and the process on a host. Both are the same build.
+//! Calls over SSH: from a driver to a host, and from a checkout to the driver's server.
+//!
+//! Both ends are usually one build, but a provider's `binary` may name another.
 
 pub mod calls;
+pub mod code;
 pub mod frame;
 pub mod peer;
+pub mod pipes;
 pub mod transfer;

@@ -88,6 +88,8 @@ pub struct Receiver {
     peer: Arc<Peer>,
     incoming: mpsc::Receiver<Incoming>,
     cancels: bool,
+    /// The result of a call that has ended in the middle of a transfer.
+    pub(super) early_end: Option<Result<Value, Refusal>>,
 }
 
 pub(crate) fn lost() -> io::Error {
@@ -112,7 +114,7 @@ impl Peer {
     }
 
     /// Begins a call. After an error, nothing was sent.
-    pub(crate) fn call(self: &Arc<Self>, request: &impl Serialize) -> io::Result<Ends> {
+    pub fn call(self: &Arc<Self>, request: &impl Serialize) -> io::Result<Ends> {
         let call = self.next_call.fetch_add(1, Ordering::Relaxed);
         let ends = self.open(call, true)?;
         self.post(&Header::Call(call, serde_json::to_value(request)?))?;
@@ -129,11 +131,12 @@ impl Peer {
     }
 
     /// Moves frames until the channel breaks or is silent for `patience`, and returns the reason.
+    /// Without that limit it sends no pings, so the other side must have none either.
     pub async fn run(
         self: &Arc<Self>,
         (from, to): (impl AsyncRead + Unpin, impl AsyncWrite + Unpin),
         outbox: Outbox,
-        patience: Duration,
+        patience: Option<Duration>,
         on_call: impl FnMut(Value, Ends),
     ) -> io::Error {
         let ended = tokio::select! {
@@ -165,7 +168,8 @@ impl Peer {
     }
 
     /// Counts pings instead of time, so that a pause of this process is not taken for silence.
-    async fn ping(&self, patience: Duration) -> io::Result<()> {
+    async fn ping(&self, patience: Option<Duration>) -> io::Result<()> {
+        let Some(patience) = patience else { return std::future::pending().await };
         let mut ticks = tokio::time::interval(PING_INTERVAL);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
@@ -185,7 +189,7 @@ impl Peer {
         self.routes().as_mut().ok_or_else(lost)?.insert(call, route);
         Ok(Ends {
             sender: Sender { call, peer: Arc::clone(self), credit, has_streamed: Arc::default() },
-            receiver: Receiver { call, peer: Arc::clone(self), incoming, cancels },
+            receiver: Receiver { call, peer: Arc::clone(self), incoming, cancels, early_end: None },
             closed,
         })
     }
@@ -257,6 +261,11 @@ impl Sender {
 }
 
 impl Receiver {
+    /// The result of the call, if the other side has sent it in place of a part of a transfer.
+    pub const fn take_early_end(&mut self) -> Option<Result<Value, Refusal>> {
+        self.early_end.take()
+    }
+
     /// The next message. Cancel safe.
     pub async fn next(&mut self) -> io::Result<Incoming> {
         let message = self.incoming.recv().await.ok_or_else(lost)?;
@@ -299,7 +308,8 @@ mod tests {
                 ends.sender.end(Ok(request)).await
             });
         };
-        let (patience, peer) = (Duration::from_secs(10), Arc::clone(&client));
+        let patience = Some(Duration::from_secs(10));
+        let peer = Arc::clone(&client);
         let serving = tokio::spawn(async move {
             server.run(tokio::io::split(far), theirs, patience, answer).await
         });

@@ -1,7 +1,8 @@
-//! Sends the content of a file as the items of a call. An empty item ends it.
+//! Sends a file or a message of any size as the items of a call. An empty item ends it.
 
 use std::io::{self, BufWriter};
 
+use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
     sync::mpsc,
@@ -9,12 +10,27 @@ use tokio::{
 };
 
 use super::{
-    frame::Refusal,
+    frame::{Refusal, malformed},
     peer::{CHUNK, Incoming, Receiver, Sender},
 };
 
 /// The number of chunks between the connection and a thread.
-pub const QUEUED: usize = 4;
+pub(super) const QUEUED: usize = 4;
+/// Well above the size of the largest shape.
+const MESSAGE_MAX: usize = 256 << 20;
+
+#[derive(Debug, thiserror::Error)]
+pub enum TransferError {
+    /// The connection or the other side has failed.
+    #[error(transparent)]
+    Peer(#[from] io::Error),
+    /// This side could not read or store the content.
+    #[error(transparent)]
+    Local(io::Error),
+}
+
+/// The value of the last item, if the sender could not read the rest.
+const BROKEN: &str = "Broken";
 
 pub async fn send(mut from: impl AsyncRead + Unpin, to: &Sender) -> io::Result<()> {
     let mut chunk = vec![0; CHUNK];
@@ -28,50 +44,88 @@ pub async fn send(mut from: impl AsyncRead + Unpin, to: &Sender) -> io::Result<(
 }
 
 pub async fn receive(from: &mut Receiver, mut to: impl AsyncWrite + Unpin) -> io::Result<()> {
-    loop {
-        match from.next().await? {
-            Incoming::Item(_, chunk) if chunk.is_empty() => return to.flush().await,
-            Incoming::Item(_, chunk) => to.write_all(&chunk).await?,
-            Incoming::End(Err(Refusal::Failed(why))) => return Err(io::Error::other(why)),
-            Incoming::End(_) => return Err(super::frame::malformed()),
-        }
+    while let Some(chunk) = next_chunk(from).await? {
+        to.write_all(&chunk).await?;
     }
+    to.flush().await
 }
 
-/// Sends what `write` writes on a thread that may block. The outer error is that of the connection.
+/// Sends a message that may be larger than a frame.
+pub async fn send_json(to: &Sender, message: &impl Serialize) -> io::Result<()> {
+    send(serde_json::to_vec(message)?.as_slice(), to).await
+}
+
+pub async fn receive_json<T: DeserializeOwned>(from: &mut Receiver) -> io::Result<T> {
+    let mut json = Vec::new();
+    while let Some(chunk) = next_chunk(from).await? {
+        if json.len() + chunk.len() > MESSAGE_MAX {
+            return Err(malformed());
+        }
+        json.extend(chunk);
+    }
+    serde_json::from_slice(&json).map_err(|_may_quote_a_secret| malformed())
+}
+
+/// Sends what `write` writes on a thread that may block. If that fails, so does the receiver.
 pub async fn send_from(
     to: &Sender,
     write: impl FnOnce(&mut dyn io::Write) -> io::Result<()> + Send + 'static,
-) -> io::Result<io::Result<()>> {
+) -> Result<(), TransferError> {
     let (chunks, mut written) = mpsc::channel::<Vec<u8>>(QUEUED);
     let writing = spawn_blocking(move || write(&mut BufWriter::with_capacity(CHUNK, Pipe(chunks))));
     while let Some(chunk) = written.recv().await {
         to.item((), &chunk).await?;
     }
-    let result = writing.await?;
-    to.item((), &[]).await.map(|()| result)
+    let result = writing.await.unwrap_or_else(|panic| Err(panic.into()));
+    let last = if result.is_ok() { None } else { Some(BROKEN) };
+    to.item(last, &[]).await?;
+    result.map_err(TransferError::Local)
 }
 
 /// Passes the content to `to`. If its reader stops early, the rest is dropped.
-pub async fn receive_chunks(from: &mut Receiver, to: mpsc::Sender<Vec<u8>>) -> io::Result<()> {
-    loop {
-        match from.next().await? {
-            Incoming::Item(_, chunk) if chunk.is_empty() => return Ok(()),
-            Incoming::Item(_, chunk) => drop(to.send(chunk).await),
-            Incoming::End(_) => return Err(super::frame::malformed()),
-        }
+pub(super) async fn receive_chunks(
+    from: &mut Receiver,
+    to: mpsc::Sender<Vec<u8>>,
+) -> io::Result<()> {
+    while let Some(chunk) = next_chunk(from).await? {
+        drop(to.send(chunk).await);
     }
+    Ok(())
 }
 
-/// Lets `read` read the content on a thread that may block.
+/// Lets `read` read the content on a thread that may block. If the transfer breaks off, `read` gets
+/// an error, and never an early end of the file.
 pub async fn receive_into(
     from: &mut Receiver,
     read: impl FnOnce(&mut dyn io::Read) -> io::Result<()> + Send + 'static,
-) -> io::Result<()> {
-    let (chunks, received) = mpsc::channel(QUEUED);
-    let reading = spawn_blocking(move || read(&mut Drain(received, io::Cursor::default())));
-    receive_chunks(from, chunks).await?;
-    reading.await?
+) -> Result<(), TransferError> {
+    let (to_reader, chunks) = mpsc::channel(QUEUED);
+    let mut drain = Drain { chunks, current: io::Cursor::default(), is_complete: false };
+    let reading = spawn_blocking(move || read(&mut drain));
+    let received = receive_chunks(from, to_reader.clone()).await;
+    if received.is_ok() {
+        // The reader may have stopped already.
+        drop(to_reader.send(Vec::new()).await);
+    }
+    drop(to_reader);
+    let stored = reading.await.unwrap_or_else(|panic| Err(panic.into()));
+    received?;
+    stored.map_err(TransferError::Local)
+}
+
+/// Returns `None` once the content is complete.
+async fn next_chunk(from: &mut Receiver) -> io::Result<Option<Vec<u8>>> {
+    match from.next().await? {
+        Incoming::Item(value, _) if value == BROKEN => {
+            Err(io::Error::other("the other side could not read it"))
+        }
+        Incoming::Item(_, chunk) if chunk.is_empty() => Ok(None),
+        Incoming::Item(_, chunk) => Ok(Some(chunk)),
+        Incoming::End(end) => match from.early_end.insert(end) {
+            Err(Refusal::Failed(why)) => Err(io::Error::other(why.clone())),
+            Ok(_) | Err(Refusal::NeedsFiles) => Err(malformed()),
+        },
+    }
 }
 
 struct Pipe(mpsc::Sender<Vec<u8>>);
@@ -90,41 +144,54 @@ impl io::Write for Pipe {
     }
 }
 
-/// The chunks to come, and the one that is being read.
-struct Drain(mpsc::Receiver<Vec<u8>>, io::Cursor<Vec<u8>>);
+struct Drain {
+    /// An empty chunk says that the content is complete.
+    chunks: mpsc::Receiver<Vec<u8>>,
+    current: io::Cursor<Vec<u8>>,
+    is_complete: bool,
+}
 
 impl io::Read for Drain {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.1.position() == self.1.get_ref().len() as u64 {
-            self.1 = io::Cursor::new(self.0.blocking_recv().unwrap_or_default());
+        let is_used_up = self.current.position() == self.current.get_ref().len() as u64;
+        if is_used_up && !self.is_complete {
+            let chunk = self.chunks.blocking_recv().ok_or(io::ErrorKind::UnexpectedEof)?;
+            self.is_complete = chunk.is_empty();
+            self.current = io::Cursor::new(chunk);
         }
-        io::Read::read(&mut self.1, buffer)
+        io::Read::read(&mut self.current, buffer)
     }
 }
 
 #[cfg(test)]
-mod tests {
-    use std::{sync::Arc, time::Duration};
+pub(super) mod tests {
+    use std::time::Duration;
 
     use serde_json::Value;
 
     use super::*;
     use crate::wire::peer::{Ends, Peer};
 
-    /// Makes one call that `serve` answers, and receives its content.
-    async fn download(serve: impl AsyncFnOnce(&Sender)) -> io::Result<Vec<u8>> {
-        let ((near, far), patience) = (tokio::io::duplex(CHUNK), Duration::from_mins(1));
-        let ((client, ours), (server, theirs)) = (Peer::new(), Peer::new());
-        let (arrived, mut calls) = tokio::sync::mpsc::unbounded_channel::<Ends>();
-        let (mut call, peer) = (client.call(&()).unwrap(), Arc::clone(&client));
+    /// The caller's and the server's ends of one call.
+    pub(in crate::wire) async fn open_call() -> (Ends, Ends) {
+        let (near, far) = tokio::io::duplex(CHUNK);
+        let (client, ours) = Peer::new();
+        let (server, theirs) = Peer::new();
+        let (arrived, mut calls) = mpsc::unbounded_channel();
+        let call = client.call(&()).unwrap();
         tokio::spawn(
-            async move { peer.run(tokio::io::split(near), ours, patience, |_, _| ()).await },
+            async move { client.run(tokio::io::split(near), ours, None, |_, _| ()).await },
         );
         let on_call = move |_, ends| drop(arrived.send(ends));
-        tokio::spawn(
-            async move { server.run(tokio::io::split(far), theirs, patience, on_call).await },
-        );
-        let (ends, mut content) = (calls.recv().await.unwrap(), Vec::new());
+        tokio::spawn(async move { server.run(tokio::io::split(far), theirs, None, on_call).await });
+        (call, calls.recv().await.unwrap())
+    }
+
+    /// Makes one call that `serve` answers, and receives its content.
+    async fn download(serve: impl AsyncFnOnce(&Sender)) -> io::Result<Vec<u8>> {
+        let (mut call, ends) = open_call().await;
+        let mut content = Vec::new();
+        let patience = Duration::from_mins(1);
         let receiving = tokio::time::timeout(patience, receive(&mut call.receiver, &mut content));
         tokio::join!(receiving, serve(&ends.sender)).0.unwrap().map(|()| content)
     }

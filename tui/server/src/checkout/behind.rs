@@ -17,40 +17,61 @@ pub(super) fn warning(live: &ClusterShape, dir: &Path, who: &str) -> Option<Stri
         let mut steps = release.groups.iter();
         steps.any(|(name, step)| live.group(name).is_some_and(|group| group.revision == step.to))
     };
-    let mut deploys = live.origin().releases.list.iter().filter(|it| it.kind == Kind::Deploy);
+    let mut deploys =
+        live.origin().releases.list.iter().filter(|release| release.kind == Kind::Deploy);
     let last = deploys.rfind(|release| is_live(release))?;
     let Release { number, author, commit, .. } = &**last;
-    let (author, commit) = (author.to_string(), commit.as_ref().map(ToString::to_string));
+    let author = author.to_string();
+    let commit = commit.as_ref().map(ToString::to_string);
     // A release from before the driver was on a server names no machine.
     let is_own = author == who || who.rsplit_once('@').is_some_and(|(user, _)| user == author);
-    let why = doubt(commit.as_deref(), is_own, |commit| contains(dir, commit))?;
+    let why = match doubt(commit.as_deref(), is_own, |commit| contains(dir, commit))? {
+        Doubt::NoGit => "without git, it is unknown whether this folder has".to_owned(),
+        Doubt::Behind { commit } => format!("this checkout is behind: it lacks commit {commit} of"),
+        Doubt::Uncommitted => "this checkout may lack the uncommitted changes of".to_owned(),
+    };
     let author = author.strip_prefix("op:").unwrap_or(&author);
     Some(format!("warning: {why} release {number}, which {author} deployed; this plan may undo it"))
 }
 
-fn doubt(commit: Option<&str>, is_own: bool, contains: impl Fn(&str) -> bool) -> Option<String> {
+/// A reason that the checkout may lack a part of a release.
+#[derive(Debug, PartialEq, Eq)]
+enum Doubt<'a> {
+    NoGit,
+    Behind { commit: &'a str },
+    Uncommitted,
+}
+
+fn doubt(commit: Option<&str>, is_own: bool, contains: impl Fn(&str) -> bool) -> Option<Doubt<'_>> {
     let Some(commit) = commit else {
-        return (!is_own).then(|| "without git, it is unknown whether this folder has".to_owned());
+        return if is_own { None } else { Some(Doubt::NoGit) };
     };
-    let clean = commit.strip_suffix("-dirty");
-    if !contains(clean.unwrap_or(commit)) {
-        return Some(format!("this checkout is behind: it lacks commit {commit} of"));
+    let base_of_changes = commit.strip_suffix("-dirty");
+    if !contains(base_of_changes.unwrap_or(commit)) {
+        return Some(Doubt::Behind { commit });
     }
-    let has_changes_of_another = clean.is_some() && !is_own;
-    has_changes_of_another.then(|| "this checkout may lack the uncommitted changes of".to_owned())
+    if base_of_changes.is_some() && !is_own { Some(Doubt::Uncommitted) } else { None }
 }
 
 /// True if the history of the checkout has `commit`.
 fn contains(dir: &Path, commit: &str) -> bool {
+    if !commit.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return false;
+    }
     let mut git = Command::new("git");
     git.args(["merge-base", "--is-ancestor", commit, "HEAD"]).current_dir(dir).stdin(Stdio::null());
-    commit.bytes().all(|it| it.is_ascii_hexdigit())
-        && git.output().is_ok_and(|it| it.status.success())
+    match git.output() {
+        Ok(output) => output.status.success(),
+        Err(error) => {
+            tracing::debug!(%error, "cannot run git");
+            false
+        }
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::doubt;
+    use super::{Doubt, doubt};
 
     #[test]
     fn a_checkout_is_in_doubt_unless_it_has_all_of_the_last_release() {
@@ -58,14 +79,13 @@ mod tests {
             (Some("aa"), false, None),
             (Some("aa-dirty"), true, None),
             (None, true, None),
-            (Some("bb"), true, Some("is behind")),
-            (Some("bb-dirty"), false, Some("is behind")),
-            (Some("aa-dirty"), false, Some("uncommitted")),
-            (None, false, Some("without git")),
+            (Some("bb"), true, Some(Doubt::Behind { commit: "bb" })),
+            (Some("bb-dirty"), false, Some(Doubt::Behind { commit: "bb-dirty" })),
+            (Some("aa-dirty"), false, Some(Doubt::Uncommitted)),
+            (None, false, Some(Doubt::NoGit)),
         ] {
             let found = doubt(commit, is_own, |commit| commit == "aa");
-            assert_eq!(found.is_some(), expected.is_some(), "{commit:?}");
-            assert!(found.unwrap_or_default().contains(expected.unwrap_or_default()), "{commit:?}");
+            assert_eq!(found, expected, "{commit:?}");
         }
     }
 }

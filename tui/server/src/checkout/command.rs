@@ -24,11 +24,9 @@ use signal_hook::{
     consts::{SIGINT, SIGTERM},
     flag,
 };
+use tracing::debug;
 use tui_session::{
-    output::{
-        exit::{Exit, Failure},
-        print,
-    },
+    output::{exit::Exit, print},
     visit::Visit,
 };
 
@@ -37,9 +35,10 @@ use super::{
     server::{Server, VERB},
 };
 use crate::{
+    error::{InputError, Outcome, cannot},
     journal::host_name,
-    messages::Request,
-    wire::{Outcome, cannot, skip_to_mark},
+    mark::skip_to_mark,
+    messages::{OutputFile, Request},
 };
 
 const POLL_PERIOD: Duration = Duration::from_millis(5);
@@ -68,13 +67,11 @@ impl Checkout {
             let path = absolute_path(typed);
             check(typed, &path, *direction)?;
             replace(&mut words, typed.as_os_str(), &on_server(&server.greeting.files, &path));
-            if *direction == Direction::Out {
-                server.tell(&Request::ExpectArgument(path))?;
-                continue;
+            match direction {
+                Direction::In => server
+                    .call(&Request::PutArgument(path.clone()), |call| call.send_file(&path))?,
+                Direction::Out => server.tell(&Request::ExpectArgument(path))?,
             }
-            server.wire.send(&Request::PutArgument(path.clone()))?;
-            server.wire.send_file(&path)?;
-            server.wire.receive::<()>()?;
         }
         Ok(Visit {
             words,
@@ -89,17 +86,21 @@ impl Checkout {
 
     /// Runs the prepared command, fetches the files that it has written, and returns its exit code.
     pub(super) fn execute(&self, server: &mut Server) -> Outcome<u8> {
-        let is_console = matches!(self.line.kind, Kind::Console);
-        let names = PASSED.iter().chain(FOR_CONSOLE.iter().filter(|_| is_console));
-        let variables: Vec<_> =
-            names.filter_map(|name| Some(format!("{name}={}", env::var(name).ok()?))).collect();
+        let mut names = PASSED.to_vec();
+        if matches!(self.line.kind, Kind::Console) {
+            names.extend(FOR_CONSOLE);
+        }
+        let variables: Vec<_> = names
+            .iter()
+            .filter_map(|name| Some(format!("{name}={}", env::var(name).ok()?)))
+            .collect();
         let visit = server.greeting.visit.to_string_lossy().into_owned();
         let mut argv = vec!["env"];
         argv.extend(variables.iter().map(String::as_str));
         argv.extend([server.program.as_str(), VERB, "--visit", &visit]);
         // A command in the background of a shell must not touch its terminal.
         let is_in_front = rustix::termios::tcgetpgrp(io::stdin())
-            .is_ok_and(|it| it == rustix::process::getpgrp());
+            .is_ok_and(|group| group == rustix::process::getpgrp());
         let has_terminal = is_in_front && io::stdout().is_terminal() && io::stderr().is_terminal();
         let failed = cannot(format!("run the command on {}", server.target));
         let mut ssh = self.block_on(server.link.attach(&argv, has_terminal))?.map_err(&failed)?;
@@ -110,35 +111,46 @@ impl Checkout {
             // Then only this process gets a Ctrl-C, and the command's last lines still arrive.
             ssh.process_group(0);
         }
-        let (status, signal) = ssh.spawn().and_then(|it| wait(it, server)).map_err(failed)?;
-        for (typed, _) in self.line.files.iter().filter(|(_, way)| *way == Direction::Out) {
-            let path = absolute_path(typed);
-            if server.ask(&Request::GetArgument(path.clone()))? {
-                server.wire.receive_file(&path, PRIVATE)?;
+        let code = wait(ssh.spawn().map_err(&failed)?, server).map_err(failed)?;
+        for (typed, direction) in &self.line.files {
+            if *direction == Direction::Out {
+                fetch(server, &absolute_path(typed))?;
             }
         }
-        // 255 is also the code of an `ssh` that a signal has ended.
-        let code = status.code().filter(|code| *code != 255 || signal.is_none());
-        let code = code.unwrap_or(128 + signal.or(status.signal()).unwrap_or_default());
-        Ok(u8::try_from(code).unwrap_or(Exit::Internal as u8))
+        Ok(code)
     }
 }
 
-/// Refuses a file as the command itself would, before that does any work.
-fn check(typed: &Path, path: &Path, direction: Direction) -> Outcome {
-    let (verb, why, hint) = match direction {
-        Direction::In if !path.exists() || path.is_dir() => {
-            ("read", "there is no such file", "check the path")
-        }
-        Direction::Out if path.symlink_metadata().is_ok() => {
-            ("write", "it exists, and is never replaced", "name a new file")
-        }
-        Direction::Out if !path.parent().is_some_and(Path::is_dir) => {
-            ("write", "its directory does not exist", "name a new file in an existing directory")
-        }
-        Direction::In | Direction::Out => return Ok(()),
+/// Fetches a file of the command line, if the command has written it.
+fn fetch(server: &mut Server, path: &Path) -> Outcome {
+    server.call(&Request::GetArgument(path.to_owned()), |call| match call.receive()? {
+        OutputFile::Follows => call.receive_file(path, PRIVATE),
+        OutputFile::NotWritten => Ok(()),
+    })
+}
+
+/// The exit code of the command. `caught` is the last signal that this process has passed on.
+fn exit_code(ssh: ExitStatus, caught: Option<i32>) -> u8 {
+    let code = match (ssh.code(), caught) {
+        // 255 is also the code of an `ssh` that a signal has ended.
+        (Some(255) | None, Some(signal)) => 128 + signal,
+        (Some(code), _) => code,
+        (None, None) => 128 + ssh.signal().unwrap_or_default(),
     };
-    Err(Failure::new(Exit::Invalid, format!("cannot {verb} {}: {why}", typed.display())).hint(hint))
+    u8::try_from(code).unwrap_or(Exit::Internal as u8)
+}
+
+/// Refuses a file as the command itself would, before that does any work.
+fn check(typed: &Path, path: &Path, direction: Direction) -> Result<(), InputError> {
+    let typed = typed.to_owned();
+    match direction {
+        Direction::In if !path.exists() || path.is_dir() => Err(InputError::NoInputFile(typed)),
+        Direction::Out if path.symlink_metadata().is_ok() => Err(InputError::OutputExists(typed)),
+        Direction::Out if !path.parent().is_some_and(Path::is_dir) => {
+            Err(InputError::NoOutputDirectory(typed))
+        }
+        Direction::In | Direction::Out => Ok(()),
+    }
 }
 
 /// Replaces the last argument whose value is `typed`. An earlier one with that text is a name.
@@ -152,11 +164,12 @@ fn replace(words: &mut [OsString], typed: &OsStr, path: &Path) {
     }
 }
 
-/// Waits for `ssh`, and passes signals on to the command. Also returns the last of them.
-fn wait(mut ssh: Child, server: &mut Server) -> io::Result<(ExitStatus, Option<i32>)> {
-    let (caught, has_ended) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicBool::new(false)));
-    let signals = [SIGINT, SIGTERM];
-    for (number, signal) in (1..).zip(signals) {
+/// Waits for `ssh`, and passes signals on to the command. Returns its exit code.
+fn wait(mut ssh: Child, server: &mut Server) -> io::Result<u8> {
+    let caught = Arc::new(AtomicUsize::new(0));
+    let has_ended = Arc::new(AtomicBool::new(false));
+    for signal in [SIGINT, SIGTERM] {
+        let number = usize::try_from(signal).map_err(io::Error::other)?;
         flag::register_conditional_default(signal, Arc::clone(&has_ended))?;
         flag::register_usize(signal, Arc::clone(&caught), number)?;
     }
@@ -164,19 +177,25 @@ fn wait(mut ssh: Child, server: &mut Server) -> io::Result<(ExitStatus, Option<i
     let mut last = None;
     let status = loop {
         let status = ssh.try_wait()?;
-        let number = caught.swap(0, Ordering::Relaxed).checked_sub(1);
-        let signal = number.and_then(|number| signals.get(number).copied());
-        last = signal.or(last);
-        // If the connection is lost, `ssh` ends too.
-        drop(signal.map(|signal| server.wire.send(&Request::Signal(signal))));
+        if let Ok(signal @ (SIGINT | SIGTERM)) = i32::try_from(caught.swap(0, Ordering::Relaxed)) {
+            last = Some(signal);
+            // If the connection is lost, `ssh` ends too.
+            if let Err(failure) = server.tell(&Request::Signal(signal)) {
+                debug!(error = failure.message, signal, "cannot pass a signal on");
+            }
+        }
         if let Some(status) = status {
             break status;
         }
         thread::sleep(POLL_PERIOD);
     };
     has_ended.store(true, Ordering::Relaxed);
-    drop(copying.map(thread::JoinHandle::join));
-    Ok((status, last))
+    if let Some(copying) = copying
+        && let Ok(Err(error)) = copying.join()
+    {
+        debug!(%error, "cannot copy the command's output");
+    }
+    Ok(exit_code(status, last))
 }
 
 /// Prints the command's output, without that of the login shell. If nobody reads it any more, `ssh`

@@ -9,24 +9,53 @@ use std::{
 
 use driver_config::delivered::{Delivered, SecretValues};
 use driver_protocol::Edit;
+use executor_remote::wire::code::{ImageUpload, Parts};
 use executor_source::Store;
-use reconciler_core::{desired::ClusterShape, id::RevisionDigest};
-use tui_release::Intent;
-use tui_session::{
-    context::Context,
-    output::exit::{Exit, Failure},
-    visit::Visit,
+use reconciler_core::{
+    desired::{ClusterShape, NodeSpec},
+    id::RevisionDigest,
 };
+use tui_release::Intent;
+use tui_session::{context::Context, visit::Visit};
 
 use super::{behind, pem, server::Server};
 use crate::{
-    code, hosts,
-    messages::{NamedFile, Request},
-    wire::{Outcome, cannot},
+    code,
+    error::{InputError, Outcome, cannot},
+    hosts,
+    messages::{NamedFile, Request, WantedFiles},
 };
 
 /// The name of the readable copy of the file on the server.
 const COPY: &str = "cluster.toml";
+
+/// A file for the server's project directory.
+struct LocalFile {
+    /// Relative to the cluster file.
+    path: PathBuf,
+    content: Vec<u8>,
+    is_executable: bool,
+}
+
+impl LocalFile {
+    /// Reads the file that the cluster file in `base` names as `written`.
+    fn read(base: &Path, written: &Path) -> Outcome<Self> {
+        let path = within_project(written)?;
+        let failed = cannot(format!("read {}", written.display()));
+        let full = base.join(written);
+        let content = fs::read(&full).map_err(&failed)?;
+        let mode = full.metadata().map_err(failed)?.permissions().mode();
+        Ok(Self { path, content, is_executable: mode & 0o100 != 0 })
+    }
+
+    fn describe(&self) -> NamedFile {
+        NamedFile {
+            path: self.path.clone(),
+            digest: RevisionDigest::of(&self.content).to_string(),
+            is_executable: self.is_executable,
+        }
+    }
+}
 
 /// Adds the file of `context` to `visit`. With `intent`, its release goes too.
 pub(super) fn send(
@@ -51,14 +80,15 @@ pub(super) fn send(
     visit.secrets = SecretValues::read(references, &context.base_dir());
     visit.file = Some(file);
     let Some(intent) = intent else { return Ok(()) };
-    let release = send_release(context, server, intent)?;
-    visit.release = release.map(|shape| pem::moved(&shape, &base, &project).0);
+    if let Some(release) = send_release(context, server, intent)? {
+        let (release, _paths) = pem::moved(&release, &base, &project);
+        visit.release = Some(release);
+    }
     let also = if named.is_empty() { String::new() } else { format!(", with copies of {named}") };
     visit.notes.push(format!("note: the driver runs on {}{also}", server.target));
-    let live = context.config.applied();
-    visit
-        .notes
-        .extend(live.and_then(|live| behind::warning(live, &context.base_dir(), &visit.who)));
+    if let Some(live) = context.config.applied() {
+        visit.notes.extend(behind::warning(live, &context.base_dir(), &visit.who));
+    }
     Ok(())
 }
 
@@ -68,48 +98,38 @@ fn send_named(
     paths: &BTreeSet<PathBuf>,
     server: &mut Server,
 ) -> Outcome<String> {
-    let source = context.config.source.as_ref();
-    let text =
-        source.map(|it| driver_config::render(it, &context.config.inputs, &context.catalogue));
-    let text = text.transpose()?.unwrap_or_default();
+    let text = match &context.config.source {
+        Some(source) => driver_config::render(source, &context.config.inputs, &context.catalogue)?,
+        None => String::new(),
+    };
     let text = format!("# A copy for reading. The driver uses what `levelhead up` sends.\n{text}");
-    let mut files = vec![(PathBuf::from(COPY), text.into_bytes(), false)];
+    let mut files =
+        vec![LocalFile { path: COPY.into(), content: text.into_bytes(), is_executable: false }];
     for written in paths {
-        let (path, full) = (within_project(written)?, context.base_dir().join(written));
-        let read = fs::read(&full).and_then(|bytes| Ok((bytes, full.metadata()?)));
-        let (bytes, facts) = read.map_err(cannot(format!("read {}", written.display())))?;
-        if files.iter().all(|(known, ..)| *known != path) {
-            files.push((path, bytes, facts.permissions().mode() & 0o100 != 0));
+        let file = LocalFile::read(&context.base_dir(), written)?;
+        if files.iter().all(|known| known.path != file.path) {
+            files.push(file);
         }
     }
-    let describe = |(path, bytes, is_executable): &(PathBuf, Vec<u8>, bool)| NamedFile {
-        path: path.clone(),
-        digest: RevisionDigest::of(bytes).to_string(),
-        is_executable: *is_executable,
-    };
-    let wanted: Vec<usize> =
-        server.ask(&Request::PutNamed(files.iter().map(describe).collect()))?;
-    for (path, bytes, _) in wanted.into_iter().filter_map(|position| files.get(position)) {
-        let sent = server.wire.send_stream(|to| to.write_all(bytes));
-        sent.map_err(cannot(format!("send {}", path.display())))?;
-        server.wire.receive::<()>()?;
-    }
-    let names = files.iter().skip(1).map(|(path, ..)| path.display().to_string());
+    server.call(&Request::PutNamed(files.iter().map(LocalFile::describe).collect()), |call| {
+        let WantedFiles { positions } = call.receive()?;
+        for file in positions.into_iter().filter_map(|position| files.get(position)) {
+            call.send_content(&file.content)?;
+        }
+        Ok(())
+    })?;
+    let names = files.iter().skip(1).map(|file| file.path.display().to_string());
     Ok(names.collect::<Vec<_>>().join(", "))
 }
 
 /// The relative path `written` in its normal form.
-fn within_project(written: &Path) -> Outcome<PathBuf> {
-    let path: PathBuf = written.components().filter(|it| *it != Component::CurDir).collect();
+fn within_project(written: &Path) -> Result<PathBuf, InputError> {
+    let path: PathBuf = written.components().filter(|part| *part != Component::CurDir).collect();
     if !path.starts_with("~") && path.components().all(|part| matches!(part, Component::Normal(_)))
     {
         return Ok(path);
     }
-    let written = written.display();
-    let text =
-        format!("cannot send {written} to the driver's server: it is outside the file's folder");
-    let hint = "name a link to it in that folder, or an absolute path on the server";
-    Err(Failure::new(Exit::Invalid, text).hint(hint))
+    Err(InputError::OutsideProject(written.to_owned()))
 }
 
 /// Takes the snapshots, builds the images and sends them. Returns the shape that names them.
@@ -124,8 +144,8 @@ fn send_release(
     let mut ids = code::snapshots(groups.map(|group| &*group.spec));
     ids.retain(|id| !store.read(id).is_ok_and(|list| list.is_some()));
     if !ids.is_empty() {
-        server.wire.send(&Request::GetCode { ids, with_files: false })?;
-        code::receive(&mut server.wire, &store)?;
+        server
+            .call(&Request::GetCode { ids }, |call| code::receive(call, &store, Parts::ListOnly))?;
     }
     let Edit::File { shape, .. } = tui_release::file_edit(context, intent)? else {
         return Ok(None);
@@ -133,25 +153,41 @@ fn send_release(
     let deploys = matches!(intent, Intent::Deploy { .. });
     let ids = code::snapshots(shape.groups().map(|group| &*group.spec));
     if deploys && !ids.is_empty() {
-        server.wire.send(&Request::PutCode)?;
-        code::send(&mut server.wire, &store, &ids, true)?;
+        server.call(&Request::PutCode, |call| code::send(call, &store, &ids))?;
     }
-    let needs_image = |group: &&std::sync::Arc<reconciler_core::desired::RunNodeGroupSpec>| {
-        match context.loaded.providers.get(&group.spec.provider).filter(|it| it.kind == "docker") {
-            // The image was built on the engine that the option names.
-            Some(docker) => !docker.options.contains_key("host"),
-            None => deploys,
-        }
+    let needs_image = |spec: &&NodeSpec| match context.loaded.providers.get(&spec.provider) {
+        // With the option `host`, the image was built on the engine that runs it.
+        Some(provider) if provider.kind == "docker" => !provider.options.contains_key("host"),
+        Some(_) | None => deploys,
     };
-    let images = shape.groups().filter(needs_image).filter_map(|it| it.spec.unpushed_image());
-    for image in images.collect::<BTreeSet<_>>() {
-        server.wire.send(&Request::PutImage(image.to_owned()))?;
-        code::send_image(&mut server.wire, &store, image)?;
+    let specs = shape.groups().map(|group| &*group.spec).filter(needs_image);
+    let images: BTreeSet<_> = specs.filter_map(NodeSpec::unpushed_image).collect();
+    for image in images {
+        send_image(server, &store, image)?;
     }
     let mut origin = shape.origin().clone();
     // The server finds a run by its name.
     origin.found_by_path = false;
     Ok(Some(shape.with_origin(origin)))
+}
+
+fn send_image(server: &mut Server, store: &Store, image: &str) -> Outcome {
+    let request = Request::PutImage(image.to_owned());
+    let action = format!("send the image {image}");
+    let mut send = |upload: &mut ImageUpload<'_>| {
+        server.call(&request, |call| {
+            call.transfer(&action, async |to, from| upload.send(to, from).await)
+        })
+    };
+    let report = code::progress("the image");
+    let mut upload = ImageUpload::new(store, image, &report);
+    match send(&mut upload) {
+        Err(refused) if upload.may_retry() => {
+            tracing::debug!(error = refused.message, image, "sending the whole image");
+            send(&mut upload)
+        }
+        sent => sent,
+    }
 }
 
 #[cfg(test)]

@@ -9,31 +9,26 @@ use checkpoint::local::paths::StatePaths;
 use driver_config::{ProviderRegistry, absolute_path, driver_host};
 use executor_plugin::{ProviderEnv, ProviderOptions, secret::Secrets};
 use executor_remote::link::{Link, SshOptions, Target};
-use reconciler_core::{
-    desired::ClusterShape,
-    id::{RunName, Uuid},
-};
+use reconciler_core::id::{RunName, Uuid};
 use tokio::runtime::Runtime;
+use tracing::debug;
 use tui_release::Intent;
 use tui_session::{
     args::{global::Global, inputs::ResetFlags},
     config_file::{ConfigFile, Purpose},
     context::Context,
-    output::{
-        exit::{Exit, Failure},
-        print,
-    },
+    logging,
+    output::print,
     visit::{Visit, moved_path},
 };
 
-use tui_text::command_hint::quoted;
-
 use super::{CommandLine, Deploy, Kind, delivery, keys::Fleet, locate::Location, server::Server};
 use crate::{
+    error::{MoveError, Outcome, RunError},
     hosts::{self, Providers},
     journal::{Standing, came_from_path, write_json},
     messages::Request,
-    wire::{Outcome, cannot},
+    wire::new_runtime,
 };
 
 /// A command whose run is on a server, or is to get there.
@@ -65,6 +60,11 @@ pub enum Forwarded {
     Live(Box<Context>),
 }
 
+/// The level at which both sides log to stderr, if the person has asked for that.
+pub(super) fn log_filter() -> Option<String> {
+    std::env::var("RUST_LOG").ok()
+}
+
 impl Checkout {
     /// Returns `None` for a run that has nothing to do with a server.
     pub fn find(
@@ -79,7 +79,8 @@ impl Checkout {
         let reset =
             if let Kind::Deploy { reset, .. } = line.kind { reset } else { ResetFlags::default() };
         let config = ConfigFile::locate(global, file, Purpose::Apply(reset));
-        let (source, (run, uuid)) = (config.source.as_ref()?, config.identity.clone()?);
+        let source = config.source.as_ref()?;
+        let (run, uuid) = config.identity.clone()?;
         let paths = match &global.state_dir {
             Some(dir) => StatePaths::new(absolute_path(dir)),
             None => StatePaths::of_run(&run, uuid).ok()?,
@@ -93,7 +94,10 @@ impl Checkout {
             return None;
         }
         let found = driver_host::whereabouts(source, &config.inputs, catalogue);
-        (has_mark || found.host.is_some()).then(|| Self {
+        if !has_mark && found.host.is_none() {
+            return None;
+        }
+        Some(Self {
             global: global.clone(),
             catalogue: catalogue.clone(),
             file: file.to_owned(),
@@ -111,29 +115,25 @@ impl Checkout {
         if let Some(runtime) = self.runtime.get() {
             return Ok(runtime.block_on(future));
         }
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let runtime = runtime.map_err(cannot("start the runtime"))?;
+        let runtime = new_runtime()?;
         Ok(self.runtime.get_or_init(|| runtime).block_on(future))
     }
 
     /// A link with the person's own login.
     pub(super) fn link(&self, target: Target, options: &ProviderOptions) -> Link {
         let base_dir = absolute_path(&self.file).parent().map(Path::to_owned).unwrap_or_default();
-        let (state_dir, secrets) = (self.paths.dir().to_owned(), Secrets::default());
+        let state_dir = self.paths.dir().to_owned();
+        let secrets = Secrets::default();
         Link::new(target, &SshOptions::of(options), &ProviderEnv { state_dir, base_dir, secrets })
     }
 
     /// Runs the command where the run is.
     pub fn forward(&self) -> Outcome<Forwarded> {
+        let _log = log_filter().as_deref().map(logging::to_stderr);
         let is_here = Standing::of(&self.paths)?.is_home();
         match (&self.line.kind, &self.host) {
             (Kind::Driver, _) if is_here => return Ok(Forwarded::Local),
-            (Kind::Driver, _) => {
-                let text = "the driver of this run belongs on the server of `[driver] host`";
-                let hint =
-                    "`levelhead up -d` starts the run there, and `levelhead driver -d` its driver";
-                return Err(Failure::new(Exit::Refused, text).hint(hint));
-            }
+            (Kind::Driver, _) => return Err(RunError::LocalDriver.into()),
             (Kind::Restore, Some(host)) if !is_here => {
                 let mut server = self.connect(&self.providers, host)?;
                 // A server that the run has left must not get it back by accident.
@@ -152,12 +152,13 @@ impl Checkout {
             found => found?,
         };
         if is_here && let Some(Location::On(server)) = &found {
-            let (dir, target) = (self.paths.dir().display(), &server.target);
+            let dir = self.paths.dir().display();
+            let target = &server.target;
             print::note(format!("warning: using the run on {target}, and not the one in {dir}"));
         }
         match (&self.line.kind, found, &self.host) {
             (Kind::Deploy { how, reset, message }, found, _) => {
-                self.deploy(found, (*how, *reset), message.as_deref())
+                self.deploy(found, *how, *reset, message.as_deref())
             }
             (_, Some(Location::On(mut server)), _) => self.run_on(&mut server),
             (Kind::Providers, None, Some(host)) => {
@@ -171,28 +172,27 @@ impl Checkout {
     fn open(&self, server: &Server, purpose: Purpose) -> Outcome<Context> {
         let live = server.greeting.live.clone();
         let uuid = self.uuid_on(server)?;
-        self.open_as(uuid, live, purpose)
-    }
-
-    fn open_as(
-        &self,
-        uuid: Uuid,
-        live: Option<ClusterShape>,
-        purpose: Purpose,
-    ) -> Outcome<Context> {
         let global = Global { state_dir: Some(self.paths.dir().to_owned()), ..self.global.clone() };
         let config = ConfigFile::of_server(&global, (&self.file, purpose), (uuid, live));
         Context::with_config(&global, &self.catalogue, &self.file, config)
     }
 
+    /// Like [`Self::open`], for the verbs that work with an invalid file too.
+    fn open_if_valid(&self, server: &Server) -> Option<Context> {
+        match self.open(server, Purpose::Manage) {
+            Ok(context) => Some(context),
+            Err(failure) => {
+                debug!(error = failure.message, "going on without the checkout's file");
+                None
+            }
+        }
+    }
+
     fn uuid_on(&self, server: &Server) -> Outcome<Uuid> {
         match (self.declared, server.greeting.live.as_ref().map(|live| live.uuid)) {
             (Some(declared), Some(found)) if declared != found => {
-                let (target, run) = (&server.target, &self.run);
-                let text = format!("{target} has another run named `{run}`; nothing was changed");
-                let hint =
-                    format!("choose another `run`, or set `uuid = \"{found}\"` to use that one");
-                Err(Failure::new(Exit::Refused, text).hint(hint))
+                let server = server.target.clone();
+                Err(RunError::NameTaken { server, run: self.run.clone(), uuid: found }.into())
             }
             (declared, found) => Ok(declared.or(found).unwrap_or(server.greeting.new_uuid)),
         }
@@ -200,7 +200,8 @@ impl Checkout {
 
     /// Runs a command that neither plans nor applies the file.
     fn run_on(&self, server: &mut Server) -> Outcome<Forwarded> {
-        let (kind, uuid) = (&self.line.kind, self.uuid_on(server)?);
+        let kind = &self.line.kind;
+        let uuid = self.uuid_on(server)?;
         if matches!(kind, Kind::Export) {
             return Ok(Forwarded::Live(Box::new(self.open(server, Purpose::Manage)?)));
         }
@@ -217,13 +218,13 @@ impl Checkout {
         let reaches_hosts = matches!(kind, Kind::Console | Kind::Other);
         let locked_out =
             if reaches_hosts { server.greeting.locked_out.clone() } else { Vec::new() };
-        // These verbs work with an invalid file too.
         let is_needed = matches!(kind, Kind::Status) || reaches_hosts;
-        let context = is_needed.then(|| self.open(server, Purpose::Manage).ok()).flatten();
+        let context = if is_needed { self.open_if_valid(server) } else { None };
         if matches!(kind, Kind::Status) {
             visit.undeployed = context.as_ref().map(tui_release::undeployed).unwrap_or_default();
         }
-        let providers = context.as_ref().map_or(&self.providers, |it| &it.loaded.providers);
+        let providers =
+            context.as_ref().map_or(&self.providers, |context| &context.loaded.providers);
         let fleet = Fleet { checkout: self, providers, uuid };
         self.conclude(server, &fleet, |server| {
             server.tell(&Request::Prepare(Box::new(visit)))?;
@@ -242,7 +243,7 @@ impl Checkout {
     ) -> Outcome {
         delivery::send(context, server, &mut visit, intent)?;
         server.tell(&Request::Prepare(Box::new(visit)))?;
-        let targets: Vec<_> = hosts::all(fleet.providers).into_iter().map(|it| it.target).collect();
+        let targets = hosts::targets(fleet.providers);
         fleet.authorise(server, &targets, !matches!(intent, Some(Intent::Plan)))
     }
 
@@ -255,6 +256,9 @@ impl Checkout {
     ) -> Outcome<Forwarded> {
         let outcome = visit(server);
         let finished = fleet.finish(server);
+        if let Err(failure) = &finished {
+            debug!(error = failure.message, "cannot end the visit in order");
+        }
         let code = outcome?;
         let local = Standing::of(&self.paths)?;
         let is_there = finished? && !local.is_home();
@@ -272,7 +276,8 @@ impl Checkout {
     fn deploy(
         &self,
         found: Option<Location>,
-        (how, reset): (Deploy, ResetFlags),
+        how: Deploy,
+        reset: ResetFlags,
         message: Option<&str>,
     ) -> Outcome<Forwarded> {
         if found.is_none() {
@@ -291,19 +296,17 @@ impl Checkout {
                 Context::open_for(&self.global, &self.catalogue, &self.file, purpose)?
             }
         };
-        let (providers, uuid) = (&context.loaded.providers, context.loaded.shape.uuid);
+        let providers = &context.loaded.providers;
+        let uuid = context.loaded.shape.uuid;
         let fleet = Fleet { checkout: self, providers, uuid };
         let intent = if how == Deploy::Plan { Intent::Plan } else { Intent::Deploy { message } };
         let was_moving = moved_path(&self.paths).exists() || came_from_path(&self.paths).exists();
         match (self.destination(&context, &from)?, how) {
             (Some(to), Deploy::Ask { is_confirmed }) => {
-                return self.move_and_deploy(&context, (from, to), (is_confirmed, intent), &fleet);
+                return self.move_and_deploy(&context, from, to, is_confirmed, intent, &fleet);
             }
             (Some(to), Deploy::Plan) => print::note(self.describe_move(&from, &to)),
-            (Some(_), Deploy::Reviewed) => {
-                let text = "a saved plan cannot move the driver; nothing was changed";
-                return Err(Failure::new(Exit::Refused, text).hint("levelhead up"));
-            }
+            (Some(_), Deploy::Reviewed) => return Err(MoveError::SavedPlan.into()),
             (None, Deploy::Plan) => {}
             (None, Deploy::Ask { .. } | Deploy::Reviewed) => self.stay(&mut from)?,
         }
@@ -311,7 +314,8 @@ impl Checkout {
             if how == Deploy::Plan || !was_moving {
                 return Ok(Forwarded::Local);
             }
-            return self.finish_move_here(&fleet).map(|()| Forwarded::Arrived);
+            self.finish_move_here(&fleet)?;
+            return Ok(Forwarded::Arrived);
         };
         let visit = self.visit(server)?;
         self.conclude(server, &fleet, |server| {
@@ -327,80 +331,73 @@ impl Checkout {
     /// A new journal would not know the nodes that may still run.
     fn refuse_if_lost(&self) -> Outcome {
         let Some(place) = Standing::of(&self.paths)?.moved_to else { return Ok(()) };
-        let mark = quoted(&moved_path(&self.paths));
-        let text =
-            format!("{place} had the run, but has no journal of it now; nothing was changed");
-        Err(Failure::new(Exit::Journal, text).hint(format!(
-            "continue it with `levelhead journal restore BACKUP`, or begin a new run after `rm {mark}`"
-        )))
+        Err(RunError::JournalLost { place, mark: moved_path(&self.paths) }.into())
     }
 
     /// The place that the file names, unless that is `from`.
     fn destination(&self, context: &Context, from: &Location) -> Outcome<Option<Location>> {
         let providers = &context.loaded.providers;
-        let to =
-            match (context.config.resolved.as_ref().and_then(|it| it.driver.host.as_ref()), from) {
-                (None, _) => Location::Here,
-                (Some(host), Location::On(server)) if server.is_named(providers, host)? => {
-                    return Ok(None);
-                }
-                (Some(host), _) => Location::On(Box::new(self.connect(providers, host)?)),
-            };
+        let host = context.config.resolved.as_ref().and_then(|file| file.driver.host.as_ref());
+        let to = match (host, from) {
+            (None, _) => Location::Here,
+            (Some(host), Location::On(server)) if server.is_named(providers, host)? => {
+                return Ok(None);
+            }
+            (Some(host), _) => Location::On(Box::new(self.connect(providers, host)?)),
+        };
         Ok((to.id(self) != from.id(self)).then_some(to))
     }
 
     fn move_and_deploy(
         &self,
         context: &Context,
-        (mut from, mut to): (Location, Location),
-        (is_confirmed, intent): (bool, Intent<'_>),
+        mut from: Location,
+        mut to: Location,
+        is_confirmed: bool,
+        intent: Intent<'_>,
         fleet: &Fleet<'_>,
     ) -> Outcome<Forwarded> {
         if to.standing(self)?.is_home() {
-            let (from, to) = (from.place(self), to.place(self));
-            let text = format!(
-                "both {from} and {to} have a run named `{}`; nothing was changed",
-                self.run
-            );
-            return Err(
-                Failure::new(Exit::Refused, text).hint("undo the change of `[driver] host`")
-            );
+            let from = from.place(self);
+            let to = to.place(self);
+            return Err(MoveError::BothHaveRun { from, to, run: self.run.clone() }.into());
         }
         if matches!(to, Location::Here) && self.declared.is_none() {
-            let text =
-                "the file needs the run's `uuid` to bring it to this machine; nothing was changed";
-            let hint = format!(
-                "put `uuid = \"{}\"` at the top of the file, run `levelhead up` with `[driver] host`, and then remove that again",
-                fleet.uuid
-            );
-            return Err(Failure::new(Exit::Refused, text).hint(hint));
+            return Err(MoveError::NeedsUuid { uuid: fleet.uuid }.into());
         }
         self.confirm_move(&mut from, &to, is_confirmed)?;
-        let mut prepared = Ok(());
-        if let Location::On(server) = &mut to {
-            prepared = self
-                .visit(server)
-                .and_then(|it| Self::prepare(context, server, it, Some(intent), fleet));
-        }
-        let moved = prepared.and_then(|()| {
-            self.transfer(&mut from, &mut to).map_err(|mut failure| {
-                let state = "The nodes keep running, but the run may have no driver until `levelhead up` \
-                             has finished the move, or cancelled it after you undo the edit.";
-                failure.details.push(state.to_owned());
-                failure
-            })
-        });
+        let moved = self.prepare_and_transfer(context, &mut from, &mut to, intent, fleet);
+        drop(from);
         let Location::On(server) = &mut to else {
             moved?;
-            drop(from);
             self.finish_move_here(fleet)?;
             return Ok(Forwarded::Arrived);
         };
-        drop(from);
+        // The visit must be concluded after a failure too, so that the server loses its key.
         self.conclude(server, fleet, |server| {
             moved?;
             self.finish_move(server, fleet)?;
             self.execute(server)
+        })
+    }
+
+    fn prepare_and_transfer(
+        &self,
+        context: &Context,
+        from: &mut Location,
+        to: &mut Location,
+        intent: Intent<'_>,
+        fleet: &Fleet<'_>,
+    ) -> Outcome {
+        if let Location::On(server) = to {
+            let visit = self.visit(server)?;
+            Self::prepare(context, server, visit, Some(intent), fleet)?;
+        }
+        self.transfer(from, to).map_err(|mut failure| {
+            let state = "The nodes keep running, but the run may have no driver until `levelhead \
+                         up` has finished the move, or cancelled it after you undo the edit.";
+            failure.details.push(state.to_owned());
+            failure
         })
     }
 }

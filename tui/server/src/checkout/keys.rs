@@ -10,9 +10,9 @@ use tui_session::output::print;
 
 use super::{Checkout, server::Server};
 use crate::{
+    error::Outcome,
     hosts::{self, Providers},
-    messages::{Finished, KeyChanges, Request},
-    wire::Outcome,
+    messages::{Finished, KeyChanges, Pinned, Request},
 };
 
 /// Appends the line `$1` unless it is there. A script is one line, for the sake of csh.
@@ -67,8 +67,8 @@ impl Fleet<'_> {
             link.route().await
         })?;
         let (reached, routes): (Vec<_>, Vec<_>) = found.into_iter().unzip();
-        let key: String = server.ask(&Request::Pin { routes, replaces })?;
-        let line = format!("{RESTRICTIONS} {key} {}", comment(self.uuid));
+        let Pinned { public_key } = server.ask(&Request::Pin { routes, replaces })?;
+        let line = format!("{RESTRICTIONS} {public_key} {}", comment(self.uuid));
         let add = |link: Link| {
             let line = line.clone();
             async move { link.script(ADD, &[&line]).await }
@@ -93,12 +93,13 @@ impl Fleet<'_> {
         self.remove(server.options(), &changes.revoke, revoked)?;
         let swept = self.remove(server.options(), &changes.sweep, Keys::Except(&public_key))?;
         let done = KeyChanges { sweep: swept, ..changes };
-        server.tell(&Request::Changed(done)).map(|()| has_run)
+        server.tell(&Request::Changed(done))?;
+        Ok(has_run)
     }
 
     /// Removes the keys of all servers, for a run that has come to this machine.
     pub(super) fn revoke_all(&self) -> Outcome {
-        let targets: Vec<_> = hosts::all(self.providers).into_iter().map(|it| it.target).collect();
+        let targets = hosts::targets(self.providers);
         self.remove(&ProviderOptions::new(), &targets, Keys::All).map(drop)
     }
 
@@ -115,12 +116,14 @@ impl Fleet<'_> {
             Keys::All => ("no such key", "0"),
         };
         let run = |link: Link| {
-            let (comment, key) = (comment(self.uuid), key.to_owned());
+            let comment = comment(self.uuid);
+            let key = key.to_owned();
             async move { link.script(REMOVE, &[&comment, &key, has_it]).await }
         };
         let warning =
             format!("a line `{}` may stay in a host's authorized_keys", comment(self.uuid));
-        Ok(self.each(fallback, targets, &warning, run)?.into_iter().map(|(it, _)| it).collect())
+        let done = self.each(fallback, targets, &warning, run)?;
+        Ok(done.into_iter().map(|(target, _output)| target).collect())
     }
 
     /// Calls all `targets` at once, and warns about those that fail. Without any provider, the
@@ -142,12 +145,15 @@ impl Fleet<'_> {
             }
             calls.join_all().await
         })?;
-        results.sort_by(|one, other| one.0.cmp(&other.0));
-        let warn = |error: &io::Error| print::note(format!("warning: {warning} ({error})"));
-        let done = results
-            .into_iter()
-            .filter_map(|(it, result)| Some((it, result.inspect_err(warn).ok()?)));
-        Ok(done.collect())
+        results.sort_by(|(one, _), (other, _)| one.cmp(other));
+        let mut done = Vec::new();
+        for (target, result) in results {
+            match result {
+                Ok(value) => done.push((target, value)),
+                Err(error) => print::note(format!("warning: {warning} ({error})")),
+            }
+        }
+        Ok(done)
     }
 }
 
@@ -167,7 +173,8 @@ mod tests {
             !done.unwrap().stdout.is_empty()
         };
         run(REMOVE, &["run", "ed NEW", "1"]);
-        let (file, link) = (home.path().join("keys"), home.path().join(".ssh/authorized_keys"));
+        let file = home.path().join("keys");
+        let link = home.path().join(".ssh/authorized_keys");
         fs::create_dir(home.path().join(".ssh")).unwrap();
         symlink(&file, &link).unwrap();
         fs::write(&file, "x ed OLD run\nx ed NEW other-run\n\ned MINE ada").unwrap();

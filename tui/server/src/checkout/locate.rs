@@ -3,19 +3,16 @@
 //! That is usually the server which the file names. Otherwise the marks of earlier moves lead to
 //! it, or one of the providers' hosts has it.
 
-use executor_plugin::ProviderOptions;
-use executor_remote::link::Target;
-use tui_session::{
-    output::exit::{Exit, Failure},
-    visit::moved_path,
-};
+use executor_remote::link::Link;
+use tracing::debug;
+use tui_session::visit::moved_path;
 
 use super::{Checkout, Deploy, Kind, server::Server};
 use crate::{
-    hosts::{self, Providers},
+    error::{Outcome, RunError},
+    hosts::{self, Host, Providers},
     journal::{self, Place, Standing},
     messages::Request,
-    wire::Outcome,
 };
 
 /// Prints a line if the directory `$1` has a journal of the run `$2`, or a mark.
@@ -61,10 +58,11 @@ impl Checkout {
         let target = hosts::named(providers, host)?;
         let options = hosts::options_for(providers, &target).unwrap_or_default();
         Server::connect(self, target, options).map_err(|mut failure| {
-            let near = hosts::similar(providers, host);
-            failure.details.extend(near.map(|name| {
-                format!("No provider has this host; did you mean `host = \"{name}\"`?")
-            }));
+            if let Some(name) = hosts::similar(providers, host) {
+                let advice =
+                    format!("No provider has this host; did you mean `host = \"{name}\"`?");
+                failure.details.push(advice);
+            }
             failure
         })
     }
@@ -75,15 +73,14 @@ impl Checkout {
             Place::Server { target, options: last } => {
                 let mut options =
                     hosts::options_for(&self.providers, target).unwrap_or(last.clone());
-                options
-                    .extend(last.get_key_value("remote_dir").map(|(a, b)| (a.clone(), b.clone())));
+                if let Some(dir) = last.get("remote_dir") {
+                    options.insert("remote_dir".to_owned(), dir.clone());
+                }
                 Ok(Location::On(Box::new(Server::connect(self, target.clone(), options)?)))
             }
             Place::Machine { id, .. } if *id == Location::Here.id(self) => Ok(Location::Here),
             Place::Machine { name, .. } => {
-                let text = format!("the run has been moved to {name}");
-                let hint = "work there, or run `levelhead up` there with `[driver] host` set";
-                Err(Failure::new(Exit::Refused, text).hint(hint))
+                Err(RunError::OnOtherMachine { machine: name.clone() }.into())
             }
         }
     }
@@ -105,7 +102,7 @@ impl Checkout {
         if known.is_some() {
             return Ok(known);
         }
-        for (target, options) in self.hosts_with_the_run()? {
+        for Host { target, options, .. } in self.hosts_with_the_run()? {
             let server = Location::On(Box::new(Server::connect(self, target, options)?));
             if let Some(found) = self.follow(server, &mut seen)? {
                 return Ok(Some(found));
@@ -119,9 +116,11 @@ impl Checkout {
         let Standing { has_run, moved_to, fence } = start.standing(self)?;
         let Some(place) = moved_to else { return Ok(has_run.then_some(start)) };
         if seen.contains(&start.id(self)) {
+            debug!(%place, "this mark has been followed already");
             return Ok(None);
         }
         seen.push(start.id(self));
+        debug!(%place, "following the mark of a move");
         let mut next = self.go_to(&place)?;
         // This command may cancel the move, so the run must not arrive there afterwards.
         if let Location::On(server) = &mut next
@@ -142,22 +141,27 @@ impl Checkout {
 
     /// The hosts that have had the run's driver. One that cannot be reached is left out; the hosts
     /// still admit no second journal.
-    fn hosts_with_the_run(&self) -> Outcome<Vec<(Target, ProviderOptions)>> {
+    fn hosts_with_the_run(&self) -> Outcome<Vec<Host>> {
         self.block_on(async {
             let mut probes = tokio::task::JoinSet::new();
-            for hosts::Host { target, options, .. } in hosts::all(&self.providers) {
-                let (link, run) = (self.link(target.clone(), &options), self.run.to_string());
-                probes.spawn(async move {
-                    let root = options.get("remote_dir").and_then(|it| it.as_str());
-                    let found =
-                        link.script(PROBE, &[root.unwrap_or(".levelhead"), &run]).await.ok()?;
-                    found
-                        .lines()
-                        .any(|line| line == "levelhead-has-run")
-                        .then_some((target, options))
-                });
+            for host in hosts::all(&self.providers) {
+                let link = self.link(host.target.clone(), &host.options);
+                probes.spawn(probe(host, link, self.run.to_string()));
             }
             probes.join_all().await.into_iter().flatten().collect()
         })
+    }
+}
+
+/// Returns `host` if it has a journal of `run`, or a mark.
+async fn probe(host: Host, link: Link, run: String) -> Option<Host> {
+    let root = host.options.get("remote_dir").and_then(serde_json::Value::as_str);
+    match link.script(PROBE, &[root.unwrap_or(".levelhead"), &run]).await {
+        Ok(output) if output.lines().any(|line| line == "levelhead-has-run") => Some(host),
+        Ok(_) => None,
+        Err(error) => {
+            debug!(%error, host = %host.target, "cannot ask a host for the run");
+            None
+        }
     }
 }

@@ -3,22 +3,20 @@
 use std::io::{self, BufRead as _};
 
 use executor_plugin::{atomic_file::PRIVATE, volume::create_private_dir};
+use executor_remote::wire::code::Parts;
 use executor_source::Store;
 use tui_session::{
     context::Context,
-    output::{
-        exit::{Exit, Failure},
-        print,
-    },
+    output::{exit::Failure, print},
     visit::{self, moved_path},
 };
 
 use super::{Checkout, keys::Fleet, locate::Location, server::Server};
 use crate::{
     code,
+    error::{MoveError, Outcome, cannot},
     journal::{self, Place},
     messages::{Parcel, Request},
-    wire::{Outcome, cannot},
 };
 
 impl Checkout {
@@ -43,15 +41,15 @@ impl Checkout {
             return Ok(());
         }
         let mut answer = String::new();
-        if visit::terminals().0 {
+        let (can_prompt, _) = visit::terminals();
+        if can_prompt {
             print::note("Move it? Type yes:");
             io::stdin().lock().read_line(&mut answer).map_err(cannot("read the confirmation"))?;
         }
         if answer.trim().eq_ignore_ascii_case("yes") {
             return Ok(());
         }
-        Err(Failure::new(Exit::Refused, "the move was not confirmed; nothing was changed")
-            .hint("levelhead up --yes"))
+        Err(MoveError::NotConfirmed.into())
     }
 
     pub(super) fn describe_move(&self, from: &Location, to: &Location) -> String {
@@ -59,7 +57,9 @@ impl Checkout {
             Location::Here => "this machine".to_owned(),
             Location::On(server) => server.target.to_string(),
         };
-        let (run, from, to) = (&self.run, name(from), name(to));
+        let run = &self.run;
+        let from = name(from);
+        let to = name(to);
         format!(
             "note: `up` moves the driver of `{run}` from {from} to {to}; its nodes keep running"
         )
@@ -70,30 +70,34 @@ impl Checkout {
         let failed = cannot("use the state directory");
         create_private_dir(self.paths.dir()).map_err(&failed)?;
         let scratch = tempfile::tempdir_in(self.paths.dir()).map_err(failed)?;
-        let (backup, store) = (scratch.path().join("journal.db"), Store::of(self.paths.dir()));
+        let backup = scratch.path().join("journal.db");
+        let store = Store::of(self.paths.dir());
         self.stay(from)?;
-        let (origin, goal) = (from.place(self), to.place(self));
+        let origin = from.place(self);
+        let goal = to.place(self);
         let parcel: Parcel = match from {
             Location::Here => {
                 self.block_on(journal::leave(&self.local_run()?, &goal, &backup))??
             }
             Location::On(server) => {
-                let parcel: Parcel = server.ask(&Request::Leave(goal))?;
-                server.wire.receive_file(&backup, PRIVATE)?;
-                let ids = parcel.snapshots.clone();
-                server.wire.send(&Request::GetCode { ids, with_files: true })?;
-                code::receive(&mut server.wire, &store).map(|()| parcel)?
+                let parcel = server.call(&Request::Leave(goal), |call| {
+                    let parcel: Parcel = call.receive()?;
+                    call.receive_file(&backup, PRIVATE)?;
+                    Ok(parcel)
+                })?;
+                let request = Request::GetCode { ids: parcel.snapshots.clone() };
+                server.call(&request, |call| code::receive(call, &store, Parts::ListAndFiles))?;
+                parcel
             }
         };
         let Location::On(server) = to else {
             return journal::arrive(&self.paths, &origin, &parcel, &backup);
         };
-        server.wire.send(&Request::PutCode)?;
-        code::send(&mut server.wire, &store, &parcel.snapshots, true)?;
-        server.wire.send(&Request::Arrive(origin))?;
-        server.wire.send(&parcel)?;
-        server.wire.send_file(&backup)?;
-        server.wire.receive::<()>()?;
+        server.call(&Request::PutCode, |call| code::send(call, &store, &parcel.snapshots))?;
+        server.call(&Request::Arrive(origin), |call| {
+            call.send(&parcel)?;
+            call.send_file(&backup)
+        })?;
         server.greet()
     }
 
@@ -121,7 +125,9 @@ impl Checkout {
     /// Like [`Self::finish_move`], for a run that has come to this machine.
     pub(super) fn finish_move_here(&self, fleet: &Fleet<'_>) -> Outcome {
         let path = journal::came_from_path(&self.paths);
-        journal::read_json(&path)?.inspect(|place| self.try_to_clear(place, fleet));
+        if let Some(place) = journal::read_json(&path)? {
+            self.try_to_clear(&place, fleet);
+        }
         fleet.revoke_all()?;
         journal::remove(&path)
     }

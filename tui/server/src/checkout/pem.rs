@@ -21,12 +21,17 @@ pub(super) fn moved(
         }
     };
     let mut settings = shape.run_settings().clone();
-    settings.ingress.iter_mut().filter_map(|it| it.acme.ca.as_mut()).for_each(&mut adjust);
+    if let Some(ingress) = &mut settings.ingress
+        && let Some(authority) = &mut ingress.acme.ca
+    {
+        adjust(authority);
+    }
     let mut result = shape.clone().with_run_settings(settings);
     for (name, service) in shape.services() {
         let mut service = service.clone();
         if let Some(Tls::Files { cert, key }) = service.http.as_mut().map(|http| &mut http.tls) {
-            [cert, key].into_iter().for_each(&mut adjust);
+            adjust(cert);
+            adjust(key);
             result = result.with_resource(name.clone(), ResourceSpec::Service(service));
         }
     }

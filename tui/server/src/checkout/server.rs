@@ -4,23 +4,22 @@ use std::{
     io,
     os::unix::process::CommandExt as _,
     path::Path,
-    process::{Child, Stdio},
+    process::{Child, ChildStdin, ChildStdout, Stdio},
 };
 
 use executor_plugin::ProviderOptions;
 use executor_remote::link::{Link, Target};
 use serde::de::DeserializeOwned;
-use tui_session::output::{
-    exit::{Exit, Failure},
-    print,
-};
+use tracing::debug;
+use tui_session::output::print;
 
 use super::{Checkout, Kind};
 use crate::{
+    error::{Outcome, ServerError},
     hosts::{self, Providers},
     journal::Place,
     messages::{Greeting, Hello, Request},
-    wire::{Outcome, Wire},
+    wire::{Call, Wire},
 };
 
 /// The hidden verb that runs on the server.
@@ -37,7 +36,7 @@ pub(super) struct Server {
     pub(super) program: String,
     pub(super) greeting: Greeting,
     // Dropping it ends the other side, which the next field then waits for.
-    pub(super) wire: Wire,
+    wire: Wire,
     _ssh: Reaped,
 }
 
@@ -45,7 +44,29 @@ struct Reaped(Child);
 
 impl Drop for Reaped {
     fn drop(&mut self) {
-        drop(self.0.wait());
+        match self.0.wait() {
+            Ok(status) => debug!(%status, "the session on the server has ended"),
+            Err(error) => debug!(%error, "cannot wait for ssh"),
+        }
+    }
+}
+
+/// An `ssh` that runs [`VERB`].
+struct Session {
+    stdin: ChildStdin,
+    stdout: ChildStdout,
+    ssh: Reaped,
+}
+
+impl Session {
+    async fn start(link: &Link, program: &str) -> io::Result<Self> {
+        let mut ssh = link.attach(&[program, VERB], false).await?;
+        // In its own process group, it outlasts the Ctrl-C that ends the command.
+        let mut child =
+            ssh.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
+        let stdin = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
+        let stdout = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
+        Ok(Self { stdin, stdout, ssh: Reaped(child) })
     }
 }
 
@@ -57,35 +78,23 @@ impl Server {
         mut options: ProviderOptions,
     ) -> Outcome<Self> {
         let link = checkout.link(target.clone(), &options);
-        let start = async {
-            let (program, root) = link.install_program().await?;
-            let mut ssh = link.attach(&[&program, VERB], false).await?;
-            // In its own process group, it outlasts the Ctrl-C that ends the command.
-            let child =
-                ssh.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
-            Ok((program, root, Reaped(child)))
-        };
-        let (program, root, mut ssh) = checkout.block_on(start)?.map_err(|error: io::Error| {
-            Failure::new(Exit::Unavailable, format!("cannot use the driver's server: {error}"))
-                .hint(
-                    "check that ssh logs in there; if that server is lost, see \"If the server is \
-                 lost\" in docs/driver-host.md",
-                )
-        })?;
-        let pipes = ssh.0.stdout.take().zip(ssh.0.stdin.take());
-        let (from, to) = pipes.ok_or_else(|| Failure::new(Exit::Internal, "ssh has no pipes"))?;
-        let mut wire = Wire::new(from, to, target.to_string());
-        wire.expect_mark()?;
+        let (program, root) =
+            checkout.block_on(link.install_program())?.map_err(ServerError::Login)?;
+        let Session { ssh, stdout, stdin } =
+            checkout.block_on(Session::start(&link, &program))?.map_err(ServerError::Login)?;
+        let wire = Wire::connect(stdout, stdin, target.to_string())?;
         let build = Path::new(&program).parent().and_then(Path::file_name).unwrap_or_default();
-        let greeting = wire.ask(&Hello {
+        let hello = Hello {
             root: root.clone().into(),
             run: checkout.run.clone(),
             build: build.to_string_lossy().into_owned(),
             person: super::command::person(),
             typed: checkout.global.typed(&checkout.file),
+            log_filter: super::forward::log_filter(),
             is_quiet: print::is_quiet(),
             only_reads: matches!(checkout.line.kind, Kind::Read | Kind::Status | Kind::Journal),
-        })?;
+        };
+        let greeting = wire.call(&hello, Call::receive)?;
         let asked_dir = options.insert("remote_dir".to_owned(), root.into());
         Ok(Self { target, options, asked_dir, link, program, greeting, wire, _ssh: ssh })
     }
@@ -93,7 +102,8 @@ impl Server {
     /// True if connecting to `host` of `providers` would be the same as this connection.
     pub(super) fn is_named(&self, providers: &Providers, host: &str) -> Outcome<bool> {
         let target = hosts::named(providers, host)?;
-        let dir = hosts::options_for(providers, &target).and_then(|mut it| it.remove("remote_dir"));
+        let dir = hosts::options_for(providers, &target)
+            .and_then(|mut options| options.remove("remote_dir"));
         Ok(target == self.target && dir == self.asked_dir)
     }
 
@@ -105,13 +115,23 @@ impl Server {
         &self.options
     }
 
-    pub(super) fn ask<T: DeserializeOwned>(&mut self, request: &Request) -> Outcome<T> {
-        self.wire.ask(request)
+    /// Makes a request for which `exchange` sends or receives more.
+    pub(super) fn call<T>(
+        &mut self,
+        request: &Request,
+        exchange: impl FnOnce(&mut Call) -> Outcome<T>,
+    ) -> Outcome<T> {
+        self.wire.call(request, exchange)
     }
 
-    /// Makes a request that has no result.
+    /// Makes a request that has one response.
+    pub(super) fn ask<T: DeserializeOwned>(&mut self, request: &Request) -> Outcome<T> {
+        self.call(request, Call::receive)
+    }
+
+    /// Makes a request that has no response.
     pub(super) fn tell(&mut self, request: &Request) -> Outcome {
-        self.ask(request)
+        self.call(request, |_call| Ok(()))
     }
 
     /// Updates the greeting.

@@ -1,25 +1,22 @@
 //! The run's SSH key, and the record of the hosts that accept it.
 
 use std::{
-    fmt::Write as _,
     fs, io,
     path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
 use executor_plugin::{
-    ProviderEnv, ProviderOptions, atomic_file::write_private, secret::Secrets,
-    volume::create_private_dir,
+    ProviderEnv, atomic_file::write_private, secret::Secrets, volume::create_private_dir,
 };
 use executor_remote::link::{Link, Route, SshOptions, Target};
 use serde::{Deserialize, Serialize};
-use tui_session::output::exit::{Exit, Failure};
 
 use crate::{
-    hosts::{CONFIG, KEY, KNOWN_HOSTS},
+    error::{Outcome, ServerError, cannot},
+    hosts::{CONFIG, Host, KEY, KNOWN_HOSTS},
     journal::{read_json, remove, write_json},
     messages::KeyChanges,
-    wire::{Outcome, cannot},
 };
 
 const RECORD: &str = "hosts.json";
@@ -55,22 +52,21 @@ impl Access {
     /// its host keys, unless `replaces`. Returns true if those have changed.
     pub(super) fn pin(&mut self, routes: Vec<Route>, replaces: bool) -> Outcome<bool> {
         if !self.dir.join(KEY).exists() {
-            create_key(&self.dir).map_err(|error| {
-                cannot("create the run's SSH key on the driver's server")(error)
-                    .hint("install the OpenSSH client there, and repeat the command")
-            })?;
+            create_key(&self.dir).map_err(ServerError::CreateKey)?;
         }
         let mut has_changed = false;
         for route in routes {
-            match self.entries.iter_mut().find(|it| it.route.target == route.target) {
+            match self.entries.iter_mut().find(|entry| entry.route.target == route.target) {
                 Some(known) if replaces && known.route != route => {
-                    (known.route, has_changed) = (route, true);
+                    known.route = route;
+                    has_changed = true;
                 }
                 Some(_) => {}
                 None => self.entries.push(Entry { route, is_swept: false }),
             }
         }
-        self.save().map(|()| has_changed)
+        self.save()?;
+        Ok(has_changed)
     }
 
     /// The changes that leave the key on just the `wanted` hosts. With `sweeps`, it is the only key
@@ -89,7 +85,7 @@ impl Access {
 
     /// The key is deleted with its last host, in case one could not be reached to remove it.
     pub(super) fn note(&mut self, done: &KeyChanges) -> Outcome {
-        self.entries.retain(|it| !done.revoke.contains(&it.route.target));
+        self.entries.retain(|entry| !done.revoke.contains(&entry.route.target));
         for entry in &mut self.entries {
             entry.is_swept |= done.sweep.contains(&entry.route.target);
         }
@@ -100,10 +96,11 @@ impl Access {
     }
 
     fn save(&self) -> Outcome {
-        let (mut config, mut keys) = (COMMON.to_owned(), String::new());
-        for Route { target, settings, host_keys } in self.entries.iter().map(|it| &it.route) {
-            let block = settings.iter().fold(String::new(), |all, line| all + "  " + line + "\n");
-            write!(config, "Host {}\n{block}", target.host()).unwrap_or_default();
+        let mut config = COMMON.to_owned();
+        let mut keys = String::new();
+        for Route { target, settings, host_keys } in self.entries.iter().map(|entry| &entry.route) {
+            config.extend(["Host ", target.host(), "\n"]);
+            config.extend(settings.iter().flat_map(|line| ["  ", line, "\n"]));
             keys.extend(host_keys.iter().flat_map(|line| [line, "\n"]));
         }
         for (name, text) in [(CONFIG, config), (KNOWN_HOSTS, keys)] {
@@ -117,45 +114,37 @@ impl Access {
     }
 
     /// Logs in to `hosts` as the driver will. `scratch` is a directory for the connections.
-    pub(super) async fn check(hosts: Vec<(Target, ProviderOptions)>, scratch: &Path) -> Outcome {
-        let (state_dir, base_dir) = (scratch.to_owned(), scratch.to_owned());
+    pub(super) async fn check(hosts: Vec<Host>, scratch: &Path) -> Outcome {
+        let state_dir = scratch.to_owned();
+        let base_dir = scratch.to_owned();
         let env = ProviderEnv { state_dir, base_dir, secrets: Secrets::default() };
         let mut logins = tokio::task::JoinSet::new();
-        for (target, options) in hosts {
+        for Host { target, options, .. } in hosts {
             let link = Link::new(target.clone(), &SshOptions::of(&options), &env);
             logins.spawn(async move {
                 let result = link.script("exit 0", &[]).await;
                 link.discard().await;
-                result.map(drop).map_err(|error| refusal(&target, &error))
+                result.map(drop).map_err(|error| login_error(target, error).into())
             });
         }
         logins.join_all().await.into_iter().collect()
     }
 }
 
-fn refusal(target: &Target, error: &io::Error) -> Failure {
-    let (why, hint) = if error.kind() == io::ErrorKind::PermissionDenied {
-        (
-            format!("{target} refuses the run's key"),
-            "its sshd must read ~/.ssh/authorized_keys; check AuthorizedKeysFile there, and that \
-             only the user can write to the home directory",
-        )
+fn login_error(host: Target, error: io::Error) -> ServerError {
+    if error.kind() == io::ErrorKind::PermissionDenied {
+        ServerError::KeyRefused { host }
     } else {
-        (
-            error.to_string(),
-            "the server connects directly, without a jump host; give each host an address that \
-             both machines reach",
-        )
-    };
-    let text = format!("the driver's server cannot log in to a host: {why}; nothing was changed");
-    Failure::new(Exit::Unavailable, text).hint(hint)
+        ServerError::HostUnreachable(error)
+    }
 }
 
 /// The private key gets its name last, so it never lacks its public key.
 fn create_key(dir: &Path) -> io::Result<()> {
     create_private_dir(dir)?;
     let scratch = tempfile::tempdir_in(dir)?;
-    let (new, key) = (scratch.path().join(KEY), dir.join(KEY));
+    let new = scratch.path().join(KEY);
+    let key = dir.join(KEY);
     let mut generate = Command::new("ssh-keygen");
     generate.args(["-q", "-t", "ed25519", "-N", "", "-C", "", "-f"]).arg(&new);
     let done = generate.stdin(Stdio::null()).output()?;

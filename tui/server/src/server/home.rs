@@ -15,32 +15,35 @@ use std::{
 };
 
 use checkpoint::local::paths::StatePaths;
-use driver_config::delivered::Delivered;
+use driver_config::delivered::{Delivered, SecretValues};
 use executor_plugin::{atomic_file::if_found, volume::create_private_dir};
 use reconciler_core::id::RevisionDigest;
+use tracing::debug;
 use tui_session::output::exit::{Exit, Failure, chain};
 
-use crate::wire::{Outcome, cannot};
+use crate::error::{MoveError, Outcome, cannot};
 
 const FILES: &str = "files";
 /// Exists in a visit that may no longer move the run.
 const SUPERSEDED: &str = "superseded";
 
 #[derive(Clone)]
-pub(super) struct Home(pub(super) PathBuf);
+pub(super) struct Home {
+    pub(super) dir: PathBuf,
+}
 
 impl Home {
     /// The home that has the directory `visit`.
     pub(super) fn of_visit(visit: &Path) -> Self {
-        Self(visit.ancestors().nth(2).unwrap_or(visit).to_owned())
+        Self { dir: visit.ancestors().nth(2).unwrap_or(visit).to_owned() }
     }
 
     pub(super) fn state(&self) -> StatePaths {
-        StatePaths::new(self.0.join("state"))
+        StatePaths::new(self.dir.join("state"))
     }
 
     pub(super) fn project(&self) -> PathBuf {
-        self.0.join("project")
+        self.dir.join("project")
     }
 
     pub(super) fn file(&self) -> PathBuf {
@@ -48,29 +51,37 @@ impl Home {
     }
 
     pub(super) fn ssh(&self) -> PathBuf {
-        self.0.join("ssh")
+        self.dir.join("ssh")
     }
 
     /// The same for each command of `person`, since the hash of a preview may cover a path.
     pub(super) fn files(&self, person: &str) -> PathBuf {
-        self.0
+        self.dir
             .join(FILES)
             .join(format!("{:.16}", RevisionDigest::of(person.as_bytes()).to_string()))
     }
 
     /// The file of the last `up`.
     pub(super) fn delivered(&self) -> Outcome<Option<Delivered>> {
-        Delivered::beside(&self.file()).map_err(|it| Failure::new(Exit::Journal, chain(&it)))
+        Delivered::beside(&self.file()).map_err(|error| Failure::new(Exit::Journal, chain(&error)))
+    }
+
+    /// The secrets of earlier deploys. A deploy replaces a file that cannot be read.
+    pub(super) fn secrets(&self) -> SecretValues {
+        match SecretValues::kept_in(&self.project()) {
+            Ok(kept) => kept.unwrap_or_default(),
+            Err(error) => {
+                debug!(kind = %error.kind(), "cannot read the secrets of earlier deploys");
+                SecretValues::default()
+            }
+        }
     }
 
     /// Keeps other commands from changing the project, the keys or the service meanwhile.
     pub(super) fn lock(&self) -> Outcome<File> {
-        let lock = || {
-            create_private_dir(&self.project())?;
-            let dir = File::open(&self.0)?;
-            dir.lock().map(|()| dir)
-        };
-        lock().map_err(cannot(format!("use {}", self.0.display())))
+        let failed = cannot(format!("use {}", self.dir.display()));
+        create_private_dir(&self.project()).map_err(&failed)?;
+        lock_dir(&self.dir).map_err(failed)
     }
 
     /// Locks the home for a step of a move by the visit `own`. Of the visits that are open, only
@@ -78,8 +89,7 @@ impl Home {
     pub(super) fn lock_for_move(&self, own: &Path) -> Outcome<File> {
         let lock = self.lock()?;
         if own.join(SUPERSEDED).exists() {
-            let text = "another command has taken over the move of this run";
-            return Err(Failure::new(Exit::Refused, text).hint("levelhead status"));
+            return Err(MoveError::Superseded.into());
         }
         for other in self.other_visits(own) {
             // The visit may just have ended.
@@ -90,23 +100,20 @@ impl Home {
 
     /// Creates the directory of a new visit, and removes those whose checkouts are gone.
     pub(super) fn open_visit(&self) -> Outcome<(PathBuf, File)> {
-        let (visits, failed) = (self.0.join("visits"), cannot(format!("use {}", self.0.display())));
+        let visits = self.dir.join("visits");
+        let failed = cannot(format!("use {}", self.dir.display()));
         create_private_dir(&visits).map_err(&failed)?;
         // Not the lock of the home, for which a command that only reads should not wait.
-        let _creating =
-            File::open(&visits).and_then(|it| it.lock().map(|()| it)).map_err(&failed)?;
+        let _creating = lock_dir(&visits).map_err(&failed)?;
         for ended in self.visits().filter(|dir| !is_locked(dir)) {
-            drop(fs::remove_dir_all(ended));
+            discard_dir(&ended);
         }
         if self.visits().next().is_none() {
-            drop(fs::remove_dir_all(self.0.join(FILES)));
+            discard_dir(&self.dir.join(FILES));
         }
-        let open = || -> io::Result<_> {
-            let dir = tempfile::Builder::new().prefix("").tempdir_in(&visits)?.keep();
-            let lock = File::open(&dir)?;
-            lock.lock().map(|()| (dir, lock))
-        };
-        open().map_err(failed)
+        let dir = tempfile::Builder::new().prefix("").tempdir_in(&visits).map_err(&failed)?.keep();
+        let lock = lock_dir(&dir).map_err(failed)?;
+        Ok((dir, lock))
     }
 
     /// The other visits whose checkouts are connected.
@@ -115,12 +122,26 @@ impl Home {
     }
 
     fn visits(&self) -> impl Iterator<Item = PathBuf> + use<> {
-        self.0.join("visits").read_dir().into_iter().flatten().flatten().map(|it| it.path())
+        self.dir.join("visits").read_dir().into_iter().flatten().flatten().map(|entry| entry.path())
+    }
+}
+
+fn lock_dir(path: &Path) -> io::Result<File> {
+    let dir = File::open(path)?;
+    dir.lock()?;
+    Ok(dir)
+}
+
+/// Removes a directory of an ended visit. If that fails, the next visit tries again.
+pub(super) fn discard_dir(dir: &Path) {
+    if let Err(error) = if_found(fs::remove_dir_all(dir)) {
+        debug!(%error, dir = %dir.display(), "cannot remove the files of an ended visit");
     }
 }
 
 pub(super) fn is_locked(path: &Path) -> bool {
-    File::open(path).is_ok_and(|it| matches!(it.try_lock_shared(), Err(TryLockError::WouldBlock)))
+    File::open(path)
+        .is_ok_and(|file| matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)))
 }
 
 #[cfg(test)]
@@ -130,19 +151,20 @@ mod tests {
     #[test]
     fn a_visit_lasts_as_long_as_its_lock() {
         let dir = tempfile::tempdir().unwrap();
-        let home = Home(dir.path().to_owned());
-        let [(ended, lock), (open, _held)] = [(); 2].map(|()| home.open_visit().unwrap());
+        let home = Home { dir: dir.path().to_owned() };
+        let (ended, lock) = home.open_visit().unwrap();
+        let (open, _held) = home.open_visit().unwrap();
         drop(lock);
         let (own, _held) = home.open_visit().unwrap();
         assert!(!ended.exists());
         assert_eq!(home.other_visits(&own), [open]);
-        assert_eq!(Home::of_visit(&own).0, home.0);
+        assert_eq!(Home::of_visit(&own).dir, home.dir);
     }
 
     #[test]
     fn a_visit_cannot_continue_a_move_that_a_later_one_has_taken_over() {
         let dir = tempfile::tempdir().unwrap();
-        let home = Home(dir.path().to_owned());
+        let home = Home { dir: dir.path().to_owned() };
         let (first, _held) = home.open_visit().unwrap();
         home.lock_for_move(&first).unwrap();
         let (second, _also_held) = home.open_visit().unwrap();

@@ -2,7 +2,9 @@
 
 mod access;
 mod home;
+mod images;
 mod project;
+mod secrets;
 mod serve;
 mod visit;
 

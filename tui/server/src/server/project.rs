@@ -9,22 +9,17 @@ use std::{
     time::Duration,
 };
 
-use driver_config::delivered::SecretValues;
 use driver_controller::StartMode;
 use executor_plugin::volume::create_private_dir;
 use executor_source::{Store, id_of};
 use reconciler_core::desired::{ClusterShape, NodeSpec};
-use tui_session::{
-    context::Context,
-    known_runs::KnownRun,
-    output::exit::{Exit, Failure},
-    visit::Visit,
-};
+use tracing::debug;
+use tui_session::{context::Context, known_runs::KnownRun, visit::Visit};
 
-use super::home::Home;
+use super::{home::Home, images};
 use crate::{
     code,
-    wire::{Outcome, cannot},
+    error::{Outcome, RunError, cannot},
 };
 
 /// The folder of a visit with the files that differ from those of the project.
@@ -34,30 +29,32 @@ pub(super) const COMMITTED: &str = "committed";
 
 /// Refuses a file that would take variables from the nodes only because an env file is missing.
 pub(super) fn check_env_files(home: &Home, visit: &Visit) -> Outcome {
-    let earlier = home.delivered().ok().flatten();
-    let both = visit.file.as_ref().zip(earlier.as_ref());
-    let Some((file, lost)) = both.and_then(|(new, old)| new.lost_variables(old)) else {
-        return Ok(());
+    let Some(sent) = &visit.file else { return Ok(()) };
+    let earlier = match home.delivered() {
+        Ok(Some(earlier)) => earlier,
+        Ok(None) => return Ok(()),
+        Err(failure) => {
+            debug!(error = failure.message, "cannot compare the env files with the last deploy");
+            return Ok(());
+        }
     };
-    let (file, lost) = (file.display(), Vec::from_iter(lost).join(", "));
-    let text = format!(
-        "this checkout lacks {file}, which the last deploy had, so the nodes would lose {lost}"
-    );
-    let hint =
-        format!("copy {file} from that checkout, or create an empty file to go without them");
-    Err(Failure::new(Exit::Refused, text).hint(hint))
+    let Some((file, lost)) = sent.lost_variables(&earlier) else { return Ok(()) };
+    let variables = lost.into_iter().map(str::to_owned).collect();
+    Err(RunError::MissingEnvFile { file: file.to_owned(), variables }.into())
 }
 
 /// Makes the file, the secrets and the named files of the visit in `dir` those of the run. The
 /// caller holds the lock of the home.
 pub(super) fn commit(dir: &Path, visit: &Visit) -> Outcome {
-    let (home, Some(file)) = (Home::of_visit(dir), &visit.file) else { return Ok(()) };
-    let (project, live) = (home.project(), KnownRun::read(home.state().dir()));
-    let shapes = live.iter().map(|it| &*it.shape).chain(&visit.release);
+    let Some(file) = &visit.file else { return Ok(()) };
+    let home = Home::of_visit(dir);
+    let project = home.project();
+    let live = KnownRun::read(home.state().dir());
+    let shapes = live.iter().map(|run| &*run.shape).chain(&visit.release);
     let needed: Vec<&NodeSpec> = shapes.flat_map(code::specs).collect();
     let write = || {
         fs::write(dir.join(COMMITTED), "")?;
-        let mut secrets = SecretValues::kept_in(&project).unwrap_or_default().unwrap_or_default();
+        let mut secrets = home.secrets();
         secrets.update(&visit.secrets);
         // A rollback needs those of earlier releases.
         let mut used = code::secrets(needed.iter().copied());
@@ -72,29 +69,32 @@ pub(super) fn commit(dir: &Path, visit: &Visit) -> Outcome {
     // A failure leaves more than is needed.
     if live.is_some() {
         let ids = code::snapshots(needed.iter().copied());
-        drop(Store::of(home.state().dir()).prune(|id| ids.iter().any(|it| it == id)));
-        code::remove_other_images(&needed);
+        let store = Store::of(home.state().dir());
+        if let Err(error) = store.prune(|id| ids.iter().any(|needed| needed == id)) {
+            debug!(%error, "cannot remove old snapshots");
+        }
+        images::remove_others(&needed);
     }
     Ok(())
 }
 
 /// Gives the nodes on the server itself their `boot.files`, where they expect them.
 pub(super) fn unpack_boot_files(dir: &Path, visit: &Visit, context: &Context) -> Outcome {
-    let groups = || visit.release.iter().flat_map(ClusterShape::groups);
-    let mut listing = groups().filter(|it| it.spec.files().next().is_some()).peekable();
+    let groups = visit.release.iter().flat_map(ClusterShape::groups);
+    let mut listing = groups.filter(|group| group.spec.files().next().is_some()).peekable();
     if listing.peek().is_none() {
         return Ok(());
     }
     let local = context.options(StartMode::Waiting, Duration::ZERO).machine_local();
-    let (store, project) = (Store::of(context.paths.dir()), Home::of_visit(dir).project());
-    for group in listing.filter(|it| local.contains(&it.spec.provider)) {
-        let unpack = |id: String| {
-            let scratch = tempfile::tempdir_in(dir)?;
-            let files = scratch.path().join("files");
-            store.check_out_synced(&id, &files).and_then(|()| merge(&files, &project))
-        };
+    let store = Store::of(context.paths.dir());
+    let project = Home::of_visit(dir).project();
+    for group in listing.filter(|group| local.contains(&group.spec.provider)) {
+        let Some(id) = id_of(&group.spec) else { continue };
         let failed = cannot(format!("write the `boot.files` of `{}`", group.group));
-        id_of(&group.spec).map(unpack).transpose().map_err(failed)?;
+        let scratch = tempfile::tempdir_in(dir).map_err(&failed)?;
+        let files = scratch.path().join("files");
+        store.check_out_synced(&id, &files).map_err(&failed)?;
+        merge(&files, &project).map_err(failed)?;
     }
     Ok(())
 }
@@ -120,8 +120,11 @@ pub(super) fn lend(dir: &Path, path: &Path) -> io::Result<Option<PathBuf>> {
     if target.symlink_metadata().is_ok() {
         return Ok(None);
     }
-    target.parent().map(create_private_dir).transpose()?;
-    fs::copy(dir.join(NAMED).join(path), &target).map(|_| Some(target))
+    if let Some(parent) = target.parent() {
+        create_private_dir(parent)?;
+    }
+    fs::copy(dir.join(NAMED).join(path), &target)?;
+    Ok(Some(target))
 }
 
 #[cfg(test)]
@@ -131,7 +134,8 @@ mod tests {
     #[test]
     fn a_plan_replaces_no_file_and_a_commit_deletes_none() {
         let home = tempfile::tempdir().unwrap();
-        let (visit, project) = (home.path().join("visits/1"), home.path().join("project"));
+        let visit = home.path().join("visits/1");
+        let project = home.path().join("project");
         for (dir, names) in
             [(visit.join(NAMED), ["cert", "new"]), (project.clone(), ["cert", "data"])]
         {
@@ -143,7 +147,7 @@ mod tests {
         }
         let read = || {
             ["cert", "new", "data"]
-                .map(|it| fs::read_to_string(project.join("tls").join(it)).unwrap())
+                .map(|name| fs::read_to_string(project.join("tls").join(name)).unwrap())
         };
         assert_eq!(lend(&visit, Path::new("tls/cert")).unwrap(), None);
         assert!(lend(&visit, Path::new("tls/new")).unwrap().is_some());

@@ -12,6 +12,7 @@ use std::{
 use checkpoint::local::make_dir;
 use driver_protocol::Edit;
 use rustix::process::{Pid, Signal, kill_process};
+use tracing::debug;
 use tui_session::{
     args::global::Global,
     context::Context,
@@ -28,8 +29,9 @@ use super::{
     project,
 };
 use crate::{
+    error::{MoveError, Outcome, ServerError, cannot},
     journal::read_json,
-    wire::{MARK, Outcome, cannot},
+    mark::MARK,
 };
 
 /// The file of a visit's directory with its [`Visit`].
@@ -37,8 +39,13 @@ pub(super) const VISIT: &str = "visit.json";
 /// Has the process ID of the command, and is locked while that runs.
 const PID: &str = "pid";
 
-/// The directory of this process's visit, and its locked [`PID`].
-static ENTERED: OnceLock<(PathBuf, File)> = OnceLock::new();
+static CURRENT: OnceLock<Current> = OnceLock::new();
+
+/// The visit of this process.
+struct Current {
+    dir: PathBuf,
+    _locked_pid: File,
+}
 
 /// A visit that this process has begun.
 pub struct Entered {
@@ -63,14 +70,13 @@ pub fn enter(dir: &Path) -> Outcome<Entered> {
     if !io::stdout().is_terminal() {
         print::raw(MARK);
     }
-    let gone = || Failure::new(Exit::Unavailable, "the connection of this command has ended");
-    let visit: Visit = read_json(&dir.join(VISIT))?.ok_or_else(gone)?;
+    let visit: Visit = read_json(&dir.join(VISIT))?.ok_or(ServerError::VisitEnded)?;
     let home = Home::of_visit(dir);
     let begin = || {
         let mut pid = File::create(dir.join(PID))?;
         write!(pid, "{}", std::process::id())?;
         pid.lock()?;
-        ENTERED.get_or_init(|| (dir.to_owned(), pid));
+        CURRENT.get_or_init(|| Current { dir: dir.to_owned(), _locked_pid: pid });
         fs::create_dir_all(home.project())?;
         env::set_current_dir(home.project())
     };
@@ -80,8 +86,19 @@ pub fn enter(dir: &Path) -> Outcome<Entered> {
 
 /// Signals the command of the visit in `dir`. Returns false if it does not run.
 pub(super) fn signal(dir: &Path, signal: Signal) -> bool {
-    let pid = fs::read_to_string(dir.join(PID)).ok().and_then(|it| Pid::from_raw(it.parse().ok()?));
-    pid.filter(|_| is_running(dir)).is_some_and(|pid| kill_process(pid, signal).is_ok())
+    if !is_running(dir) {
+        return false;
+    }
+    let sent = read_pid(dir).and_then(|pid| Ok(kill_process(pid, signal)?));
+    if let Err(error) = &sent {
+        debug!(%error, ?signal, "cannot signal the command");
+    }
+    sent.is_ok()
+}
+
+fn read_pid(dir: &Path) -> io::Result<Pid> {
+    let number = fs::read_to_string(dir.join(PID))?.parse().map_err(io::Error::other)?;
+    Pid::from_raw(number).ok_or_else(|| io::ErrorKind::InvalidData.into())
 }
 
 pub(super) fn is_running(dir: &Path) -> bool {
@@ -91,14 +108,14 @@ pub(super) fn is_running(dir: &Path) -> bool {
 /// Call it once a plan for `edit` is confirmed. In a visit that applies the file, it installs that
 /// file and starts the unit, which waits for the plan as long as the result lives.
 pub async fn before_change(context: &Context, edit: &Edit) -> Outcome<Option<File>> {
-    let (Some(((dir, _), visit)), Edit::File { .. }) = (ENTERED.get().zip(visit::current()), edit)
-    else {
+    let Some(Current { dir, .. }) = CURRENT.get() else { return Ok(None) };
+    let Some(visit) = visit::current() else { return Ok(None) };
+    if !matches!(edit, Edit::File { .. }) {
         return Ok(None);
-    };
+    }
     let _lock = Home::of_visit(dir).lock()?;
     if visit::moved_path(&context.paths).exists() {
-        let text = "the driver is being moved to another machine; nothing was changed";
-        return Err(Failure::new(Exit::Refused, text).hint("levelhead up"));
+        return Err(MoveError::UnderWay.into());
     }
     project::commit(dir, visit)?;
     project::unpack_boot_files(dir, visit, context)?;
