@@ -117,7 +117,15 @@ impl Directory {
         if self.is_superseded().map_err(unavailable)? {
             return Err(unavailable("a newer connection has replaced this one"));
         }
-        let seen = self.raise(fence).map_err(unavailable)?;
+        self.compare(fence, self.raise(fence).map_err(unavailable)?)
+    }
+
+    /// Refuses an outdated `fence`, for work whose journal need not hold the run yet.
+    pub(super) fn check(&self, fence: Fence) -> Result<(), EffectFailure> {
+        self.compare(fence, read_fence(&self.root).map_err(unavailable)?)
+    }
+
+    fn compare(&self, fence: Fence, seen: Fence) -> Result<(), EffectFailure> {
         if fence >= seen {
             return Ok(());
         }

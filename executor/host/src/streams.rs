@@ -13,7 +13,7 @@ use executor_remote::wire::{
 use serde_json::Value;
 use tokio::sync::mpsc;
 
-use super::{code, effects::reply, providers::Host, volumes};
+use super::{code, effects::reply, hold::on_host, providers::Host, volumes};
 
 const STOP_RETRY: Duration = Duration::from_millis(100);
 
@@ -27,8 +27,13 @@ pub(super) async fn serve(
         Stream::Exec(call) => exec(host, *call, sender, receiver).await,
         Stream::Snapshot(id) => reply(code::receive_snapshot(host, id, (sender, receiver)).await),
         Stream::Image(image) => reply(code::receive_image(host, &image, (sender, receiver)).await),
-        Stream::Prepare(fence, request) => {
-            let permit = Permit::relayed(fence);
+        Stream::Prepare { request, fence } => {
+            if let Some(fence) = fence
+                && let Err(stale) = host.directory.check(on_host(fence, host.hold.base()?))
+            {
+                return reply(Err::<(), _>(stale));
+            }
+            let permit = Permit::relayed(fence.unwrap_or_default());
             // This call is dropped when the driver cancels it or disconnects.
             let _cancel = permit.cancel_on_drop();
             reply(code::prepare(host, &permit, &request, sender).await)

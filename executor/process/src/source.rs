@@ -56,7 +56,6 @@ pub(crate) fn prepare(
     let (Some(key), state_dir) = (key_of(&request.spec), &provider.env.state_dir) else {
         return Ok(());
     };
-    provider.admit(permit.fence())?;
     create_private_dir(state_dir).map_err(Problem::io("create", state_dir))?;
     provider
         .sources

@@ -37,7 +37,8 @@ impl RemoteProvider {
         host.claim(&session).await?;
         host.upload(&session, &request.spec, report).await?;
         permit.check()?;
-        let stream = Stream::Prepare(permit.fence(), Box::new(request.clone()));
+        let stream =
+            Stream::Prepare { request: Box::new(request.clone()), fence: Some(permit.fence()) };
         let mut ends = host.open(&session, stream)?;
         let on_stage = |stage, _| parse(stage).into_iter().for_each(report.as_ref());
         finish(&mut ends.receiver, on_stage).await.map_err(|error| host.failure(error))?

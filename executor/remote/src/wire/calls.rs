@@ -195,7 +195,13 @@ pub enum Stream {
     /// Loads this image, with the exchange of [`code`](super::code).
     Image(String),
     /// The host sends each stage.
-    Prepare(Fence, Box<executor_plugin::Preparation>),
+    Prepare {
+        #[serde(flatten)]
+        request: Box<executor_plugin::Preparation>,
+        /// Version 0.1.2 neither sends nor reads it.
+        #[serde(default)]
+        fence: Option<Fence>,
+    },
     Volume(Box<Volume>, Option<LogicalNodeId>, VolumeCall),
 }
 

@@ -144,6 +144,19 @@ fn the_setup_of_a_killed_driver_is_ended_and_starts_over() {
 }
 
 #[test]
+fn a_setup_ends_when_its_client_is_gone() {
+    let world = project();
+    world.expect(0, &["up", "--detach", "--yes"]);
+    put(&world, "app/setup.sh", "echo $$ > $1/pid; exec sleep 600");
+    let mut up = world.spawn("second", &["up", "--yes"]);
+    let pid: u32 = until("the setup runs", || read(&world, "pid").trim().parse().ok());
+    up.kill().unwrap();
+    ended(&mut up);
+    until_true("the setup is killed", || !fs::exists(format!("/proc/{pid}")).unwrap());
+    world.expect(0, &["driver", "--stop"]);
+}
+
+#[test]
 fn a_snapshot_of_the_project_has_no_secret_state_or_cluster_file() {
     let world = World::new("");
     let write = |count: u32| {
