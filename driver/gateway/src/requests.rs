@@ -13,7 +13,7 @@ use reconciler_core::desired::{ClusterShape, Tls};
 use tokio::time::timeout;
 
 use crate::{
-    certificates::own_files,
+    certificates::read_files,
     layout::{ingress_of, routed},
     machine::{CallError, Client, Machine, Providers, ingress_machines, member_name},
 };
@@ -56,7 +56,7 @@ pub async fn check(
             continue;
         }
         for domain in &http.domains {
-            if let Err(why) = own_files(cert, key, domain) {
+            if let Err(why) = read_files(cert, key, domain).await {
                 let refusal = refuse(RefusalKind::Invalid, format!("service `{name}`: {why}"));
                 return Err(refusal
                     .with_hint("correct `tls`, or remove it to get an automatic certificate"));

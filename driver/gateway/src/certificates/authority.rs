@@ -11,7 +11,6 @@ use super::{
     acme,
     error::CertificateError,
     local,
-    source::Source,
     x509::{Certificate, own_files},
 };
 use crate::{
@@ -149,7 +148,7 @@ impl Authority for Issuers {
         let acme = acme.clone();
         Box::pin(async move {
             let pem = acme::order(&issuers, &permit, &domain, &acme, &challenges).await?;
-            let certificate = Certificate::new(pem, &domain).map_err(CertificateError::Invalid)?;
+            let certificate = Certificate::new(pem, &domain)?;
             let text = certificate.to_text().into_bytes();
             if let Err(error) = issuers.write_key(key_name(&domain, &acme), text).await {
                 tracing::warn!(domain, "the new certificate is in use, but not stored: {error}");
@@ -165,16 +164,15 @@ pub(super) fn issue_locally(
     domain: String,
     now: Timestamp,
 ) -> Task<Certificate, CertificateError> {
-    blocking(move || {
-        Certificate::new(local::issue(&domain, now)?, &domain).map_err(CertificateError::Invalid)
-    })
+    blocking(move || Certificate::new(local::issue(&domain, now)?, &domain))
 }
 
-/// Reads the user's own certificate. `None` if `source` is another.
-pub(super) fn read_files(
-    domain: String,
-    source: Source,
-) -> Option<Task<Certificate, CertificateError>> {
-    let Source::Files { cert, key } = source else { return None };
-    Some(blocking(move || own_files(&cert, &key, &domain).map_err(CertificateError::Invalid)))
+/// Reads the user's own certificate.
+pub(crate) fn read_files(
+    cert: &str,
+    key: &str,
+    domain: &str,
+) -> Task<Certificate, CertificateError> {
+    let [cert, key, domain] = [cert, key, domain].map(str::to_owned);
+    blocking(move || own_files(&cert, &key, &domain))
 }

@@ -20,8 +20,26 @@ pub enum CertificateError {
     NoRoots { path: String },
     #[error("cannot write the state directory: {0}")]
     Store(#[source] io::Error),
+    #[error("cannot read {path}: {source}")]
+    Unreadable { path: String, source: io::Error },
+    #[error(
+        "{path} is not in PEM; convert a DER file with \
+         `openssl {tool} -inform der -in FILE -out FILE.pem`"
+    )]
+    NotPem { path: String, tool: &'static str },
+    #[error("{path}: {cause}")]
+    InFile { path: String, cause: Box<Self> },
+    #[error("the certificate is not for {domain}")]
+    OtherName { domain: String, source: rustls::Error },
+    #[error("the certificate has no validity: {0}")]
+    NoValidity(yasna::ASN1Error),
+    /// The reason that a gateway would refuse it.
     #[error("{0}")]
-    Invalid(String),
+    Unusable(String),
+    #[error(transparent)]
+    Tls(#[from] rustls::Error),
+    #[error(transparent)]
+    Name(#[from] rustls::pki_types::InvalidDnsNameError),
     #[error(transparent)]
     Signing(#[from] rcgen::Error),
     #[error(transparent)]

@@ -11,10 +11,10 @@ mod orders;
 mod source;
 mod x509;
 
+pub(crate) use authority::read_files;
 pub use authority::{Authority, Failures, Issuers, StoredCertificate};
 pub use error::CertificateError;
 pub(crate) use local::{authority_path, identity};
 pub(crate) use orders::{LoadCertificates, OrderCertificates, ReadOwnFiles};
 pub(crate) use source::{Domain, declared_sources};
 pub use x509::Certificate;
-pub(crate) use x509::own_files;

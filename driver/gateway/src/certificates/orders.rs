@@ -79,8 +79,8 @@ impl<D: GatewayDriver> Work<D> for LoadCertificates {
         Some(match source {
             Source::Acme(acme) => driver.hub().around.authority.load(name, acme),
             Source::Local => Box::pin(ready(Ok(StoredCertificate::default()))),
-            Source::Files { .. } => {
-                let read = read_files(name.clone(), source.clone())?;
+            Source::Files { cert, key } => {
+                let read = read_files(cert, key, name);
                 Box::pin(async move {
                     let certificate = Some(read.await?);
                     Ok(StoredCertificate { certificate, failures: Failures::default() })
@@ -141,7 +141,8 @@ impl<D: GatewayDriver> Work<D> for ReadOwnFiles {
         source: &Source,
         _: Permit,
     ) -> Option<Task<Certificate, CertificateError>> {
-        read_files(name.clone(), source.clone())
+        let Source::Files { cert, key } = source else { return None };
+        Some(read_files(cert, key, name))
     }
 
     fn fold(driver: &mut D, name: &String, _: &Source, result: Outcome<Certificate>) -> Duration {

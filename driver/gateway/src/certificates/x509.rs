@@ -5,6 +5,8 @@ use reconciler_core::{certificate::Validity, time::Timestamp};
 use rustls::{client::verify_server_name, pki_types::ServerName, server::ParsedCertificate};
 use yasna::{ASN1Result, BERReader, BERReaderSeq, tags::TAG_UTCTIME};
 
+use super::error::CertificateError;
+
 /// A certificate that fits its key and its domain.
 #[derive(Clone, PartialEq)]
 pub struct Certificate {
@@ -13,22 +15,22 @@ pub struct Certificate {
 }
 
 impl Certificate {
-    pub(super) fn new(pem: Pem, domain: &str) -> Result<Self, String> {
-        let parsed = certified_key(&pem)?;
-        let leaf = parsed.end_entity_cert().map_err(|error| error.to_string())?;
-        let name = ServerName::try_from(domain.replace('*', "any-name"))
-            .map_err(|error| error.to_string())?;
-        let fits =
-            ParsedCertificate::try_from(leaf).and_then(|leaf| verify_server_name(&leaf, &name));
-        fits.map_err(|_other_names| format!("the certificate is not for {domain}"))?;
-        let validity =
-            validity(leaf).map_err(|error| format!("the certificate has no validity: {error}"))?;
+    pub(super) fn new(pem: Pem, domain: &str) -> Result<Self, CertificateError> {
+        let parsed = certified_key(&pem).map_err(CertificateError::Unusable)?;
+        let leaf = parsed.end_entity_cert()?;
+        let name = ServerName::try_from(domain.replace('*', "any-name"))?;
+        ParsedCertificate::try_from(leaf)
+            .and_then(|leaf| verify_server_name(&leaf, &name))
+            .map_err(|source| CertificateError::OtherName { domain: domain.to_owned(), source })?;
+        let validity = validity(leaf).map_err(CertificateError::NoValidity)?;
         Ok(Self { pem, validity })
     }
 
     /// The inverse of [`Self::to_text`].
     pub(super) fn from_text(text: &str, domain: &str) -> Option<Self> {
-        Self::new(Pem { chain: text.to_owned(), key: text.to_owned() }, domain).ok()
+        Self::new(Pem { chain: text.to_owned(), key: text.to_owned() }, domain)
+            .inspect_err(|error| tracing::debug!(%error, domain, "ignoring a stored certificate"))
+            .ok()
     }
 
     /// The chain and the key in one file, so that they are replaced together.
@@ -38,18 +40,20 @@ impl Certificate {
 }
 
 /// Reads the files of `tls = { cert, key }`.
-pub(crate) fn own_files(cert: &str, key: &str, domain: &str) -> Result<Certificate, String> {
-    let read = |path, tool| {
-        let bytes = std::fs::read(path).map_err(|error| format!("cannot read {path}: {error}"))?;
-        String::from_utf8(bytes).map_err(|_binary| {
-            format!(
-                "{path} is not in PEM; convert a DER file with \
-                 `openssl {tool} -inform der -in FILE -out FILE.pem`"
-            )
-        })
+pub(crate) fn own_files(
+    cert: &str,
+    key: &str,
+    domain: &str,
+) -> Result<Certificate, CertificateError> {
+    let read = |path: &str, tool| {
+        let bytes = std::fs::read(path)
+            .map_err(|source| CertificateError::Unreadable { path: path.to_owned(), source })?;
+        String::from_utf8(bytes)
+            .map_err(|_binary| CertificateError::NotPem { path: path.to_owned(), tool })
     };
     let pem = Pem { chain: read(cert, "x509")?, key: read(key, "pkey")? };
-    Certificate::new(pem, domain).map_err(|why| format!("{cert}: {why}"))
+    Certificate::new(pem, domain)
+        .map_err(|cause| CertificateError::InFile { path: cert.to_owned(), cause: Box::new(cause) })
 }
 
 fn time(reader: BERReader<'_, '_>) -> ASN1Result<Timestamp> {
@@ -114,13 +118,13 @@ mod tests {
 
     #[test]
     fn binary_file_gets_the_command_that_converts_it() {
-        let why = super::own_files("/bin/sh", "/bin/sh", "a.test").err().unwrap();
+        let why = super::own_files("/bin/sh", "/bin/sh", "a.test").err().unwrap().to_string();
         assert!(why.contains("is not in PEM") && why.contains("openssl x509 -inform der"), "{why}");
     }
 
     #[test]
     fn certificate_for_another_name_or_key_is_refused() {
-        let why = |pem, domain| Certificate::new(pem, domain).err().unwrap();
+        let why = |pem, domain| Certificate::new(pem, domain).err().unwrap().to_string();
         assert_eq!(why(pem("a.test"), "b.test"), "the certificate is not for b.test");
         let mixed = Pem { key: pem("a.test").key, ..pem("a.test") };
         assert_eq!(why(mixed, "a.test"), "the key does not belong to the certificate");

@@ -18,6 +18,7 @@ use driver_protocol::{
     requester::{Consent, Requester},
 };
 use reconciler_core::{plan::DeleteVolumes, time::Timestamp};
+use tokio::sync::oneshot;
 
 use crate::{context::Context, supply::plan_verifier};
 
@@ -52,44 +53,45 @@ pub(crate) fn refresh_backends(cx: &Context, mut request: Request) -> Option<Req
 
 /// Plans `change` on a blocking thread, because a large plan must not delay passes.
 pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
-    let (controller, providers) = (&cx.controller, cx.controller.providers());
+    let controller = &cx.controller;
+    let providers = controller.providers();
     let checked = providers.backends().check(controller.cluster());
     let mut job = match checked.and_then(|()| controller.prepare_plan(change, cx.now())) {
         Ok(job) => job,
         Err(refusal) => return drop(responder.send(Err(refusal))),
     };
     let access = cx.dispatcher.access();
-    let (recent, verify) = (controller.planner().recent().clone(), plan_verifier(cx));
+    let recent = controller.planner().recent().clone();
+    let verify = plan_verifier(cx);
     let with_warnings = providers.providers_with_warnings(controller.cluster());
-    cx.dispatcher.images_and_warnings(
-        job.image_requests(),
-        with_warnings,
-        move |found, warnings| {
-            job.add_warnings(warnings);
-            if let Err(refusal) = job.set_images(found) {
-                return drop(responder.send(Err(refusal)));
-            }
-            verify(
-                job.images.to_verify(),
-                Box::new(move |verdicts| {
-                    let runtime = tokio::runtime::Handle::current();
-                    drop(tokio::task::spawn_blocking(move || {
-                        let view = job.images.supply.verified(verdicts).and_then(|()| job.view());
-                        let view = view.and_then(|view| {
-                            let ((base, target), providers) =
-                                (job.shapes_to_check(), access.providers());
-                            runtime.block_on(driver_gateway::check(base, target, &providers))?;
-                            Ok(view)
-                        });
-                        if let Ok(view) = &view {
-                            recent.keep(view);
-                        }
-                        drop(responder.send(view));
-                    }));
-                }),
-            );
-        },
-    );
+    let (sender, looked_up) = oneshot::channel();
+    cx.dispatcher.images_and_warnings(job.image_requests(), with_warnings, |found, warnings| {
+        drop(sender.send((found, warnings)));
+    });
+    let preview = async move {
+        let (found, warnings) = looked_up.await.map_err(interrupted)?;
+        job.add_warnings(warnings);
+        job.set_images(found)?;
+
+        let (sender, verdicts) = oneshot::channel();
+        verify(job.images.to_verify(), Box::new(|verdicts| drop(sender.send(verdicts))));
+        job.images.supply.verified(verdicts.await.map_err(interrupted)?)?;
+
+        let planned = tokio::task::spawn_blocking(move || job.view().map(|view| (job, view)));
+        let (job, view) = planned.await.map_err(interrupted)??;
+        let (base, target) = job.shapes_to_check();
+        driver_gateway::check(base, target, &access.providers()).await?;
+        recent.keep(&view);
+        Ok(view)
+    };
+    #[expect(clippy::disallowed_methods, reason = "each of the task's waits has its own timeout")]
+    tokio::spawn(async move { drop(responder.send(preview.await)) });
+}
+
+/// The answer to a plan whose task was dropped, which happens when the driver stops.
+fn interrupted(error: impl std::fmt::Display) -> Refusal {
+    tracing::debug!(%error, "a plan was not finished");
+    Refusal::driver_stopped()
 }
 
 /// Confirms a plan, and replies once that is durable. Returns the edit if it was confirmed.
