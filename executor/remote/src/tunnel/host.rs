@@ -201,7 +201,11 @@ impl HostTunnels {
         })
         .await?;
         drop(closing);
-        self.open(attempt).await?;
+        self.store().set_abandoned(attempt, false);
+        if let Err(error) = self.open(attempt).await {
+            self.store().set_abandoned(attempt, !is_for_gateway);
+            return Err(error);
+        }
         let opened = self.store().get(attempt).as_ref().and_then(find);
         opened.map(|it| it.listen).ok_or_else(|| self.forwarder.broken())
     }

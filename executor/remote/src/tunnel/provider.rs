@@ -152,6 +152,8 @@ impl Tunnelled {
             Err(failure) => {
                 let is_new = self.host.store().get(attempt).is_some_and(|it| it.lease.is_none());
                 if is_new && failure.certainty == Certainty::Definite {
+                    // If the host cannot be reached now, its next listing closes the tunnels.
+                    self.host.store().set_abandoned(attempt, true);
                     drop(self.host.close(attempt).await);
                 }
                 return Err(failure);
@@ -192,13 +194,8 @@ impl Tunnelled {
         }
         let listed: BTreeSet<_> = owned.iter().map(|one| one.attempt).collect();
         if matches!(listing, Listing::Complete(_)) {
-            let leased = |store: &mut super::store::Store| -> Vec<Uuid> {
-                let nodes = store.nodes().iter();
-                let older = nodes.filter(|(_, it)| it.record.lease.is_some() && it.changed < asked);
-                older.map(|(attempt, _)| *attempt).collect()
-            };
-            let leased = leased(&mut self.host.store());
-            for gone in leased.into_iter().filter(|attempt| !listed.contains(attempt)) {
+            let expected = self.host.store().expected_at(asked);
+            for gone in expected.into_iter().filter(|attempt| !listed.contains(attempt)) {
                 drop(self.host.close(gone).await);
             }
         }

@@ -24,6 +24,8 @@ pub(super) struct Node {
     pub(super) changed: Instant,
     /// The connection that has all its tunnels, and since when.
     pub(super) open: Option<(String, Instant)>,
+    /// True after a failure that may leave the attempt without a lease, whose end would close this.
+    is_abandoned: bool,
     /// Keeps other nodes from taking the local ports while the tunnels are down.
     reserved: Vec<OwnedFd>,
 }
@@ -31,7 +33,7 @@ pub(super) struct Node {
 impl Node {
     fn new(record: Record, saved: Option<Record>) -> Self {
         let reserved = reserve(&record);
-        Self { record, saved, changed: Instant::now(), open: None, reserved }
+        Self { record, saved, changed: Instant::now(), open: None, is_abandoned: false, reserved }
     }
 }
 
@@ -74,9 +76,26 @@ impl Store {
         let mut node = Node::new(record, None);
         if let Some(before) = self.nodes().remove(&attempt) {
             node.saved = before.saved;
+            node.is_abandoned = before.is_abandoned;
             node.reserved.extend(before.reserved);
         }
         self.nodes().insert(attempt, node);
+    }
+
+    pub(super) fn set_abandoned(&mut self, attempt: Uuid, is_abandoned: bool) {
+        if let Some(node) = self.nodes().get_mut(&attempt) {
+            node.is_abandoned = is_abandoned;
+        }
+    }
+
+    /// The attempts that are over if a complete listing, begun at `asked`, lacks them. Any other may
+    /// be about to get its lease.
+    pub(super) fn expected_at(&mut self, asked: Instant) -> Vec<Uuid> {
+        let expected = self.nodes().iter().filter(|(_, node)| match node.record.lease {
+            Some(_) => node.changed < asked,
+            None => node.is_abandoned,
+        });
+        expected.map(|(attempt, _)| *attempt).collect()
     }
 
     /// Submits the record of `attempt`, unless it is saved. Pass the result to [`Self::end_save`].
@@ -116,5 +135,23 @@ impl Store {
         let Ok(stored) = self.documents.list() else { return };
         let stored: BTreeSet<Uuid> = stored.iter().filter_map(|it| it.name.parse().ok()).collect();
         self.nodes().retain(|attempt, node| node.saved.is_none() || stored.contains(attempt));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn attempt_without_a_lease_is_closed_only_after_it_has_failed() {
+        let dir = tempfile::tempdir().unwrap();
+        let mut store = Store::new(Documents::files(dir.path()));
+        let attempt = Uuid::from_bytes([7; 16]);
+        store.put(attempt, Record::default());
+        assert!(store.expected_at(Instant::now()).is_empty());
+        store.set_abandoned(attempt, true);
+        // Reopening its tunnels in the background changes the record.
+        store.put(attempt, Record { attempt: Some(attempt), ..Record::default() });
+        assert_eq!(store.expected_at(Instant::now()), [attempt]);
     }
 }
