@@ -61,11 +61,11 @@ impl Storage for Disk {
 
     fn write_machines(&self, _permit: &Permit, machines: Addresses) -> Task<(), io::Error> {
         let documents = Documents::of(&self.state_dir).folder(FOLDER);
-        blocking(move || {
+        Box::pin(async move {
             if machines.is_empty() {
-                documents.remove(MACHINES)
+                documents.remove_async(MACHINES).await
             } else {
-                documents.put_json(MACHINES, &Vec::from_iter(machines))
+                documents.put_json_async(MACHINES, &Vec::from_iter(machines)).await
             }
         })
     }

@@ -126,10 +126,10 @@ impl Authority for Issuers {
     ) -> Task<(), CertificateError> {
         let documents = self.documents();
         let name = failures_name(domain, acme);
-        blocking(move || {
+        Box::pin(async move {
             let written = match failures.problem {
-                Some(_) => documents.put_json(&name, &failures),
-                None => documents.remove(&name),
+                Some(_) => documents.put_json_async(&name, &failures).await,
+                None => documents.remove_async(&name).await,
             };
             written.map_err(CertificateError::Store)
         })
