@@ -186,7 +186,7 @@ fn send_image(server: &mut Server, store: &Store, image: &str) -> Outcome {
             tracing::debug!(error = refused.message, image, "sending the whole image");
             send(&mut upload)
         }
-        sent => sent,
+        outcome => outcome,
     }
 }
 
