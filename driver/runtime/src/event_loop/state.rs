@@ -54,6 +54,8 @@ pub struct EventLoop {
     pub(super) last_run: LastRun,
     /// True once the workloads from the journal are being watched.
     pub(super) adopted: bool,
+    /// True once the first listings are folded. Until then, a record may call a stopped machine running.
+    has_current_records: bool,
     pub(super) stop: Option<StopReason>,
     /// The directory of the config file.
     pub(super) base_dir: std::path::PathBuf,
@@ -89,6 +91,7 @@ impl EventLoop {
             pause: JournalPause::default(),
             last_run: LastRun::new(now),
             adopted: false,
+            has_current_records: false,
             stop: None,
             base_dir: options.base_dir.clone(),
             secrets: options.secrets.clone(),
@@ -176,7 +179,7 @@ impl EventLoop {
 
     fn is_supervising(&self) -> bool {
         let goes_on = self.stop.is_none() && !self.shutdown.has_begun() && !self.is_paused();
-        goes_on && self.cx.controller.is_driving() && self.first_round_over()
+        goes_on && self.cx.controller.is_driving() && self.has_current_records
     }
 
     /// Folds the results of the work beside the steps.
@@ -190,6 +193,7 @@ impl EventLoop {
     pub(super) fn start_work(&mut self) -> bool {
         let delayed_exit = self.work.delays_exit();
         let has_new_status = driver_gateway::refresh(&mut self.cx);
+        self.has_current_records |= self.first_round_over() && self.cx.facts.is_empty();
         self.cx.work.is_supervising = self.is_supervising();
         self.work.start_due(&mut self.cx);
         let has_news = std::mem::take(&mut self.cx.work.has_news);

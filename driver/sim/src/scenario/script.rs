@@ -203,7 +203,6 @@ impl Script {
 
     /// The first expected text that `trace` does not have after the ones before it.
     pub fn first_missing(&self, mut trace: &str) -> Option<&str> {
-        // tidy: reads the trace of a simulation
         for text in &self.expected {
             let Some((_, rest)) = trace.split_once(text) else { return Some(text) };
             trace = rest;
