@@ -69,7 +69,7 @@ sed -i 's/^policy.stable.*/&\nttl = "1s"/' cluster.toml
 drive
 until_status '.cost.groups[0].expired != null and .nodes == []'
 pin status
-pin scale api=1 --yes
+pin scale api=2 --yes
 pin budget clear --dry-run
 stop_driver
 sed -i '/^ttl/d' cluster.toml
