@@ -29,7 +29,9 @@ fn every_kind_of_work_waits_for_the_journal() {
 
 #[test]
 fn a_replaced_driver_starts_no_work() {
-    let steps = json!([[20, {"takeover": 10_000}], [21, {"scale": ["web", 4]}]]);
+    let steps = json!([
+        [20, {"takeover": 10_000}], [21, {"scale": ["web", 4]}], [60, {"scale": ["web", 3]}]
+    ]);
     assert_found("permit-unfenced", site(&steps));
 }
 

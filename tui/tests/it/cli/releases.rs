@@ -146,7 +146,7 @@ fn the_setup_of_a_killed_driver_is_ended_and_starts_over() {
 #[test]
 fn a_setup_ends_when_its_client_is_gone() {
     let world = project();
-    world.expect(0, &["up", "--detach", "--yes"]);
+    world.expect(0, &["up", "-d", "--yes"]);
     put(&world, "app/setup.sh", "echo $$ > $1/pid; exec sleep 600");
     let mut up = world.spawn("second", &["up", "--yes"]);
     let pid: u32 = until("the setup runs", || read(&world, "pid").trim().parse().ok());

@@ -6,4 +6,5 @@
 {"expect":"StartBootstrap of web-0 #2"}
 {"expect":"stops itself"}
 {"expect":"attempt 2: failed: its machine has stopped"}
-{"expect":"attempt 3 replaced attempt 1"}
+{"expect":"StartBootstrap of web-0 #3"}
+{"expect":"has finished"}
