@@ -62,6 +62,7 @@ pub use start::{
     Backends, Driver, LeadError, StartError, StoreWake, start, start_leading, start_on,
 };
 pub use work::{
-    archive::{AfterError, Archived, Archiver, BackupError, BackupRun},
+    after::AfterError,
+    archive::{Archived, Archiver, BackupError, BackupRun},
     transfer::{Transfer, TransferError, Transport},
 };

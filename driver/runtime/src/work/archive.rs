@@ -4,9 +4,7 @@ use std::{
     fs,
     io::{self, ErrorKind},
     path::{Path, PathBuf},
-    process::{ExitStatus, Stdio},
     sync::Arc,
-    time::Duration,
 };
 
 use driver_controller::options::Options;
@@ -24,15 +22,11 @@ use reconciler_core::{
     time::Timestamp,
 };
 use tokio::{
-    io::AsyncReadExt as _,
     process::Command,
     task::{JoinError, spawn_blocking},
 };
 
-/// The time after which the `after` command is killed, so that it cannot end all later backups.
-const AFTER_TIMEOUT: Duration = Duration::from_hours(6);
-/// How much of the end of that command's error output is kept, in bytes.
-const OUTPUT_KEPT: usize = 400;
+use super::after::{self, AfterError};
 
 /// Carries out a backup. The simulator has its own.
 pub type Archiver = Arc<dyn Fn(Permit, BackupRun) -> Task<Archived, BackupError> + Send + Sync>;
@@ -63,20 +57,6 @@ pub enum BackupError {
     Revoked(#[from] Revoked),
     #[error(transparent)]
     Thread(#[from] JoinError),
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum AfterError {
-    #[error("cannot start `{program}`: {source}")]
-    Start { program: String, source: io::Error },
-    #[error("failed ({0})")]
-    Failed(ExitStatus),
-    #[error("failed ({status}): {last_line}")]
-    FailedWithOutput { status: ExitStatus, last_line: String },
-    #[error("could not be awaited: {0}")]
-    Wait(#[source] io::Error),
-    #[error("did not finish within 6 hours")]
-    TimedOut,
 }
 
 /// A backup whose archive was written.
@@ -189,44 +169,13 @@ impl BackupRun {
 
     async fn run_after(&self, archive: &str) -> Result<(), AfterError> {
         let Some((program, arguments)) = self.settings.after.split_first() else { return Ok(()) };
-        let mut child = Command::new(program)
+        let mut command = Command::new(program);
+        command
             .args(arguments.iter().map(|word| word.replace("{archive}", archive)))
             .env("LEVELHEAD_ARCHIVE", archive)
             .env("LEVELHEAD_VOLUME", self.volume.as_str())
-            .current_dir(&self.options.base_dir)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::piped())
-            .kill_on_drop(true)
-            .spawn()
-            .map_err(|source| AfterError::Start { program: program.clone(), source })?;
-        let stderr = child.stderr.take();
-        let mut output = Vec::new();
-        // A process that the command leaves behind may keep the pipe open, so only the exit counts.
-        let read = async {
-            let mut buffer = [0; 1_024];
-            if let Some(mut stderr) = stderr {
-                while let Ok(length @ 1..) = stderr.read(&mut buffer).await {
-                    output.extend_from_slice(&buffer[..length]);
-                    output.drain(..output.len().saturating_sub(OUTPUT_KEPT));
-                }
-            }
-            std::future::pending().await
-        };
-        let status = tokio::select! {
-            biased;
-            never = read => never,
-            status = tokio::time::timeout(AFTER_TIMEOUT, child.wait()) => status,
-        };
-        let status = status.map_err(|_elapsed| AfterError::TimedOut)?.map_err(AfterError::Wait)?;
-        if status.success() {
-            return Ok(());
-        }
-        let output = String::from_utf8_lossy(&output);
-        Err(match output.lines().map(str::trim).rfind(|line| !line.is_empty()) {
-            Some(line) => AfterError::FailedWithOutput { status, last_line: line.to_owned() },
-            None => AfterError::Failed(status),
-        })
+            .current_dir(&self.options.base_dir);
+        after::run(command).await
     }
 }
 

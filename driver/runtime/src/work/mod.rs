@@ -1,5 +1,6 @@
 //! The kinds of work beside the steps of nodes. `driver` registers them with the runner.
 
+pub(crate) mod after;
 pub(crate) mod archive;
 mod backups;
 mod chores;

@@ -77,3 +77,27 @@ fn invalid_backup_is_refused() {
         assert!(refused.err.contains(message), "{refused:?}");
     }
 }
+
+#[test]
+fn after_and_its_children_end_with_their_driver_or_schedule() {
+    let mut world = World::new("");
+    let after = "after = ['sh', '-c', 'sleep 600 & echo $! >> pids; wait']";
+    declare(&world, &format!("schedule = '* * * * * *'\nto = 'backups'\n{after}"));
+    let pids = world.dir().join("pids");
+    let sleeps = |nth: usize| {
+        let pids = fs::read_to_string(&pids).unwrap_or_default();
+        let Some(pid) = pids.lines().nth(nth) else { return false };
+        fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|line| line.starts_with(b"sleep"))
+    };
+    world.drive();
+    until_true("`after` runs", || sleeps(0));
+    world.end_driver(Signal::KILL);
+    until_true("it ends with its driver", || !sleeps(0));
+
+    world.drive();
+    until_true("`after` runs again", || sleeps(1));
+    let file = fs::read_to_string(world.file()).unwrap();
+    let (rest, _) = file.split_once("[volume.data.backup]").unwrap();
+    world.write_raw(&format!("{rest}[volume.data]\n"));
+    until_true("it ends with its schedule", || !sleeps(1));
+}
