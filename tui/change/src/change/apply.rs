@@ -17,7 +17,7 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         plan_text, print,
     },
-    signals::StopSignals,
+    signals::{StopSignals, exit_of},
 };
 
 use super::{kills::Kills, prompt::ask, renew::Renewed, request::ChangeRequest, wait};
@@ -219,7 +219,12 @@ async fn apply_and_wait(
     } else {
         context.waiting_for("the driver's acceptance")
     };
-    let accepted = deadline.wait(&awaited, accepted).await;
+    let accepted = tokio::select! {
+        biased;
+        accepted = deadline.wait(&awaited, accepted) => accepted,
+        // The driver cancels the setup once its request is dropped.
+        reason = stops.requested(), if ships => Err(setup_interrupted(reason)),
+    };
     let generation = renewed.finish(request, &session.link, accepted.flatten()).await?;
     if matches!(edit, Edit::Recover { verb: RecoveryVerb::Release, .. }) {
         print::note("operation closed; the driver will plan any remaining work");
@@ -262,6 +267,11 @@ async fn apply(
     let accepted = Box::pin(submit(request, session, edit, shown, &mut was_cut)).await;
     let is_unknown = was_cut && request.context.is_in_etcd();
     accepted.map_err(|failure| if is_unknown { cut_off() } else { failure })
+}
+
+fn setup_interrupted(reason: StopReason) -> Failure {
+    let message = "interrupted; the deploy is cancelled, unless its setup had just finished";
+    Failure::new(exit_of(reason), message).hint("levelhead history")
 }
 
 fn cut_off() -> Failure {

@@ -4,7 +4,7 @@ use std::{fs, process::Command};
 
 use rustix::process::Signal;
 
-use crate::support::world::{World, ended, kill, until, until_true};
+use crate::support::world::{World, ended, kill, send, until, until_true};
 
 /// Notes each start with its version, the result of the setup, and a variable.
 const NODE: &str = "echo \"$LEVELHEAD_SLOT $(cat version made 2>/dev/null | xargs) $E\" >> $LOG\n\
@@ -148,11 +148,17 @@ fn a_setup_ends_when_its_client_is_gone() {
     let world = project();
     world.expect(0, &["up", "-d", "--yes"]);
     put(&world, "app/setup.sh", "echo $$ > $1/pid; exec sleep 600");
-    let mut up = world.spawn("second", &["up", "--yes"]);
-    let pid: u32 = until("the setup runs", || read(&world, "pid").trim().parse().ok());
-    up.kill().unwrap();
-    ended(&mut up);
-    until_true("the setup is killed", || !fs::exists(format!("/proc/{pid}")).unwrap());
+    for (signal, code) in
+        [(Signal::KILL, None), (Signal::INT, Some(130)), (Signal::TERM, Some(143))]
+    {
+        put(&world, "pid", "");
+        let mut up = world.spawn("second", &["up", "--yes"]);
+        let pid: u32 = until("the setup runs", || read(&world, "pid").trim().parse().ok());
+        send(&up, signal);
+        assert_eq!(ended(&mut up).code(), code);
+        until_true("the setup is killed", || !fs::exists(format!("/proc/{pid}")).unwrap());
+    }
+    assert_eq!(world.json(&["history"])["releases"].as_array().unwrap().len(), 1);
     world.expect(0, &["driver", "--stop"]);
 }
 
