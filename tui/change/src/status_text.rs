@@ -11,6 +11,7 @@ use reconciler_core::{
     drift::DriftKind,
     hold::HoldCode,
     id::{GroupId, PlanHash},
+    leadership::is_older,
     observed::StageName,
 };
 use tui_session::{
@@ -59,6 +60,7 @@ pub fn show(context: &Context, status: &Status, layout: Layout) {
         Some(Err(why)) => print::line(format!("leader and standbys: unknown; {why}")),
         None => {}
     }
+    warn_of_old_driver(view);
     print_groups(status, layout.wide);
     print_nodes(view, layout);
     resource_text::table(resources, layout.problems).into_iter().for_each(print::line);
@@ -107,6 +109,16 @@ fn unsupervised(view: &RunView) -> &'static str {
         "no driver is running; the run is down"
     } else {
         "no driver is running; the nodes are not supervised"
+    }
+}
+
+/// Installing a binary restarts no driver, so a run can lack the fixes that its user believes it has.
+pub(crate) fn warn_of_old_driver(view: &RunView) {
+    let own = env!("CARGO_PKG_VERSION");
+    if view.driver.as_ref().is_some_and(|driver| is_older(&driver.version, own)) {
+        print::note(format!(
+            "warning: the driver is older than this command; restart it to get the fixes of {own}"
+        ));
     }
 }
 

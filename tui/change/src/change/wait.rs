@@ -24,7 +24,7 @@ use tui_session::{
 };
 
 use super::{kills::Kills, request::ChangeRequest};
-use crate::{status_text::hold_advice, status_text::retry_line};
+use crate::status_text::{hold_advice, retry_line, warn_of_old_driver};
 
 /// Bounds of the poll interval. The interval is about ten times the driver's cost of building a
 /// view, so small changes finish promptly and large fleets are not polled constantly.
@@ -299,6 +299,8 @@ fn summary(
 ) -> Outcome {
     if context.global.json {
         print::json(&Status::new(context.hints.run_view(view.clone()), resources.to_vec()))?;
+    } else {
+        warn_of_old_driver(view);
     }
     let left = jobs_left_by_rollback(edit, view);
     let done = is_done_in_pause(edit, view) || left.is_some();

@@ -9,3 +9,4 @@ for arguments in '' api '--to 1'; do
     message=$(levelhead rollback $arguments --yes --json 2>&1 | jq -r .error.message) || true
     equal "rollback $arguments" "the running driver is older than 0.1.2, and cannot roll back a finished update" "${message%%;*}"
 done
+equal "warnings of status" 1 "$(levelhead status 2>&1 | grep -c 'the driver is older than this command')"
