@@ -136,7 +136,12 @@ impl Tokens {
 
     fn failed(&self, name: &str, source: io::Error) -> TokenError {
         let is_journal = driver_documents::of(&self.paths).is_journal();
-        let path = if is_journal { self.paths.journal() } else { self.paths.dir().join(name) };
+        // A file is read in preference to the journal, so it has the content that cannot be parsed.
+        let file = self.paths.dir().join(name);
+        let is_damaged =
+            matches!(source.kind(), io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof);
+        let is_file = !is_journal || (is_damaged && file.exists());
+        let path = if is_file { file } else { self.paths.journal() };
         TokenError::File { path, source }
     }
 }

@@ -266,7 +266,7 @@ fn listen(context: &Context, listening: &ListenFlags) -> Result<Option<Listen>, 
                 failure(Exit::Refused).hint(format!("chmod 600 {}", path.display()))
             }
             ListenError::Bind { .. } => failure(Exit::Unavailable),
-            ListenError::Tokens(_) => failure(Exit::Journal),
+            ListenError::Tokens(error) => crate::commands::setup::token::failure(error),
             ListenError::Pem { .. } | ListenError::Tls(_) | ListenError::Verifier(_) => {
                 failure(Exit::Invalid)
             }

@@ -161,7 +161,7 @@ fn secret() -> String {
     format!("lh_{}{}", uuid::Uuid::new_v4().simple(), uuid::Uuid::new_v4().simple())
 }
 
-fn failure(error: &TokenError) -> Failure {
+pub(crate) fn failure(error: &TokenError) -> Failure {
     let message = format!("{}; nothing was changed", chain(error));
     let TokenError::File { source, path } = error else {
         return Failure::new(Exit::Invalid, message)
@@ -174,13 +174,12 @@ fn failure(error: &TokenError) -> Failure {
     let hint = match source.get_ref().and_then(|cause| cause.downcast_ref()) {
         Some(of_directory) => open_error_hint(of_directory),
         None if matches!(source.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof) => {
-            let is_file = path.extension().is_some_and(|it| it == "json");
-            let how = if is_file {
-                "remove that file"
+            let hint = if path.extension().is_some_and(|extension| extension == "json") {
+                "remove that file, and check with `levelhead token list` which tokens are left"
             } else {
-                "run `levelhead journal forget tokens.json`"
+                "run `levelhead journal forget tokens.json`, which revokes all tokens, and add them again"
             };
-            format!("{how}, which revokes all tokens, and add them again")
+            hint.to_owned()
         }
         None => DISK_HINT.to_owned(),
     };

@@ -268,3 +268,16 @@ fn remote_access_requires_a_token() {
     send(&driver, Signal::TERM);
     assert_eq!(code(ended(&mut driver)), 143);
 }
+
+#[test]
+fn a_damaged_token_file_is_named_and_the_journal_has_a_copy() {
+    let world = World::new("[group.web]\ncount = 0\nboot.command = ['sleep', '600']");
+    world.expect(0, &["up", "--yes"]);
+    world.expect(0, &["token", "add", "monitor"]);
+    let file = world.dir().join("state/tokens.json");
+    std::fs::write(&file, "").unwrap();
+    let error = world.expect(66, &["token", "list"]).err;
+    assert!(error.contains("tokens.json: EOF") && error.contains("remove that file"), "{error}");
+    std::fs::remove_file(file).unwrap();
+    assert!(world.expect(0, &["token", "list"]).out.contains("monitor"));
+}
