@@ -140,7 +140,7 @@ impl<D: GatewayDriver> Work<D> for DeliverTables {
         let fact = match result {
             Ok(Outcome::Applied(applied)) => applied.into_fact(machine, *table, link),
             Ok(Outcome::Removed) => {
-                // If the machine needs a table again by now, the next refresh adds it anew.
+                // If the machine needs a table again by now, the next refresh adds it back.
                 hub.links.remove(machine);
                 GatewayFact::Removed
             }

@@ -31,7 +31,7 @@ impl Controller {
                 self.recorder.notifications.add_failed_order(domain, problem.as_str(), now);
                 format!("{domain} lacks a new certificate: {problem}")
             }
-            // Every driver makes these anew.
+            // Every driver makes these again.
             None if certificate.issuer == Issuer::Local => return None,
             None => format!("{domain} has a new certificate"),
         };

@@ -35,7 +35,7 @@ pub(super) fn attempts_counted(_sim: &Simulation, event: &Event<'_>) -> CheckRes
     })
 }
 
-/// False if the job has completed, or if a change, a release or its schedule may have started it anew.
+/// False if the job has completed, or if a change, a release or its schedule may have started it again.
 fn is_same_run(before: &NodeRecord, after: &NodeRecord) -> bool {
     [before, after].iter().all(|record| record.policy.kind == GroupKind::Job)
         && (before.revision, before.round) == (after.revision, after.round)

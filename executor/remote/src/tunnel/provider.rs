@@ -107,9 +107,13 @@ impl Tunnelled {
             .update(attempt, |record| {
                 record.lease = Some(lease.id.clone());
                 // The journal keeps the first endpoint, so that one stays.
-                if let Some(endpoint) = endpoint.filter(|_| record.endpoint.is_none()) {
-                    for port in endpoint.ports.values().filter(|_| direct.is_none()) {
-                        HostTunnels::add_port(record, &endpoint.host, *port)?;
+                if let Some(endpoint) = endpoint
+                    && record.endpoint.is_none()
+                {
+                    if direct.is_none() {
+                        for port in endpoint.ports.values() {
+                            HostTunnels::add_port(record, &endpoint.host, *port)?;
+                        }
                     }
                     record.endpoint = Some(endpoint);
                 }

@@ -50,8 +50,8 @@ impl Review {
         }
         world.expect(0, &["up", "--yes"]);
         let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
-        let line = format!("driver --listen {address} --tls-cert server.pem --tls-key server.key");
-        let driver = world.spawn("driver", &line.split(' ').collect::<Vec<_>>());
+        let serve = format!("driver --listen {address} --tls-cert server.pem --tls-key server.key");
+        let driver = world.spawn("driver", &serve.split(' ').collect::<Vec<_>>());
         let attach = format!("--attach https://{address} --ca ca.pem");
         let review = Self { world, driver, attach, live };
         until_true("the driver listens", || review.run("reader", "status").code == 0);
