@@ -131,8 +131,10 @@ pub(super) fn convert(source: &Source, directory: &Path, site: Option<&Site>) ->
 
 fn parse(source: &Source) -> Result<Vec<Process<'_>>> {
     let mut processes: Vec<Process<'_>> = Vec::new();
-    for (line, text) in (1..).zip(source.text.trim_start_matches('\u{feff}').lines().map(str::trim))
-    {
+    // A line may end with LF, CRLF or CR.
+    let lines =
+        source.text.trim_start_matches('\u{feff}').lines().flat_map(|line| line.split('\r'));
+    for (line, text) in (1..).zip(lines.map(str::trim)) {
         if text.is_empty() || text.starts_with('#') || text.starts_with("//") {
             continue;
         }

@@ -12,6 +12,7 @@
 
 mod capture;
 mod files;
+mod ignore_file;
 pub mod image;
 pub mod outputs;
 pub mod pack;

@@ -5,18 +5,19 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{self, Metadata},
     io,
-    path::{Path, PathBuf},
+    path::{Component, Path, PathBuf},
 };
 
 use executor_plugin::boot_files::{BYTES_MAX, SKIPPED};
 use ignore::{WalkBuilder, gitignore::GitignoreBuilder};
 
-use crate::files::unreadable;
+use crate::{files::unreadable, ignore_file};
 
 /// The most files in a snapshot.
 pub const FILES_MAX: usize = 200_000;
 /// Has the syntax of `.gitignore`, and wins over it.
 pub const IGNORE_FILE: &str = ".levelheadignore";
+const IGNORE_FILES: [&str; 2] = [".gitignore", IGNORE_FILE];
 /// The number of folders that the refusal of a large snapshot names.
 const NAMED: usize = 3;
 
@@ -26,6 +27,8 @@ pub struct Listing {
     pub(crate) root: PathBuf,
     /// By path below the root.
     pub(crate) entries: BTreeMap<PathBuf, Metadata>,
+    /// The folders that were searched, also empty ones.
+    folders: BTreeSet<PathBuf>,
     /// False if only the executable bit counts, so that checkouts with another umask are equal.
     pub(crate) keeps_modes: bool,
 }
@@ -37,18 +40,26 @@ pub struct Listing {
 pub fn folder(dir: &Path, excluded: &[PathBuf]) -> io::Result<Listing> {
     let root = open(dir)?;
     // Outside a repository, the folders above belong to something else.
-    let is_in_repository = root.ancestors().any(|dir| dir.join(".git").exists());
+    let top = root.ancestors().position(|dir| dir.join(".git").exists());
+    for above in root.ancestors().skip(1).take(top.unwrap_or(0)) {
+        IGNORE_FILES.iter().try_for_each(|name| ignore_file::check(&above.join(name)))?;
+    }
+    let is_in_repository = top.is_some();
     let mut walk = WalkBuilder::new(&root);
     walk.hidden(false).ignore(false).require_git(is_in_repository).parents(is_in_repository);
     walk.current_dir(&root).add_custom_ignore_filename(IGNORE_FILE);
-    Listing::walk(root, walk, excluded, |_| true)
+    Listing::empty(root).walk(walk, &IGNORE_FILES, excluded, |_| true)
 }
 
 /// Lists a build context by its `.dockerignore`. Only Docker knows which of the files it uses.
 pub fn context(dir: &Path, excluded: &[PathBuf]) -> io::Result<Listing> {
     let root = open(dir)?;
     let mut rules = GitignoreBuilder::new(&root);
-    let text = fs::read_to_string(root.join(".dockerignore")).unwrap_or_default();
+    let file = root.join(".dockerignore");
+    ignore_file::check(&file)?;
+    let content = fs::read(file).unwrap_or_default();
+    let text = String::from_utf8_lossy(&content);
+    let text = text.trim_start_matches('\u{feff}');
     for line in text.lines().map(str::trim).filter(|it| !it.is_empty() && !it.starts_with('#')) {
         // Docker's patterns start at the top of the context.
         let (not, pattern) = line.strip_prefix('!').map_or(("", line), |rest| ("!", rest));
@@ -59,7 +70,7 @@ pub fn context(dir: &Path, excluded: &[PathBuf]) -> io::Result<Listing> {
     let has_exceptions = rules.num_whitelists() > 0;
     let mut walk = WalkBuilder::new(&root);
     walk.standard_filters(false);
-    Listing::walk(root, walk, excluded, move |entry| {
+    Listing::empty(root).walk(walk, &[], excluded, move |entry| {
         let is_dir = entry.file_type().is_some_and(|kind| kind.is_dir());
         (is_dir && has_exceptions)
             || !rules.matched_path_or_any_parents(entry.path(), is_dir).is_ignore()
@@ -68,8 +79,7 @@ pub fn context(dir: &Path, excluded: &[PathBuf]) -> io::Result<Listing> {
 
 /// Lists the entries of `boot.files`. Only a link that is itself listed is followed.
 pub fn listed<'a>(base: &Path, paths: impl IntoIterator<Item = &'a str>) -> io::Result<Listing> {
-    let mut listing =
-        Listing { root: base.to_owned(), entries: BTreeMap::new(), keeps_modes: true };
+    let mut listing = Listing { keeps_modes: true, ..Listing::empty(base.to_owned()) };
     let mut open: Vec<_> = paths.into_iter().map(|path| (PathBuf::from(path), true)).collect();
     while let Some((path, is_listed)) = open.pop() {
         let (full, at) = (base.join(&path), unreadable(&path));
@@ -93,10 +103,30 @@ fn open(dir: &Path) -> io::Result<PathBuf> {
 }
 
 impl Listing {
+    const fn empty(root: PathBuf) -> Self {
+        Self { root, entries: BTreeMap::new(), folders: BTreeSet::new(), keeps_modes: false }
+    }
+
+    /// Adds the `tracked` files that only git's rules left out, since every clone has them.
+    pub fn with_tracked(
+        self,
+        tracked: &BTreeSet<PathBuf>,
+        excluded: &[PathBuf],
+    ) -> io::Result<Self> {
+        let missing = tracked.iter().filter(|path| !self.entries.contains_key(*path));
+        let wanted: BTreeSet<_> =
+            missing.flat_map(|path| path.ancestors()).map(|path| self.root.join(path)).collect();
+        let mut walk = WalkBuilder::new(&self.root);
+        walk.standard_filters(false).parents(true);
+        walk.current_dir(&self.root).add_custom_ignore_filename(IGNORE_FILE);
+        self.walk(walk, &[IGNORE_FILE], excluded, move |entry| wanted.contains(entry.path()))
+    }
+
     /// Like git, this leaves out empty directories and special files.
     fn walk(
-        root: PathBuf,
+        mut self,
         mut walk: WalkBuilder,
+        ignore_files: &[&str],
         excluded: &[PathBuf],
         is_wanted: impl Fn(&ignore::DirEntry) -> bool + Send + Sync + 'static,
     ) -> io::Result<Self> {
@@ -106,20 +136,42 @@ impl Listing {
                 && !excluded.contains(entry.path())
                 && is_wanted(entry)
         });
-        let mut listing = Self { root, entries: BTreeMap::new(), keeps_modes: false };
         for entry in walk.build() {
             let entry = entry.map_err(io::Error::other)?;
+            let path = entry.path().strip_prefix(&self.root).map_err(io::Error::other)?;
+            if entry.file_type().is_some_and(|kind| kind.is_dir()) {
+                for name in ignore_files {
+                    ignore_file::check(&entry.path().join(name))?;
+                }
+                self.folders.insert(path.to_owned());
+            }
             // A rule that cannot be read might have kept a secret out.
             if let Some(error) = entry.error() {
                 return Err(io::Error::other(error.to_string()));
             }
             if entry.file_type().is_some_and(|kind| kind.is_file() || kind.is_symlink()) {
                 let metadata = entry.path().symlink_metadata().map_err(unreadable(entry.path()))?;
-                let path = entry.path().strip_prefix(&listing.root).map_err(io::Error::other)?;
-                listing.add(path.to_owned(), metadata)?;
+                self.add(path.to_owned(), metadata)?;
             }
         }
-        listing.within_limit()
+        self.within_limit()
+    }
+
+    pub fn paths(&self) -> impl Iterator<Item = &Path> {
+        self.entries.keys().map(PathBuf::as_path)
+    }
+
+    /// True for an entry, and for a folder that is not ignored.
+    pub fn has(&self, path: &Path) -> bool {
+        self.entries.contains_key(path) || self.folders.contains(path)
+    }
+
+    /// The links whose targets are absolute, or above the root.
+    pub fn outside_links(&self) -> impl Iterator<Item = &Path> {
+        let links = self.entries.iter().filter(|(_, metadata)| metadata.is_symlink());
+        links.map(|(path, _)| path.as_path()).filter(|link| {
+            fs::read_link(self.root.join(link)).is_ok_and(|target| leaves_root(link, &target))
+        })
     }
 
     pub fn is_empty(&self) -> bool {
@@ -168,6 +220,19 @@ impl Listing {
         });
         named.collect::<Vec<_>>().join(", ")
     }
+}
+
+fn leaves_root(link: &Path, target: &Path) -> bool {
+    let mut depth = link.components().count().saturating_sub(1);
+    for part in target.components() {
+        match part {
+            Component::CurDir => {}
+            Component::Normal(_) => depth += 1,
+            Component::ParentDir if depth > 0 => depth -= 1,
+            Component::ParentDir | Component::RootDir | Component::Prefix(_) => return true,
+        }
+    }
+    false
 }
 
 fn too_large(text: String) -> io::Error {

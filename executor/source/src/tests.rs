@@ -79,6 +79,32 @@ fn a_folder_is_listed_without_ignored_and_private_files() {
 }
 
 #[test]
+fn an_ignore_file_is_read_rightly_or_refused() {
+    let cases: [(&[u8], &str); 6] = [
+        (b"\xef\xbb\xbfkey\r\n.*\r\n", ""),
+        (b"# caf\xe9\nIcon\r\r\nIcon[\r]\nkey\n.*", ""),
+        (b"# keys\rkey\r", ":1: a line ends with CR alone"),
+        (b"\xff\xfek\0e\0y\0", ":1: the text looks like UTF-16"),
+        (b".*\nk\0e\0y\0\r\0\n\0", ":2: the text looks like UTF-16"),
+        (b"key\ncl\xe9\n", ":2: the rule is not UTF-8"),
+    ];
+    for name in [".gitignore", "app/.gitignore", "app/.levelheadignore", "app/.dockerignore"] {
+        for (rules, fault) in cases {
+            let dir = folder(&[(".git/config", ""), ("app/key", ""), ("app/main", "")]);
+            fs::write(dir.path().join(name), rules).unwrap();
+            let list = if name == "app/.dockerignore" { scan::context } else { scan::folder };
+            let listing = list(&dir.path().join("app"), &[]);
+            if fault.is_empty() {
+                assert_eq!(names(&listing.unwrap()), "main", "{name}");
+            } else {
+                let error = listing.unwrap_err().to_string();
+                assert!(error.contains(&format!("{name}{fault}")), "{error}");
+            }
+        }
+    }
+}
+
+#[test]
 fn a_context_follows_the_rules_of_docker() {
     let rules = "# logs\n*.log\n./docs/\n!docs/keep\n";
     let files = ["a.log", "app/b.log", "docs/drop", "docs/keep"].map(|name| (name, ""));

@@ -71,7 +71,13 @@ impl<'a> Builder<'a> {
             }
         };
         // An edit during the build must count as a difference afterwards.
-        let content = self.copy.context_id(&build.context, self.mode).ok();
+        let content = match self.copy.context_id(&build.context, self.mode) {
+            // Docker would not understand that ignore file either, and copy everything.
+            Err(error) if error.kind() == io::ErrorKind::InvalidData => {
+                return Err(failed("build", Exit::Invalid)(error).hint("fix .dockerignore"));
+            }
+            content => content.ok(),
+        };
         print::note(format!("building the image of {name}"));
         let id = self.build(&job).map_err(failed("build", Exit::Invalid)).map_err(|failure| {
             failure.hint("fix the Dockerfile or `shape.build`, and run the command again")

@@ -1,20 +1,88 @@
-//! The commit that a working copy is at.
+//! Asks git about a working copy.
 
 use std::{
-    path::Path,
+    collections::BTreeSet,
+    ffi::OsStr,
+    io,
+    os::unix::ffi::OsStrExt as _,
+    path::{Path, PathBuf},
     process::{Command, Stdio},
 };
 
+/// The mode of a submodule in the index.
+const SUBMODULE: &[u8] = b"160000";
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum GitError {
+    #[error("the folder is in no repository")]
+    NoRepository,
+    #[error("cannot run git: {0}")]
+    Start(#[from] io::Error),
+    #[error("git failed: {first_line}")]
+    Failed { first_line: String },
+}
+
+/// The entries that git tracks in a folder, by their paths below it.
+#[derive(Default)]
+pub(crate) struct Tracked {
+    /// Includes the files of submodules.
+    pub(crate) files: BTreeSet<PathBuf>,
+    pub(crate) unfetched_submodules: Vec<PathBuf>,
+}
+
+impl Tracked {
+    pub(crate) fn of(dir: &Path) -> Result<Self, GitError> {
+        let mut tracked = Self::default();
+        let mut repositories = vec![PathBuf::new()];
+        while let Some(repository) = repositories.pop() {
+            let index = git(&dir.join(&repository), &["ls-files", "-z", "--stage"])?;
+            for entry in index.split(|byte| *byte == 0) {
+                let Some(name) = entry.splitn(2, |byte| *byte == b'\t').nth(1) else { continue };
+                let path = repository.join(OsStr::from_bytes(name));
+                if !entry.starts_with(SUBMODULE) {
+                    tracked.files.insert(path);
+                } else if name != b"./" && dir.join(&path).join(".git").exists() {
+                    repositories.push(path);
+                } else {
+                    tracked.unfetched_submodules.push(path);
+                }
+            }
+        }
+        Ok(tracked)
+    }
+}
+
+/// The tracked entries below `dir` that differ from `HEAD`.
+pub(crate) fn uncommitted(dir: &Path) -> Result<Vec<PathBuf>, GitError> {
+    let prefix = git(dir, &["rev-parse", "--show-prefix"])?;
+    let status = git(dir, &["status", "--porcelain", "-z", "--no-renames", "-uno", "--", "."])?;
+    // An entry has two letters, a space, and the path from the top of the repository.
+    let start = "XY ".len() + prefix.trim_ascii_end().len();
+    let names = status.split(|byte| *byte == 0).filter_map(|entry| entry.get(start..));
+    Ok(names.map(|name| PathBuf::from(OsStr::from_bytes(name))).collect())
+}
+
 /// The short hash of `HEAD`, with `-dirty` if files differ from it. `None` without git.
 pub(crate) fn commit(dir: &Path) -> Option<String> {
-    let dir = dir.canonicalize().ok()?;
-    dir.ancestors().find(|dir| dir.join(".git").exists())?;
-    let git = |args: &[&str]| {
-        let mut git = Command::new("git");
-        git.arg("--no-optional-locks").args(args).current_dir(&dir).stdin(Stdio::null());
-        git.output().ok().filter(|output| output.status.success()).map(|output| output.stdout)
-    };
-    let head = String::from_utf8(git(&["rev-parse", "--short=8", "HEAD"])?).ok()?;
-    let is_dirty = git(&["status", "--porcelain", "--", "."]).is_some_and(|it| !it.is_empty());
+    let head = String::from_utf8(git(dir, &["rev-parse", "--short=8", "HEAD"]).ok()?).ok()?;
+    let status = git(dir, &["status", "--porcelain", "--", "."]);
+    let is_dirty = status.is_ok_and(|status| !status.is_empty());
     Some(format!("{}{}", head.trim(), if is_dirty { "-dirty" } else { "" }))
+}
+
+fn git(dir: &Path, args: &[&str]) -> Result<Vec<u8>, GitError> {
+    let dir = dir.canonicalize()?;
+    if !dir.ancestors().any(|dir| dir.join(".git").exists()) {
+        return Err(GitError::NoRepository);
+    }
+    let mut git = Command::new("git");
+    // A hook gets these, and they are wrong in any folder but its own.
+    git.env_remove("GIT_DIR").env_remove("GIT_WORK_TREE").env_remove("GIT_INDEX_FILE");
+    git.arg("--no-optional-locks").args(args).current_dir(&dir).stdin(Stdio::null());
+    let output = git.output()?;
+    if output.status.success() {
+        return Ok(output.stdout);
+    }
+    let errors = String::from_utf8_lossy(&output.stderr);
+    Err(GitError::Failed { first_line: errors.lines().next().unwrap_or_default().to_owned() })
 }

@@ -8,6 +8,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod build;
+mod folder;
 mod git;
 pub mod history;
 mod ship;

@@ -11,7 +11,10 @@ use reconciler_core::{
 };
 use tui_session::{
     context::Context,
-    output::exit::{Exit, Failure},
+    output::{
+        exit::{Exit, Failure},
+        print,
+    },
 };
 
 use crate::{build::Builder, git, working_copy::WorkingCopy};
@@ -90,8 +93,10 @@ fn snapshots(
         };
         let dir = &source.dir;
         if !taken.contains_key(dir) {
-            let snapshot = copy.source(dir, mode);
-            let snapshot = snapshot.map_err(|it| refusal(group, &format!("`{dir}`"), &it))?;
+            let refuse = |error| refusal(group, &format!("`{dir}`"), &error);
+            let folder = copy.folder(dir).map_err(refuse)?;
+            folder.remarks(dir).iter().for_each(print::note);
+            let snapshot = copy.store.capture(&folder.listing, mode).map_err(refuse)?;
             taken.insert(dir.clone(), snapshot);
         }
         let Some(snapshot) = taken.get(dir) else { continue };

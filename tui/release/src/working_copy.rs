@@ -9,6 +9,8 @@ use executor_source::{Mode, Snapshot, Store, scan};
 use reconciler_core::release::FileCounts;
 use tui_session::context::Context;
 
+use crate::folder::Folder;
+
 pub(crate) struct WorkingCopy {
     pub(crate) base: PathBuf,
     pub(crate) store: Store,
@@ -34,13 +36,13 @@ impl WorkingCopy {
         }
     }
 
+    pub(crate) fn folder(&self, dir: &str) -> io::Result<Folder> {
+        Folder::read(self.base.join(dir), &self.excluded)
+    }
+
     /// The snapshot of the folder `dir` of `boot.source`.
     pub(crate) fn source(&self, dir: &str, mode: Mode) -> io::Result<Snapshot> {
-        let listing = scan::folder(&self.base.join(dir), &self.excluded)?;
-        if listing.is_empty() {
-            return Err(io::Error::other("it has no files that are not ignored"));
-        }
-        self.store.capture(&listing, mode)
+        self.store.capture(&self.folder(dir)?.listing, mode)
     }
 
     /// An id of the content of a build context.

@@ -38,6 +38,7 @@ const HEAVY: &[Heavy] = &[
 const LEFT_OUT: &[&str] = &[
     // These run the program that they name.
     "etcd",
+    "_git_",
     "openssl",
     "python",
     // These try every case of something.

@@ -63,6 +63,8 @@ fn bad_procfiles_are_refused_with_their_line() {
         ("web: a\n\nno colon\n", "Procfile:3: a line of a Procfile must be `NAME: COMMAND`"),
         ("web:\n", "Procfile:1: a line"),
         ("web: a\nweb: b\n", "Procfile:2: the process `web` is already on line 1"),
+        ("# CR\rweb: a\r\nweb: b\r", "Procfile:3: the process `web` is already on line 2"),
+        ("w\0e\0b\0:\0 \0a\0", "Procfile:1: a line"),
         ("# nothing\n", "Procfile has no processes"),
     ] {
         project.write(&[("Procfile", text)]);

@@ -1,0 +1,198 @@
+//! Lists the folder of `boot.source`, and says how it differs from what a fresh clone would ship.
+
+use std::{
+    collections::BTreeSet,
+    io,
+    path::{Path, PathBuf},
+};
+
+use executor_source::scan::{self, IGNORE_FILE, Listing};
+
+use crate::git::{self, GitError, Tracked};
+
+/// The most paths that one remark names.
+const NAMED: usize = 8;
+
+pub(crate) struct Folder {
+    path: PathBuf,
+    pub(crate) listing: Listing,
+    tracked: Result<Tracked, GitError>,
+}
+
+impl Folder {
+    pub(crate) fn read(path: PathBuf, excluded: &[PathBuf]) -> io::Result<Self> {
+        let mut listing = scan::folder(&path, excluded)?;
+        let tracked = Tracked::of(&path);
+        if let Ok(tracked) = &tracked {
+            listing = listing.with_tracked(&tracked.files, excluded)?;
+        }
+        if listing.is_empty() {
+            return Err(io::Error::other("it has no files that are not ignored"));
+        }
+        Ok(Self { path, listing, tracked })
+    }
+
+    /// The lines to show with a plan. `name` is the folder as the file has it.
+    pub(crate) fn remarks(&self, name: &str) -> Vec<String> {
+        let mut lines = Vec::new();
+        let mut untracked: Vec<&Path> = self.listing.paths().collect();
+        match &self.tracked {
+            Ok(tracked) => {
+                untracked.retain(|path| !tracked.files.contains(*path));
+                lines = self.remarks_of_git(name, tracked, &untracked);
+            }
+            Err(GitError::NoRepository) => {}
+            Err(error) => lines.push(format!(
+                "warning: source `{name}` lacks any tracked file that .gitignore matches; {error}"
+            )),
+        }
+        if let Some(paths) = list(self.listing.outside_links()) {
+            lines.push(format!(
+                "warning: source `{name}` has links that leave it: {paths}; their targets are not sent"
+            ));
+        }
+        if let Some(paths) = list(untracked.into_iter().filter(|path| looks_secret(path))) {
+            lines.push(format!(
+                "warning: source `{name}` has untracked files that look like secrets: {paths}; \
+                 they are sent unless .gitignore or {IGNORE_FILE} names them"
+            ));
+        }
+        lines
+    }
+
+    fn remarks_of_git(&self, name: &str, tracked: &Tracked, untracked: &[&Path]) -> Vec<String> {
+        let mut lines = Vec::new();
+        match git::uncommitted(&self.path) {
+            Ok(mut changed) => {
+                changed.retain(|path| self.listing.has(path) || !self.path.join(path).exists());
+                if let Some(paths) = list(changed) {
+                    lines.push(format!("source `{name}` has uncommitted changes: {paths}"));
+                }
+            }
+            Err(error) => {
+                lines.push(format!("source `{name}` may have uncommitted changes; {error}"));
+            }
+        }
+        if let Some(paths) = list(by_folder(untracked, tracked)) {
+            lines.push(format!("source `{name}` has untracked files: {paths}"));
+        }
+        let submodules = tracked.unfetched_submodules.iter();
+        if let Some(paths) = list(submodules.filter(|path| self.listing.has(path))) {
+            lines.push(format!(
+                "warning: source `{name}` has submodules that are not fetched: {paths}; \
+                 run `git submodule update --init --recursive`"
+            ));
+        }
+        lines
+    }
+}
+
+/// Like `git status`, this names a folder in place of its files if none of them is tracked.
+fn by_folder(untracked: &[&Path], tracked: &Tracked) -> BTreeSet<PathBuf> {
+    let mut known: BTreeSet<_> = tracked.files.iter().flat_map(|path| path.ancestors()).collect();
+    known.insert(Path::new(""));
+    let shown = |path: &&Path| {
+        let folders = path.ancestors().skip(1).take_while(|folder| !known.contains(folder));
+        folders.last().map_or_else(|| path.to_path_buf(), |folder| folder.join(""))
+    };
+    untracked.iter().map(shown).collect()
+}
+
+/// `None` without paths.
+fn list(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Option<String> {
+    let mut paths = paths.into_iter();
+    let named = paths.by_ref().take(NAMED).map(|path| path.as_ref().display().to_string());
+    let named = named.collect::<Vec<_>>().join(", ");
+    match paths.count() {
+        0 if named.is_empty() => None,
+        0 => Some(named),
+        more => Some(format!("{named} and {more} more")),
+    }
+}
+
+/// Judges by the name alone.
+fn looks_secret(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+    let parts: Vec<_> = name.trim_end_matches('~').split('.').collect();
+    if parts.iter().any(|part| ["example", "sample", "template", "dist", "pub"].contains(part)) {
+        return false;
+    }
+    matches!(
+        parts.as_slice(),
+        ["", "env" | "envrc" | "netrc" | "npmrc" | "pgpass" | "pypirc", ..]
+            | [_, .., "env" | "key" | "pem" | "p12" | "pfx" | "tfstate" | "tfvars"]
+            | ["id_rsa" | "id_ecdsa" | "id_ed25519" | "credentials" | "secrets"]
+            | ["credentials" | "secrets", .., "json" | "toml" | "txt" | "yaml" | "yml"]
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{path::Path, process::Command};
+
+    use super::{Folder, looks_secret};
+
+    /// Runs `script` in the folder `app` of a new repository. Returns its files and remarks.
+    fn read(script: &str) -> (String, Vec<String>) {
+        let dir = tempfile::tempdir().unwrap();
+        let start = "commit() { git add -f .; git -c user.name=t -c user.email=t@example.com commit -qm x; }
+                     git init -q; mkdir app; cd app";
+        let mut shell = Command::new("sh");
+        shell.arg("-ec").arg(format!("{start}\n{script}")).env("GIT_CONFIG_GLOBAL", "/dev/null");
+        assert!(shell.current_dir(&dir).status().unwrap().success());
+        let app = dir.path().join("app");
+        let folder = Folder::read(app.clone(), &[app.join("lib/private")]).unwrap();
+        let files: Vec<_> = folder.listing.paths().map(Path::to_string_lossy).collect();
+        (files.join(" "), folder.remarks("app"))
+    }
+
+    #[test]
+    fn files_that_git_tracks_are_sent_whatever_it_ignores() {
+        let (files, remarks) = read(
+            "mkdir lib theme; touch lib/a.js lib/a.map lib/private
+             echo lib/ > ../.gitignore; echo '*.map' > ../.levelheadignore
+             (cd theme; git init -q; echo '*' > .gitignore; touch b.css; commit)
+             commit; touch lib/built.js; echo new > lib/private",
+        );
+        assert_eq!(files, "lib/a.js theme/.gitignore theme/b.css");
+        assert_eq!(remarks, [""; 0]);
+    }
+
+    #[test]
+    fn differences_from_what_git_has_are_named() {
+        let (_, remarks) = read(
+            "mkdir src theme; touch 'src/a b' gone test.key; (cd theme; git init -q; touch c; commit)
+             ln -s ../test.key src/inside; ln -s ../../x src/up; ln -s /srv absolute; commit
+             rm -rf gone theme/.git theme/c; echo x > 'src/a b'
+             mkdir -p new/deep; touch new/deep/.env.local new/b src/c",
+        );
+        let facts: Vec<_> = remarks.iter().map(|line| line.split(';').next().unwrap()).collect();
+        let expected = [
+            "source `app` has uncommitted changes: gone, src/a b",
+            "source `app` has untracked files: new/, src/c",
+            "warning: source `app` has submodules that are not fetched: theme",
+            "warning: source `app` has links that leave it: absolute, src/up",
+            "warning: source `app` has untracked files that look like secrets: new/deep/.env.local",
+        ];
+        assert_eq!(facts, expected);
+    }
+
+    #[test]
+    fn a_failure_of_git_is_reported_and_blocks_no_deploy() {
+        let (files, remarks) = read("touch a; commit; echo torn > ../.git/index");
+        assert_eq!(files, "a");
+        assert!(remarks[0].contains("git failed: "), "{remarks:?}");
+    }
+
+    #[test]
+    fn secrets_are_told_from_code_and_samples() {
+        for name in
+            [".env", ".env~", ".env.prod", "staging.env", "TLS.KEY", "id_rsa", "secrets.yml"]
+        {
+            assert!(looks_secret(Path::new(name)), "{name}");
+        }
+        for name in [".env.example", "env", "env.py", "secrets.py", "id_rsa.pub", "key"] {
+            assert!(!looks_secret(Path::new(name)), "{name}");
+        }
+    }
+}
