@@ -36,7 +36,7 @@ pub(crate) struct Args {
     /// Run these steps instead, such as 'bad:web rollback'; `--steps help` lists them
     #[arg(long, conflicts_with_all = ["seed", "seeds", "length"])]
     steps: Option<Sequence>,
-    /// Run the seeds of CI instead
+    /// Run the walks of CI instead
     #[arg(long, conflicts_with_all = ["seed", "seeds", "length", "steps", "hosts", "shrink", "list", "patience"])]
     fixed: bool,
     /// Use three SSH hosts, with the driver on the first; needs root
@@ -133,8 +133,13 @@ pub(crate) fn run_fixed(shell: &Shell, binary: &Path) -> Result<()> {
         return Shell::log("Skipped the fixed walks, which need root.");
     }
     let runner = &Runner::new(shell, binary, FIXED_PATIENCE)?;
+    let mut walks = FIXED.iter().map(Seed::walk).collect::<Result<Vec<_>>>()?;
+    // The scheduled job is created on a host that is cut off, and must leave no tunnel there.
+    walks.push(Walk::new("partition", Place::Hosts, "partition".parse()?));
     thread::scope(|scope| {
-        for walking in FIXED.map(|seed| scope.spawn(move || runner.report(&seed.walk()?))) {
+        let threads: Vec<_> =
+            walks.iter().map(|walk| scope.spawn(move || runner.report(walk))).collect();
+        for walking in threads {
             let broken = walking.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?;
             ensure!(broken.is_none(), "a walk broke a promise");
         }

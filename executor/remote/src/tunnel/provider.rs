@@ -147,6 +147,7 @@ impl Tunnelled {
     ) -> Result<Leased, EffectFailure> {
         self.keep_open();
         let attempt = ctx.attempt.uuid;
+        self.host.store().set_abandoned(attempt, false);
         let created = async {
             self.route_agent(request).await?;
             self.remote.create_lease(ctx, request).await
@@ -155,9 +156,10 @@ impl Tunnelled {
             Ok(leased) => leased,
             Err(failure) => {
                 let is_new = self.host.store().get(attempt).is_some_and(|it| it.lease.is_none());
+                // An attempt that is left behind on a lost host is never inspected, so the host's
+                // next listing has to close its tunnels.
+                self.host.store().set_abandoned(attempt, is_new);
                 if is_new && failure.certainty == Certainty::Definite {
-                    // If the host cannot be reached now, its next listing closes the tunnels.
-                    self.host.store().set_abandoned(attempt, true);
                     drop(self.host.close(attempt).await);
                 }
                 return Err(failure);

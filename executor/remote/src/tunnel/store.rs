@@ -24,8 +24,8 @@ pub(super) struct Node {
     pub(super) changed: Instant,
     /// The connection that has all its tunnels, and since when.
     pub(super) open: Option<(String, Instant)>,
-    /// True after a failure that may leave the attempt without a lease, whose end would close this.
-    is_abandoned: bool,
+    /// The time of a failure that may leave the attempt without a lease, whose end would close this.
+    abandoned_at: Option<Instant>,
     /// Keeps other nodes from taking the local ports while the tunnels are down.
     reserved: Vec<OwnedFd>,
 }
@@ -33,7 +33,7 @@ pub(super) struct Node {
 impl Node {
     fn new(record: Record, saved: Option<Record>) -> Self {
         let reserved = reserve(&record);
-        Self { record, saved, changed: Instant::now(), open: None, is_abandoned: false, reserved }
+        Self { record, saved, changed: Instant::now(), open: None, abandoned_at: None, reserved }
     }
 }
 
@@ -76,7 +76,7 @@ impl Store {
         let mut node = Node::new(record, None);
         if let Some(before) = self.nodes().remove(&attempt) {
             node.saved = before.saved;
-            node.is_abandoned = before.is_abandoned;
+            node.abandoned_at = before.abandoned_at;
             node.reserved.extend(before.reserved);
         }
         self.nodes().insert(attempt, node);
@@ -84,7 +84,7 @@ impl Store {
 
     pub(super) fn set_abandoned(&mut self, attempt: Uuid, is_abandoned: bool) {
         if let Some(node) = self.nodes().get_mut(&attempt) {
-            node.is_abandoned = is_abandoned;
+            node.abandoned_at = is_abandoned.then(Instant::now);
         }
     }
 
@@ -93,7 +93,7 @@ impl Store {
     pub(super) fn expected_at(&mut self, asked: Instant) -> Vec<Uuid> {
         let expected = self.nodes().iter().filter(|(_, node)| match node.record.lease {
             Some(_) => node.changed < asked,
-            None => node.is_abandoned,
+            None => node.abandoned_at.is_some_and(|at| at <= asked),
         });
         expected.map(|(attempt, _)| *attempt).collect()
     }
