@@ -190,7 +190,9 @@ impl GroupView<'_> {
         let Some(wanted) = wanted.filter(|_| serves(present)) else {
             return Some(act(Rule::Reap));
         };
-        let other = (record.revision != wanted.revision).then(|| act(Rule::Reap));
+        let is_old_copy =
+            record.revision == present.revision && record.attempt.ordinal < present.attempt.ordinal;
+        let other = (record.revision != wanted.revision || is_old_copy).then(|| act(Rule::Reap));
         let waits = self
             .holds()
             .or(other)

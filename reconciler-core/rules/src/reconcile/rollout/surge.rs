@@ -72,7 +72,11 @@ fn destroyed(
     if let Some(hold) = group.hold {
         return Some(wait(Rule::GroupHeld(hold.code), None));
     }
-    if record.revision != wanted.revision {
+    // An earlier attempt, such as a copy from a host that has returned, is no failed candidate. Only
+    // the rules for moves know whether the node may surge.
+    let precedes_move =
+        present.revision == wanted.revision && record.attempt.ordinal < present.attempt.ordinal;
+    if record.revision != wanted.revision || precedes_move {
         return Some(reap);
     }
     if let Some(freeze) = group.freeze {
