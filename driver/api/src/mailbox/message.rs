@@ -99,6 +99,8 @@ pub struct Checked {
     pub result: Result<Checks, Refusal>,
     /// The machines that must still get the code before the change is confirmed.
     pub unprepared: Vec<Preparation>,
+    /// True if `result` is that of those machines.
+    pub has_run_setup: bool,
 }
 
 /// A change that is confirmed once its images and secrets are available.

@@ -261,7 +261,7 @@ impl EventLoop {
                 self.apply((change, consent, source), checks, answer);
             }
             (DeferredApply::File(edit), result) => {
-                self.reload.handle_checked(&mut self.cx, &edit, result);
+                self.reload.handle_checked(&mut self.cx, &edit, result, checked.has_run_setup);
                 self.publish();
             }
         }

@@ -185,13 +185,15 @@ impl Reload {
         cx: &mut Context,
         edit: &Edit,
         result: Result<Checks, Refusal>,
+        has_run_setup: bool,
     ) {
         self.open_checks = self.open_checks.saturating_sub(1);
         let is_current = self.file.as_ref().is_some_and(|file| file.has_content(edit));
         if !is_current || cx.controller.is_file_cancelled() {
             return;
         }
-        self.lacks_prerequisite = result.is_err();
+        // A setup can take minutes on every host, so only a new save or `up` repeats a failed one.
+        self.lacks_prerequisite = result.is_err() && !has_run_setup;
         let applied = result
             .map_err(|refusal| refusal.message)
             .and_then(|checks| self.apply(cx, edit, checks));

@@ -137,7 +137,8 @@ pub(crate) fn check_prerequisite(cx: &Context, missing: MissingPrerequisite, the
     let (secrets, mailbox) = (cx.controller.providers().secrets().clone(), cx.mailbox.clone());
     // If the driver has stopped by then, nothing is confirmed.
     let send = move |result, unprepared| {
-        drop(mailbox.send(Message::Checked(Box::new(Checked { then, result, unprepared }))));
+        let checked = Checked { then, result, unprepared, has_run_setup: false };
+        drop(mailbox.send(Message::Checked(Box::new(checked))));
     };
     match missing {
         MissingPrerequisite::Images(mut images) => {

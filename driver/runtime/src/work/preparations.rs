@@ -73,6 +73,7 @@ impl Work<Context> for Preparations {
         let Some(mut change) = cx.work.preparations.waiting.remove(number) else {
             return Duration::ZERO;
         };
+        change.has_run_setup = true;
         match result {
             Ok(()) => {}
             Err(Failure::Failed(refusal)) => change.result = Err(refusal),
