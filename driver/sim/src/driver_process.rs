@@ -122,6 +122,7 @@ async fn run_event_loop(
 ) {
     let mut wakeups = shared.with(|sim| sim.wakeups.subscribe());
     shared.with(|sim| registry::check(sim, &Event::Began { driver: &driver }));
+    shared.with(Simulation::record_activity);
     driver.begin();
     loop {
         if shared.is_dead(number) {

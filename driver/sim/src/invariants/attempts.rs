@@ -2,6 +2,7 @@
 
 use reconciler_core::{
     desired::GroupKind,
+    effect::ExitStatus,
     observed::{DeleteReason, NodeRecord, NodeStage},
 };
 
@@ -9,13 +10,17 @@ use super::{
     commits::each,
     registry::{CheckResult, unless},
 };
-use crate::{scenario::event::Event, simulation::Simulation, world::config::CRON};
+use crate::{
+    scenario::event::Event,
+    simulation::Simulation,
+    world::{config::CRON, resources::lease_id},
+};
 
 /// Within one run of a job, each workload that fails or is lost is counted, and stays counted.
-pub(super) fn attempts_counted(_sim: &Simulation, event: &Event<'_>) -> CheckResult {
+pub(super) fn attempts_counted(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     each(event, |slot, before, after| {
         let Some((before, after)) = before.zip(after) else { return Ok(()) };
-        if !is_same_run(before, after) {
+        if !is_same_run(before, after) || leaves_after_success(sim, after) {
             return Ok(());
         }
         let has_ended = has_failed(before, after);
@@ -42,6 +47,12 @@ fn is_same_run(before: &NodeRecord, after: &NodeRecord) -> bool {
         && before.hold.is_none()
         && !after.is_completed()
         && after.slot.group.as_str() != CRON
+}
+
+/// A job that completes in the pass that begins its removal is never journaled as completed.
+fn leaves_after_success(sim: &Simulation, record: &NodeRecord) -> bool {
+    let lease = sim.resources.leases.get(&lease_id(record.attempt.uuid));
+    record.deletion.is_some() && lease.is_some_and(|lease| lease.exit == Some(ExitStatus::Code(0)))
 }
 
 fn runs(record: &NodeRecord) -> bool {

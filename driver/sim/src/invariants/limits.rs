@@ -11,7 +11,7 @@ use crate::{
     simulation::Simulation,
     world::{
         config::{HOURLY_DOLLARS, RENTED},
-        resources::{Origin, Resource},
+        resources::{Origin, Resource, lease_id},
         training::TRAIN,
     },
 };
@@ -48,7 +48,10 @@ pub(crate) fn ttl_ends(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     // A job that may have succeeded in time gets to bring its outputs home. It must not run again.
     let mut of_job =
         sim.resources.leases.values().filter(|lease| lease.slot.group.as_str() == TRAIN);
-    if name == TRAIN && !matches!(event, Event::Waits) && of_job.all(|lease| lease.exit.is_some()) {
+    let has_ended = |lease: &Resource| {
+        !lease.runs() && sim.truth.lives.get(&lease.attempt).is_some_and(|life| life.has_run)
+    };
+    if name == TRAIN && !matches!(event, Event::Waits) && of_job.all(has_ended) {
         return Ok(());
     }
     let first = sim.truth.first_lease.iter().find(|(group, _)| group.as_str() == name);
@@ -79,7 +82,10 @@ fn given_up(
     } else if matches!(event, Event::Waits) {
         // Only a person gives up outputs that cannot be fetched. Their machine is stopped meanwhile.
         leases.find(|lease| {
-            !(lease.is_stopped && sim.truth.training.unfetched.contains(&lease.attempt))
+            let machine = sim.machines.by_lease.get(&lease_id(lease.attempt));
+            let lacks_last_fetch = sim.truth.training.unfetched.contains(&lease.attempt)
+                || machine.is_some_and(|machine| machine.is_parked);
+            !(lease.is_stopped && lacks_last_fetch)
         })
     } else {
         None

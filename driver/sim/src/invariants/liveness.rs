@@ -21,6 +21,7 @@ use crate::{
     },
     simulation::Simulation,
     supervisor::Supervisor,
+    world::work::BAD_SETUP,
 };
 
 /// How long the run has to converge without help. It exceeds every policy deadline.
@@ -233,15 +234,25 @@ fn remove_budget(sim: &mut Simulation) {
         config.setup.max_per_hour = None;
         config.setup.max_total = None;
         config.setup.ttl = None;
+        // An edit that is refused, as for lack of room, would keep the budget in place too.
+        if let Some(row) = sim.disk.shape() {
+            config.revert_revisions(&row.shape);
+        }
     }
     apply_file(sim);
     sim.command(Command::ClearExpiry);
 }
 
-/// Runs `up`, with the live counts in the file.
+/// Runs `up`, with the live counts in the file and a setup that works.
 fn apply_file(sim: &mut Simulation) {
     let counts = counts(sim);
     sim.edit_config(|config| {
+        if let Some(shipped) = config.setup.shipped.clone()
+            && let Some((_, revision)) = config.group_mut(&shipped)
+            && *revision == BAD_SETUP
+        {
+            *revision += 1;
+        }
         for (name, count) in counts {
             if let Some((group, _)) = config.group_mut(name.as_str()) {
                 group.count = count;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use checkpoint::store::ResourceStore as _;
 use executor_plugin::NodeRef;
 use reconciler_core::{
-    desired::{Firings, Scheduled},
+    desired::{Firings, RunNodeGroupSpec, Scheduled},
     effect::CommandKind,
     job,
     observed::{
@@ -21,7 +21,7 @@ use crate::{
     simulation::Simulation,
     world::{
         gateways::{DOMAIN, INGRESS},
-        hosts::OWN,
+        hosts::{HOSTS, OWN},
         work::{Effect, has_bad_setup},
     },
 };
@@ -139,7 +139,17 @@ fn backups_end(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     Ok(())
 }
 
-fn setup_before_commit(_: &Simulation, event: &Event<'_>) -> CheckResult {
+/// True if no host that a group may use can be reached. Its setup then runs when a node is created.
+fn lacks_hosts(sim: &Simulation, group: &RunNodeGroupSpec) -> bool {
+    let needs_east = sim.setup().is_some_and(|setup| setup.east.contains(&group.group.to_string()));
+    let mut hosts = HOSTS.into_iter().filter(|(_, zone)| !needs_east || *zone == "east");
+    group.spec.provider.as_str() == OWN
+        && hosts.all(|(host, _)| {
+            sim.resources.down.contains(host) || sim.truth.closed.contains_key(host)
+        })
+}
+
+fn setup_before_commit(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Written(written) = event else { return Ok(()) };
     let Some(row) = &written.commit.shape else { return Ok(()) };
     // A group without nodes has no machine to run the setup on, and a rollback may return to that.
@@ -148,7 +158,9 @@ fn setup_before_commit(_: &Simulation, event: &Event<'_>) -> CheckResult {
             let kept = before.origin().releases.kept.iter().map(|kept| &kept.spec);
             before.groups().map(|group| &group.spec).chain(kept).any(|spec| has_bad_setup(spec))
         });
-        unless(!was_accepted, || format!("{} is deployed although its setup fails", group.group))?;
+        unless(!was_accepted && !lacks_hosts(sim, group), || {
+            format!("{} is deployed although its setup fails", group.group)
+        })?;
     }
     Ok(())
 }

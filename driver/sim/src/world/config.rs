@@ -95,6 +95,24 @@ impl ConfigFile {
         self.groups.iter_mut().find(|(group, _)| group.name == name)
     }
 
+    /// Gives each group the revision that it has in `live`, if the file can say that.
+    pub(crate) fn revert_revisions(&mut self, live: &ClusterShape) {
+        const REVISIONS: u32 = 4;
+        let mut reverted = self.groups.clone();
+        for tried in 0..REVISIONS {
+            self.groups.iter_mut().for_each(|(_, revision)| *revision = tried);
+            let Ok(file) = self.load() else { continue };
+            for (group, revision) in &mut reverted {
+                let digest =
+                    |shape: &ClusterShape| Some(shape.group(&group.name.parse().ok()?)?.revision);
+                if digest(&file) == digest(live) {
+                    *revision = tried;
+                }
+            }
+        }
+        self.groups = reverted;
+    }
+
     /// Parses the file, or returns its first problem.
     pub(crate) fn load(&mut self) -> Result<ClusterShape, String> {
         let source = Source::new("/sim/cluster.toml", self.text());

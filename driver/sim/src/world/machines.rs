@@ -18,7 +18,10 @@ use super::{
 };
 use crate::{
     Defect,
-    invariants::machines::{self, Overdue},
+    invariants::{
+        machines::{self, Overdue},
+        truth,
+    },
     scenario::{rng::Rng, script::MachineCall},
     simulation::{SharedSim, Simulation},
 };
@@ -80,6 +83,7 @@ pub(crate) fn watch(shared: SharedSim) {
 fn tick(sim: &mut Simulation, stop_after: u64) {
     let now = sim.now();
     sim.machines.by_lease.retain(|id, _| sim.resources.leases.contains_key(id));
+    let has_no_driver = sim.processes.iter().all(|process| process.dead);
     let mut ending = Vec::new();
     for (id, lease) in &sim.resources.leases {
         if lease.is_stopped || lease.handle.get(ProviderMetadata::STOPPABLE).is_none() {
@@ -89,6 +93,11 @@ fn tick(sim: &mut Simulation, stop_after: u64) {
             sim.machines.by_lease.entry(id.clone()).or_insert_with(|| Machine::booted(now));
         if lease.runs() {
             machine.used_at = now;
+        }
+        // A driver that dies during a start leaves the journal with the price of the disk.
+        let record = sim.disk.record(&lease.slot);
+        if has_no_driver && record.is_some_and(|record| record.is_machine_stopped()) {
+            sim.truth.spend.unseen_ms += TICK_MS;
         }
         if machine.deadline.is_some_and(|at| at <= now) {
             ending.push((id.clone(), machine.keeps_disk));
@@ -103,6 +112,7 @@ fn tick(sim: &mut Simulation, stop_after: u64) {
             destroy(sim, &id);
         }
     }
+    truth::count_spend(sim);
     machines::count_overdue(sim);
 }
 
@@ -116,8 +126,10 @@ fn destroy(sim: &mut Simulation, id: &str) {
     let Some(lease) = sim.resources.leases.remove(id) else { return };
     sim.log(&format!("the machine of {} destroys itself", lease.slot));
     sim.history.causes.insert(lease.attempt);
-    // A driver counts it until its deadline.
-    sim.truth.spend.unseen_ms += HEAD_START_MS + TICK_MS;
+    // A driver counts it until the deadline in the journal, which a crash can leave one change behind.
+    let journaled = sim.disk.record(&lease.slot).and_then(|record| record.job()?.destroys_at);
+    let late_ms = journaled.map_or(0, |at| sim.wall().since(at).get());
+    sim.truth.spend.unseen_ms += late_ms.max(HEAD_START_MS + TICK_MS);
     if sim.truth.training.unfetched.contains(&lease.attempt) {
         sim.machines.lost_outputs = Some(lease.slot);
     }
