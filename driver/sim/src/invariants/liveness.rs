@@ -21,7 +21,7 @@ use crate::{
     },
     simulation::Simulation,
     supervisor::Supervisor,
-    world::work::BAD_SETUP,
+    world::{hosts::HOSTS, work::BAD_SETUP},
 };
 
 /// How long the run has to converge without help. It exceeds every policy deadline.
@@ -254,6 +254,10 @@ fn apply_file(sim: &mut Simulation) {
             *revision += 1;
         }
         for (name, count) in counts {
+            // A group that has migrated away from the hosts can have more nodes than the file allows.
+            if config.setup.fixed_port.contains(&name.to_string()) && count as usize > HOSTS.len() {
+                continue;
+            }
             if let Some((group, _)) = config.group_mut(name.as_str()) {
                 group.count = count;
             }

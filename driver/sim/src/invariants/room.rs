@@ -6,6 +6,7 @@
 use reconciler_core::{
     desired::{ClusterShape, GroupKind, RunNodeGroupSpec},
     id::{GroupId, LogicalNodeId},
+    observed::NodeStage,
 };
 
 use crate::{
@@ -72,7 +73,21 @@ impl<'a> Room<'a> {
                 room.rented += u64::from(lease.provider == RENTED);
             }
         }
+        // A node that waits for a dependency keeps its place, also if a closed host makes that scarce.
+        if !sim.truth.closed.is_empty() {
+            for record in sim.disk.records() {
+                let is_gated =
+                    shape.wanted(&record.slot).is_some_and(|group| !group.policy.after.is_empty());
+                if is_gated && matches!(record.stage, NodeStage::New) && !room.has(&record.slot) {
+                    room.placed.extend(record.spec.site().map(|host| (host, record.slot.clone())));
+                }
+            }
+        }
         room
+    }
+
+    fn has(&self, slot: &LogicalNodeId) -> bool {
+        self.placed.iter().any(|(_, placed)| placed == slot)
     }
 
     /// The slots that need further room: all without a lease, and one whose successor starts first.
@@ -84,7 +99,7 @@ impl<'a> Room<'a> {
             let leases = self.sim.resources.leases.values();
             let leases: Vec<_> = leases.filter(|lease| lease.slot == slot).collect();
             let is_done = self.sim.disk.record(&slot).is_some_and(|record| record.is_released());
-            if leases.is_empty() && !is_done {
+            if leases.is_empty() && !is_done && !self.has(&slot) {
                 slots.push(slot);
             } else if matches!(leases[..], [only] if self.needs_room_to_go(only, group)) {
                 surging.get_or_insert(slot);

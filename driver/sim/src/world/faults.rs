@@ -122,8 +122,13 @@ pub(crate) fn act(sim: &mut Simulation, action: &Action) {
     sim.record_activity();
 }
 
-/// Answers a probe of a driver.
-pub(crate) fn answer(sim: &mut Simulation, process: usize, call: &ProbeCall) -> ProbeAnswer {
+/// Answers a probe of a driver, which began when the clock had the offset `skew`.
+pub(crate) fn answer(
+    sim: &mut Simulation,
+    process: usize,
+    call: &ProbeCall,
+    skew: i64,
+) -> ProbeAnswer {
     let attempt = call.request.attempt.uuid;
     let resource = sim.resources.leases.get(&lease_id(attempt));
     let runs = resource.is_some_and(|it| it.runs() && !sim.resources.is_down(it.host()));
@@ -142,7 +147,10 @@ pub(crate) fn answer(sim: &mut Simulation, process: usize, call: &ProbeCall) -> 
         }
     };
     if call.kind == ProbeKind::Readiness {
-        sim.truth.probed(attempt, (process, now), &answer);
+        // A driver ignores the failure of a probe that spans a suspend, as it may be a false timeout.
+        let is_ignored = sim.skew > skew && matches!(answer, ProbeAnswer::Failed(_));
+        let counted = if is_ignored { &ProbeAnswer::Unknown(why()) } else { &answer };
+        sim.truth.probed(attempt, (process, now), counted);
     }
     if sim.defect == Some(Defect::ProbeFaked) { ProbeAnswer::Passed } else { answer }
 }

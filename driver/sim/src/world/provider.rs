@@ -407,9 +407,10 @@ impl Provider for SimProvider {
     }
 
     fn probe<'a>(&'a self, call: &'a ProbeCall) -> BoxFuture<'a, ProbeAnswer> {
+        let skew = self.shared.with(|sim| sim.skew);
         Box::pin(async move {
             tokio::time::sleep(Duration::from_millis(10)).await;
-            self.shared.with(|sim| answer(sim, self.process, call))
+            self.shared.with(|sim| answer(sim, self.process, call, skew))
         })
     }
 

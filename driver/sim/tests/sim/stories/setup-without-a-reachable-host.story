@@ -1,8 +1,8 @@
-{"story":1,"seed":1798618000386,"bug":null,"groups":[{"name":"db","count":1,"provider":"own","kind":"service","surge":1,"after":null}]}
-{"at":140000,"input":{"revise":["db",2]}}
-{"setup":{"host-nodes":5,"replace-after":15,"east":["db"],"training":["own",2],"shipped":"db"}}
-{"action":[119636,{"host-down":"b"}]}
-{"action":[125242,{"host-down":"a"}]}
-{"action":[199507,{"host-up":"b"}]}
+{"story":1,"seed":1,"bug":null,"groups":[{"name":"db","count":1,"provider":"own","kind":"service","surge":0,"after":null}]}
+{"setup":{"host-nodes":5,"east":["db"],"shipped":"db"}}
+{"action":[0,{"host-down":"a"}]}
+{"action":[0,{"host-down":"b"}]}
+{"at":60000,"input":{"revise":["db",2]}}
+{"action":[120000,{"host-up":"b"}]}
 {"expect":"host a is unreachable"}
 {"expect":"generation 1 -> 2"}
