@@ -40,6 +40,8 @@ apply "$hash"
 until_status '.ready == 5 and .state == "converged"'
 apply "$hash"
 eventually grep -q '"generation":2.*"state":"converged"' watch
+# The providers change only with the next listing.
+eventually grep -q '"delta":.*"providers"' watch
 words "fields of a delta" jq -r 'select(.type == "delta") | keys[], (.delta | keys[])' watch
 get '/v1/operations?limit=1' /v1/operations/4 '/v1/trace?operation=4'
 post /v1/release '{"subject":"api-0","confirm":null}'
