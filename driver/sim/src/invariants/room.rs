@@ -79,7 +79,9 @@ impl<'a> Room<'a> {
                 let is_gated =
                     shape.wanted(&record.slot).is_some_and(|group| !group.policy.after.is_empty());
                 if is_gated && matches!(record.stage, NodeStage::New) && !room.has(&record.slot) {
-                    room.placed.extend(record.spec.site().map(|host| (host, record.slot.clone())));
+                    let kept =
+                        record.spec.site().filter(|host| !sim.truth.closed.contains_key(*host));
+                    room.placed.extend(kept.map(|host| (host, record.slot.clone())));
                 }
             }
         }
