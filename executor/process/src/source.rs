@@ -12,7 +12,7 @@ use std::{
         process::{CommandExt as _, ExitStatusExt as _},
     },
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
 
@@ -123,7 +123,14 @@ fn first_slot(state_dir: &Path, group: &GroupId) -> LogicalNodeId {
     lowest.unwrap_or_else(|| LogicalNodeId::new(group.clone(), 0))
 }
 
-/// Kills the setup that a killed driver left running.
+/// Adds a shell to a process group, which kills that group once this program has ended in any way.
+fn spawn_watchdog(group: Pid) -> io::Result<Child> {
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", "read line; kill -s KILL 0"]).process_group(group.as_raw_nonzero().get());
+    shell.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
+}
+
+/// Kills a setup that had no watchdog, and that a killed driver left running.
 fn end_interrupted(mut lock: &File) {
     let mut note = Vec::new();
     let noted = lock.read_to_end(&mut note).ok().and_then(|_| serde_json::from_slice(&note).ok());
@@ -153,9 +160,13 @@ impl Setup<'_> {
         command.stdin(Stdio::null()).stdout(open()?).stderr(open()?).process_group(0);
         let mut child = command.spawn().map_err(Problem::io("run `boot.setup` in", self.dir))?;
         let pid = Pid::from_child(&child);
+        let watchdog = spawn_watchdog(pid);
         let has_ended = self.wait(pid);
         // The leader is not reaped yet, so its id cannot have been given to another group.
         send_to_group(pid, Signal::KILL)?;
+        if let Err(error) = watchdog.and_then(|mut watchdog| watchdog.wait()) {
+            tracing::debug!(%error, "`boot.setup` ran without a watchdog");
+        }
         let status = child.wait().map_err(Problem::io("wait for `boot.setup` in", self.dir))?;
         let signalled = status.signal().map_or(ExitStatus::Unknown, ExitStatus::Signal);
         let ended = has_ended?.then(|| status.code().map_or(signalled, ExitStatus::Code));

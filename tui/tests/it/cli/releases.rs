@@ -138,9 +138,10 @@ fn the_setup_of_a_killed_driver_is_ended_and_starts_over() {
     let pid: u32 = until("the setup runs", || read(&world, "pid").trim().parse().ok());
     up.kill().unwrap();
     ended(&mut up);
+    until_true("the setup ends with its driver", || {
+        fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default().is_empty()
+    });
     world.expect(0, &["up", "--yes"]);
-    let command = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-    assert!(!command.starts_with(b"sleep"));
 }
 
 #[test]
