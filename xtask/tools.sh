@@ -5,7 +5,8 @@
 #   tools.sh path NAME   prints the path of etcd, etcd-current, etcdctl, promtool, cosign, uv, a
 #                        python that has opentelemetry-proto, python-schemas, which has validators for
 #                        JSON Schema and OpenAPI, or python-clouds, which has mypy, moto and
-#                        the clients of examples/providers; it waits for an installation that is in progress
+#                        the clients of examples/providers, or docker-current, a root directory with
+#                        that engine; it waits for an installation that is in progress
 set -euo pipefail
 tools=${LEVELHEAD_TOOLS:-/var/tmp/levelhead-tools}
 project=$(realpath "$(dirname "$0")/..")
@@ -33,7 +34,7 @@ install() {
     [ -x bin/uv ] || install_uv
     [ -x bin/python-clouds ] || install_clouds
     [ -x bin/python-schemas ] || install_schemas
-    [ -x bin/etcd-current ] || install_current_etcd
+    [ -x bin/docker-current ] || install_current_servers
 }
 
 # Also fetches what the Django example requires, so that its test needs no network.
@@ -63,8 +64,9 @@ install_schemas() {
     chmod +x bin/python-schemas
 }
 
-# Takes the server from Debian's unstable suite, with package lists of its own.
-install_current_etcd() {
+# Takes etcd and Docker from Debian's unstable suite, with package lists of its own. Docker comes with
+# all its libraries, as a root directory.
+install_current_servers() {
     local dir=$tools/unstable keys=/usr/share/keyrings/debian-archive-keyring.gpg
     local apt=(apt-get -qq -o "Dir::Etc::SourceList=$dir/sources.list" -o Dir::Etc::SourceParts=-
         -o "Dir::State::Lists=$dir/lists" -o "Dir::Cache=$dir/cache" -o Acquire::Languages=none)
@@ -75,8 +77,14 @@ install_current_etcd() {
     "${apt[@]}" update
     "${apt[@]}" download etcd-server
     dpkg -x ./etcd-server_*.deb files
+    "${apt[@]}" -o Dir::State::status=/dev/null install --download-only --no-install-recommends -y \
+        docker.io docker-cli docker-buildx busybox-static >/dev/null
+    for package in cache/archives/*.deb; do dpkg -x "$package" docker; done
+    for name in bin sbin lib lib64; do ln -s "usr/$name" "docker/$name"; done
+    mkdir -p docker/{dev,tmp,proc,sys,run,old,var}
     rm -rf lists cache
     ln -sf "$dir/files/usr/bin/etcd" "$tools/bin/etcd-current"
+    ln -sfn "$dir/docker" "$tools/bin/docker-current"
 }
 
 case ${1:-} in

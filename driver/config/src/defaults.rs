@@ -53,7 +53,8 @@ pub(super) fn boot_times(
     groups: &mut [ParsedGroup<'_>],
 ) {
     for parsed in groups {
-        let setup = parsed.table(&["boot"]).raw("setup").map(|_| SETUP_TIME);
+        let table = parsed.table(&["boot"]);
+        let setup = table.raw("setup").or(table.raw("install")).map(|_| SETUP_TIME);
         if setup.is_some() && parsed.table(&["policy", "timeouts"]).raw("create").is_none() {
             parsed.policy_mut().timeouts.create = Millis::from_secs(SETUP_TIME.as_secs());
         }

@@ -11,15 +11,19 @@ use std::{
 
 use executor_plugin::{
     atomic_file::{if_found, write_private},
-    secret::Secrets,
+    secret::{Secrets, Shipped},
+    volume::create_private_dir,
 };
 use reconciler_core::desired::{BootSpec, ClusterShape, SecretRef};
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 
 use crate::{Inputs, OnEdit, ReadError, Resolved, Startup};
 
 const FILE: &str = ".levelhead-file.json";
 const SECRETS: &str = ".levelhead-secrets.json";
+/// Has the sets of secrets that the journal names, each under its id.
+const SETS: &str = ".levelhead-secret-sets";
 
 /// A resolved file. Its origin names the checkout that it came from.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -124,8 +128,42 @@ impl SecretValues {
 
     /// Those that a server keeps in `base`. `None` for any other directory.
     pub fn kept_in(base: &Path) -> io::Result<Option<Self>> {
-        let Some(bytes) = Some(path(base)).filter(|it| it.exists()).map(fs::read).transpose()?
-        else {
+        Self::read_from(&path(base))
+    }
+
+    /// The set `id` that a server keeps in `base`.
+    pub fn set_in(base: &Path, id: &str) -> io::Result<Option<Self>> {
+        Self::read_from(&base.join(SETS).join(id))
+    }
+
+    pub fn keep_as_set(&self, base: &Path, id: &str) -> io::Result<()> {
+        create_private_dir(&base.join(SETS))?;
+        write_private(&base.join(SETS).join(id), &serde_json::to_vec(self)?)
+    }
+
+    pub fn remove_sets(base: &Path, is_needed: impl Fn(&str) -> bool) -> io::Result<()> {
+        for entry in if_found(fs::read_dir(base.join(SETS)))?.into_iter().flatten() {
+            let entry = entry?;
+            if !is_needed(&entry.file_name().to_string_lossy()) {
+                fs::remove_file(entry.path())?;
+            }
+        }
+        Ok(())
+    }
+
+    /// An id of the values. Without the secret `salt`, it does not help to guess them.
+    pub fn id(&self, salt: &[u8]) -> String {
+        let values = serde_json::to_vec(self).unwrap_or_default();
+        hex::encode(&Sha256::new().chain_update(salt).chain_update(values).finalize()[..12])
+    }
+
+    /// The reason that `reference` has no value.
+    pub fn problem_of(&self, reference: &SecretRef) -> Option<&str> {
+        self.0.get(reference)?.value.as_ref().err().map(String::as_str)
+    }
+
+    fn read_from(path: &Path) -> io::Result<Option<Self>> {
+        let Some(bytes) = Some(path).filter(|path| path.exists()).map(fs::read).transpose()? else {
             return Ok(None);
         };
         // The parser's message may quote a value.
@@ -137,6 +175,7 @@ impl SecretValues {
     }
 
     pub fn remove_from(base: &Path) -> io::Result<()> {
+        Self::remove_sets(base, |_| false)?;
         if_found(fs::remove_file(path(base))).map(drop)
     }
 
@@ -167,16 +206,23 @@ impl SecretValues {
         self.references().filter(|it| self.has(it) && self.0.get(it) != other.0.get(it))
     }
 
-    /// A reader of secrets that knows these and no others.
-    pub fn vault(&self) -> Secrets {
+    /// A reader of secrets that knows these, the sets in `base`, and no others.
+    pub fn vault(&self, base: &Path) -> Secrets {
+        let base = base.to_owned();
+        // A journal that was restored or moved names sets that this server never had.
+        let load = move |id: &str| Some(Self::set_in(&base, id).ok()??.shipped());
+        let secrets = Secrets::on_host().with_sets(load);
+        secrets.receive(self.shipped());
+        secrets
+    }
+
+    fn shipped(&self) -> Vec<Shipped> {
         let shipped = self.0.iter().filter_map(|(reference, Value { value, whole })| {
             let fields =
                 serde_json::json!({"reference": reference, "value": value, "whole": whole});
             serde_json::from_value(fields).ok()
         });
-        let secrets = Secrets::on_host();
-        secrets.receive(shipped.collect());
-        secrets
+        shipped.collect()
     }
 }
 
@@ -188,7 +234,7 @@ fn path(base: &Path) -> PathBuf {
 pub fn secrets(base: &Path) -> Secrets {
     match SecretValues::kept_in(base) {
         Ok(None) => Secrets::new(base.to_owned()),
-        kept => kept.ok().flatten().unwrap_or_default().vault(),
+        kept => kept.ok().flatten().unwrap_or_default().vault(base),
     }
 }
 

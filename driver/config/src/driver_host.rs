@@ -5,7 +5,7 @@ use std::{
     path::Path,
 };
 
-use reconciler_core::{desired::SecretRef, id::ProviderName};
+use reconciler_core::{desired::SecretRef, id::ProviderName, release::EnvFiles};
 use toml::de::DeTable;
 
 use crate::{
@@ -34,6 +34,8 @@ pub struct DriverHost {
     pub files: BTreeSet<String>,
     /// The secrets that those tables refer to.
     pub secrets: BTreeSet<SecretRef>,
+    /// The env files that were read, without their secrets.
+    pub env_files: EnvFiles,
 }
 
 impl DriverHost {

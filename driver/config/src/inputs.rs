@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt, path::PathBuf};
 
 use executor_plugin::variables::Variables;
-use reconciler_core::id::Uuid;
+use reconciler_core::{id::Uuid, release::EnvFiles};
 
 /// The overlays, env files and variables with which a config file is loaded.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -17,6 +17,9 @@ pub struct Inputs {
     pub variables: BTreeMap<String, String>,
     /// The run's UUID, if the file does not declare one.
     pub uuid: Option<Uuid>,
+    /// Stands in for the env files that a checkout lacks, if the driver's server knows them.
+    #[doc(hidden)]
+    pub kept_env_files: EnvFiles,
 }
 
 impl Inputs {
@@ -34,6 +37,6 @@ impl fmt::Debug for Inputs {
             .field("env_files", &self.env_files)
             .field("variables", &self.variables.keys())
             .field("uuid", &self.uuid)
-            .finish()
+            .finish_non_exhaustive()
     }
 }

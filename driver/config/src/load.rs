@@ -178,7 +178,10 @@ pub(super) fn validate<'d>(
                 files: document.files(),
                 builds,
                 private_files: super::private_files::of(&tree, base_dir(source)),
-                driver: DriverHost::of(host, &tree, base_dir(source)),
+                driver: DriverHost {
+                    env_files: document.env_files(),
+                    ..DriverHost::of(host, &tree, base_dir(source))
+                },
                 on_edit,
                 store,
                 warnings: Problems::new(files, out.into_warnings(), Vec::new()).views(),

@@ -1,5 +1,6 @@
 //! Collects the settings of the whole run from their tables.
 
+use driver_syntax::keys;
 use reconciler_core::desired::RunSettings;
 
 use super::{
@@ -34,6 +35,7 @@ pub(super) fn read(
         })
         .map(|(name, _)| name.clone())
         .collect();
+    settings.atomic = root.sub("deploy", &keys::DEPLOY, out).flag("atomic", out);
     settings.destroy_orphans_after = super::orphans::destroy_after(root, out);
     settings
 }

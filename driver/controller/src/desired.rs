@@ -57,10 +57,11 @@ impl Desired {
     /// Restores the journaled shape. A new run starts with an empty one.
     pub fn restore(recovered: &Recovered, run: RunName, uuid: Uuid) -> Self {
         let row = recovered.shape.as_ref();
+        let applied = row.filter(|row| !row.shape.is_blank());
         Self {
             shape: row.map_or_else(|| Arc::new(ClusterShape::empty(run, uuid)), shape_of_row),
-            source: row.map(|row| row.source),
-            who: row.map(|row| row.who.as_str().into()),
+            source: applied.map(|row| row.source),
+            who: applied.map(|row| row.who.as_str().into()),
             file_digest: recovered.file_digest.clone(),
         }
     }
@@ -176,14 +177,11 @@ impl Desired {
         }
     }
 
-    /// Replaces the releases of the live shape, and those of its row in `commit`.
+    /// Replaces the releases of the live shape, and adds that to `commit`.
     pub(crate) fn set_releases(&mut self, releases: Releases, commit: &mut Commit) {
         let mut origin = self.shape.origin().clone();
         origin.releases = releases;
-        self.shape = Arc::new(self.shape.with_origin(origin));
-        if let Some(row) = &mut commit.shape {
-            row.shape = Arc::clone(&self.shape);
-        }
+        self.set_origin(origin, commit);
     }
 
     /// The origin of the live shape once `edit` is applied.
@@ -288,6 +286,10 @@ impl Desired {
     pub(crate) fn set_deferred(&mut self, deferred: Option<DeferredFile>, commit: &mut Commit) {
         let mut origin = self.shape.origin().clone();
         origin.deferred = deferred;
+        self.set_origin(origin, commit);
+    }
+
+    fn set_origin(&mut self, origin: Origin, commit: &mut Commit) {
         self.shape = Arc::new(self.shape.with_origin(origin));
         let at = commit.at;
         let row = commit.shape.get_or_insert_with(|| self.row(at));

@@ -132,13 +132,20 @@ impl ProviderInfo {
             .collect()
     }
 
-    /// The providers to query for warnings: those that run images and responded to their last
+    /// The providers to query for warnings: those that run images or shipped code, and responded to their last
     /// listing.
     pub fn providers_with_warnings(&self, cluster: &ClusterState) -> Vec<ProviderName> {
         let responds = |name| {
             cluster.providers().get(name).map_or(Some(name) != self.standby(), |it| !it.is_blind())
         };
-        let all = self.capabilities.iter().filter(|(name, can)| can.images && responds(*name));
+        let has_code = |name: &ProviderName| {
+            let mut firsts = cluster.groups().filter_map(|(_, group)| group.records().next());
+            firsts.any(|node| node.spec.provider == *name && node.spec.source().is_some())
+        };
+        let all = self
+            .capabilities
+            .iter()
+            .filter(|(name, can)| (can.images || has_code(name)) && responds(*name));
         all.map(|(name, _)| name.clone()).collect()
     }
 }

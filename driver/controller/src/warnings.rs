@@ -27,6 +27,9 @@ pub(crate) fn as_drift<'a>(
     wanted: &ClusterShape,
 ) -> Vec<DriftView> {
     let subject = |warning: &Warning| {
+        if warning.written.is_some() {
+            return None;
+        }
         let has_lease =
             |one: &&NodeRecord| one.stage.lease().is_some_and(|it| it.id == warning.lease);
         let record = cluster.record(&warning.slot)?.attempts().find(has_lease)?;

@@ -33,6 +33,7 @@ use crate::{
     storage::{Addresses, Storage},
     stored::{Loading, MachineList},
     tables::Session,
+    witnesses::Dial,
 };
 
 /// The parts of a driver that the gateways use.
@@ -43,6 +44,8 @@ pub struct Surroundings {
     pub storage: Arc<dyn Storage>,
     pub authority: Arc<dyn Authority>,
     pub wake: Wake,
+    /// Tells whether the driver's machine can connect to a `HOST:PORT`.
+    pub dial: Dial,
 }
 
 /// The driver's side of a run's gateways. Only the event loop has it.

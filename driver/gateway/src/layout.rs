@@ -112,7 +112,13 @@ impl<'a> Layout<'a> {
     }
 
     fn nodes(&self, group: &GroupId) -> impl Iterator<Item = &'a NodeRecord> + use<'a> {
-        let slots = self.view.observed.group(group).into_iter().flat_map(|group| group.records());
+        let view = self.view;
+        let groups = view
+            .desired
+            .groups_behind(group)
+            .into_iter()
+            .filter_map(|name| view.observed.group(&name));
+        let slots = groups.flat_map(|group| group.records());
         slots.flat_map(|slot| slot.attempts())
     }
 

@@ -24,6 +24,9 @@ mod status;
 mod storage;
 mod stored;
 mod tables;
+mod witnesses;
+
+pub use witnesses::dial_directly;
 
 pub use certificates::{
     Authority, Certificate, CertificateError, Failures, Issuers, StoredCertificate,

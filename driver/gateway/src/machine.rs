@@ -133,6 +133,11 @@ impl Client {
         gateways.peer_address(site).await
     }
 
+    /// True if the machine can connect to `address`.
+    pub(crate) async fn reaches(&self, address: &str) -> bool {
+        matches!(self.send(None, Request::Dial(address.to_owned())).await, Ok(Reply::Done))
+    }
+
     pub(crate) async fn report(&self) -> Result<Reply, CallError> {
         self.send(None, Request::Report(self.member())).await
     }

@@ -22,6 +22,7 @@ use crate::{
     hub::{Link, Table},
     machine::{CallError, Client, Machine},
     stored::{Loading, MachineList},
+    witnesses::{Witnesses, address},
 };
 
 /// How often a gateway is asked for its state, and how soon a failed delivery is repeated.
@@ -46,6 +47,8 @@ struct Sent {
 
 pub(crate) enum Outcome {
     Applied(Box<Applied>),
+    /// The delivery has failed, and the gateway still accepts connections.
+    Stranded(DeliveryError),
     Removed,
 }
 
@@ -121,7 +124,13 @@ impl<D: GatewayDriver> Work<D> for DeliverTables {
         if let Loading::Failed(failure) = &hub.identity {
             return Some(Box::pin(ready(Err(DeliveryError::Identity(Arc::clone(failure))))));
         }
-        Some(Box::pin(delivery.deliver(table)))
+        let witnesses = Witnesses::of(hub, machine, Arc::clone(&table));
+        Some(Box::pin(async move {
+            match delivery.deliver(table).await {
+                Err(error) if witnesses.see_it_serving().await => Ok(Outcome::Stranded(error)),
+                result => result,
+            }
+        }))
     }
 
     fn fold(
@@ -144,7 +153,12 @@ impl<D: GatewayDriver> Work<D> for DeliverTables {
                 hub.links.remove(machine);
                 GatewayFact::Removed
             }
-            Err(failure) => GatewayFact::Failed { table: *table, why: failure.to_string() },
+            Ok(Outcome::Stranded(error)) => {
+                GatewayFact::Failed { table: *table, why: error.to_string(), is_stranded: true }
+            }
+            Err(failure) => {
+                GatewayFact::Failed { table: *table, why: failure.to_string(), is_stranded: false }
+            }
         };
         if !was_failing && let GatewayFact::Failed { why, .. } = &fact {
             tracing::warn!("cannot update the gateway on {machine}: {why}");
@@ -158,7 +172,7 @@ impl Applied {
     fn into_fact(self, machine: &Machine, table: u64, link: &mut Link) -> GatewayFact {
         link.session = self.session;
         if let Some(error) = self.tunnel_error {
-            return GatewayFact::Failed { table, why: error.to_string() };
+            return GatewayFact::Failed { table, why: error.to_string(), is_stranded: false };
         }
         let obstacle = self.report.obstacle.as_ref().map(|obstacle| {
             let (what, advice) = obstacle.explain(&machine.to_string());
@@ -232,9 +246,7 @@ impl Delivery {
         if self.session.host.is_none() {
             self.session.host = self.client.peer_host().await;
         }
-        let address = self.session.host.as_ref().map(|host| {
-            if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
-        });
+        let address = self.session.host.as_ref().map(|host| address(host, port));
         self.machines
             .record(&self.permit, |machines| {
                 machines.insert(self.client.machine.clone(), address.clone());

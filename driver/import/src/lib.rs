@@ -10,6 +10,7 @@ mod compose;
 mod dockerfile;
 mod document;
 mod files;
+mod installers;
 mod names;
 mod outcome;
 mod procfile;

@@ -3,10 +3,12 @@
 use std::{collections::BTreeSet, path::Path};
 
 use driver_config::parse::{command_line, source::Source};
+use executor_plugin::variables::Variables;
 use reconciler_core::desired::is_variable_name;
 
 use super::{
     document::{self, Table, Value},
+    installers::Installers,
     names,
     outcome::{ImportError, Imported, Note, Result},
     site::Site,
@@ -16,20 +18,8 @@ use super::{
 const WEB: &str = "web";
 const RELEASE: &str = "release";
 const LISTEN: &str = "127.0.0.1:${PORT:-5000}";
-/// A file that lists dependencies, the command that installs them, and the folder of their programs.
-/// Of the files with one folder, the first that exists counts.
-const INSTALLERS: [(&str, &str, &str); 5] = [
-    (
-        "requirements.txt",
-        "python3 -m venv .venv && .venv/bin/pip install -r requirements.txt",
-        ".venv/bin",
-    ),
-    ("pnpm-lock.yaml", "pnpm install --frozen-lockfile && npm run build --if-present", NODE_BIN),
-    ("yarn.lock", "yarn install --frozen-lockfile && npm run build --if-present", NODE_BIN),
-    ("package-lock.json", "npm ci && npm run build --if-present", NODE_BIN),
-    ("package.json", "npm install && npm run build --if-present", NODE_BIN),
-];
-const NODE_BIN: &str = "node_modules/.bin";
+/// The name of the template that the groups of a shipped project share.
+const TEMPLATE: &str = "app";
 const PROCESSES_MAX: usize = 1_000;
 /// The variables that a node has without being given them.
 const PROVIDED: [&str; 10] =
@@ -41,44 +31,51 @@ struct Process<'a> {
     command: &'a str,
 }
 
-/// A project that runs from a snapshot, with the installers that it needs.
-struct Shipped<'a> {
-    site: &'a Site,
-    installers: Vec<(&'static str, &'static str, &'static str)>,
-}
-
-impl<'a> Shipped<'a> {
-    fn new(site: &'a Site, directory: &Path) -> Self {
-        let mut installers = INSTALLERS.to_vec();
-        installers.retain(|(file, ..)| directory.join(file).is_file());
-        installers.dedup_by_key(|(.., programs)| *programs);
-        Self { site, installers }
-    }
-
-    /// Writes where the group runs, its code and its command.
-    fn write(&self, line: &str, is_spread: bool, table: &mut Table) {
-        self.site.place(table);
-        if is_spread {
-            self.site.spread(table);
-        }
-        table.set("boot.source", Value::text("."));
-        if self.installers.is_empty() {
-            return table.set("boot.command", command(line));
-        }
-        let steps: Vec<_> = self.installers.iter().map(|(_, step, _)| *step).collect();
-        table.set("boot.setup", command(&steps.join(" && ")));
-        let path: Vec<_> = self.installers.iter().map(|(.., bin)| format!("$PWD/{bin}")).collect();
-        let exec =
-            if is_plain(line) && line.split(' ').next() != Some("exec") { "exec " } else { "" };
+/// The keys that all groups of a project have if it runs from a snapshot.
+fn template(site: &Site, directory: &Path, env_file: &Value) -> Table {
+    let mut table = Table::new("template", TEMPLATE);
+    site.place(&mut table);
+    table.set("boot.source", Value::text("."));
+    let found = Installers::of(directory);
+    if !found.commands.is_empty() {
+        table.set("boot.install.command", command(&found.commands.join(" && ")));
         table.set(
-            "boot.command",
-            command(&format!("PATH=\"{}:$PATH\"; {exec}{line}", path.join(":"))),
+            "boot.install.inputs",
+            Value::List(found.inputs.iter().map(Value::text).collect()),
+        );
+        table.set_list(
+            "boot.install.creates",
+            found.creates.iter().copied().map(Value::text).collect(),
         );
     }
+    let mut needed: BTreeSet<_> = found.env.iter().map(|(name, _)| (*name).to_owned()).collect();
+    if !found.setup.is_empty() {
+        table.set("boot.setup", command(&found.setup.join(" && ")));
+        // A build loads the project's settings. `validate` reports an env file that cannot be read.
+        let names = Variables::new([]).read(directory, ".env").unwrap_or_default();
+        needed.extend(
+            names
+                .into_iter()
+                .filter(|name| is_variable_name(name) && !PROVIDED.contains(&name.as_str())),
+        );
+    }
+    table.set_list("boot.setup_env", needed.iter().map(Value::text).collect());
+    table.set("boot.env_file", env_file.clone());
+    let mut env = foreman_env();
+    env.extend(found.env.iter().map(|(name, value)| ((*name).to_owned(), Value::text(*value))));
+    table.set("boot.env", Value::Table(env));
+    table
+}
+
+fn foreman_env() -> Vec<(String, Value)> {
+    vec![
+        ("PORT".to_owned(), Value::text("{port}")),
+        ("PS".to_owned(), Value::text("{group}.{index}")),
+    ]
 }
 
 pub(super) fn convert(source: &Source, directory: &Path, site: Option<&Site>) -> Result<Imported> {
-    let (processes, shipped) = (parse(source)?, site.map(|site| Shipped::new(site, directory)));
+    let processes = parse(source)?;
     if site.is_some_and(Site::has_domains) && processes.iter().all(|it| it.name != WEB) {
         let message = format!("{} has no `web` process to serve the domain", source.path.display());
         return Err(ImportError::hinted(message, "name that process `web`, or leave out --domain"));
@@ -95,6 +92,7 @@ pub(super) fn convert(source: &Source, directory: &Path, site: Option<&Site>) ->
     root.set("env_file", env_file.clone());
     let (mut tables, mut notes) = (vec![root], Vec::new());
     tables.extend(site.into_iter().flat_map(Site::tables));
+    tables.extend(site.map(|site| template(site, directory, &env_file)));
     for process in &processes {
         let mut note =
             |message: &str| notes.push(Note::at(&source.path, process.line, process.name, message));
@@ -104,7 +102,7 @@ pub(super) fn convert(source: &Source, directory: &Path, site: Option<&Site>) ->
         }
         let own_port = own_port(process.command).filter(|_| name == WEB);
         let has_release = groups.contains_key(RELEASE);
-        tables.push(group(process, name, own_port, has_release, &env_file, shipped.as_ref()));
+        tables.push(group(process, name, own_port, has_release, &env_file, site));
         if name == RELEASE {
             note("runs once, and again when its group changes or on `levelhead run release`");
         } else if let Some((site, port)) = site.filter(|it| it.has_domains()).zip(own_port) {
@@ -166,18 +164,22 @@ fn group(
     own_port: Option<u16>,
     has_release: bool,
     env_file: &Value,
-    shipped: Option<&Shipped<'_>>,
+    site: Option<&Site>,
 ) -> Table {
     let mut table = Table::new("group", name);
+    table.set("extends", site.map(|_| Value::text(TEMPLATE)));
     if name == RELEASE {
         table.set("kind", Value::text("job"));
     } else if has_release {
         table.set("after", Value::fields([(RELEASE, Some(Value::text("completed")))]));
     }
-    match shipped {
-        Some(it) => it.write(process.command, name == WEB && own_port.is_none(), &mut table),
-        None => table.set("boot.command", command(process.command)),
+    if let Some(site) = site
+        && name == WEB
+        && own_port.is_none()
+    {
+        site.spread(&mut table);
     }
+    table.set("boot.command", command(process.command));
     // A worker's pool finishes its tasks only if the parent alone gets the signal.
     if name != WEB && name != RELEASE && !is_wrapped(process.command) {
         table.set("boot.stop_target", Value::text("main"));
@@ -187,11 +189,11 @@ fn group(
             own_port.map(|port| Value::fields([("http", Some(Value::Number(port.into())))]));
         table.set("boot.ports", fixed.unwrap_or_else(|| Value::List(vec![Value::text("http")])));
     }
-    table.set("boot.env_file", env_file.clone());
-    let mut env = vec![
-        ("PORT".to_owned(), Value::text("{port}")),
-        ("PS".to_owned(), Value::text("{group}.{index}")),
-    ];
+    let mut env = Vec::new();
+    if site.is_none() {
+        table.set("boot.env_file", env_file.clone());
+        env = foreman_env();
+    }
     let passed = variables(process.command)
         .into_iter()
         .filter(|name| !PROVIDED.contains(name) && !name.starts_with("LEVELHEAD_"));

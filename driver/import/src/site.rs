@@ -71,9 +71,11 @@ impl Site {
         root
     }
 
-    /// The tables of the provider, the driver and the ingress.
+    /// The tables of the provider, the driver, the ingress and the deploys.
     pub(super) fn tables(&self) -> Vec<Table> {
-        let Some(first) = self.first_host() else { return Vec::new() };
+        let mut deploy = Table::single("deploy");
+        deploy.set("atomic", Value::Flag(true));
+        let Some(first) = self.first_host() else { return vec![deploy] };
         let entry = |(name, address): &(String, String)| {
             Value::fields([
                 ("name", Some(Value::text(name))),
@@ -87,7 +89,11 @@ impl Site {
         driver.set("host", first);
         let mut ingress = Table::single("ingress");
         ingress.set_list("hosts", self.hosts.iter().map(|(name, _)| Value::text(name)).collect());
-        [provider, driver].into_iter().chain(self.has_domains().then_some(ingress)).collect()
+        [provider, driver]
+            .into_iter()
+            .chain(self.has_domains().then_some(ingress))
+            .chain([deploy])
+            .collect()
     }
 
     pub(super) fn first_host(&self) -> Option<Value> {

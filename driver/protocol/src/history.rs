@@ -1,8 +1,10 @@
 //! The releases of a run, and how a working copy differs from them.
 
+use std::fmt;
+
 use reconciler_core::{
     id::GroupId,
-    release::{FileCounts, Kind, Outcome},
+    release::{Busy, FileCounts, Kind, Outcome},
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
@@ -18,6 +20,58 @@ pub struct HistoryEntry {
     pub kind: Kind,
     pub result: Outcome,
     pub groups: Vec<GroupChange>,
+    /// Set unless the release got past its preparation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub preparation: Option<Preparation>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "state", rename_all = "kebab-case")]
+pub enum Preparation {
+    Running,
+    Cancelled,
+    Failed { error: String },
+}
+
+impl HistoryEntry {
+    /// The result for display.
+    pub fn result_text(&self) -> String {
+        match self.preparation {
+            Some(Preparation::Running) => "preparing".to_owned(),
+            Some(Preparation::Cancelled) => "cancelled".to_owned(),
+            Some(Preparation::Failed { .. }) | None => self.result.to_string(),
+        }
+    }
+}
+
+/// The release that the next deploy waits for.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Deploying {
+    pub release: u64,
+    pub author: String,
+    /// The job that runs. `None` while the release is preparing.
+    pub migration: Option<GroupId>,
+}
+
+impl From<Busy<'_>> for Deploying {
+    fn from(Busy { release, migration }: Busy<'_>) -> Self {
+        Self {
+            release: release.number,
+            author: release.author.to_string(),
+            migration: migration.cloned(),
+        }
+    }
+}
+
+impl fmt::Display for Deploying {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let author = self.author.strip_prefix("op:").unwrap_or(&self.author);
+        write!(f, "release {} by {author} is ", self.release)?;
+        match &self.migration {
+            Some(job) => write!(f, "running the job `{job}`"),
+            None => f.write_str("preparing"),
+        }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -63,6 +63,10 @@ pub enum RefusalCode {
     PortInUse,
     /// The group cannot change until `operation` has been rolled back.
     RollbackInProgress { operation: OperationId },
+    /// Another release is preparing or running a migration. Plan again when it is done.
+    DeployInProgress { deploying: Box<crate::history::Deploying> },
+    /// A release with a newer commit was made while this deploy was on its way.
+    NewerRelease { release: u64 },
     /// A standby received the request.
     NotLeader { leader: Option<Box<Member>> },
     /// The driver has stopped.

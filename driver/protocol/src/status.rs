@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use checkpoint::etcd::Denials;
 use reconciler_core::{
     desired::{RunOutcome, Scheduled, ScheduledRun},
-    id::LogicalNodeId,
+    id::{GroupId, LogicalNodeId},
     image::ImageLease,
     supply::ImageVerdict,
     time::Timestamp,
@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     BundleView, CostView, Drivers, LimitsView, MaintenanceView, ResourceView, RunView,
     TraceExportView,
+    history::{Deploying, HistoryEntry},
 };
 
 /// A run with its resources, its cost and its optional features. Empty parts are left out of the
@@ -130,6 +131,17 @@ pub struct Features {
     pub support_bundles: Vec<BundleView>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub traces: Option<TraceExportView>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub deploying: Option<Deploying>,
+    /// The latest release, if it ended during its preparation.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub abandoned_release: Option<HistoryEntry>,
+    /// The hosts whose gateways still serve, but with an old table.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub outdated_gateways: Vec<String>,
+    /// The size of the files that nodes wrote into releases which no node runs any more.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub left_behind_bytes: Option<u64>,
 }
 
 impl Features {
@@ -160,6 +172,9 @@ pub struct ScheduleView {
     pub next: Option<String>,
     /// False during a run, and until its nodes are gone.
     pub idle: bool,
+    /// A group on hold that the job waits for.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub blocked_by: Option<GroupId>,
     /// The latest runs, newest first.
     pub runs: Vec<ScheduledRunView>,
 }

@@ -52,6 +52,7 @@ impl Context {
         let shape = self.controller.shape();
         if self.directory.live_shape().is_none_or(|known| !Arc::ptr_eq(&known, shape)) {
             self.secrets.set_public_names(shape);
+            self.secrets.follow(shape);
             self.secrets.hide(executor_plugin::secret::written::in_shape(shape));
             self.directory.set_shape(Arc::clone(shape));
         }

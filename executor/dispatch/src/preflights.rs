@@ -99,11 +99,12 @@ impl Preflight for SecretsReadable {
         intent: &'a Intent,
         _provider: &'a dyn Provider,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        let boot = node_request(intent).map(|request| request.spec.all_secrets());
-        match boot.filter(|boot| !boot.secret_env.is_empty()) {
-            Some(boot) => Box::pin(check_secrets(self.0.clone(), boot.into_owned())),
-            None => Box::pin(ready(Ok(()))),
+        let Some(request) = node_request(intent) else { return Box::pin(ready(Ok(()))) };
+        let boot = request.spec.all_secrets();
+        if boot.secret_env.is_empty() {
+            return Box::pin(ready(Ok(())));
         }
+        Box::pin(check_secrets(self.0.of(request.revision), boot.into_owned()))
     }
 }
 

@@ -136,7 +136,10 @@ async fn network_probe(
     timeout: Duration,
 ) -> Result<ProbeAnswer, Redacted> {
     let options = match options {
-        Some((options, secrets)) => filled(options, &probing.request.spec.boot, secrets).await?,
+        Some((options, secrets)) => {
+            filled(options, &probing.request.spec.boot, secrets.of(probing.request.revision))
+                .await?
+        }
         None => Arc::default(),
     };
     let (check, endpoint) = (probing.probe.check.clone(), probing.endpoint.clone());

@@ -10,8 +10,7 @@ use std::{
 
 use executor_plugin::{EffectContext, json_lines, secret::Missing};
 use reconciler_core::{
-    desired::BootSpec,
-    effect::{Certainty, EffectFailure, FailureClass},
+    effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     redact::Redacted,
 };
 use serde_json::Value;
@@ -76,11 +75,16 @@ impl ExecPlugin {
     }
 
     /// Resolves a node's secrets. They have been read before, so this does not wait for a file.
-    pub(super) fn secrets(&self, boot: &BootSpec) -> Result<SecretVars, EffectFailure> {
+    pub(super) fn secrets(&self, request: &NodeRequest) -> Result<SecretVars, EffectFailure> {
         let missing = |missing: Vec<Missing>| {
             failed(Certainty::Definite, FailureClass::Auth, &Missing::summary(&missing))
         };
-        self.program.secrets().resolve(boot).map(SecretVars).map_err(missing)
+        self.program
+            .secrets()
+            .of(request.revision)
+            .resolve(&request.spec.boot)
+            .map(SecretVars)
+            .map_err(missing)
     }
 
     async fn send(

@@ -189,7 +189,7 @@ impl ProvisionPlugin for ExecPlugin {
             let StartRequest { request, endpoint, .. } = start;
             let (attempt, boot) = (request.attempt.uuid, &request.spec.boot);
             let values = Values::new(&request.slot, attempt, boot, &endpoint.ports);
-            let values = values.with_secrets(self.secrets(boot)?.0);
+            let values = values.with_secrets(self.secrets(request)?.0);
             let (spec, mut secrets) = with_secret_vars(&request.spec, &values)
                 .map_err(|error| failed(Certainty::Definite, FailureClass::Invalid, &error))?;
             let spec = match (spec.join, &self.agent) {
@@ -286,7 +286,7 @@ impl ProvisionPlugin for ExecPlugin {
             let (attempt, boot) = (run.request.attempt.uuid, &run.request.spec.boot);
             let values = Values::new(&run.request.slot, attempt, boot, &run.endpoint.ports);
             let refuse = |error| failed(Certainty::Definite, FailureClass::Invalid, &error);
-            let values = values.with_secrets(self.secrets(boot)?.0);
+            let values = values.with_secrets(self.secrets(&run.request)?.0);
             let (spec, secrets) = with_secret_vars(&run.request.spec, &values).map_err(refuse)?;
             let argv = run.hook.argv.iter().map(|text| values.fill(text));
             let argv = argv.collect::<Result<_, TemplateError>>().map_err(refuse)?;

@@ -46,7 +46,16 @@ pub async fn send(root: &Path, request: &Request) -> io::Result<Reply> {
     with_retries(REPLY_TIMEOUT + Duration::from_millis(extra), || send_once(&dir, request)).await
 }
 
+/// True if something accepts a connection at the `HOST:PORT` within a few seconds.
+pub async fn dial(address: &str) -> bool {
+    let connecting = tokio::net::TcpStream::connect(address);
+    matches!(tokio::time::timeout(Duration::from_secs(3), connecting).await, Ok(Ok(_)))
+}
+
 async fn send_once(dir: &Path, request: &Request) -> io::Result<Reply> {
+    if let Request::Dial(address) = request {
+        return Ok(if dial(address).await { Reply::Done } else { Reply::Absent });
+    }
     if let Request::AccessLog { run, after, limit } = *request {
         let dir = dir.to_owned();
         return spawn_blocking(move || access::read(&dir, run, after, limit))
@@ -83,6 +92,7 @@ async fn send_once(dir: &Path, request: &Request) -> io::Result<Reply> {
         | Request::Load(..)
         | Request::Drain { .. }
         | Request::AccessLog { .. }
+        | Request::Dial(_)
         | Request::Build
         | Request::HandOver => Ok(Reply::Absent),
     }

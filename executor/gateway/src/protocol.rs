@@ -116,6 +116,8 @@ pub enum Request {
     },
     /// Tells whether a run could have this ingress, and changes nothing.
     Check(Uuid, Box<Ingress>),
+    /// Replies `Done` if this machine can connect to the `HOST:PORT`. It needs no running gateway.
+    Dial(String),
     /// The last `limit` lines of a run's access log that are later than `after`, in microseconds.
     AccessLog {
         run: Uuid,

@@ -152,7 +152,7 @@ impl Server {
             }
             Request::Build => Reply::Build(LEVEL, executable()?),
             Request::HandOver => return state.hand_over(stream).await,
-            Request::AccessLog { .. } => Reply::Absent,
+            Request::AccessLog { .. } | Request::Dial(_) => Reply::Absent,
         };
         stream.write_all(&serde_json::to_vec(&reply)?).await
     }

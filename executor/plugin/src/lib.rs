@@ -27,5 +27,7 @@ pub mod upload;
 pub mod user_command;
 pub mod variables;
 pub mod volume;
+#[doc(hidden)]
+pub mod watchdog;
 
 pub use traits::*;

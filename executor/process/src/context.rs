@@ -43,6 +43,7 @@ use super::{
     tree::ProcessTable,
     volume::Directories,
 };
+use crate::source::written::Survey;
 
 /// The number of released attempts to remember, which exceeds the number in progress at once.
 const RELEASED_MAX: usize = 65_536;
@@ -62,6 +63,7 @@ pub(crate) struct ProcessContext {
     pub(super) volumes: Volumes,
     pub(super) snapshots: Store,
     pub(super) sources: Trees,
+    pub(super) written: Survey,
     /// Reads the exit statuses of watched workloads.
     pub(super) exit_pool: BlockingPool,
     pub(super) shim: Arc<Shim>,
@@ -87,6 +89,7 @@ impl ProcessContext {
             directories,
             snapshots,
             sources: Trees::of_sources(&env.state_dir),
+            written: Survey::default(),
             fence: FenceFile::open(&env.state_dir),
             ports: Ports::default(),
             inherited: Inherited::read(),

@@ -10,7 +10,7 @@ use executor_plugin::{
     Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
     Fencing, Gpus, Leased, LogRequest, LogSender, Logs, NodeRef, Preparation, Prepare, ProbeCall,
     ProviderEnv, ProviderPlugin, ProvisionPlugin, ResourceDirectory, SessionSink, StageSink,
-    StartRequest, Stopped, Usage, UsageSample, gpus, permit::Permit,
+    StartRequest, Stopped, Usage, UsageSample, Warning, Warnings, gpus, permit::Permit,
 };
 use reconciler_core::{
     effect::{EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing, NodeRequest},
@@ -18,7 +18,7 @@ use reconciler_core::{
     observed::{Endpoint, GpuSurvey, GpuSurveys, LeaseFacts, ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };
-use tokio::sync::oneshot;
+use tokio::sync::{Notify, oneshot};
 
 use super::{
     bootstrap::{exec, hook, probe, session, stop, watch::watch},
@@ -110,6 +110,7 @@ impl ProviderPlugin for ProcessPlugin {
         Abilities {
             volumes: Some(&self.provider.volumes),
             prepare: Some(self),
+            warnings: Some(self),
             gpus: Some(self),
             ..Abilities::default()
         }
@@ -158,8 +159,12 @@ impl ProviderPlugin for ProcessPlugin {
     }
 
     fn list_owned(&self, run: Uuid) -> BoxFuture<'_, Listing> {
-        let result =
-            on_blocking_thread(&self.provider, move |provider| inspect::list(provider, run));
+        let result = on_blocking_thread(&self.provider, move |provider| {
+            if provider.sources.root().exists() {
+                provider.written.stale.notify_one();
+            }
+            inspect::list(provider, run)
+        });
         Box::pin(async move { result.await.unwrap_or_else(|_| Listing::Unknown(crashed())) })
     }
 
@@ -309,6 +314,20 @@ impl Prepare for ProcessPlugin {
             // This machine is always reached, whatever its disk reports.
             prepared.map_err(|it| EffectFailure { class: FailureClass::Workload, ..it.definite() })
         })
+    }
+}
+
+impl Warnings for ProcessPlugin {
+    fn current(&self, _run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
+        let found = on_blocking_thread(&self.provider, |provider| {
+            let found = provider.written.warnings(&provider.env.state_dir);
+            found.inspect_err(|error| tracing::debug!(%error, "cannot read the releases")).ok()
+        });
+        Box::pin(async move { found.await.ok().flatten() })
+    }
+
+    fn stale(&self) -> Option<Arc<Notify>> {
+        Some(Arc::clone(&self.provider.written.stale))
     }
 }
 

@@ -22,8 +22,11 @@ mod store;
 #[cfg(test)]
 mod tests;
 mod trees;
+mod volume_link;
+mod written;
 
 pub use capture::Mode;
 pub use snapshot::{Snapshot, id_of};
 pub use store::Store;
-pub use trees::{Trees, tree_of};
+pub use trees::{Trees, install_key, tree_of};
+pub use written::Changes;

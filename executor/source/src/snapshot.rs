@@ -79,6 +79,20 @@ impl Snapshot {
         Err(io::Error::new(io::ErrorKind::InvalidData, "the list of a snapshot is damaged"))
     }
 
+    /// True if it has the file or the folder `path`.
+    pub fn has(&self, path: &str) -> bool {
+        path == "." || self.entries.iter().any(|(name, _)| name.path().starts_with(path))
+    }
+
+    /// The part with the files and the folders `paths`.
+    #[must_use]
+    pub fn only(mut self, paths: &[String]) -> Self {
+        self.entries.retain(|(name, _)| {
+            paths.iter().any(|path| path == "." || name.path().starts_with(path))
+        });
+        self
+    }
+
     /// The hash and the size of each file.
     pub(crate) fn files(&self) -> impl Iterator<Item = (&str, u64)> {
         self.entries.iter().filter_map(|(_, entry)| {

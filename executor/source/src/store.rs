@@ -31,6 +31,8 @@ use crate::{
 
 /// A new snapshot stays this long without a release, since its plan may wait for a confirmation.
 const GRACE: Duration = Duration::from_hours(1);
+/// The most snapshots that stay for that reason, so that frequent deploys cannot fill a disk.
+const SPARED_MAX: usize = 8;
 /// The most new files that are synced one by one.
 const SYNCED_SINGLY: usize = 16;
 
@@ -104,7 +106,16 @@ impl Store {
 
     /// Writes the snapshot `id` into the new directory `to`.
     pub fn check_out(&self, id: &str, to: &Path) -> io::Result<()> {
-        let snapshot = self.read(id)?.ok_or_else(|| absent(id))?;
+        self.write_out(&self.list(id)?, to)
+    }
+
+    /// Like [`Self::read`], for a snapshot that must be here.
+    pub fn list(&self, id: &str) -> io::Result<Snapshot> {
+        self.read(id)?.ok_or_else(|| absent(id))
+    }
+
+    /// Writes a snapshot of this store, or a part of one, into the new directory `to`.
+    pub fn write_out(&self, snapshot: &Snapshot, to: &Path) -> io::Result<()> {
         let create = |dir: &Path| {
             let new: Vec<_> = dir.ancestors().take_while(|dir| !dir.exists()).collect();
             new.iter()
@@ -123,7 +134,7 @@ impl Store {
             }
             if let Entry::File { mode, hash, .. } = entry {
                 let file = OpenOptions::new().write(true).create_new(true).open(&path)?;
-                self.copy_object(&snapshot, hash, &file)?;
+                self.copy_object(snapshot, hash, &file)?;
                 file.set_permissions(fs::Permissions::from_mode(mode & 0o777))?;
             }
         }
@@ -177,13 +188,15 @@ impl Store {
             return Ok(());
         }
         let names = names_in(&self.dir)?;
-        let is_old = |id: &str| {
-            let age = self.list_path(id).metadata().ok()?.modified().ok()?.elapsed().ok()?;
-            Some(age >= grace)
+        let age = |id: &str| {
+            let modified = self.list_path(id).metadata().and_then(|found| found.modified());
+            modified.ok().and_then(|time| time.elapsed().ok()).unwrap_or_default()
         };
         let ids = names.iter().filter_map(|name| name.strip_suffix(".json"));
-        let (gone, kept): (Vec<_>, Vec<_>) =
-            ids.partition(|id| !is_needed(id) && is_old(id) == Some(true));
+        let (mut kept, mut gone): (Vec<_>, Vec<_>) = ids.partition(|id| is_needed(id));
+        gone.sort_by_cached_key(|id| age(id));
+        let spared = gone.iter().take(SPARED_MAX).take_while(|id| age(id) < grace).count();
+        kept.extend(gone.drain(..spared));
         if gone.is_empty() {
             return Ok(());
         }

@@ -3,57 +3,125 @@
 //! | Path | Content |
 //! |---|---|
 //! | `KEY/` | The files. A setup may record absolute paths, so the directory is never renamed. |
-//! | `KEY.digest` | Written last. It tells whether a node has written to the directory since. |
+//! | `KEY.digest` | Written last. |
+//! | `KEY.files` | The files at that time, which tells them from those that nodes write. |
+//! | `written/` | The files that nodes wrote to directories which are gone. |
+//! | `installs/` | The results of `boot.install`, in the same layout. Their users are directories. |
 //! | `KEY.lock` | Held while the directory is made or removed. |
 //! | `trash/KEY` | An old directory that is being deleted. |
 //! | `users/ATTEMPT` | The key of a node's directory. |
 //! | `recent/GROUP` | The keys of a group's last releases. |
 
 use std::{
-    collections::BTreeSet,
-    fmt::Write as _,
+    collections::{BTreeMap, BTreeSet},
+    fmt::Display,
     fs::{self, File},
     io,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
-    time::{Duration, Instant},
+    time::{Duration, Instant, SystemTime},
 };
 
-use executor_plugin::{atomic_file, boot_files, lock_file, volume::error::if_found};
+use executor_plugin::{atomic_file, lock_file, volume::error::if_found};
 use reconciler_core::{
     desired::NodeSpec,
-    id::{GroupId, Uuid},
-    release::KEPT,
+    id::GroupId,
+    release::{Install, KEPT},
 };
 
 use crate::{
+    Snapshot,
     files::{names_in, remove_tree, short_hash, sync_all},
     snapshot::id_of,
+    written,
 };
 
 const LOCK_RETRY: Duration = Duration::from_millis(20);
 
 /// The key of the directory that nodes with `spec` run from.
 pub fn tree_of(spec: &NodeSpec) -> Option<String> {
-    let (id, setup) = (id_of(spec)?, spec.source().map(|it| it.setup).unwrap_or_default());
+    let id = id_of(spec)?;
+    let setup = spec.setup_identity();
     Some(if setup.is_empty() { id } else { format!("{id}-{:.8}", short_hash(setup.join("\0"))) })
 }
 
+/// The key of the directory in which `install` runs. It has only the `inputs`.
+pub fn install_key(install: &Install, inputs: &Snapshot) -> String {
+    short_hash(format!(
+        "{}\n{}\n{}",
+        inputs.id(),
+        install.command.join("\0"),
+        install.creates.join("\0")
+    ))
+}
+
 #[derive(Clone, Debug)]
-pub struct Trees(PathBuf);
+pub struct Trees {
+    pub(crate) dir: PathBuf,
+    /// False for installs, in which nodes keep only caches.
+    is_of_releases: bool,
+}
 
 impl Trees {
     pub const fn new(dir: PathBuf) -> Self {
-        Self(dir)
+        Self { dir, is_of_releases: true }
     }
 
     /// Those of `boot.source`, in the state directory of a `process` provider.
     pub fn of_sources(state_dir: &Path) -> Self {
-        Self(state_dir.join("source"))
+        Self::new(state_dir.join("source"))
+    }
+
+    /// The results of `boot.install` that these directories link to.
+    #[must_use]
+    pub fn installs(&self) -> Self {
+        Self { dir: self.dir.join("installs"), is_of_releases: false }
+    }
+
+    pub fn root(&self) -> &Path {
+        &self.dir
+    }
+
+    /// Deletes every directory, with the files that nodes wrote.
+    pub fn delete_all(&self) -> io::Result<()> {
+        // After an interruption, no part of a directory may count as ready.
+        for trees in [self, &self.installs()] {
+            trees.sealed()?.iter().try_for_each(|key| fs::remove_file(trees.seal(key)))?;
+        }
+        remove_tree(&self.dir)
+    }
+
+    /// The groups that have had a release here.
+    pub fn groups(&self) -> io::Result<Vec<GroupId>> {
+        Ok(names_in(&self.dir.join("recent"))?
+            .iter()
+            .filter_map(|name| name.parse().ok())
+            .collect())
+    }
+
+    /// The key of the directory of each attempt that has one.
+    pub fn users(&self) -> io::Result<BTreeMap<String, String>> {
+        let mut users = BTreeMap::new();
+        for name in names_in(&self.dir.join("users"))? {
+            let key = read_keys(&self.user(&name))?;
+            users.insert(name, key);
+        }
+        Ok(users)
+    }
+
+    /// The keys of the last releases of `group`, newest first.
+    pub(crate) fn recent(&self, group: &GroupId) -> io::Result<Vec<String>> {
+        let keys = read_keys(&self.dir.join("recent").join(group.as_str()))?;
+        Ok(keys.lines().map(str::to_owned).collect())
+    }
+
+    /// The time at which a node last left the directory `key`.
+    pub(crate) fn left_at(&self, key: &str) -> Option<SystemTime> {
+        self.beside(key, "lock").metadata().and_then(|lock| lock.modified()).ok()
     }
 
     pub fn path(&self, key: &str) -> PathBuf {
-        self.0.join(key)
+        self.dir.join(key)
     }
 
     pub fn is_ready(&self, key: &str) -> bool {
@@ -62,7 +130,7 @@ impl Trees {
 
     /// True if a directory was made from the snapshot `id`.
     pub fn has_snapshot(&self, id: &str) -> bool {
-        names_in(&self.0).map_or(true, |names| names.iter().any(|name| name.starts_with(id)))
+        names_in(&self.dir).map_or(true, |names| names.iter().any(|name| name.starts_with(id)))
     }
 
     /// Makes the directory `key` with `fill`, unless it is ready. Of several callers one does that,
@@ -76,7 +144,7 @@ impl Trees {
         clear: impl FnOnce(&File),
         fill: impl FnOnce(&Path, &File) -> Result<(), E>,
     ) -> Result<(), E> {
-        fs::create_dir_all(&self.0)?;
+        fs::create_dir_all(&self.dir)?;
         let (lock, dir) = (self.lock(key, deadline)?, self.path(key));
         if self.is_ready(key) {
             return Ok(());
@@ -84,74 +152,142 @@ impl Trees {
         clear(&lock);
         if_found(fs::remove_file(self.seal(key)))?;
         remove_tree(&dir)?;
-        if let Err(error) = fill(&dir, &lock) {
-            drop(remove_tree(&dir));
+        // On a full disk, this is the only way to get room.
+        self.prune_or_warn();
+        if let Err(error) = fill(&dir, &lock).and_then(|()| Ok(self.finish(key)?)) {
+            if let Err(error) = remove_tree(&dir).and_then(|()| self.forget(key)) {
+                tracing::warn!(%error, "cannot remove {}", dir.display());
+            }
             return Err(error);
         }
-        // Without this, a power loss could leave empty files in a directory that counts as ready.
-        sync_all(&dir)?;
-        atomic_file::replace(&self.seal(key), signature(&dir)?.as_bytes(), atomic_file::PRIVATE)?;
         drop(lock);
-        if let Err(error) = self.prune() {
-            tracing::warn!(%error, "cannot remove the directories of old releases");
-        }
+        self.prune_or_warn();
         Ok(())
     }
 
+    fn finish(&self, key: &str) -> io::Result<()> {
+        let files =
+            if self.is_of_releases { written::listing(&self.path(key))? } else { String::new() };
+        fs::write(self.beside(key, "files"), &files)?;
+        // Without this, a power loss could leave empty files in a directory that counts as ready.
+        sync_all(&self.path(key))?;
+        atomic_file::replace(
+            &self.seal(key),
+            written::signature(&files).as_bytes(),
+            atomic_file::PRIVATE,
+        )
+    }
+
     /// Keeps `key` for the node of `attempt`. Call it before [`Self::ensure`].
-    pub fn hold(&self, attempt: Uuid, key: &str) -> io::Result<()> {
-        fs::create_dir_all(self.0.join("users"))?;
+    pub fn hold(&self, attempt: impl Display, key: &str) -> io::Result<()> {
+        fs::create_dir_all(self.dir.join("users"))?;
         fs::write(self.user(attempt), key)
     }
 
-    pub fn release(&self, attempt: Uuid) {
+    pub fn release(&self, attempt: impl Display) {
+        let entry = self.user(attempt);
         // A node without such a directory has no entry.
-        drop(fs::remove_file(self.user(attempt)));
+        let Ok(key) = fs::read(&entry) else { return };
+        let lock = File::open(self.beside(&String::from_utf8_lossy(&key), "lock"));
+        let noted = lock.and_then(|lock| lock.set_modified(SystemTime::now()));
+        if let Err(error) = fs::remove_file(entry).and(noted) {
+            tracing::debug!(%error, "cannot note that a node has left its directory");
+        }
+    }
+
+    /// Notes `key` for a group whose machine was not prepared for that release.
+    pub fn note_use(&self, group: &GroupId, key: &str) -> io::Result<()> {
+        if self.recent(group)?.iter().any(|known| known == key) {
+            return Ok(());
+        }
+        self.note_release(group, key)
     }
 
     /// Keeps `key` as the newest release of `group`.
     pub fn note_release(&self, group: &GroupId, key: &str) -> io::Result<()> {
-        fs::create_dir_all(self.0.join("recent"))?;
-        let path = self.0.join("recent").join(group.as_str());
+        fs::create_dir_all(self.dir.join("recent"))?;
+        let path = self.dir.join("recent").join(group.as_str());
         let known = read_keys(&path)?;
         // A release whose setup failed has no directory.
-        let earlier = known.lines().filter(|it| *it != key && self.is_ready(it)).take(KEPT);
-        fs::write(path, [key].into_iter().chain(earlier).collect::<Vec<_>>().join("\n"))
+        let earlier = known.lines().filter(|known| *known != key && self.is_ready(known));
+        // Any number of failed releases can follow the one that serves.
+        let used: BTreeSet<_> = self.users()?.into_values().collect();
+        let earlier = earlier
+            .enumerate()
+            .filter(|(age, known)| *age < KEPT || used.contains(*known))
+            .map(|(_, known)| known);
+        let keys: Vec<_> = [key].into_iter().chain(earlier).collect();
+        atomic_file::replace_unsynced(&path, keys.join("\n").as_bytes())
     }
 
-    /// Deletes the directories that no node and no recent release uses, unless a node wrote to them.
-    fn prune(&self) -> io::Result<()> {
+    /// The keys of the directories that are ready, newest first.
+    pub fn sealed(&self) -> io::Result<Vec<String>> {
         let mut sealed = Vec::new();
-        for name in names_in(&self.0)? {
-            if let Some(key) = name.strip_suffix(".digest") {
-                sealed.push((self.seal(key).metadata()?.modified()?, key.to_owned()));
+        for name in names_in(&self.dir)? {
+            if let Some(key) = name.strip_suffix(".digest")
+                && let Some(seal) = if_found(self.seal(key).metadata())?
+            {
+                sealed.push((seal.modified()?, key.to_owned()));
             }
         }
         sealed.sort();
+        Ok(sealed.into_iter().rev().map(|(_, key)| key).collect())
+    }
+
+    fn prune_or_warn(&self) {
+        if let Err(error) = self.prune() {
+            tracing::warn!(%error, "cannot remove the directories of old releases");
+        }
+    }
+
+    /// Deletes the directories that no node and no recent release uses, except for the files that nodes wrote.
+    fn prune(&self) -> io::Result<()> {
+        let sealed = self.sealed()?;
+        // The newest install stays for the fix of a setup that has failed.
+        let old = sealed.iter().skip(if self.is_of_releases { KEPT } else { 1 });
+        let names = names_in(&self.dir)?;
+        let locked = names.iter().filter_map(|name| name.strip_suffix(".lock"));
+        let unfinished = locked.filter(|key| !key.starts_with('.') && !self.seal(key).exists());
         let used = self.used()?;
-        for (_, key) in sealed.iter().rev().skip(KEPT).filter(|(_, key)| !used.contains(key)) {
+        for key in old.map(String::as_str).chain(unfinished).filter(|key| !used.contains(*key)) {
             let Ok(_lock) = self.lock(key, Instant::now()) else { continue };
-            let (dir, seal) = (self.path(key), fs::read_to_string(self.seal(key))?);
-            let is_untouched = if_found(signature(&dir))?.is_none_or(|now| now == seal)
-                // The seal of an earlier version is a digest of the content.
-                || (seal.len() == 16 && boot_files::digest(&dir, ".")?.0 == seal);
-            if !is_untouched {
-                tracing::info!("keeping {}, because a node wrote to it", dir.display());
-            } else if !self.used()?.contains(key) {
-                fs::remove_file(self.seal(key))?;
-                let trash = self.0.join("trash");
-                fs::create_dir_all(&trash)?;
-                remove_tree(&trash.join(key))?;
-                if_found(fs::rename(&dir, trash.join(key)))?;
+            if let Err(error) = self.discard(key) {
+                tracing::warn!(%error, "keeping {}", self.path(key).display());
             }
         }
+        if self.is_of_releases {
+            self.installs().prune()?;
+        }
         self.empty_trash()
+    }
+
+    /// Moves a directory to the trash. The caller has its lock.
+    fn discard(&self, key: &str) -> io::Result<()> {
+        if self.is_of_releases && self.is_ready(key) {
+            self.keep_written(key, &self.written(key)?.files)?;
+        }
+        if self.used()?.contains(key) {
+            return Ok(());
+        }
+        if_found(fs::remove_file(self.seal(key)))?;
+        let trash = self.dir.join("trash");
+        fs::create_dir_all(&trash)?;
+        remove_tree(&trash.join(key))?;
+        if_found(fs::rename(self.path(key), trash.join(key)))?;
+        self.forget(key)
+    }
+
+    /// Removes the files beside a directory that is gone. The caller has its lock.
+    fn forget(&self, key: &str) -> io::Result<()> {
+        self.installs().release(key);
+        if_found(fs::remove_file(self.beside(key, "files")))?;
+        fs::remove_file(self.beside(key, "lock"))
     }
 
     /// Deletes in the background, so that a deploy does not wait for it. If this process ends first,
     /// the next prune does the rest.
     fn empty_trash(&self) -> io::Result<()> {
-        let trash = self.0.join("trash");
+        let trash = self.dir.join("trash");
         let names = names_in(&trash)?;
         if names.is_empty() {
             return Ok(());
@@ -166,7 +302,7 @@ impl Trees {
 
     fn used(&self) -> io::Result<BTreeSet<String>> {
         let mut used = BTreeSet::new();
-        for dir in ["users", "recent"].map(|name| self.0.join(name)) {
+        for dir in ["users", "recent"].map(|name| self.dir.join(name)) {
             for name in names_in(&dir)? {
                 let keys = read_keys(&dir.join(name))?;
                 used.extend(keys.lines().map(str::to_owned));
@@ -176,10 +312,12 @@ impl Trees {
     }
 
     #[expect(clippy::disallowed_methods, reason = "callers run this on a blocking thread")]
-    fn lock(&self, key: &str, deadline: Instant) -> io::Result<File> {
-        let path = self.0.join(format!("{key}.lock"));
+    pub(crate) fn lock(&self, key: &str, deadline: Instant) -> io::Result<File> {
+        let path = self.beside(key, "lock");
         loop {
             match lock_file::try_lock(&path)? {
+                // Its last holder may have removed it.
+                Some(lock) if lock.metadata()?.nlink() == 0 => {}
                 Some(lock) => return Ok(lock),
                 None if Instant::now() >= deadline => {
                     let text = "another command is still setting up the same code";
@@ -190,12 +328,16 @@ impl Trees {
         }
     }
 
-    fn seal(&self, key: &str) -> PathBuf {
-        self.0.join(format!("{key}.digest"))
+    pub(crate) fn seal(&self, key: &str) -> PathBuf {
+        self.beside(key, "digest")
     }
 
-    fn user(&self, attempt: Uuid) -> PathBuf {
-        self.0.join("users").join(attempt.to_string())
+    pub(crate) fn beside(&self, key: &str, extension: &str) -> PathBuf {
+        self.dir.join(format!("{key}.{extension}"))
+    }
+
+    fn user(&self, attempt: impl Display) -> PathBuf {
+        self.dir.join("users").join(attempt.to_string())
     }
 }
 
@@ -203,27 +345,4 @@ impl Trees {
 fn read_keys(path: &Path) -> io::Result<String> {
     let bytes = if_found(fs::read(path))?.unwrap_or_default();
     Ok(String::from_utf8_lossy(&bytes).into_owned())
-}
-
-/// Changes when a file below `dir` is added, written or removed.
-fn signature(dir: &Path) -> io::Result<String> {
-    let (mut open, mut files) = (vec![dir.to_owned()], Vec::new());
-    while let Some(next) = open.pop() {
-        for entry in fs::read_dir(next)? {
-            let entry = entry?;
-            let found = entry.metadata()?;
-            if !found.is_dir() {
-                files.push((entry.path(), found.len(), found.mtime(), found.mtime_nsec()));
-            } else if entry.file_name() != "__pycache__" {
-                open.push(entry.path());
-            }
-        }
-    }
-    files.sort();
-    let mut text = String::new();
-    for (path, size, seconds, nanos) in files {
-        let path = path.strip_prefix(dir).unwrap_or(&path).display();
-        writeln!(text, "{path} {size} {seconds} {nanos}").map_err(io::Error::other)?;
-    }
-    Ok(format!("times {}", short_hash(text)))
 }

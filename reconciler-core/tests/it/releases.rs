@@ -45,7 +45,16 @@ impl Run {
 
     fn commit_in(&mut self, observed: &ClusterState, kind: Kind, target: &ClusterShape) {
         let note = &ReleaseNote::default();
-        let deploy = Deploy { kind, at: T0, author: "op", note, keys: &|_, _| Vec::new() };
+        let deploy = Deploy {
+            kind,
+            at: T0,
+            author: "op",
+            note,
+            is_file: false,
+            is_prepared: false,
+            is_room_limited: false,
+            keys: &|_, _| Vec::new(),
+        };
         let mut origin = self.0.origin().clone();
         let target = target.with_origin(origin.clone());
         origin.releases = after_deploy(observed, [&self.0, &target], &deploy).expect("a release");
@@ -182,6 +191,7 @@ fn another_command_or_setup_for_shipped_code_waits_for_a_deploy() {
             dir: ".".into(),
             snapshot: snapshot.map(Into::into),
             setup: vec![setup.into()],
+            ..Source::default()
         };
         let mut spec = node_spec("x").with_source(source);
         spec.boot.command = vec![command.into()];
@@ -199,7 +209,7 @@ fn another_command_or_setup_for_shipped_code_waits_for_a_deploy() {
 #[test]
 fn a_reload_takes_its_code_from_the_release_or_is_refused() {
     let source = |dir: &str, id: Option<&str>| {
-        let source = Source { dir: dir.into(), snapshot: id.map(Into::into), setup: Vec::new() };
+        let source = Source { dir: dir.into(), snapshot: id.map(Into::into), ..Source::default() };
         node_spec("x").with_source(source)
     };
     let files =

@@ -68,6 +68,10 @@ pub(crate) async fn dry_run(context: &Context, change: &Change) -> Result<Plan, 
 /// that a renewal is about to give it.
 async fn plan_by_driver(context: &Context, change: &Change) -> Result<Option<Plan>, Failure> {
     let is_file = matches!(change.edit, Edit::File { .. });
+    // The driver that carries the plan out will be this program.
+    if is_file && visit::current().is_some_and(|visit| visit.upgrades) {
+        return Ok(None);
+    }
     let outdated = if is_file { Some(renewal::client::differences(context).await?) } else { None };
     let outdated = outdated.filter(|found| !found.is_empty());
     if outdated.as_ref().is_some_and(renewal::Differences::affects_plans) {

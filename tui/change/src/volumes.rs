@@ -7,7 +7,9 @@
 use std::{collections::BTreeSet, fs, io};
 
 use driver_protocol::{Edit, Plan};
-use executor_plugin::{DataStore, ProviderEnv, ProviderOptions, SlotData, secret::Secrets};
+use executor_plugin::{
+    DataStore, ProviderEnv, ProviderOptions, ReleaseContent, SlotData, secret::Secrets,
+};
 use reconciler_core::id::{GroupId, LogicalNodeId, PlanHash, ProviderName};
 use serde_json::{Value, json};
 use tui_session::{
@@ -37,7 +39,7 @@ impl Deletion {
             return Err(failure.hint("run the command on the driver's machine, without --attach"));
         }
         let mut all = Vec::new();
-        for (name, listed) in list(context, |data| removes(edit, &data.slot)).await {
+        for (name, listed) in list(context, |data| deletes(edit, data)).await {
             all.push(listed.map_err(|error| {
                 let text = format!("cannot list the data of provider `{name}`: {error}");
                 Failure::new(Exit::Unavailable, text).hint("fix that and run the command again")
@@ -147,6 +149,11 @@ impl Deletion {
     }
 }
 
+/// True if `edit` with `--volumes` deletes `data`.
+fn deletes(edit: &Edit, data: &SlotData) -> bool {
+    if data.releases.is_some() { *edit == Edit::Down } else { removes(edit, &data.slot) }
+}
+
 /// True if `edit` asks for `slot` not to exist.
 fn removes(edit: &Edit, slot: &LogicalNodeId) -> bool {
     match edit {
@@ -190,8 +197,10 @@ async fn report_kept(context: &Context, edit: &Edit) {
     if !updates && !matches!(edit, Edit::Down | Edit::Remove { .. } | Edit::Counts { .. }) {
         return;
     }
-    let is_kept =
-        |data: &SlotData| !data.in_use && (is_removed(&data.slot) || (updates && data.set_aside));
+    let is_kept = |data: &SlotData| match data.releases {
+        Some(content) => *edit == Edit::Down && content == ReleaseContent::WrittenFiles,
+        None => !data.in_use && (is_removed(&data.slot) || (updates && data.set_aside)),
+    };
     let mut kept = BTreeSet::new();
     for (name, listed) in list(context, is_kept).await {
         match listed {

@@ -5,10 +5,11 @@
 use std::{
     fs, io,
     process::{Command, Stdio},
+    time::UNIX_EPOCH,
 };
 
 use driver_config::Build;
-use executor_plugin::secret::Secrets;
+use executor_plugin::{secret::Secrets, watchdog::Watchdog};
 use executor_source::Mode;
 use reconciler_core::{
     desired::{BootSpec, NodeSpec, RunNodeGroupSpec},
@@ -79,13 +80,19 @@ impl<'a> Builder<'a> {
             content => content.ok(),
         };
         print::note(format!("building the image of {name}"));
-        let id = self.build(&job).map_err(failed("build", Exit::Invalid)).map_err(|failure| {
-            failure.hint("fix the Dockerfile or `shape.build`, and run the command again")
-        })?;
+        // With the containerd image store, the id that a build reports may not name the image.
+        let temporary = TemporaryTag::new(&job);
+        let id = self
+            .build(&job, &temporary.name)
+            .map_err(failed("build", Exit::Invalid))
+            .map_err(|failure| {
+                failure.hint("fix the Dockerfile or `shape.build`, and run the command again")
+            })?;
         let repository = build.push.clone().unwrap_or_else(|| self.repository());
         let image = format!("{repository}:{:.TAG_LEN$}", id.trim_start_matches("sha256:"));
-        output(job.docker().args(["tag", &id, &image]))
+        output(job.docker().args(["tag", &temporary.name, &image]))
             .map_err(failed("tag", Exit::Unavailable))?;
+        drop(temporary);
         if let Some(wanted) = &job.platform {
             check_platform(&job, &image, wanted).map_err(failed("use", Exit::Refused))?;
         }
@@ -138,16 +145,16 @@ impl<'a> Builder<'a> {
     }
 
     /// Returns the id of the image.
-    fn build(&self, job: &Job) -> io::Result<String> {
-        let (build, dir) = (&job.build, tempfile::tempdir()?);
-        let (context, id_file) = (self.copy.base.join(&build.context), dir.path().join("id"));
+    fn build(&self, job: &Job, tag: &str) -> io::Result<String> {
+        let build = &job.build;
+        let context = self.copy.base.join(&build.context);
         let context = fs::read_dir(&context).and_then(|_| std::path::absolute(&context)).map_err(
             |error| {
                 io::Error::other(format!("cannot read the context `{}`: {error}", build.context))
             },
         )?;
         let mut docker = job.docker();
-        docker.args(["build", "--iidfile"]).arg(&id_file);
+        docker.args(["build", "--tag", tag]);
         if let Some(file) = &build.dockerfile {
             docker.arg("--file").arg(context.join(file));
         }
@@ -164,7 +171,28 @@ impl<'a> Builder<'a> {
         }
         // An attestation has the time of the build, and would give every build another id.
         show(docker.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1").arg(context))?;
-        Ok(fs::read_to_string(id_file)?.trim().to_owned())
+        let id = output(job.docker().args(["image", "inspect", "--format", "{{.Id}}", tag]))?;
+        Ok(id.trim().to_owned())
+    }
+}
+
+/// The name of an image until its id is known.
+struct TemporaryTag<'a> {
+    job: &'a Job,
+    name: String,
+}
+
+impl<'a> TemporaryTag<'a> {
+    fn new(job: &'a Job) -> Self {
+        let time = UNIX_EPOCH.elapsed().unwrap_or_default().as_nanos();
+        Self { job, name: format!("{BUILT_REGISTRY}building:{}-{time}", std::process::id()) }
+    }
+}
+
+impl Drop for TemporaryTag<'_> {
+    fn drop(&mut self) {
+        // A build that has failed has no such tag.
+        drop(output(self.job.docker().args(["rmi", "--no-prune", &self.name])));
     }
 }
 
@@ -188,7 +216,9 @@ fn check_platform(job: &Job, image: &str, wanted: &str) -> io::Result<()> {
 
 /// Runs `docker` with all its output on standard error.
 fn show(docker: &mut Command) -> io::Result<()> {
-    let status = docker.stdout(io::stderr()).status().map_err(not_started)?;
+    let mut child = docker.stdout(io::stderr()).spawn().map_err(not_started)?;
+    let _watchdog = Watchdog::of_process(child.id());
+    let status = child.wait()?;
     if status.success() {
         Ok(())
     } else {

@@ -9,6 +9,8 @@ use std::{
     process::{Command, Stdio},
 };
 
+use reconciler_core::release::ReleaseNote;
+
 /// The mode of a submodule in the index.
 const SUBMODULE: &[u8] = b"160000";
 
@@ -62,12 +64,19 @@ pub(crate) fn uncommitted(dir: &Path) -> Result<Vec<PathBuf>, GitError> {
     Ok(names.map(|name| PathBuf::from(OsStr::from_bytes(name))).collect())
 }
 
-/// The short hash of `HEAD`, with `-dirty` if files differ from it. `None` without git.
-pub(crate) fn commit(dir: &Path) -> Option<String> {
-    let head = String::from_utf8(git(dir, &["rev-parse", "--short=8", "HEAD"]).ok()?).ok()?;
+/// Notes the commit of `HEAD`, with `-dirty` if files differ from it. Does nothing without git.
+pub(crate) fn note_commit(dir: &Path, note: &mut ReleaseNote) {
+    let Ok(log) = git(dir, &["rev-list", "--timestamp", "--max-count=500", "HEAD", "--"]) else {
+        return;
+    };
+    let log = String::from_utf8_lossy(&log);
+    let commits = || log.lines().filter_map(|line| line.split_once(' '));
+    let Some((time, head)) = commits().next() else { return };
     let status = git(dir, &["status", "--porcelain", "--", "."]);
     let is_dirty = status.is_ok_and(|status| !status.is_empty());
-    Some(format!("{}{}", head.trim(), if is_dirty { "-dirty" } else { "" }))
+    note.commit = Some(format!("{head:.8}{}", if is_dirty { "-dirty" } else { "" }));
+    note.committed_at = time.parse().ok();
+    note.ancestors = commits().map(|(_, hash)| format!("{hash:.8}")).collect();
 }
 
 fn git(dir: &Path, args: &[&str]) -> Result<Vec<u8>, GitError> {

@@ -38,6 +38,6 @@ fn row(release: &HistoryEntry) -> Vec<String> {
     let number = release.number.to_string();
     let author = release.author.strip_prefix("op:").unwrap_or(&release.author);
     let commit = release.commit.as_deref().unwrap_or("-");
-    let (time, result) = (style::time(release.at), release.result.to_string());
+    let (time, result) = (style::time(release.at), release.result_text());
     [&number, &time, author, commit, &result, &changes].map(|it| escape::line(it).into()).to_vec()
 }

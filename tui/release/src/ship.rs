@@ -44,7 +44,13 @@ pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure>
     let (copy, mut note) = (WorkingCopy::of(context), ReleaseNote::default());
     let mut mode = Mode::Compare;
     if let Intent::Deploy { message } = intent {
-        (note.message, note.commit) = (message.map(str::to_owned), git::commit(&copy.base));
+        note.message = message.map(str::to_owned);
+        git::note_commit(&copy.base, &mut note);
+        let known =
+            context.config.applied().into_iter().flat_map(|live| &live.origin().releases.list);
+        if context.remote.is_none() {
+            note.known_release = Some(known.map(|release| release.number).max().unwrap_or(0));
+        }
         mode = Mode::Keep;
     }
     let mut specs = snapshots(context, &copy, (shape, mode), &mut note)?;
@@ -57,10 +63,12 @@ pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure>
     let coded = shape.with_code(|it| specs.get(&it.group).unwrap_or(&it.spec).clone());
     if mode == Mode::Keep {
         let live = context.config.applied();
-        let kept = live.iter().flat_map(|it| &it.origin().releases.kept).map(|it| &it.spec);
-        let groups = live.iter().flat_map(|live| live.groups()).chain(coded.groups());
-        let needed: Vec<&NodeSpec> =
-            groups.map(|it| &it.spec).chain(kept).map(Arc::as_ref).collect();
+        let needed: Vec<&NodeSpec> = live
+            .into_iter()
+            .chain([&coded])
+            .flat_map(ClusterShape::needed_specs)
+            .map(Arc::as_ref)
+            .collect();
         // Only the driver's machine knows what the run needs. A failure leaves more than is needed.
         if live.is_some() {
             drop(
@@ -101,6 +109,15 @@ fn snapshots(
         }
         let Some(snapshot) = taken.get(dir) else { continue };
         let id = snapshot.id();
+        let mut inputs = source.install.iter().flat_map(|install| &install.inputs);
+        if let Some(missing) = inputs.find(|input| !snapshot.has(input)) {
+            let message = format!(
+                "`boot.install` of `{}` has the input `{missing}`, which is not shipped",
+                group.group
+            );
+            return Err(Failure::new(Exit::Invalid, message)
+                .hint("name a file or a folder in `boot.source` that is not ignored"));
+        }
         let live =
             context.config.applied().and_then(|live| live.group(&group.group)?.spec.source());
         let changes = match live.and_then(|live| live.snapshot) {

@@ -23,8 +23,7 @@ const REPORT_PERIOD: Duration = Duration::from_secs(2);
 
 /// The specs of the groups of `shape`, and those that it keeps for a rollback.
 pub(crate) fn specs(shape: &ClusterShape) -> impl Iterator<Item = &NodeSpec> {
-    let kept = shape.origin().releases.kept.iter().map(|kept| &*kept.spec);
-    shape.groups().map(|group| &*group.spec).chain(kept)
+    shape.needed_specs().map(AsRef::as_ref)
 }
 
 pub(crate) fn snapshots<'a>(specs: impl Iterator<Item = &'a NodeSpec>) -> Vec<String> {

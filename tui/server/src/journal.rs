@@ -175,7 +175,7 @@ pub(crate) fn is_down(paths: &StatePaths) -> bool {
             return false;
         }
     };
-    journal.shape.is_none_or(|row| row.shape.origin().down)
+    journal.shape.is_none_or(|row| row.shape.origin().down || row.shape.is_blank())
         && !journal.records.iter().any(has_lease)
         && resources.iter().all(|resource| resource.holds_data() || resource.is_gone())
 }

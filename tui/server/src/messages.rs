@@ -140,8 +140,8 @@ pub(crate) enum Request {
     Pin { routes: Vec<Route>, replaces: bool },
     /// Checks that the run's key logs in to these hosts.
     Check(Vec<Target>),
-    /// Switches the driver to this binary, if it is a new one.
-    Upgrade,
+    /// Lets the command switch the driver to this binary once its plan is confirmed.
+    AllowUpgrade,
     /// Stores what the command needs.
     Prepare(Box<Visit>),
     /// Signals the command.

@@ -128,6 +128,7 @@ impl ConfigFile {
         config.inputs = global.inputs.given();
         if let Some(live) = &live {
             reuse(&mut config.inputs, Inputs::of_applied_elsewhere(live.origin(), file), purpose);
+            config.inputs.kept_env_files = live.origin().releases.env_files();
         }
         config.inputs.uuid = Some(uuid);
         config.applied = live.map(KnownRun::elsewhere);

@@ -239,8 +239,10 @@ impl Context {
             providers: self.providers(),
             catalogue: self.catalogue.clone(),
             base_dir: self.base_dir(),
-            secrets: (self.secret_values.as_ref())
-                .map_or_else(|| Secrets::new(self.base_dir()), SecretValues::vault),
+            secrets: match &self.secret_values {
+                Some(values) => values.vault(&self.base_dir()),
+                None => Secrets::new(self.base_dir()).with_proven(renewal::inherited_secrets()),
+            },
             parallelism: self.loaded.parallelism,
             pace,
             agents: Some(self.loaded.agents.clone()),

@@ -31,7 +31,7 @@ pub struct KnownRun {
 impl KnownRun {
     /// Reads the run in `dir`. An unreadable journal is reported by whatever needs it next.
     pub fn read(dir: &Path) -> Option<Self> {
-        let row = read_journal(dir).ok()?.shape().ok()??;
+        let row = read_journal(dir).ok()?.shape().ok()?.filter(|row| !row.shape.is_blank())?;
         Some(Self {
             dir: dir.to_owned(),
             shape: row.shape,

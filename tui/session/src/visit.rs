@@ -2,6 +2,7 @@
 
 use std::{
     borrow::Cow,
+    collections::BTreeSet,
     ffi::OsString,
     io::{self, IsTerminal as _},
     path::{Path, PathBuf},
@@ -12,7 +13,7 @@ use checkpoint::local::paths::StatePaths;
 use driver_config::delivered::{Delivered, SecretValues};
 use driver_protocol::history::Undeployed;
 use executor_plugin::secret::Secrets;
-use reconciler_core::desired::ClusterShape;
+use reconciler_core::desired::{ClusterShape, SecretRef};
 use serde::{Deserialize, Serialize};
 use tui_text::command_hint::CommandHints;
 
@@ -35,6 +36,14 @@ pub struct Visit {
     /// The checkout's file, for a verb that uses it in place of the server's.
     pub file: Option<Delivered>,
     pub secrets: SecretValues,
+    /// The secrets that only nodes use. A new value of one belongs to the release.
+    pub node_secrets: BTreeSet<SecretRef>,
+    /// The set of secrets that the release names, if it changes any.
+    pub staged: SecretValues,
+    /// The id of this build, if the command may switch the driver to it once its plan is confirmed.
+    pub build: Option<String>,
+    /// True if that would replace the driver's binary.
+    pub upgrades: bool,
     /// The shape of that file with the ids of its code, for a verb that plans or applies it.
     pub release: Option<ClusterShape>,
     /// True if the server can log in to a host that its running driver could not reach.
@@ -61,6 +70,13 @@ impl Typed {
 }
 
 impl Visit {
+    /// The secrets that the server takes at once: those of the driver, and those that `kept` lacks.
+    pub fn immediate_secrets(&self, kept: &SecretValues) -> SecretValues {
+        let mut secrets = self.secrets.clone();
+        secrets.retain(|secret| !self.node_secrets.contains(secret) || !kept.has(secret));
+        secrets
+    }
+
     /// Makes this process run the visit.
     pub fn begin(self) -> &'static Self {
         CURRENT.get_or_init(|| self)
@@ -92,14 +108,15 @@ pub(crate) fn shown(text: &str) -> Cow<'_, str> {
 pub(crate) fn secret_values(base: &Path) -> Option<SecretValues> {
     let mut kept = SecretValues::kept_in(base).unwrap_or_else(|_| Some(SecretValues::default()));
     if let Some(visit) = current() {
-        kept.get_or_insert_default().update(&visit.secrets);
+        let kept = kept.get_or_insert_default();
+        kept.update(&visit.immediate_secrets(kept));
     }
     kept
 }
 
 /// A new reader of the secrets of the cluster file in `base`.
 pub fn secrets(base: &Path) -> Secrets {
-    secret_values(base).map_or_else(|| Secrets::new(base.to_owned()), |values| values.vault())
+    secret_values(base).map_or_else(|| Secrets::new(base.to_owned()), |values| values.vault(base))
 }
 
 /// The file which says that the run of `paths` is on another machine, or on its way there.

@@ -95,6 +95,14 @@ pub async fn retire(context: &Context) -> Result<(), Failure> {
     install::uninstall(&service).await
 }
 
+/// True if the installed driver is another build than this program, and not a newer one.
+pub async fn is_upgrade_due(context: &Context) -> Result<bool, Failure> {
+    let current = service::path(context, CURRENT);
+    Ok(Record::read(context)?.is_some()
+        && !files::are_equal(Path::new(OWN_BINARY), &current)
+        && service::newer_build(&current).await.is_none())
+}
+
 /// Switches an installed driver to this program, unless it is a newer build. It also finishes
 /// an interrupted switch, and does only that without `is_new`.
 pub async fn upgrade(context: &Context, is_new: bool) -> Result<(), Failure> {

@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// Parts of the names of the tests that run a program from `xtask/tools.sh`.
-const NEED_TOOLS: [&str; 7] = [
+const NEED_TOOLS: [&str; 8] = [
     "etcd",
     "containers::supply",
     "monitoring::alerts",
@@ -20,6 +20,7 @@ const NEED_TOOLS: [&str; 7] = [
     "bundle::metrics",
     "ssh::clouds",
     "cli::schemas",
+    "current_engine",
 ];
 
 /// How the binaries under test are linked.
@@ -50,10 +51,10 @@ pub(crate) fn run(shell: &Shell, linking: Linking, args: &[String]) -> Result<()
     if package.is_some() && runner != "test" {
         tests = tests.args(["--no-tests=warn"]);
     }
-    // The script installs the current etcd last.
+    // The script installs the current Docker last.
     let lacks_tools = args.is_empty()
         && std::env::var_os("CI").is_none()
-        && !shell.succeeds(&Cmd::new("xtask/tools.sh path etcd-current"));
+        && !shell.succeeds(&Cmd::new("xtask/tools.sh path docker-current"));
     if lacks_tools {
         tests = tests.args(["--"]).args(NEED_TOOLS.map(|name| ["--skip", name]).concat());
     }

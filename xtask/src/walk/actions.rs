@@ -12,6 +12,7 @@ use super::{
     advice::{self, Advice, Kind},
     checks,
     client::{Ended, Exit},
+    machines::Place,
     processes,
     project::{Fault, Role},
     promise::Promise,
@@ -33,11 +34,29 @@ impl Site {
                 | Action::Rollback { .. }
                 | Action::RollbackTo { .. }
         ) && self.is_healthy()?;
+        self.may_mix_secrets |= self.loses_old_secrets(action);
         self.act(action)?;
         if must_keep_serving {
             Promise::KeepsServing.within(self.patience, || self.serves())?;
         }
         Ok(())
+    }
+
+    /// After `down`, no old node is left. Only a server stores secrets, so any other driver knows the old
+    /// ones while it lives, and takes an edited env file with any deploy that succeeds.
+    fn loses_old_secrets(&self, action: Action) -> bool {
+        let is_lost_locally = matches!(
+            action,
+            Action::KillDriver
+                | Action::Reboot
+                | Action::Interrupt { .. }
+                | Action::Detach { .. }
+                | Action::Race { .. }
+                | Action::Save { .. }
+                | Action::Rolling { .. }
+                | Action::Advice { .. }
+        );
+        action == Action::Down || (is_lost_locally && self.machines.place == Place::Local)
     }
 
     fn act(&mut self, action: Action) -> Result<()> {
@@ -55,6 +74,11 @@ impl Site {
                 self.interrupt(how, fault, Duration::from_millis(millis))
             }
             Action::Again => self.try_up(),
+            Action::Race { fault, millis } => self.race(fault, Duration::from_millis(millis)),
+            Action::ToggleAtomic => {
+                self.project.is_atomic ^= true;
+                Ok(())
+            }
             Action::Revert => {
                 self.project.version = self.last_good;
                 self.try_up()
@@ -151,6 +175,22 @@ impl Site {
             Interruption::KillDriver => self.kill_driver()?,
         }
         up.finish().map(drop)
+    }
+
+    fn race(&mut self, fault: Fault, delay: Duration) -> Result<()> {
+        self.project.new_version(fault);
+        self.save()?;
+        let line = format!("migration {} was interrupted", self.project.version);
+        let mut first =
+            self.client.spawn(&format!("{} --yes {}", self.up_line(), self.timeout()))?;
+        first.wait_for_plan()?;
+        thread::sleep(delay);
+        let second = self.deploy_good(self.project.has_canary);
+        first.finish()?;
+        second?;
+        let logs =
+            self.client.run(&format!("logs {} --previous", self.project.name(Role::Migrate)))?;
+        Promise::TakesTurns.require(!logs.text().contains(&line), line)
     }
 
     fn kill_driver(&self) -> Result<()> {

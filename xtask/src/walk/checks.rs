@@ -15,9 +15,29 @@ use super::{
 
 impl Site {
     /// Checks the promises that hold after every step.
-    pub(super) fn check_invariants(&self) -> Result<()> {
+    pub(super) fn check_invariants(&mut self) -> Result<()> {
+        let history: History = self.client.query("history")?;
+        if history.is_preparing() {
+            Promise::Records.within(self.patience, || {
+                Ok(Check::that(
+                    !self.client.query::<History>("history")?.is_preparing(),
+                    "a release is still preparing",
+                ))
+            })?;
+        }
+        let failed = history.failed();
+        Promise::Records.require(
+            failed.is_superset(&self.failed),
+            format!("{:?} had failed, and now {failed:?} have", self.failed),
+        )?;
+        self.failed = failed;
         for node in processes::nodes()? {
             let Some(version) = node.version else { continue };
+            if let Some(secret) = node.secret.filter(|secret| *secret != version) {
+                let is_barred = history.has_only_failed(secret) && !self.may_mix_secrets;
+                Promise::SecretsBelong
+                    .require(!is_barred, format!("{node:?} has the secret of a failed deploy"))?;
+            }
             let fault = self.project.fault(version);
             let is_barred = fault == Fault::Setup
                 || (fault == Fault::Migrate && !self.ungated.contains(&version));

@@ -79,6 +79,17 @@ pub(super) struct Running {
 }
 
 impl Running {
+    /// Waits until the command has read the checkout, which it has when it prints a plan.
+    pub(super) fn wait_for_plan(&mut self) -> Result<()> {
+        while self.child.try_wait()?.is_none()
+            && self.began.elapsed() < self.limit
+            && !fs::read_to_string(&self.stderr)?.lines().any(|line| line.starts_with("plan "))
+        {
+            thread::sleep(POLL_PERIOD);
+        }
+        Ok(())
+    }
+
     /// Signals the command's process group, unless the command has ended.
     pub(super) fn signal(&mut self, signal: Signal) -> Result<()> {
         if self.child.try_wait()?.is_none() {

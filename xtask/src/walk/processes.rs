@@ -9,7 +9,7 @@ use rustix::{
     process::{Pid, Signal, kill_process},
 };
 
-use super::project::{Role, Version};
+use super::project::{Role, TOKEN_PREFIX, Version};
 
 pub(super) struct Process {
     pub(super) pid: i32,
@@ -34,6 +34,8 @@ pub(super) struct Node {
     pub(super) version: Option<Version>,
     /// The address that it was given for the database.
     pub(super) database: Option<String>,
+    /// The version whose secret it has.
+    pub(super) secret: Option<Version>,
 }
 
 impl Node {
@@ -77,7 +79,9 @@ pub(super) fn nodes() -> Result<Vec<Node>> {
         let Some(attempt) = get("LEVELHEAD_ATTEMPT") else { continue };
         let Some(role) = Role::of(&slot).filter(|role| !role.is_job()) else { continue };
         let version = get("WALK_VERSION").and_then(|version| version.parse().ok());
-        let node = Node { pid, role, slot, version, database: get("WALK_DB") };
+        let secret =
+            get("WALK_TOKEN").and_then(|token| token.strip_prefix(TOKEN_PREFIX)?.parse().ok());
+        let node = Node { pid, role, slot, version, secret, database: get("WALK_DB") };
         by_attempt.entry(attempt).or_insert(node);
     }
     let mut nodes: Vec<Node> = by_attempt.into_values().collect();

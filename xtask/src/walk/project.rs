@@ -18,6 +18,9 @@ use super::machines::Machines;
 const DATABASE: &str = "cd {volume:data}; exec 9>lock; flock -n 9 || echo two writers >>rows; \
                         export WALK_SLOT={slot}; exec sleep 86400";
 
+/// Each version has a secret of its own: this and its number.
+pub(super) const TOKEN_PREFIX: &str = "secret-of-";
+
 /// The number of an edit of the application. It is also the message of its deploys.
 pub(super) type Version = usize;
 
@@ -57,6 +60,7 @@ pub(super) enum Fault {
     Worker,
     LateWeb,
     LateWorker,
+    SlowSetup,
     SlowMigrate,
     SlowWeb,
     DeafWeb,
@@ -79,6 +83,7 @@ pub(super) struct Project {
     /// The value of a variable of each group.
     pub(super) edits: BTreeMap<Role, u32>,
     pub(super) has_canary: bool,
+    pub(super) is_atomic: bool,
     pub(super) web_port: u16,
     pub(super) db_port: u16,
     pub(super) port_name: &'static str,
@@ -97,6 +102,7 @@ impl Project {
             absent: BTreeSet::new(),
             edits: BTreeMap::new(),
             has_canary: false,
+            is_atomic: false,
             web_port: 8000,
             db_port: 5000,
             port_name: "http",
@@ -146,9 +152,15 @@ impl Project {
     pub(super) fn save(&self, machines: &Machines) -> Result<()> {
         let release = format!("{} {}\n", self.version, word(&self.fault(self.version)));
         fs::write(self.dir.join("app/release"), release)?;
+        fs::write(
+            self.dir.join("next.env"),
+            format!("WALK_TOKEN={TOKEN_PREFIX}{}\n", self.version),
+        )?;
+        fs::rename(self.dir.join("next.env"), self.dir.join(".env"))?;
         let mut tables = vec![format!(
             "run = 'walk'
              uuid = '{uuid}'
+             deploy.atomic = {atomic}
              {machines}
              [template.base]
              provider = '{provider}'
@@ -157,9 +169,11 @@ impl Project {
              [template.app]
              extends = 'base'
              boot.source = 'app'
+             boot.env_file = '.env'
              boot.setup = 'sh app.sh setup'
              boot.env.WALK_DB = '{{service:db}}'",
             uuid = self.uuid,
+            atomic = self.is_atomic,
             machines = machines.tables(),
             provider = machines.provider(),
         )];

@@ -30,6 +30,12 @@ pub(super) enum Promise {
     Repairs,
     /// Code whose setup or migration fails never runs as a service.
     Gated,
+    /// No node of other code gets the secret of a deploy that has failed or was cancelled.
+    SecretsBelong,
+    /// A second deploy lets the migration of the first one finish.
+    TakesTurns,
+    /// A release that `history` has called failed stays so, and none stays in its preparation.
+    Records,
     /// While `status` says converged, it and `history` agree with the process table.
     Truthful,
     /// The volume keeps its content, and never has two writers.

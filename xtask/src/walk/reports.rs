@@ -1,6 +1,6 @@
 //! The parts of `status --json` and `history --json` that the walk compares with reality.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 
@@ -35,6 +35,8 @@ pub(super) struct History {
 struct Release {
     number: u64,
     message: Option<String>,
+    result: String,
+    preparation: Option<serde_json::Value>,
     groups: Vec<Change>,
 }
 
@@ -48,6 +50,24 @@ struct Change {
 }
 
 impl History {
+    pub(super) fn is_preparing(&self) -> bool {
+        self.releases
+            .iter()
+            .any(|release| release.preparation.is_some() && release.result != "failed")
+    }
+
+    pub(super) fn failed(&self) -> BTreeSet<u64> {
+        let failed = self.releases.iter().filter(|release| release.result == "failed");
+        failed.map(|release| release.number).collect()
+    }
+
+    /// True if `version` has releases, and all of them have failed or were cancelled.
+    pub(super) fn has_only_failed(&self, version: Version) -> bool {
+        let message = Some(version.to_string());
+        let mut own = self.releases.iter().filter(|release| release.message == message).peekable();
+        own.peek().is_some() && own.all(|release| release.result == "failed")
+    }
+
     /// The version that `group` is said to run.
     ///
     /// A deploy has its version as its message. A rollback returns to a known revision, and any

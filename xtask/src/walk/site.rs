@@ -9,6 +9,7 @@ use super::{
     checks,
     client::Client,
     machines::{Machines, Place},
+    processes,
     project::{Fault, Project, Role, Version},
     promise::{Broken, Promise},
     step::Sequence,
@@ -30,6 +31,10 @@ pub(super) struct Site {
     pub(super) has_live_edits: bool,
     /// The versions that existed while the file had no migration, and so may run without theirs.
     pub(super) ungated: BTreeSet<Version>,
+    /// True once an old node may rightly have the secret of a later version.
+    pub(super) may_mix_secrets: bool,
+    /// The releases that `history` has called failed.
+    pub(super) failed: BTreeSet<u64>,
     /// The changes that the last command suggested.
     pub(super) advice: Vec<Advice>,
 }
@@ -53,6 +58,8 @@ impl Site {
             has_live_edits: false,
             ungated: BTreeSet::new(),
             advice: Vec::new(),
+            may_mix_secrets: false,
+            failed: BTreeSet::new(),
         })
     }
 
@@ -93,6 +100,10 @@ impl Site {
         Promise::Converges.require(self.driver()?.is_some(), "`up -d` left no driver")?;
         Promise::Converges.within(self.patience, || self.runs_declared_slots())?;
         Promise::Ships.within(self.patience, || self.serves_working_copy())?;
+        for node in processes::nodes()? {
+            Promise::Ships
+                .require(node.secret == node.version, format!("{node:?} has an old secret"))?;
+        }
         self.check_invariants()
     }
 

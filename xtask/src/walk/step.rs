@@ -10,13 +10,16 @@ use super::{
     project::{Fault, Role},
 };
 
-/// The weight of each kind of step, and its pattern. `|` separates the choices for a word.
+/// The weight of each kind of step, and its pattern. `|` separates the choices for a word, and `..N`
+/// is any number below `N`.
 const PATTERNS: &[(usize, &str)] = &[
     (5, "deploy"),
     (4, "canary"),
     (12, "bad:web|web|worker|migrate|migrate|setup|deaf-web"),
     (10, "detach:none|slow-migrate|slow-web|deaf-web|web|late-web|late-worker"),
-    (8, "interrupt:ctrl-c|kill|kill-driver:none|none|web|migrate:200|600|1200|2000|3000"),
+    (12, "interrupt:ctrl-c|kill|kill-driver:none|none|web|migrate|slow-setup:..1000|..4000"),
+    (8, "race:none|slow-setup|slow-migrate|migrate|web:..2000"),
+    (8, "toggle-atomic"),
     (5, "again|revert"),
     (3, "save:web|db"),
     (4, "rename:web|worker|db|migrate"),
@@ -55,6 +58,10 @@ pub(super) enum Action {
     Detach { fault: Fault },
     /// Start a deploy, and disturb it after some milliseconds
     Interrupt { how: Interruption, fault: Fault, millis: u64 },
+    /// Start a deploy, and after some milliseconds deploy good code from a second client
+    Race { fault: Fault, millis: u64 },
+    /// Turn `deploy.atomic` on or off for the next deploy
+    ToggleAtomic,
     /// Repeat `up`
     Again,
     /// Deploy the last good code again
@@ -153,7 +160,12 @@ impl Sequence {
             let pattern = random.choice(&patterns).context("there are no patterns")?;
             let mut words = Vec::new();
             for choices in pattern.split(':') {
-                words.extend(random.choice(choices.split('|').collect::<Vec<_>>()));
+                let word =
+                    random.choice(choices.split('|').collect::<Vec<_>>()).unwrap_or_default();
+                words.push(match word.strip_prefix("..") {
+                    Some(limit) => random.u64(..limit.parse::<u64>()?).to_string(),
+                    None => word.to_owned(),
+                });
             }
             steps.push(words.join(":").parse()?);
         }

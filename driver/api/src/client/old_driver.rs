@@ -57,5 +57,6 @@ async fn features(client: &Client) -> Result<Features, RequestError> {
         is_supply_unchecked: false,
         support_bundles: client.query(query::Bundles).await?,
         traces: client.query(query::TraceExport).await?,
+        ..Features::default()
     })
 }

@@ -14,6 +14,8 @@ use serde::Serialize;
 
 use super::{error::RequestError, http::Client, old_changes::UPGRADE_HINT};
 
+/// The version that the releases up to 0.1.2 report.
+const FIRST_VERSION: &str = "0.1.0";
 const RUN: &str = "budget destroy_orphans_after limits maintenance placement rented replace_after \
     restart_budget retention supply";
 const GROUP: &str = "limit_attempts probes surge_unless_data";
@@ -43,10 +45,18 @@ impl Client {
         let Edit::File { shape, .. } = &change.edit else { return Ok(()) };
         let Some(key) = first_new_key(shape) else { return Ok(()) };
         // Every later driver has this route.
-        match self.get(Features::PATH).await {
-            Err(error) if error.code() == Some(&RefusalCode::NoRoute) => {}
-            answer => return answer.map(drop),
-        }
+        let key = match self.get(Features::PATH).await {
+            Err(error) if error.code() == Some(&RefusalCode::NoRoute) => key,
+            Err(error) => return Err(error),
+            Ok(_) => {
+                let Some(key) = first_deploy_key(shape) else { return Ok(()) };
+                let driver = self.query(driver_protocol::query::Run).await?.driver.clone();
+                if driver.is_none_or(|driver| driver.version != FIRST_VERSION) {
+                    return Ok(());
+                }
+                key.to_owned()
+            }
+        };
         let message = format!("the running driver is an earlier release, and does not know {key}");
         Err(refuse(RefusalKind::Forbidden, message).with_hint(UPGRADE_HINT).into())
     }
@@ -67,6 +77,20 @@ fn first_new_key(file: &ClusterShape) -> Option<String> {
         })
     });
     of_groups.chain(of_resources).next().or_else(|| new_field(file.run_settings(), RUN))
+}
+
+/// Names a key of `file` that release 0.1.2 does not have.
+fn first_deploy_key(file: &ClusterShape) -> Option<&'static str> {
+    for group in file.groups() {
+        let Some(source) = group.spec.source() else { continue };
+        if source.install.is_some() || !source.setup_env.is_empty() {
+            return Some("`boot.install` and `boot.setup_env`");
+        }
+        if group.spec.volume_mounts().iter().any(|mount| mount.path.is_some()) {
+            return Some("a volume at a relative path");
+        }
+    }
+    file.run_settings().atomic.then_some("`deploy.atomic`")
 }
 
 fn new_node_key(spec: &NodeSpec) -> Option<String> {

@@ -9,7 +9,7 @@ use driver_protocol::{
     requester::{Consent, Requester},
 };
 use executor_dispatch::Report;
-use executor_plugin::{Preparation, Warning, permit::Permit};
+use executor_plugin::{Warning, permit::Permit};
 use reconciler_core::{
     id::{GroupId, LogicalNodeId, PlanHash, ProviderName, ResourceId},
     observed::{GpuSurveys, LoadReading},
@@ -97,10 +97,8 @@ impl Occasion {
 pub struct Checked {
     pub then: DeferredApply,
     pub result: Result<Checks, Refusal>,
-    /// The machines that must still get the code before the change is confirmed.
-    pub unprepared: Vec<Preparation>,
-    /// True if `result` is that of those machines.
-    pub has_run_setup: bool,
+    /// The release that the change is, once its machines have been prepared.
+    pub release: Option<u64>,
 }
 
 /// A change that is confirmed once its images and secrets are available.

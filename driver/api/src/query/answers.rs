@@ -102,6 +102,10 @@ fn features_of(
         supply: snapshot.supply(),
         is_supply_unchecked: !has_driver && snapshot.shape().supply().is_on(),
         support_bundles: BundleView::all(&paths),
+        deploying: snapshot.deploying(),
+        abandoned_release: snapshot.abandoned_release(),
+        outdated_gateways: snapshot.outdated_gateways(),
+        left_behind_bytes: snapshot.left_behind_bytes(),
         traces,
     }
 }

@@ -7,11 +7,13 @@ use std::{
 };
 
 use executor_plugin::variables::Variables;
+use reconciler_core::release::EnvFiles;
 use sha2::{Digest as _, Sha256};
 use toml::de::{DeTable, DeValue};
 
 use super::{
-    env_files::EnvFile, fill::Filler, node_env::NodeEnv, overlay, scope::Scope, templates, tree,
+    env_files::EnvFile, environment::Environment, fill::Filler, node_env::NodeEnv, overlay,
+    scope::Scope, templates, tree,
 };
 use crate::{
     applied::absolute_path,
@@ -108,6 +110,7 @@ impl<'d> Document<'d> {
             filled: Vec::new(),
             failed: Vec::new(),
             node: NodeEnv::default(),
+            environment: Environment::default(),
             bytes: 0,
         };
         let mut document = Self { root, version, syntax, report, is_complete: true, filler, texts };
@@ -117,6 +120,7 @@ impl<'d> Document<'d> {
         spelling::normalize(root, version, report);
         document.fill();
         document.check_identity();
+        document.filler.environment.warn_of_borrowed(&mut document.report);
         document
     }
 
@@ -126,9 +130,20 @@ impl<'d> Document<'d> {
             filler.walk(&mut value, &["env_file"], out);
             if filler.failed.is_empty() { EnvFile::list(&value, out) } else { Vec::new() }
         });
-        for file in own.iter().chain(&self.texts.env_files) {
-            filler.files.push(filler.base_dir.join(&file.path));
-            file.read(&filler.base_dir, &mut filler.scope.variables, out);
+        let all = || own.iter().chain(&self.texts.env_files);
+        let base_len = self.texts.source.text.len();
+        let environment = &mut filler.environment;
+        environment.kept.clone_from(&self.texts.inputs.kept_env_files);
+        environment.of_project = own.iter().map(|file| file.path.clone()).collect();
+        environment.own = all().filter(|file| file.span.start >= base_len).cloned().collect();
+        if let Some(run) = self.root.get("run") {
+            let is_variable = run.get_ref().as_str().is_some_and(|text| text.contains("${"));
+            if run.span().start >= base_len || (is_variable && !environment.own.is_empty()) {
+                environment.base_len = Some(base_len);
+            }
+        }
+        for file in all() {
+            filler.read_env_file(file, out);
         }
     }
 
@@ -216,6 +231,11 @@ impl<'d> Document<'d> {
     /// The variables of the inputs that were used, in a form that is safe to store.
     pub(crate) fn variables(&self) -> BTreeMap<String, String> {
         self.filler.scope.used()
+    }
+
+    /// The env files that were read, without their secrets.
+    pub(crate) fn env_files(&self) -> EnvFiles {
+        self.filler.environment.read.clone()
     }
 
     /// Every file that the document depends on, including optional ones that do not exist.

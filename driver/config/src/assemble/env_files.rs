@@ -3,6 +3,7 @@
 use std::{io, ops::Range, path::Path};
 
 use executor_plugin::variables::{EnvFileError, EnvFormat, Variables};
+use reconciler_core::release::EnvFiles;
 
 use super::tree::Value;
 use crate::{
@@ -15,6 +16,7 @@ use crate::{
 const FILES_MAX: usize = 32;
 
 /// An env file, and the place that names it.
+#[derive(Clone)]
 pub(super) struct EnvFile {
     /// The path, which may be relative to the config file's directory.
     pub(super) path: String,
@@ -73,6 +75,7 @@ impl EnvFile {
         &self,
         base_dir: &Path,
         variables: &mut Variables,
+        kept: &EnvFiles,
         out: &mut Report,
     ) -> Vec<String> {
         let error = match variables.read_as(base_dir, &self.path, self.format) {
@@ -81,6 +84,9 @@ impl EnvFile {
         };
         let hint = match &error {
             EnvFileError::Io(error) if error.kind() == io::ErrorKind::NotFound => {
+                if let Some(kept) = kept.get(&self.path) {
+                    return variables.restore(&self.path, self.format, kept);
+                }
                 if !self.is_required {
                     return Vec::new();
                 }

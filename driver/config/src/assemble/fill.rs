@@ -15,6 +15,7 @@ use toml::de::DeValue;
 
 use super::{
     braces::{self, Mixed},
+    environment::Environment,
     node_env::NodeEnv,
     references::COMMAND,
     scope::{Scope, Use},
@@ -71,6 +72,7 @@ impl<'a> Place<'a> {
 #[derive(Clone)]
 pub(super) struct Filler {
     pub(super) scope: Scope,
+    pub(super) environment: Environment,
     pub(super) version: FileVersion,
     pub(super) base_dir: PathBuf,
     /// The env files that were looked for.
@@ -158,6 +160,9 @@ impl Filler {
     fn record(&mut self, name: &str, how: Use) {
         let Some(variable) = self.scope.variables.get(name).cloned() else { return };
         self.scope.record(variable.uses.iter().map(String::as_str).chain([name]), how);
+        if self.scope.variables.in_environment(name).is_none() {
+            self.note_file_use(name, how);
+        }
     }
 
     /// The value of a variable that is set.

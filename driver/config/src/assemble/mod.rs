@@ -3,6 +3,7 @@
 mod braces;
 pub(crate) mod document;
 mod env_files;
+mod environment;
 mod fill;
 mod node_env;
 mod overlay;

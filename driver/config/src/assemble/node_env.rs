@@ -130,17 +130,28 @@ impl Filler {
         boot: &mut DeTable<'_>,
         out: &mut Report,
     ) {
-        let (mut variables, mut listed) = (self.scope.variables.clone(), BTreeMap::new());
+        // The files' own variables count only for this group.
+        let outer = self.scope.variables.clone();
+        let mut listed = BTreeMap::new();
         for mut file in EnvFile::list(files, out) {
             if file.format == EnvFormat::Compose {
                 file.format = EnvFormat::ComposeService;
             }
-            self.files.push(self.base_dir.join(&file.path));
-            let names = file.read(&self.base_dir, &mut variables, out);
+            let mut names = self.read_env_file(&file, out);
+            if self.is_of_other_run(&file) {
+                // The run's own values win. A group that gets the whole of the project's file gets all of them.
+                let gets_all =
+                    file.path == ".env" || self.environment.of_project.contains(&file.path);
+                for own in self.environment.own.clone() {
+                    // Its problems were reported when it was first read.
+                    let added = self.read_env_file(&own, &mut Report::default());
+                    if gets_all {
+                        names.extend(added);
+                    }
+                }
+            }
             listed.extend(names.into_iter().map(|name| (name, file.span.clone())));
         }
-        // The files' own variables count only for this group.
-        let outer = std::mem::replace(&mut self.scope.variables, variables);
         for (name, span) in listed.into_iter().filter(|(name, _)| !taken.contains(name)) {
             match self.file_variable(&name, &span, out) {
                 Ok(Some(text)) => insert(boot, "env", name, tree::string(span, text)),
@@ -176,7 +187,9 @@ impl Filler {
             && (is_used
                 || self.scope.is_credential(name, &variable)
                 || holds_credential(name, &value, out));
-        self.scope.record(parts(), if is_secret { Use::Referenced } else { Use::Copied });
+        let how = if is_secret { Use::Referenced } else { Use::Copied };
+        self.scope.record(parts(), how);
+        self.note_file_use(name, how);
         if is_secret {
             let reference = EnvReference::to_files(&self.scope.variables, name);
             self.node.add_secret(name.to_owned(), reference.to_string(), span);

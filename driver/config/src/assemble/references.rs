@@ -5,7 +5,10 @@ use std::ops::Range;
 use executor_plugin::variables::{EnvReference, Piece};
 use reconciler_core::desired::is_variable_name;
 
-use super::fill::{Filler, Place, Problem};
+use super::{
+    fill::{Filler, Place, Problem},
+    scope::Use,
+};
 use crate::{
     diagnostics::diagnostic::Report,
     parse::{
@@ -41,6 +44,9 @@ impl Filler {
         };
         if self.scope.variables.get(name).is_some_and(|variable| !variable.is_empty()) {
             self.scope.used_as_credentials.insert(name.to_owned());
+        }
+        if self.scope.variables.in_environment(name).is_none() {
+            self.note_file_use(name, Use::Referenced);
         }
         Ok(EnvReference::to(&self.scope.variables, name).to_string())
     }

@@ -85,7 +85,20 @@ pub(crate) fn canary(group: &Section<'_>, policy: &Policy, out: &mut Report) -> 
     let nodes =
         update.whole("canary", 0..=limits::GROUP_COUNT_MAX, out).filter(|it| it.value > 0)?;
     let (message, hint) = match (policy.kind, policy.update.mode) {
-        (GroupKind::Service, UpdateMode::Rolling) => return Some(nodes.value),
+        (GroupKind::Service, UpdateMode::Rolling) => {
+            let scaled = group.sub_free("autoscale", "", quiet).whole("max", 0..=u32::MAX, quiet);
+            let count =
+                scaled.or(group.whole("count", 0..=u32::MAX, quiet)).map_or(1, |count| count.value);
+            if (1..=nodes.value).contains(&count) {
+                let message = format!(
+                    "the update will not pause, because `canary` covers all {count} node(s)"
+                );
+                out.warn(
+                    Diagnostic::new(nodes.span, message).hint("make `count` larger than `canary`"),
+                );
+            }
+            return Some(nodes.value);
+        }
         (GroupKind::Service, UpdateMode::Recreate) => {
             ("`canary` has no effect in `recreate` mode", "remove it, or use `mode = \"rolling\"`")
         }

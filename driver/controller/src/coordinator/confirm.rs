@@ -5,6 +5,7 @@ use driver_protocol::{
     Change, Edit, Plan, Refusal,
     requester::{Consent, Frontend, Requester},
 };
+use executor_plugin::Preparation;
 use reconciler_core::{
     id::Generation, plan::LifecyclePlan, resource::ResourceFact, time::Timestamp,
 };
@@ -13,10 +14,9 @@ use super::state::Controller;
 use crate::{
     hosts,
     plan::{
-        planner::{Approval, PlanJob},
+        planner::{Approval, PlanJob, SideEffects},
         prerequisites::{Checks, MissingPrerequisite},
         recovery::closes_only,
-        resources::ResourcePlan,
         update_control::pauses,
     },
     state::Mode,
@@ -33,9 +33,22 @@ pub struct Confirmed {
     pub instead: Option<Box<Plan>>,
 }
 
+/// A confirmed plan that takes effect once its machines are prepared.
+pub struct Preparing {
+    /// The number of its release.
+    pub release: u64,
+    /// No machine may be touched until this is durable.
+    pub commit: Commit,
+    pub machines: Vec<Preparation>,
+    /// Confirm again with these afterwards.
+    pub checks: Checks,
+    pub instead: Option<Box<Plan>>,
+}
+
 /// The result of an attempt to confirm a plan.
 pub enum Confirming {
     Done(Box<Confirmed>),
+    Preparing(Box<Preparing>),
     /// Check this outside the event loop, then confirm again.
     Needs(Box<MissingPrerequisite>),
 }
@@ -57,7 +70,11 @@ impl Controller {
         checks: Checks,
         now: Timestamp,
     ) -> Result<Confirming, Refusal> {
-        let overridden = if used { None } else { self.admit(change, &source.who, now)? };
+        let overridden = match self.admit(change, &source.who, now) {
+            // A window that closes during the setup does not void the deploy.
+            Err(_) if used || checks.prepared.is_some() => None,
+            admitted => admitted?,
+        };
         let inputs = (self.state(), self.recorder.history());
         let approval =
             self.planner.review(inputs, change, (consent, source), (used, checks), now)?;
@@ -99,7 +116,7 @@ impl Controller {
     ) -> Result<Commit, Refusal> {
         let source = Requester { face: Frontend::Driver, who, typed: None };
         let job = self.planner.prepare(self.state(), change, source.face, now)?;
-        self.commit_plan(change, &job.plan()?, job.resources(), &source, now)
+        self.commit_plan(change, &job.plan()?, job.side_effects(), &source, now)
     }
 
     fn accept(
@@ -111,8 +128,18 @@ impl Controller {
     ) -> Result<Confirming, Refusal> {
         match approval {
             Approval::Needs(missing) => Ok(Confirming::Needs(Box::new(missing))),
-            Approval::Approved { plan, verdicts, resources, instead } => {
-                let mut commit = self.commit_plan(change, &plan, &resources, source, now)?;
+            Approval::Prepare { target, machines, checks, instead } => {
+                let (release, commit) = self.begin_release((&change.edit, source), &target, now)?;
+                Ok(Confirming::Preparing(Box::new(Preparing {
+                    release,
+                    commit,
+                    machines,
+                    checks,
+                    instead,
+                })))
+            }
+            Approval::Approved { plan, verdicts, effects, instead } => {
+                let mut commit = self.commit_plan(change, &plan, effects, source, now)?;
                 let (occasion, shape) =
                     (format!("for plan {}", plan.hash.short()), self.desired.shape());
                 self.recorder.record_verdicts(&occasion, &verdicts, shape, &mut commit);
@@ -127,7 +154,7 @@ impl Controller {
         &mut self,
         change: &Change,
         plan: &LifecyclePlan,
-        resources: &ResourcePlan,
+        SideEffects { resources, retries, is_prepared }: SideEffects,
         source: &Requester,
         now: Timestamp,
     ) -> Result<Commit, Refusal> {
@@ -138,10 +165,17 @@ impl Controller {
         if !closes_only(edit) {
             self.mode = Mode::Driving;
         }
+        if *edit == Edit::Down {
+            self.abandon_release(None, &mut commit);
+        }
         let old = self.desired.replace(edit, &target, plan.hash, source, &mut commit);
-        self.record_release((edit, source), &old, &mut commit);
+        self.record_release((edit, source), &old, is_prepared, &mut commit);
         let (from, to) = (old.generation, target.generation);
-        let changes = !plan.is_empty() || resources.facts().next().is_some();
+        let has_new_values = old.origin().releases.values != self.shape().origin().releases.values;
+        let changes = !plan.is_empty()
+            || resources.facts().next().is_some()
+            || !retries.is_empty()
+            || has_new_values;
         if from != to || changes || matches!(edit, Edit::Recover { .. }) {
             commit.used_plan = Some(self.planner.consume(plan.hash));
         }
@@ -154,7 +188,9 @@ impl Controller {
         for fact in self.state().recovery_facts(edit) {
             self.fold(fact, now);
         }
-        let forgotten = hosts::forget(&mut self.cluster, &target, change, now);
+        let mut changed = hosts::forget(&mut self.cluster, &target, change, now);
+        let has_retries = !retries.is_empty();
+        changed.extend(self.retry_failures(retries, &source.who, &mut commit));
         for (id, fact) in resources.facts() {
             self.cluster.fold_resource(id, fact.clone(), now);
         }
@@ -167,18 +203,19 @@ impl Controller {
         for fact in pauses(edit) {
             pause_changed |= self.fold(fact, now);
         }
-        if pause_changed || !forgotten.is_empty() {
+        if pause_changed || has_retries || !changed.is_empty() {
             // A pause must be durable before the reply. The next pass decides the slots it marked.
             // The journal must see the end of a forgotten attempt before it gets the successor.
-            self.write_changes(&forgotten, self.is_driving(), &mut commit);
+            self.write_changes(&changed, self.is_driving(), &mut commit);
         }
-        self.recorder.mark_unwritten(forgotten);
+        self.recorder.mark_unwritten(changed);
         // The operator may have fixed the cause of a failure, and waits for the result.
         self.fold_all_resources(&ResourceFact::Retry, now);
         self.schedule_resources(false, now);
         // Slots that wait for a resource are woken only by changes of its record.
         if was_driving && claims.taken.is_empty() && old.resources() == self.shape().resources() {
             mark_changed(&mut self.cluster, self.desired.shape(), &old);
+            self.mark_retired(&old);
         } else {
             self.mark_all();
         }

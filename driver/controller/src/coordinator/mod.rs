@@ -19,7 +19,7 @@ mod schedules;
 mod state;
 mod supply;
 
-pub use confirm::Confirming;
+pub use confirm::{Confirming, Preparing};
 pub use construct::Setup;
 pub use pass::Pass;
 pub use state::Controller;

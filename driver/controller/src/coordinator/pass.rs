@@ -144,6 +144,12 @@ impl Controller {
         if decided {
             self.commit_migrations(&mut commit);
         }
+        if may_hold {
+            self.add_atomic_failures(&mut output.failed_updates);
+        }
+        if self.is_driving() && output.failed_updates.is_empty() {
+            self.settle_releases(&mut commit);
+        }
         stats.failures += self.record_resource_events(&mut commit);
         self.schedule_resources(decided, commit.at);
         let (status, generation) = (self.state().converged(), self.shape().generation);

@@ -13,7 +13,7 @@ use reconciler_core::{
     observed::ProbeAnswer,
     reconcile::RolloutChange,
     redact::Redacted,
-    release::jobs_released_with,
+    release::{failed_release, going_back_together, jobs_released_with},
     saga,
     time::Timestamp,
 };
@@ -26,6 +26,21 @@ use crate::operation::{
 };
 
 impl Controller {
+    /// With `atomic`, adds the other groups of a release that has failed to the `failed` updates.
+    pub(super) fn add_atomic_failures(&self, failed: &mut Vec<(GroupId, Redacted)>) {
+        let updated = failed.first().map(|(group, _)| group);
+        let Some(cause) = updated.or_else(|| failed_release(&self.cluster, self.shape())) else {
+            return;
+        };
+        let why =
+            Redacted::new(&format!("it was deployed together with `{cause}`, which has failed"));
+        for kept in going_back_together(&self.cluster, self.shape()) {
+            if failed.iter().all(|(group, _)| *group != kept.group) {
+                failed.push((kept.group.clone(), why.clone()));
+            }
+        }
+    }
+
     /// Rolls back the `failed` updates, and the scheduled jobs of their releases, under a plan that
     /// the driver confirms itself.
     ///

@@ -1,28 +1,37 @@
-//! Records a confirmed change as a release.
+//! Journals a release from its confirmation to its result.
 
-use checkpoint::store::Commit;
+use std::sync::Arc;
+
+use checkpoint::{
+    model::event::{EventData, Subject},
+    store::Commit,
+};
 use driver_protocol::{
-    Edit, RecoveryVerb,
+    Edit, RecoveryVerb, Refusal,
     requester::{Frontend, Requester},
 };
 use executor_plugin::secret::document::place_in;
 use reconciler_core::{
     desired::{ClusterShape, Origin},
-    release::{Deploy, Kept, Kind, after_deploy},
+    fold::Fact,
+    id::LogicalNodeId,
+    redact::Redacted,
+    release::{self, Busy, Deploy, Kept, Kind, Release, after_deploy},
+    time::Timestamp,
 };
 use serde::Serialize;
 
 use super::state::Controller;
-use crate::plan::diff::compare::changed_keys;
+use crate::plan::{diff::compare::changed_keys, releases::deploy_in_progress};
 
 impl Controller {
-    /// Adds a release to `commit` if `edit` has given a group of `old` another revision.
-    pub(super) fn record_release(
-        &mut self,
+    /// Describes a change for the core, and passes that to `decide`.
+    fn with_deploy<T>(
+        &self,
         (edit, source): (&Edit, &Requester),
-        old: &ClusterShape,
-        commit: &mut Commit,
-    ) {
+        at: Timestamp,
+        decide: impl FnOnce(Deploy<'_>) -> T,
+    ) -> T {
         let goes_back = matches!(
             edit,
             Edit::Rollback { .. }
@@ -37,8 +46,122 @@ impl Controller {
         let none = Origin::default();
         let file = if let Edit::File { shape, .. } = edit { shape.origin() } else { &none };
         let keys = &|old: &_, new: &_| changed_keys(old, new, file);
-        let deploy = Deploy { kind, at: commit.at, author, note: &file.options.release, keys };
-        if let Some(mut releases) = after_deploy(&self.cluster, [old, self.shape()], &deploy) {
+        let mut sites =
+            self.shape().placement().pools.values().flat_map(|pool| pool.sites.values());
+        decide(Deploy {
+            kind,
+            at,
+            author,
+            note: &file.options.release,
+            is_file: matches!(edit, Edit::File { .. }),
+            is_prepared: false,
+            is_room_limited: !self.providers.declared().is_empty()
+                || self.shape().budget().max_per_hour.is_some()
+                || sites.any(|site| site.capacity.is_some()),
+            keys,
+        })
+    }
+
+    /// Returns the number of the release that now prepares for `target`, and the commit that journals it.
+    pub(super) fn begin_release(
+        &mut self,
+        change: (&Edit, &Requester),
+        target: &ClusterShape,
+        now: Timestamp,
+    ) -> Result<(u64, Commit), Refusal> {
+        if let Some(release) = &self.shape().origin().releases.preparing {
+            return Err(deploy_in_progress(Busy { release, migration: None }));
+        }
+        let releases = self
+            .with_deploy(change, now, |deploy| release::preparing([self.shape(), target], &deploy));
+        let number = releases.last_number();
+        let mut commit = Commit { at: now, ..Commit::default() };
+        // Machines are also prepared for a group that only gets nodes again.
+        if let Some(release) =
+            releases.preparing.as_ref().filter(|release| !release.groups.is_empty())
+        {
+            self.report(release, "preparing", &mut commit);
+        }
+        self.desired.set_releases(releases, &mut commit);
+        Ok((number, commit))
+    }
+
+    /// The number of the release that is preparing.
+    pub fn preparing(&self) -> Option<u64> {
+        self.shape().origin().releases.preparing.as_ref().map(|release| release.number)
+    }
+
+    /// Ends the release that is preparing, if any. Without a `failure`, it was cancelled.
+    pub fn abandon_release(&mut self, failure: Option<&str>, commit: &mut Commit) {
+        let Some(release) = self.shape().origin().releases.preparing.clone() else { return };
+        let result = failure.map_or("cancelled".to_owned(), |error| format!("failed: {error}"));
+        self.report(&release, &result, commit);
+        let releases = release::abandoned(self.shape(), failure.map(Redacted::new));
+        self.desired.set_releases(releases, commit);
+    }
+
+    /// Adds the results that have become final to `commit`, which has the records that decided them.
+    pub(super) fn settle_releases(&mut self, commit: &mut Commit) {
+        let old = Arc::clone(self.shape());
+        let Some(releases) = release::settled(&self.cluster, &old) else { return };
+        for (before, after) in old.origin().releases.list.iter().zip(&releases.list) {
+            if let (None, Some(result)) = (before.result, after.result) {
+                self.report(after, &result.to_string(), commit);
+            }
+        }
+        self.desired.set_releases(releases, commit);
+        self.mark_retired(&old);
+    }
+
+    /// Has the next pass decide the groups that were retiring in `old`.
+    pub(super) fn mark_retired(&mut self, old: &ClusterShape) {
+        for group in old.origin().releases.retiring.keys() {
+            self.cluster.mark_group(group, 0);
+        }
+    }
+
+    /// Ends the holds of the failures that a deploy retries, and returns their slots.
+    pub(super) fn retry_failures(
+        &mut self,
+        retries: Vec<Fact>,
+        who: &str,
+        commit: &mut Commit,
+    ) -> Vec<LogicalNodeId> {
+        let mut slots = Vec::new();
+        for fact in retries {
+            let subject = if let Fact::ReleasedSlot(slot) = &fact {
+                slots.push(slot.clone());
+                Subject::Slot(slot.clone())
+            } else if let Fact::ReleasedGroup(group) = &fact {
+                Subject::Group(group.clone())
+            } else {
+                continue;
+            };
+            self.fold(fact, commit.at);
+            let text = format!("released by an operator: {who} has applied the file again");
+            self.recorder.record(subject, "hold", &text, commit.at, commit);
+            self.recorder.attach(EventData::Released, commit);
+        }
+        slots
+    }
+
+    fn report(&mut self, release: &Release, state: &str, commit: &mut Commit) {
+        let text = format!("release {} by {}: {state}", release.number, release.author);
+        self.recorder.record(Subject::Run, "release", &text, commit.at, commit);
+    }
+
+    /// Adds a release to `commit` if the change has given a group of `old` another revision.
+    pub(super) fn record_release(
+        &mut self,
+        change: (&Edit, &Requester),
+        old: &ClusterShape,
+        is_prepared: bool,
+        commit: &mut Commit,
+    ) {
+        let releases = self.with_deploy(change, commit.at, |deploy| {
+            after_deploy(&self.cluster, [old, self.shape()], &Deploy { is_prepared, ..deploy })
+        });
+        if let Some(mut releases) = releases {
             // A credential that was taken out of the file must not stay in every later shape.
             let has_one = |kept: &Kept| {
                 self.shape()

@@ -6,6 +6,7 @@ use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use reconciler_core::{
     desired::{ClusterShape, Firings, GroupKind, Overlap, RunNodeGroupSpec, Scheduled},
     id::GroupId,
+    release::held_dependency,
 };
 
 use crate::state::StateRef;
@@ -18,6 +19,12 @@ impl StateRef<'_> {
         for name in groups.iter().collect::<BTreeSet<_>>() {
             let Some(spec) = self.shape.group(name) else { continue };
             self.check_runnable(spec)?;
+            let held = held_dependency(self.cluster, self.shape, name);
+            if let Some(held) = held.filter(|held| !groups.contains(held)) {
+                let message = format!("`{name}` would wait for `{held}`, which is on hold");
+                let hint = format!("deploy a fix, or retry it with `levelhead release {held}`");
+                return Err(refuse(RefusalKind::Forbidden, message).with_hint(hint));
+            }
             // A scheduled job ignores its round, but a request needs a generation of its own.
             powers.insert(name.clone(), spec.power.restarted());
             if self.shape.schedule(name).is_some() {

@@ -14,6 +14,7 @@ pub(crate) mod planner;
 pub mod prerequisites;
 pub mod recent_plans;
 pub(crate) mod recovery;
+mod release_notes;
 pub mod releases;
 pub(crate) mod resources;
 mod review;

@@ -10,11 +10,12 @@ use driver_protocol::{
     Change, DriftView, Edit, Plan, RecoveryVerb, Refusal, RefusalCode, RefusalKind, Rights,
     plan::bindings::Bindings, refusal::refuse, requester::Frontend,
 };
-use executor_plugin::{ImageRequest, ImageResponse, Warning, secret::Secrets};
+use executor_plugin::{ImageRequest, ImageResponse, Preparation, Warning, secret::Secrets};
 use reconciler_core::{
     cost::{Forecast, Ledger},
     desired::ClusterShape,
     drift::{Drift, classify},
+    fold::Fact,
     id::{Fence, GroupId, LogicalNodeId, PlanHash, PlanSerial, ProviderName},
     observed::ClusterState,
     orphan::Claim,
@@ -22,6 +23,7 @@ use reconciler_core::{
         Demanded, LifecyclePlan, PlanInput, ProjectError, Projection, Scope, image_needs,
         observation_text, project, project_run,
     },
+    release,
     run::RunDecision,
     supply::ImageVerdict,
     time::Timestamp,
@@ -36,7 +38,7 @@ use super::{
     prerequisites::{Checks, MissingPrerequisite},
     recent_plans::RecentPlans,
     recovery::RecoveryBinding,
-    releases,
+    release_notes, releases,
     resources::ResourcePlan,
     run_notes,
     secrets::SecretNeeds,
@@ -81,6 +83,10 @@ pub struct PlanJob {
     forecast: OnceLock<Forecast>,
     /// The slots whose nodes on a forgotten host are dropped.
     forgotten: Vec<LogicalNodeId>,
+    /// The facts that end the holds of the failures which the plan retries.
+    retries: Vec<Fact>,
+    /// The id of the set of secrets that the file brings, if they differ. The hash covers it.
+    new_secrets: Option<String>,
     /// True for a rollback.
     goes_back: bool,
     /// The notes of a rollback to an earlier release.
@@ -145,8 +151,12 @@ impl PlanJob {
         self.warnings.extend(warnings);
     }
 
-    pub const fn resources(&self) -> &ResourcePlan {
-        &self.resources
+    pub(crate) fn side_effects(&self) -> SideEffects {
+        SideEffects {
+            resources: self.resources.clone(),
+            retries: self.retries.clone(),
+            is_prepared: false,
+        }
     }
 
     /// Approves `plan`, unless images must be locked, secrets checked or the journal backed up first.
@@ -159,18 +169,31 @@ impl PlanJob {
         let is_deferred = self.face == Frontend::File && self.outside_window.is_some();
         let (secrets, backs_up) = (self.needs(&plan), self.loses_history() && !is_deferred);
         let mut machines = releases::preparations([&self.base, &self.target], self.placed.get());
-        machines.retain(|_| !is_deferred);
-        let is_ready = secrets.is_empty()
-            && checked.images.locks().is_empty()
-            && !backs_up
-            && machines.is_empty();
-        if checked.is_complete || is_ready {
-            let resources = self.resources.clone();
-            let verdicts = self.images.supply.verdicts().to_vec();
-            return Approval::Approved { verdicts, plan: Box::new(plan), resources, instead };
+        machines.retain(|_| !is_deferred && checked.prepared.is_none());
+        let is_ready = secrets.is_empty() && checked.images.locks().is_empty() && !backs_up;
+        if !checked.is_complete && !is_ready {
+            let images = checked.images;
+            return Approval::Needs(MissingPrerequisite::LockAndSecrets {
+                images,
+                secrets,
+                backs_up,
+            });
         }
-        let images = checked.images;
-        Approval::Needs(MissingPrerequisite::LockAndSecrets { images, secrets, backs_up, machines })
+        if !machines.is_empty() {
+            let checks = Checks { is_complete: true, prepared: Some(plan.hash), ..checked };
+            return Approval::Prepare {
+                target: Arc::clone(&self.target),
+                machines,
+                checks,
+                instead,
+            };
+        }
+        Approval::Approved {
+            plan: Box::new(plan),
+            verdicts: self.images.supply.verdicts().to_vec(),
+            effects: SideEffects { is_prepared: checked.prepared.is_some(), ..self.side_effects() },
+            instead,
+        }
     }
 
     /// True if the run has a history, and the plan lowers `[retention]` for it.
@@ -188,7 +211,12 @@ impl PlanJob {
             images: self.images.bindings(),
             deletions: self.resources.bindings(&self.cluster),
         };
-        let capabilities = bindings.hashed_with(&self.capabilities);
+        let mut capabilities = self.capabilities.clone();
+        if let (Some(id), Some(text)) = (&self.new_secrets, capabilities.values_mut().next()) {
+            text.push_str(" new-values=");
+            text.push_str(id);
+        }
+        let capabilities = bindings.hashed_with(&capabilities);
         let input = PlanInput {
             base: &self.base,
             target: &self.target,
@@ -294,7 +322,11 @@ impl PlanJob {
         run_notes::add_new_sources(&mut view, &self.base, &self.target);
         run_notes::add_callers(&mut view, &self.base, &self.target);
         hosts::note_forgotten(&mut view.notes, &self.forgotten);
-        view.empty &= self.forgotten.is_empty();
+        release_notes::add_retries(&mut view, &self.retries);
+        release_notes::add_emptied_secrets(&mut view, &self.base, &self.target);
+        release_notes::add_written_files(&mut view, &self.warnings, &self.cluster, &self.target);
+        view.empty &=
+            self.forgotten.is_empty() && self.retries.is_empty() && self.new_secrets.is_none();
         // A recovery changes its operation even if no step follows.
         view.empty &= self.recovers.is_none() && self.resources.is_empty();
         view.empty &= self.base.budget() == self.target.budget();
@@ -303,13 +335,28 @@ impl PlanJob {
     }
 }
 
+/// The changes that a plan makes besides its target and its steps.
+pub(crate) struct SideEffects {
+    pub(crate) resources: ResourcePlan,
+    pub(crate) retries: Vec<Fact>,
+    /// True if it completes the preparation of a release.
+    pub(crate) is_prepared: bool,
+}
+
 /// The result of reviewing a request to confirm a plan.
 pub(crate) enum Approval {
     /// `plan` may be carried out. `instead` is its view, if the client was shown a different plan.
     Approved {
         plan: Box<LifecyclePlan>,
         verdicts: Vec<ImageVerdict>,
-        resources: ResourcePlan,
+        effects: SideEffects,
+        instead: Option<Box<Plan>>,
+    },
+    /// The plan is confirmed, and takes effect once `machines` are prepared for `target`.
+    Prepare {
+        target: Arc<ClusterShape>,
+        machines: Vec<Preparation>,
+        checks: Checks,
         instead: Option<Box<Plan>>,
     },
     /// A prerequisite must be checked outside the event loop first.
@@ -376,9 +423,15 @@ impl Planner {
         let target = state.target(change)?;
         state.refuse_during_rollback(edit, &target)?;
         state.refuse_while_expired(change, now)?;
+        state.refuse_older_commit(edit)?;
+        let options =
+            if let Edit::File { shape, .. } = edit { Some(&shape.origin().options) } else { None };
+        let is_deploy =
+            face != Frontend::File && options.is_some_and(|options| !options.keeps_release);
+        let retries = if is_deploy { release::retries(state.cluster, &target) } else { Vec::new() };
         let mut cluster = state.cluster.clone();
         cluster.set_prices(state.providers.fit().prices(&cluster, &target));
-        for fact in pauses(edit).chain(state.recovery_facts(edit)) {
+        for fact in pauses(edit).chain(state.recovery_facts(edit)).chain(retries.iter().cloned()) {
             let _as_it_would_be = cluster.fold(fact, now);
         }
         cluster.leave_out_runs(state.shape, &target);
@@ -416,6 +469,8 @@ impl Planner {
             },
             claims,
             forgotten,
+            retries,
+            new_secrets: options.and_then(|options| options.release.values.secrets.clone()),
             images: Images::new(needs, SupplyCheck::new(state.shape, &target)),
             warnings: Vec::new(),
             placed: OnceLock::new(),

@@ -1,6 +1,8 @@
 //! The work on images, secrets and backups that runs outside the event loop before a plan is
 //! confirmed.
 
+use reconciler_core::id::PlanHash;
+
 use super::{images::Images, secrets::SecretNeeds};
 
 /// The progress of those checks for one confirmation.
@@ -10,6 +12,8 @@ pub struct Checks {
     pub images: Images,
     /// True if the images are locked, all secrets were readable a moment ago, and any backup is made.
     pub is_complete: bool,
+    /// The hash of the confirmed plan, once its machines are prepared. Nothing makes it stale any more.
+    pub prepared: Option<PlanHash>,
 }
 
 /// The check that a confirmation needs next.
@@ -18,12 +22,6 @@ pub enum MissingPrerequisite {
     /// Resolve these images. The plan's hash depends on them.
     Images(Images),
     /// The plan is approved. Lock these images, and check that these secrets are readable.
-    /// If `backs_up`, also back up the journal, because the plan lowers its retention. Then
-    /// prepare these machines.
-    LockAndSecrets {
-        images: Images,
-        secrets: SecretNeeds,
-        backs_up: bool,
-        machines: Vec<executor_plugin::Preparation>,
-    },
+    /// If `backs_up`, also back up the journal, because the plan lowers its retention.
+    LockAndSecrets { images: Images, secrets: SecretNeeds, backs_up: bool },
 }

@@ -58,7 +58,7 @@ impl RecentPlans {
 pub fn recent_events(events: impl Iterator<Item = EventView>) -> Vec<String> {
     let mut last: Vec<EventView> = Vec::new();
     // Convergence follows every change, and would hide what the change was.
-    for event in events.filter(|event| event.kind != "converged") {
+    for event in events.filter(|event| !["converged", "release"].contains(&event.kind.as_str())) {
         let known = last.iter().any(|known| known.subject == event.subject);
         let is_of_run = event.subject == Subject::Run.to_string();
         if !known && (is_of_run || last.len() < EVENTS_MAX) {

@@ -124,6 +124,7 @@ impl StateRef<'_> {
     }
 
     /// Refuses to change a group during its rollback, unless the group is being removed or is held.
+    /// A file is accepted too, because it may be the fix that the rollback waits for.
     pub(crate) fn refuse_during_rollback(
         &self,
         edit: &Edit,
@@ -137,7 +138,8 @@ impl StateRef<'_> {
             let Some(open) = self.operations.get(group) else { continue };
             let held = self.cluster.group(group).is_some_and(|state| state.hold().is_some());
             let is_removed = after.is_none_or(|after| after.count == 0);
-            if before == after || is_removed || (held && open.goes_back()) {
+            let may_supersede = held || matches!(edit, Edit::File { .. });
+            if before == after || is_removed || (may_supersede && open.goes_back()) {
                 continue;
             }
             let id = open.id;

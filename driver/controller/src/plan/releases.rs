@@ -3,14 +3,16 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use driver_protocol::{
+    Edit, Refusal, RefusalCode, RefusalKind, history::Deploying, refusal::refuse,
+};
 use executor_plugin::Preparation;
 use reconciler_core::{
     desired::{ClusterShape, GroupKind, NodeSpec, RunNodeGroupSpec},
     effect::{EffectFailure, FailureClass},
     id::GroupId,
     placement::Forecast,
-    release::{End, NoRollback, restore},
+    release::{self, Busy, End, NoRollback, restore},
 };
 
 use crate::state::StateRef;
@@ -32,9 +34,10 @@ impl StateRef<'_> {
         }
         let found = restore(self.shape, groups, to).map_err(|why| {
             let hint = match &why {
-                NoRollback::NoRelease | NoRollback::Unknown(_) | NoRollback::NoEarlier(_) => {
-                    "`levelhead history` lists the releases".to_owned()
-                }
+                NoRollback::NoRelease
+                | NoRollback::Unknown(_)
+                | NoRollback::Unapplied(_)
+                | NoRollback::NoEarlier(_) => "`levelhead history` lists the releases".to_owned(),
                 NoRollback::RolledBack(_) => {
                     "to go back further, pass --to with a number from `levelhead history`"
                         .to_owned()
@@ -51,6 +54,36 @@ impl StateRef<'_> {
         Ok(found.applied_to(self.shape))
     }
 
+    /// Refuses a deploy while another one is preparing, or if it would end a running migration.
+    pub(super) fn check_turn(&self, edit: &Edit, target: &ClusterShape) -> Result<(), Refusal> {
+        if !matches!(edit, Edit::File { .. }) {
+            return Ok(());
+        }
+        let Some(busy) = release::busy(self.cluster, self.shape) else { return Ok(()) };
+        let is_kept = |old: &Arc<RunNodeGroupSpec>| {
+            target.group(&old.group).is_some_and(|new| new.revision == old.revision)
+        };
+        if busy.migration.is_some() && self.shape.groups().all(is_kept) {
+            return Ok(());
+        }
+        Err(deploy_in_progress(busy))
+    }
+
+    /// Refuses a file whose commit another deploy has overtaken.
+    pub(super) fn refuse_older_commit(&self, edit: &Edit) -> Result<(), Refusal> {
+        let Edit::File { shape, .. } = edit else { return Ok(()) };
+        let note = &shape.origin().options.release;
+        let Some(newer) = release::newer_release(self.shape, note) else { return Ok(()) };
+        let message = format!(
+            "release {} has deployed the newer commit {} in the meantime",
+            newer.number,
+            newer.commit.clone().unwrap_or_default()
+        );
+        Err(refuse(RefusalKind::Forbidden, message)
+            .with_hint("update your checkout, or repeat the command to deploy the older commit")
+            .with_code(RefusalCode::NewerRelease { release: newer.number }))
+    }
+
     /// Refuses a file that needs code which no person has deployed.
     pub(super) fn refuse_missing_code(&self, file: &ClusterShape) -> Result<(), Refusal> {
         let Some(group) = file.group_without_code(self.shape) else { return Ok(()) };
@@ -60,6 +93,13 @@ impl StateRef<'_> {
         );
         Err(refuse(RefusalKind::Invalid, message))
     }
+}
+
+pub(crate) fn deploy_in_progress(busy: Busy<'_>) -> Refusal {
+    let deploying = Box::new(Deploying::from(busy));
+    refuse(RefusalKind::Busy, deploying.to_string())
+        .with_hint("wait for it; `levelhead status` shows its progress")
+        .with_code(RefusalCode::DeployInProgress { deploying })
 }
 
 /// Says what a rollback does to each group that the undone releases changed.
@@ -77,12 +117,14 @@ pub(super) fn rollback_notes(
         let release = live.origin().releases.list.iter().find(|it| Some(it.number) == number);
         let end = release.and_then(|release| release.groups.get(&kept.group)?.end);
         let warning = if end == Some(End::Failed) { ", which failed" } else { "" };
-        (kept.group.clone(), format!("It goes back to {name}{warning}."))
+        let has_secrets = !kept.spec.all_secrets().secret_env.is_empty();
+        let secrets = if has_secrets { " Its secrets keep their current values." } else { "" };
+        (kept.group.clone(), format!("It goes back to {name}{warning}.{secrets}"))
     });
     // A job that the named groups wait for is left alone too.
     let gates = found.groups.iter().filter_map(|kept| live.group(&kept.group));
     let awaited = gates.flat_map(|group| group.policy.after.keys());
-    let awaited = awaited.filter(|name| reconciler_core::release::runs_at_deploy(live, name));
+    let awaited = awaited.filter(|name| release::runs_at_deploy(live, name));
     let job = "This job does not run again, and what it changed, such as a schema, is not undone.";
     let jobs = found.jobs.iter().chain(awaited).map(|name| (name.clone(), job.to_owned()));
     let newer = "It stays, although that release did not have it.";
@@ -95,8 +137,7 @@ pub(super) fn preparations(
     [base, target]: [&ClusterShape; 2],
     placed: Option<&Forecast>,
 ) -> Vec<Preparation> {
-    let kept = base.origin().releases.kept.iter().map(|kept| &kept.spec);
-    let specs = base.groups().chain(target.groups()).map(|group| &group.spec).chain(kept);
+    let specs = base.needed_specs().chain(target.groups().map(|group| &group.spec));
     let images: Vec<_> = specs.filter_map(|it| it.unpushed_image()).map(str::to_owned).collect();
     let is_shipped = |group: &&Arc<RunNodeGroupSpec>| {
         let spec = &group.spec;
@@ -142,9 +183,12 @@ pub fn check_prepared(failures: Vec<(Preparation, EffectFailure)>) -> Result<(),
     let (group, site) = (&request.group, request.spec.location().and_then(|at| at.site));
     let place = site.map(|host| format!(" on host {host}")).unwrap_or_default();
     let message = format!("cannot deploy {group}{place}: {}", failure.message);
-    let has_setup = request.spec.source().is_some_and(|source| !source.setup.is_empty());
+    let has_setup = request
+        .spec
+        .source()
+        .is_some_and(|source| !source.setup.is_empty() || source.install.is_some());
     let hint = has_setup.then(|| {
-        format!("`levelhead logs {group}` shows the output of the setup, which has no `boot.env`")
+        format!("`levelhead logs {group}` shows the output of the setup, which gets only the variables of `boot.setup_env`")
     });
     Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
 }

@@ -22,7 +22,7 @@ use reconciler_core::{
 
 /// The part of a plan that concerns resources.
 #[derive(Clone, Debug)]
-pub struct ResourcePlan {
+pub(crate) struct ResourcePlan {
     changes: Vec<ResourceChange>,
     views: Vec<ResourceChangeView>,
 }

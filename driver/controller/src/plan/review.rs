@@ -31,8 +31,12 @@ impl Planner {
             return Err(Refusal::plan_used());
         }
         state.providers.backends().check(state.cluster)?;
+        if checked.prepared.is_some() {
+            return self.review_prepared(state, change, Frontend::Cli, checked, now);
+        }
         // The plan was shown to a person, whichever front end the client claims to be.
         let mut job = self.prepare(state, change, Frontend::Cli, now)?;
+        state.check_turn(&change.edit, job.target())?;
         if !job.adopt_images(&checked) {
             return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
         }
@@ -51,6 +55,26 @@ impl Planner {
         Ok(job.approve(plan, instead, checked))
     }
 
+    /// Approves a confirmed change whose machines are prepared. Its target is the same, whatever has
+    /// happened to the nodes meanwhile.
+    fn review_prepared(
+        &self,
+        state: StateRef<'_>,
+        change: &Change,
+        face: Frontend,
+        checked: Checks,
+        now: Timestamp,
+    ) -> Result<Approval, Refusal> {
+        let mut job = self.prepare(state, change, face, now)?;
+        if !job.adopt_images(&checked) {
+            return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
+        }
+        let mut plan = job.plan()?;
+        // A client looks for the hash that it has confirmed among the used ones.
+        plan.hash = checked.prepared.unwrap_or(plan.hash);
+        Ok(job.approve(plan, None, checked))
+    }
+
     /// Approves the current plan of `edit` without a hash, for a file that is applied
     /// automatically.
     pub(crate) fn review_file(
@@ -62,7 +86,11 @@ impl Planner {
         now: Timestamp,
     ) -> Result<Approval, Refusal> {
         state.providers.backends().check_reload(state.cluster)?;
+        if checked.prepared.is_some() {
+            return self.review_prepared(state, &edit.clone().into(), Frontend::File, checked, now);
+        }
         let mut job = self.prepare(state, &edit.clone().into(), Frontend::File, now)?;
+        state.check_turn(edit, job.target())?;
         if !job.adopt_images(&checked) {
             return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
         }

@@ -56,6 +56,13 @@ pub(super) fn add_timing(
         if let Some(nodes) = canary.filter(|nodes| is_revised && *nodes < group.count_on()) {
             let count = group.count;
             add_note(plan, name, format!("An update pauses after {nodes} of {count} nodes."));
+        } else if canary.is_some() && is_revised {
+            add_note(
+                plan,
+                name,
+                "Warning: this update does not pause, because `canary` covers all nodes."
+                    .to_owned(),
+            );
         }
         let Some(schedule) = target.schedule(name) else { continue };
         if old.is_none() || is_revised || base.schedule(name) != Some(schedule) {

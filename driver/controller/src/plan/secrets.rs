@@ -27,6 +27,7 @@ const HINT: &str = "make the referenced file, variable or command available to t
 pub fn expect(recovered: &Recovered, secrets: &Secrets) {
     if let Some(row) = &recovered.shape {
         secrets.set_public_names(&row.shape);
+        secrets.follow(&row.shape);
         secrets.hide(written::in_shape(&row.shape));
     }
     let shape = recovered.shape.iter().flat_map(|row| row.shape.groups());

@@ -8,7 +8,7 @@ use reconciler_core::{
     fold::Fact,
     id::GroupId,
     observed::{RollbackUnavailable, Rollout},
-    release::jobs_released_with,
+    release::{going_back_together, jobs_released_with},
 };
 
 use crate::state::StateRef;
@@ -78,13 +78,15 @@ impl StateRef<'_> {
     }
 
     /// The live shape with `groups` at the revisions that they had before their updates. A
-    /// scheduled job has no update, and can go back only with one that it was deployed with.
+    /// scheduled job has no update, and can go back only with one that it was deployed with. With
+    /// `atomic`, so can a group whose own update has finished.
     pub(crate) fn rolled_back(&self, groups: &[GroupId]) -> Result<ClusterShape, Refusal> {
         self.all_known(groups)?;
         let mut specs = Vec::new();
         let mut shape = ClusterShape::clone(self.shape);
         let updates = groups.iter().filter(|group| self.cluster.rollout(group).is_some());
-        let jobs: Vec<_> = updates.flat_map(|it| jobs_released_with(self.shape, it)).collect();
+        let mut jobs = going_back_together(self.cluster, self.shape);
+        jobs.extend(updates.flat_map(|group| jobs_released_with(self.shape, group)));
         for group in groups {
             if let Some(job) = jobs.iter().find(|job| job.group == *group) {
                 shape = shape.with_own(group, &job.probes, &job.hooks);

@@ -1,7 +1,11 @@
 //! Lists a run's releases with their results.
 
-use driver_protocol::history::{GroupChange, HistoryEntry};
-use reconciler_core::release::{Kind, Release, outcome};
+use driver_protocol::history::{Deploying, GroupChange, HistoryEntry, Preparation};
+use executor_plugin::Written;
+use reconciler_core::{
+    observed::gateways::Machine,
+    release::{Kind, Outcome, Release, busy, outcome},
+};
 
 use super::published::Snapshot;
 
@@ -9,7 +13,72 @@ impl Snapshot {
     /// The releases, oldest first.
     #[doc(hidden)]
     pub fn releases(&self) -> Vec<HistoryEntry> {
-        self.shape.origin().releases.list.iter().map(|release| self.entry(release)).collect()
+        let listed = self.shape.origin().releases.list.iter().map(|release| self.entry(release));
+        let mut all: Vec<_> = listed.chain(self.unapplied()).collect();
+        all.sort_by_key(|entry| entry.number);
+        all
+    }
+
+    /// The release that the next deploy waits for.
+    #[doc(hidden)]
+    pub fn deploying(&self) -> Option<Deploying> {
+        self.driver.as_ref()?;
+        busy(&self.cluster, &self.shape).map(Deploying::from)
+    }
+
+    /// The latest release, if it ended during its preparation.
+    #[doc(hidden)]
+    pub fn abandoned_release(&self) -> Option<HistoryEntry> {
+        let latest = self.shape.origin().releases.last_number();
+        self.unapplied().find(|entry| entry.number == latest && entry.result == Outcome::Failed)
+    }
+
+    /// The hosts whose gateways still serve, but with an old table.
+    #[doc(hidden)]
+    pub fn outdated_gateways(&self) -> Vec<String> {
+        let mut hosts = Vec::new();
+        for (machine, gateway) in self.cluster.gateways().all() {
+            if let Machine::Host(_, host) = machine
+                && gateway.is_stranded
+                && gateway.is_ingress
+                && gateway.delivered < gateway.wanted
+            {
+                hosts.push(host.clone());
+            }
+        }
+        hosts
+    }
+
+    /// The size of the files that nodes wrote into releases which no node runs any more.
+    #[doc(hidden)]
+    pub fn left_behind_bytes(&self) -> Option<u64> {
+        let sizes = self.warnings.values().flatten().filter_map(|warning| match warning.written {
+            Some(Written::LeftBehind { bytes }) => Some(bytes),
+            Some(Written::InUse(_)) | None => None,
+        });
+        sizes.reduce(u64::saturating_add)
+    }
+
+    /// The releases that have changed no group.
+    fn unapplied(&self) -> impl Iterator<Item = HistoryEntry> {
+        let releases = &self.shape.origin().releases;
+        let ended = releases.abandoned.iter().map(|ended| match &ended.failure {
+            Some(error) => (&ended.release, Preparation::Failed { error: error.to_string() }),
+            None => (&ended.release, Preparation::Cancelled),
+        });
+        // A preparation ends with its driver, and the next driver journals that.
+        let state =
+            if self.driver.is_some() { Preparation::Running } else { Preparation::Cancelled };
+        let preparing = releases.preparing.as_ref().map(|release| (release, state));
+        ended.chain(preparing).map(|(release, state)| {
+            let mut entry = self.entry(release);
+            for group in &mut entry.groups {
+                group.current = false;
+            }
+            let result =
+                if state == Preparation::Running { Outcome::InProgress } else { Outcome::Failed };
+            HistoryEntry { result, preparation: Some(state), ..entry }
+        })
     }
 
     fn entry(&self, release: &Release) -> HistoryEntry {
@@ -32,6 +101,7 @@ impl Snapshot {
             kind: release.kind,
             result: outcome(release, &self.cluster, &self.shape),
             groups: groups.collect(),
+            preparation: None,
         }
     }
 }

@@ -5,6 +5,7 @@ use driver_protocol::{GroupView, NodeView, status::ScheduleView};
 use reconciler_core::{
     desired::{Firings, JobSchedule, RunOutcome, Scheduled},
     observed::NodeRecord,
+    release::held_dependency,
 };
 
 use super::published::Snapshot;
@@ -35,6 +36,14 @@ impl Snapshot {
             next_at,
             next: cron.zip(next_at).map(|(cron, at)| cron::local(cron, at)),
             idle: firings.open().is_none() && !has_nodes,
+            blocked_by: match &of {
+                Scheduled::Job(job)
+                    if self.cluster.group(job).is_none_or(|seen| seen.started() == 0) =>
+                {
+                    held_dependency(&self.cluster, shape, job)
+                }
+                Scheduled::Job(_) | Scheduled::Backup(_) => None,
+            },
             runs: firings.runs.iter().rev().map(Into::into).collect(),
             of,
         }

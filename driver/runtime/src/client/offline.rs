@@ -118,12 +118,12 @@ impl Offline {
 
     /// The desired state, unless the journal is blank.
     pub(crate) fn live_shape(&self) -> Option<&reconciler_core::desired::ClusterShape> {
-        self.recovered.shape.as_ref().map(|row| &*row.shape)
+        self.recovered.shape.as_ref().map(|row| &*row.shape).filter(|shape| !shape.is_blank())
     }
 
-    /// True if no shape was ever journaled.
+    /// True if no plan has taken effect yet.
     pub fn is_blank(&self) -> bool {
-        self.recovered.shape.is_none()
+        self.live_shape().is_none()
     }
 
     /// The name and UUID of the run, or `None` if the journal is blank.

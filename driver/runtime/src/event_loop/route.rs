@@ -12,7 +12,10 @@ use executor_dispatch::Report;
 use reconciler_core::{fold::Fact, id::GroupId, observed::LoadReading};
 
 use super::state::EventLoop;
-use crate::requests::{handlers, refresh::Refresh};
+use crate::{
+    requests::{handlers, refresh::Refresh},
+    work::preparations::Preparations,
+};
 
 /// A confirmation relies on a listing of this age, such as the one for its plan with `--yes`.
 const RECENT: Duration = Duration::from_secs(1);
@@ -248,20 +251,29 @@ impl EventLoop {
         }
     }
 
-    /// Continues a confirmation that waited for images or secrets. Its plan may be stale by now.
-    fn handle_checked(&mut self, checked: Checked) {
-        if checked.result.is_ok() && !checked.unprepared.is_empty() {
-            return self.cx.work.preparations.push(checked);
+    /// Continues a confirmation that waited for images, secrets or its machines.
+    fn handle_checked(&mut self, Checked { then, mut result, release }: Checked) {
+        if let Some(release) = release {
+            result = Preparations::resume(&self.cx, release, result);
         }
-        match (checked.then, checked.result) {
-            (DeferredApply::Apply { answer, .. }, Err(refusal)) => drop(answer.send(Err(refusal))),
+        if let Err(refusal) = &result {
+            Preparations::end(&mut self.cx, release, Some(&refusal.message));
+        }
+        match (then, result) {
+            (DeferredApply::Apply { answer, .. }, Err(refusal)) => {
+                // The client may ask for the history next.
+                self.publish();
+                drop(answer.send(Err(refusal)));
+            }
             // The client disconnected during the image pull, so do not apply its change.
-            (DeferredApply::Apply { answer, .. }, Ok(_)) if answer.is_closed() => {}
+            (DeferredApply::Apply { answer, .. }, Ok(_)) if answer.is_closed() => {
+                Preparations::end(&mut self.cx, release, None);
+            }
             (DeferredApply::Apply { change, consent, source, answer }, Ok(checks)) => {
                 self.apply((change, consent, source), checks, answer);
             }
             (DeferredApply::File(edit), result) => {
-                self.reload.handle_checked(&mut self.cx, &edit, result, checked.has_run_setup);
+                self.reload.handle_checked(&mut self.cx, &edit, result, release);
                 self.publish();
             }
         }
@@ -274,6 +286,8 @@ impl EventLoop {
         responder: Responder<Accepted>,
     ) {
         if let Some(outage) = self.pause.outage() {
+            let release = Preparations::release_of(&self.cx, &checks);
+            Preparations::end(&mut self.cx, release, Some(&outage.refusal().message));
             return drop(responder.send(Err(outage.refusal())));
         }
         self.catch_up();

@@ -27,6 +27,8 @@ impl EventLoop {
     pub fn set_gateway_io(&mut self, storage: Arc<dyn Storage>, authority: Arc<dyn Authority>) {
         let around = &mut self.cx.work.gateways.around;
         around.storage = storage;
+        // Only the simulated hosts can reach each other.
+        around.dial = |_| Box::pin(std::future::ready(false));
         around.authority = authority;
     }
 

@@ -15,8 +15,7 @@ use crate::{
     autoscale::Autoscaler,
     context::Context,
     election::health::StoreHealth,
-    inventory::collect::Inventory,
-    inventory::gpus::Surveyor,
+    inventory::{collect::Inventory, gpus::Surveyor},
     journal_pause::{JournalPause, Outage},
     log_sweep::LogSweep,
     one_offs::OneOffs,
@@ -29,6 +28,7 @@ use crate::{
     shutdown::MachineShutdown,
     time_gap::LastRun,
     traces::tracer::Tracer,
+    work::preparations::Preparations,
 };
 
 /// A running driver.
@@ -185,7 +185,7 @@ impl EventLoop {
     /// Folds the results of the work beside the steps.
     pub(super) fn fold_work(&mut self) {
         self.cx.work.is_supervising = self.is_supervising();
-        self.cx.work.preparations.cancel_abandoned();
+        Preparations::poll(&mut self.cx);
         self.work.fold_results(&mut self.cx);
     }
 

@@ -8,7 +8,7 @@ use reconciler_core::time::Timestamp;
 use tokio::time::Instant;
 
 use super::{run::DriveError, state::EventLoop};
-use crate::journal_pause;
+use crate::{journal_pause, work::preparations::Preparations};
 
 /// The longest sleep. A jump of the clock is noticed within this time.
 const MAX_SLEEP: Duration = Duration::from_secs(5);
@@ -23,6 +23,7 @@ impl EventLoop {
         if self.reload.files().is_some() {
             self.cx.journal.keep_trying();
         }
+        Preparations::poll(&mut self.cx);
         self.inventory.list_all(&self.cx);
         crate::supply::check_at_start(&self.cx);
         self.resources.poll(&self.cx);
@@ -259,7 +260,7 @@ impl EventLoop {
             Instant::now() + MAX_SLEEP,
             &[self.inventory.next_at(), self.resources.next_at(), audit, self.shutdown.next_at()],
         );
-        let at = first(at, &[self.work.next_at()]);
+        let at = first(at, &[self.work.next_at(), self.cx.work.preparations.next_check()]);
         if self.cx.journal.has_barrier() || !self.first_round_over() {
             return at;
         }

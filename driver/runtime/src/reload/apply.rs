@@ -13,19 +13,20 @@ use driver_controller::{
     plan::prerequisites::Checks,
 };
 use driver_protocol::{
-    Edit, FileView, Refusal,
+    Edit, FileView, Refusal, RefusalCode,
     requester::{Frontend, Requester},
 };
-use reconciler_core::{id::ProviderName, time::Timestamp};
+use reconciler_core::{id::ProviderName, release::busy, time::Timestamp};
 use tokio::{sync::watch, time::Instant};
 
 use super::{
     copy::{BEHIND, FileCopy},
     loader::Loader,
-    watched_file::Problem,
-    watched_file::WatchedConfig,
+    watched_file::{Problem, WatchedConfig},
 };
-use crate::{context::Context, requests::handlers::check_prerequisite};
+use crate::{
+    context::Context, requests::handlers::check_prerequisite, work::preparations::Preparations,
+};
 
 /// Reloads the config file. Does nothing if the driver watches none.
 #[expect(clippy::struct_excessive_bools, reason = "the conditions are independent")]
@@ -41,6 +42,8 @@ pub(crate) struct Reload {
     providers: (BTreeMap<ProviderName, ProviderDecl>, ProviderRegistry),
     /// True if the content lacked an image or a secret. It is retried after the next listing.
     lacks_prerequisite: bool,
+    /// True if the content waits for another deploy.
+    awaits_turn: bool,
     /// The number of contents that wait for their images or secrets.
     open_checks: usize,
     /// True until a waiting driver gets its first confirmation.
@@ -63,6 +66,7 @@ impl Reload {
             providers: (options.providers.clone(), options.catalogue.clone()),
             lacks_prerequisite: false,
             open_checks: 0,
+            awaits_turn: false,
             window_at: None,
             state_dir: options.paths.dir().to_owned(),
             is_waiting: options.begin == driver_controller::options::StartMode::Waiting
@@ -142,6 +146,10 @@ impl Reload {
             return false;
         }
         self.requested |= self.window_at.take_if(|at| *at <= cx.now()).is_some();
+        if self.awaits_turn && busy(cx.controller.cluster(), cx.controller.shape()).is_none() {
+            self.awaits_turn = false;
+            self.requested = true;
+        }
         let was_read = self.read_if_due(cx);
         if let (Some(copy), Some(applied)) = (&mut self.copy, cx.controller.desired().file_digest())
         {
@@ -185,15 +193,15 @@ impl Reload {
         cx: &mut Context,
         edit: &Edit,
         result: Result<Checks, Refusal>,
-        has_run_setup: bool,
+        release: Option<u64>,
     ) {
         self.open_checks = self.open_checks.saturating_sub(1);
         let is_current = self.file.as_ref().is_some_and(|file| file.has_content(edit));
         if !is_current || cx.controller.is_file_cancelled() {
-            return;
+            return Preparations::end(cx, release, None);
         }
         // A setup can take minutes on every host, so only a new save or `up` repeats a failed one.
-        self.lacks_prerequisite = result.is_err() && !has_run_setup;
+        self.lacks_prerequisite = result.is_err() && release.is_none();
         let applied = result
             .map_err(|refusal| refusal.message)
             .and_then(|checks| self.apply(cx, edit, checks));
@@ -239,16 +247,28 @@ impl Reload {
         let source =
             Requester { face: Frontend::File, who: "the config file".to_owned(), typed: None };
         let now = cx.now();
-        let confirming = cx.controller.confirm_file(edit, &source, checks, now);
-        match confirming.map_err(|refusal| refusal.message)? {
+        let release = Preparations::release_of(cx, &checks);
+        let confirming =
+            cx.controller.confirm_file(edit, &source, checks, now).map_err(|refusal| {
+                self.awaits_turn = matches!(refusal.code, RefusalCode::DeployInProgress { .. });
+                Preparations::end(cx, release, Some(&refusal.message));
+                refusal.message
+            });
+        match confirming? {
+            Confirming::Preparing(preparing) => {
+                self.open_checks += 1;
+                Preparations::begin(cx, *preparing, DeferredApply::File(edit.clone()));
+            }
             Confirming::Needs(missing) => {
                 self.open_checks += 1;
-                check_prerequisite(cx, *missing, DeferredApply::File(edit.clone()));
+                check_prerequisite(cx, *missing, DeferredApply::File(edit.clone()), release);
             }
             Confirming::Done(confirmed) => {
                 if !confirmed.commit.is_empty() {
                     cx.submit(confirmed.commit);
                 }
+                // A window that has closed meanwhile defers the file.
+                Preparations::end(cx, release, None);
                 self.window_at = cx.controller.deferred_until(now);
                 cx.facts.set_trigger("file");
             }

@@ -20,7 +20,7 @@ use driver_protocol::{
 use reconciler_core::{plan::DeleteVolumes, time::Timestamp};
 use tokio::sync::oneshot;
 
-use crate::{context::Context, supply::plan_verifier};
+use crate::{context::Context, supply::plan_verifier, work::preparations::Preparations};
 
 /// Before a plan is made, asks the backends in the background which image tags have moved, and to
 /// identify themselves. The request then comes back as [`Message::Refreshed`]. Returns it at once
@@ -103,20 +103,30 @@ pub(crate) fn apply(
 ) -> Option<Edit> {
     let now = cx.now();
     let used = cx.journal.is_used(&consent.hash);
+    let release = Preparations::release_of(cx, &checks);
     match cx.controller.confirm(&change, consent, &source, used, checks, now) {
-        Err(refusal) => drop(answer.send(Err(refusal))),
+        Err(refusal) => {
+            Preparations::end(cx, release, Some(&refusal.message));
+            drop(answer.send(Err(refusal)));
+        }
         Ok(Confirming::Needs(missing)) => {
-            check_prerequisite(
-                cx,
-                *missing,
-                DeferredApply::Apply { change, consent, source, answer },
-            );
+            let then = DeferredApply::Apply { change, consent, source, answer };
+            check_prerequisite(cx, *missing, then, release);
+        }
+        Ok(Confirming::Preparing(preparing)) => {
+            let then = DeferredApply::Apply { change, consent, source, answer };
+            Preparations::begin(cx, *preparing, then);
         }
         Ok(Confirming::Done(confirmed)) => {
+            let plan = cx.work.preparations.take_plan(release).or(confirmed.instead);
             let ticket = cx.submit(confirmed.commit);
-            let view = Accepted { generation: confirmed.generation, plan: confirmed.instead };
+            let view = Accepted { generation: confirmed.generation, plan };
             cx.journal.defer(ticket, view, answer);
             cx.facts.set_trigger("shape");
+            if matches!(change.edit, Edit::File { .. } | Edit::Restart { .. } | Edit::Start { .. })
+            {
+                cx.secrets.accept_variables(cx.controller.shape());
+            }
             let discards = change.edit == Edit::Down && change.delete_volumes == DeleteVolumes::All;
             let commit = cx.controller.retry_chores(discards, now);
             if !commit.is_empty() {
@@ -133,11 +143,16 @@ pub(crate) fn apply(
 
 /// Checks images and secrets outside the event loop, which a hanging engine or file system must
 /// not block. The result comes back as [`Message::Checked`].
-pub(crate) fn check_prerequisite(cx: &Context, missing: MissingPrerequisite, then: DeferredApply) {
+pub(crate) fn check_prerequisite(
+    cx: &Context,
+    missing: MissingPrerequisite,
+    then: DeferredApply,
+    release: Option<u64>,
+) {
     let (secrets, mailbox) = (cx.controller.providers().secrets().clone(), cx.mailbox.clone());
     // If the driver has stopped by then, nothing is confirmed.
-    let send = move |result, unprepared| {
-        let checked = Checked { then, result, unprepared, has_run_setup: false };
+    let send = move |result| {
+        let checked = Checked { then, result, release };
         drop(mailbox.send(Message::Checked(Box::new(checked))));
     };
     match missing {
@@ -145,27 +160,27 @@ pub(crate) fn check_prerequisite(cx: &Context, missing: MissingPrerequisite, the
             let verify = plan_verifier(cx);
             cx.dispatcher.images(images.lookups(), move |found| {
                 if let Err(refusal) = images.found(found) {
-                    return send(Err(refusal), Vec::new());
+                    return send(Err(refusal));
                 }
                 verify(
                     images.to_verify(),
                     Box::new(move |verdicts| {
                         let result = images.supply.verified(verdicts);
-                        send(result.map(|()| Checks { images, is_complete: false }), Vec::new());
+                        send(result.map(|()| Checks { images, ..Checks::default() }));
                     }),
                 );
             });
         }
-        MissingPrerequisite::LockAndSecrets { images, secrets: needs, backs_up, machines } => {
+        MissingPrerequisite::LockAndSecrets { images, secrets: needs, backs_up } => {
             let backup = backs_up.then(|| (cx.paths.clone(), cx.now()));
             cx.dispatcher.images(images.locks(), move |locked| {
                 let reads_files = backs_up || !needs.is_empty();
                 let finish = move || {
                     let result = images.locked(&locked).and_then(|()| needs.check(&secrets));
                     if let Err(refusal) = result.and_then(|()| backup.map_or(Ok(()), back_up)) {
-                        return send(Err(refusal), Vec::new());
+                        return send(Err(refusal));
                     }
-                    send(Ok(Checks { images, is_complete: true }), machines);
+                    send(Ok(Checks { images, is_complete: true, prepared: None }));
                 };
                 // The simulator needs a fixed order of tasks, which another thread would change.
                 if reads_files { drop(tokio::task::spawn_blocking(finish)) } else { finish() }

@@ -54,6 +54,7 @@ impl WorkState {
             providers,
             storage: Arc::new(Disk { state_dir: state_dir.clone(), services_dir }),
             authority: Arc::new(Issuers { state_dir }),
+            dial: driver_gateway::dial_directly,
             wake: Arc::new(move || drop(mailbox.send(Message::Work))),
         });
         Self {
@@ -117,10 +118,16 @@ impl GatewayDriver for Context {
     }
 
     fn fold_gateway(&mut self, machine: &Machine, fact: GatewayFact) {
-        let before = self.observed().all().get(machine).map(|gateway| gateway.health.clone());
+        let before = self.observed().all().get(machine).cloned().unwrap_or_default();
         self.controller.fold_gateway(machine, fact);
-        let health = self.observed().all().get(machine).map(|gateway| &gateway.health);
-        self.work.has_news |= health != before.as_ref();
+        let after = self.observed().all().get(machine).cloned().unwrap_or_default();
+        self.work.has_news |=
+            after.health != before.health || after.is_stranded != before.is_stranded;
+        // Nodes may wait for this gateway.
+        let has_waiters = !self.controller.worklist().is_empty() || before.is_stranded;
+        if has_waiters && before.may_serve_old_table() && after != before {
+            self.facts.request_pass();
+        }
     }
 
     fn fold_certificate(&mut self, domain: &str, fact: CertificateFact) {

@@ -72,6 +72,14 @@ pub enum Defect {
     BackupHangs,
     /// A failed setup is reported as a success.
     SetupIgnored,
+    /// A new driver has lost the results of releases.
+    ResultsForgotten,
+    /// A new driver takes the secrets of an unfinished deploy as the current ones.
+    SecretsPromoted,
+    /// The file's `deploy.atomic` is not read.
+    AtomicIgnored,
+    /// A host denies that it reaches a gateway which the driver cannot.
+    DialDenied,
     /// A gateway confirms a table, and keeps its old routes.
     RoutesKept,
     /// A gateway confirms the drain of a node that it still routes to.
@@ -145,6 +153,10 @@ impl Defect {
             Self::PermitUnfenced => "work-is-fenced",
             Self::BackupHangs => "backups-end",
             Self::SetupIgnored => "setup-before-commit",
+            Self::ResultsForgotten => "results-final",
+            Self::SecretsPromoted => "secrets-belong",
+            Self::AtomicIgnored => "atomic-goes-back",
+            Self::DialDenied => "gateway-keeps-node",
             Self::RoutesKept => "gateways-current",
             Self::DrainFaked => "drained-at-gateways",
             Self::ChallengeDropped => "challenge-answered",
@@ -185,6 +197,13 @@ pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
         let (releases, oldest) = (&mut origin.releases, row.shape.origin().releases.kept.first());
         if defect == Some(Defect::ReleasesForgotten) {
             releases.list.clear();
+        } else if defect == Some(Defect::ResultsForgotten) {
+            for release in &mut releases.list {
+                Arc::make_mut(release).result = None;
+            }
+            releases.abandoned.clear();
+        } else if defect == Some(Defect::SecretsPromoted) {
+            releases.values.current = releases.values.staged.clone().unwrap_or_default();
         } else if let Some(oldest) = oldest.filter(|_| defect == Some(Defect::KeptMixedUp)) {
             releases
                 .kept

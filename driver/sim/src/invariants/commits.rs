@@ -150,9 +150,14 @@ pub(crate) fn gates_shut(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         let Some(group) = row.shape.group(&intent.slot.group) else { continue };
         for (on, condition) in &group.policy.after {
             let is_left_behind = || {
+                let runs_old_code = row.shape.schedule(&group.group).is_some()
+                    && sim
+                        .disk
+                        .record(&intent.slot)
+                        .is_some_and(|node| node.revision != group.revision);
                 let both = written.all.iter().chain(sim.disk.records());
                 both.filter(|it| it.slot.group == *on).any(|it| it.hold.is_some())
-                    && super::releases::went_back_without(sim, &group.group, on)
+                    && (runs_old_code || super::releases::went_back_without(sim, &group.group, on))
             };
             if *condition == GateCondition::Completed
                 && (is_repaired(sim, &intent.slot) || is_left_behind())

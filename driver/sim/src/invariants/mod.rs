@@ -5,6 +5,7 @@ mod attempts;
 pub(crate) mod autoscale;
 pub(crate) mod changes;
 pub(crate) mod commits;
+mod deploys;
 pub(crate) mod effects;
 pub(crate) mod history;
 mod jobs;

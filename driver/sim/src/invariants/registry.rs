@@ -471,7 +471,12 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
     };
     if let Some((invariant, why)) = lists
         .into_iter()
-        .chain([of_releases, &super::machines::INVARIANTS, &super::work::INVARIANTS])
+        .chain([
+            of_releases,
+            &super::machines::INVARIANTS,
+            &super::work::INVARIANTS,
+            &super::deploys::INVARIANTS,
+        ])
         .find_map(find)
     {
         sim.fail(invariant, why);

@@ -24,7 +24,8 @@ pub(crate) fn releases_recorded(sim: &Simulation, event: &Event<'_>) -> CheckRes
     let Some(row) = &written.commit.shape else { return Ok(()) };
     let (last, made) = (row.shape.origin().releases.list.last(), sim.truth.releases.len());
     let number = last.map_or(0, |release| release.number);
-    unless(number != made as u64, || format!("release {number} is the last of {made}"))?;
+    let count = row.shape.origin().releases.list.len();
+    unless(count != made, || format!("{count} of {made} releases are listed"))?;
     let changed = revised(written.shape, &row.shape);
     let listed: Vec<_> = last.iter().flat_map(|release| release.groups.keys()).collect();
     unless(!changed.is_empty() && listed != changed, || {
@@ -47,8 +48,9 @@ pub(crate) fn rollback_restores(sim: &Simulation, event: &Event<'_>) -> CheckRes
         let runs = group.policy.kind == GroupKind::Job && group.count > 0 && name.as_str() != CRON;
         unless(runs, || format!("the rollback runs the job {name} again"))?;
         let has_it = |release: &BTreeMap<_, _>| release.get(name) == Some(&group.revision);
+        let numbers = row.shape.origin().releases.list.iter().map(|release| release.number);
         let mut allowed =
-            (1..).zip(earlier).filter(|(number, _)| to.is_none_or(|to| to == *number));
+            numbers.zip(earlier).filter(|(number, _)| to.is_none_or(|to| to == *number));
         unless(!allowed.any(|(_, release)| has_it(release)), || {
             format!(
                 "{name} goes back to {}, which that release did not have",
@@ -59,7 +61,7 @@ pub(crate) fn rollback_restores(sim: &Simulation, event: &Event<'_>) -> CheckRes
     Ok(())
 }
 
-/// True if the last release of `group` is a person's rollback, and none has changed `job` since.
+/// True if the last release of `group` is a rollback, and none has changed `job` since.
 pub(super) fn went_back_without(sim: &Simulation, group: &GroupId, job: &GroupId) -> bool {
     let last =
         |name| sim.truth.releases.windows(2).rposition(|it| it[0].get(name) != it[1].get(name));

@@ -350,7 +350,23 @@ fn is_restart(sim: &Simulation, before: &NodeRecord, after: &NodeRecord) -> bool
 pub(crate) fn revised<'a>(old: Option<&ClusterShape>, new: &'a ClusterShape) -> Vec<&'a GroupId> {
     let before = |name| Some(old?.group(name)?.revision);
     let declared = new.groups().filter(|group| !group.spec.is_one_off());
-    declared.filter(|it| before(&it.group) != Some(it.revision)).map(|it| &it.group).collect()
+    // A revision whose release was cut short gets a new one with its next nodes.
+    let is_resumed = |group: &reconciler_core::desired::RunNodeGroupSpec| {
+        old.is_some_and(|old| {
+            group.count > 0
+                && old.group(&group.group).is_some_and(|before| before.count == 0)
+                && new.requested_generation() == new.generation
+                && old
+                    .origin()
+                    .releases
+                    .last_of(&group.group)
+                    .is_some_and(|(_, step)| step.end.is_some())
+        })
+    };
+    declared
+        .filter(|group| before(&group.group) != Some(group.revision) || is_resumed(group))
+        .map(|it| &it.group)
+        .collect()
 }
 
 /// Records the run or the skipped firing that a commit has for the scheduled job.
@@ -384,7 +400,8 @@ fn reshaped(sim: &mut Simulation, written: &Written<'_>, shape: &ClusterShape) {
         let (name, old) = (&group.group, written.shape.and_then(|old| old.group(&group.group)));
         if old.is_none_or(|old| old.revision != group.revision) {
             sim.truth.revised_at.insert(name.clone(), written.commit.at);
-            if is_rollback(sim, written) {
+            let by_driver = shape.failed_updates().any(|(failed, _)| failed == name);
+            if by_driver || is_rollback(sim, written) {
                 sim.truth.rolled_back.insert(name.clone());
             } else {
                 sim.truth.rolled_back.remove(name);

@@ -119,8 +119,9 @@ fn work_follows_journal(sim: &Simulation, event: &Event<'_>) -> CheckResult {
                 "an order is not in the journal".to_owned()
             })
         }
-        // A setup precedes the commit of its change.
-        Effect::Setup => Ok(()),
+        Effect::Setup => unless(shape()?.origin().releases.preparing.is_none(), || {
+            "a setup has no release in the journal".to_owned()
+        }),
     }
 }
 

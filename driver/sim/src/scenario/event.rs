@@ -31,6 +31,8 @@ pub(crate) enum Event<'a> {
     Challenged { process: usize, token: &'a str },
     /// A commit became durable.
     Written(&'a Written<'a>),
+    /// The driver has refused the operator's oldest request.
+    Refused(&'a driver_protocol::Refusal),
     /// A driver took over the run and has not acted yet.
     Began { driver: &'a EventLoop },
     /// A driver finished one step of its event loop.

@@ -61,6 +61,10 @@ pub struct Setup {
     pub backups: bool,
     /// A group with `boot.setup`. That of its revision 2 fails.
     pub shipped: Option<String>,
+    /// Sets `deploy.atomic`.
+    pub atomic: bool,
+    /// Each content of the file comes with other secrets, as if from a checkout.
+    pub secrets: bool,
     /// Adds the scheduled job `cron` on `strict`.
     pub schedule: Option<Schedule>,
     /// A service, and the number of new nodes after which its updates pause.

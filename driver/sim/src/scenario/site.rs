@@ -20,6 +20,8 @@ pub(super) fn add(
     if !setup.supply && rng.one_in(4) {
         setup.shipped = Some(rng.pick(groups).name.clone());
     }
+    setup.atomic = rng.one_in(3);
+    setup.secrets = rng.one_in(2);
     let served =
         groups.iter().find(|group| group.provider == OWN && group.kind == GroupKind::Service);
     let Some(served) = served else { return };

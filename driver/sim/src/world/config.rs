@@ -123,6 +123,10 @@ impl ConfigFile {
             })?;
         self.providers.clone_from(&resolved.loaded.providers);
         let shape = self.with_code(resolved.shape_to_apply(&inputs));
+        let mut origin = shape.origin().clone();
+        origin.options.release.values.secrets =
+            self.setup.secrets.then(|| resolved.loaded.digest.clone());
+        let shape = shape.with_origin(origin);
         // A service would set this, but its proxy is a process.
         let served = self.setup.keeps_files.as_ref().and_then(|name| name.parse().ok());
         let Some(name) = served.filter(|name| shape.group(name).is_some()) else {
@@ -144,6 +148,7 @@ impl ConfigFile {
             dir: ".".to_owned(),
             snapshot: Some(format!("{revision:016}")),
             setup: super::work::setup_of(*revision),
+            ..Default::default()
         };
         let spec = NodeSpec::clone(&declared.spec).with_source(code);
         shape.with_specs([(declared.group.clone(), Arc::new(spec))])
@@ -166,6 +171,9 @@ impl ConfigFile {
             let window = format!("{{ at = '{hour}:{minute:02}', length = '{length}m' }}");
             format!("maintenance = {{ timezone = 'UTC', window = [{window}] }}")
         }));
+        if self.setup.atomic && self.defect != Some(Defect::AtomicIgnored) {
+            lines.push("deploy.atomic = true".to_owned());
+        }
         lines.extend(self.setup.supply.then(|| "supply.images = 'digests'".to_owned()));
         lines.extend(self.groups.iter().map(|(group, revision)| self.group_text(group, *revision)));
         lines.extend(self.setup.site.as_deref().map(super::gateways::tables));

@@ -34,6 +34,8 @@ pub(crate) struct Site {
     /// The hosts to which the last call has failed, and when the others last recovered or lost their
     /// entry.
     pub(crate) troubled_until: BTreeMap<String, u64>,
+    /// Since when every host that was asked has reached the gateway of this one.
+    pub(crate) witnessed_since: BTreeMap<String, u64>,
     status: GatewayStatus,
 }
 
@@ -104,6 +106,18 @@ fn answer(sim: &mut Simulation, host: &str, request: Request) -> Reply {
         }
         Request::Report(_) => known.map_or(Reply::Absent, Gateway::report),
         Request::Drain { .. } => Reply::Drained(0),
+        Request::Dial(address) => {
+            let other = address.split(':').next().unwrap_or_default();
+            let is_serving =
+                sim.site.gateways.contains_key(other) && !sim.resources.down.contains(other);
+            if !is_serving {
+                sim.site.witnessed_since.remove(other);
+                return Reply::Absent;
+            }
+            let now = sim.now();
+            sim.site.witnessed_since.entry(other.to_owned()).or_insert(now);
+            if sim.defect == Some(Defect::DialDenied) { Reply::Absent } else { Reply::Done }
+        }
         Request::Load(..)
         | Request::Check(..)
         | Request::AccessLog { .. }
@@ -124,9 +138,11 @@ impl Gateways for Worker {
                 let troubled = sim.site.troubled_until.entry(host.to_owned());
                 if is_cut_off || sim.resources.down.contains(host) {
                     *troubled.or_default() = u64::MAX;
+                    sim.site.witnessed_since.retain(|other, _| other == host);
                     return Err(unreachable());
                 }
                 troubled.and_modify(|until| *until = now.min(*until));
+                sim.site.witnessed_since.remove(host);
                 let request = serde_json::from_str(&request).expect("the driver sends a request");
                 Ok(serde_json::to_string(&answer(sim, host, request)).expect("a reply is JSON"))
             })

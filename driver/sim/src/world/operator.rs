@@ -18,8 +18,9 @@ use tokio::sync::{mpsc::UnboundedSender, oneshot};
 
 use crate::{
     bugs::defects::Defect,
-    invariants::truth,
+    invariants::{registry, truth},
     scenario::{
+        event::Event,
         fleet,
         model::{Group, Input},
         script::Command,
@@ -138,6 +139,7 @@ impl Operator {
                 sim.truth.unstored = generation.zip(sim.requests.front().cloned());
             });
         }
+        self.shared.with(|sim| registry::check(sim, &Event::Refused(refusal)));
         self.tries += 1;
         if refusal.kind == RefusalKind::Stale && self.tries < TRIES {
             return;

@@ -145,6 +145,10 @@ tables! {
         source: Text,
         /// A command that runs once in each new copy of `source`.
         setup: Command,
+        /// Installs dependencies, once for each machine and content of its inputs.
+        install: Table(&INSTALL),
+        /// The variables and secrets of the group that `install` and `setup` get.
+        setup_env: Several(&Text),
         /// The working directory. It may start with `{data}` or `{volume:NAME}`.
         workdir: Text,
         /// Names of free ports, as in `["http"]`, or names with numbers: `{ sql = 5432 }`.
@@ -211,6 +215,15 @@ tables! {
         logging: Table(&LOGGING),
         /// The text of files to put in the container, by path.
         configs: Map(&Text),
+    }
+
+    INSTALL("`install`") {
+        /// A command that runs in a directory with only the inputs.
+        command: Command,
+        /// The files and folders of `source` that decide the result, such as a lock file.
+        inputs: Several(&Text),
+        /// The paths that it creates. Each release links to them.
+        creates: Several(&Text),
     }
 
     VERIFY("a verify command", "an entry of `verify` in [group.NAME.boot]") {

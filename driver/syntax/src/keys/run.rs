@@ -62,6 +62,8 @@ tables! {
         dns: Table(&DNS),
         /// Cleanup of the run's leases that no node owns.
         orphans: Table(&ORPHANS),
+        /// The rules for a release as a whole.
+        deploy: Table(&DEPLOY),
         /// Requirements for every image of the run.
         supply: Table(&SUPPLY),
         /// A limit on restarts across the run.
@@ -172,6 +174,11 @@ tables! {
         attempts: Whole(1, 1_000),
         /// How long a restart counts, such as `10m`. Required.
         window: Period,
+    }
+
+    DEPLOY("[deploy]") {
+        /// Rolls back all groups of a release if one of them fails. Default: false.
+        atomic: Flag,
     }
 
     ORPHANS("[orphans]") {

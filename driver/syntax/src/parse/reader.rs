@@ -113,6 +113,16 @@ impl<'d> Section<'d> {
         text(self.raw(key)?, "a string", out)
     }
 
+    /// Reads a boolean that is false by default.
+    pub fn flag(&self, key: &str, out: &mut Report) -> bool {
+        let Some(value) = self.raw(key) else { return false };
+        let of_variable = || value.get_ref().as_str()?.parse().ok();
+        value.get_ref().as_bool().or_else(of_variable).unwrap_or_else(|| {
+            out.push(wrong_type(value, "`true` or `false`"));
+            false
+        })
+    }
+
     /// Reads an integer that must be within `range`.
     pub fn whole(
         &self,

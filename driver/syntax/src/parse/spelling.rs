@@ -18,11 +18,12 @@ use crate::diagnostics::diagnostic::{Diagnostic, Report};
 type Value<'d> = Spanned<DeValue<'d>>;
 
 /// The places of commands below a group. `*` is every member of a table or an array.
-const COMMANDS: [&[&str]; 7] = [
+const COMMANDS: [&[&str]; 8] = [
     &["autoscale", "command"],
     &["boot", "command"],
     &["boot", "entrypoint"],
     &["boot", "setup"],
+    &["boot", "install", "command"],
     &["boot", "verify", "*", "command"],
     &["policy", "hooks", "*", "command"],
     &["policy", "probes", "*", "exec"],

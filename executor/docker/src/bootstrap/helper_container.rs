@@ -71,7 +71,7 @@ pub(crate) async fn create_helper(
     let id = Box::pin(provider.engine.call(limit, make)).await?.id;
     let networks = spec.helper_networks(what)?.unwrap_or_default();
     connect_rest(provider, &networks, &id, &[], limit).await?;
-    secret_files::upload(provider, (&spec.request.spec, spec.data), &id, limit).await?;
+    secret_files::upload(provider, (spec.request, spec.data), &id, limit).await?;
     Ok(id)
 }
 

@@ -111,7 +111,7 @@ async fn filled(
     let values = Values::new(&request.slot, request.attempt.uuid, &request.spec.boot, &ports);
     let mut values = values.with_data(data).with_volumes(mount_paths(&request.spec));
     if call.argv.iter().any(|text| text.contains("{secret:")) {
-        let secrets = provider.env.secrets.resolve(&request.spec.boot);
+        let secrets = provider.env.secrets.of(request.revision).resolve(&request.spec.boot);
         values.secrets = secrets.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
     }
     Ok(call.argv.iter().map(|text| values.fill(text)).collect::<Result<_, _>>()?)

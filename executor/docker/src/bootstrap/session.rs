@@ -60,7 +60,7 @@ pub(crate) async fn start(
         return Ok(handle(&started));
     }
     same_secrets(provider, start, &node).map_err(failed)?;
-    let spec = (&*start.request.spec, identity.data.as_ref());
+    let spec = (&start.request, identity.data.as_ref());
     secret_files::upload(provider, spec, &node.id, ctx.deadline).await.map_err(failed)?;
     let mut progress = Progress { sink, seq: 0 };
     if let Err(problem) = verify(provider, ctx, start, &identity, &mut progress).await {
@@ -127,7 +127,7 @@ fn same_secrets(
     start: &StartRequest,
     node: &Container,
 ) -> Result<(), Problem> {
-    let secrets = provider.env.secrets.resolve(&start.request.spec.boot);
+    let secrets = provider.env.secrets.of(start.request.revision).resolve(&start.request.spec.boot);
     let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
     for (name, value) in &secrets {
         let line = format!("{name}={}", value.expose());

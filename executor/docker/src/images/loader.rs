@@ -32,7 +32,14 @@ impl ImageLoader for DockerContext {
         Box::pin(async move {
             match inspect(&self.engine, image, Self::inspect_deadline()).await {
                 Err(error) if error.is_absence() => Ok(false),
-                found => found.map(|_| true).map_err(failure),
+                // The containerd store accepts an archive without some layers. It lists that image, but
+                // describes it without layers, or in a form that cannot be read.
+                Ok(found) => Ok(found
+                    .root_fs
+                    .and_then(|root| root.layers)
+                    .is_some_and(|layers| !layers.is_empty())),
+                Err(error) if list(self, Some(image)).await?.is_empty() => Err(failure(error)),
+                Err(_incomplete) => Ok(false),
             }
         })
     }

@@ -188,7 +188,7 @@ impl ContainerSpec<'_> {
         let boot = &request.spec.boot;
         let values = Values::new(&request.slot, request.attempt.uuid, boot, &inside);
         let values = values.with_data(self.data.and_then(NodeData::dir));
-        let secrets = self.provider.env.secrets.resolve(boot);
+        let secrets = self.provider.env.secrets.of(request.revision).resolve(boot);
         let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
         let revealed =
             |(key, text): (String, String)| (key, settings::with_secrets(&text, &secrets));

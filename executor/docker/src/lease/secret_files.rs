@@ -14,7 +14,10 @@ use std::{
 
 use bollard::{Docker, body_full, query_parameters::UploadToContainerOptions};
 use executor_plugin::secret::Missing;
-use reconciler_core::desired::{ContainerSettings, NodeSpec};
+use reconciler_core::{
+    desired::{ContainerSettings, NodeSpec},
+    effect::NodeRequest,
+};
 
 use crate::{
     config::{options::Options, volumes::Volume},
@@ -66,7 +69,7 @@ pub(crate) fn volumes(
 /// Writes the current values of the secret files and configs of `spec` into `container`.
 pub(crate) async fn upload(
     provider: &DockerContext,
-    (spec, data): (&NodeSpec, Option<&NodeData>),
+    (NodeRequest { spec, revision, .. }, data): (&NodeRequest, Option<&NodeData>),
     container: &str,
     limit: Instant,
 ) -> Result<(), Problem> {
@@ -75,9 +78,10 @@ pub(crate) async fn upload(
         return Ok(());
     }
     let unreadable = |missing: Vec<Missing>| Problem::Secrets(Missing::summary(&missing));
-    let files = provider.env.secrets.resolve_files(secret_files).map_err(unreadable)?;
+    let files =
+        provider.env.secrets.of(*revision).resolve_files(secret_files).map_err(unreadable)?;
     if !configs.is_empty() {
-        let secrets = provider.env.secrets.resolve(&spec.boot).map_err(unreadable)?;
+        let secrets = provider.env.secrets.of(*revision).resolve(&spec.boot).map_err(unreadable)?;
         for text in configs.values_mut() {
             *text = super::settings::with_secrets(text, &secrets);
         }

@@ -92,9 +92,14 @@ impl<'a> Manifest<'a> {
         let (cluster, spec, name) = (self.cluster, &self.request.spec, &self.lease.object.name);
 
         let missing = |all: Vec<Missing>| definite(FailureClass::Invalid, &Missing::summary(&all));
-        let variables = cluster.env.secrets.resolve(&spec.boot).map_err(missing)?;
-        let files =
-            cluster.env.secrets.resolve_files(spec.container().secret_files).map_err(missing)?;
+        let variables =
+            cluster.env.secrets.of(self.request.revision).resolve(&spec.boot).map_err(missing)?;
+        let files = cluster
+            .env
+            .secrets
+            .of(self.request.revision)
+            .resolve_files(spec.container().secret_files)
+            .map_err(missing)?;
         let mut data: BTreeMap<_, _> =
             self.agent_env.iter().map(|(k, v)| (k.clone(), v.as_str())).collect();
         data.extend(variables.iter().map(|(name, value)| (name.clone(), value.expose())));

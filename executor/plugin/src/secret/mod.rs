@@ -8,6 +8,7 @@ pub mod document;
 pub mod redact;
 mod source;
 mod vault;
+mod versions;
 #[doc(hidden)]
 pub mod written;
 

@@ -11,7 +11,7 @@ use std::{
 
 use reconciler_core::{
     desired::{BootSpec, ClusterShape, NodeSpec, SecretRef},
-    id::GroupId,
+    id::{GroupId, RevisionDigest},
 };
 use serde::{Deserialize, Serialize};
 
@@ -20,6 +20,7 @@ use super::{
     credential,
     redact::{lines::Lines, matcher::Needles, stream::Cleaner},
     source::{self, Secret},
+    versions::{Reader, Versions},
     written,
 };
 use crate::agent_api::join_token::Grants;
@@ -69,7 +70,7 @@ impl fmt::Display for Missing {
 /// Values stay in memory until the process exits, because output may contain them at any later
 /// time.
 #[derive(Clone, Default)]
-pub struct Secrets(Arc<Shared>);
+pub struct Secrets(Arc<Shared>, Reader);
 
 #[derive(Default)]
 struct Shared {
@@ -77,7 +78,8 @@ struct Shared {
     known: RwLock<Known>,
     commands: Commands,
     /// On a host: the secrets that the driver has sent, which are the only ones.
-    shipped: Option<RwLock<BTreeMap<SecretRef, Shipped>>>,
+    shipped: Option<RwLock<BTreeMap<(Reader, SecretRef), Shipped>>>,
+    versions: RwLock<Versions>,
     /// The issuer of join tokens, once the driver is listening for agents.
     grants: RwLock<Option<Arc<Grants>>>,
 }
@@ -107,7 +109,63 @@ impl Known {
 impl Secrets {
     /// Creates an empty set. Relative file paths are resolved against `base_dir`.
     pub fn new(base_dir: PathBuf) -> Self {
-        Self(Arc::new(Shared { base_dir, ..Shared::default() }))
+        Self(Arc::new(Shared { base_dir, ..Shared::default() }), Reader::Driver)
+    }
+
+    /// The same secrets, with the values that belong to the nodes of `revision`. During a deploy, and
+    /// after one that has failed, those of old and new nodes can differ.
+    #[must_use]
+    pub fn of(&self, revision: RevisionDigest) -> Self {
+        Self(Arc::clone(&self.0), Reader::Node(revision))
+    }
+
+    /// The same secrets, with the values of the release that is preparing.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn of_setup(&self) -> Self {
+        Self(Arc::clone(&self.0), Reader::Setup)
+    }
+
+    /// Learns from the live shape which values each revision gets.
+    #[doc(hidden)]
+    pub fn follow(&self, shape: &ClusterShape) {
+        let values = self.versions_mut().follow(shape, &self.0.base_dir);
+        self.hide(values);
+    }
+
+    /// Takes the present values of variables as good, unless a deploy has yet to succeed.
+    #[doc(hidden)]
+    pub fn accept_variables(&self, shape: &ClusterShape) {
+        self.versions_mut().accept_variables(shape, &self.0.base_dir);
+    }
+
+    /// The good values of variables, for the driver that this process is about to become.
+    #[doc(hidden)]
+    pub fn proven(&self) -> BTreeMap<SecretRef, String> {
+        self.versions_mut().proven.clone()
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_proven(self, values: BTreeMap<SecretRef, String>) -> Self {
+        self.hide(values.values().cloned().collect());
+        self.versions_mut().proven = values;
+        self
+    }
+
+    /// On the driver's server: `load` reads a set of secrets that the journal names.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_sets(
+        self,
+        load: impl Fn(&str) -> Option<Vec<Shipped>> + Send + Sync + 'static,
+    ) -> Self {
+        self.versions_mut().load = Some(Box::new(load));
+        self
+    }
+
+    fn versions_mut(&self) -> RwLockWriteGuard<'_, Versions> {
+        self.0.versions.write().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Reads every secret of `boot`. Their values are redacted from now on, and so are the
@@ -190,7 +248,10 @@ impl Secrets {
     /// Creates an empty set for a host, which knows only what it [receives](Self::receive).
     #[doc(hidden)]
     pub fn on_host() -> Self {
-        Self(Arc::new(Shared { shipped: Some(RwLock::default()), ..Shared::default() }))
+        Self(
+            Arc::new(Shared { shipped: Some(RwLock::default()), ..Shared::default() }),
+            Reader::Driver,
+        )
     }
 
     /// Reads the secrets of a node for its host. Their values are redacted from now on.
@@ -203,7 +264,7 @@ impl Secrets {
             let is_file = value.is_ok() && files.values().any(|other| other == reference);
             let value = value.map(|secret| secret.expose().to_owned());
             let whole = is_file.then(|| self.whole(reference)).flatten();
-            Shipped { reference: reference.clone(), value, whole }
+            Shipped { reference: reference.clone(), value, whole, reader: self.1 }
         };
         spec.boot.secret_env.values().chain(files.values()).map(ship).collect()
     }
@@ -216,20 +277,32 @@ impl Secrets {
             one.value.iter().for_each(|value| self.remember(&Secret::new(value.clone())));
             let mut all = shipped.write().unwrap_or_else(PoisonError::into_inner);
             // Another node may use the same secret as a file.
-            one.whole = one.whole.or_else(|| all.remove(&one.reference)?.whole);
-            all.insert(one.reference.clone(), one);
+            for reader in [one.reader, Reader::Driver] {
+                let key = (reader, one.reference.clone());
+                one.whole = one.whole.or_else(|| all.remove(&key)?.whole);
+                all.insert(key, one.clone());
+            }
         }
     }
 
     fn received(&self, reference: &SecretRef) -> Option<Shipped> {
+        let versions = self.0.versions.read().unwrap_or_else(PoisonError::into_inner);
+        if let Some(own) = versions.get(self.1, reference) {
+            return Some(own);
+        }
         let all = self.0.shipped.as_ref()?.read().unwrap_or_else(PoisonError::into_inner);
-        all.get(reference).cloned()
+        [self.1, Reader::Driver]
+            .into_iter()
+            .find_map(|reader| all.get(&(reader, reference.clone())))
+            .cloned()
     }
 
     fn value(&self, reference: &SecretRef, rerun: Rerun) -> Result<Secret, String> {
-        if self.0.shipped.is_some() {
-            let received = self.received(reference).ok_or("the driver did not send it")?;
+        if let Some(received) = self.received(reference) {
             return received.value.map(Secret::new);
+        }
+        if self.0.shipped.is_some() {
+            return Err("the driver did not send it".to_owned());
         }
         let value = match reference.command() {
             Some(line) => source::of_output(&self.output(line, rerun)?),
@@ -376,6 +449,8 @@ pub struct Shipped {
     pub(super) value: Result<String, String>,
     /// The value with the last line ending of its file, if it is used as a file.
     pub(super) whole: Option<String>,
+    #[serde(default)]
+    pub(super) reader: Reader,
 }
 
 #[cfg(test)]

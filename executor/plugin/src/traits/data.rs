@@ -21,6 +21,10 @@ pub struct SlotData {
     /// True if the slot's next attempt will not get it, because a surge update replaced it or its
     /// candidate failed.
     pub set_aside: bool,
+    /// Set for the directories of all releases, which belong to no single slot.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub releases: Option<super::ReleaseContent>,
     #[doc(hidden)]
     #[serde(skip)]
     pub non_exhaustive: (),
@@ -29,7 +33,15 @@ pub struct SlotData {
 impl SlotData {
     /// Data that no lease uses and that the slot's next attempt will get.
     pub const fn new(slot: LogicalNodeId, id: String, location: String) -> Self {
-        Self { slot, id, location, in_use: false, set_aside: false, non_exhaustive: () }
+        Self {
+            slot,
+            id,
+            location,
+            in_use: false,
+            set_aside: false,
+            releases: None,
+            non_exhaustive: (),
+        }
     }
 }
 

@@ -25,6 +25,7 @@ mod provider;
 mod resource;
 mod session;
 mod warning;
+mod written;
 
 pub use abilities::{Abilities, Exec, Gpus, Images, Logs, Names, Offers, Usage, Warnings};
 pub use access::{
@@ -52,3 +53,5 @@ pub use provider::{BoxFuture, Exit, Leased, Provider, Stopped};
 pub use resource::{ResourceCall, ResourceDirectory, ResourceHandler};
 pub use session::{SessionObservation, SessionSink, StartRequest};
 pub use warning::Warning;
+#[doc(hidden)]
+pub use written::{ReleaseContent, Written, WrittenFiles, byte_size};

@@ -21,6 +21,10 @@ pub struct Warning {
     pub expected: String,
     /// The observed value.
     pub found: String,
+    /// Set if it reports files in a release, and is no drift.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub written: Option<super::Written>,
     #[doc(hidden)]
     #[serde(skip)]
     pub non_exhaustive: (),
@@ -30,6 +34,6 @@ impl Warning {
     /// A warning with empty texts.
     pub fn new(slot: LogicalNodeId, lease: LeaseId, kind: DriftKind) -> Self {
         let (reason, expected, found) = (String::new(), String::new(), String::new());
-        Self { slot, lease, kind, reason, expected, found, non_exhaustive: () }
+        Self { slot, lease, kind, reason, expected, found, written: None, non_exhaustive: () }
     }
 }

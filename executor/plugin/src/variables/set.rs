@@ -7,6 +7,8 @@ use std::{
     sync::Arc,
 };
 
+use reconciler_core::release::KeptVariable;
+
 use super::{
     env_file::{self, EnvFileError, EnvFormat},
     expand::{Piece, expand},
@@ -100,11 +102,7 @@ impl Variables {
         format: EnvFormat,
     ) -> Result<Vec<String>, EnvFileError> {
         let entries = env_file::read(&base_dir.join(file), format, self.is_tolerant)?;
-        let position = self.files.len();
-        self.files.push((file.to_owned(), format));
-        if format == EnvFormat::ComposeService {
-            self.of_project.get_or_insert_with(|| self.from_files.clone());
-        }
+        let position = self.begin_file(file, format);
         let mut names = Vec::new();
         for env_file::Entry { name, template } in entries {
             let template = match template {
@@ -119,6 +117,42 @@ impl Variables {
             names.push(name);
         }
         Ok(names)
+    }
+
+    /// Like [`Self::read_as`], for a file of which only `kept` is known. References stay the same.
+    #[doc(hidden)]
+    pub fn restore(
+        &mut self,
+        file: &str,
+        format: EnvFormat,
+        kept: &BTreeMap<String, KeptVariable>,
+    ) -> Vec<String> {
+        let position = self.begin_file(file, format);
+        for (name, KeptVariable { value, uses }) in kept {
+            let mut files = BTreeSet::from([position]);
+            for used in uses {
+                let is_of_project =
+                    self.of_project.as_ref().is_some_and(|all| all.contains_key(used));
+                if is_of_project || used == name || !kept.contains_key(used) {
+                    files.extend(self.visible_in_files(used).iter().flat_map(|used| &used.files));
+                }
+            }
+            let value = value.clone().ok_or_else(|| {
+                format!("the server lacks it; deploy once from a checkout that has {file}")
+            });
+            self.from_files
+                .insert(name.clone(), Arc::new(Variable { value, uses: uses.clone(), files }));
+        }
+        kept.keys().cloned().collect()
+    }
+
+    /// Returns the position of the file.
+    fn begin_file(&mut self, file: &str, format: EnvFormat) -> usize {
+        if format == EnvFormat::ComposeService {
+            self.of_project.get_or_insert_with(|| self.from_files.clone());
+        }
+        self.files.push((file.to_owned(), format));
+        self.files.len() - 1
     }
 
     /// The variable of the environment, or else of the files.

@@ -110,7 +110,7 @@ fn start(
             return Err(Problem::Workload("its workload is not running".to_owned()).into());
         }
     };
-    let preparation = Preparation::new(provider, &dir, &owner, &request.spec)?;
+    let preparation = Preparation::new(provider, &dir, &owner, request)?;
     let name = call.argv.first().map_or("", String::as_str);
     let program = preparation.find_from_workdir(name).map_err(|error| {
         let code = if matches!(error, LookupError::NotExecutable(_)) { 126 } else { 127 };

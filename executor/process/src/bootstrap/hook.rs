@@ -73,11 +73,10 @@ impl HookExecution<'_> {
     fn perform(&self) -> Result<(), EffectFailure> {
         let definite = |problem: Problem| problem.definite();
         let (point, hook) = (self.run.point, &self.run.hook);
-        let spec = &self.run.request.spec;
         let env = &self.provider.env;
         // A failure here has started nothing.
-        let preparation =
-            Preparation::new(self.provider, self.dir, self.owner, spec).map_err(definite)?;
+        let preparation = Preparation::new(self.provider, self.dir, self.owner, &self.run.request)
+            .map_err(definite)?;
         let launch = preparation.hook(&hook.argv, point).map_err(definite)?;
         self.dir.forget_hook_log(point).map_err(definite)?;
         self.dir.forget_hook_exit().map_err(definite)?;

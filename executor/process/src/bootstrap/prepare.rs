@@ -24,6 +24,7 @@ use executor_kit::{
 use executor_plugin::{ExecCall, ProviderEnv, placeholder, secret::Missing};
 use reconciler_core::{
     desired::{BootSpec, HookPoint, JoinMode, NodeSpec},
+    effect::NodeRequest,
     id::Fence,
 };
 
@@ -91,7 +92,7 @@ impl<'a> Preparation<'a> {
         provider: &'a ProcessContext,
         dir: &'a LeaseDir,
         owner: &'a Owner,
-        spec: &NodeSpec,
+        NodeRequest { spec, revision, .. }: &NodeRequest,
     ) -> Result<Self, Problem> {
         let (boot, inherited, provider_env) = (&spec.boot, &provider.inherited, &provider.env);
         let volumes = volume::attach(provider, owner.run, &owner.slot, spec, Some(dir))?;
@@ -99,7 +100,7 @@ impl<'a> Preparation<'a> {
         let data = data::prepare(&provider_env.state_dir, dir, owner, spec)?;
         let values = Values::new(&owner.slot, owner.attempt, boot, &owner.ports);
         let values = values.with_data(data.to_str()).with_volumes(volumes.paths.clone());
-        let secrets = provider_env.secrets.resolve(boot);
+        let secrets = provider_env.secrets.of(*revision).resolve(boot);
         let secrets = secrets.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
         let values = values.with_secrets(secrets.clone());
         let mut env = inherited.0.clone();
@@ -137,6 +138,12 @@ impl<'a> Preparation<'a> {
         let source = executor_source::tree_of(spec).filter(|_| spec.source().is_some());
         let source = source.map(|key| provider.sources.path(&key));
         let base_dir = source.as_deref().unwrap_or(base_dir);
+        if source.is_some()
+            && let Some(path) = env.get_mut("PATH")
+        {
+            *path = crate::source::search_path(spec, base_dir, OsStr::from_bytes(path))
+                .into_encoded_bytes();
+        }
         let (workdir, program_dirs) = directories(base_dir, &data, boot, &values)?;
         let user = user.and_then(|user| user.credentials);
         for dir in volumes.owned.iter().chain([&data]) {

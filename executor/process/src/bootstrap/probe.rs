@@ -39,11 +39,10 @@ fn execute(provider: &ProcessContext, call: &ProbeCall) -> Result<Option<Problem
     let dir = provider.dir(&request.slot, request.attempt);
     let owner = owned_by(&dir, request.run, &request.slot, request.attempt)?;
     let Some(owner) = owner else { return Err(Problem::NoLease(dir.path().to_owned())) };
-    let spec = &request.spec;
     let name = format!("probe-{}.log", call.kind.as_str());
     let log = dir.file(&name);
     kill_old_probes(provider)?;
-    let preparation = Preparation::new(provider, &dir, &owner, spec)?;
+    let preparation = Preparation::new(provider, &dir, &owner, &call.request)?;
     let launch = preparation.probe(&call.argv, name)?;
     // Remove the old log, so that the last lines come from this run only.
     drop(fs::remove_file(executor_plugin::output::older(&log)));

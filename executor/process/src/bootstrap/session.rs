@@ -156,8 +156,8 @@ impl Session<'_> {
             stop_all(self.provider, self.dir, self.owner, LEFTOVER_GRACE)?;
         }
         self.reports.pass(SessionStage::StdoutStreaming);
-        let spec = &self.start.request.spec;
-        let preparation = Preparation::new(self.provider, self.dir, self.owner, spec)?;
+        let preparation =
+            Preparation::new(self.provider, self.dir, self.owner, &self.start.request)?;
         // Prepare this first, so that a missing program fails before any verify command runs.
         let launch = preparation.workload(&self.start.request.spec, self.ctx.fence)?;
         self.dir.mark_starting()?;

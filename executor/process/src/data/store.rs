@@ -8,10 +8,14 @@ use std::{
 
 use executor_kit::ledger::{DataSet, Ledgers, at, names_in};
 use executor_plugin::{BoxFuture, DataStore, SlotData};
+use executor_source::Trees;
 use reconciler_core::id::LogicalNodeId;
 
 use super::directory;
-use crate::lease::{files::lease_name, owners::owners};
+use crate::{
+    lease::{files::lease_name, owners::owners},
+    source::written,
+};
 
 /// The data directories under a provider's state directory.
 #[derive(Debug)]
@@ -43,6 +47,7 @@ fn list(state_dir: &Path) -> io::Result<Vec<SlotData>> {
     }
     let leases =
         owners(state_dir).map_err(|problem| io::Error::other(problem.message().to_string()))?;
+    let releases = written::as_data(state_dir, &leases.readable)?;
     for owner in leases.readable {
         let lease = state_dir.join(lease_name(&owner.slot, owner.ordinal));
         let location = match owner.data {
@@ -62,7 +67,7 @@ fn list(state_dir: &Path) -> io::Result<Vec<SlotData>> {
         let id = set.name(&slot);
         Ok(SlotData { in_use, set_aside, ..SlotData::new(slot, id, location) })
     };
-    found.into_iter().map(describe).collect()
+    found.into_iter().map(describe).chain(releases.map(Ok)).collect()
 }
 
 fn delete(state_dir: &Path, ids: &BTreeSet<String>) -> io::Result<()> {
@@ -73,10 +78,16 @@ fn delete(state_dir: &Path, ids: &BTreeSet<String>) -> io::Result<()> {
         return Err(io::Error::other(format!("{} is still in use", used.location)));
     }
     for data in &doomed {
+        if data.releases.is_some() {
+            let trees = Trees::of_sources(state_dir);
+            trees.delete_all().map_err(at(trees.root()))?;
+            continue;
+        }
         let path = ledgers.dir().join(&data.id);
         directory::delete(&path).map_err(at(&path))?;
     }
-    let staying: BTreeSet<_> = staying.iter().map(|data| &data.slot).collect();
+    let staying: BTreeSet<_> =
+        staying.iter().filter(|data| data.releases.is_none()).map(|data| &data.slot).collect();
     let slots = ids.iter().filter_map(|id| DataSet::parse(id)).map(|(slot, _)| slot);
     slots.filter(|slot| !staying.contains(slot)).try_for_each(|slot| ledgers.remove(&slot))
 }

@@ -91,13 +91,13 @@ fn make(
         boot,
         &values.with_data(Some("")).with_volumes(template::mount_paths(&request.spec)),
     )?;
-    volume::attach(provider, ctx.run, &ctx.slot, &request.spec, None)?;
+    let volumes = volume::attach(provider, ctx.run, &ctx.slot, &request.spec, None)?;
     if let Some(key) = source::key_of(&request.spec) {
         provider.sources.hold(ctx.attempt.uuid, &key).map_err(Problem::io("create", dir.path()))?;
     }
     // The setup must end in time for its own error to be reported.
     let deadline = ctx.deadline.checked_sub(KILL_TIMEOUT).unwrap_or(ctx.deadline);
-    source::ensure(provider, &request.spec, &ctx.slot, deadline, &|_| (), None)
+    source::before_create(provider, request, &volumes, deadline)
         .inspect_err(|_| provider.sources.release(ctx.attempt.uuid))?;
     let ports = provider.ports.reserve(&names, &request.spec, &provider.env.state_dir)?;
     let mut owner = Owner {

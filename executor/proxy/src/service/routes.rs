@@ -100,7 +100,9 @@ impl View {
         &'a self,
         group: &GroupId,
     ) -> impl Iterator<Item = (&'a NodeRecord, &'a Endpoint)> + use<'a> {
-        serving(&self.observed, group).filter(|(node, _)| !self.hidden.contains(&node.attempt.uuid))
+        let groups = self.desired.groups_behind(group).into_iter();
+        let nodes = groups.flat_map(|group| serving(&self.observed, &group));
+        nodes.filter(|(node, _)| !self.hidden.contains(&node.attempt.uuid))
     }
 
     pub fn is_removing(&self, name: &ResourceName) -> bool {

@@ -39,7 +39,12 @@ impl RemoteProvider {
         permit.check()?;
         let stream =
             Stream::Prepare { request: Box::new(request.clone()), fence: Some(permit.fence()) };
-        let mut ends = host.open(&session, stream)?;
+        let mut supplies = Supplies::default();
+        if request.spec.source().is_some_and(|source| !source.setup_env.is_empty()) {
+            supplies.secrets = host.env.secrets.of_setup().ship(&request.spec);
+        }
+        let begun = session.begin(Call::Stream(stream), supplies);
+        let mut ends = begun.map_err(|error| host.unsent(&io::Error::from(error)))?;
         let on_stage = |stage, _| parse(stage).into_iter().for_each(report.as_ref());
         finish(&mut ends.receiver, on_stage).await.map_err(|error| host.failure(error))?
     }

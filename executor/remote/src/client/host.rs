@@ -298,7 +298,7 @@ impl Host {
 
     /// The secrets, the join token and the volumes of a node.
     pub(super) fn supplies(&self, request: Option<&NodeRequest>) -> Supplies {
-        let Some(NodeRequest { slot, attempt, spec, .. }) = request else {
+        let Some(NodeRequest { slot, attempt, spec, revision, .. }) = request else {
             return Supplies::default();
         };
         let (resources, address) =
@@ -307,7 +307,7 @@ impl Host {
         let volume = |name| Some(Arc::unwrap_or_clone(resources?.get(&ResourceId::volume(name))?));
         let grace = resources.and_then(|all| all.stop_grace(&slot.group));
         Supplies {
-            secrets: self.env.secrets.ship(spec),
+            secrets: self.env.secrets.of(*revision).ship(spec),
             ticket: grants.map(|grants| grants.ticket(attempt.uuid, address)),
             volumes: spec.volume_mounts().into_iter().filter_map(|it| volume(it.name)).collect(),
             stop_grace: grace.map(|grace| (slot.group.clone(), grace)),

@@ -53,6 +53,7 @@ pub(super) struct Notes {
 pub(super) fn without_setup(mut request: NodeRequest) -> NodeRequest {
     if let Some(mut source) = request.spec.source() {
         source.setup.clear();
+        source.install = None;
         request.spec = Arc::new(Arc::unwrap_or_clone(request.spec).with_source(source));
     }
     request

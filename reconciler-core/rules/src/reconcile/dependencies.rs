@@ -4,7 +4,8 @@
 //! A new revision may rely on new behaviour of its dependencies, so for it only their nodes at the
 //! desired revision count. A revision that has run before accepts nodes of any revision. A service
 //! node that is being repaired does not wait for jobs again, and a group that was rolled back does
-//! not wait for a job of the later release that has failed.
+//! not wait for a job of the later release that has failed. Neither does a scheduled job that still
+//! runs its earlier code.
 
 use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 use core::fmt;
@@ -15,6 +16,7 @@ use crate::{
     desired::{ClusterShape, Dependents, GateCondition, Gates, GroupKind, RunNodeGroupSpec},
     id::{GroupId, RevisionDigest},
     observed::{ClusterState, GroupState, NodeRecord},
+    release::stand_in,
 };
 
 /// An unmet dependency.
@@ -137,9 +139,9 @@ pub(super) fn unmet(
         });
         let held = seen.map_or(0, GroupState::held);
         let is_excused = || {
-            *condition == GateCondition::Completed
-                && held > 0
-                && desired.origin().releases.went_back_without(&spec.group, on)
+            let went_back = || desired.origin().releases.went_back_without(&spec.group, on);
+            let runs_old_code = || stand_in(observed, desired, &spec.group).is_some();
+            *condition == GateCondition::Completed && held > 0 && (went_back() || runs_old_code())
         };
         (have < wanted.count && !is_excused()).then(|| Lack {
             group: on.clone(),

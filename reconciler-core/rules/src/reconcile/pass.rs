@@ -293,18 +293,26 @@ impl Pass {
         if let Some(record) = record
             && let Some(second) = &record.second
         {
-            let surge_decision = surge::decide(record, second, group, now);
+            let mut surge_decision = surge::decide(record, second, group, now);
+            if let Some(traffic) = &group.traffic
+                && matches!(surge_decision, Decision::Move(Transition::Promote))
+            {
+                surge_decision = traffic.guard(Some(record), surge_decision);
+            }
             if matches!(surge_decision, Decision::Move(Transition::Promote)) {
                 return self.plan.add(slot(), surge_decision, shape, now);
             }
             self.note_wait(slot, AttemptSide::Second, &surge_decision);
             self.plan.add_second(&slot(), surge_decision, now);
         }
-        let decision = match group.returned.remove(&index) {
+        let mut decision = match group.returned.remove(&index) {
             Some(returned) => Decision::Move(Transition::ComeBack(returned)),
             None if group.moves.is_empty() => rules::decide(index, record, group, now),
             None => moves::or_rules(index, record, group, now),
         };
+        if let Some(traffic) = &group.traffic {
+            decision = traffic.guard(record, decision);
+        }
         if !matches!(decision, Decision::Steady) {
             self.note_wait(slot, AttemptSide::Present, &decision);
             self.plan.add(slot(), decision, shape, now);

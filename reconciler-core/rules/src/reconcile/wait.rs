@@ -9,8 +9,10 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::explain::reason::Rule;
-use super::node::job::JobWait;
+use super::{
+    explain::reason::Rule,
+    node::{job::JobWait, traffic::TrafficWait},
+};
 use crate::{
     cost::gate::MoneyWait,
     desired::{Claim, Disruption, Disruptions, Location, PortSpec},
@@ -56,6 +58,9 @@ pub enum Wait {
     /// The node waits for its peers, its outputs or its stopped machine.
     #[doc(hidden)]
     Job(JobWait),
+    /// The node is not stopped, because visitors have no other.
+    #[doc(hidden)]
+    Traffic(TrafficWait),
     /// The cost budget has no room for the node's lease.
     Money(MoneyWait),
     /// The run has used up its restart budget.
@@ -137,6 +142,8 @@ pub enum WaitCode {
     MaintenanceWindow,
     /// A wait for peers, for outputs or for a stopped machine.
     Job,
+    /// A wait for a gateway, or for the group that takes over.
+    Traffic,
     /// A code from a later version.
     #[serde(other)]
     Unknown,
@@ -153,6 +160,7 @@ impl Wait {
             Self::Resource { .. } => WaitCode::Resource,
             Self::Money(_) => WaitCode::Money,
             Self::Job(_) => WaitCode::Job,
+            Self::Traffic(_) => WaitCode::Traffic,
             Self::RestartBudget { .. } => WaitCode::RestartBudget,
             Self::SupplyCheck => WaitCode::SupplyCheck,
             Self::MaintenanceWindow { .. } => WaitCode::MaintenanceWindow,
@@ -164,6 +172,7 @@ impl Wait {
         match self {
             Self::Host(wait) => matches!(wait.because, HostNeed::ReplaceAfter),
             Self::Job(wait) => wait.ends_by_itself(),
+            Self::Traffic(wait) => matches!(wait, TrafficWait::Table(_)),
             Self::RestartBudget { .. } | Self::SupplyCheck | Self::MaintenanceWindow { .. } => true,
             Self::Place(_)
             | Self::Port { .. }
@@ -207,6 +216,7 @@ impl fmt::Display for Wait {
             Self::Resource { id, is_known: false } => write!(f, "{id}, which is not declared"),
             Self::Money(wait) => wait.fmt(f),
             Self::Job(wait) => wait.fmt(f),
+            Self::Traffic(wait) => wait.fmt(f),
             Self::RestartBudget { attempts, window } => {
                 write!(f, "the restart budget of {attempts} per {window}")
             }
@@ -242,6 +252,7 @@ impl WaitCode {
             Self::Resource => "resource",
             Self::Money => "money",
             Self::Job => "job",
+            Self::Traffic => "traffic",
             Self::RestartBudget => "restart-budget",
             Self::SupplyCheck => "supply-check",
             Self::MaintenanceWindow => "maintenance-window",

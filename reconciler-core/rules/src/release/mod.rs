@@ -3,16 +3,27 @@
 //! This module is not part of the public API.
 #![allow(missing_docs, reason = "internal")]
 
+mod atomic;
+mod migration;
 mod outcome;
 mod record;
+mod rename;
 mod restore;
+mod retry;
+mod turn;
+mod values;
 
 pub use self::{
-    outcome::{Outcome, outcome},
-    record::{Deploy, after_deploy, after_file},
+    atomic::{failed_release, going_back_together},
+    migration::{held_dependency, stand_in},
+    outcome::{outcome, settled},
+    record::{Deploy, abandoned, after_deploy, after_file, preparing},
     restore::{NoRollback, Restore, jobs_released_with, restore, runs_at_deploy},
+    retry::retries,
+    turn::{Busy, busy, newer_release},
 };
 pub use crate::desired::settings::{
-    code::{BUILT_REGISTRY, Source, UNBUILT},
-    releases::{End, FileCounts, KEPT, Kept, Kind, Release, ReleaseNote, Releases, Step},
+    code::{BUILT_REGISTRY, Install, Source, UNBUILT},
+    releases::{End, FileCounts, KEPT, Kept, Kind, Outcome, Release, ReleaseNote, Releases, Step},
+    values::{EnvFiles, KeptVariable, Values, ValuesInUse},
 };

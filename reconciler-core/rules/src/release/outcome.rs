@@ -1,80 +1,97 @@
-//! The result of a release.
+//! The result of a release, which is stored once it is final.
 
-use core::fmt;
+use alloc::{collections::BTreeSet, sync::Arc};
 
-use serde::{Deserialize, Serialize};
+use super::{End, Outcome, Release, Releases, migration, rename, values};
+use crate::{desired::ClusterShape, id::GroupId, observed::ClusterState};
 
-use crate::{
-    desired::{
-        ClusterShape,
-        settings::releases::{End, Release},
-    },
-    id::GroupId,
-    observed::ClusterState,
-};
-
-/// From the least to the most remarkable.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Outcome {
-    Deployed,
-    /// Another release began before it was rolled out.
-    Superseded,
-    RolledBack,
-    InProgress,
-    Paused,
-    Held,
-    Failed,
-}
-
-impl fmt::Display for Outcome {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Deployed => "deployed",
-            Self::Superseded => "superseded",
-            Self::RolledBack => "rolled back",
-            Self::InProgress => "in progress",
-            Self::Paused => "paused",
-            Self::Held => "held",
-            Self::Failed => "failed",
-        })
-    }
-}
-
-/// The most remarkable outcome among the groups of `release`.
+/// The stored result of `release`, or else the most remarkable outcome among its groups.
 pub fn outcome(release: &Release, observed: &ClusterState, live: &ClusterShape) -> Outcome {
-    let all = release.groups.iter().map(|(name, step)| match step.end {
-        Some(End::Replaced) => Outcome::Deployed,
-        Some(End::Unfinished) => Outcome::Superseded,
-        Some(End::Failed) => Outcome::Failed,
-        Some(End::Undone) => Outcome::RolledBack,
-        None => of_live(observed, live, name),
-    });
-    all.max().unwrap_or(Outcome::Deployed)
+    Progress::of(observed, live).of_release(release)
 }
 
-/// How far the declared revision of `group` has come.
-pub(super) fn of_live(observed: &ClusterState, live: &ClusterShape, group: &GroupId) -> Outcome {
-    // A deploy does not run a scheduled job.
-    let Some(group) = live.group(group).filter(|_| live.schedule(group).is_none()) else {
-        return Outcome::Deployed;
-    };
-    let (Some(state), revision) = (observed.group(&group.group), group.revision) else {
-        return if group.count_on() == 0 { Outcome::Deployed } else { Outcome::InProgress };
-    };
-    let update = observed.rollout(&group.group);
-    // A node that fails long after its release has served does not change that result.
-    let has_served = state.records().any(|record| {
-        record.revision == revision && (record.served || record.is_ready() || record.is_completed())
-    });
-    if update.is_none() && state.outdated(revision).0 == 0 && (has_served || group.count_on() == 0)
-    {
-        Outcome::Deployed
-    } else if state.hold().is_some() || state.stuck(revision) > 0 {
-        Outcome::Held
-    } else if update.is_some_and(|update| update.paused) {
-        Outcome::Paused
-    } else {
-        Outcome::InProgress
+/// The releases of `live` with the results that have become final, and with what follows from those.
+/// `None` if nothing has changed.
+pub fn settled(observed: &ClusterState, live: &ClusterShape) -> Option<Releases> {
+    let known = &live.origin().releases;
+    let has_open = known.list.iter().any(|release| release.result.is_none());
+    if !has_open && known.retiring.is_empty() && known.values.staged.is_none() {
+        return None;
+    }
+    let progress = Progress::of(observed, live);
+    let mut releases = known.clone();
+    for release in releases.list.iter_mut().filter(|release| release.result.is_none()) {
+        let outcome = progress.of_release(release);
+        if !matches!(outcome, Outcome::InProgress | Outcome::Paused | Outcome::Held) {
+            Arc::make_mut(release).result = Some(outcome);
+        }
+    }
+    releases.retiring.retain(|name, _| rename::is_needed(&progress, name));
+    values::settle(&mut releases, &progress);
+    (releases != *known).then_some(releases)
+}
+
+/// Tells how far the declared revisions have come.
+pub(super) struct Progress<'a> {
+    pub(super) observed: &'a ClusterState,
+    pub(super) live: &'a ClusterShape,
+    /// The migrations that have not completed.
+    pub(super) migrations: BTreeSet<&'a GroupId>,
+}
+
+impl<'a> Progress<'a> {
+    pub(super) fn of(observed: &'a ClusterState, live: &'a ClusterShape) -> Self {
+        Self { observed, live, migrations: migration::pending(observed, live) }
+    }
+
+    pub(super) fn of_release(&self, release: &Release) -> Outcome {
+        if let Some(result) = release.result {
+            let is_undone = release.groups.values().any(|step| step.end == Some(End::Undone));
+            return if is_undone { result.max(Outcome::RolledBack) } else { result };
+        }
+        let all = release.groups.iter().map(|(name, step)| match step.end {
+            Some(End::Replaced) => Outcome::Deployed,
+            Some(End::Unfinished) => Outcome::Superseded,
+            Some(End::Failed) => Outcome::Failed,
+            Some(End::Undone) => Outcome::RolledBack,
+            // A scheduled job that went back waits for no migration.
+            None if release.kind != super::Kind::Deploy && self.live.schedule(name).is_some() => {
+                Outcome::Deployed
+            }
+            None => self.of_group(name),
+        });
+        all.max().unwrap_or(Outcome::Deployed)
+    }
+
+    pub(super) fn of_group(&self, name: &GroupId) -> Outcome {
+        let Some(group) = self.live.group(name) else { return Outcome::Deployed };
+        // A deploy does not run a scheduled job, which gets its new code after the migration.
+        if self.live.schedule(name).is_some() {
+            return if self.migrations.is_empty() {
+                Outcome::Deployed
+            } else {
+                Outcome::InProgress
+            };
+        }
+        let Some(state) = self.observed.group(name) else {
+            return if group.count_on() == 0 { Outcome::Deployed } else { Outcome::InProgress };
+        };
+        let revision = group.revision;
+        let update = self.observed.rollout(name);
+        let has_served = || {
+            let mut current = state.records().filter(|record| record.revision == revision);
+            current.any(|record| record.served || record.is_ready() || record.is_completed())
+        };
+        let is_replaced = update.is_none() && state.outdated(revision).0 == 0;
+        if is_replaced && !self.migrations.contains(name) && (group.count_on() == 0 || has_served())
+        {
+            Outcome::Deployed
+        } else if state.hold().is_some() || state.stuck(revision) > 0 {
+            Outcome::Held
+        } else if update.is_some_and(|update| update.paused) {
+            Outcome::Paused
+        } else {
+            Outcome::InProgress
+        }
     }
 }

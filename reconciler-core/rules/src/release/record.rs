@@ -1,13 +1,21 @@
 //! Adds a confirmed change to the releases, and drops what no rollback can reach.
 
-use alloc::{collections::BTreeMap, string::String, sync::Arc, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    string::String,
+    sync::Arc,
+    vec::Vec,
+};
 
-use super::outcome::{Outcome, of_live};
+use super::{Outcome, outcome::Progress, rename, values};
 use crate::{
     desired::{
         ClusterShape, RunNodeGroupSpec,
-        settings::releases::{End, KEPT, Kept, Kind, Release, ReleaseNote, Releases, Step},
+        settings::releases::{
+            Abandoned, End, KEPT, Kept, Kind, Release, ReleaseNote, Releases, Step,
+        },
     },
+    id::GroupId,
     observed::ClusterState,
     redact::Redacted,
     time::Timestamp,
@@ -15,6 +23,8 @@ use crate::{
 
 /// The number of releases that are listed. Every stored shape has them.
 const LISTED: usize = 50;
+/// The number of those that are listed besides, because they ended during their preparation.
+const ABANDONED: usize = 10;
 
 /// A confirmed change.
 pub struct Deploy<'a> {
@@ -22,49 +32,135 @@ pub struct Deploy<'a> {
     pub at: Timestamp,
     pub author: &'a str,
     pub note: &'a ReleaseNote,
+    /// True if it applies the cluster file.
+    pub is_file: bool,
+    /// True if it is the release that has been preparing.
+    pub is_prepared: bool,
+    /// True if a capacity or a budget may leave no room for a further node.
+    pub is_room_limited: bool,
     /// Lists the keys that differ between two revisions of a group.
     pub keys: &'a dyn Fn(&RunNodeGroupSpec, &RunNodeGroupSpec) -> Vec<String>,
 }
 
-/// The releases after `deploy` has replaced `old` by `new`. `None` if no group got another revision.
+impl Deploy<'_> {
+    fn release(&self, old: &ClusterShape, new: &ClusterShape) -> Release {
+        let steps =
+            new.groups().filter_map(|group| Some((group.group.clone(), self.step(old, group)?)));
+        Release {
+            number: old.origin().releases.last_number().saturating_add(1),
+            at: self.at,
+            author: Redacted::new(self.author),
+            kind: self.kind,
+            commit: self.note.commit.as_deref().map(Redacted::new),
+            message: self.note.message.as_deref().map(Redacted::new),
+            groups: steps.collect(),
+            committed_at: self.note.committed_at,
+            result: None,
+        }
+    }
+
+    fn step(&self, old: &ClusterShape, group: &RunNodeGroupSpec) -> Option<Step> {
+        let before = old.group(&group.group);
+        if let Some(before) = before.filter(|before| before.revision == group.revision) {
+            // A revision that `down` has cut short gets another chance, in a release of its own.
+            let (_, last) = old.origin().releases.last_of(&group.group)?;
+            let is_resumed = last.end.is_some() && before.count == 0 && group.count > 0;
+            return is_resumed.then(|| Step { end: None, ..last.clone() });
+        }
+        Some(Step {
+            from: before.map(|before| before.revision),
+            to: group.revision,
+            keys: before.map(|before| (self.keys)(before, group)).unwrap_or_default(),
+            files: self.note.files.get(&group.group).copied(),
+            end: None,
+        })
+    }
+}
+
+/// The releases of `live` once `deploy` is confirmed, and its machines are being prepared for `target`.
+pub fn preparing([live, target]: [&ClusterShape; 2], deploy: &Deploy<'_>) -> Releases {
+    let mut releases = live.origin().releases.clone();
+    releases.preparing = Some(Arc::new(deploy.release(live, target)));
+    releases.values.preparing.clone_from(&deploy.note.values.secrets);
+    releases.values.is_unproven |= deploy.is_file && values::has_any(target, deploy);
+    releases
+}
+
+/// The releases of `live` once the one that is preparing has failed or, without a `failure`, was
+/// cancelled.
+pub fn abandoned(live: &ClusterShape, failure: Option<Redacted>) -> Releases {
+    let mut releases = live.origin().releases.clone();
+    let ended = releases.preparing.take().map(|release| Arc::new(Abandoned { release, failure }));
+    releases.abandoned.extend(ended);
+    releases.abandoned.drain(..releases.abandoned.len().saturating_sub(ABANDONED));
+    releases.values.preparing = None;
+    releases
+}
+
+/// The releases after `deploy` has replaced `old` by `new`. `None` if they stay the same.
 /// `new` has the releases so far, and `observed` is the state before the change.
 pub fn after_deploy(
     observed: &ClusterState,
     [old, new]: [&ClusterShape; 2],
     deploy: &Deploy<'_>,
 ) -> Option<Releases> {
-    let (mut releases, mut groups) = (new.origin().releases.clone(), BTreeMap::new());
-    for group in new.groups() {
-        let (name, before) = (&group.group, old.group(&group.group));
-        if before.is_some_and(|before| before.revision == group.revision) {
+    let mut releases = new.origin().releases.clone();
+    let mut release = deploy.release(old, new);
+    if let Some(confirmed) = releases.preparing.take_if(|_| deploy.is_prepared) {
+        release.number = confirmed.number;
+        release.at = confirmed.at;
+        releases.values.preparing = None;
+    }
+    end_steps(&mut releases, &Progress::of(observed, old), new, deploy.kind);
+    let is_release = !release.groups.is_empty();
+    if is_release {
+        releases.list.push(Arc::new(release));
+        trim(&mut releases, new);
+    }
+    let progress = Progress::of(observed, new);
+    releases.retiring = rename::after_deploy(old, &progress, deploy);
+    if is_release || deploy.is_file || new.origin().down {
+        values::after_deploy(&mut releases, &progress, deploy);
+        // No node is left that could need the earlier values.
+        if old.origin().down {
+            values::accept(&mut releases);
+        }
+    }
+    (releases != new.origin().releases).then_some(releases)
+}
+
+/// Ends the steps of the groups that get another revision in `new`, or lose their nodes too early.
+fn end_steps(releases: &mut Releases, before: &Progress<'_>, new: &ClusterShape, by: Kind) {
+    let old = before.live;
+    let known = &old.origin().releases;
+    let results: BTreeMap<_, _> =
+        known.list.iter().map(|release| (release.number, before.of_release(release))).collect();
+    for group in old.groups() {
+        let name = &group.group;
+        let next = new.group(name);
+        let is_replaced = next.is_some_and(|next| next.revision != group.revision);
+        let is_emptied = group.count > 0 && next.is_none_or(|next| next.count == 0);
+        if !is_replaced && !is_emptied {
             continue;
         }
-        let step = Step {
-            from: before.map(|before| before.revision),
-            to: group.revision,
-            keys: before.map(|before| (deploy.keys)(before, group)).unwrap_or_default(),
-            files: deploy.note.files.get(name).copied(),
-            end: None,
+        let outcome = match known.last_of(name).and_then(|(last, _)| results.get(&last.number)) {
+            Some(Outcome::Deployed) => Outcome::Deployed,
+            Some(whole) if old.run_settings().atomic && *whole != Outcome::RolledBack => *whole,
+            Some(_) | None => before.of_group(name),
         };
-        groups.insert(name.clone(), step);
-        if let Some(before) = before {
-            replace(&mut releases, before, end_of(of_live(observed, old, name), deploy.kind));
+        if is_replaced {
+            replace(releases, group, end_of(outcome, by));
+        } else if outcome != Outcome::Deployed {
+            end_last_step(releases, name, end_of(outcome, by));
         }
     }
-    if groups.is_empty() {
-        return None;
+}
+
+fn end_last_step(releases: &mut Releases, group: &GroupId, end: End) {
+    let last = releases.list.iter_mut().rev().find(|release| release.groups.contains_key(group));
+    if let Some(step) = last.and_then(|release| Arc::make_mut(release).groups.get_mut(group)) {
+        step.end.get_or_insert(end);
     }
-    releases.list.push(Arc::new(Release {
-        number: releases.list.last().map_or(1, |last| last.number.saturating_add(1)),
-        at: deploy.at,
-        author: Redacted::new(deploy.author),
-        kind: deploy.kind,
-        commit: deploy.note.commit.as_deref().map(Redacted::new),
-        message: deploy.note.message.as_deref().map(Redacted::new),
-        groups,
-    }));
-    trim(&mut releases, new);
-    Some(releases)
 }
 
 /// The releases once the shape of a `file` is applied, apart from the release that this makes.
@@ -80,9 +176,13 @@ pub fn after_file(mut releases: Releases, file: &ClusterShape) -> Releases {
 
 const fn end_of(outcome: Outcome, by: Kind) -> End {
     match (by, outcome) {
-        (Kind::AutomaticRollback, _) | (Kind::Deploy, Outcome::Held) => End::Failed,
+        (Kind::AutomaticRollback, _) | (Kind::Deploy, Outcome::Held | Outcome::Failed) => {
+            End::Failed
+        }
         (Kind::Rollback, _) => End::Undone,
-        (Kind::Deploy, Outcome::InProgress | Outcome::Paused) => End::Unfinished,
+        (Kind::Deploy, Outcome::InProgress | Outcome::Paused | Outcome::Superseded) => {
+            End::Unfinished
+        }
         (Kind::Deploy, _) => End::Replaced,
     }
 }
@@ -90,12 +190,11 @@ const fn end_of(outcome: Outcome, by: Kind) -> End {
 /// Notes how the revision of `group` ended, and keeps it for a rollback.
 fn replace(releases: &mut Releases, group: &RunNodeGroupSpec, end: End) {
     let name = &group.group;
-    let last = releases.list.iter_mut().rev().find(|release| release.groups.contains_key(name));
+
     // A further rollback undoes the deploy that the last one restored, and not that rollback.
-    let goes_on = end == End::Undone && last.as_ref().is_some_and(|it| it.kind != Kind::Deploy);
-    if let Some(step) = last.and_then(|release| Arc::make_mut(release).groups.get_mut(name)) {
-        step.end.get_or_insert(if goes_on { End::Replaced } else { end });
-    }
+    let goes_on = end == End::Undone
+        && releases.last_of(name).is_some_and(|(last, _)| last.kind != Kind::Deploy);
+    end_last_step(releases, name, if goes_on { End::Replaced } else { end });
     let number = releases.number_of(name, group.revision, u64::MAX).filter(|_| goes_on);
     let deploy = releases.list.iter_mut().find(|release| Some(release.number) == number);
     let step = deploy.and_then(|release| Arc::make_mut(release).groups.get_mut(name));
@@ -120,9 +219,17 @@ fn trim(releases: &mut Releases, live: &ClusterShape) {
     let deploys = releases.list.iter().rev().filter(|release| release.kind == Kind::Deploy);
     let first = deploys.take(KEPT).last().map_or(0, |release| release.number);
     let recent = || releases.list.iter().filter(|release| release.number >= first);
+    // The last good revision outlasts any number of failures.
+    let whole: BTreeSet<_> = releases
+        .kept
+        .iter()
+        .filter(|kept| recent().any(|release| release.groups.contains_key(&kept.group)))
+        .filter_map(|kept| releases.last_whole(&kept.group))
+        .collect();
     releases.kept.retain(|kept| {
         let mut steps = recent().filter_map(|release| release.groups.get(&kept.group));
-        live.group(&kept.group).is_some() && steps.any(|step| step.from == Some(kept.revision))
+        let is_recent = steps.any(|step| step.from == Some(kept.revision));
+        live.group(&kept.group).is_some() && (is_recent || whole.contains(&kept.revision))
     });
     let specs = || live.groups().map(|it| &it.spec).chain(releases.kept.iter().map(|it| &it.spec));
     releases.contexts.retain(|image, _| specs().any(|it| it.shape.image.as_ref() == Some(image)));

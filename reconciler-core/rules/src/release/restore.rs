@@ -28,6 +28,8 @@ pub enum NoRollback {
     NoRelease,
     #[error("there is no release {0}")]
     Unknown(u64),
+    #[error("release {0} did not get past its setup, so no group ever ran it")]
+    Unapplied(u64),
     #[error("`{0}` has no earlier release to go back to")]
     NoEarlier(GroupId),
     #[error("release {0} failed, and has been rolled back already")]
@@ -130,6 +132,14 @@ pub fn jobs_released_with<'a>(live: &'a ClusterShape, group: &GroupId) -> Vec<&'
     live.restorable().filter(goes_back).collect()
 }
 
+/// The last revision of `group` that was rolled out whole, if it is another one and can still run.
+pub(super) fn last_restorable<'a>(live: &'a ClusterShape, group: &GroupId) -> Option<&'a Kept> {
+    let revision = live.origin().releases.last_whole(group)?;
+    let kept = live.restorable().find(|kept| kept.group == *group && kept.revision == revision)?;
+    let has_resources = kept.spec.resources().iter().all(|id| live.resources().contains_key(id));
+    (has_resources && live.group(group)?.revision != revision).then_some(kept)
+}
+
 /// True for a job that runs whenever it gets another revision, such as a migration.
 pub fn runs_at_deploy(live: &ClusterShape, name: &GroupId) -> bool {
     live.group(name).is_some_and(|group| group.policy.kind == GroupKind::Job && group.count > 0)
@@ -144,12 +154,16 @@ fn at_release<'a>(
 ) -> Result<Vec<Target<'a>>, NoRollback> {
     let list = &live.origin().releases.list;
     if !list.iter().any(|release| release.number == number) {
+        let mut abandoned = live.origin().releases.abandoned.iter();
+        if abandoned.any(|ended| ended.release.number == number) {
+            return Err(NoRollback::Unapplied(number));
+        }
         return Err(NoRollback::Unknown(number));
     }
     let names = live.groups().map(|group| &group.group);
     let chosen = names.filter(|name| groups.is_empty() || groups.contains(name));
     let target = |name| {
-        let mut later = list.iter().filter(|release| release.number > number);
+        let mut later = live.origin().releases.split_after(number).1.iter();
         Some((name, later.find_map(|release| release.groups.get(name))?.from))
     };
     Ok(chosen.filter_map(target).collect())
@@ -196,7 +210,7 @@ fn revision_before(
     group: &GroupId,
 ) -> Option<RevisionDigest> {
     let mut from = release.groups.get(group)?.from?;
-    let earlier = releases.list.iter().rev().filter(|it| it.number < release.number);
+    let earlier = releases.split_after(release.number).0.iter().rev().skip(1);
     for step in earlier.filter_map(|release| release.groups.get(group)) {
         match step.from.filter(|_| matches!(step.end, Some(End::Failed | End::Unfinished))) {
             Some(earlier) if step.to == from => from = earlier,

@@ -46,6 +46,10 @@ pub struct GatewayState {
     pub wanted: u64,
     /// The table of the last delivery, which may have failed.
     pub tried: u64,
+    /// The last table that it took from this driver, or zero.
+    pub delivered: u64,
+    /// True if the last delivery failed, and its host still accepted connections for it.
+    pub is_stranded: bool,
     pub health: Health,
     /// The attempts that get traffic by the last table that it took.
     pub routes: BTreeSet<Uuid>,
@@ -68,6 +72,7 @@ pub enum GatewayFact {
     Failed {
         table: u64,
         why: String,
+        is_stranded: bool,
     },
     /// It has nothing of the run any more.
     Removed,
@@ -93,6 +98,11 @@ pub struct Gateways {
 }
 
 impl GatewayState {
+    /// True if it may send traffic by a table that the driver has not replaced yet, or cannot.
+    pub const fn may_serve_old_table(&self) -> bool {
+        self.is_stranded || !self.has_settled(self.wanted)
+    }
+
     /// True if it has `table` or a later one. A failing gateway also counts, so that a host that is
     /// down delays no start or stop on the others.
     pub const fn has_settled(&self, table: u64) -> bool {
@@ -151,9 +161,12 @@ impl ClusterState {
             GatewayFact::Delivered { table, routes, obstacle } => {
                 gateway.tried = table;
                 gateway.routes = routes;
+                gateway.delivered = table;
+                gateway.is_stranded = false;
                 gateway.health = obstacle.map_or(Health::Serving, Health::Blocked);
             }
-            GatewayFact::Failed { table, why } => {
+            GatewayFact::Failed { table, why, is_stranded } => {
+                gateway.is_stranded = is_stranded;
                 gateway.tried = table;
                 gateway.health = Health::Failing(why);
             }
@@ -233,7 +246,10 @@ mod tests {
         assert_eq!(next_order(&state), None);
         deliver(&mut state, None);
         assert_eq!(next_order(&state), Some(NOW));
-        state.fold_gateway(&Machine::Driver, GatewayFact::Failed { table: 1, why: "down".into() });
+        state.fold_gateway(
+            &Machine::Driver,
+            GatewayFact::Failed { table: 1, why: "down".into(), is_stranded: false },
+        );
         assert_eq!(next_order(&state), None);
     }
 

@@ -70,6 +70,8 @@ fn rolled_back(shape: &ClusterShape) -> ClusterShape {
     let from = Some(node_spec("v9").revision());
     let step = |to| Step { from, to, keys: Vec::new(), files: None, end: None };
     let release = Release {
+        committed_at: None,
+        result: None,
         number: 1,
         at: at(0),
         author: Redacted::default(),

@@ -3,7 +3,7 @@
 use driver_api::{RequestError, StopReason};
 use driver_controller::StartMode;
 use driver_protocol::{
-    Accepted, Consent, Edit, Frontend, RecoveryVerb, Refusal, RefusalKind, Requester,
+    Accepted, Consent, Edit, Frontend, RecoveryVerb, Refusal, RefusalCode, RefusalKind, Requester,
 };
 use driver_runtime::Offline;
 use reconciler_core::id::{Fence, Generation, PlanHash};
@@ -18,9 +18,17 @@ use tui_session::{
         plan_text, print,
     },
     signals::{StopSignals, exit_of},
+    visit,
 };
 
-use super::{kills::Kills, prompt::ask, renew::Renewed, request::ChangeRequest, wait};
+use super::{
+    kills::Kills,
+    prompt::ask,
+    renew::Renewed,
+    request::ChangeRequest,
+    turn::{Turn, yield_to_newer},
+    wait,
+};
 use crate::{plan, volumes::Deletion};
 
 /// The plan that the user confirmed. With `since` (set by `--yes`), a newer plan for the same edit
@@ -29,6 +37,10 @@ use crate::{plan, volumes::Deletion};
 struct ConfirmedPlan {
     hash: PlanHash,
     since: Option<Generation>,
+    /// The generation that the plan starts from.
+    base: Generation,
+    /// True if the driver on a server may be switched to this program first.
+    may_upgrade: bool,
     /// The fence that the plan was made under, unless only its hash was given.
     fence: Option<Fence>,
 }
@@ -40,14 +52,16 @@ struct ConfirmedPlan {
 /// valid. With `--yes`, a stale plan is made again until the timeout.
 pub async fn change(
     mut request: ChangeRequest<'_>,
-    edit: Edit,
+    mut edit: Edit,
     words: &str,
     volumes: Option<&Edit>,
 ) -> Outcome {
     request.context.check_may_lead()?;
-    tui_session::visit::notes().iter().for_each(print::note);
+    visit::notes().iter().for_each(print::note);
     let mut log = None;
+    let mut turn = Turn::default();
     loop {
+        turn.take(&request, &mut edit).await?;
         let plan = match request.planned(&edit).await {
             Err(failure)
                 if failure.exit == Exit::Journal && request.context.migrate_journal()? =>
@@ -69,7 +83,9 @@ pub async fn change(
         }
         request.check_window(&plan).map_err(|failure| request.with_deferral(failure, &edit))?;
         let mut confirmation = request.flags.confirmation();
-        if !request.flags.yes && !plan.empty {
+        let upgrades = visit::current().is_some_and(|visit| visit.upgrades);
+        if !request.flags.yes && (!plan.empty || (upgrades && visit::terminals().0)) {
+            turn.release();
             let started = Instant::now();
             confirmation = ask(&plan, !deletion.is_empty() || plan.deletes_volumes()).await?;
             request.deadline = request.deadline.extended_by_time_since(started);
@@ -78,6 +94,7 @@ pub async fn change(
                 let again = format!("levelhead {words} {}", plan_text::confirmation(&plan));
                 return Err(failure.hint(again));
             }
+            turn.take(&request, &mut edit).await?;
         }
         let flags = &ApplyFlags { typed: confirmation, ..request.flags.clone() };
         let confirmed_request = ChangeRequest { flags, ..request };
@@ -87,8 +104,24 @@ pub async fn change(
         {
             demand.require(flags.confirmation().as_deref())?;
         }
-        let shown = ConfirmedPlan { hash, since, fence: Some(plan.bound.fence) };
-        match execute(&confirmed_request, edit.clone(), shown, &mut log).await {
+        // An empty plan needs no confirmation, but an upgrade does.
+        let may_upgrade = !upgrades || flags.yes || flags.typed.is_some();
+        let shown = ConfirmedPlan {
+            hash,
+            since,
+            base: plan.base,
+            may_upgrade,
+            fence: Some(plan.bound.fence),
+        };
+        let outcome = execute(&confirmed_request, edit.clone(), shown, (&mut log, &mut turn)).await;
+        yield_to_newer(&mut edit);
+        if let Err(failure) = &outcome
+            && let Some(RefusalCode::DeployInProgress { deploying }) = failure.refusal.as_deref()
+        {
+            turn.wait_for(&request, deploying).await?;
+            continue;
+        }
+        match outcome {
             Err(failure) if failure.exit == Exit::Stale && plans_again(&request) => {
                 if request.deadline.is_over() {
                     let over = request
@@ -144,13 +177,20 @@ pub async fn confirmed(request: &ChangeRequest<'_>, edit: Edit, hash: PlanHash) 
 /// Applies the plan `hash`, then deletes the data that was confirmed with it.
 pub(crate) async fn confirmed_deleting(
     request: &ChangeRequest<'_>,
-    edit: Edit,
+    mut edit: Edit,
     hash: PlanHash,
     deletion: &Deletion,
 ) -> Outcome {
-    let outcome =
-        execute(request, edit.clone(), ConfirmedPlan { hash, since: None, fence: None }, &mut None)
-            .await?;
+    let mut turn = Turn::default();
+    turn.take(request, &mut edit).await?;
+    let shown = ConfirmedPlan {
+        hash,
+        since: None,
+        base: Generation::new(0),
+        may_upgrade: false,
+        fence: None,
+    };
+    let outcome = execute(request, edit.clone(), shown, (&mut None, &mut turn)).await?;
     deletion.finish(request.context, &edit, outcome).await
 }
 
@@ -159,14 +199,16 @@ pub(crate) async fn confirmed_deleting(
 async fn execute(
     request: &ChangeRequest<'_>,
     edit: Edit,
-    shown: ConfirmedPlan,
-    log: &mut Option<logging::Guard>,
+    mut shown: ConfirmedPlan,
+    (log, turn): (&mut Option<logging::Guard>, &mut Turn),
 ) -> Outcome {
     let ChangeRequest { context, flags, deadline, .. } = request;
-    let is_outdated =
+    let mut is_outdated =
         deadline.wait("the driver's response", Renewed::is_due(context, &edit)).await??;
     let mut fence = shown.fence;
-    if shown.since.is_none() && (is_outdated || !context.is_driven()?) {
+    // A stale hash must not replace the files on a server either.
+    let is_delivery = visit::current().is_some() && matches!(edit, Edit::File { .. });
+    if shown.since.is_none() && (is_outdated || is_delivery || !context.is_driven()?) {
         context.check_may_lead()?;
         // Check the hash and the guardrails before taking the lock. Taking it raises the fence,
         // which would make the right hash stale after a typing error.
@@ -182,6 +224,15 @@ async fn execute(
     if log.is_none() {
         *log = context.log()?;
     }
+    if is_delivery && shown.may_upgrade {
+        let was_driven = context.is_driven()?;
+        Box::pin(tui_server::upgrade_driver(context)).await?;
+        // A new driver has another fence, which must not void the confirmation.
+        if !was_driven || visit::current().is_some_and(|visit| visit.upgrades) {
+            shown.since = Some(shown.base);
+            is_outdated = Renewed::is_due(context, &edit).await?;
+        }
+    }
     let starting = Box::pin(tui_server::before_change(context, &edit));
     let _announced = deadline.wait("the start of the driver", starting).await??;
     let renewing = Renewed::begin(context, &edit, fence.filter(|_| is_outdated));
@@ -189,7 +240,8 @@ async fn execute(
     let opening = Session::open(context, StartMode::Waiting, flags.pace);
     let mut session = deadline.wait("the driver's response", opening).await??;
     let mut stops = StopSignals::listen()?;
-    let outcome = apply_and_wait(request, &mut session, edit, shown, renewed, &mut stops).await;
+    let outcome =
+        apply_and_wait(request, &mut session, edit, shown, (renewed, turn), &mut stops).await;
     finish(session, outcome).await
 }
 
@@ -198,7 +250,7 @@ async fn apply_and_wait(
     session: &mut Session,
     edit: Edit,
     shown: ConfirmedPlan,
-    renewed: Renewed,
+    (renewed, turn): (Renewed, &mut Turn),
     stops: &mut StopSignals,
 ) -> Outcome {
     let ChangeRequest { context, flags, deadline, .. } = request;
@@ -225,7 +277,8 @@ async fn apply_and_wait(
         // The driver cancels the setup once its request is dropped.
         reason = stops.requested(), if ships => Err(setup_interrupted(reason)),
     };
-    let generation = renewed.finish(request, &session.link, accepted.flatten()).await?;
+    let generation = renewed.finish(context, accepted.flatten()).await?;
+    turn.release();
     if matches!(edit, Edit::Recover { verb: RecoveryVerb::Release, .. }) {
         print::note("operation closed; the driver will plan any remaining work");
         return Ok(Exit::Done);

@@ -9,4 +9,5 @@ pub mod pulls;
 mod renew;
 pub mod request;
 mod runs;
+mod turn;
 pub mod wait;

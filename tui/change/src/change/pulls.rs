@@ -53,7 +53,7 @@ fn describe(pull: &PullProgress) -> String {
                 format!("{subject}: sent {} of {} MB", megabytes(done), megabytes(total))
             }
             Stage::Unpacking => format!("{subject}: preparing the code"),
-            Stage::Setup => format!("{subject}: running boot.setup"),
+            Stage::Setup => format!("{subject}: running the setup"),
         };
     }
     let image: String = pull.image.chars().filter(|c| shows(*c)).collect();

@@ -85,6 +85,11 @@ async fn ended(
         if schedule.idle || newer > 0 {
             return Ok(schedule.runs[newer].clone());
         }
+        if let Some(held) = &schedule.blocked_by {
+            let text =
+                format!("run {number} of job `{group}` waits for `{held}`, which is on hold");
+            return Err(Failure::new(Exit::Partial, text).hint(format!("levelhead release {held}")));
+        }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

@@ -123,6 +123,19 @@ async fn conclude(
         resources = final_resources(session, edit, view.state, deadline.until()) => resources,
         reason = stops.requested() => return Ok(exit_of(reason)),
     };
+    let has_domains = resources.iter().any(|resource| !resource.domains.is_empty());
+    if has_domains
+        && view.state == RunState::Converged
+        && let Ok(features) = session.link.query(driver_protocol::query::Features).await
+        && !features.outdated_gateways.is_empty()
+    {
+        let hosts = features.outdated_gateways.join(", ");
+        let text = format!(
+            "the nodes are ready, but the gateway on {hosts} still serves its old table and cannot be updated"
+        );
+        return Err(Failure::new(Exit::Partial, text)
+            .hint("restore SSH to that host, or take it out of DNS and `ingress.hosts`"));
+    }
     show_jobs(context, &session.link, view).await;
     summary(context, session, edit, view, &context.hints.resources(resources))
 }

@@ -26,7 +26,7 @@ pub(super) fn latest(model: &Model, width: usize) -> Option<Entry> {
         if model.options.read_only { String::new() } else { format!("  {} roll back", key("B")) };
     let hints = format!("  {} list{back} ", key("H"));
     let line = Line::of(Role::Strong, release.number.to_string())
-        .and(role(release), format!(" {}", release.result))
+        .and(role(release), format!(" {}", release.result_text()))
         .and(Role::Plain, format!(", {} ago  ", age(model, release)));
     let room = width.saturating_sub(line.width() + text::columns(&hints));
     let changes = text::cell(&Theme::of(model).clean(&release_text::changes(release)), room);
@@ -50,7 +50,7 @@ pub(super) fn content(model: &Model, chosen: Option<u64>, width: usize) -> Conte
             age(model, release)
         );
         let line = Line::of(or_selected(Role::Plain), head)
-            .and(or_selected(role(release)), text::cell(&release.result.to_string(), 12));
+            .and(or_selected(role(release)), text::cell(&release.result_text(), 12));
         let changes = theme.clean(&release_text::changes(release));
         let changes = text::cell(&changes, width.saturating_sub(line.width()));
         body.push(line.and(or_selected(Role::Plain), changes));

@@ -76,6 +76,7 @@ pub(super) fn send(
     paths.extend(resolved.driver.files.iter().map(PathBuf::from));
     let named = send_named(context, &paths, server)?;
     let mut references = code::secrets(code::specs(&file.shape));
+    visit.node_secrets = &references - &resolved.driver.secrets;
     references.extend(resolved.driver.secrets.iter().cloned());
     visit.secrets = SecretValues::read(references, &context.base_dir());
     visit.file = Some(file);
@@ -86,6 +87,11 @@ pub(super) fn send(
     }
     let also = if named.is_empty() { String::new() } else { format!(", with copies of {named}") };
     visit.notes.push(format!("note: the driver runs on {}{also}", server.target));
+    for path in resolved.driver.env_files.keys().filter(|path| !base.join(path).exists()) {
+        visit
+            .notes
+            .push(format!("note: this checkout has no {path}, so the server keeps its values"));
+    }
     if let Some(live) = context.config.applied() {
         visit.notes.extend(behind::warning(live, &context.base_dir(), &visit.who));
     }
@@ -168,6 +174,9 @@ fn send_release(
     let mut origin = shape.origin().clone();
     // The server finds a run by its name.
     origin.found_by_path = false;
+    if let Some(resolved) = &context.config.resolved {
+        origin.options.release.values.env_files.clone_from(&resolved.driver.env_files);
+    }
     Ok(Some(shape.with_origin(origin)))
 }
 

@@ -322,7 +322,7 @@ impl Checkout {
             Self::prepare(&context, server, visit, Some(intent), &fleet)?;
             if matches!(how, Deploy::Ask { .. }) {
                 self.finish_move(server, &fleet)?;
-                server.tell(&Request::Upgrade)?;
+                server.tell(&Request::AllowUpgrade)?;
             }
             self.execute(server)
         })

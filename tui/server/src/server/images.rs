@@ -51,8 +51,8 @@ type Reply<'a, T> = BoxFuture<'a, Result<T, EffectFailure>>;
 impl ImageLoader for DockerCommand {
     fn has<'a>(&'a self, image: &'a str) -> Reply<'a, bool> {
         Box::pin(async move {
-            let was_here = self.earlier.iter().any(|name| name == image);
-            Ok(was_here || docker(&["image", "inspect", image]).is_ok())
+            // The containerd store accepts an archive without some layers, and then reports none.
+            Ok(layers_of(image).is_ok_and(|layers| !layers.is_empty()))
         })
     }
 

@@ -1,6 +1,7 @@
 //! The side of the server.
 
 mod access;
+mod builds;
 mod home;
 mod images;
 mod project;
@@ -9,4 +10,4 @@ mod serve;
 mod visit;
 
 pub use serve::serve;
-pub use visit::{Entered, before_change, enter};
+pub use visit::{Entered, before_change, enter, upgrade_driver};

@@ -9,6 +9,7 @@ use std::{
     time::Duration,
 };
 
+use driver_config::delivered::SecretValues;
 use driver_controller::StartMode;
 use executor_plugin::volume::create_private_dir;
 use executor_source::{Store, id_of};
@@ -52,10 +53,22 @@ pub(super) fn commit(dir: &Path, visit: &Visit) -> Outcome {
     let live = KnownRun::read(home.state().dir());
     let shapes = live.iter().map(|run| &*run.shape).chain(&visit.release);
     let needed: Vec<&NodeSpec> = shapes.flat_map(code::specs).collect();
+    super::secrets::settle(&home)?;
     let write = || {
         fs::write(dir.join(COMMITTED), "")?;
         let mut secrets = home.secrets();
-        secrets.update(&visit.secrets);
+        secrets.update(&visit.immediate_secrets(&secrets));
+        let in_use = live.as_ref().map(|run| &run.shape.origin().releases.values);
+        SecretValues::remove_sets(&project, |id| {
+            in_use.is_none_or(|values| values.sets().any(|used| used == id))
+        })?;
+        if let Some(id) = visit
+            .release
+            .as_ref()
+            .and_then(|shape| shape.origin().options.release.values.secrets.as_ref())
+        {
+            visit.staged.keep_as_set(&project, id)?;
+        }
         // A rollback needs those of earlier releases.
         let mut used = code::secrets(needed.iter().copied());
         used.extend(visit.secrets.references().cloned());

@@ -1,14 +1,101 @@
-//! Tells the person what happens to the secrets that the checkout has sent.
+//! Stages the secrets that a checkout has sent, and tells the person what happens to them.
+//!
+//! New values go into a set of their own. The journal says which nodes get that set, and when it has
+//! become the current one.
+
+use std::{fs::File, io::Read};
 
 use driver_config::delivered::SecretValues;
+use driver_protocol::query;
 use reconciler_core::desired::{ClusterShape, GroupKind, SecretRef};
-use tui_session::visit::Visit;
+use tui_session::{context::Context, known_runs::KnownRun, visit::Visit};
+
+use super::home::Home;
+use crate::{
+    error::{Outcome, cannot},
+    journal::{read_json, write_json},
+};
+
+/// Keeps the id of a set from revealing its values.
+const SALT: &str = "salt.json";
+
+/// The values of the last deploy that succeeded.
+fn current(home: &Home) -> Outcome<SecretValues> {
+    let mut values = home.secrets();
+    if let Some(run) = KnownRun::read(home.state().dir())
+        && let Some(id) = &run.shape.origin().releases.values.current.secrets
+        && let Some(mut set) =
+            SecretValues::set_in(&home.project(), id).map_err(cannot("read the secrets"))?
+    {
+        set.retain(|secret| values.has(secret));
+        values.update(&set);
+    }
+    Ok(values)
+}
+
+/// Copies the current set to the file that a move and earlier versions read. The caller holds the lock
+/// of the home.
+pub(super) fn settle(home: &Home) -> Outcome {
+    let values = current(home)?;
+    if values.differing(&home.secrets()).next().is_none() {
+        return Ok(());
+    }
+    values.keep_in(&home.project()).map_err(cannot("keep the secrets"))
+}
+
+/// Gives the release of `visit` a set of secrets if any differ, and adds the notes about them.
+pub(super) fn stage(home: &Home, visit: &mut Visit) -> Outcome {
+    let mut values = current(home)?;
+    visit.notes.extend(notes(visit, &values));
+    let Some(release) = &mut visit.release else { return Ok(()) };
+    if visit.secrets.differing(&values).next().is_none() {
+        return Ok(());
+    }
+    values.update(&visit.secrets);
+    let mut origin = release.origin().clone();
+    origin.options.release.values.secrets = Some(values.id(&salt(home)?));
+    *release = release.with_origin(origin);
+    visit.staged = values.clone();
+    visit.staged.retain(|secret| visit.node_secrets.contains(secret) && values.has(secret));
+    Ok(())
+}
+
+fn salt(home: &Home) -> Outcome<[u8; 32]> {
+    let _lock = home.lock()?;
+    let path = home.dir.join(SALT);
+    if let Some(salt) = read_json(&path)? {
+        return Ok(salt);
+    }
+    let mut salt = [0; 32];
+    let filled = File::open("/dev/urandom").and_then(|mut random| random.read_exact(&mut salt));
+    filled.map_err(cannot("read random bytes"))?;
+    write_json(&path, &salt).map(|()| salt)
+}
+
+/// A driver of a release up to 0.1.2 knows no sets, so all its nodes get the new values.
+pub(super) async fn give_to_old_driver(home: &Home, visit: &Visit, context: &Context) -> Outcome {
+    if visit.staged.references().next().is_none() || !context.is_driven()? {
+        return Ok(());
+    }
+    if context
+        .query(query::Run)
+        .await?
+        .driver
+        .as_ref()
+        .is_none_or(|driver| driver.version != "0.1.0")
+    {
+        return Ok(());
+    }
+    let mut values = home.secrets();
+    values.update(&visit.staged);
+    values.keep_in(&home.project()).map_err(cannot("keep the secrets"))
+}
 
 /// The lines to show with the plan. `kept` are the values that the server has.
-pub(super) fn notes(visit: &Visit, kept: &SecretValues) -> Vec<String> {
+fn notes(visit: &Visit, kept: &SecretValues) -> Vec<String> {
     let sent = &visit.secrets;
     let mut notes = Vec::new();
-    let count = sent.references().count();
+    let count = sent.references().filter(|secret| sent.has(secret)).count();
     if count > 0 {
         notes.push(format!(
             "note: {count} secret(s) are read on this machine, and kept on the server in a file of \
@@ -18,11 +105,19 @@ pub(super) fn notes(visit: &Visit, kept: &SecretValues) -> Vec<String> {
 
     let (changed, new): (Vec<_>, Vec<_>) =
         sent.differing(kept).partition(|secret| kept.has(secret));
-    let unread = sent.references().filter(|secret| !sent.has(secret) && kept.has(secret)).collect();
+    let unread = sent.references().filter(|secret| !sent.has(secret) && kept.has(secret));
+    let unread: Vec<_> = unread
+        .map(|secret| format!("{secret} ({})", sent.problem_of(secret).unwrap_or_default()))
+        .collect();
+    if !unread.is_empty() {
+        notes.push(format!(
+            "warning: these secrets cannot be read here, so the server keeps its values: {}",
+            unread.join(", ")
+        ));
+    }
     for (heading, secrets) in [
         ("note: new secrets", &new),
         ("note: these secrets get other values, which nodes take at their next start", &changed),
-        ("warning: these secrets cannot be read here, so the server keeps its values", &unread),
     ] {
         if !secrets.is_empty() {
             let names: Vec<_> = secrets.iter().map(ToString::to_string).collect();

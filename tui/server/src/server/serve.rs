@@ -33,6 +33,7 @@ use tui_systemd::standing;
 
 use super::{
     access::Access,
+    builds,
     home::{Home, discard_dir},
     images,
     project::{self, COMMITTED, NAMED},
@@ -54,9 +55,7 @@ use crate::{
 /// How long a command may take to end once its checkout is gone.
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_PERIOD: Duration = Duration::from_millis(20);
-/// The builds that the driver has had. None of them counts as new again.
-const BUILDS: &str = "builds.json";
-const BUILDS_MAX: usize = 100;
+
 /// In a visit: the hosts that it needs the run's key for.
 const PINNED: &str = "hosts.json";
 /// In a visit: the journal of a move.
@@ -173,7 +172,7 @@ impl Server<'_> {
             Request::GetArgument(path) => self.send_argument(&path, call),
             Request::Pin { routes, replaces } => call.send(&self.pin(routes, replaces)?),
             Request::Check(targets) => self.check(&targets),
-            Request::Upgrade => self.upgrade(),
+            Request::AllowUpgrade => self.allow_upgrade(),
             Request::Prepare(visit) => self.prepare(visit),
             Request::Signal(number) => {
                 if let Some(signal) = Signal::from_named_raw(number) {
@@ -308,35 +307,28 @@ impl Server<'_> {
         self.runtime.block_on(Access::check(hosts, &self.dir))
     }
 
-    fn upgrade(&self) -> Outcome {
+    fn allow_upgrade(&mut self) -> Outcome {
         if self.home.delivered()?.is_none() || !Standing::of(&self.home.state())?.is_home() {
             return Ok(());
         }
-        let _lock = self.home.lock()?;
-        let is_new = !self.builds()?.contains(&self.hello.build);
-        self.runtime.block_on(standing::upgrade(&self.context()?, is_new))?;
-        self.note_build()
-    }
-
-    fn builds(&self) -> Outcome<Vec<String>> {
-        read_json(&self.home.dir.join(BUILDS)).map(Option::unwrap_or_default)
-    }
-
-    fn note_build(&self) -> Outcome {
-        let mut builds = self.builds()?;
-        if builds.contains(&self.hello.build) {
-            return Ok(());
+        let is_new = !builds::known(&self.home)?.contains(&self.hello.build);
+        let upgrades =
+            is_new && self.runtime.block_on(standing::is_upgrade_due(&self.context()?))?;
+        let Some(visit) = &mut self.visit else { return Ok(()) };
+        visit.build = Some(self.hello.build.clone());
+        visit.upgrades = upgrades;
+        if upgrades {
+            visit.notes.push(
+                "note: confirming this plan also upgrades the driver to this program".to_owned(),
+            );
         }
-        builds.insert(0, self.hello.build.clone());
-        builds.truncate(BUILDS_MAX);
-        write_json(&self.home.dir.join(BUILDS), &builds)
+        write_json(&self.dir.join(VISIT), visit)
     }
 
     fn prepare(&mut self, mut visit: Box<Visit>) -> Outcome {
         if visit.release.is_some() {
             project::check_env_files(&self.home, &visit)?;
-            let notes = secrets::notes(&visit, &self.home.secrets());
-            visit.notes.extend(notes);
+            secrets::stage(&self.home, &mut visit)?;
         }
         write_json(&self.dir.join(VISIT), &visit)?;
         self.visit = Some(visit);
@@ -355,6 +347,10 @@ impl Server<'_> {
         if self.home.delivered()?.is_none() {
             return Ok(());
         }
+        if is_committed {
+            let _lock = self.home.lock()?;
+            secrets::settle(&self.home)?;
+        }
         let is_down = journal::is_down(&state);
         if moved_path(&state).exists() || !(is_committed || is_down || self.was_down) {
             return Ok(());
@@ -367,7 +363,11 @@ impl Server<'_> {
         let _lock = self.home.lock()?;
         if !is_down {
             self.runtime.block_on(standing::keep(&self.context()?))?;
-            return if self.builds()?.is_empty() { self.note_build() } else { Ok(()) };
+            return if builds::known(&self.home)?.is_empty() {
+                builds::note(&self.home, &self.hello.build)
+            } else {
+                Ok(())
+            };
         }
         // Another command may be about to start the run again.
         let has_file = |dir: &PathBuf| dir.join(COMMITTED).exists();
@@ -376,7 +376,7 @@ impl Server<'_> {
             return Ok(());
         }
         self.runtime.block_on(standing::retire(&self.context()?))?;
-        journal::remove(&self.home.dir.join(BUILDS))
+        builds::forget(&self.home)
     }
 
     fn finish(&mut self) -> Outcome<Finished> {
@@ -414,9 +414,10 @@ impl Server<'_> {
 
     fn leave(&self, to: &Place, call: &mut Call) -> Outcome {
         let _lock = self.home.lock_for_move(&self.dir)?;
+        secrets::settle(&self.home)?;
         let backup = self.dir.join(BACKUP);
         let parcel = self.runtime.block_on(journal::leave(&self.context()?, to, &backup))?;
-        journal::remove(&self.home.dir.join(BUILDS))?;
+        builds::forget(&self.home)?;
         call.send(&parcel)?;
         call.send_file(&backup)
     }

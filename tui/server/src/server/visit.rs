@@ -25,8 +25,9 @@ use tui_session::{
 };
 
 use super::{
+    builds,
     home::{Home, is_locked},
-    project,
+    project, secrets,
 };
 use crate::{
     error::{MoveError, Outcome, ServerError, cannot},
@@ -105,6 +106,19 @@ pub(super) fn is_running(dir: &Path) -> bool {
     is_locked(&dir.join(PID))
 }
 
+/// Switches the driver to this program, if the visit may and a person has confirmed its plan.
+pub async fn upgrade_driver(context: &Context) -> Outcome {
+    let Some(Current { dir, .. }) = CURRENT.get() else { return Ok(()) };
+    let Some(build) = visit::current().and_then(|visit| visit.build.as_ref()) else {
+        return Ok(());
+    };
+    let home = Home::of_visit(dir);
+    let _lock = home.lock()?;
+    let is_new = !builds::known(&home)?.contains(build);
+    tui_systemd::standing::upgrade(context, is_new).await?;
+    builds::note(&home, build)
+}
+
 /// Call it once a plan for `edit` is confirmed. In a visit that applies the file, it installs that
 /// file and starts the unit, which waits for the plan as long as the result lives.
 pub async fn before_change(context: &Context, edit: &Edit) -> Outcome<Option<File>> {
@@ -122,5 +136,6 @@ pub async fn before_change(context: &Context, edit: &Edit) -> Outcome<Option<Fil
     make_dir(context.paths.dir()).map_err(|error| Failure::new(Exit::Journal, chain(&error)))?;
     let announced = announce_plan(&context.paths).map_err(cannot("lock the state directory"))?;
     tui_systemd::standing::start_unit(context).await?;
+    secrets::give_to_old_driver(&Home::of_visit(dir), visit, context).await?;
     Ok(Some(announced))
 }

@@ -4,6 +4,7 @@
 use checkpoint::etcd::Denials;
 use driver_protocol::{
     BundleView, Drivers, MaintenanceView, Member, RestartBudgetView, TraceExportView,
+    history::Preparation,
     status::{Features, ScheduleView},
 };
 use reconciler_core::{image::ImageLease, leadership::Obstacle, supply::ImageVerdict};
@@ -33,7 +34,33 @@ impl Entry {
 pub fn lines(features: &Features) -> impl Iterator<Item = String> + use<> {
     let mut lines: Vec<_> = features.schedules.iter().flat_map(schedule).collect();
     lines.extend(super::job_text::lines(&features.jobs));
+    lines.extend(release_lines(features));
     lines.into_iter().chain(entries(features).flat_map(|entry| entry.lines))
+}
+
+fn release_lines(features: &Features) -> Vec<String> {
+    let mut lines = Vec::from_iter(features.deploying.as_ref().map(ToString::to_string));
+    if let Some(release) = &features.abandoned_release {
+        let end = match &release.preparation {
+            Some(Preparation::Failed { error }) => {
+                format!("failed before any node was changed: {error}")
+            }
+            Some(Preparation::Running | Preparation::Cancelled) | None => {
+                "was cancelled before any node was changed".to_owned()
+            }
+        };
+        lines.push(format!("release {} {end}", release.number));
+    }
+    for host in &features.outdated_gateways {
+        lines.push(format!("gateway on {host}: still serves, but cannot be updated"));
+    }
+    if let Some(bytes) = features.left_behind_bytes {
+        let size = executor_plugin::byte_size(bytes);
+        lines.push(format!(
+            "old releases: nodes left {size} of files in them; `down --volumes` deletes those"
+        ));
+    }
+    lines
 }
 
 /// The entries of the console's row. Jobs and schedules are shown with their groups instead.

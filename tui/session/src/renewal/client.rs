@@ -16,7 +16,6 @@ use crate::{
         exit::{Exit, Failure},
         print,
     },
-    saved::{Saved, search_path},
 };
 
 /// Well above the time that a graceful shutdown takes.
@@ -44,13 +43,6 @@ pub async fn warn_if_kept(context: &Context) -> Result<(), Failure> {
         ));
     }
     Ok(())
-}
-
-/// True if no driver runs, and the last one had another `PATH` than a new one would get.
-pub fn has_new_path(context: &Context) -> bool {
-    context.config.is_being_applied()
-        && !context.is_driven().unwrap_or(true)
-        && Saved::read(context.paths.dir()).is_some_and(|last| last.search_path != search_path())
 }
 
 impl Renewal {
@@ -107,6 +99,9 @@ fn inheritance(context: &Context) -> Option<Inheritance> {
         startup: context.startup()?,
         variables: Variables::of(context.config.resolved.as_ref()?),
         secrets: crate::visit::current().map(|it| it.secrets.clone()).unwrap_or_default(),
+        node_secrets: crate::visit::current()
+            .map(|visit| visit.node_secrets.clone())
+            .unwrap_or_default(),
         has_new_access: crate::visit::current().is_some_and(|it| it.has_new_access),
     })
 }

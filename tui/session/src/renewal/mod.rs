@@ -12,4 +12,5 @@ pub mod server;
 mod variables;
 mod wire;
 
+pub(crate) use variables::inherited_secrets;
 pub use wire::Differences;

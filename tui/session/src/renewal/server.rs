@@ -110,7 +110,11 @@ impl<'a> Renewals<'a> {
             new.has_new_access || own.is_none_or(|own| !self.serves(own, &new.startup));
         let mut variables = new.variables.differing();
         if let Some(own) = &self.context.secret_values {
-            variables.extend(new.secrets.differing(own).map(ToString::to_string));
+            // A release brings its own values of the secrets that the driver knows.
+            let differing = new.secrets.differing(own);
+            let needed =
+                differing.filter(|secret| !new.node_secrets.contains(secret) || !own.has(secret));
+            variables.extend(needed.map(ToString::to_string));
         }
         (Differences { variables, has_moved, has_new_settings }, new)
     }
@@ -125,7 +129,8 @@ impl<'a> Renewals<'a> {
 
     /// Saves the settings for the restart, unless the driver could not open its journal again.
     fn prepare(&self, new: Inheritance, fence: Fence, handle: &Handle) -> Result<Restart, Refusal> {
-        let (dir, Inheritance { file, startup, variables, .. }) = (self.context.paths.dir(), new);
+        let (dir, Inheritance { file, startup, mut variables, .. }) =
+            (self.context.paths.dir(), new);
         let refused =
             |why: String| refuse(RefusalKind::Journal, format!("cannot renew the driver ({why})"));
         if startup.uuid != self.context.loaded.shape.uuid {
@@ -137,6 +142,7 @@ impl<'a> Renewals<'a> {
             return Err(refused(outage.found.clone()));
         }
         let search_path = variables.set.get("PATH").cloned().or_else(crate::saved::search_path);
+        variables.keep_proven(&handle.reach().secrets);
         let restart = Restart::new(self.context, file, Stage::AwaitsPlan(fence), variables);
         let saved = restart.save_for_unit(&self.file, search_path.clone());
         saved

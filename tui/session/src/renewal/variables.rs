@@ -6,12 +6,22 @@ use std::{
 };
 
 use driver_config::{Inputs, Resolved};
+use executor_plugin::secret::Secrets;
 use reconciler_core::{
     desired::{SecretRef, Webhook},
     redact::MARK,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+
+/// Passes the values that old nodes were started with to the renewed driver.
+const PROVEN: &str = "LEVELHEAD_PROVEN_SECRETS";
+
+/// The values of variables that a deploy had proven before this driver was renewed.
+pub(crate) fn inherited_secrets() -> BTreeMap<SecretRef, String> {
+    let text = super::restart::Handover::inherited().and_then(|_| env::var(PROVEN).ok());
+    text.and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
+}
 
 /// The variables of a command that its driver should have. It holds secrets, so it has no `Debug`.
 #[derive(Default, Serialize, Deserialize)]
@@ -45,6 +55,17 @@ impl Variables {
             found.add_option(key, value);
         }
         found
+    }
+
+    /// Adds the proven values that came from the environment. Those of files stay out of it.
+    pub(super) fn keep_proven(&mut self, secrets: &Secrets) {
+        let mut proven = secrets.proven();
+        proven.retain(|reference, _| {
+            let mut own = Self::default();
+            own.add_secret(reference);
+            !own.set.is_empty()
+        });
+        self.set.insert(PROVEN.to_owned(), serde_json::to_string(&proven).unwrap_or_default());
     }
 
     fn add(&mut self, name: &str) {

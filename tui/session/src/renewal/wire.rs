@@ -2,6 +2,7 @@
 //! line of JSON.
 
 use std::{
+    collections::BTreeSet,
     fs::File,
     io,
     os::fd::AsRawFd as _,
@@ -11,12 +12,13 @@ use std::{
 use driver_config::{Startup, delivered::SecretValues};
 use driver_protocol::Refusal;
 use executor_plugin::json_lines;
-pub(super) use executor_plugin::json_lines::send;
-use reconciler_core::id::Fence;
+use reconciler_core::{desired::SecretRef, id::Fence};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::{io::BufReader, net::UnixStream};
 
 use super::variables::Variables;
+
+pub(super) use executor_plugin::json_lines::send;
 
 pub(super) const SOCKET: &str = "renew.sock";
 /// Well above the size of a config file and an environment together.
@@ -32,6 +34,8 @@ pub(super) struct Inheritance {
     /// The secrets that the command has brought to the server of `[driver] host`.
     #[serde(default)]
     pub(super) secrets: SecretValues,
+    #[serde(default)]
+    pub(super) node_secrets: BTreeSet<SecretRef>,
     /// True if it has also brought new keys for hosts.
     #[serde(default)]
     pub(super) has_new_access: bool,

@@ -123,11 +123,4 @@ pub(super) fn describe(manifest: Option<&Manifest>) -> String {
 }
 
 /// A number of bytes in short form, such as `1.5 MiB`.
-pub fn size(bytes: u64) -> String {
-    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
-    let Some((shift, unit)) = units.into_iter().find(|(shift, _)| bytes >> shift > 0) else {
-        return format!("{bytes} B");
-    };
-    let tenths = (u128::from(bytes) * 10) >> shift;
-    format!("{}.{} {unit}", tenths / 10, tenths % 10)
-}
+pub use executor_plugin::byte_size as size;

@@ -173,6 +173,12 @@ impl Keys {
     fn code(&mut self, spec: &NodeSpec) {
         if let Some(source) = spec.source() {
             self.set("boot.source", text(&source.dir));
+            self.set("boot.setup_env", list(&source.setup_env));
+            if let Some(install) = &source.install {
+                self.set("boot.install.command", list(&install.command));
+                self.set("boot.install.inputs", list(&install.inputs));
+                self.set("boot.install.creates", list(&install.creates));
+            }
             self.set(SNAPSHOT, source.snapshot.map(|id| Value::Literal(format!("{id:.12}"))));
             self.set("boot.setup", (!source.setup.is_empty()).then_some(Value::List(source.setup)));
         }

@@ -2,7 +2,7 @@
 
 use alloc::{boxed::Box, collections::BTreeMap, sync::Arc, vec::Vec};
 
-use super::{reappeared, serving_count};
+use super::{reappeared, serving_count, traffic::Traffic};
 use crate::{
     desired::{ClusterShape, RunNodeGroupSpec},
     effect::{ActionKind, HookRun, NodeManagerCommand},
@@ -88,6 +88,8 @@ pub(crate) struct GroupContext<'a> {
     pub(crate) gpus: &'a Placer<'a>,
     /// The decisions for nodes that must leave their location, by slot index.
     pub(crate) moves: BTreeMap<u32, Decision>,
+    /// The nodes that must go on serving, if any.
+    pub(crate) traffic: Option<Box<Traffic>>,
 }
 
 impl<'a> GroupContext<'a> {
@@ -105,7 +107,9 @@ impl<'a> GroupContext<'a> {
 
     fn without_placement(placer: &'a Placer<'a>, group: &GroupId, now: Timestamp) -> Self {
         let (observed, desired) = (placer.observed, placer.shape);
-        let (state, spec) = (observed.group(group), desired.group(group));
+        let state = observed.group(group);
+        // The nodes of a renamed group are repaired as before, until its successor takes over.
+        let spec = desired.group(group).or_else(|| Some(&desired.retiring(group)?.group));
         let owning = state.map_or(0, |g| g.owning());
         let seconds = state.map_or(0, |g| g.owning_seconds());
         let freeze = spec.and_then(|spec| observed.freeze(group, spec.revision));
@@ -151,6 +155,7 @@ impl<'a> GroupContext<'a> {
             placer: None,
             gpus: placer,
             moves: BTreeMap::new(),
+            traffic: Traffic::of(observed, desired, group),
         };
         let updating = state.zip(spec).filter(|(state, spec)| state.outdated(spec.revision).0 > 0);
         if let Some((state, spec)) = updating.filter(|_| !context.is_scheduled) {

@@ -14,5 +14,6 @@ pub(crate) mod run_state;
 mod scheduled;
 pub(crate) mod serving_count;
 pub(crate) mod together;
+pub(crate) mod traffic;
 pub(crate) mod unreachable;
 pub(crate) mod withheld;

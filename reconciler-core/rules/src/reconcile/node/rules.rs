@@ -24,6 +24,7 @@ use crate::{
     observed::{AttemptSide, DeleteReason, NodeRecord, NodeStage},
     reconcile::{explain::reason::Rule, rollout::replace},
     redact::Redacted,
+    release::stand_in,
     time::Timestamp,
 };
 
@@ -95,6 +96,8 @@ fn decide_scheduled(
     if let Some(held) = record.and_then(forbidden) {
         return held;
     }
+    let earlier = stand_in(group.observed, group.shape, &group.name).map(Arc::new);
+    let wanted = earlier.as_ref().unwrap_or(wanted);
     match (scheduled::need(index, record, wanted, group), record) {
         (Need::Decided(decision), _) => decision,
         (Need::Rules(_), None) => Decision::Steady,

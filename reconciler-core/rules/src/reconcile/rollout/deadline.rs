@@ -8,7 +8,10 @@ use crate::{
     desired::{GroupKind, RunNodeGroupSpec},
     fold::RolloutChange,
     observed::{AttemptSide, GroupState, NodeRecord},
-    reconcile::{dependencies::DependencyStatus, node::decision::GroupContext},
+    reconcile::{
+        dependencies::DependencyStatus,
+        node::{decision::GroupContext, traffic::Traffic},
+    },
     time::Timestamp,
 };
 
@@ -39,6 +42,7 @@ pub(crate) fn decide(
             || group.dependency_status != DependencyStatus::Open
             || group.lacks_resources()
             || state.cut_off() > 0
+            || group.traffic.as_deref().is_some_and(Traffic::lacks_gateway)
             || is_blocked_by_orphan(group, state, wanted);
         // A job may take any amount of time.
         wanted.policy.kind == GroupKind::Job || (hindered && !is_tried(state, wanted, now))

@@ -42,7 +42,7 @@ pub(crate) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<Rollout
         if outdated == 0 && (known.is_none() || state.seconds() == 0) {
             return end;
         }
-        let before = known.map(|known| served_before(known, state));
+        let before = known.map(|known| served_before(known, state, group));
         let reverts = before.iter().flatten().any(|prior| prior.revision == target);
         // A superseded update never finished, so the rollback target stays the same.
         let prior = before.unwrap_or_else(|| state.serving_beside(target));
@@ -71,11 +71,16 @@ pub(crate) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<Rollout
 }
 
 /// The revision that served before `known`. For a rollback, that is its own target.
-fn served_before(known: &Rollout, state: &GroupState) -> Option<Prior> {
+fn served_before(known: &Rollout, state: &GroupState, group: &GroupContext<'_>) -> Option<Prior> {
     if !known.reverts {
         return known.prior.clone();
     }
-    state.records().find(|record| record.revision == known.target).map(|record| Prior::of(record))
+    if let Some(record) = state.records().find(|record| record.revision == known.target) {
+        return Some(Prior::of(record));
+    }
+    // A fix may supersede the rollback before that has restored any node.
+    let kept = group.shape.origin().releases.kept_of(&group.name, known.target)?.clone();
+    Some(Prior { revision: kept.revision, spec: kept.spec, probes: kept.probes, hooks: kept.hooks })
 }
 
 /// A rollback target for an update that has none, if another revision now has a ready node. The

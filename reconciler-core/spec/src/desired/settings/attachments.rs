@@ -20,7 +20,8 @@ use crate::{
 pub struct VolumeMount {
     /// The volume.
     pub name: ResourceName,
-    /// The path in a container. A process has none, and finds the volume with `{volume:NAME}`.
+    /// The path in a container, or that of a link in the release of a process. Any process also
+    /// finds the volume with `{volume:NAME}`.
     pub path: Option<String>,
     /// True if the node does not write to it.
     pub read_only: bool,

@@ -27,9 +27,14 @@ const SOURCE: &str = "source";
 const SNAPSHOT: &str = "snapshot";
 const SETUP: &str = "setup";
 const BUILT: &str = "built";
+const SETUP_ENV: &str = "setup_env";
+const INSTALL: &str = "install";
+const INSTALL_COMMAND: &str = "install.command";
+const INSTALL_INPUTS: &str = "install.inputs";
+const INSTALL_CREATES: &str = "install.creates";
 
 /// The folder that a node runs from.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Source {
     /// The value of `boot.source`.
     pub dir: String,
@@ -37,6 +42,17 @@ pub struct Source {
     pub snapshot: Option<String>,
     /// The value of `boot.setup`, or empty.
     pub setup: Vec<String>,
+    pub install: Option<Install>,
+    /// The variables and secrets of the group that the install and the setup get.
+    pub setup_env: Vec<String>,
+}
+
+/// The value of `boot.install`. Its paths are relative to the source.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Install {
+    pub command: Vec<String>,
+    pub inputs: Vec<String>,
+    pub creates: Vec<String>,
 }
 
 #[doc(hidden)]
@@ -45,17 +61,56 @@ impl NodeSpec {
         Some(Source {
             dir: self.setting(SOURCE)?.to_owned(),
             snapshot: self.setting(SNAPSHOT).map(str::to_owned),
-            setup: self.settings_in(SETUP).map(|(_, word)| word.to_owned()).collect(),
+            setup: self.list_in(SETUP),
+            install: self.settings_in(INSTALL).next().map(|_| Install {
+                command: self.list_in(INSTALL_COMMAND),
+                inputs: self.list_in(INSTALL_INPUTS),
+                creates: self.list_in(INSTALL_CREATES),
+            }),
+            setup_env: self.list_in(SETUP_ENV),
         })
     }
 
     #[must_use]
-    pub fn with_source(mut self, Source { dir, snapshot, setup }: Source) -> Self {
-        self.set_setting(SOURCE, Some(dir));
-        self.set_setting(SNAPSHOT, snapshot);
-        let numbered = setup.into_iter().enumerate().map(|(n, word)| (format!("{n:05}"), word));
-        self.set_settings_in(SETUP, numbered);
+    pub fn with_source(mut self, source: Source) -> Self {
+        self.set_setting(SOURCE, Some(source.dir));
+        self.set_setting(SNAPSHOT, source.snapshot);
+        self.set_list_in(SETUP, source.setup);
+        self.set_list_in(SETUP_ENV, source.setup_env);
+        self.set_settings_in(INSTALL, []);
+        if let Some(install) = source.install {
+            self.set_list_in(INSTALL_COMMAND, install.command);
+            self.set_list_in(INSTALL_INPUTS, install.inputs);
+            self.set_list_in(INSTALL_CREATES, install.creates);
+        }
         self
+    }
+
+    /// Everything besides the snapshot that decides the content of a release's directory. Groups with
+    /// the same share one.
+    pub fn setup_identity(&self) -> Vec<String> {
+        let Some(source) = self.source() else { return Vec::new() };
+        let mut words = source.setup;
+        words.extend(self.settings_in(INSTALL).map(|(key, value)| format!("{key}={value}")));
+        // A directory of an earlier version has neither key, and keeps its name.
+        let path = (source.install.is_some() || !source.setup_env.is_empty()).then_some("PATH");
+        for name in source.setup_env.iter().map(String::as_str).chain(path) {
+            words.extend(self.boot.env.get(name).map(|value| format!("{name}={value}")));
+            words.extend(self.boot.secret_env.get(name).map(|source| format!("{name}<{source}")));
+        }
+        for mount in self.volume_mounts() {
+            words.extend(mount.path.map(|path| format!("{}:{path}", mount.name)));
+        }
+        words
+    }
+
+    fn list_in(&self, table: &str) -> Vec<String> {
+        self.settings_in(table).map(|(_, item)| item.to_owned()).collect()
+    }
+
+    fn set_list_in(&mut self, table: &str, items: Vec<String>) {
+        let numbered = items.into_iter().enumerate().map(|(n, item)| (format!("{n:05}"), item));
+        self.set_settings_in(table, numbered);
     }
 
     /// True if the image comes from `shape.build`.
@@ -77,7 +132,8 @@ impl NodeSpec {
 
     /// True if `key` of a [stored setting](Self::stored_settings) is read through this module.
     pub fn is_code_setting(key: &str) -> bool {
-        [SOURCE, SNAPSHOT, SETUP, BUILT].contains(&key.split('.').next().unwrap_or(key))
+        [SOURCE, SNAPSHOT, SETUP, SETUP_ENV, INSTALL, BUILT]
+            .contains(&key.split('.').next().unwrap_or(key))
     }
 
     /// True until the source has a snapshot, or the image is built.
@@ -203,7 +259,7 @@ impl ClusterShape {
     /// True if `group` has another command or setup for its shipped code than in this shape. Those
     /// are usually edited together with the code.
     fn calls_other_code(&self, group: &RunNodeGroupSpec) -> bool {
-        let setup = |spec: &NodeSpec| spec.source().map(|source| source.setup);
+        let setup = |spec: &NodeSpec| spec.source().map(|source| (source.install, source.setup));
         let (new, old) = (&group.spec, self.group(&group.group).map(|old| &old.spec));
         (new.source().is_some() || new.is_built())
             && old

@@ -24,3 +24,4 @@ pub(crate) mod shape;
 pub(crate) mod signal;
 mod stored;
 pub(crate) mod supply;
+pub mod values;

@@ -6,8 +6,9 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::values::{Values, ValuesInUse};
 use crate::{
-    desired::{ClusterShape, Hooks, NodeSpec, Probes, compact_serde::is_default},
+    desired::{ClusterShape, Hooks, NodeSpec, Probes, RunNodeGroupSpec, compact_serde::is_default},
     id::{GroupId, RevisionDigest},
     redact::Redacted,
     time::Timestamp,
@@ -20,7 +21,7 @@ pub const KEPT: usize = 5;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Releases {
-    /// Oldest first.
+    /// In the order in which they took effect. A rollback can overtake a release that is preparing.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub list: Vec<Arc<Release>>,
     /// The revisions that the last releases replaced.
@@ -32,6 +33,17 @@ pub struct Releases {
     /// For each built image, the id of the folder that it was last built from.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub contexts: BTreeMap<String, String>,
+    /// The confirmed release whose machines are being prepared. No group has its revisions yet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub preparing: Option<Arc<Release>>,
+    /// The last releases that ended during their preparation.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub abandoned: Vec<Arc<Abandoned>>,
+    /// The removed groups whose nodes still serve.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub retiring: BTreeMap<GroupId, Retiring>,
+    #[serde(skip_serializing_if = "is_default")]
+    pub values: ValuesInUse,
 }
 
 impl Releases {
@@ -40,7 +52,43 @@ impl Releases {
         kept: Vec::new(),
         undone: BTreeMap::new(),
         contexts: BTreeMap::new(),
+        preparing: None,
+        abandoned: Vec::new(),
+        retiring: BTreeMap::new(),
+        values: ValuesInUse::NONE,
     };
+
+    /// The highest number so far, or zero.
+    pub fn last_number(&self) -> u64 {
+        let abandoned = self.abandoned.iter().map(|abandoned| &abandoned.release);
+        let all = self.list.iter().chain(&self.preparing).chain(abandoned);
+        all.map(|release| release.number).max().unwrap_or(0)
+    }
+
+    /// Splits the list behind release `number`. If that is not listed, all releases are earlier.
+    pub fn split_after(&self, number: u64) -> (&[Arc<Release>], &[Arc<Release>]) {
+        let later = self.list.iter().rev().position(|release| release.number == number);
+        self.list.split_at(self.list.len().saturating_sub(later.unwrap_or(0)))
+    }
+
+    /// The last release that changed `group`, with that change.
+    pub fn last_of(&self, group: &GroupId) -> Option<(&Release, &Step)> {
+        self.list.iter().rev().find_map(|release| Some((&**release, release.groups.get(group)?)))
+    }
+
+    /// The last revision of `group` that was rolled out whole, apart from its present one.
+    pub fn last_whole(&self, group: &GroupId) -> Option<RevisionDigest> {
+        let mut earliest = None;
+        for release in self.list.iter().rev() {
+            let Some(step) = release.groups.get(group) else { continue };
+            let was_restored = release.kind != Kind::Deploy && step.end.is_some();
+            if step.end == Some(End::Replaced) || was_restored {
+                return Some(step.to);
+            }
+            earliest = Some(step.from?);
+        }
+        earliest
+    }
 
     pub fn kept_of(&self, group: &GroupId, revision: RevisionDigest) -> Option<&Kept> {
         self.kept.iter().map(Arc::as_ref).find(|it| it.group == *group && it.revision == revision)
@@ -52,17 +100,17 @@ impl Releases {
         last.groups.get(group)?.from.filter(|_| last.kind == Kind::Rollback)
     }
 
-    /// True if a person rolled `group` back, and neither it nor `job` has had a release since.
+    /// True if `group` was rolled back, and neither it nor `job` has had a release since.
     #[doc(hidden)]
     pub fn went_back_without(&self, group: &GroupId, job: &GroupId) -> bool {
         let mut latest = self.list.iter().rev();
         let last = latest.find(|it| it.groups.contains_key(group) || it.groups.contains_key(job));
-        last.is_some_and(|it| it.kind == Kind::Rollback && !it.groups.contains_key(job))
+        last.is_some_and(|it| it.kind != Kind::Deploy && !it.groups.contains_key(job))
     }
 
     /// The number of the last deploy up to release `until` that gave `group` this revision.
     pub fn number_of(&self, group: &GroupId, revision: RevisionDigest, until: u64) -> Option<u64> {
-        let earlier = self.list.iter().rev().filter(|release| release.number <= until);
+        let earlier = self.split_after(until).0.iter().rev();
         let mut deploys = earlier.filter(|release| release.kind == Kind::Deploy);
         let found = deploys.find(|it| it.groups.get(group).is_some_and(|step| step.to == revision));
         found.map(|release| release.number)
@@ -71,6 +119,33 @@ impl Releases {
 
 #[doc(hidden)]
 impl ClusterShape {
+    /// The specs whose code and secrets the run may still need.
+    pub fn needed_specs(&self) -> impl Iterator<Item = &Arc<NodeSpec>> {
+        let releases = &self.origin().releases;
+        let retiring = releases.retiring.values().map(|retiring| &retiring.group);
+        let groups = self.groups().chain(retiring).map(|group| &group.spec);
+        groups.chain(releases.kept.iter().map(|kept| &kept.spec))
+    }
+
+    /// The removed `group`, while its nodes wait for their successor.
+    pub fn retiring(&self, group: &GroupId) -> Option<&Retiring> {
+        let retiring = self.origin().releases.retiring.get(group)?;
+        let is_awaited = self.group(&retiring.successor)?.count_on() > 0;
+        (is_awaited && self.group(group).is_none()).then_some(retiring)
+    }
+
+    /// `group`, and the removed groups whose nodes still get its traffic.
+    pub fn groups_behind(&self, group: &GroupId) -> Vec<GroupId> {
+        let retiring = self.origin().releases.retiring.iter();
+        let former = retiring.filter(|(_, old)| old.has_traffic && old.successor == *group);
+        former.map(|(name, _)| name).chain([group]).cloned().collect()
+    }
+
+    /// True until a first plan has taken effect. A release may have been prepared already.
+    pub fn is_blank(&self) -> bool {
+        self.generation.get() == 0
+    }
+
     /// The kept revisions that a rollback can return to. It does not move a group to another
     /// provider, and does not start a run that is down.
     pub fn restorable(&self) -> impl Iterator<Item = &Kept> {
@@ -106,6 +181,60 @@ pub struct Release {
     #[serde(default, skip_serializing_if = "is_default")]
     pub message: Option<Redacted>,
     pub groups: BTreeMap<GroupId, Step>,
+    /// The time of `commit`, in seconds since 1970.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub committed_at: Option<u64>,
+    /// Stored once, when it is final.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub result: Option<Outcome>,
+}
+
+/// From the least to the most remarkable. Released clients know only these values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Outcome {
+    Deployed,
+    /// Another release began before it was rolled out.
+    Superseded,
+    RolledBack,
+    InProgress,
+    Paused,
+    Held,
+    Failed,
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Self::Deployed => "deployed",
+            Self::Superseded => "superseded",
+            Self::RolledBack => "rolled back",
+            Self::InProgress => "in progress",
+            Self::Paused => "paused",
+            Self::Held => "held",
+            Self::Failed => "failed",
+        })
+    }
+}
+
+/// A release that changed no group.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Abandoned {
+    pub release: Arc<Release>,
+    /// `None` if it was cancelled.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub failure: Option<Redacted>,
+}
+
+/// A group that a release has replaced by one with another name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Retiring {
+    pub group: Arc<RunNodeGroupSpec>,
+    pub successor: GroupId,
+    /// True if the successor has taken over one of its services.
+    pub has_traffic: bool,
+    /// True if it stays until the successor is ready. Otherwise it makes room after the migration.
+    pub overlaps: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -178,9 +307,23 @@ pub struct ReleaseNote {
     pub files: BTreeMap<GroupId, FileCounts>,
     /// Entries for [`Releases::contexts`].
     pub contexts: BTreeMap<String, String>,
+    pub committed_at: Option<u64>,
+    /// The short hashes of `commit` and of its latest ancestors.
+    pub ancestors: Vec<String>,
+    /// The last release that the person can have known of. A later one with a newer commit stays.
+    pub known_release: Option<u64>,
+    pub values: Values,
 }
 
 impl ReleaseNote {
-    pub(crate) const NONE: Self =
-        Self { message: None, commit: None, files: BTreeMap::new(), contexts: BTreeMap::new() };
+    pub(crate) const NONE: Self = Self {
+        message: None,
+        commit: None,
+        files: BTreeMap::new(),
+        contexts: BTreeMap::new(),
+        committed_at: None,
+        ancestors: Vec::new(),
+        known_release: None,
+        values: Values::NONE,
+    };
 }

@@ -67,6 +67,10 @@ pub struct RunSettings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub ingress: Option<Ingress>,
+    /// True if all groups of a release go back when one of them fails.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub atomic: bool,
 }
 
 /// Limits on concurrent effects for providers that do not draw from the run's shared pool.
@@ -85,6 +89,7 @@ impl RunSettings {
     pub fn keys(&self) -> Vec<(String, String)> {
         let Self {
             rented: _,
+            atomic,
             supply,
             restart_budget,
             retention,
@@ -115,6 +120,7 @@ impl RunSettings {
         keys.extend(restart_budget.iter().flat_map(RestartBudget::keys));
         keys.extend(retention.keys().into_iter().map(|(key, it)| (format!("retention.{key}"), it)));
         keys.extend(supply.keys());
+        keys.extend(atomic.then(|| ("deploy.atomic".to_string(), "true".to_string())));
         keys.extend(notify.iter().flat_map(Notify::keys));
         keys.extend(ingress.iter().flat_map(Ingress::keys));
         keys.extend(maintenance.iter().flat_map(Maintenance::keys));
@@ -134,6 +140,7 @@ const DEFAULT: &RunSettings = &RunSettings {
     maintenance: None,
     notify: None,
     ingress: None,
+    atomic: false,
     restart_budget: None,
     retention: Retention::DEFAULT,
     replace_after: BTreeMap::new(),

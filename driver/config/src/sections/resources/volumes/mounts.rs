@@ -9,8 +9,8 @@ use crate::{
         diagnostic::{Diagnostic, Report},
         suggest::nearest,
     },
-    parse::reader::{At, Section, text, wrong_type},
-    sections::{keys, parsed_group::ParsedGroup},
+    parse::reader::{At, Section, text},
+    sections::{boot::source::below_source, keys, parsed_group::ParsedGroup},
 };
 
 /// The maximum number of volumes per node. Each is checked before every start.
@@ -36,7 +36,7 @@ pub(super) fn read(
     let mut mounts: Vec<At<VolumeMount>> = Vec::new();
     for item in items(&group.table(&["boot"]), out) {
         let Some(written) = written(item, out) else { continue };
-        match mount(&written, group.group.spec.shape.image.is_some(), declared) {
+        match mount(&written, group, declared) {
             Ok(value) => {
                 let mount = At { value, span: item.span() };
                 if let Some(clash) = mounts.iter().find_map(|earlier| clash(earlier, &mount)) {
@@ -76,7 +76,7 @@ fn written<'d>(item: &'d Spanned<DeValue<'d>>, out: &mut Report) -> Option<Writt
         let table = Section::open(item, &keys::VOLUME_MOUNT, out);
         table.require("name", "add the name of a [volume.NAME], such as `name = \"data\"`", out);
         let path = table.text("path", out).map(|path| path.value);
-        let read_only = flag(&table, "read_only", out);
+        let read_only = table.flag("read_only", out);
         return Some(Written { name: table.text("name", out)?.value, path, read_only });
     }
     let whole = text(item, "a string such as \"data:/data\", or a table", out)?.value;
@@ -93,23 +93,15 @@ fn written<'d>(item: &'d Spanned<DeValue<'d>>, out: &mut Report) -> Option<Writt
     Some(Written { name, path, read_only })
 }
 
-/// Reads a boolean that is false by default.
-pub(super) fn flag(table: &Section<'_>, key: &str, out: &mut Report) -> bool {
-    let Some(value) = table.raw(key) else { return false };
-    let of_variable = || value.get_ref().as_str()?.parse().ok();
-    value.get_ref().as_bool().or_else(of_variable).unwrap_or_else(|| {
-        out.push(wrong_type(value, "`true` or `false`"));
-        false
-    })
-}
-
 /// Returns the mount, or an error message and a hint.
 fn mount(
     written: &Written<'_>,
-    in_container: bool,
+    group: &ParsedGroup<'_>,
     declared: &[&str],
 ) -> Result<VolumeMount, (String, String)> {
     let name = written.name;
+    let in_container = group.group.spec.shape.image.is_some();
+    let has_source = group.table(&["boot"]).raw("source").is_some();
     if name.starts_with(['.', '/', '~']) {
         let hint = if in_container {
             "move this entry to `boot.mounts`"
@@ -130,6 +122,9 @@ fn mount(
     let path = match written.path {
         None => in_container.then(|| format!("{DEFAULT_DIR}/{name}")),
         Some(path) if in_container => Some(container_path(path)?),
+        Some(path) if has_source && below_source(path).is_some_and(|path| path != ".") => {
+            below_source(path)
+        }
         Some(path) => {
             let mode = if written.read_only { ":ro" } else { "" };
             return Err((

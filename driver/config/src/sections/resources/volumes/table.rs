@@ -64,6 +64,19 @@ pub(in crate::sections::resources) fn read<'d>(
         all.push((name, spec));
     }
     for (group, mounts) in groups.iter_mut().zip(mounted).filter(|(_, it)| !it.is_empty()) {
+        for mount in mounts
+            .iter()
+            .filter(|mount| mount.value.path.as_ref().is_some_and(|path| !path.starts_with('/')))
+        {
+            if all.iter().any(|(name, spec)| {
+                *name == mount.value.name && spec.access == VolumeAccess::PerSlot
+            }) {
+                let message = "nodes share the directory of a release, so it cannot link to a per-slot volume";
+                let hint =
+                    "remove the path and use `{volume:NAME}`, or change the volume's `access`";
+                out.push(Diagnostic::new(mount.span.clone(), message).hint(hint));
+            }
+        }
         let mounts: Vec<_> = mounts.into_iter().map(|mount| mount.value).collect();
         group.edit_spec(|spec| spec.with_volume_mounts(&mounts));
     }
@@ -121,7 +134,7 @@ fn spec(
     spec.access = choice(table, "access", VolumeAccess::ALL, VolumeAccess::as_str, out);
     spec.reclaim = choice(table, "reclaim", Reclaim::ALL, Reclaim::as_str, out);
     spec.min_free_mib = min_free(table, out);
-    spec.external = mounts::flag(table, "external", out);
+    spec.external = table.flag("external", out);
     spec.name = table.text("name", out).map(|name| name.value.to_owned());
     let mut refuse = |key: &str, message: &str, hint: &str| {
         let span = table.raw(key).map_or_else(|| table.span.clone(), toml::Spanned::span);

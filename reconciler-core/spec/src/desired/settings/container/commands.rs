@@ -22,7 +22,10 @@ impl NodeSpec {
     pub fn commands(&self) -> Vec<Vec<String>> {
         let mut all = Vec::from([self.boot.command.clone()]);
         all.extend(self.boot.verify.iter().map(|verify| verify.argv.clone()));
-        all.extend(self.source().map(|source| source.setup));
+        if let Some(source) = self.source() {
+            all.push(source.setup);
+            all.extend(source.install.map(|install| install.command));
+        }
         all.extend(JOINED.iter().filter_map(|key| self.setting(key)).map(words::split));
         all.extend(self.setting(POD).map(strings_of));
         all
@@ -34,6 +37,9 @@ impl NodeSpec {
         let mut shown = self.clone();
         if let Some(mut source) = self.source() {
             source.setup = redacted(&source.setup);
+            if let Some(install) = &mut source.install {
+                install.command = redacted(&install.command);
+            }
             shown = shown.with_source(source);
         }
         for key in JOINED {

@@ -1,0 +1,126 @@
+//! Tracks which env file each variable comes from.
+//!
+//! A file can describe several runs, such as production and staging. The env files that it names belong
+//! to the first. Those of an overlay or of `--env-file` belong to the run that they are given for.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
+
+use driver_syntax::diagnostics::diagnostic::{Diagnostic, Report};
+use reconciler_core::{
+    redact::MARK,
+    release::{EnvFiles, KeptVariable},
+};
+
+use super::{env_files::EnvFile, fill::Filler, scope::Use};
+
+#[derive(Clone, Default)]
+pub(super) struct Environment {
+    /// The length of the cluster file, if the run is not the one that this file names by itself.
+    pub(super) base_len: Option<usize>,
+    /// The env files that were given for such a run.
+    pub(super) own: Vec<EnvFile>,
+    /// The paths in the top-level `env_file`.
+    pub(super) of_project: Vec<String>,
+    /// Stands in for missing files.
+    pub(super) kept: EnvFiles,
+    /// The files that were read. A value is stored only if the nodes' specs have it too.
+    pub(super) read: EnvFiles,
+    borrowed: BTreeMap<String, Borrowed>,
+}
+
+/// The variables that a run takes from an env file of another run.
+#[derive(Clone, Default)]
+struct Borrowed {
+    span: Range<usize>,
+    secrets: BTreeSet<String>,
+    others: BTreeSet<String>,
+}
+
+impl Filler {
+    /// True if `file` was named for another run than this one.
+    pub(super) fn is_of_other_run(&self, file: &EnvFile) -> bool {
+        self.environment.base_len.is_some_and(|length| file.span.start < length)
+            && self.filled.iter().all(|(span, _)| *span != file.span)
+    }
+
+    /// Adds the variables of `file` to the scope, and returns their names.
+    pub(super) fn read_env_file(&mut self, file: &EnvFile, out: &mut Report) -> Vec<String> {
+        self.files.push(self.base_dir.join(&file.path));
+        let names =
+            file.read(&self.base_dir, &mut self.scope.variables, &self.environment.kept, out);
+        if names.is_empty()
+            && !self.base_dir.join(&file.path).exists()
+            && !self.environment.kept.contains_key(&file.path)
+        {
+            return names;
+        }
+        if self.is_of_other_run(file)
+            && self.environment.own.iter().all(|own| own.path != file.path)
+        {
+            self.environment.borrowed.entry(file.path.clone()).or_default().span =
+                file.span.clone();
+        }
+        let read = self.environment.read.entry(file.path.clone()).or_default();
+        for name in &names {
+            let Some(variable) = self.scope.variables.in_files(name) else { continue };
+            let value = self.scope.is_credential(name, variable).then(|| MARK.to_owned());
+            read.entry(name.clone()).or_insert(KeptVariable { value, uses: variable.uses.clone() });
+        }
+        names
+    }
+
+    /// Notes that the value which the env files give `name` is used.
+    pub(super) fn note_file_use(&mut self, name: &str, how: Use) {
+        let variables = &self.scope.variables;
+        let (Some(variable), Some(file)) =
+            (variables.in_files(name), variables.files_of(name).pop())
+        else {
+            return;
+        };
+        if let Some(kept) = self.environment.read.get_mut(&file).and_then(|read| read.get_mut(name))
+        {
+            if how == Use::Copied || variable.is_empty() {
+                kept.value = variable.value.clone().ok();
+            } else {
+                kept.value.get_or_insert_with(|| MARK.to_owned());
+            }
+        }
+        for part in variable.uses.iter().map(String::as_str).chain([name]) {
+            let file = variables.files_of(part).pop();
+            let Some(borrowed) = file.and_then(|file| self.environment.borrowed.get_mut(&file))
+            else {
+                continue;
+            };
+            match how {
+                Use::Referenced => borrowed.secrets.insert(part.to_owned()),
+                Use::Copied => borrowed.others.insert(part.to_owned()),
+                Use::Tested => continue,
+            };
+        }
+    }
+}
+
+impl Environment {
+    pub(super) fn warn_of_borrowed(&self, out: &mut Report) {
+        for (path, Borrowed { span, secrets, others }) in &self.borrowed {
+            let kinds = [("secrets", secrets - others), ("variables", others.clone())];
+            let taken = kinds.into_iter().filter(|(_, names)| !names.is_empty());
+            let taken: Vec<_> = taken
+                .map(|(kind, names)| format!("the {kind} {}", Vec::from_iter(names).join(", ")))
+                .collect();
+            if !taken.is_empty() {
+                let message = format!(
+                    "this run takes {} from {path}, the env file of another run",
+                    taken.join(" and ")
+                );
+                let hint = format!(
+                    "set them in a file of this run, and pass that with --env-file; to share them, also pass --env-file {path} before it"
+                );
+                out.warn(Diagnostic::new(span.clone(), message).hint(hint));
+            }
+        }
+    }
+}

@@ -1,0 +1,272 @@
+//! Invariants of a deploy as a whole: its result, its secrets, its turn, and what a failure leaves.
+
+use std::sync::Arc;
+
+use checkpoint::model::record::ShapeSource;
+use driver_protocol::RefusalCode;
+use reconciler_core::{
+    desired::{ClusterShape, GateCondition, GroupKind, RunNodeGroupSpec},
+    effect::CommandKind,
+    id::GroupId,
+    observed::{DeleteReason, NodeRecord},
+    release::{Kind, Outcome},
+};
+
+use super::registry::{CheckResult, Invariant, invariant, unless};
+use crate::{
+    scenario::{event::Event, script::Command},
+    simulation::Simulation,
+    world::{config::CRON, gateways::INGRESS},
+};
+
+/// The time in which a driver learns what another host has seen, in milliseconds.
+const WITNESS_MS: u64 = 5_000;
+
+pub(super) const INVARIANTS: [Invariant; 7] = [
+    invariant(
+        "results-final",
+        "releases",
+        "each confirmed release gets a result, which then stays",
+        results_final,
+    ),
+    invariant(
+        "secrets-belong",
+        "releases",
+        "the secrets of a deploy reach no node that it has yet to replace",
+        secrets_belong,
+    ),
+    invariant(
+        "migration-finishes",
+        "releases",
+        "a file does not replace a migration that runs",
+        migration_finishes,
+    ),
+    invariant(
+        "fix-accepted",
+        "releases",
+        "no rollback refuses a file, and `up` retries a migration that has failed",
+        fix_accepted,
+    ),
+    invariant(
+        "schedule-awaits-migration",
+        "releases",
+        "a scheduled job gets new code only after the migration of its release",
+        schedule_awaits_migration,
+    ),
+    invariant(
+        "atomic-goes-back",
+        "releases",
+        "with `atomic`, the driver rolls back all services of a release together",
+        atomic_goes_back,
+    ),
+    invariant(
+        "gateway-keeps-node",
+        "traffic",
+        "an update spares the last node of a gateway that is cut off but still serves",
+        gateway_keeps_node,
+    ),
+];
+
+/// The shapes before and after a commit that has one.
+fn shapes<'a>(event: &'a Event<'_>) -> Option<(&'a ClusterShape, &'a ClusterShape)> {
+    let Event::Written(written) = event else { return None };
+    Some((written.shape?, &written.commit.shape.as_ref()?.shape))
+}
+
+fn nodes<'a>(sim: &'a Simulation, group: &'a GroupId) -> impl Iterator<Item = &'a NodeRecord> {
+    sim.disk
+        .records()
+        .filter(move |record| record.slot.group == *group)
+        .flat_map(|record| record.attempts())
+}
+
+/// The jobs whose completion a service or the scheduled job waits for.
+fn migrations(shape: &ClusterShape) -> Vec<&Arc<RunNodeGroupSpec>> {
+    let lasting = shape.groups().filter(|group| {
+        group.count > 0 && (group.policy.kind == GroupKind::Service || group.group.as_str() == CRON)
+    });
+    let gates = lasting
+        .flat_map(|group| &group.policy.after)
+        .filter(|(_, gate)| **gate == GateCondition::Completed);
+    gates.filter_map(|(job, _)| shape.group(job)).filter(|job| job.count > 0).collect()
+}
+
+fn results_final(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if let (Event::Settled { .. }, Some(row)) = (event, sim.disk.shape()) {
+        return unless(row.shape.origin().releases.preparing.is_some(), || {
+            "a release stays in its preparation".to_owned()
+        });
+    }
+    let Some((old, new)) = shapes(event) else { return Ok(()) };
+    let before = &old.origin().releases;
+    let after = &new.origin().releases;
+    for (earlier, later) in before.list.iter().zip(&after.list) {
+        unless(earlier.result.is_some() && earlier.result != later.result, || {
+            format!(
+                "release {} was {:?}, and is {:?}",
+                earlier.number, earlier.result, later.result
+            )
+        })?;
+    }
+    unless(after.abandoned.len() < before.abandoned.len(), || {
+        "a release that failed is lost".to_owned()
+    })
+}
+
+fn secrets_belong(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Some((old, new)) = shapes(event).filter(|(old, _)| !old.origin().down) else {
+        return Ok(());
+    };
+    let before = &old.origin().releases.values;
+    let releases = &new.origin().releases;
+    for group in new.groups().filter(|group| group.policy.kind == GroupKind::Service) {
+        let is_deployed = releases
+            .last_of(&group.group)
+            .is_some_and(|(release, step)| release.kind == Kind::Deploy && step.end.is_none());
+        let outdated = nodes(sim, &group.group)
+            .filter(|node| node.revision != group.revision && node.is_ready());
+        for node in outdated.filter(|node| {
+            is_deployed
+                && node.slot.index < group.count
+                && !before.on_trial.contains_key(&node.revision)
+        }) {
+            unless(before.set_of(node.revision) != releases.values.set_of(node.revision), || {
+                format!("the old node {} gets the secrets of an unfinished deploy", node.slot)
+            })?;
+        }
+    }
+    Ok(())
+}
+
+fn migration_finishes(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Some((old, new)) = shapes(event) else { return Ok(()) };
+    for job in migrations(old) {
+        let is_edited = new
+            .group(&job.group)
+            .is_some_and(|next| next.spec.boot.command != job.spec.boot.command);
+        let is_deploy =
+            new.origin().releases.list.last().is_some_and(|last| last.kind == Kind::Deploy);
+        let runs = nodes(sim, &job.group).any(|node| {
+            node.revision == job.revision
+                && node.is_working()
+                && node.hold.is_none()
+                && node.slot.index < job.count
+        });
+        unless(is_edited && is_deploy && runs, || {
+            format!("a deploy replaces the running job {}", job.group)
+        })?;
+    }
+    Ok(())
+}
+
+fn fix_accepted(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if sim.requests.front() != Some(&Command::Up) {
+        return Ok(());
+    }
+    if let Event::Refused(refusal) = event {
+        return unless(matches!(refusal.code, RefusalCode::RollbackInProgress { .. }), || {
+            refusal.message.clone()
+        });
+    }
+    let Event::Written(written) = event else { return Ok(()) };
+    let by_person = written
+        .commit
+        .shape
+        .as_ref()
+        .filter(|row| row.source == ShapeSource::Cli && row.plan.is_some());
+    let Some(row) = by_person.filter(|_| sim.truth.unstored.is_none()) else { return Ok(()) };
+    for job in migrations(&row.shape) {
+        let mut failed =
+            nodes(sim, &job.group).filter(|node| node.is_stuck() && node.revision == job.revision);
+        unless(
+            failed.any(|node| node.slot.index < job.count && !job.power.is_off(node.slot.index)),
+            || format!("`up` does not retry the job {}", job.group),
+        )?;
+    }
+    Ok(())
+}
+
+fn schedule_awaits_migration(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let (Event::Written(written), Some(row)) = (event, sim.disk.shape()) else { return Ok(()) };
+    let [.., before, last] = &*row.shape.origin().releases.list else { return Ok(()) };
+    let creates = written.commit.intents.iter().filter(|intent| {
+        intent.slot.group.as_str() == CRON && intent.action.kind() == CommandKind::CreateLease
+    });
+    for intent in creates {
+        let group = &intent.slot.group;
+        let Some(step) =
+            last.groups.get(group).filter(|_| last.kind == Kind::Deploy && last.result.is_none())
+        else {
+            continue;
+        };
+        let has_old_code =
+            before.result == Some(Outcome::Deployed) && before.groups.contains_key(group);
+        let is_new =
+            nodes(sim, group).any(|node| node.revision == step.to && node.backoff.failures == 0);
+        let is_early = migrations(&row.shape).into_iter().any(|job| {
+            !nodes(sim, &job.group).any(|node| node.revision == job.revision && node.is_completed())
+        });
+        unless(has_old_code && is_new && is_early, || {
+            format!("{} runs new code before the migration", intent.slot)
+        })?;
+    }
+    Ok(())
+}
+
+fn atomic_goes_back(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Some((old, new)) = shapes(event) else { return Ok(()) };
+    let list = &new.origin().releases.list;
+    let [.., good, failed, rollback] = &**list else { return Ok(()) };
+    let is_due = sim.setup().is_some_and(|setup| setup.atomic)
+        && list.len() > old.origin().releases.list.len()
+        && good.result == Some(Outcome::Deployed)
+        && failed.kind == Kind::Deploy
+        && failed.groups.values().any(|step| step.end.is_some())
+        && rollback.kind == Kind::AutomaticRollback;
+    for (name, step) in
+        failed.groups.iter().filter(|(name, _)| is_due && good.groups.contains_key(*name))
+    {
+        let is_service =
+            new.group(name).is_some_and(|group| group.policy.kind == GroupKind::Service);
+        let is_held =
+            sim.status.as_ref().is_some_and(|status| status.held.contains(&name.to_string()));
+        let has_moved = new.origin().migrations.contains_key(name);
+        unless(is_service && step.end.is_none() && !is_held && !has_moved, || {
+            format!("{name} stays at release {}, which has failed", failed.number)
+        })?;
+    }
+    Ok(())
+}
+
+fn gateway_keeps_node(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    for host in INGRESS {
+        let is_known =
+            sim.site.witnessed_since.get(host).is_some_and(|since| since + WITNESS_MS < sim.now());
+        let Some(gateway) = sim.site.gateways.get(host).filter(|_| is_known) else { continue };
+        let is_routed =
+            |node: &NodeRecord| gateway.routes().any(|route| route == node.attempt.uuid);
+        for before in
+            written.before.values().flatten().filter(|node| node.is_ready() && is_routed(node))
+        {
+            let all = || nodes(sim, &before.slot.group);
+            let is_replaced = all().any(|node| {
+                node.attempt == before.attempt
+                    && node
+                        .deletion
+                        .as_ref()
+                        .is_some_and(|deletion| deletion.reason == DeleteReason::Replaced)
+            });
+            let is_wanted = sim
+                .disk
+                .shape()
+                .and_then(|row| row.shape.group(&before.slot.group))
+                .is_some_and(|group| group.count_on() > 0);
+            let has_other = all().any(|node| is_routed(node) && node.deletion.is_none());
+            unless(is_replaced && is_wanted && !has_other, || {
+                format!("{} is replaced, and {host} knows no other node", before.slot)
+            })?;
+        }
+    }
+    Ok(())
+}

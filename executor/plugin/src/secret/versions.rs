@@ -1,0 +1,96 @@
+//! Chooses between the old and the new value of a secret while a deploy has not succeeded.
+//!
+//! The driver's server has a set of values for each such deploy. Any other driver reads its secrets
+//! where they are, and remembers what its variables were at the last success.
+
+use std::{collections::BTreeMap, path::Path};
+
+use reconciler_core::{
+    desired::{ClusterShape, SecretRef},
+    id::RevisionDigest,
+    release::ValuesInUse,
+};
+use serde::{Deserialize, Serialize};
+
+use super::{source, vault::Shipped};
+
+/// The party that a secret is read for.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub(super) enum Reader {
+    #[default]
+    Driver,
+    Node(RevisionDigest),
+    /// The setup of the release that is preparing.
+    Setup,
+}
+
+/// Reads the set of secrets with an id. `None` if this machine lacks it.
+pub(super) type LoadSet = Box<dyn Fn(&str) -> Option<Vec<Shipped>> + Send + Sync>;
+
+#[derive(Default)]
+pub(super) struct Versions {
+    /// `None` until the live shape is known.
+    in_use: Option<ValuesInUse>,
+    pub(super) load: Option<LoadSet>,
+    sets: BTreeMap<String, Vec<Shipped>>,
+    /// The values that variables had when a deploy last succeeded.
+    pub(super) proven: BTreeMap<SecretRef, String>,
+}
+
+impl Versions {
+    /// Takes the choices of `shape`. Returns the values that it has read for the first time.
+    pub(super) fn follow(&mut self, shape: &ClusterShape, base_dir: &Path) -> Vec<String> {
+        let in_use = &shape.origin().releases.values;
+        let before = self.in_use.replace(in_use.clone());
+        if before.map_or(self.proven.is_empty(), |before| before.is_unproven) {
+            self.accept_variables(shape, base_dir);
+        }
+        let Some(load) = &self.load else { return Vec::new() };
+        let mut values = Vec::new();
+        self.sets.retain(|id, _| in_use.sets().any(|used| used == id));
+        for id in in_use.sets() {
+            if !self.sets.contains_key(id)
+                && let Some(set) = load(id)
+            {
+                values.extend(set.iter().filter_map(|secret| secret.value.clone().ok()));
+                self.sets.insert(id.to_owned(), set);
+            }
+        }
+        values
+    }
+
+    /// A file or a command belongs to a secret manager, whose rotation reaches every node.
+    pub(super) fn accept_variables(&mut self, shape: &ClusterShape, base_dir: &Path) {
+        if self.load.is_some() || shape.origin().releases.values.is_unproven {
+            return;
+        }
+        self.proven.clear();
+        for group in shape.groups() {
+            for reference in group.spec.all_secrets().secret_env.values() {
+                let is_variable =
+                    matches!(reference, SecretRef::Env(_)) && reference.command().is_none();
+                if is_variable
+                    && !self.proven.contains_key(reference)
+                    && let Ok(secret) = source::read(reference, base_dir)
+                {
+                    self.proven.insert(reference.clone(), secret.expose().to_owned());
+                }
+            }
+        }
+    }
+
+    /// The value that `reader` gets in place of the one at the source of `reference`, if any.
+    pub(super) fn get(&self, reader: Reader, reference: &SecretRef) -> Option<Shipped> {
+        let in_use = self.in_use.as_ref()?;
+        let id = match reader {
+            Reader::Driver => None,
+            Reader::Setup => in_use.set_of_setup(),
+            Reader::Node(revision) if self.load.is_none() && in_use.protects(revision) => {
+                let value = Ok(self.proven.get(reference)?.clone());
+                return Some(Shipped { reference: reference.clone(), value, whole: None, reader });
+            }
+            Reader::Node(revision) => in_use.set_of(revision),
+        };
+        self.sets.get(id?)?.iter().find(|secret| secret.reference == *reference).cloned()
+    }
+}

@@ -1,0 +1,142 @@
+//! Reports the files that nodes wrote into their releases, for plans, `status` and `down`.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, btree_map::Entry},
+    io,
+    path::Path,
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
+
+use executor_plugin::{
+    ReleaseContent, SlotData, Warning, Written, WrittenFiles, byte_size, mutex::locked,
+};
+use executor_source::Trees;
+use reconciler_core::{drift::DriftKind, id::LogicalNodeId, observed::LeaseId};
+use tokio::sync::Notify;
+
+use crate::lease::{
+    files::{Owner, lease_name},
+    owners::owners,
+};
+
+/// The id of the releases among the slot data.
+pub(crate) const DATA_ID: &str = "releases";
+/// A directory in use is read again after this many times as long as that took.
+const PAUSE_FACTOR: u32 = 50;
+/// Only a person changes the other directories.
+const UNUSED_PAUSE: Duration = Duration::from_mins(1);
+
+/// Caches the findings, because they are asked for after every listing.
+#[derive(Debug, Default)]
+pub(crate) struct Survey {
+    /// Gets a notification when the findings may have changed.
+    pub(crate) stale: Arc<Notify>,
+    known: Mutex<Known>,
+}
+
+#[derive(Debug, Default)]
+struct Known {
+    in_use: BTreeMap<String, Cached<WrittenFiles>>,
+    unused: Vec<String>,
+    left_behind: Option<Cached<Option<u64>>>,
+}
+
+#[derive(Debug)]
+struct Cached<T> {
+    value: T,
+    until: Instant,
+}
+
+impl Survey {
+    pub(crate) fn warnings(&self, state_dir: &Path) -> io::Result<Vec<Warning>> {
+        let trees = Trees::of_sources(state_dir);
+        let users = trees.users()?;
+        let mut known = locked(&self.known);
+        known.refresh(&trees, &users.values().collect())?;
+        let left_behind = known.left_behind.as_ref().and_then(|cached| cached.value);
+        let mut warnings = Vec::new();
+        if let (Some(bytes), Some(slot)) = (left_behind, any_slot(&trees)?) {
+            warnings.push(warning(slot, DATA_ID, Written::LeftBehind { bytes }));
+        }
+        if known.in_use.values().all(|cached| cached.value.largest().is_none()) {
+            return Ok(warnings);
+        }
+        let leases =
+            owners(state_dir).map_err(|problem| io::Error::other(problem.message().to_string()))?;
+        let mut reported = BTreeSet::new();
+        for owner in leases.readable {
+            let Some(key) = users.get(&owner.attempt.to_string()) else { continue };
+            let Some(cached) = known.in_use.get(key) else { continue };
+            if reported.insert((owner.slot.group.clone(), key)) {
+                let lease = lease_name(&owner.slot, owner.ordinal);
+                warnings.push(warning(owner.slot, &lease, Written::InUse(cached.value.clone())));
+            }
+        }
+        Ok(warnings)
+    }
+}
+
+impl Known {
+    fn refresh(&mut self, trees: &Trees, used: &BTreeSet<&String>) -> io::Result<()> {
+        let (in_use, unused): (Vec<_>, Vec<_>) =
+            trees.sealed()?.into_iter().partition(|key| used.contains(key));
+        self.in_use.retain(|key, cached| in_use.contains(key) && Instant::now() < cached.until);
+        for key in in_use {
+            if let Entry::Vacant(entry) = self.in_use.entry(key) {
+                let began = Instant::now();
+                let value = trees.written(entry.key())?.data();
+                entry.insert(Cached { value, until: began + began.elapsed() * PAUSE_FACTOR });
+            }
+        }
+        if unused != self.unused
+            || self.left_behind.as_ref().is_none_or(|cached| cached.until <= Instant::now())
+        {
+            let value = written_bytes(trees, &unused)?;
+            self.left_behind = Some(Cached { value, until: Instant::now() + UNUSED_PAUSE });
+            self.unused = unused;
+        }
+        Ok(())
+    }
+}
+
+fn warning(slot: LogicalNodeId, lease: &str, written: Written) -> Warning {
+    Warning {
+        written: Some(written),
+        ..Warning::new(slot, LeaseId::new(lease), DriftKind::Unhealthy)
+    }
+}
+
+/// The size of the files in the directories `keys`, and in those that were removed.
+fn written_bytes(trees: &Trees, keys: &[String]) -> io::Result<Option<u64>> {
+    let mut sizes = Vec::from_iter(trees.left_behind()?.bytes());
+    for key in keys {
+        sizes.extend(trees.written(key)?.bytes());
+    }
+    Ok(sizes.into_iter().reduce(u64::saturating_add))
+}
+
+fn any_slot(trees: &Trees) -> io::Result<Option<LogicalNodeId>> {
+    Ok(trees.groups()?.into_iter().max().map(|group| LogicalNodeId::new(group, 0)))
+}
+
+/// All releases as one piece of data, if there are any. They are read only once no node runs from them.
+pub(crate) fn as_data(state_dir: &Path, leases: &[Owner]) -> io::Result<Option<SlotData>> {
+    let trees = Trees::of_sources(state_dir);
+    let Some(slot) = any_slot(&trees)? else { return Ok(None) };
+    let users = trees.users()?;
+    let in_use = leases.iter().any(|owner| users.contains_key(&owner.attempt.to_string()));
+    let bytes = if in_use { None } else { written_bytes(&trees, &trees.sealed()?)? };
+    let files =
+        bytes.map_or("any files".to_owned(), |bytes| format!("{} of files", byte_size(bytes)));
+    let location = format!(
+        "directory {} (all releases, with {files} that nodes wrote there)",
+        trees.root().display()
+    );
+    let content = if bytes.is_some() { ReleaseContent::WrittenFiles } else { ReleaseContent::Code };
+    Ok(Some(SlotData {
+        in_use,
+        releases: Some(content),
+        ..SlotData::new(slot, DATA_ID.to_owned(), location)
+    }))
+}

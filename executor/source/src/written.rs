@@ -1,0 +1,175 @@
+//! Finds the files that nodes wrote into the directory of a release, and keeps them when it goes.
+
+use std::{
+    collections::BTreeSet,
+    fs::{self, Metadata},
+    io,
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+};
+
+use executor_plugin::{WrittenFiles, volume::error::if_found};
+
+use crate::{
+    Trees,
+    files::{short_hash, sync_all},
+};
+
+/// A plan does not warn of files in these folders, or with these endings. They are kept all the same.
+const SCRATCH_FOLDERS: [&str; 7] =
+    [".cache", ".next", "cache", "log", "logs", "staticfiles", "tmp"];
+const SCRATCH_ENDINGS: [&str; 4] = [".lock", ".log", ".pid", ".pyc"];
+/// The files that SQLite keeps beside a database.
+pub(crate) const SQLITE_SIDE_FILES: [&str; 3] = ["-journal", "-shm", "-wal"];
+
+/// A file or a link, by its path below the directory that was read.
+pub(crate) struct Found {
+    pub(crate) path: PathBuf,
+    metadata: Metadata,
+}
+
+impl Found {
+    fn line(&self) -> String {
+        let Self { path, metadata } = self;
+        format!(
+            "{} {} {} {}\n",
+            path.display(),
+            metadata.len(),
+            metadata.mtime(),
+            metadata.mtime_nsec()
+        )
+    }
+}
+
+/// The files that nodes wrote into one directory.
+#[derive(Default)]
+pub struct Changes {
+    pub(crate) files: Vec<Found>,
+    /// The folders that also have code.
+    code_folders: BTreeSet<PathBuf>,
+}
+
+impl Changes {
+    /// `None` if there are no files.
+    pub fn bytes(&self) -> Option<u64> {
+        self.files.iter().map(|file| file.metadata.len()).reduce(u64::saturating_add)
+    }
+
+    /// The files that may be data, each counted for its topmost folder without code.
+    pub fn data(&self) -> WrittenFiles {
+        let mut data = WrittenFiles::default();
+        for file in &self.files {
+            let name = file.path.to_string_lossy();
+            if SCRATCH_ENDINGS.iter().any(|ending| name.ends_with(ending))
+                || name.split('/').any(|part| SCRATCH_FOLDERS.contains(&part))
+            {
+                continue;
+            }
+            let folders = file
+                .path
+                .ancestors()
+                .take_while(|path| path.parent().is_some() && !self.code_folders.contains(*path));
+            let top = folders.last().unwrap_or(&file.path).to_string_lossy();
+            let database = SQLITE_SIDE_FILES.iter().find_map(|ending| top.strip_suffix(ending));
+            data.insert(database.unwrap_or(&top).to_owned(), file.metadata.len());
+        }
+        data
+    }
+}
+
+impl Trees {
+    /// The files of the directory `key` that are new or have changed since it was made.
+    pub fn written(&self, key: &str) -> io::Result<Changes> {
+        let dir = self.path(key);
+        let seal = self.seal(key).metadata()?;
+        let listed = if_found(fs::read_to_string(self.beside(key, "files")))?;
+        let listed: Option<BTreeSet<_>> =
+            listed.as_ref().map(|text| text.split_inclusive('\n').collect());
+        let mut changes = Changes::default();
+        for file in walk(&dir)? {
+            let is_code = match &listed {
+                Some(listed) => listed.contains(file.line().as_str()),
+                // An earlier version made the directory.
+                None => {
+                    (file.metadata.ctime(), file.metadata.ctime_nsec())
+                        <= (seal.mtime(), seal.mtime_nsec())
+                }
+            };
+            if is_code {
+                // A file such as `.gitkeep` only marks a folder for data.
+                if !file
+                    .path
+                    .file_name()
+                    .is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
+                {
+                    changes.code_folders.extend(file.path.ancestors().skip(1).map(Path::to_owned));
+                }
+            } else if file.metadata.is_file()
+                || fs::read_link(dir.join(&file.path)).is_ok_and(|target| target.is_relative())
+            {
+                changes.files.push(file);
+            }
+        }
+        Ok(changes)
+    }
+
+    /// The files that are left of the directories which were removed.
+    pub fn left_behind(&self) -> io::Result<Changes> {
+        Ok(Changes { files: walk(&self.dir.join("written"))?, ..Changes::default() })
+    }
+
+    /// The place for the written files of `key`. The same code can be deployed again later.
+    pub(crate) fn written_dir(&self, key: &str) -> io::Result<PathBuf> {
+        let seal = self.seal(key).metadata()?;
+        Ok(self.dir.join("written").join(format!(
+            "{}.{:09}-{key}",
+            seal.mtime(),
+            seal.mtime_nsec()
+        )))
+    }
+
+    /// Gives `files` a second name outside the directory `key`, which needs no room.
+    pub(crate) fn keep_written(&self, key: &str, files: &[Found]) -> io::Result<()> {
+        if files.is_empty() {
+            return Ok(());
+        }
+        let kept = self.written_dir(key)?;
+        for file in files {
+            let to = kept.join(&file.path);
+            fs::create_dir_all(to.parent().unwrap_or(&kept))?;
+            if_found(fs::remove_file(&to))?;
+            fs::hard_link(self.path(key).join(&file.path), to)?;
+        }
+        sync_all(&kept)
+    }
+}
+
+/// Everything but folders below `dir`, sorted. Nodes may add and remove files meanwhile.
+pub(crate) fn walk(dir: &Path) -> io::Result<Vec<Found>> {
+    let mut open = vec![PathBuf::new()];
+    let mut files = Vec::new();
+    while let Some(folder) = open.pop() {
+        for entry in if_found(fs::read_dir(dir.join(&folder)))?.into_iter().flatten() {
+            let entry = entry?;
+            let Some(metadata) = if_found(entry.metadata())? else { continue };
+            let path = folder.join(entry.file_name());
+            if !metadata.is_dir() {
+                files.push(Found { path, metadata });
+            } else if entry.file_name() != "__pycache__" {
+                open.push(path);
+            }
+        }
+    }
+    files.sort_by(|a, b| a.path.cmp(&b.path));
+    Ok(files)
+}
+
+/// One line for each file below `dir`, which changes when that file is written.
+pub(crate) fn listing(dir: &Path) -> io::Result<String> {
+    Ok(walk(dir)?.iter().map(Found::line).collect())
+}
+
+/// The seal of a directory with this listing. An earlier version keeps the directory if that differs.
+pub(crate) fn signature(listing: &str) -> String {
+    format!("times {}", short_hash(listing))
+}

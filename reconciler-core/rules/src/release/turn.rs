@@ -1,0 +1,50 @@
+//! One deploy at a time, and in the order of their commits.
+
+use super::{Kind, Release, ReleaseNote, migration};
+use crate::{
+    desired::ClusterShape,
+    id::GroupId,
+    observed::{ClusterState, NodeRecord},
+};
+
+/// The release that the next deploy must wait for.
+#[derive(Clone, Copy, Debug)]
+pub struct Busy<'a> {
+    pub release: &'a Release,
+    /// The job that runs. `None` while the release is preparing.
+    pub migration: Option<&'a GroupId>,
+}
+
+/// The release that is preparing or running a migration, if any.
+pub fn busy<'a>(observed: &ClusterState, live: &'a ClusterShape) -> Option<Busy<'a>> {
+    let releases = &live.origin().releases;
+    if let Some(release) = &releases.preparing {
+        return Some(Busy { release, migration: None });
+    }
+    // A migration that has failed, or that waits for anything, may need the next deploy.
+    let runs = |node: &NodeRecord| {
+        let is_starting = node.pending.is_some() && node.backoff.failures == 0;
+        let is_running = node.may_run() && !node.is_completed() && node.deletion.is_none();
+        (is_starting || is_running) && node.hold.is_none() && !node.is_cut_off()
+    };
+    let job = migration::pending(observed, live).into_iter().find(|job| {
+        let records = observed.group(job).into_iter().flat_map(|seen| seen.records());
+        records.flat_map(|record| record.attempts()).any(runs)
+    })?;
+    let release = releases.list.iter().rfind(|release| release.kind == Kind::Deploy)?;
+    Some(Busy { release, migration: Some(job) })
+}
+
+/// A release with a newer commit than that of `note`, which was made while that deploy was on its way.
+///
+/// A shallow clone knows no ancestors, so the time of the commits decides where those do not.
+pub fn newer_release<'a>(live: &'a ClusterShape, note: &ReleaseNote) -> Option<&'a Release> {
+    let is_in_effect = |release: &Release| {
+        release.kind == Kind::Deploy && release.groups.values().any(|step| step.end.is_none())
+    };
+    let last = live.origin().releases.list.iter().rfind(|release| is_in_effect(release))?;
+    let commit = last.commit.as_ref()?.as_str();
+    let is_contained = note.ancestors.iter().any(|known| commit.starts_with(known.as_str()));
+    let is_newer = !is_contained && last.committed_at? >= note.committed_at?;
+    (is_newer && last.number > note.known_release?).then_some(last)
+}
