@@ -211,7 +211,7 @@ pub mod reconcile {
         resource_demand, resource_outlook, resource_steps, serving, standing,
     };
     #[doc(hidden)]
-    pub use reconciler_rules::reconcile::{Rung, Standing};
+    pub use reconciler_rules::reconcile::{Rung, Standing, held_dependency};
 }
 
 pub mod redact {

@@ -168,3 +168,45 @@ impl Installers {
         self.env.push(("BUNDLE_PATH", "vendor/bundle"));
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::Installers;
+
+    fn found(files: &[(&str, &str)]) -> String {
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir(dir.path().join("sub")).unwrap();
+        for (name, text) in files {
+            fs::write(dir.path().join(name), text).unwrap();
+        }
+        let Installers { inputs, creates, setup, .. } = Installers::of(dir.path());
+        format!("{} -> {}; {}", Vec::from_iter(inputs).join(" "), creates.join(" "), setup.len())
+    }
+
+    #[test]
+    fn each_installer_gets_the_files_that_it_reads() {
+        let included =
+            [("requirements.txt", "-r sub/a.txt\r\n"), ("sub/a.txt", "-c b.txt\n-r a.txt")];
+        assert_eq!(found(&included), "requirements.txt sub/a.txt sub/b.txt -> .venv; 0");
+        assert_eq!(found(&[("requirements.txt", "-e .")]), ". -> .venv; 0");
+        let django = [
+            ("uv.lock", ""),
+            ("pyproject.toml", ""),
+            ("manage.py", ""),
+            ("sub/settings.py", "STATIC_ROOT = 1"),
+        ];
+        assert_eq!(found(&django), "pyproject.toml uv.lock -> .venv; 1");
+        let node = [
+            ("package.json", r#"{"scripts": {"build": "tsc"}}"#),
+            (".npmrc", ""),
+            (".gitignore", ".npmrc"),
+        ];
+        assert_eq!(found(&node), "package.json -> node_modules; 1");
+        assert_eq!(
+            found(&[("Gemfile", ""), ("Gemfile.lock", "")]),
+            "Gemfile Gemfile.lock -> vendor/bundle; 0"
+        );
+    }
+}

@@ -231,7 +231,11 @@ fn a_directory_is_made_once_and_stays_while_it_may_be_needed() {
         assert_eq!(make(key, key != "bad").is_ok(), key != "bad");
     }
     let left = ["a", "held", "written", "cached", "1", "6"].map(|key| trees.is_ready(key));
-    assert_eq!(left, [false, true, true, false, true, true]);
+    assert_eq!(left, [false, true, false, false, true, true]);
+    let kept: Vec<_> =
+        trees.left_behind().unwrap().files.into_iter().map(|file| file.path).collect();
+    assert!(matches!(&*kept, [only] if only.ends_with("uploads/photo")), "{kept:?}");
+    assert!(!trees.has_snapshot("a") && !trees.has_snapshot("bad"));
     assert!(!trees.path("a").exists());
     let begun = Instant::now();
     while fs::read_dir(trees.path("trash")).unwrap().next().is_some() {
@@ -291,4 +295,44 @@ fn files_that_a_power_loss_has_torn_are_all_sent_again_at_once() {
     assert!(host.check_out(&snapshot.id(), &state.path().join("first")).is_err());
     assert_eq!(send(&here, &host, &snapshot).0, 3);
     host.check_out(&snapshot.id(), &state.path().join("second")).unwrap();
+}
+
+#[test]
+fn a_linked_volume_starts_with_the_files_of_the_release_that_serves() {
+    let (state, media, database) = (tempdir().unwrap(), tempdir().unwrap(), tempdir().unwrap());
+    let trees = Trees::of_sources(state.path());
+    let web = "web".parse().unwrap();
+    for key in ["serving", "failed", "new"] {
+        let fill = |dir: &Path, _: &File| {
+            put(dir, "media/logo", key);
+            io::Result::Ok(())
+        };
+        trees.note_release(&web, key).unwrap();
+        trees.ensure(key, Instant::now(), |_| (), fill).unwrap();
+    }
+    trees.hold("node", "serving").unwrap();
+    for key in ["serving", "failed"] {
+        for name in ["app.db", "app.db-wal", &format!("media/of/{key}")] {
+            put(&trees.path(key), name, key);
+        }
+    }
+    assert_eq!(trees.written("serving").unwrap().data().to_string(), "app.db (14 B), media (7 B)");
+    let link = || {
+        for (path, volume) in [("media", &media), ("app.db", &database)] {
+            trees
+                .link_volume("new", (Path::new(path), volume.path()), Some(&web), Instant::now())
+                .unwrap();
+        }
+    };
+    link();
+    put(&trees.path("serving"), "media/later", "later");
+    let read = |name| fs::read_to_string(trees.path("new").join(name)).unwrap();
+    let names = ["app.db", "media/logo", "media/of/serving", "media/of/failed", "media/later"];
+    assert_eq!(names.map(read), ["serving", "new", "serving", "failed", "later"]);
+    assert_eq!(fs::read_to_string(database.path().join("app.db-wal")).unwrap(), "serving");
+    // The other database is not lost, and a deleted file does not return.
+    assert_eq!(trees.left_behind().unwrap().bytes(), Some(6));
+    fs::remove_file(media.path().join("of/failed")).unwrap();
+    link();
+    assert!(!media.path().join("of/failed").exists());
 }

@@ -19,6 +19,8 @@ use crate::{
 const SCRATCH_FOLDERS: [&str; 7] =
     [".cache", ".next", "cache", "log", "logs", "staticfiles", "tmp"];
 const SCRATCH_ENDINGS: [&str; 4] = [".lock", ".log", ".pid", ".pyc"];
+/// These folders count as a whole, even if files were shipped in them.
+const UPLOAD_FOLDERS: [&str; 2] = ["media", "uploads"];
 /// The files that SQLite keeps beside a database.
 pub(crate) const SQLITE_SIDE_FILES: [&str; 3] = ["-journal", "-shm", "-wal"];
 
@@ -69,7 +71,11 @@ impl Changes {
                 .path
                 .ancestors()
                 .take_while(|path| path.parent().is_some() && !self.code_folders.contains(*path));
-            let top = folders.last().unwrap_or(&file.path).to_string_lossy();
+            let uploads = file
+                .path
+                .ancestors()
+                .filter(|path| UPLOAD_FOLDERS.iter().any(|name| path.ends_with(name)));
+            let top = folders.chain(uploads).min().unwrap_or(&file.path).to_string_lossy();
             let database = SQLITE_SIDE_FILES.iter().find_map(|ending| top.strip_suffix(ending));
             data.insert(database.unwrap_or(&top).to_owned(), file.metadata.len());
         }

@@ -287,7 +287,7 @@ pub(crate) fn hold_advice(context: &Context, code: HoldCode, command: &str) -> V
     let may_be_code = [HoldCode::CrashLoop, HoldCode::Refused].contains(&code);
     let fix = may_be_code.then(|| {
         format!(
-            "to deploy a fix of the file or the code instead of retrying: {}",
+            "to deploy a fix of the file or the code, which also retries: {}",
             context.command("up -d")
         )
     });

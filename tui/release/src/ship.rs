@@ -70,7 +70,8 @@ pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure>
             .map(Arc::as_ref)
             .collect();
         // Only the driver's machine knows what the run needs. A failure leaves more than is needed.
-        if live.is_some() {
+        // The code of a release that is preparing is not in the shape yet.
+        if live.is_some_and(|live| live.origin().releases.preparing.is_none()) {
             drop(
                 copy.store.prune(|id| needed.iter().any(|it| id_of(it).is_some_and(|it| it == id))),
             );

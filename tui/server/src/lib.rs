@@ -26,4 +26,4 @@ mod server;
 mod wire;
 
 pub use checkout::{Checkout, CommandLine, Deploy, Direction, Forwarded, Kind};
-pub use server::{Entered, before_change, enter, serve, upgrade_driver};
+pub use server::{Entered, before_change, enter, restore_images, serve, upgrade_driver};

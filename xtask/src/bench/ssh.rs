@@ -49,13 +49,21 @@ const PEER_DOWN: &str = r#"
     for host in $HOSTS; do ssh -F ssh_config -S "$host" -O exit "$host"; done
 "#;
 
-/// Writes an application of 1,000 files and 5 MB. Its nodes note the time at which they start.
+/// Writes an application of 1,000 files and 5 MB, which installs Django and enough else to make 100 MB.
+/// Its nodes note the time at which they start.
 const WRITE_APP: &str = r#"
-    for folder in $(seq 40); do
+    TOOLS=${LEVELHEAD_TOOLS:-/var/tmp/levelhead-tools}
+for folder in $(seq 40); do
         mkdir -p "app/$folder"
         head -c 96000 /dev/urandom | base64 | split -b 5200 - "app/$folder/"
     done
-    echo "date +%s%N >>$PWD/started; exec sleep 3600" >app/start.sh
+    echo django >app/requirements.txt
+cat >app/install.sh <<END
+"$TOOLS/bin/uv" venv -q --no-cache --python /usr/bin/python3
+"$TOOLS/bin/uv" pip install -q --no-cache --no-index --find-links "$TOOLS/wheels" -r requirements.txt
+head -c \$((100000000 - \$(du -sb .venv | cut -f 1))) /dev/urandom | split -b 100000 -a 3 - .venv/library-
+END
+echo "date +%s%N >>$PWD/started; exec sleep 3600" >app/start.sh
     for host in $HOSTS; do ssh -F ssh_config -S "$host" -MNf "$host"; done
 "#;
 
@@ -137,6 +145,15 @@ impl<'a> Rig<'a> {
         Ok(began.elapsed())
     }
 
+    /// The disk that the run uses on the first host, without the binary.
+    fn megabytes_on_host(&self) -> Result<f64> {
+        self.sh(&format!(
+            "sleep 1; du -sB 1 home-{}/.levelhead/runs | cut -f 1 >used",
+            self.hosts[0]
+        ))?;
+        Ok(fs::read_to_string(self.dir.path().join("used"))?.trim().parse::<f64>()? / 1e6)
+    }
+
     fn time_deploy(&self, deploy: &str) -> Result<Duration> {
         self.sh(&format!("{CHANGE_APP}\n{deploy}\n{TIME_DEPLOY}"))?;
         Ok(Duration::from_nanos(fs::read_to_string(self.dir.path().join("took"))?.trim().parse()?))
@@ -181,15 +198,25 @@ fn compare_starts(binary: &Path) -> Result<()> {
 /// Both programs use connections that are open already.
 fn compare_deploys(binary: &Path) -> Result<()> {
     let group = "count = 3\nboot.source = 'app'\nboot.command = ['sh', 'start.sh']\n\
+                 boot.install = { command = 'sh install.sh', inputs = ['install.sh', 'requirements.txt'], creates = '.venv' }\n\
                  policy.update.observation = '0s'\n";
     let (rig, up) = (Rig::start(binary, 3, group)?, levelhead("up -d"));
     rig.sh(WRITE_APP)?;
-    rig.time_deploy(&up)?;
+    rig.time_deploy(&up).context("the install needs `xtask/tools.sh install`")?;
+    let first = rig.megabytes_on_host()?;
     rig.time_deploy(PEER_DEPLOY).context("the peer needs `rsync`")?;
     let (mut ours, mut theirs) = (Vec::new(), Vec::new());
     for _ in 0..ROUNDS {
         theirs.push(rig.time_deploy(PEER_DEPLOY)?);
         ours.push(rig.time_deploy(&up)?);
+    }
+    Shell::print("| Deploys | MB on a host | Ratio to the first |\n|---|---|---|")?;
+    for deploy in ROUNDS + 2..=100 {
+        rig.time_deploy(&up)?;
+        if deploy % 25 == 0 {
+            let used = rig.megabytes_on_host()?;
+            Shell::print(&format!("| {deploy} | {used:.1} | {:.2} |", used / first))?;
+        }
     }
     rig.sh(&levelhead("down"))?;
     let [ours, theirs] = [ours, theirs].map(median);

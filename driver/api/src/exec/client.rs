@@ -27,6 +27,11 @@ const SILENCE_MAX: Duration = Duration::from_mins(1);
 /// How long input that the command does not read may hold up the request to end it.
 const STALL_MAX: Duration = Duration::from_secs(2);
 
+/// A pipe takes this much input at once. More can keep the driver from reading the request to end.
+const PIPE_BYTES: usize = 1 << 16;
+/// How long the end of a command is awaited in that case.
+const UNSEEN_STOP_MAX: Duration = Duration::from_secs(15);
+
 /// A command in a node.
 ///
 /// Poll `status` while you read `output`. To end the command early, drop `output` and await
@@ -116,12 +121,16 @@ async fn send(
     stop: impl Future<Output = ()>,
 ) {
     let (mut stop, mut is_open, mut is_stopped) = (pin!(stop), true, false);
+    let mut sent = 0_usize;
     while !is_stopped {
         let item = tokio::select! {
             () = &mut stop => break,
             item = input.recv(), if is_open => item,
         };
         is_open = item.is_some();
+        if let Some(ExecInput::Stdin(bytes)) = &item {
+            sent = sent.saturating_add(bytes.len());
+        }
         let frame = Frame::Input(item.unwrap_or(ExecInput::CloseStdin));
         let mut write = pin!(frame.write(&mut writer));
         tokio::select! {
@@ -133,5 +142,8 @@ async fn send(
         }
     }
     drop(writer.shutdown().await);
+    if sent > PIPE_BYTES {
+        return tokio::time::sleep(UNSEEN_STOP_MAX).await;
+    }
     std::future::pending::<()>().await;
 }

@@ -6,7 +6,7 @@ use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use reconciler_core::{
     desired::{ClusterShape, Firings, GroupKind, Overlap, RunNodeGroupSpec, Scheduled},
     id::GroupId,
-    release::held_dependency,
+    reconcile::held_dependency,
 };
 
 use crate::state::StateRef;

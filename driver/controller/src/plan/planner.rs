@@ -324,6 +324,7 @@ impl PlanJob {
         hosts::note_forgotten(&mut view.notes, &self.forgotten);
         release_notes::add_retries(&mut view, &self.retries);
         release_notes::add_emptied_secrets(&mut view, &self.base, &self.target);
+        release_notes::add_changed_links(&mut view, &self.base, &self.target);
         release_notes::add_written_files(&mut view, &self.warnings, &self.cluster, &self.target);
         view.empty &=
             self.forgotten.is_empty() && self.retries.is_empty() && self.new_secrets.is_none();

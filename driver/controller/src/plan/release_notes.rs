@@ -7,7 +7,7 @@ use executor_plugin::{Warning, Written, WrittenFiles};
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec},
     fold::Fact,
-    id::GroupId,
+    id::{GroupId, ResourceName},
     observed::ClusterState,
 };
 
@@ -57,26 +57,92 @@ pub(super) fn add_written_files(
     cluster: &ClusterState,
     target: &ClusterShape,
 ) {
-    let mut by_group: BTreeMap<&GroupId, WrittenFiles> = BTreeMap::new();
+    let mut unlinked: BTreeMap<&GroupId, WrittenFiles> = BTreeMap::new();
+    let mut elsewhere: BTreeMap<(&GroupId, String), WrittenFiles> = BTreeMap::new();
+    let mut hosts: BTreeMap<&GroupId, String> = BTreeMap::new();
     for warning in warnings {
         let Some(Written::InUse(files)) = &warning.written else { continue };
         let Some(node) = cluster.record(&warning.slot) else { continue };
-        let Some(next) = target.group(&warning.slot.group) else { continue };
-        if next.count > 0 && has_other_directory(&node.spec, &next.spec) {
-            let mounts = next.spec.volume_mounts();
-            let kept: Vec<_> = mounts.iter().filter_map(|mount| mount.path.as_deref()).collect();
-            by_group.entry(&next.group).or_default().add(files.without(&kept));
+        let Some(next) = target.group(&warning.slot.group).filter(|next| next.count > 0) else {
+            continue;
+        };
+        let host = node.spec.location().and_then(|at| at.site).map(|site| site.to_string());
+        let links = links(&next.spec);
+        let mut homes = links.values().filter_map(|name| target.volume(name)?.site.as_ref());
+        if let Some(host) = host.clone().filter(|host| homes.any(|home| home != host)) {
+            elsewhere.entry((&next.group, host)).or_default().add(files.clone());
+        } else if has_other_directory(&node.spec, &next.spec) {
+            let kept: Vec<_> = links.keys().map(String::as_str).collect();
+            let lacking = files.without(&kept);
+            hosts.extend(lacking.largest().and(host).map(|host| (&next.group, host)));
+            unlinked.entry(&next.group).or_default().add(lacking);
         }
     }
-    for (group, files) in by_group {
+    for (group, files) in unlinked {
         let Some(path) = files.largest() else { continue };
-        let entry = serde_json::Value::from(format!("files:{path}"));
+        let name = volume_name(path, target);
+        let entry = serde_json::Value::from(format!("{name}:{path}"));
+        let host =
+            hosts.get(group).map(|host| format!(" and `host = \"{host}\"`")).unwrap_or_default();
         let note = format!(
-            "Warning: its nodes wrote files that the new release will lack: {files}. To keep them, add \
-             `boot.volumes = [{entry}]` and `[volume.files]` with `access = \"shared\"`."
+            "Warning: its nodes wrote files that the new release will lack: {files}. To keep them, give \
+             each path a volume: `boot.volumes = [{entry}]`, and `[volume.{name}]` with \
+             `access = \"shared\"`{host}."
         );
         add_note(plan, group, note);
     }
+    for ((group, host), files) in
+        elsewhere.into_iter().filter(|(_, files)| files.largest().is_some())
+    {
+        let note = format!(
+            "Warning: its volume is on another host, so these files stay on {host}: {files}. To keep \
+             them, first copy them to a node of that host with `levelhead cp`."
+        );
+        add_note(plan, group, note);
+    }
+}
+
+/// Names the paths that will no longer lead to the volume with their files.
+pub(super) fn add_changed_links(plan: &mut Plan, base: &ClusterShape, target: &ClusterShape) {
+    for group in target.groups().filter(|group| group.count > 0) {
+        let Some(before) = base.group(&group.group).filter(|it| it.revision != group.revision)
+        else {
+            continue;
+        };
+        let after = links(&group.spec);
+        for (path, volume) in links(&before.spec) {
+            if after.get(&path) != Some(&volume) {
+                let note = format!(
+                    "Warning: {path} will no longer lead to the volume `{volume}`, where its files stay."
+                );
+                add_note(plan, &group.group, note);
+            }
+        }
+    }
+}
+
+/// The volumes that are linked into the release, by their paths.
+fn links(spec: &NodeSpec) -> BTreeMap<String, ResourceName> {
+    let mounts = spec.volume_mounts().into_iter();
+    mounts
+        .filter_map(|mount| Some((mount.path.filter(|path| !path.starts_with('/'))?, mount.name)))
+        .collect()
+}
+
+/// The volume that another group has at `path`, or else a name that no volume has.
+fn volume_name(path: &str, target: &ClusterShape) -> String {
+    if let Some(name) = target.groups().find_map(|group| links(&group.spec).remove(path)) {
+        return name.to_string();
+    }
+    let words: Vec<_> = path
+        .split(|letter: char| !letter.is_ascii_alphanumeric())
+        .filter(|word| !word.is_empty())
+        .collect();
+    let numbered = (1..=target.resources().len() + 1).map(|number| format!("files{number}"));
+    let mut names = [words.join("-").to_lowercase()].into_iter().chain(numbered);
+    names
+        .find(|name| name.parse().is_ok_and(|name| target.volume(&name).is_none()))
+        .unwrap_or_default()
 }
 
 fn has_other_directory(old: &NodeSpec, new: &NodeSpec) -> bool {

@@ -129,7 +129,29 @@ pub(super) fn rollback_notes(
     let jobs = found.jobs.iter().chain(awaited).map(|name| (name.clone(), job.to_owned()));
     let newer = "It stays, although that release did not have it.";
     let newer = found.newer.iter().map(|name| (name.clone(), newer.to_owned()));
-    returns.chain(jobs).chain(newer).collect::<BTreeMap<_, _>>().into_iter().collect()
+    // A renamed group has no earlier release under its name.
+    let snapshot = |spec: &NodeSpec| spec.source().map(|source| source.snapshot);
+    let undone: Vec<_> = found
+        .groups
+        .iter()
+        .filter_map(|kept| {
+            snapshot(&live.group(&kept.group)?.spec)
+                .filter(|id| snapshot(&kept.spec).as_ref() != Some(id))
+        })
+        .collect();
+    let keeps_code = live.groups().filter(|group| {
+        groups.is_empty() && snapshot(&group.spec).is_some_and(|id| undone.contains(&id))
+    });
+    let warning = "Warning: it stays on the code that the other groups leave. To take it back too, check out the earlier version and run `up`.";
+    let keeps_code = keeps_code.map(|group| (group.group.clone(), warning.to_owned()));
+    // The last note for a group wins.
+    newer
+        .chain(keeps_code)
+        .chain(returns)
+        .chain(jobs)
+        .collect::<BTreeMap<_, _>>()
+        .into_iter()
+        .collect()
 }
 
 /// One request for each machine that will run new code of a group, or a first container of it.
@@ -188,7 +210,7 @@ pub fn check_prepared(failures: Vec<(Preparation, EffectFailure)>) -> Result<(),
         .source()
         .is_some_and(|source| !source.setup.is_empty() || source.install.is_some());
     let hint = has_setup.then(|| {
-        format!("`levelhead logs {group}` shows the output of the setup, which gets only the variables of `boot.setup_env`")
+        format!("the setup gets only the variables of `boot.setup_env`; if {group} has nodes, `levelhead logs {group}` shows its output")
     });
     Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
 }

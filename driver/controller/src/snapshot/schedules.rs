@@ -5,7 +5,7 @@ use driver_protocol::{GroupView, NodeView, status::ScheduleView};
 use reconciler_core::{
     desired::{Firings, JobSchedule, RunOutcome, Scheduled},
     observed::NodeRecord,
-    release::held_dependency,
+    reconcile::held_dependency,
 };
 
 use super::published::Snapshot;

@@ -143,7 +143,7 @@ impl Work<Context> for Preparations {
     type Error = Refusal;
 
     const NAME: &'static str = "prepare machines";
-    const BASIS: Basis = Basis::Shape;
+    const BASIS: Basis = Basis::Records;
     const TIME_MAX: Option<Duration> = None;
 
     fn due(cx: &Context) -> Vec<Due<u64, ()>> {

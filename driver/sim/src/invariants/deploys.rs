@@ -91,6 +91,15 @@ fn migrations(shape: &ClusterShape) -> Vec<&Arc<RunNodeGroupSpec>> {
     gates.filter_map(|(job, _)| shape.group(job)).filter(|job| job.count > 0).collect()
 }
 
+/// True if a migration has not completed at its declared revision.
+pub(super) fn is_migration_open(sim: &Simulation, shape: &ClusterShape) -> bool {
+    migrations(shape).into_iter().any(|job| {
+        let completed = nodes(sim, &job.group)
+            .filter(|node| node.revision == job.revision && node.is_completed());
+        completed.count() < job.count as usize
+    })
+}
+
 fn results_final(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     if let (Event::Settled { .. }, Some(row)) = (event, sim.disk.shape()) {
         return unless(row.shape.origin().releases.preparing.is_some(), || {
@@ -203,9 +212,7 @@ fn schedule_awaits_migration(sim: &Simulation, event: &Event<'_>) -> CheckResult
             before.result == Some(Outcome::Deployed) && before.groups.contains_key(group);
         let is_new =
             nodes(sim, group).any(|node| node.revision == step.to && node.backoff.failures == 0);
-        let is_early = migrations(&row.shape).into_iter().any(|job| {
-            !nodes(sim, &job.group).any(|node| node.revision == job.revision && node.is_completed())
-        });
+        let is_early = is_migration_open(sim, &row.shape);
         unless(has_old_code && is_new && is_early, || {
             format!("{} runs new code before the migration", intent.slot)
         })?;

@@ -44,7 +44,8 @@ pub(crate) fn run_starts_current(sim: &Simulation, event: &Event<'_>) -> CheckRe
     creates.try_for_each(|intent| {
         let first_try = sim.disk.record(&intent.slot).filter(|it| it.backoff.failures == 0);
         let both = first_try.zip(row.shape.group(&intent.slot.group));
-        unless(both.is_some_and(|(record, group)| record.revision != group.revision), || {
+        let is_old = both.is_some_and(|(record, group)| record.revision != group.revision);
+        unless(is_old && !super::deploys::is_migration_open(sim, &row.shape), || {
             format!("{} starts a run with a revision that was replaced", intent.slot)
         })
     })

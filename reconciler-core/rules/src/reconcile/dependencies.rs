@@ -298,3 +298,25 @@ pub(super) fn gates_of<'a>(
         None => seen.records().next().map(|record| &record.policy.after),
     }
 }
+
+/// A group on hold that keeps the nodes of `group` from starting, directly or through others.
+pub fn held_dependency(
+    observed: &ClusterState,
+    live: &ClusterShape,
+    group: &GroupId,
+) -> Option<GroupId> {
+    let mut open = Vec::from([live.group(group)?]);
+    let mut visited = BTreeSet::new();
+    while let Some(waiting) = open.pop() {
+        for lack in &*lacks(observed, live, waiting) {
+            let has_hold = observed.group(&lack.group).is_some_and(|seen| seen.hold().is_some());
+            if lack.held > 0 || has_hold {
+                return Some(lack.group.clone());
+            }
+            if visited.insert(lack.group.clone()) {
+                open.extend(live.group(&lack.group));
+            }
+        }
+    }
+    None
+}

@@ -14,7 +14,7 @@ mod wait;
 
 pub use blocked::{Parked, Parking};
 pub use dependencies::DependencyStatus;
-pub use dependencies::{Lack, held_back, lacks};
+pub use dependencies::{Lack, held_back, held_dependency, lacks};
 pub use explain::{
     blockers::Blocker,
     cluster::{Outlook, Outstanding, WaitsFor, Why, outlook},

@@ -7,7 +7,6 @@ use crate::{
     desired::{ClusterShape, GateCondition, GroupKind, RunNodeGroupSpec},
     id::GroupId,
     observed::ClusterState,
-    reconcile::lacks,
 };
 
 /// The migrations that have not completed at their declared revision.
@@ -59,26 +58,4 @@ pub fn stand_in(
         policy: declared.policy.with_own(&kept.probes, &kept.hooks),
         ..RunNodeGroupSpec::clone(declared)
     })
-}
-
-/// A group on hold that keeps the nodes of `group` from starting, directly or through others.
-pub fn held_dependency(
-    observed: &ClusterState,
-    live: &ClusterShape,
-    group: &GroupId,
-) -> Option<GroupId> {
-    let mut open = Vec::from([live.group(group)?]);
-    let mut visited = BTreeSet::new();
-    while let Some(waiting) = open.pop() {
-        for lack in &*lacks(observed, live, waiting) {
-            let has_hold = observed.group(&lack.group).is_some_and(|seen| seen.hold().is_some());
-            if lack.held > 0 || has_hold {
-                return Some(lack.group.clone());
-            }
-            if lack.outdated == 0 && visited.insert(lack.group.clone()) {
-                open.extend(live.group(&lack.group));
-            }
-        }
-    }
-    None
 }

@@ -15,7 +15,7 @@ mod values;
 
 pub use self::{
     atomic::{failed_release, going_back_together},
-    migration::{held_dependency, stand_in},
+    migration::stand_in,
     outcome::{outcome, settled},
     record::{Deploy, abandoned, after_deploy, after_file, preparing},
     restore::{NoRollback, Restore, jobs_released_with, restore, runs_at_deploy},

@@ -242,6 +242,7 @@ async fn execute(
     let mut stops = StopSignals::listen()?;
     let outcome =
         apply_and_wait(request, &mut session, edit, shown, (renewed, turn), &mut stops).await;
+    turn.stops = Some(stops);
     finish(session, outcome).await
 }
 
@@ -273,7 +274,10 @@ async fn apply_and_wait(
     };
     let accepted = tokio::select! {
         biased;
-        accepted = deadline.wait(&awaited, accepted) => accepted,
+        accepted = deadline.wait(&awaited, accepted) => match accepted {
+            Err(_) if ships => Err(deadline.over("the deploy is cancelled: its setup did not end")),
+            accepted => accepted,
+        },
         // The driver cancels the setup once its request is dropped.
         reason = stops.requested(), if ships => Err(setup_interrupted(reason)),
     };

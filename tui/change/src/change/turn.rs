@@ -14,6 +14,7 @@ use executor_plugin::lock_file;
 use tui_session::{
     context::who,
     output::{exit::Failure, print},
+    signals::{StopSignals, exit_of},
 };
 
 use super::request::ChangeRequest;
@@ -27,6 +28,8 @@ pub(super) struct Turn {
     lock: Option<File>,
     /// The last reason for waiting that was printed.
     said: Option<String>,
+    /// Set once the command has handled signals, which then no longer end it by themselves.
+    pub(super) stops: Option<StopSignals>,
 }
 
 impl Turn {
@@ -52,6 +55,7 @@ impl Turn {
             }
             yield_to_newer(edit);
         }
+        tui_server::restore_images();
         Ok(())
     }
 
@@ -82,8 +86,15 @@ impl Turn {
             print::note(format!("waiting: {reason}"));
             self.said = Some(reason);
         }
-        tokio::time::sleep(POLL_PERIOD).await;
-        Ok(())
+        let pause = tokio::time::sleep(POLL_PERIOD);
+        let Some(stops) = &mut self.stops else {
+            pause.await;
+            return Ok(());
+        };
+        tokio::select! {
+            () = pause => Ok(()),
+            reason = stops.requested() => Err(Failure::new(exit_of(reason), "interrupted; nothing was changed")),
+        }
     }
 
     /// Returns the person who has the lock instead. A new run has no directory to lock yet.

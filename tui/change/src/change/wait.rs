@@ -350,6 +350,9 @@ fn summary(
     {
         let again = context.command(&format!("restart --rolling {}", groups.join(" ")));
         print::note("fix the code and repeat the restart, or run `up` to stay on the old nodes");
+        print::note(
+            "if a secret has changed, correct it and run `up` now: old nodes get it at their next start",
+        );
         print::note(format!("next: {again}"));
     }
     if held {

@@ -4,7 +4,9 @@
 //! the `docker` command uses.
 
 use std::{
+    collections::BTreeMap,
     io::{self, Write as _},
+    path::Path,
     process::{Command, Output, Stdio},
 };
 
@@ -19,8 +21,12 @@ use tracing::debug;
 
 use crate::{
     error::{Outcome, ServerError},
+    journal::{read_json, write_json},
     wire::Call,
 };
+
+/// In a visit: the second name of each image that it has brought.
+const HELD: &str = "images.json";
 
 /// Receives `image`, unless the engine has it.
 pub(super) fn receive(call: &mut Call, image: &str) -> Outcome {
@@ -28,6 +34,38 @@ pub(super) fn receive(call: &mut Call, image: &str) -> Outcome {
     call.transfer("load the image on the driver's server", async |to, from| {
         code::receive_image(to, from, &DockerCommand { earlier }, image).await
     })
+}
+
+/// Gives `image` a second name for the visit in `dir`. A deploy that has its turn first removes the
+/// names that it does not know.
+pub(super) fn hold(dir: &Path, image: &str) -> Outcome {
+    let tag = image.rsplit_once(':').map_or(image, |(_, tag)| tag);
+    let name = format!("{}-waiting:{tag}-{}", repository_of(image), std::process::id());
+    let mut all = held(dir);
+    all.insert(image.to_owned(), name.clone());
+    write_json(&dir.join(HELD), &all)?;
+    Ok(docker(&["tag", image, &name]).map(drop).map_err(ServerError::NoDocker)?)
+}
+
+/// Gives the held images their own names back.
+pub(super) fn restore(dir: &Path) {
+    for (image, name) in held(dir) {
+        if let Err(error) = docker(&["tag", &name, &image]) {
+            debug!(%error, image, "cannot name an image again");
+        }
+    }
+}
+
+pub(super) fn release(dir: &Path) {
+    for name in held(dir).values() {
+        if let Err(error) = docker(&["rmi", name]) {
+            debug!(%error, name, "an image keeps its second name");
+        }
+    }
+}
+
+fn held(dir: &Path) -> BTreeMap<String, String> {
+    read_json(&dir.join(HELD)).ok().flatten().unwrap_or_default()
 }
 
 /// Removes the run's tags from the built images that none of `needed` has.

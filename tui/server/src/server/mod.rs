@@ -10,4 +10,4 @@ mod serve;
 mod visit;
 
 pub use serve::serve;
-pub use visit::{Entered, before_change, enter, upgrade_driver};
+pub use visit::{Entered, before_change, enter, restore_images, upgrade_driver};

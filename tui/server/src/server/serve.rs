@@ -142,6 +142,7 @@ impl Server<'_> {
                 debug!(error = failure.message, "a file of the visit stays");
             }
         }
+        images::release(&self.dir);
         discard_dir(&self.dir);
     }
 
@@ -165,7 +166,9 @@ impl Server<'_> {
             Request::Greet => call.send(&self.greeting()?),
             Request::PutCode => code::receive(call, &Store::of(state.dir()), Parts::ListAndFiles),
             Request::GetCode { ids } => code::send(call, &Store::of(state.dir()), &ids),
-            Request::PutImage(image) => images::receive(call, &image),
+            Request::PutImage(image) => {
+                images::receive(call, &image).and_then(|()| images::hold(&self.dir, &image))
+            }
             Request::PutNamed(files) => self.receive_named(&files, call),
             Request::PutArgument(path) => call.receive_file(&self.new_argument(&path)?, PRIVATE),
             Request::ExpectArgument(path) => self.new_argument(&path).map(drop),

@@ -106,6 +106,13 @@ pub(super) fn is_running(dir: &Path) -> bool {
     is_locked(&dir.join(PID))
 }
 
+/// Call it when the deploy of a visit has its turn. An earlier one may have removed its images.
+pub fn restore_images() {
+    if let Some(Current { dir, .. }) = CURRENT.get() {
+        super::images::restore(dir);
+    }
+}
+
 /// Switches the driver to this program, if the visit may and a person has confirmed its plan.
 pub async fn upgrade_driver(context: &Context) -> Outcome {
     let Some(Current { dir, .. }) = CURRENT.get() else { return Ok(()) };

@@ -170,6 +170,10 @@ impl From<Refusal> for Failure {
         };
         let message = match refusal.kind {
             RefusalKind::Unavailable | RefusalKind::Busy => refusal.message,
+            // The last line may quote a program.
+            RefusalKind::Forbidden if refusal.message.contains('\n') => {
+                format!("{}\nnothing was changed", refusal.message)
+            }
             RefusalKind::Invalid
             | RefusalKind::Stale
             | RefusalKind::Forbidden

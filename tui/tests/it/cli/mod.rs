@@ -6,6 +6,7 @@ mod bundle;
 pub(crate) mod commands;
 pub(crate) mod daemon;
 pub(crate) mod data;
+mod deploys;
 pub(crate) mod exec;
 pub(crate) mod guides;
 pub(crate) mod import;

@@ -208,6 +208,11 @@ fn mistakes_in_source_and_build_are_explained() {
     for (keys, expected) in [
         ("boot.setup = 'make'", "`setup` needs `source`"),
         ("boot.source = ''", "must be a folder"),
+        ("boot.source = '.'\nboot.volumes = ['a:media', 'a:app.db']\n[volume.a]", "two paths"),
+        (
+            "boot.source = '.'\nboot.volumes = ['a:media']\n[volume.a]\naccess = 'per-slot'",
+            "per-slot",
+        ),
         ("boot.source = '.'\nboot.files = []", "`source` or `files`"),
         ("boot.source = '.'\nboot.setup = 'make {port}'", "no placeholders"),
         ("boot.source = '.'\nshape.image = 'app'", "use `shape.build`"),

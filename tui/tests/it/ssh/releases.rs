@@ -1,9 +1,12 @@
 //! Releases on SSH hosts: snapshots, setups and built images.
 
-use std::fs;
+use std::{fs, process::Command};
 
 use super::{provider::write_v2, support::Rig};
-use crate::{cli::releases::put, support::world::World};
+use crate::{
+    cli::releases::put,
+    support::world::{World, until_true},
+};
 
 /// The bytes that host 1 has received on all its links.
 fn received(rig: &Rig) -> u64 {
@@ -98,4 +101,85 @@ fn a_host_gets_the_new_layers_of_a_built_image_without_a_registry() {
     assert!(refused.err.contains("built for linux/s390x"), "{refused:?}");
     assert_eq!(world.status()["nodes"][0]["attempt"], attempt);
     world.expect(0, &["down", "--yes"]);
+}
+
+/// Starts a current Docker Engine on `host`, which ends with the rig. Returns its folder.
+fn start_current_engine(rig: &Rig, host: usize, has_containerd_store: bool) -> String {
+    let project = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
+    let found =
+        Command::new(format!("{project}/xtask/tools.sh")).args(["path", "docker-current"]).output();
+    let root = String::from_utf8(found.unwrap().stdout).unwrap();
+    assert!(!root.is_empty(), "run `xtask/tools.sh install`");
+    let dir = format!("{}/engine-{host}", rig.dir().display());
+    rig.on_host(host, &format!(
+        "unshare --mount --pid --fork --kill-child --mount-proc \
+         sh {project}/tui/tests/it/ssh/current_engine.sh {} {dir} {has_containerd_store} >{dir}.log 2>&1 &",
+        root.trim()
+    ));
+    until_true("the engine listens", || {
+        fs::read_to_string(format!("{dir}.log")).is_ok_and(|log| log.contains("API listen on"))
+    });
+    dir
+}
+
+#[test]
+fn a_current_engine_builds_and_receives_images_with_either_store() {
+    let Some(rig) = Rig::start(2) else { return };
+    let engines = [start_current_engine(&rig, 1, true), start_current_engine(&rig, 2, false)];
+    for (host, [server, other]) in
+        [(1, [&engines[0], &engines[1]]), (2, [&engines[1], &engines[0]])]
+    {
+        let world = rig.world("");
+        write_v2(
+            &world,
+            &format!(
+                "[provider.own]\nkind = 'ssh'\nhosts = ['{}']\n{}docker.host = 'unix://{server}/d.sock'\n\
+             [group.web]\nprovider = 'own'\nshape.build = 'app'\nboot.settle = '50ms'\n\
+             boot.stop_signal = 'KILL'\npolicy.update.observation = '0s'\n",
+                Rig::target(host),
+                rig.options()
+            ),
+        );
+        let up = |builder: &str| {
+            let mut up = world.command(&["up", "--yes"]);
+            up.env("DOCKER_HOST", format!("unix://{builder}/d.sock"))
+                .env("DOCKER_CONFIG", format!("{builder}/config"));
+            let output = up.output().unwrap();
+            assert!(output.status.success(), "{output:?}");
+            String::from_utf8(output.stderr).unwrap()
+        };
+        // Both engines have the bottom layer, but each stores it in its own form.
+        crate::docker::builds::write_project(&world, "1");
+        up(server);
+        assert!(up(server).contains("No changes"));
+        rig.on_host(host, &format!(
+            "export DOCKER_HOST=unix://{server}/d.sock; docker tag $(docker images -q 'levelhead.invalid/{}') base:{host}
+             docker save base:{host} | docker -H unix://{other}/d.sock load", world.uuid()
+        ));
+        put(&world, "app/Dockerfile", &format!("FROM base:{host}\nCOPY version /\n"));
+        put(&world, "app/version", "2");
+        up(other);
+        assert_eq!(world.expect(0, &["exec", "web", "--", "/busybox", "cat", "/version"]).out, "2");
+        world.expect(0, &["down", "--yes"]);
+    }
+}
+
+#[test]
+fn a_setup_that_fills_the_disk_says_so() {
+    let Some(rig) = Rig::start(1) else { return };
+    let world = rig.world("");
+    put(&world, "app/setup.sh", "head -c 200000000 /dev/zero > large");
+    write_v2(
+        &world,
+        "[group.web]\nboot.source = 'app'\nboot.setup = 'sh setup.sh'\nboot.command = 'sleep 600'",
+    );
+    let script = "mkdir -m 700 small small/providers; mount -t tmpfs -o size=4m,mode=700 none small/providers
+                  \"$0\" up --yes --state-dir small \"$1\"";
+    let mut up = rig.in_hub("unshare");
+    up.args(["--mount", "sh", "-ec", script, env!("CARGO_BIN_EXE_levelhead")]).arg(world.file());
+    let output = up.current_dir(world.dir()).output().unwrap();
+    assert!(
+        String::from_utf8_lossy(&output.stderr).contains("is full, and `boot.setup`"),
+        "{output:?}"
+    );
 }

@@ -49,4 +49,6 @@ fn canary_waits_for_resume() {
     assert_eq!(replaced(), 3);
     let back = world.expect(0, &["rollback", "--yes"]);
     assert!(!back.out.contains("pauses"), "{back:?}");
+    declare(&world, 3, "canary = 3");
+    assert!(world.expect(0, &["plan"]).out.contains("this update does not pause"));
 }

@@ -4,3 +4,4 @@ mod deploys;
 mod moves;
 mod service;
 pub(crate) mod support;
+mod team;

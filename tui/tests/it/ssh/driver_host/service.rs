@@ -119,6 +119,11 @@ fn a_new_client_upgrades_the_driver_once_and_a_failed_upgrade_is_undone() {
     let is_newer =
         || size(Path::new(&format!("/proc/{}/exe", ada.driver_pid().unwrap()))) == size(&newer);
 
+    bob.write("app/version", "unconfirmed");
+    bob.expect(71, "levelhead up < /dev/null");
+    assert!(!is_newer());
+    fs::copy(ada.path("app/version"), bob.path("app/version")).unwrap();
+
     // The backup fails, so the switch does.
     let backups = home(&rig, 1).join("state/backups");
     fs::write(&backups, "").unwrap();

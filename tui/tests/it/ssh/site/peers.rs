@@ -99,3 +99,26 @@ fn host_whose_sshd_forbids_forwarding_is_named() {
     });
     assert!(status.contains("AllowTcpForwarding yes"), "{status}");
 }
+
+#[test]
+fn an_update_waits_for_an_ingress_without_ssh_but_not_for_a_dead_one() {
+    let Some(mut rig) = Rig::start(2) else { return };
+    let provider = rig.provider("own");
+    let body = |edit: u32| {
+        let web = app("web", 1, &format!("{}boot.env.EDIT = {edit}", on(2)));
+        format!(
+            "{provider}{web}[service.web]\ndomains = ['a.test']\ntls = false\n[ingress]\nhosts = ['10.77.0.11', '10.77.0.12']\n"
+        )
+    };
+    let world = world(&rig, &body(1));
+    world.expect(0, &["up", "--yes"]);
+    let page = |rig: &Rig| sh(rig, Some(1), "curl -fsS -m 20 -H 'Host: a.test' 127.0.0.1");
+    let before = page(&rig);
+    rig.stop_sshd(1);
+    super::support::write(&world, &body(2));
+    let held = world.expect(72, &["up", "--yes"]);
+    assert!(held.err.contains("host 10.77.0.11, whose gateway still serves"), "{held:?}");
+    assert_eq!(page(&rig), before);
+    rig.power_off(1);
+    world.expect(0, &["up", "--yes"]);
+}

@@ -1,5 +1,7 @@
 //! The `[volume.NAME]` tables.
 
+use std::collections::BTreeSet;
+
 use reconciler_core::{
     desired::{Reclaim, ResourceSpec, VolumeAccess, VolumeSpec},
     id::{ProviderName, ResourceName},
@@ -64,10 +66,22 @@ pub(in crate::sections::resources) fn read<'d>(
         all.push((name, spec));
     }
     for (group, mounts) in groups.iter_mut().zip(mounted).filter(|(_, it)| !it.is_empty()) {
+        let mut linked = BTreeSet::new();
         for mount in mounts
             .iter()
             .filter(|mount| mount.value.path.as_ref().is_some_and(|path| !path.starts_with('/')))
         {
+            if !linked.insert(&mount.value.name) {
+                let message = format!(
+                    "volume `{}` is linked to two paths, which would mix their files",
+                    mount.value.name
+                );
+                out.push(
+                    Diagnostic::new(mount.span.clone(), message)
+                        .hint("declare one volume for each path"),
+                );
+            }
+
             if all.iter().any(|(name, spec)| {
                 *name == mount.value.name && spec.access == VolumeAccess::PerSlot
             }) {

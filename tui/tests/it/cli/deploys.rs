@@ -1,0 +1,291 @@
+//! Deploys that fail, overlap or are cancelled, and the files of their releases, with local processes.
+
+use std::{
+    fs,
+    path::Path,
+    process::{Child, Command},
+};
+
+use super::releases::put;
+use crate::support::world::{World, code, ended, kill, until_true};
+
+/// Notes each start. It fails while `fail-ROLE-VERSION` exists, and waits while `wait-ROLE-VERSION` does.
+const APP: &str = r#"
+v=$(cat version); echo "$1 $v $API_TOKEN" >> $DIR/log; echo $$ > $DIR/pid-$1
+while [ -e $DIR/wait-$1-$v ]; do sleep 0.05; done
+[ ! -e $DIR/fail-$1-$v ] || exit 3
+case $1 in
+web) exec busybox httpd -f -p 127.0.0.1:$PORT ;;
+worker) exec sleep 600 ;;
+*) echo "$1 $v done" >> $DIR/log ;;
+esac
+"#;
+
+struct Project(World);
+
+impl Project {
+    /// Deploys version 1, with further top-level keys and further keys of all groups.
+    fn deployed(top: &str, shared: &str) -> Self {
+        let project = Self(World::new(""));
+        project.declare("web", top, shared);
+        project.put("app/app.sh", APP);
+        project.put("app/needs", "a");
+        project.put(".env", "API_TOKEN=first-value");
+        project.up(0, 1);
+        project
+    }
+
+    fn declare(&self, web: &str, top: &str, shared: &str) {
+        self.0.write_raw(&format!(
+            "run = 'it'\nuuid = '{}'\nconfirm = 'manual'\n{top}
+             [template.app]
+             boot.source = 'app'
+             boot.setup = 'sh app.sh setup'
+             boot.setup_env = ['DIR', 'API_TOKEN']
+             boot.env.DIR = '{}'
+             boot.env_file = '.env'
+             boot.settle = '50ms'
+             policy.restart.initial = '10ms'
+             {shared}
+             [group.migrate]
+             extends = 'app'
+             kind = 'job'
+             boot.command = 'sh app.sh migrate'
+             policy.restart.attempts = 1
+             [group.{web}]
+             extends = 'app'
+             after.migrate = 'completed'
+             boot.command = 'sh app.sh web'
+             boot.ports = ['http']
+             policy.probes.readiness = {{ http = '/version', interval = '1s', timeout = '1s', failures = 30 }}
+             policy.update.observation = '0s'
+             [service.site]
+             group = '{web}'
+             [group.worker]
+             extends = 'app'
+             boot.command = 'sh app.sh worker'
+             policy.update.observation = '0s'
+             [group.report]
+             extends = 'app'
+             kind = 'job'
+             schedule = 'manual'
+             after.migrate = 'completed'
+             boot.command = 'sh app.sh report'",
+            self.0.uuid(),
+            self.0.dir().display()
+        ));
+    }
+
+    fn put(&self, name: &str, text: &str) {
+        put(&self.0, name, text);
+    }
+
+    fn remove(&self, name: &str) {
+        fs::remove_file(self.0.dir().join(name)).unwrap();
+    }
+
+    fn read(&self, name: &str) -> String {
+        fs::read_to_string(self.0.dir().join(name)).unwrap_or_default()
+    }
+
+    fn up(&self, exit: i32, version: u32) -> String {
+        self.put("app/version", &version.to_string());
+        self.0.expect(exit, &["up", "-d", "--yes"]).err
+    }
+
+    /// Starts a deploy, whose messages go to the file `up-VERSION`.
+    fn spawn_up(&self, version: u32) -> Child {
+        self.put("app/version", &version.to_string());
+        let errors = fs::File::create(self.0.dir().join(format!("up-{version}"))).unwrap();
+        self.0.command(&["up", "-d", "--yes"]).stderr(errors).spawn().unwrap()
+    }
+
+    fn until_has(&self, file: &str, text: &str) {
+        until_true(text, || self.read(file).contains(text));
+    }
+
+    fn results(&self) -> Vec<String> {
+        let history = self.0.json(&["history"]);
+        let releases = history["releases"].as_array().unwrap().iter();
+        releases.map(|release| release["result"].as_str().unwrap().to_owned()).collect()
+    }
+
+    fn sh(&self, group: &str, script: &str) -> String {
+        self.0.expect(0, &["exec", group, "--", "sh", "-c", script]).out
+    }
+
+    fn served(&self) -> String {
+        let url = format!("http://{}/version", self.0.expect(0, &["port", "site"]).out.trim());
+        let output = Command::new("curl").args(["-s", "-m", "30", "--noproxy", "*", &url]).output();
+        String::from_utf8(output.unwrap().stdout).unwrap()
+    }
+
+    fn down(&self) -> String {
+        self.0.expect(0, &["down", "--yes", "--volumes"]).err
+    }
+}
+
+#[test]
+fn a_release_that_ends_in_its_setup_is_on_record_and_keeps_its_secret_to_itself() {
+    let project = Project::deployed("", "");
+    let world = &project.0;
+    project.put(".env", "API_TOKEN=second-value");
+    project.put("fail-setup-2", "");
+    project.up(71, 2);
+    assert!(project.read("log").contains("setup 2 second-value"));
+    assert!(world.expect(0, &["status"]).out.contains("release 2 failed before any node"));
+    until_true("the event is stored", || {
+        world.expect(0, &["events"]).out.contains("failed: cannot deploy")
+    });
+    project.put("log", "");
+    kill(world.pids()["worker-0"]);
+    project.until_has("log", "worker 1 first-value");
+
+    project.put(".env", "API_TOKEN=");
+    assert!(world.expect(0, &["plan"]).out.contains("API_TOKEN becomes empty"));
+    project.put("wait-setup-3", "");
+    project.remove("pid-setup");
+    let mut up = project.spawn_up(3);
+    project.until_has("pid-setup", "\n");
+    assert!(world.expect(0, &["history"]).out.contains("preparing"));
+    world.expect(0, &["down", "--yes"]);
+    assert_eq!(code(ended(&mut up)), 71, "{}", project.read("up-3"));
+    let setup = format!("/proc/{}/cwd", project.read("pid-setup").trim());
+    until_true("the setup has ended", || !Path::new(&setup).exists());
+    assert_eq!(project.results(), ["deployed", "failed", "failed"]);
+    assert!(world.expect(0, &["history"]).out.contains("cancelled"));
+}
+
+#[test]
+fn a_deploy_waits_for_the_setup_and_the_migration_of_another_that_no_repair_voids() {
+    let project = Project::deployed("", "");
+    project.put("wait-setup-2", "");
+    project.put("wait-migrate-2", "");
+    project.put("app/version", "2");
+    let hash = project.0.json(&["plan"])["hash"].as_str().unwrap().to_owned();
+    let mut first = project.0.spawn("first", &["up", "--confirm", &hash, "--detach"]);
+    project.until_has("log", "setup 2");
+    project.put("log", "");
+    kill(project.0.pids()["worker-0"]);
+    project.until_has("log", "worker 1");
+    let mut second = project.spawn_up(3);
+    project.until_has("up-3", "is preparing");
+    // The second command must not get between the first one's commit and the start of its job.
+    project.remove("wait-setup-2");
+    assert_eq!(code(ended(&mut first)), 0);
+    project.until_has("up-3", "is running the job `migrate`");
+    project.remove("wait-migrate-2");
+    assert_eq!(code(ended(&mut second)), 0, "{}", project.read("up-3"));
+    assert!(project.read("log").contains("migrate 2 done"));
+    assert_eq!(project.served(), "3");
+    project.down();
+}
+
+#[test]
+fn a_failed_migration_leaves_the_old_release_whole_and_up_retries_it() {
+    let project = Project::deployed("", "");
+    project.put("fail-migrate-2", "");
+    project.declare("front", "", "");
+    assert!(project.up(72, 2).contains("front to take over"));
+    project.0.expect(0, &["run", "report", "--yes"]);
+    assert!(project.read("log").contains("report 1 done"));
+    project.put("log", "");
+    kill(project.0.pids()["web-0"]);
+    project.until_has("log", "web 1");
+    until_true("the old code serves", || project.served() == "1");
+
+    project.remove("fail-migrate-2");
+    assert!(project.up(0, 2).contains("This retries 1 node"));
+    assert_eq!(project.served(), "2");
+    assert!(!project.0.pids().contains_key("web-0"));
+    project.0.expect(0, &["run", "report", "--yes"]);
+    assert!(project.read("log").contains("report 2 done"));
+    assert!(project.0.expect(0, &["rollback", "--dry-run"]).out.contains("it stays on the code"));
+
+    project.put("fail-migrate-3", "");
+    project.up(72, 3);
+    project.0.expect(0, &["down", "--yes"]);
+    project.up(0, 4);
+    assert_eq!(project.results(), ["deployed", "deployed", "failed", "deployed"]);
+    let plan = project.0.expect(0, &["rollback", "--yes"]).err;
+    assert!(plan.contains("keep their current values"), "{plan}");
+    assert_eq!(project.served(), "2");
+    project.down();
+}
+
+#[test]
+fn run_does_not_wait_for_a_migration_on_hold() {
+    let project = Project::deployed("", "");
+    project.put("fail-migrate-1", "");
+    project.0.expect(72, &["run", "migrate", "--yes"]);
+    assert!(project.0.expect(71, &["run", "report", "--yes"]).err.contains("which is on hold"));
+    project.down();
+}
+
+#[test]
+fn all_groups_of_an_atomic_release_go_back() {
+    let project = Project::deployed("deploy.atomic = true", "");
+    for (version, role) in [(2, "web"), (3, "migrate")] {
+        project.put(&format!("fail-{role}-{version}"), "");
+        project.up(72, version);
+        assert_eq!([project.served(), project.sh("worker", "cat version")], ["1", "1"]);
+    }
+    project.remove("fail-migrate-3");
+    project.up(0, 3);
+    assert_eq!([project.served(), project.sh("worker", "cat version")], ["3", "3"]);
+    project.down();
+}
+
+#[test]
+fn dependencies_are_installed_once_and_written_files_move_into_a_volume() {
+    let install = "boot.install = { inputs = 'needs', creates = 'deps', command = ['sh', '-c', \
+                   'ls >> $DIR/installs; mkdir -p deps/bin; ln -s /bin/cat deps/bin/show'] }";
+    let project = Project::deployed("", install);
+    project.sh("web", "mkdir media; printf photo > media/a; printf 1234 > other");
+    project.put("app/version", "2");
+    until_true("the plan warns", || {
+        project.0.expect(0, &["plan"]).out.contains("media (5 B), other (4 B)")
+    });
+    project.declare(
+        "web",
+        "volume.files.access = 'shared'",
+        &format!("{install}\nboot.volumes = ['files:media']"),
+    );
+    assert!(!project.up(0, 2).contains("media (5 B)"));
+    assert_eq!(project.sh("web", "show media/a version"), "photo2");
+    assert_eq!(project.read("installs"), "needs\n");
+    until_true("status has the size", || project.0.status()["left_behind_bytes"] == 4);
+
+    let moved = project.read("cluster.toml").replace("files:media", "files:elsewhere");
+    project.put("moved.toml", &moved);
+    assert!(
+        project
+            .0
+            .expect(0, &["plan", "--overlay", "moved.toml"])
+            .out
+            .contains("media will no longer lead")
+    );
+
+    project.put("app/needs", "b");
+    project.up(0, 3);
+    assert_eq!(project.read("installs"), "needs\nneeds\n");
+    assert_eq!(project.sh("web", "show media/a"), "photo");
+    project.remove("app/needs");
+    assert!(project.up(65, 4).contains("has the input `needs`"));
+    assert!(project.0.expect(0, &["down", "--yes"]).err.contains("4 B of files that nodes wrote"));
+    assert!(project.down().contains("all releases"));
+    assert!(!project.0.state().join("providers/process/source").exists());
+}
+
+#[test]
+fn an_interrupt_during_the_setup_cancels_the_release() {
+    let project = Project::deployed("", "");
+    project.put("wait-setup-2", "");
+    let mut up = project.spawn_up(2);
+    project.until_has("log", "setup 2");
+    assert!(Command::new("kill").args(["-INT", &up.id().to_string()]).status().unwrap().success());
+    assert_ne!(code(ended(&mut up)), 0);
+    until_true("it is cancelled", || project.0.expect(0, &["history"]).out.contains("cancelled"));
+    assert_eq!(project.served(), "1");
+    project.down();
+}

@@ -1,0 +1,114 @@
+//! Deploys to a server by several people, to staging and from CI.
+
+use std::fs;
+
+use super::support::{Checkout, assert_has, lines};
+use crate::{
+    ssh::support::Rig,
+    support::world::{code, ended, kill, until_true},
+};
+
+const GUIDE: &str = include_str!("../../../../../docs/deploys.md");
+const COMMIT: &str = "git add -A && git -c user.name=a -c user.email=a@a.invalid commit -qm change";
+
+/// The code block of the guide that has `text`.
+fn recipe(text: &str) -> &'static str {
+    let block = GUIDE.split("```").skip(1).step_by(2).find(|block| block.contains(text));
+    block.unwrap().split_once('\n').unwrap().1
+}
+
+/// Deploys a project as `init` writes it. Its programs note their values on the host.
+fn deployed(rig: &Rig) -> Checkout {
+    let ada = Checkout::new(rig, "ada");
+    let notes = rig.home(1).display().to_string();
+    ada.write("Procfile", "web: sh app.sh web $PORT\nrelease: sh app.sh release\n");
+    ada.write("app.sh", &format!(
+        "echo $(cat app/version) $MODE $API_TOKEN $MAIL_PASSWORD >> {notes}/$1
+         while [ -e {notes}/wait ]; do sleep 0.1; done
+         [ $1 = release ] || {{ [ $API_TOKEN != mistyped ] && exec busybox httpd -f -p 127.0.0.1:$2; }}"
+    ));
+    ada.write(".env", "MODE=live\nAPI_TOKEN=first-token\nMAIL_PASSWORD=for-${MODE}-mail\n");
+    ada.write(".gitignore", "*.env\n");
+    ada.expect(0, &format!("levelhead init --host {} --domain shop.example.com", Rig::target(1)));
+    let file = fs::read_to_string(ada.path("cluster.toml")).unwrap();
+    let file = file.replace("kind = \"ssh\"", &format!("kind = \"ssh\"\n{}", rig.options()));
+    ada.write(
+        "cluster.toml",
+        &file.replace("\"5s\"", "\"0s\"").replace("domains =", "tls = false\ndomains ="),
+    );
+    ada.expect(0, &format!("git init -q && {COMMIT} && levelhead up --yes"));
+    ada
+}
+
+fn last(rig: &Rig, name: &str) -> String {
+    lines(rig, 1, name).pop().unwrap_or_default()
+}
+
+#[test]
+fn a_secret_belongs_to_its_release_and_ci_keeps_the_servers_values() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = deployed(&rig);
+    ada.write("app/version", "2");
+    let hash = ada.json("levelhead plan")["hash"].as_str().unwrap().to_owned();
+    ada.expect(0, "sed -i s/first-token/mistyped/ .env");
+    ada.expect(70, &format!("levelhead up --confirm {hash}"));
+    ada.expect(72, "levelhead up --yes");
+    assert_eq!(last(&rig, "web"), "2 live mistyped for-live-mail");
+    kill(ada.driver_pid().unwrap());
+    until_true("the driver is gone", || ada.driver_pid().is_none());
+    ada.expect(0, "levelhead driver -d && levelhead restart web --yes --detach");
+    until_true("the old node starts", || last(&rig, "web") == "1 live first-token for-live-mail");
+
+    let ci = ada.copy_for("ci");
+    ci.write("app/version", "3");
+    let variables = format!(
+        "DEPLOY_KEY=$(cat {}) KNOWN_HOSTS=$(cat {})",
+        rig.identity_file().display(),
+        rig.known_hosts().display()
+    );
+    let up = ci.expect(0, &format!("set -e; rm .env; {variables}\n{}", recipe("ssh-agent")));
+    assert_has(&up.err, &["has no .env, so the server keeps its values"]);
+    assert_eq!(last(&rig, "web"), "3 live first-token for-live-mail");
+    ada.write("app/version", "3");
+    ada.expect(0, "sed -i s/mistyped/first-token/ .env; levelhead plan --detailed-exitcode");
+
+    ada.write("app/version", "4");
+    ada.expect(
+        0,
+        "sed -i s/first-token/second-token/ .env; levelhead up --yes && levelhead rollback --yes",
+    );
+    assert_eq!(last(&rig, "web"), "3 live second-token for-live-mail");
+    ada.expect(0, "levelhead down --yes");
+}
+
+#[test]
+fn staging_gets_its_own_values_and_names_those_of_production() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = deployed(&rig);
+    ada.write("staging.toml", recipe("shop-staging"));
+    ada.write("staging.env", "MODE=test\nAPI_TOKEN=staging-token\n");
+    let up = ada.expect(0, recipe("--overlay staging.toml"));
+    assert_has(&up.err, &["takes the secrets MAIL_PASSWORD from .env"]);
+    assert_eq!(last(&rig, "release"), "1 test staging-token for-live-mail");
+    ada.expect(0, "rm .env staging.env; levelhead plan --overlay staging.toml --detailed-exitcode");
+    ada.expect(0, "levelhead down --yes --overlay staging.toml && levelhead down --yes");
+}
+
+#[test]
+fn a_deploy_that_has_waited_does_not_replace_a_newer_commit() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = deployed(&rig);
+    ada.expect(0, &format!("echo older > app/version && {COMMIT}"));
+    let bob = ada.copy_for("bob");
+    fs::write(rig.home(1).join("wait"), "").unwrap();
+    bob.expect(0, &format!("echo newer > app/version && {COMMIT} && levelhead up --yes --detach"));
+    until_true("the migration runs", || last(&rig, "release").starts_with("newer"));
+    let mut older = ada.shell("exec levelhead up --yes 2> ../errors").spawn().unwrap();
+    let errors = || fs::read_to_string(ada.path("../errors")).unwrap_or_default();
+    until_true("it waits", || errors().contains("waiting: release 2 by bob@hub"));
+    fs::remove_file(rig.home(1).join("wait")).unwrap();
+    assert_eq!(code(ended(&mut older)), 71, "{}", errors());
+    assert_has(&errors(), &["the newer commit"]);
+    ada.expect(0, "levelhead wait && levelhead down --yes");
+    assert!(last(&rig, "web").starts_with("newer"));
+}
