@@ -220,17 +220,17 @@ fn a_directory_is_made_once_and_stays_while_it_may_be_needed() {
         trees.ensure(key, Instant::now(), |_| (), fill)
     };
     assert!(make("a", false).is_err() && !trees.path("a").exists());
-    for key in ["a", "a", "held", "written", "cached"] {
+    for key in ["a", "a", "held", "changed", "cached"] {
         make(key, true).unwrap();
     }
     assert_eq!(fills.get(), 5);
     trees.hold(Uuid::from_bytes([1; 16]), "held").unwrap();
-    put(&trees.path("written"), "uploads/photo", "");
+    put(&trees.path("changed"), "uploads/photo", "");
     put(&trees.path("cached"), "__pycache__/a.pyc", "");
     for key in ["1", "2", "bad", "3", "4", "5", "6"] {
         assert_eq!(make(key, key != "bad").is_ok(), key != "bad");
     }
-    let left = ["a", "held", "written", "cached", "1", "6"].map(|key| trees.is_ready(key));
+    let left = ["a", "held", "changed", "cached", "1", "6"].map(|key| trees.is_ready(key));
     assert_eq!(left, [false, true, false, false, true, true]);
     let kept: Vec<_> =
         trees.left_behind().unwrap().files.into_iter().map(|file| file.path).collect();

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use reconciler_core::{
     desired::{ClusterShape, GateCondition, GroupKind, GroupSettings, JobSchedule, NodeSpec},
-    observed::{ClusterState, StageName},
+    observed::{ClusterState, NodeStage, StageName},
     release::{
         Deploy, Kind, NoRollback, ReleaseNote, Source, UNBUILT, after_deploy, after_file,
         jobs_released_with, outcome, restore,
@@ -36,7 +36,13 @@ impl Run {
 
     fn ready(&self) -> ClusterState {
         let slots = self.0.groups().map(|group| format!("{}-0", group.group));
-        state(slots.map(|slot| in_stage(&self.0, &slot, stage(StageName::Dormant))))
+        state(slots.map(|slot| {
+            let mut dormant = stage(StageName::Dormant);
+            if let NodeStage::Dormant { completed, .. } = &mut dormant {
+                *completed = (slot == "migrate-0").then_some(T0);
+            }
+            in_stage(&self.0, &slot, dormant)
+        }))
     }
 
     fn commit(&mut self, kind: Kind, target: &ClusterShape) {

@@ -116,7 +116,9 @@ pub(super) fn rollback_notes(
             to.or(number).map_or("its previous release".to_owned(), |it| format!("release {it}"));
         let release = live.origin().releases.list.iter().find(|it| Some(it.number) == number);
         let end = release.and_then(|release| release.groups.get(&kept.group)?.end);
-        let warning = if end == Some(End::Failed) { ", which failed" } else { "" };
+        let has_failed = end == Some(End::Failed)
+            || release.is_some_and(|release| release.result == Some(release::Outcome::Failed));
+        let warning = if has_failed { ", which failed" } else { "" };
         let has_secrets = !kept.spec.all_secrets().secret_env.is_empty();
         let secrets = if has_secrets { " Its secrets keep their current values." } else { "" };
         (kept.group.clone(), format!("It goes back to {name}{warning}.{secrets}"))

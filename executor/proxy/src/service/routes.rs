@@ -133,10 +133,13 @@ impl View {
     /// True if the table of a service is certainly the same in both views.
     pub(super) fn routes_like(&self, other: &Self, name: &ResourceName) -> bool {
         let Some(group) = self.service(name).map(|spec| &spec.group) else { return true };
-        let nodes = self.observed.group(group).zip(other.observed.group(group));
+        let has_same_nodes = |group: &GroupId| {
+            let nodes = self.observed.group(group).zip(other.observed.group(group));
+            nodes.is_some_and(|(a, b)| Shared::ptr_eq(a, b))
+        };
         Arc::ptr_eq(&self.desired, &other.desired)
             && self.is_removing(name) == other.is_removing(name)
-            && nodes.is_some_and(|(a, b)| Shared::ptr_eq(a, b))
+            && self.desired.groups_behind(group).iter().all(has_same_nodes)
     }
 }
 
@@ -193,7 +196,7 @@ impl Services {
                 self.follow_native(name.clone());
                 BTreeSet::new()
             });
-            groups.insert(spec.group.clone());
+            groups.extend(view.desired.groups_behind(&spec.group));
         }
     }
 

@@ -75,8 +75,11 @@ impl StandbyServices {
     pub fn update(&mut self, fence: Fence, observed: ClusterState, desired: Arc<ClusterShape>) {
         let specs = observed.resources().map(|it| &it.spec).chain(desired.resources().values());
         let specs: Vec<_> = specs.collect();
-        let mut groups: BTreeSet<_> =
-            specs.iter().filter_map(|it| Some(it.as_service()?.group.clone())).collect();
+        let mut groups: BTreeSet<_> = specs
+            .iter()
+            .filter_map(|it| it.as_service())
+            .flat_map(|service| desired.groups_behind(&service.group))
+            .collect();
         if specs.iter().any(|it| it.as_dns().is_some()) {
             groups.extend(desired.groups().map(|it| it.group.clone()));
         }

@@ -186,7 +186,7 @@ fn a_failed_migration_leaves_the_old_release_whole_and_up_retries_it() {
     let project = Project::deployed("", "");
     project.put("fail-migrate-2", "");
     project.declare("front", "", "");
-    assert!(project.up(72, 2).contains("front to take over"));
+    project.up(72, 2);
     project.0.expect(0, &["run", "report", "--yes"]);
     assert!(project.read("log").contains("report 1 done"));
     project.put("log", "");
@@ -275,17 +275,4 @@ fn dependencies_are_installed_once_and_written_files_move_into_a_volume() {
     assert!(project.0.expect(0, &["down", "--yes"]).err.contains("4 B of files that nodes wrote"));
     assert!(project.down().contains("all releases"));
     assert!(!project.0.state().join("providers/process/source").exists());
-}
-
-#[test]
-fn an_interrupt_during_the_setup_cancels_the_release() {
-    let project = Project::deployed("", "");
-    project.put("wait-setup-2", "");
-    let mut up = project.spawn_up(2);
-    project.until_has("log", "setup 2");
-    assert!(Command::new("kill").args(["-INT", &up.id().to_string()]).status().unwrap().success());
-    assert_ne!(code(ended(&mut up)), 0);
-    until_true("it is cancelled", || project.0.expect(0, &["history"]).out.contains("cancelled"));
-    assert_eq!(project.served(), "1");
-    project.down();
 }

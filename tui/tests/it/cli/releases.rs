@@ -159,7 +159,9 @@ fn a_setup_ends_when_its_client_is_gone() {
         assert_eq!(ended(&mut up).code(), code);
         until_true("the setup is killed", || !fs::exists(format!("/proc/{pid}")).unwrap());
     }
-    assert_eq!(world.json(&["history"])["releases"].as_array().unwrap().len(), 1);
+    until_true("all three are on record", || {
+        world.expect(0, &["history"]).out.matches("cancelled").count() == 3
+    });
     world.expect(0, &["driver", "--stop"]);
 }
 

@@ -161,7 +161,7 @@ fn rollback_without_a_driver_suggests_how_to_continue() {
     let id = world.json(&["recovery"])["operations"][0]["id"].to_string();
     world.expect(0, &["recovery", "rollback", &id, "--yes", "--detach"]);
     world.end_driver(Signal::KILL);
-    let refused = world.expect(71, &["up", "--yes"]);
+    let refused = world.expect(71, &["scale", "web=5", "--yes"]);
     let all = world.alive().into_values().flatten();
     all.filter(|pid| !before.values().any(|old| old == pid)).for_each(kill);
     let done = world.paste(&format!("{} --yes", refused.next()));

@@ -94,8 +94,11 @@ fn secrets_and_named_files_reach_the_server_only_with_a_confirmed_plan() {
     assert_eq!(rig.host_of(ada.nodes()["job-0"][0]), Some(1));
     let holders = rig.on_host(1, &format!("grep -rl second-9b2e {}", rig.home(1).display()));
     let holders: Vec<_> = holders.lines().filter(|it| !it.ends_with("/seen")).collect();
-    let [holder] = holders[..] else { panic!("{holders:?}") };
-    assert_eq!(fs::metadata(holder).unwrap().permissions().mode() & 0o777, 0o600);
+    assert_eq!(holders.len(), 2, "the release's set and the current values: {holders:?}");
+    for holder in holders {
+        assert_has(holder, &["/.levelhead-secret"]);
+        assert_eq!(fs::metadata(holder).unwrap().permissions().mode() & 0o777, 0o600);
+    }
 
     ada.write("key", "fourth-1e8f");
     ada.write("tell.sh", "false");
@@ -120,8 +123,8 @@ fn a_checkout_without_the_env_file_cannot_take_its_variables_from_the_nodes() {
     ada.expect(0, "levelhead up --yes");
 
     let (bob, before) = (ada.copy_for("bob"), ada.nodes());
-    let refused = bob.expect(71, "rm .env; levelhead up --yes").err;
-    assert_has(&refused, &["lacks .env", "API_TOKEN, MODE", "empty file"]);
+    let up = bob.expect(0, "rm .env; levelhead up --yes").err;
+    assert_has(&up, &["has no .env, so the server keeps its values", "No changes"]);
     assert_eq!(bob.nodes(), before);
     assert_has(&bob.expect(0, "touch .env; levelhead plan").out, &["MODE"]);
 }
