@@ -61,7 +61,7 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
     let shared = shared.clone();
     let operator = Operator::new(shared.clone(), inbox.clone());
     tokio::spawn(async move {
-        run_event_loop(&shared, number, (driver, published), operator).await;
+        Box::pin(run_event_loop(&shared, number, (driver, published), operator)).await;
         shared.with(|sim| {
             sim.kill(number);
             sim.ended.send(number).unwrap_or_default();

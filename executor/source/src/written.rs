@@ -21,7 +21,7 @@ const SCRATCH_FOLDERS: [&str; 7] =
 const SCRATCH_ENDINGS: [&str; 4] = [".lock", ".log", ".pid", ".pyc"];
 /// These folders count as a whole, even if files were shipped in them.
 const UPLOAD_FOLDERS: [&str; 2] = ["media", "uploads"];
-/// The files that SQLite keeps beside a database.
+/// The files that `SQLite` keeps beside a database.
 pub(crate) const SQLITE_SIDE_FILES: [&str; 3] = ["-journal", "-shm", "-wal"];
 
 /// A file or a link, by its path below the directory that was read.

@@ -117,6 +117,13 @@ fn named_groups_go_back_alone() {
 }
 
 #[test]
+fn a_first_revision_that_never_served_is_not_restored() {
+    let mut run = Run::new();
+    run.commit_in(&state([]), Kind::Deploy, &run.at("web", "2"));
+    assert_eq!(run.roll_back("web", None), Err(NoRollback::NoEarlier(group("web"))));
+}
+
+#[test]
 fn a_release_that_failed_or_never_finished_is_not_restored() {
     let mut run = Run::new();
     run.deploy("web", "2");

@@ -198,7 +198,7 @@ async fn report_kept(context: &Context, edit: &Edit) {
         return;
     }
     let is_kept = |data: &SlotData| match data.releases {
-        Some(content) => *edit == Edit::Down && content == ReleaseContent::WrittenFiles,
+        Some(found) => *edit == Edit::Down && found == ReleaseContent::WrittenFiles,
         None => !data.in_use && (is_removed(&data.slot) || (updates && data.set_aside)),
     };
     let mut kept = BTreeSet::new();

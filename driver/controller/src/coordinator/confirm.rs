@@ -188,9 +188,9 @@ impl Controller {
         for fact in self.state().recovery_facts(edit) {
             self.fold(fact, now);
         }
-        let mut changed = hosts::forget(&mut self.cluster, &target, change, now);
+        let mut touched = hosts::forget(&mut self.cluster, &target, change, now);
         let has_retries = !retries.is_empty();
-        changed.extend(self.retry_failures(retries, &source.who, &mut commit));
+        touched.extend(self.retry_failures(retries, &source.who, &mut commit));
         for (id, fact) in resources.facts() {
             self.cluster.fold_resource(id, fact.clone(), now);
         }
@@ -203,12 +203,12 @@ impl Controller {
         for fact in pauses(edit) {
             pause_changed |= self.fold(fact, now);
         }
-        if pause_changed || has_retries || !changed.is_empty() {
+        if pause_changed || has_retries || !touched.is_empty() {
             // A pause must be durable before the reply. The next pass decides the slots it marked.
             // The journal must see the end of a forgotten attempt before it gets the successor.
-            self.write_changes(&changed, self.is_driving(), &mut commit);
+            self.write_changes(&touched, self.is_driving(), &mut commit);
         }
-        self.recorder.mark_unwritten(changed);
+        self.recorder.mark_unwritten(touched);
         // The operator may have fixed the cause of a failure, and waits for the result.
         self.fold_all_resources(&ResourceFact::Retry, now);
         self.schedule_resources(false, now);

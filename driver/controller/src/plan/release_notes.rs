@@ -66,7 +66,7 @@ pub(super) fn add_written_files(
         let Some(next) = target.group(&warning.slot.group).filter(|next| next.count > 0) else {
             continue;
         };
-        let host = node.spec.location().and_then(|at| at.site).map(|site| site.to_string());
+        let host = node.spec.location().and_then(|at| at.site);
         let links = links(&next.spec);
         let mut homes = links.values().filter_map(|name| target.volume(name)?.site.as_ref());
         if let Some(host) = host.clone().filter(|host| homes.any(|home| home != host)) {

@@ -26,6 +26,7 @@ pub struct Script {
 /// The rules and limits of a run. Invariants read them here, and never from the driver's shape.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
+#[expect(clippy::struct_excessive_bools, reason = "each turns on an independent feature")]
 pub struct Setup {
     /// Declares the provider `own`, whose hosts each have room for this many nodes.
     pub host_nodes: Option<u32>,

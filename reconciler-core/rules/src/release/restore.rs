@@ -212,10 +212,11 @@ fn revision_before(
     let mut from = release.groups.get(group)?.from?;
     let earlier = releases.split_after(release.number).0.iter().rev().skip(1);
     for step in earlier.filter_map(|release| release.groups.get(group)) {
-        match step.from.filter(|_| matches!(step.end, Some(End::Failed | End::Unfinished))) {
-            Some(earlier) if step.to == from => from = earlier,
-            Some(_) | None => break,
+        if step.to != from || !matches!(step.end, Some(End::Failed | End::Unfinished)) {
+            break;
         }
+        // A group whose first release never served has nothing to go back to.
+        from = step.from?;
     }
     Some(from)
 }

@@ -49,7 +49,7 @@ impl Turn {
             match (answer.and_then(|features| features.ok()?.deploying), holder) {
                 (Some(deploying), _) => self.wait_for(request, &deploying).await?,
                 (None, Some(holder)) => {
-                    self.wait(request, format!("{holder} is starting a deploy")).await?
+                    self.wait(request, format!("{holder} is starting a deploy")).await?;
                 }
                 (None, None) => break,
             }

@@ -121,7 +121,7 @@ async fn supervise(
         if cluster.is_some() && !process.parent.is_tied {
             driver = driver.handing_over(context.options(begin, pace), &handed_over);
         }
-        let ended = process.drive(driver).await;
+        let ended = Box::pin(process.drive(driver)).await;
         // A leader that `up -d` has left behind stands by once it has lost its lease or its disk.
         let is_deposed = ended.as_ref().is_err_and(|it| {
             matches!(it.exit, Exit::Refused | Exit::Journal) || context.lacks_room()

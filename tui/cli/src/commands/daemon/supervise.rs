@@ -70,7 +70,7 @@ pub(crate) async fn run(
         let is_awaited = Handover::inherited().is_none() && lock::is_plan_due(&context.paths);
         let begin = if is_awaited { StartMode::Waiting } else { Handover::start_mode() };
         let driver = restart::take(context, begin, pace).await?;
-        supervisor.drive(context.watching(driver)).await?
+        Box::pin(supervisor.drive(context.watching(driver))).await?
     };
     let Some(restart) = supervisor.restart else { return Ok(exit_of(reason)) };
     drop(guard);
