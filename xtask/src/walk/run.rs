@@ -19,7 +19,7 @@ const FIXED: [(&str, Place, &str); 5] = [
     ("atomic", Place::Local, "toggle-atomic bad:migrate again race:slow-migrate:1500"),
     ("secrets", Place::Hosts, "bad:web kill:web reboot bad:setup"),
     // The scheduled job is created on a host that is cut off, and must leave no tunnel there.
-    ("partition", Place::Hosts, "partition"),
+    ("partition", Place::Hosts, "partition reboot"),
 ];
 /// Seconds. Only a failure waits this long, so it can suit a very busy machine.
 const FIXED_PATIENCE: u64 = 180;

@@ -80,7 +80,18 @@ impl Provider for Tunnelled {
                     }
                     self.host.close(attempt.uuid).await
                 }
-                Inspection::Unknown { .. } => Ok(()),
+                Inspection::Unknown { .. } => {
+                    // An earlier driver may have died before it saw the creation fail.
+                    let is_new = self
+                        .host
+                        .store()
+                        .get(attempt.uuid)
+                        .is_some_and(|record| record.lease.is_none());
+                    if is_new {
+                        self.host.set_abandoned(attempt.uuid, true).await;
+                    }
+                    Ok(())
+                }
             };
             done.map_or_else(|error| Inspection::Unknown { why: error.why() }, |()| inspection)
         })

@@ -98,6 +98,14 @@ impl HostTunnels {
         self.save(attempt).await.map(|()| record)
     }
 
+    /// Notes whether a listing that lacks `attempt` closes its tunnels, also under a later driver.
+    pub(super) async fn set_abandoned(&self, attempt: Uuid, is_abandoned: bool) {
+        self.store().set_abandoned(attempt, is_abandoned);
+        if let Err(error) = self.save(attempt).await {
+            tracing::warn!(%error, "a relay may outlive its node");
+        }
+    }
+
     /// Returns once the record of an attempt is durable.
     async fn save(&self, attempt: Uuid) -> Result<(), LinkError> {
         let Some((record, write)) = self.store().begin_save(attempt) else { return Ok(()) };
@@ -201,9 +209,9 @@ impl HostTunnels {
         })
         .await?;
         drop(closing);
-        self.store().set_abandoned(attempt, false);
+        self.set_abandoned(attempt, false).await;
         if let Err(error) = self.open(attempt).await {
-            self.store().set_abandoned(attempt, !is_for_gateway);
+            self.set_abandoned(attempt, !is_for_gateway).await;
             return Err(error);
         }
         let opened = self.store().get(attempt).as_ref().and_then(find);

@@ -147,7 +147,7 @@ impl Tunnelled {
     ) -> Result<Leased, EffectFailure> {
         self.keep_open();
         let attempt = ctx.attempt.uuid;
-        self.host.store().set_abandoned(attempt, false);
+        self.host.set_abandoned(attempt, false).await;
         let created = async {
             self.route_agent(request).await?;
             self.remote.create_lease(ctx, request).await
@@ -158,7 +158,7 @@ impl Tunnelled {
                 let is_new = self.host.store().get(attempt).is_some_and(|it| it.lease.is_none());
                 // An attempt that is left behind on a lost host is never inspected, so the host's
                 // next listing has to close its tunnels.
-                self.host.store().set_abandoned(attempt, is_new);
+                self.host.set_abandoned(attempt, is_new).await;
                 if is_new && failure.certainty == Certainty::Definite {
                     drop(self.host.close(attempt).await);
                 }

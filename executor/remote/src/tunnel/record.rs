@@ -24,6 +24,9 @@ pub(super) struct Record {
     pub(super) endpoint: Option<Endpoint>,
     pub(super) to_node: Vec<ToNode>,
     pub(super) from_node: Vec<FromNode>,
+    /// True after a failure that may leave the attempt without a lease.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_abandoned: bool,
 }
 
 /// A port of this machine that leads to a port of the node.

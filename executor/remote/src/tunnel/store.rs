@@ -33,7 +33,8 @@ pub(super) struct Node {
 impl Node {
     fn new(record: Record, saved: Option<Record>) -> Self {
         let reserved = reserve(&record);
-        Self { record, saved, changed: Instant::now(), open: None, abandoned_at: None, reserved }
+        let abandoned_at = record.is_abandoned.then(Instant::now);
+        Self { record, saved, changed: Instant::now(), open: None, abandoned_at, reserved }
     }
 }
 
@@ -85,6 +86,7 @@ impl Store {
     pub(super) fn set_abandoned(&mut self, attempt: Uuid, is_abandoned: bool) {
         if let Some(node) = self.nodes().get_mut(&attempt) {
             node.abandoned_at = is_abandoned.then(Instant::now);
+            node.record.is_abandoned = is_abandoned && node.record.lease.is_none();
         }
     }
 
