@@ -78,6 +78,7 @@ async fn of_run(
     let is_site =
         |view: &ResourceView| view.spec.as_service().is_some_and(|spec| spec.http.is_some());
     let mut settled = None;
+    let mut known = (false, None);
     loop {
         let phase = phase_of(&interest.borrow());
         if phase != settled
@@ -87,6 +88,15 @@ async fn of_run(
             send(Fact::Releases(releases));
         }
         if let Ok(mut all) = link.query(query::Features).await {
+            // A release prepares, and may end there, without a change of the run's phase.
+            let preparation = (
+                all.deploying.is_some(),
+                all.abandoned_release.as_ref().map(|release| release.number),
+            );
+            if preparation != known {
+                known = preparation;
+                settled = None;
+            }
             send(Fact::Jobs(take(&mut all.jobs)));
             send(Fact::Schedules(take(&mut all.schedules)));
             send(Fact::Features(features::briefs(&all)));
