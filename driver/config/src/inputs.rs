@@ -17,7 +17,7 @@ pub struct Inputs {
     pub variables: BTreeMap<String, String>,
     /// The run's UUID, if the file does not declare one.
     pub uuid: Option<Uuid>,
-    /// Stands in for the env files that a checkout lacks, if the driver's server knows them.
+    /// Replaces the env files that a checkout lacks, if the driver's server knows them.
     #[doc(hidden)]
     pub kept_env_files: EnvFiles,
 }

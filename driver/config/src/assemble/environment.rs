@@ -24,7 +24,7 @@ pub(super) struct Environment {
     pub(super) own: Vec<EnvFile>,
     /// The paths in the top-level `env_file`.
     pub(super) of_project: Vec<String>,
-    /// Stands in for missing files.
+    /// Used in place of missing files.
     pub(super) kept: EnvFiles,
     /// The files that were read. A value is stored only if the nodes' specs have it too.
     pub(super) read: EnvFiles,
