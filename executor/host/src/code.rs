@@ -130,9 +130,11 @@ pub(super) async fn prepare(
         able.prepare(permit, request, &report).await?;
     }
     let (store, trees) = (host.snapshots.clone(), [host.files.clone(), host.sources.clone()]);
-    let prune = move || store.prune(|id| trees.iter().any(|trees| trees.has_snapshot(id)));
-    if let Ok(Err(error)) = spawn_blocking(prune).await {
-        tracing::warn!(%error, "cannot remove old snapshots");
-    }
+    // This reads the list of every snapshot, so the deploy does not wait for it.
+    drop(spawn_blocking(move || {
+        if let Err(error) = store.prune(|id| trees.iter().any(|trees| trees.has_snapshot(id))) {
+            tracing::warn!(%error, "cannot remove old snapshots");
+        }
+    }));
     Ok(())
 }

@@ -11,6 +11,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod capture;
+mod donor;
 mod files;
 mod ignore_file;
 pub mod image;

@@ -25,6 +25,7 @@ use executor_plugin::{
 use tempfile::NamedTempFile;
 
 use crate::{
+    donor::Donor,
     files::{copy_hashing, names_in, sync_all},
     snapshot::{Entry, Snapshot},
 };
@@ -116,6 +117,18 @@ impl Store {
 
     /// Writes a snapshot of this store, or a part of one, into the new directory `to`.
     pub fn write_out(&self, snapshot: &Snapshot, to: &Path) -> io::Result<()> {
+        self.write_out_reusing(snapshot, to, None)
+    }
+
+    /// Like [`Self::write_out`], and takes the files that are the same from `donor`, a directory that is
+    /// about to be deleted. Moving a file costs less than writing, syncing and deleting one.
+    pub(crate) fn write_out_reusing(
+        &self,
+        snapshot: &Snapshot,
+        to: &Path,
+        donor: Option<&Path>,
+    ) -> io::Result<()> {
+        let mut donor = Donor::at(donor);
         let create = |dir: &Path| {
             let new: Vec<_> = dir.ancestors().take_while(|dir| !dir.exists()).collect();
             new.iter()
@@ -132,9 +145,15 @@ impl Store {
                 create(dir)?;
                 dir.clone_into(&mut last);
             }
-            if let Entry::File { mode, hash, .. } = entry {
-                let file = OpenOptions::new().write(true).create_new(true).open(&path)?;
-                self.copy_object(snapshot, hash, &file)?;
+            if let Entry::File { mode, hash, size } = entry {
+                let name = path.strip_prefix(to).map_err(io::Error::other)?;
+                let file = if let Some(file) = donor.give(name, (hash, *size), &path) {
+                    file
+                } else {
+                    let file = OpenOptions::new().write(true).create_new(true).open(&path)?;
+                    self.copy_object(snapshot, hash, &file)?;
+                    file
+                };
                 file.set_permissions(fs::Permissions::from_mode(mode & 0o777))?;
             }
         }

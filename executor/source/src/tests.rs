@@ -336,3 +336,37 @@ fn a_linked_volume_starts_with_the_files_of_the_release_that_serves() {
     link();
     assert!(!media.path().join("of/failed").exists());
 }
+
+#[test]
+fn a_new_directory_takes_only_unchanged_files_from_the_one_that_is_pruned() {
+    use std::os::unix::fs::MetadataExt as _;
+    let code = folder(&[("same", "a"), ("edited", "b"), ("media/logo", "c")]);
+    let volume = folder(&[("logo", "c")]);
+    let state = tempdir().unwrap();
+    let store = Store::of(state.path());
+    let snapshot = take(&store, code.path());
+    let trees = Trees::of_sources(state.path());
+    let make = |key: &str| {
+        trees
+            .ensure(key, Instant::now(), |_| (), |dir, _| trees.unpack(&store, &snapshot, dir))
+            .unwrap();
+    };
+    make("0");
+    trees.hold("node", "0").unwrap();
+    let old = trees.path("0");
+    let kept_open = File::open(old.join("same")).unwrap();
+    let edited = File::open(old.join("edited")).unwrap();
+    let time = edited.metadata().unwrap().modified().unwrap();
+    put(&old, "edited", "x");
+    edited.set_modified(time).unwrap();
+    fs::remove_dir_all(old.join("media")).unwrap();
+    symlink(volume.path(), old.join("media")).unwrap();
+    ["1", "2", "3", "4", "5"].into_iter().for_each(make);
+    trees.release("node");
+
+    make("6");
+    let new = trees.path("6");
+    assert_eq!(new.join("same").metadata().unwrap().ino(), kept_open.metadata().unwrap().ino());
+    assert_eq!(take(&store, &new), snapshot);
+    assert!(volume.path().join("logo").exists());
+}

@@ -8,6 +8,7 @@
 //! | `written/` | The files that nodes wrote to directories which are gone. |
 //! | `installs/` | The results of `boot.install`, in the same layout. Their users are directories. |
 //! | `KEY.lock` | Held while the directory is made or removed. |
+//! | `KEY.donor` | An old directory, while its unchanged files move to `KEY/`. |
 //! | `trash/KEY` | An old directory that is being deleted. |
 //! | `users/ATTEMPT` | The key of a node's directory. |
 //! | `recent/GROUP` | The keys of a group's last releases. |
@@ -30,7 +31,7 @@ use reconciler_core::{
 };
 
 use crate::{
-    Snapshot,
+    Snapshot, Store,
     files::{names_in, remove_tree, short_hash, sync_all},
     snapshot::id_of,
     written,
@@ -153,16 +154,46 @@ impl Trees {
         if_found(fs::remove_file(self.seal(key)))?;
         remove_tree(&dir)?;
         // On a full disk, this is the only way to get room.
-        self.prune_or_warn();
-        if let Err(error) = fill(&dir, &lock).and_then(|()| Ok(self.finish(key)?)) {
+        self.prune_or_warn(Some(&self.donor_of(&dir)));
+        let filled = fill(&dir, &lock).and_then(|()| Ok(self.finish(key)?));
+        self.discard_donor(&dir);
+        if let Err(error) = filled {
             if let Err(error) = remove_tree(&dir).and_then(|()| self.forget(key)) {
                 tracing::warn!(%error, "cannot remove {}", dir.display());
             }
             return Err(error);
         }
         drop(lock);
-        self.prune_or_warn();
+        self.prune_or_warn(None);
         Ok(())
+    }
+
+    /// Writes `snapshot` into `dir`, which [`Self::ensure`] is filling.
+    pub fn unpack(&self, store: &Store, snapshot: &Snapshot, dir: &Path) -> io::Result<()> {
+        let written = store.write_out_reusing(snapshot, dir, Some(&self.donor_of(dir)));
+        self.discard_donor(dir);
+        written
+    }
+
+    fn donor_of(&self, dir: &Path) -> PathBuf {
+        self.beside(&dir.file_name().unwrap_or_default().to_string_lossy(), "donor")
+    }
+
+    fn discard_donor(&self, dir: &Path) {
+        let donor = self.donor_of(dir);
+        if donor.exists()
+            && let Err(error) = self.move_to_trash(&donor).and_then(|()| self.empty_trash())
+        {
+            tracing::warn!(%error, "cannot remove {}", donor.display());
+        }
+    }
+
+    fn move_to_trash(&self, dir: &Path) -> io::Result<()> {
+        let trash = self.dir.join("trash");
+        fs::create_dir_all(&trash)?;
+        let to = trash.join(dir.file_name().unwrap_or_default());
+        remove_tree(&to)?;
+        if_found(fs::rename(dir, to)).map(drop)
     }
 
     fn finish(&self, key: &str) -> io::Result<()> {
@@ -234,14 +265,15 @@ impl Trees {
         Ok(sealed.into_iter().rev().map(|(_, key)| key).collect())
     }
 
-    fn prune_or_warn(&self) {
-        if let Err(error) = self.prune() {
+    fn prune_or_warn(&self, donor: Option<&Path>) {
+        if let Err(error) = self.prune(donor) {
             tracing::warn!(%error, "cannot remove the directories of old releases");
         }
     }
 
     /// Deletes the directories that no node and no recent release uses, except for the files that nodes wrote.
-    fn prune(&self) -> io::Result<()> {
+    /// The first of them is moved to `donor` instead.
+    fn prune(&self, donor: Option<&Path>) -> io::Result<()> {
         let sealed = self.sealed()?;
         // The newest install stays for the fix of a setup that has failed.
         let old = sealed.iter().skip(if self.is_of_releases { KEPT } else { 1 });
@@ -251,18 +283,18 @@ impl Trees {
         let used = self.used()?;
         for key in old.map(String::as_str).chain(unfinished).filter(|key| !used.contains(*key)) {
             let Ok(_lock) = self.lock(key, Instant::now()) else { continue };
-            if let Err(error) = self.discard(key) {
+            if let Err(error) = self.discard(key, donor) {
                 tracing::warn!(%error, "keeping {}", self.path(key).display());
             }
         }
         if self.is_of_releases {
-            self.installs().prune()?;
+            self.installs().prune(None)?;
         }
         self.empty_trash()
     }
 
     /// Moves a directory to the trash. The caller has its lock.
-    fn discard(&self, key: &str) -> io::Result<()> {
+    fn discard(&self, key: &str, donor: Option<&Path>) -> io::Result<()> {
         if self.is_of_releases && self.is_ready(key) {
             self.keep_written(key, &self.written(key)?.files)?;
         }
@@ -270,16 +302,19 @@ impl Trees {
             return Ok(());
         }
         if_found(fs::remove_file(self.seal(key)))?;
-        let trash = self.dir.join("trash");
-        fs::create_dir_all(&trash)?;
-        remove_tree(&trash.join(key))?;
-        if_found(fs::rename(self.path(key), trash.join(key)))?;
+        match donor {
+            Some(donor) if self.is_of_releases && !donor.exists() => {
+                if_found(fs::rename(self.path(key), donor))?;
+            }
+            _ => self.move_to_trash(&self.path(key))?,
+        }
         self.forget(key)
     }
 
     /// Removes the files beside a directory that is gone. The caller has its lock.
     fn forget(&self, key: &str) -> io::Result<()> {
         self.installs().release(key);
+        self.discard_donor(&self.path(key));
         if_found(fs::remove_file(self.beside(key, "files")))?;
         fs::remove_file(self.beside(key, "lock"))
     }

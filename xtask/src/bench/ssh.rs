@@ -53,17 +53,17 @@ const PEER_DOWN: &str = r#"
 /// Its nodes note the time at which they start.
 const WRITE_APP: &str = r#"
     TOOLS=${LEVELHEAD_TOOLS:-/var/tmp/levelhead-tools}
-for folder in $(seq 40); do
+    for folder in $(seq 40); do
         mkdir -p "app/$folder"
         head -c 96000 /dev/urandom | base64 | split -b 5200 - "app/$folder/"
     done
     echo django >app/requirements.txt
-cat >app/install.sh <<END
+    cat >app/install.sh <<END
 "$TOOLS/bin/uv" venv -q --no-cache --python /usr/bin/python3
 "$TOOLS/bin/uv" pip install -q --no-cache --no-index --find-links "$TOOLS/wheels" -r requirements.txt
 head -c \$((100000000 - \$(du -sb .venv | cut -f 1))) /dev/urandom | split -b 100000 -a 3 - .venv/library-
 END
-echo "date +%s%N >>$PWD/started; exec sleep 3600" >app/start.sh
+    echo "date +%s%N >>$PWD/started; exec sleep 3600" >app/start.sh
     for host in $HOSTS; do ssh -F ssh_config -S "$host" -MNf "$host"; done
 "#;
 
@@ -205,11 +205,7 @@ fn compare_deploys(binary: &Path) -> Result<()> {
     rig.time_deploy(&up).context("the install needs `xtask/tools.sh install`")?;
     let first = rig.megabytes_on_host()?;
     rig.time_deploy(PEER_DEPLOY).context("the peer needs `rsync`")?;
-    let (mut ours, mut theirs) = (Vec::new(), Vec::new());
-    for _ in 0..ROUNDS {
-        theirs.push(rig.time_deploy(PEER_DEPLOY)?);
-        ours.push(rig.time_deploy(&up)?);
-    }
+    let early = deploy_row(&rig, "The first deploys", &up)?;
     Shell::print("| Deploys | MB on a host | Ratio to the first |\n|---|---|---|")?;
     for deploy in ROUNDS + 2..=100 {
         rig.time_deploy(&up)?;
@@ -218,11 +214,19 @@ fn compare_deploys(binary: &Path) -> Result<()> {
             Shell::print(&format!("| {deploy} | {used:.1} | {:.2} |", used / first))?;
         }
     }
+    let late = deploy_row(&rig, "After 100 deploys", &up)?;
     rig.sh(&levelhead("down"))?;
-    let [ours, theirs] = [ours, theirs].map(median);
     Shell::print("| Case | Levelhead, s | `rsync` and `ssh` | Ratio |\n|---|---|---|---|")?;
-    let ratio = ours / theirs;
-    Shell::print(&format!(
-        "| Until the first new node starts | {ours:.3} | {theirs:.3} | {ratio:.2} |"
-    ))
+    Shell::print(&format!("{early}\n{late}"))
+}
+
+fn deploy_row(rig: &Rig<'_>, case: &str, up: &str) -> Result<String> {
+    let mut ours = Vec::new();
+    let mut theirs = Vec::new();
+    for _ in 0..ROUNDS {
+        theirs.push(rig.time_deploy(PEER_DEPLOY)?);
+        ours.push(rig.time_deploy(up)?);
+    }
+    let [ours, theirs] = [ours, theirs].map(median);
+    Ok(format!("| {case} | {ours:.3} | {theirs:.3} | {:.2} |", ours / theirs))
 }

@@ -109,7 +109,7 @@ fn ensure(setup: &Setup<'_>, report: &dyn Fn(Stage)) -> Result<(), Problem> {
     let fill = |dir: &Path, lock: &File| {
         report(Stage::Unpacking);
         let snapshot = provider.snapshots.list(id)?;
-        provider.snapshots.write_out(&snapshot, dir)?;
+        provider.sources.unpack(&provider.snapshots, &snapshot, dir)?;
         if source.install.is_none() && source.setup.is_empty() {
             return Ok(());
         }
@@ -167,7 +167,7 @@ enum Failed {
 /// The slot whose logs a person would read first: the lowest one on this machine.
 fn first_slot(state_dir: &Path, group: &GroupId) -> LogicalNodeId {
     let entries = fs::read_dir(state_dir).into_iter().flatten().flatten();
-    let slots = entries.filter_map(|it| Some(parse_lease_name(it.file_name().to_str()?)?.0));
+    let slots = entries.filter_map(|entry| Some(parse_lease_name(entry.file_name().to_str()?)?.0));
     let lowest = slots.filter(|slot| slot.group == *group).min();
     lowest.unwrap_or_else(|| LogicalNodeId::new(group.clone(), 0))
 }
