@@ -77,6 +77,14 @@ pub fn slots(snapshot: &Snapshot, subjects: &[String]) -> Vec<LogSlot> {
         let provider = snapshot.shape.group(&slot.group).map(|it| it.spec.provider.clone());
         slots.extend(provider.map(|provider| LogSlot::new(slot, provider)));
     }
+    // The setup of a new group has output before the group has a slot.
+    let unapplied = snapshot.shape.origin().releases.unapplied();
+    for (group, provider) in unapplied.iter().flat_map(|release| &release.setups) {
+        let is_named = subjects.is_empty() || subjects.iter().any(|name| name == group.as_str());
+        if is_named && slots.iter().all(|known| known.slot.group != *group) {
+            slots.push(LogSlot::new(LogicalNodeId::new(group.clone(), 0), provider.clone()));
+        }
+    }
     slots
 }
 

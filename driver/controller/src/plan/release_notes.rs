@@ -105,7 +105,8 @@ pub(super) fn add_written_files(
 /// Names the paths that will no longer lead to the volume with their files.
 pub(super) fn add_changed_links(plan: &mut Plan, base: &ClusterShape, target: &ClusterShape) {
     for group in target.groups().filter(|group| group.count > 0) {
-        let Some(before) = base.group(&group.group).filter(|it| it.revision != group.revision)
+        let Some(before) =
+            base.group(&group.group).filter(|before| before.revision != group.revision)
         else {
             continue;
         };

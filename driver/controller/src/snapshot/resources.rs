@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, sync::Arc};
 use driver_protocol::DomainView;
 use driver_protocol::{ResourceView, ServiceNodesView};
 use executor_proxy::gateway_status::{DomainStatus, GatewayStatus};
-use reconciler_core::desired::{HttpRoute, Tls};
+use reconciler_core::{
+    desired::{HttpRoute, Tls},
+    id::GroupId,
+};
 use reconciler_core::{
     desired::{ResourceSpec, ServiceSpec},
     id::ResourceId,
@@ -108,9 +111,15 @@ impl Snapshot {
 
     fn nodes_behind(&self, service: &ServiceSpec) -> ServiceNodesView {
         let spec = self.shape.group(&service.group);
-        let group = self.cluster.group(&service.group).zip(spec);
+        let ready_in = |name: &GroupId| {
+            let spec = self
+                .shape
+                .group(name)
+                .or(self.shape.retiring(name).map(|retiring| &retiring.group))?;
+            Some(ready_on(self.cluster.group(name)?, spec))
+        };
         ServiceNodesView {
-            ready: group.map_or(0, |(group, spec)| ready_on(group, spec)),
+            ready: self.shape.groups_behind(&service.group).iter().filter_map(ready_in).sum(),
             want: spec.map_or(0, |it| it.count.saturating_sub(it.power.off_count(it.count))),
             non_exhaustive: (),
         }

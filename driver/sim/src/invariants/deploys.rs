@@ -183,7 +183,10 @@ fn fix_accepted(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         .shape
         .as_ref()
         .filter(|row| row.source == ShapeSource::Cli && row.plan.is_some());
-    let Some(row) = by_person.filter(|_| sim.truth.unstored.is_none()) else { return Ok(()) };
+    let Some(row) = by_person else { return Ok(()) };
+    if sim.truth.unstored.is_some() {
+        return Ok(());
+    }
     for job in migrations(&row.shape) {
         let mut failed =
             nodes(sim, &job.group).filter(|node| node.is_stuck() && node.revision == job.revision);
@@ -203,11 +206,10 @@ fn schedule_awaits_migration(sim: &Simulation, event: &Event<'_>) -> CheckResult
     });
     for intent in creates {
         let group = &intent.slot.group;
-        let Some(step) =
-            last.groups.get(group).filter(|_| last.kind == Kind::Deploy && last.result.is_none())
-        else {
+        let Some(step) = last.groups.get(group) else { continue };
+        if last.kind != Kind::Deploy || last.result.is_some() {
             continue;
-        };
+        }
         let has_old_code =
             before.result == Some(Outcome::Deployed) && before.groups.contains_key(group);
         let is_new =
@@ -250,7 +252,10 @@ fn gateway_keeps_node(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     for host in INGRESS {
         let is_known =
             sim.site.witnessed_since.get(host).is_some_and(|since| since + WITNESS_MS < sim.now());
-        let Some(gateway) = sim.site.gateways.get(host).filter(|_| is_known) else { continue };
+        if !is_known {
+            continue;
+        }
+        let Some(gateway) = sim.site.gateways.get(host) else { continue };
         let is_routed =
             |node: &NodeRecord| gateway.routes().any(|route| route == node.attempt.uuid);
         for before in

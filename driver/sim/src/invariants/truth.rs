@@ -365,7 +365,7 @@ pub(crate) fn revised<'a>(old: Option<&ClusterShape>, new: &'a ClusterShape) -> 
     };
     declared
         .filter(|group| before(&group.group) != Some(group.revision) || is_resumed(group))
-        .map(|it| &it.group)
+        .map(|group| &group.group)
         .collect()
 }
 

@@ -51,7 +51,8 @@ pub(super) fn end_interrupted(mut lock: &File) {
     let mut note = Vec::new();
     let noted = lock.read_to_end(&mut note).ok().and_then(|_| serde_json::from_slice(&note).ok());
     let Some(process): Option<Process> = noted else { return };
-    if let Some(pid) = process.pid().filter(|_| boot_id().is_ok_and(|boot| boot == process.boot))
+    if boot_id().is_ok_and(|boot| boot == process.boot)
+        && let Some(pid) = process.pid()
         && let Ok(Some(fd)) = hold(pid, process.start)
         && send_to_group(pid, Signal::KILL).is_ok()
     {
@@ -161,7 +162,9 @@ impl Setup<'_> {
     fn wait(&self, step: &Step<'_>, pid: Pid, was_full: &mut bool) -> Result<bool, Problem> {
         let fd = rustix::process::pidfd_open(pid, rustix::process::PidfdFlags::empty());
         let fd = fd.map_err(|error| Problem::io("watch the setup in", step.dir)(error.into()))?;
-        if let Some(note) = identify(pid).ok().and_then(|it| serde_json::to_vec(&it).ok()) {
+        if let Ok(process) = identify(pid)
+            && let Ok(note) = serde_json::to_vec(&process)
+        {
             let noted = step.lock.set_len(0).and_then(|()| step.lock.write_all_at(&note, 0));
             noted.map_err(Problem::io("write beside", step.dir))?;
         }

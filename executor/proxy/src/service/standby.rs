@@ -77,7 +77,7 @@ impl StandbyServices {
         let specs: Vec<_> = specs.collect();
         let mut groups: BTreeSet<_> = specs
             .iter()
-            .filter_map(|it| it.as_service())
+            .filter_map(|spec| spec.as_service())
             .flat_map(|service| desired.groups_behind(&service.group))
             .collect();
         if specs.iter().any(|it| it.as_dns().is_some()) {

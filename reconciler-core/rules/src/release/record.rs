@@ -56,6 +56,7 @@ impl Deploy<'_> {
             groups: steps.collect(),
             committed_at: self.note.committed_at,
             result: None,
+            setups: BTreeMap::new(),
         }
     }
 
@@ -80,7 +81,9 @@ impl Deploy<'_> {
 /// The releases of `live` once `deploy` is confirmed, and its machines are being prepared for `target`.
 pub fn preparing([live, target]: [&ClusterShape; 2], deploy: &Deploy<'_>) -> Releases {
     let mut releases = live.origin().releases.clone();
-    releases.preparing = Some(Arc::new(deploy.release(live, target)));
+    let shipped = target.groups().filter(|group| group.spec.source().is_some());
+    let setups = shipped.map(|group| (group.group.clone(), group.spec.provider.clone())).collect();
+    releases.preparing = Some(Arc::new(Release { setups, ..deploy.release(live, target) }));
     releases.values.preparing.clone_from(&deploy.note.values.secrets);
     releases.values.is_unproven |= deploy.is_file && values::has_any(target, deploy);
     releases

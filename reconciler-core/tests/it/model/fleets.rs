@@ -71,6 +71,7 @@ fn rolled_back(shape: &ClusterShape) -> ClusterShape {
     let step = |to| Step { from, to, keys: Vec::new(), files: None, end: None };
     let release = Release {
         committed_at: None,
+        setups: std::collections::BTreeMap::new(),
         result: None,
         number: 1,
         at: at(0),

@@ -46,7 +46,7 @@ pub(super) fn settle(home: &Home) -> Outcome {
 /// Gives the release of `visit` a set of secrets if any differ, and adds the notes about them.
 pub(super) fn stage(home: &Home, visit: &mut Visit) -> Outcome {
     let mut values = current(home)?;
-    visit.notes.extend(notes(visit, &values));
+    visit.notes.extend(notes(home, visit, &values));
     let Some(release) = &mut visit.release else { return Ok(()) };
     if visit.secrets.differing(&values).next().is_none() {
         return Ok(());
@@ -92,7 +92,7 @@ pub(super) async fn give_to_old_driver(home: &Home, visit: &Visit, context: &Con
 }
 
 /// The lines to show with the plan. `kept` are the values that the server has.
-fn notes(visit: &Visit, kept: &SecretValues) -> Vec<String> {
+fn notes(home: &Home, visit: &Visit, kept: &SecretValues) -> Vec<String> {
     let sent = &visit.secrets;
     let mut notes = Vec::new();
     let count = sent.references().filter(|secret| sent.has(secret)).count();
@@ -125,7 +125,7 @@ fn notes(visit: &Visit, kept: &SecretValues) -> Vec<String> {
         }
     }
 
-    let groups = services_using(visit, &changed).join(" ");
+    let groups = unchanged_services_using(home, visit, &changed).join(" ");
     if !groups.is_empty() {
         let command = visit.typed.hints().command(&format!("restart --rolling {groups}"));
         notes.push(format!("note: for nodes that keep running, then run: {command}"));
@@ -133,9 +133,15 @@ fn notes(visit: &Visit, kept: &SecretValues) -> Vec<String> {
     notes
 }
 
-fn services_using(visit: &Visit, secrets: &[&SecretRef]) -> Vec<String> {
+/// The services whose nodes keep running with the old values of `secrets`.
+fn unchanged_services_using(home: &Home, visit: &Visit, secrets: &[&SecretRef]) -> Vec<String> {
+    let Some(run) = KnownRun::read(home.state().dir()) else { return Vec::new() };
     let groups = visit.release.iter().flat_map(ClusterShape::groups).filter(|group| {
         group.policy.kind == GroupKind::Service
+            && run.shape.group(&group.group).is_some_and(|live| {
+                live.spec.written_digest() == group.spec.written_digest()
+                    && live.spec.source() == group.spec.source()
+            })
             && group.spec.all_secrets().secret_env.values().any(|secret| secrets.contains(&secret))
     });
     groups.map(|group| group.group.to_string()).collect()

@@ -7,13 +7,16 @@ use std::{
 };
 
 use super::releases::put;
-use crate::support::world::{World, code, ended, kill, until_true};
+use crate::{
+    console::tmux::Terminal,
+    support::world::{World, code, ended, kill, until_true},
+};
 
 /// Notes each start. It fails while `fail-ROLE-VERSION` exists, and waits while `wait-ROLE-VERSION` does.
 const APP: &str = r#"
 v=$(cat version); echo "$1 $v $API_TOKEN" >> $DIR/log; echo $$ > $DIR/pid-$1
 while [ -e $DIR/wait-$1-$v ]; do sleep 0.05; done
-[ ! -e $DIR/fail-$1-$v ] || exit 3
+[ ! -e $DIR/fail-$1-$v ] || { echo "$1 of $v fails"; exit 3; }
 case $1 in
 web) exec busybox httpd -f -p 127.0.0.1:$PORT ;;
 worker) exec sleep 600 ;;
@@ -130,8 +133,11 @@ fn a_release_that_ends_in_its_setup_is_on_record_and_keeps_its_secret_to_itself(
     let project = Project::deployed("", "");
     let world = &project.0;
     project.put(".env", "API_TOKEN=second-value");
+    project.declare("front", "", "");
     project.put("fail-setup-2", "");
     project.up(71, 2);
+    assert!(world.expect(0, &["logs", "front"]).out.contains("setup of 2"));
+    project.declare("web", "", "");
     assert!(project.read("log").contains("setup 2 second-value"));
     assert!(world.expect(0, &["status"]).out.contains("release 2 failed before any node"));
     until_true("the event is stored", || {
@@ -193,6 +199,9 @@ fn a_failed_migration_leaves_the_old_release_whole_and_up_retries_it() {
     kill(project.0.pids()["web-0"]);
     project.until_has("log", "web 1");
     until_true("the old code serves", || project.served() == "1");
+    until_true("the old node counts", || {
+        project.0.expect(0, &["status"]).out.contains("1 of 1 nodes of front")
+    });
 
     project.remove("fail-migrate-2");
     assert!(project.up(0, 2).contains("This retries 1 node"));
@@ -211,6 +220,19 @@ fn a_failed_migration_leaves_the_old_release_whole_and_up_retries_it() {
     assert!(plan.contains("keep their current values"), "{plan}");
     assert_eq!(project.served(), "2");
     project.down();
+}
+
+#[test]
+fn an_open_console_shows_a_release_while_it_prepares() {
+    let project = Project::deployed("", "");
+    let Some(terminal) = Terminal::open(&project.0, 160, 40) else { return };
+    terminal.console(&project.0, "");
+    terminal.shows(&["CONVERGED"]);
+    project.put("wait-setup-2", "");
+    let mut up = project.spawn_up(2);
+    terminal.shows(&["preparing"]);
+    project.down();
+    assert_eq!(code(ended(&mut up)), 71);
 }
 
 #[test]

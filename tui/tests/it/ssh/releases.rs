@@ -60,6 +60,17 @@ fn hosts_get_only_new_content_and_keep_earlier_releases() {
         ([version("web-0"), version("web-1")], setups()),
         (["1", "1"].map(Into::into), done)
     );
+
+    world.expect(0, &["exec", "web-1", "--", "sh", "-c", "mkdir media; echo photo > media/a"]);
+    let volume = format!(
+        "group.web.boot.volumes = ['files:media']\nvolume.files = {{ access = 'shared', host = '{}' }}",
+        Rig::address(1)
+    );
+    put(&world, "volume.toml", &volume);
+    let warning = format!("these files stay on {}: media", Rig::address(2));
+    until_true("the plan warns", || {
+        world.expect(0, &["plan", "--overlay", "volume.toml"]).out.contains(&warning)
+    });
     world.expect(0, &["down", "--yes"]);
 }
 

@@ -33,7 +33,9 @@ pub(crate) fn apply(groups: &mut [ParsedGroup<'_>], providers: &Providers, out: 
         let setup_env = setup_env(&boot, &parsed.group.spec.boot, out);
         let Some(dir) = boot.text("source", out) else {
             for key in ["setup", "install", "setup_env"] {
-                if let Some(value) = boot.raw(key).filter(|_| boot.raw("source").is_none()) {
+                if boot.raw("source").is_none()
+                    && let Some(value) = boot.raw(key)
+                {
                     let hint = "add `source = \".\"`, or use a `pre_start` hook";
                     out.push(
                         Diagnostic::new(value.span(), format!("`{key}` needs `source`")).hint(hint),

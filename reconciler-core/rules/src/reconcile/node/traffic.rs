@@ -64,9 +64,11 @@ impl Traffic {
     ) -> Option<Box<Self>> {
         let successor = shape.retiring(group).map(|retiring| retiring.successor.clone());
         let mut by_attempt = BTreeMap::new();
-        // A plan must not depend on the moment at which a table arrives.
-        let gateways = observed.gateways().all().iter().filter(|_| !observed.is_dry_run());
-        for (machine, gateway) in gateways.filter(|(_, gateway)| gateway.may_serve_old_table()) {
+        for (machine, gateway) in observed.gateways().all() {
+            // A plan must not depend on the moment at which a table arrives.
+            if observed.is_dry_run() || !gateway.may_serve_old_table() {
+                continue;
+            }
             let Machine::Host(_, host) = machine else { continue };
             let Some(node) = last_node(observed, shape, group, gateway) else { continue };
             let host = host.clone();

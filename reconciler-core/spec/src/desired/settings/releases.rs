@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::values::{Values, ValuesInUse};
 use crate::{
     desired::{ClusterShape, Hooks, NodeSpec, Probes, RunNodeGroupSpec, compact_serde::is_default},
-    id::{GroupId, RevisionDigest},
+    id::{GroupId, ProviderName, RevisionDigest},
     redact::Redacted,
     time::Timestamp,
 };
@@ -65,6 +65,15 @@ impl Releases {
         all.map(|release| release.number).max().unwrap_or(0)
     }
 
+    /// The last release, if it is preparing or has ended there.
+    pub fn unapplied(&self) -> Option<&Release> {
+        let abandoned = self.abandoned.last().map(|abandoned| &*abandoned.release);
+        self.preparing
+            .as_deref()
+            .or(abandoned)
+            .filter(|release| release.number == self.last_number())
+    }
+
     /// Splits the list behind release `number`. If that is not listed, all releases are earlier.
     pub fn split_after(&self, number: u64) -> (&[Arc<Release>], &[Arc<Release>]) {
         let later = self.list.iter().rev().position(|release| release.number == number);
@@ -104,8 +113,11 @@ impl Releases {
     #[doc(hidden)]
     pub fn went_back_without(&self, group: &GroupId, job: &GroupId) -> bool {
         let mut latest = self.list.iter().rev();
-        let last = latest.find(|it| it.groups.contains_key(group) || it.groups.contains_key(job));
-        last.is_some_and(|it| it.kind != Kind::Deploy && !it.groups.contains_key(job))
+        let last = latest
+            .find(|release| release.groups.contains_key(group) || release.groups.contains_key(job));
+        last.is_some_and(|release| {
+            release.kind != Kind::Deploy && !release.groups.contains_key(job)
+        })
     }
 
     /// The number of the last deploy up to release `until` that gave `group` this revision.
@@ -187,6 +199,9 @@ pub struct Release {
     /// Stored once, when it is final.
     #[serde(default, skip_serializing_if = "is_default")]
     pub result: Option<Outcome>,
+    /// While it is preparing, or has ended there: the provider that has the output of each group's setup.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub setups: BTreeMap<GroupId, ProviderName>,
 }
 
 /// From the least to the most remarkable. Released clients know only these values.
