@@ -59,6 +59,7 @@ impl Run {
             is_file: false,
             is_prepared: false,
             is_room_limited: false,
+            is_reload: false,
             keys: &|_, _| Vec::new(),
         };
         let mut origin = self.0.origin().clone();

@@ -54,6 +54,7 @@ impl Controller {
             author,
             note: &file.options.release,
             is_file: matches!(edit, Edit::File { .. }),
+            is_reload: source.face == Frontend::File,
             is_prepared: false,
             is_room_limited: !self.providers.declared().is_empty()
                 || self.shape().budget().max_per_hour.is_some()

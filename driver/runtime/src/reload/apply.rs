@@ -134,6 +134,8 @@ impl Reload {
             }
         }
         (self.lacks_prerequisite, self.is_waiting) = (false, false);
+        // An edit that has waited for the deploy which `down` ends must not bring the run back.
+        self.awaits_turn &= *edit != Edit::Down;
         self.window_at.take_if(|_| matches!(edit, Edit::File { .. }));
         if let Some(file) = &mut self.file {
             self.has_new_inputs |= file.note_confirmed(edit);

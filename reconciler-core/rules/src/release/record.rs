@@ -27,6 +27,7 @@ const LISTED: usize = 50;
 const ABANDONED: usize = 10;
 
 /// A confirmed change.
+#[expect(clippy::struct_excessive_bools, reason = "the conditions are independent")]
 pub struct Deploy<'a> {
     pub kind: Kind,
     pub at: Timestamp,
@@ -34,6 +35,8 @@ pub struct Deploy<'a> {
     pub note: &'a ReleaseNote,
     /// True if it applies the cluster file.
     pub is_file: bool,
+    /// True if the driver has noticed an edit of that file by itself.
+    pub is_reload: bool,
     /// True if it is the release that has been preparing.
     pub is_prepared: bool,
     /// True if a capacity or a budget may leave no room for a further node.
@@ -122,7 +125,8 @@ pub fn after_deploy(
     }
     let progress = Progress::of(observed, new);
     releases.retiring = rename::after_deploy(old, &progress, deploy);
-    if is_release || deploy.is_file || new.origin().down {
+    // A saved count proves nothing about the secrets of a deploy that has failed.
+    if is_release || (deploy.is_file && !deploy.is_reload) || new.origin().down {
         values::after_deploy(&mut releases, &progress, deploy);
         // No node is left that could need the earlier values.
         if old.origin().down {
