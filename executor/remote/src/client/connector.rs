@@ -129,7 +129,7 @@ async fn keep_open(link: Link, mut hello: Hello, state: watch::Sender<State>) {
                 if is_denied { BACKOFF_DENIED } else { backoff }
             }
         };
-        tokio::time::sleep(delay).await;
+        tokio::time::sleep(link.pause_before_retry(delay)).await;
         backoff = (backoff * 2).min(BACKOFF_MAX);
     }
 }

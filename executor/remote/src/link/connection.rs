@@ -23,9 +23,10 @@ use tokio::{
 };
 
 use super::{
-    error::{LinkError, reason},
+    error::{LinkError, LinkErrorKind, is_turned_away, reason},
     files::{create_private, short_name},
     install::Rejected,
+    login_budget,
     options::{SshOptions, resolve},
     pin::Pin,
     quote::command_line,
@@ -47,6 +48,7 @@ const DEFAULTS: [&str; 3] = ["ConnectTimeout=10", "ServerAliveInterval=5", "Serv
 const LOGIN_TIME_MAX: Duration = Duration::from_mins(1);
 /// How long a login counts towards the limit. Dead hosts must not keep the others waiting.
 const LOGIN_TURN: Duration = Duration::from_secs(1);
+const BUDGET_POLL: Duration = Duration::from_millis(250);
 /// By default sshd drops logins once 10 are pending, and all hosts may share one jump host.
 static LOGINS: Semaphore = Semaphore::const_new(8);
 
@@ -216,6 +218,7 @@ impl Link {
 
     async fn log_in(&self, master: &Master) -> Result<(), LinkError> {
         let (dir, target) = (&self.0.dir, self.target());
+        login_budget::admit(target)?;
         let made = create_private(dir);
         made.map_err(|e| LinkError::unusable(format!("cannot create {}: {e}", dir.display())))?;
         let first_contact = match &self.0.pin {
@@ -233,6 +236,7 @@ impl Link {
             return Err(LinkError::unreachable(format!("the login to {target} hangs; {advice}")));
         };
         if status.map_err(cannot_run)?.code().is_some_and(|code| code != 255) {
+            login_budget::note_answer(target);
             let Some(first_contact) = first_contact else { return Ok(()) };
             let Err(error) = first_contact.record().await else { return Ok(()) };
             self.disconnect(master).await;
@@ -244,7 +248,20 @@ impl Link {
             drop(timeout(Duration::from_millis(200), stderr.read_to_end(&mut text)).await);
         }
         let fix = self.0.pin.as_ref().map(Pin::how_to_forget);
-        Err(LinkError::of_login(target, &String::from_utf8_lossy(&text), fix.as_deref()))
+        let text = String::from_utf8_lossy(&text);
+        let error = LinkError::of_login(target, &text, fix.as_deref());
+        if error.kind != LinkErrorKind::Unreachable {
+            login_budget::note_answer(target);
+        } else if self.0.pin.is_none() && is_turned_away(&text) {
+            // A rented machine refuses while it boots, and has no such firewall.
+            login_budget::note_refusal(target, &error);
+        }
+        Err(error)
+    }
+
+    /// The pause of a loop that reconnects. While the login budget decides, an early try costs nothing.
+    pub(crate) fn pause_before_retry(&self, usual: Duration) -> Duration {
+        if login_budget::is_limited(self.target()) { BUDGET_POLL } else { usual }
     }
 
     fn unpinned(&self, verb: &str, error: &io::Error) -> LinkError {

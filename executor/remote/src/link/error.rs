@@ -84,6 +84,13 @@ impl LinkError {
     }
 }
 
+/// True if a connection has reached the host, whose firewall may have counted it.
+pub(super) fn is_turned_away(stderr: &str) -> bool {
+    ["Connection refused", "Connection reset", "Connection closed"]
+        .iter()
+        .any(|text| stderr.contains(text))
+}
+
 fn changed_key(target: &Target, stderr: &str, pin: Option<&str>) -> String {
     // tidy: reads the output of ssh
     let place = stderr.lines().find_map(|line| line.strip_prefix("Offending ")?.split_once(" in "));

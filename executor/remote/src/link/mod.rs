@@ -7,6 +7,7 @@ mod error;
 mod files;
 mod forwarder;
 mod install;
+mod login_budget;
 mod options;
 mod pin;
 mod quote;
