@@ -13,19 +13,24 @@ use executor_plugin::{atomic_file::if_found, volume::create_private_dir};
 use executor_proxy::{
     daemon::client::{exchange, socket_in, with_retries},
     parts::bind,
-    relay::gateway_dir,
 };
-use tokio::task::spawn_blocking;
+use tokio::{
+    task::spawn_blocking,
+    time::{sleep, timeout},
+};
 
 use crate::{
     entry::GATEWAY,
     http::access,
     protocol::{LEVEL, NEXT_SOCKET, Obstacle, Reply, Request},
+    running,
     state::Stored,
 };
 
 /// How long a gateway may take to start and to answer.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(15);
+/// A gateway that does not answer the simplest request within this time is frozen.
+const FROZEN_AFTER: Duration = Duration::from_secs(8);
 
 /// Levelhead's directory for this user. It is the one that a login over SSH uses by default, so
 /// that local and remote runs share the gateway.
@@ -41,15 +46,46 @@ pub async fn send_encoded(root: &Path, request: &str) -> io::Result<String> {
 
 /// Sends `request` to the gateway below Levelhead's directory `root`.
 pub async fn send(root: &Path, request: &Request) -> io::Result<Reply> {
-    let dir = gateway_dir(root);
-    let extra = if let Request::Drain { limit_ms, .. } = request { *limit_ms } else { 0 };
-    with_retries(REPLY_TIMEOUT + Duration::from_millis(extra), || send_once(&dir, request)).await
+    let dir = running::directory(root)?;
+    let limit = if let Request::Drain { limit_ms, .. } = request {
+        REPLY_TIMEOUT + Duration::from_millis(*limit_ms)
+    } else if let Request::Report(_) = request {
+        FROZEN_AFTER
+    } else {
+        REPLY_TIMEOUT
+    };
+    if matches!(request, Request::Apply { .. } | Request::Remove { .. }) {
+        kill_if_frozen(&dir).await?;
+    }
+    with_retries(limit, || send_once(&dir, request)).await
+}
+
+/// The next gateway starts with the stored tables of all runs.
+async fn kill_if_frozen(dir: &Path) -> io::Result<()> {
+    // The first wait may end because this process was paused too.
+    for _ in 0..2 {
+        match timeout(FROZEN_AFTER / 2, exchange::<Reply>(dir, &Request::Build)).await {
+            // Its queue of connections is full.
+            Ok(Err(error)) if error.kind() == io::ErrorKind::WouldBlock => {
+                sleep(FROZEN_AFTER / 2).await;
+            }
+            Ok(_) => return Ok(()),
+            Err(_elapsed) => {}
+        }
+    }
+    let killed = async {
+        while running::kill(dir)? {
+            sleep(Duration::from_millis(20)).await;
+        }
+        Ok(())
+    };
+    timeout(REPLY_TIMEOUT, killed).await?
 }
 
 /// True if something accepts a connection at the `HOST:PORT` within a few seconds.
 pub async fn dial(address: &str) -> bool {
     let connecting = tokio::net::TcpStream::connect(address);
-    matches!(tokio::time::timeout(Duration::from_secs(3), connecting).await, Ok(Ok(_)))
+    matches!(timeout(Duration::from_secs(3), connecting).await, Ok(Ok(_)))
 }
 
 async fn send_once(dir: &Path, request: &Request) -> io::Result<Reply> {

@@ -24,6 +24,7 @@ mod listeners;
 mod outlet;
 mod peer;
 pub mod protocol;
+mod running;
 mod server;
 mod share;
 mod state;

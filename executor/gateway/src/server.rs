@@ -105,6 +105,12 @@ impl Server {
 
     async fn answer(self: Arc<Self>, mut stream: UnixStream) -> io::Result<()> {
         let request: Request = read_request(&mut stream).await?;
+        // A gateway that is only busy must not look frozen.
+        if matches!(request, Request::Build) && !self.shared.is_retired() {
+            return stream
+                .write_all(&serde_json::to_vec(&Reply::Build(LEVEL, executable()?))?)
+                .await;
+        }
         let mut state = self.state.lock().await;
         if self.shared.is_retired() {
             // Without a reply the sender tries again, and reaches the new gateway.
@@ -150,9 +156,9 @@ impl Server {
             Request::Check(run, ingress) => {
                 state.check(run, &ingress).map_or(Reply::Done, Reply::Refused)
             }
-            Request::Build => Reply::Build(LEVEL, executable()?),
+
             Request::HandOver => return state.hand_over(stream).await,
-            Request::AccessLog { .. } | Request::Dial(_) => Reply::Absent,
+            Request::AccessLog { .. } | Request::Dial(_) | Request::Build => Reply::Absent,
         };
         stream.write_all(&serde_json::to_vec(&reply)?).await
     }

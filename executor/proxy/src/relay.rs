@@ -22,6 +22,7 @@ use std::{
     },
     path::{Path, PathBuf},
     process::{Command, Stdio},
+    sync::LazyLock,
     time::Duration,
 };
 
@@ -44,6 +45,9 @@ pub const GATEWAY_SOCKET: &str = "relays.sock";
 /// How long a connection waits for a tunnel that is being reopened.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(100);
+
+/// The socket under the name that the machine had when the relay started.
+static FIRST_GATEWAY_SOCKET: LazyLock<PathBuf> = LazyLock::new(gateway_socket);
 
 /// The directory of this machine's gateway below Levelhead's directory `root`. Several machines may
 /// share a home directory.
@@ -99,6 +103,7 @@ pub fn start(dir: &Path, listen: SocketAddr, socket: &str) -> io::Result<SocketA
 /// Fails if it was started in another way.
 pub async fn serve() -> io::Result<()> {
     fd_limit::raise_own_limit();
+    LazyLock::force(&FIRST_GATEWAY_SOCKET);
     let lock = File::from(io::stdout().as_fd().try_clone_to_owned()?);
     let listener = TcpListener::from(io::stdin().as_fd().try_clone_to_owned()?);
     listener.local_addr()?;
@@ -118,11 +123,17 @@ pub async fn serve() -> io::Result<()> {
     Ok(())
 }
 
+fn gateway_socket() -> PathBuf {
+    gateway_dir("../..".as_ref()).join(GATEWAY_SOCKET)
+}
+
 /// True if the gateway has taken over the connection.
 async fn hand_over(client: &TcpStream) -> io::Result<bool> {
     let destination = fs::read_to_string(DESTINATION)?;
-    let mut gateway =
-        UnixStream::connect(gateway_dir("../..".as_ref()).join(GATEWAY_SOCKET)).await?;
+    let mut gateway = match UnixStream::connect(gateway_socket()).await {
+        Ok(gateway) => gateway,
+        Err(_may_be_renamed) => UnixStream::connect(&*FIRST_GATEWAY_SOCKET).await?,
+    };
     send_socket(&gateway, client.as_fd(), &destination).await?;
     Ok(gateway.read_u8().await? == 1)
 }
