@@ -23,8 +23,10 @@ use super::{
 pub(super) const OWN_BINARY: &str = "/proc/self/exe";
 
 pub(super) fn preview(context: &Context, is_system: bool, listening: &ListenFlags) -> Outcome {
-    let text = unit::render(context, &service::path(context, CURRENT), is_system, listening)?;
     let unit = unit_path(context, is_system)?;
+    let binary = service::system_binaries(&unit, is_system)
+        .map_or_else(|| service::path(context, CURRENT), |dir| dir.join(CURRENT));
+    let text = unit::render(context, &binary, is_system, listening)?;
     if context.global.json {
         print::json(&serde_json::json!({ "path": unit, "text": text }))?;
     } else {
@@ -69,6 +71,9 @@ pub(super) async fn write_and_enable<'c>(
     listening: &ListenFlags,
 ) -> Result<Service<'c>, Failure> {
     let service = lock(context, is_system).await?;
+    if let Some(dir) = service::system_binaries(&service.record.unit, is_system) {
+        service::move_binaries(context, &dir)?;
+    }
     let (binary, unit) = (service.path(CURRENT), service.record.unit.clone());
     let text = unit::render(context, &binary, is_system, listening)?;
     let written = service.unit_text()?;

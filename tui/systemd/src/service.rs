@@ -35,6 +35,8 @@ pub(super) const CURRENT: &str = "levelhead";
 /// The binary from before the last upgrade.
 pub(super) const PREVIOUS: &str = "previous";
 const RECORD: &str = "service.json";
+/// A link to the directory of the binaries, if they are not beside the record.
+const BINARIES: &str = "binaries";
 /// A driver must keep running for this long after it has reported that it is ready.
 const SETTLE: Duration = Duration::from_secs(1);
 const VERSION_TIMEOUT: Duration = Duration::from_secs(20);
@@ -81,7 +83,33 @@ impl Switch {
 
 /// The path of a file that belongs to the service.
 pub(super) fn path(context: &Context, name: &str) -> PathBuf {
-    context.paths.dir().join("systemd").join(name)
+    let own = context.paths.dir().join("systemd");
+    let is_binary = ![RECORD, "lock"].contains(&name);
+    match fs::read_link(own.join(BINARIES)) {
+        Ok(dir) if is_binary => dir.join(name),
+        Ok(_) | Err(_) => own.join(name),
+    }
+}
+
+/// The directory for the binaries of a system unit, if they cannot be in the state directory. `SELinux`
+/// does not let systemd run a program from a home directory or from `/var/lib`.
+pub(super) fn system_binaries(unit: &Path, is_system: bool) -> Option<PathBuf> {
+    let is_confined = is_system && Path::new("/sys/fs/selinux/enforce").exists();
+    is_confined.then(|| Path::new("/usr/local/libexec").join(unit.file_stem().unwrap_or_default()))
+}
+
+/// Has the service keep its binaries in `dir` from now on.
+pub(super) fn move_binaries(context: &Context, dir: &Path) -> Result<(), Failure> {
+    fs::create_dir_all(dir).map_err(files::unwritable(dir))?;
+    let link = context.paths.dir().join("systemd").join(BINARIES);
+    if link.is_symlink() {
+        return Ok(());
+    }
+    // Unlike a renamed file, a copy gets the label of its directory.
+    for name in [CURRENT, PREVIOUS].into_iter().filter(|name| path(context, name).exists()) {
+        copy_binary(&path(context, name), &dir.join(name))?;
+    }
+    std::os::unix::fs::symlink(dir, &link).map_err(files::unwritable(&link))
 }
 
 impl Record {

@@ -173,3 +173,27 @@ fn an_older_client_leaves_a_newer_driver_alone_and_starts_it_after_a_crash() {
     let program = fs::read_link(format!("/proc/{}/exe", ada.driver_pid().unwrap())).unwrap();
     assert_eq!(program.file_name(), newer.file_name());
 }
+
+/// Only the marker of `SELinux` is there, and a script stands for `systemctl`.
+#[test]
+fn under_selinux_the_binary_of_a_system_unit_is_not_in_a_home() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    rig.set_program("systemctl", "case \"$*\" in *show*) echo LoadState=not-found; esac");
+    ada.write_file("[group.web]\nboot.command = 'sleep 600'\n");
+    ada.write(
+        "install.sh",
+        &format!(
+            "for dir in /sys/fs /usr/local /etc/systemd/system; do mount -t tmpfs none $dir; done
+         mkdir /sys/fs/selinux; echo 1 > /sys/fs/selinux/enforce
+         PATH={}/bin:$PATH levelhead systemd install --system || true
+         program=$(grep -ho '^ExecStart=[^ ]*' /etc/systemd/system/*.service | grep -o '/[^\"]*')
+         echo $program; $program version",
+            rig.dir().display()
+        ),
+    );
+    ada.expect(0, "levelhead up --yes");
+    let shown = ada.expect(0, "unshare --mount sh -e install.sh").out;
+    ada.expect(0, "levelhead down --yes");
+    assert_has(&shown, &["/usr/local/libexec/levelhead-shop-", "levelhead 0.1"]);
+}
