@@ -64,10 +64,10 @@
 pub use reconciler_fixture::fixture;
 #[doc(inline)]
 pub use reconciler_plan::{drift, orphan, plan, run};
+#[doc(hidden)]
+pub use reconciler_rules::{backup, job, leadership, problem, release};
 #[doc(inline)]
 pub use reconciler_rules::{cost, image, node_manager, ownership};
-#[doc(hidden)]
-pub use reconciler_rules::{job, leadership, release};
 #[doc(inline)]
 pub use reconciler_spec::{canonical, checkpoint, durable, limits, resource, time};
 #[doc(hidden)]
@@ -170,7 +170,7 @@ pub mod observed {
     #[doc(hidden)]
     pub use reconciler_state::observed::{
         GpuSurvey, GpuSurveys, Handle, LoadReading, NoWayBack, Note, NoteKind, Respite, Second,
-        Side, Trial, gateways,
+        Side, Trial, conditions, gateways,
     };
 }
 
@@ -187,6 +187,8 @@ pub mod placement {
     //! provider, then the emptiest. A machine with free GPUs comes before one on which the node would
     //! have to wait for them.
 
+    #[doc(hidden)]
+    pub use reconciler_rules::placement::loss;
     pub use reconciler_rules::placement::{
         Forecast, Unplaced, has_data, has_slot_data, misplaced, remember_data,
     };
@@ -201,6 +203,8 @@ pub mod reconcile {
     //! typed [`Wait`] for each node that waits for something outside itself. [`reconcile`] and
     //! [`reconcile_some`] return only the steps.
 
+    #[doc(hidden)]
+    pub use reconciler_rules::reconcile::serving_without_ssh;
     pub use reconciler_rules::reconcile::{
         Blocker, ConvergenceStatus, Decision, Explanation, HostNeed, HostWait, Known, Lack,
         MigrationObstacle, MoneyWait, Outlook, Outstanding, OutstandingResource, Parked, Parking,

@@ -136,9 +136,8 @@ impl StateRef<'_> {
                     let message =
                         format!("group `{group}` mounts volume `{name}`, which is on host {host}");
                     let hint = format!(
-                        "give [volume.{name}] a new name and another `host`, apply the file and \
-                         try again; the old volume is kept, and `volume backup` and `volume \
-                         restore` copy its data. Or run `levelhead scale {group}=0`"
+                        "move its data first, by the steps under \"Move a volume\" in docs/volumes.md; \
+                         a volume that is only renamed starts empty. Or run `levelhead scale {group}=0`"
                     );
                     let refusal = refuse(RefusalKind::Forbidden, message);
                     return Err(Refusal { hint: Some(hint), ..refusal });

@@ -7,6 +7,7 @@ use reconciler_core::{
     hold::HoldCode,
     id::{GroupId, ResourceName},
     observed::{ClusterState, StageName},
+    problem::{Problem, ProblemKind},
     redact::Redacted,
     time::Timestamp,
 };
@@ -23,6 +24,8 @@ pub struct Notification {
     pub subject: String,
     pub group: Option<GroupId>,
     pub hold: Option<HoldCode>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub problem: Option<ProblemKind>,
     /// The reason, redacted. It may contain a node's output, as no other field does.
     pub message: String,
 }
@@ -53,8 +56,17 @@ impl Notifications {
             subject,
             group,
             hold: None,
+            problem: None,
             message,
         });
+    }
+
+    pub(crate) fn add_problem(&mut self, event: NotifyEvent, problem: &Problem, at: Timestamp) {
+        self.add(event, problem.group.as_ref(), problem.message.as_str(), at);
+        if let Some(added) = self.0.last_mut() {
+            added.subject.clone_from(&problem.subject);
+            added.problem = Some(problem.kind);
+        }
     }
 
     /// A scheduled backup counts as a job.
@@ -126,7 +138,16 @@ impl Notifications {
             // The person who runs a one-off command sees its failure.
             if is_job || (hold.is_some() && !record.is_some_and(|it| it.spec.is_one_off())) {
                 let (id, group, message) = (String::new(), group.cloned(), message.to_owned());
-                self.0.push(Notification { id, event, at, subject, group, hold, message });
+                self.0.push(Notification {
+                    id,
+                    event,
+                    at,
+                    subject,
+                    group,
+                    hold,
+                    problem: None,
+                    message,
+                });
             }
         }
     }

@@ -32,7 +32,7 @@ use crate::{
     status,
     storage::{Addresses, Storage},
     stored::{Loading, MachineList},
-    tables::Session,
+    tables::{Session, is_declared},
     witnesses::Dial,
 };
 
@@ -172,6 +172,15 @@ impl Hub {
         !self.machines.is_pending()
             && observed.all().values().all(|gateway| gateway.has_settled(gateway.wanted))
             && (self.unwritten_status().is_none() || self.is_unwritable)
+    }
+
+    /// True until the gateway of each host that has left the file has had its one request to drop the run.
+    /// Afterwards a command may revoke the driver's key there.
+    pub fn is_clearing_former_host(&self) -> bool {
+        let Some(view) = &self.view else { return false };
+        self.links
+            .iter()
+            .any(|(machine, link)| link.table.is_none() && !is_declared(machine, &view.desired))
     }
 
     /// Makes the next [`refresh`] build the tables and the status again.

@@ -17,6 +17,7 @@ use reconciler_core::{
     desired::{ClusterShape, HttpRoute, ServiceSpec, Tls},
     id::{GroupId, ResourceName},
     observed::NodeRecord,
+    reconcile::serving_without_ssh,
 };
 
 use crate::machine::{Machine, Providers, access, host_of, ingress_machines, member_name};
@@ -202,6 +203,10 @@ impl<'a> Layout<'a> {
         if table.is_waking && !has_hosts {
             return false;
         }
+        let groups = self.view.desired.groups_behind(&spec.group);
+        let cut_off =
+            groups.iter().flat_map(|group| serving_without_ssh(&self.view.observed, group));
+        let cut_off: BTreeSet<_> = cut_off.map(|node| node.attempt.uuid).collect();
         // The way to a node is prepared before the node is ready.
         for node in self.nodes(&spec.group) {
             let Some(seen) = port_of(node, Some(&spec.port)) else { continue };
@@ -211,6 +216,8 @@ impl<'a> Layout<'a> {
             {
                 route.probed |= listed.probed;
                 *listed = route;
+            } else if cut_off.contains(&route.attempt) {
+                table.nodes.push(route);
             }
         }
         self.needs(machine).pools.insert(name.to_string(), table);

@@ -34,5 +34,5 @@ pub use certificates::{
 pub use driver::{GatewayDriver, register};
 pub use hub::{Hub, Surroundings, refresh};
 pub use progress::{Challenges, SETTLE_MAX};
-pub use requests::{access_log, check};
+pub use requests::{access_log, check, inspect};
 pub use storage::{Addresses, Disk, Storage};

@@ -1,6 +1,9 @@
 //! Asks the gateways on behalf of a person: before a plan, and for the access log.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use driver_protocol::{
     Refusal, RefusalCode, RefusalKind,
@@ -9,13 +12,17 @@ use driver_protocol::{
 };
 use executor_gateway::protocol::{Obstacle, Reply};
 use futures_util::future::join_all;
-use reconciler_core::desired::{ClusterShape, Tls};
+use reconciler_core::{
+    desired::{ClusterShape, Tls},
+    observed::gateways::GatewayFact,
+};
 use tokio::time::timeout;
 
 use crate::{
     certificates::read_files,
     layout::{ingress_of, routed},
     machine::{CallError, Client, Machine, Providers, ingress_machines, member_name},
+    tables::obstacle_of,
 };
 
 /// How long a host may take. One that is down must not stop a plan.
@@ -109,6 +116,34 @@ fn check_native(target: &ClusterShape, providers: &Providers) -> Result<(), Refu
     let text = format!("service `{name}` is an Ingress, which reads its certificate from a Secret");
     let hint = "remove `tls`, and create the Secret that docs/providers/kubernetes.md names";
     Err(refuse(RefusalKind::Invalid, text).with_hint(hint))
+}
+
+/// The facts about the gateways of the ingress, for a run that has no driver. It asks none if `providers`
+/// lacks one that might serve the domains itself.
+pub async fn inspect(shape: &ClusterShape, providers: &Providers) -> Vec<(Machine, GatewayFact)> {
+    let mut groups = routed(shape, providers).filter_map(|(_, spec, _)| shape.group(&spec.group));
+    if shape.origin().down || !groups.any(|group| providers.contains_key(&group.spec.provider)) {
+        return Vec::new();
+    }
+    let mut facts = Vec::new();
+    for (machine, reply) in
+        ask(shape, providers, |client| async move { client.report().await }).await
+    {
+        facts.push((machine.clone(), GatewayFact::Wanted { table: 0, is_ingress: true }));
+        let obstacle = match reply {
+            Ok(Reply::Report(report)) => obstacle_of(&report, &machine),
+            Ok(_) => Some("it is not running, and only a driver starts it again".to_owned()),
+            Err(error) => {
+                tracing::debug!(%error, "cannot ask the gateway on {machine}");
+                continue;
+            }
+        };
+        facts.push((
+            machine,
+            GatewayFact::Delivered { table: 0, routes: BTreeSet::new(), obstacle },
+        ));
+    }
+    facts
 }
 
 /// Reads the access logs of all machines of the ingress.

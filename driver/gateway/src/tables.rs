@@ -114,6 +114,7 @@ impl<D: GatewayDriver> Work<D> for DeliverTables {
             client: Client { machine: machine.clone(), run: hub.around.run, providers },
             machines: Arc::clone(hub.machines.value()?),
             session: link.session.clone(),
+            has_failed: link.report.is_none(),
             sequence,
             permit,
         };
@@ -174,16 +175,18 @@ impl Applied {
         if let Some(error) = self.tunnel_error {
             return GatewayFact::Failed { table, why: error.to_string(), is_stranded: false };
         }
-        let obstacle = self.report.obstacle.as_ref().map(|obstacle| {
-            let (what, advice) = obstacle.explain(&machine.to_string());
-            format!("{what}; {advice}")
-        });
+        let obstacle = obstacle_of(&self.report, machine);
         link.report = Some(self.report);
         GatewayFact::Delivered { table, routes: self.routes, obstacle }
     }
 }
 
-fn is_declared(machine: &Machine, shape: &ClusterShape) -> bool {
+pub(crate) fn obstacle_of(report: &Report, machine: &Machine) -> Option<String> {
+    let (what, advice) = report.obstacle.as_ref()?.explain(&machine.to_string());
+    Some(format!("{what}; {advice}"))
+}
+
+pub(crate) fn is_declared(machine: &Machine, shape: &ClusterShape) -> bool {
     let Machine::Host(provider, site) = machine else { return true };
     shape.placement().pools.get(provider).is_some_and(|pool| pool.sites.contains_key(site))
 }
@@ -194,6 +197,8 @@ struct Delivery {
     machines: Arc<MachineList>,
     session: Session,
     sequence: u64,
+    /// True if the last exchange has failed. Only a table replaces a frozen gateway.
+    has_failed: bool,
     permit: Permit,
 }
 
@@ -225,6 +230,7 @@ impl Delivery {
     async fn apply(&mut self, entry: Entry) -> Result<Report, CallError> {
         if let Some(sent) = &self.session.sent
             && *sent.entry == entry
+            && !self.has_failed
         {
             if let Reply::Report(report) = self.client.report().await?
                 && report.version == (self.permit.fence(), sent.sequence)

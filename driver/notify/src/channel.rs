@@ -1,4 +1,4 @@
-//! The two ways to deliver a notification.
+//! The keys of `[notify]` that name a receiver.
 
 use reconciler_core::desired::{Notify, Webhook};
 
@@ -8,6 +8,8 @@ use reconciler_core::desired::{Notify, Webhook};
 pub enum Channel {
     Command,
     Url,
+    /// It gets no notifications.
+    Heartbeat,
 }
 
 /// The value of such a key.
@@ -18,12 +20,13 @@ pub(crate) enum Receiver {
 }
 
 impl Channel {
-    pub const ALL: [Self; 2] = [Self::Command, Self::Url];
+    pub const ALL: [Self; 3] = [Self::Command, Self::Url, Self::Heartbeat];
 
     pub const fn key(self) -> &'static str {
         match self {
             Self::Command => "notify.command",
             Self::Url => "notify.url",
+            Self::Heartbeat => "notify.heartbeat",
         }
     }
 
@@ -32,6 +35,7 @@ impl Channel {
         match self {
             Self::Command => "notify/command",
             Self::Url => "notify/url",
+            Self::Heartbeat => "notify/heartbeat",
         }
     }
 
@@ -39,6 +43,7 @@ impl Channel {
         match self {
             Self::Command => settings.command.clone().map(Receiver::Command),
             Self::Url => settings.url.clone().map(Receiver::Url),
+            Self::Heartbeat => None,
         }
     }
 }

@@ -4,14 +4,19 @@
 //! ([`Outbox`]). A task for each [`Channel`] sends those documents, and deletes them afterwards
 //! ([`Notifier`]). Whichever driver leads therefore sends each at least once.
 //!
+//! `unjournaled` reports problems while the journal cannot be written, and `heartbeat` shows an outside
+//! monitor that the driver works.
+//!
 //! May depend on: `driver-controller`, `executor-plugin`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod channel;
+mod heartbeat;
 mod notifier;
 mod outbox;
 mod pace;
 mod sender;
+mod unjournaled;
 mod worker;
 
 pub use channel::Channel;

@@ -2,24 +2,46 @@
 
 use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
 
+use driver_controller::notifications::Notification;
 use executor_plugin::{documents::Documents, mutex::locked};
 use reconciler_core::desired::Notify;
-use tokio::{sync::watch, task::JoinSet};
+use tokio::{
+    sync::{broadcast, watch},
+    task::JoinSet,
+    time::Instant,
+};
 
 use crate::{
     channel::Channel,
+    heartbeat,
+    outbox::BATCH_MAX,
     sender::Sender,
+    unjournaled,
     worker::{Control, Problems, Worker},
 };
 
 /// How long a stopping driver waits for its last deliveries.
 const CLOSE_TIME: Duration = Duration::from_secs(5);
+/// The most deliveries that wait in memory.
+const UNJOURNALED_MAX: usize = 32;
 
 /// Controls the deliveries of one driver. Only [`Self::close`] waits.
-#[derive(Default)]
 pub struct Notifier {
     control: watch::Sender<Control>,
     problems: Problems,
+    alive: watch::Sender<Option<Instant>>,
+    unjournaled: broadcast::Sender<Vec<Notification>>,
+}
+
+impl Default for Notifier {
+    fn default() -> Self {
+        Self {
+            control: watch::Sender::default(),
+            problems: Problems::default(),
+            alive: watch::Sender::default(),
+            unjournaled: broadcast::Sender::new(UNJOURNALED_MAX),
+        }
+    }
 }
 
 impl Notifier {
@@ -41,8 +63,22 @@ impl Notifier {
                 dropped: 0,
             };
             let control = self.control.subscribe();
+            let alive = self.alive.subscribe();
+            let direct = unjournaled::run(
+                channel,
+                sender.clone(),
+                self.unjournaled.subscribe(),
+                control.clone(),
+            );
             async move {
-                worker.run(control).await;
+                if channel == Channel::Heartbeat {
+                    heartbeat::run(worker, control, alive).await;
+                } else {
+                    tokio::select! {
+                        () = worker.run(control) => {}
+                        () = direct => {}
+                    }
+                }
                 channel
             }
         };
@@ -60,6 +96,19 @@ impl Notifier {
             }
             differs
         });
+    }
+
+    /// Keeps the heartbeat going for some seconds.
+    pub fn note_alive(&self) {
+        self.alive.send_replace(Some(Instant::now()));
+    }
+
+    /// Delivers `events` without the journal. They are lost if the driver ends first.
+    pub fn send_unjournaled(&self, events: &[Notification]) {
+        for batch in events.chunks(BATCH_MAX) {
+            // There is no task in the simulator.
+            drop(self.unjournaled.send(batch.to_vec()));
+        }
     }
 
     /// Reports that the journal may have new notifications.

@@ -9,7 +9,7 @@ use reconciler_core::{desired::Notify, id::Fence};
 use crate::channel::Channel;
 
 /// The most notifications in a document, and in a delivery.
-const BATCH_MAX: usize = 100;
+pub(crate) const BATCH_MAX: usize = 100;
 /// The most documents that wait for one receiver. Beyond it, the oldest are dropped.
 const DOCUMENTS_MAX: usize = 1_000;
 
@@ -20,6 +20,14 @@ pub struct Outbox {
 }
 
 impl Outbox {
+    /// Gives each of `all` its id.
+    pub fn number(&mut self, all: &mut [Notification], fence: Fence) {
+        for one in all {
+            self.count += 1;
+            one.id = format!("{}-{}", fence.get(), self.count);
+        }
+    }
+
     /// The names and contents of the documents for those of `all` that `settings` asks for. The
     /// names sort by age, whatever the clock does.
     pub fn documents(
@@ -28,14 +36,11 @@ impl Outbox {
         settings: &Notify,
         fence: Fence,
     ) -> Vec<(String, Vec<u8>)> {
-        all.retain(|it| settings.on.contains(&it.event));
+        all.retain(|one| settings.reports(one.event));
         let mut documents = Vec::new();
         for chunk in all.chunks_mut(BATCH_MAX) {
             let name = format!("{:012}-{:012}.json", fence.get(), self.count);
-            for one in chunk.iter_mut() {
-                self.count += 1;
-                one.id = format!("{}-{}", fence.get(), self.count);
-            }
+            self.number(chunk, fence);
             // Strings and numbers always serialise.
             let content = serde_json::to_vec(chunk).unwrap_or_default();
             let channels = Channel::ALL.into_iter().filter(|it| it.receiver(settings).is_some());
@@ -96,7 +101,16 @@ mod tests {
 
     fn event(event: NotifyEvent) -> Notification {
         let (id, subject, message) = Default::default();
-        Notification { id, event, at: Timestamp::ZERO, subject, group: None, hold: None, message }
+        Notification {
+            id,
+            event,
+            at: Timestamp::ZERO,
+            subject,
+            group: None,
+            hold: None,
+            problem: None,
+            message,
+        }
     }
 
     #[test]

@@ -7,6 +7,7 @@ use executor_plugin::{secret::Secrets, user_command::UserCommand};
 use reconciler_core::{
     desired::{NotifyEvent, Webhook},
     id::{RunName, Uuid},
+    problem::ProblemKind,
 };
 use reqwest::{Client, Url, redirect::Policy};
 use serde_json::json;
@@ -42,8 +43,12 @@ impl Sender {
             json!({ "run": run, "uuid": uuid, "text": text, "events": events, "dropped": dropped });
         match receiver {
             Receiver::Command(argv) => self.run_command(argv.clone(), text, &body).await,
-            Receiver::Url(webhook) => post(self.url(webhook).await?, &body).await,
+            Receiver::Url(webhook) => request(self.url(webhook).await?, Some(&body)).await,
         }
+    }
+
+    pub(crate) async fn beat(&self, webhook: &Webhook) -> Result<(), String> {
+        request(self.url(webhook).await?, None).await
     }
 
     /// One line for people. It has only names and fixed words, because a chat reads it as markup.
@@ -56,9 +61,13 @@ impl Sender {
                 NotifyEvent::JobFinished => "finished",
                 NotifyEvent::Expired => "expired",
                 NotifyEvent::Certificate => "lacks a new certificate",
+                NotifyEvent::Problem | NotifyEvent::Resolved => {
+                    one.problem.unwrap_or(ProblemKind::Other).predicate()
+                }
             };
             let code = one.hold.map(|code| format!(" ({})", code.as_str())).unwrap_or_default();
-            format!("{} {what}{code}", one.subject)
+            let prefix = if one.event == NotifyEvent::Resolved { "resolved: " } else { "" };
+            format!("{prefix}{} {what}{code}", one.subject)
         };
         let rest = events.len().checked_sub(NAMED_MAX).filter(|rest| *rest > 0);
         let named = events.iter().take(NAMED_MAX).map(describe);
@@ -105,7 +114,8 @@ impl Sender {
     }
 }
 
-async fn post(url: Url, body: &serde_json::Value) -> Result<(), String> {
+/// Posts `body`, or without one makes a `GET`.
+async fn request(url: Url, body: Option<&serde_json::Value>) -> Result<(), String> {
     let _already_installed = ring::default_provider().install_default();
     // A redirect would turn the request into a GET, whose success would hide the loss.
     let mut builder = Client::builder().timeout(TIMEOUT).redirect(Policy::none());
@@ -119,7 +129,12 @@ async fn post(url: Url, body: &serde_json::Value) -> Result<(), String> {
     let builder = builder.user_agent(concat!("levelhead/", env!("CARGO_PKG_VERSION")));
     // Building a client reads the machine's certificates.
     let client = spawn_blocking(|| builder.build()).await.map_err(|crash| crash.to_string())?;
-    let status = client.map_err(cause)?.post(url).json(body).send().await.map_err(cause)?.status();
+    let client = client.map_err(cause)?;
+    let request = match body {
+        Some(body) => client.post(url).json(body),
+        None => client.get(url),
+    };
+    let status = request.send().await.map_err(cause)?.status();
     if status.is_success() { Ok(()) } else { Err(format!("the server responded with {status}")) }
 }
 

@@ -119,7 +119,7 @@ impl Worker {
         done.map_err(|error| format!("the journal failed: {error}"))
     }
 
-    fn report(&self, problem: Option<String>) {
+    pub(crate) fn report(&self, problem: Option<String>) {
         let mut all = locked(&self.problems);
         let before = all.remove(&self.channel);
         let has_changed = before != problem;

@@ -4,9 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use checkpoint::etcd::Denials;
 use reconciler_core::{
+    backup::NewestBackup,
     desired::{RunOutcome, Scheduled, ScheduledRun},
     id::{GroupId, LogicalNodeId},
     image::ImageLease,
+    problem::Problem,
     supply::ImageVerdict,
     time::Timestamp,
 };
@@ -142,6 +144,11 @@ pub struct Features {
     /// The size of the files that nodes wrote into releases which no node runs any more.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_behind_bytes: Option<u64>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub problems: Vec<Problem>,
+    /// True if the run has domains, and no gateway serves them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_site_down: bool,
 }
 
 impl Features {
@@ -177,6 +184,11 @@ pub struct ScheduleView {
     pub blocked_by: Option<GroupId>,
     /// The latest runs, newest first.
     pub runs: Vec<ScheduledRunView>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub newest_backup: Option<NewestBackup>,
+    /// The nodes that are stopped for the open backup.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stopped: Vec<reconciler_core::id::LogicalNodeId>,
 }
 
 /// One run of a job, or one backup.

@@ -5,7 +5,10 @@ use std::{path::Path, time::Duration};
 use checkpoint::store::{BackendError, BackendErrorKind};
 use driver_controller::clock::millis;
 use driver_protocol::{DriftView, Refusal, RefusalCode, RefusalKind, refusal::refuse};
-use reconciler_core::drift::{DriftKind, Repair, Severity};
+use reconciler_core::{
+    drift::{DriftKind, Repair, Severity},
+    observed::conditions::ConditionFact,
+};
 use tokio::time::Instant;
 
 use crate::{context::Context, journal_writer::with_causes};
@@ -91,6 +94,11 @@ impl JournalPause {
     pub(crate) fn poll(&mut self, cx: &mut Context) -> bool {
         let outage = cx.journal.outage().map(|error| Outage::of(&error, cx.paths.dir()));
         let (has_changed, now) = (outage.as_ref() != self.outage(), Instant::now());
+        if has_changed {
+            let why =
+                outage.as_ref().map(|outage| format!("{}; {}", outage.cause, outage.remedy).into());
+            cx.controller.fold_condition(ConditionFact::JournalOutage(why));
+        }
         // An update must not fail because the driver could not work on it.
         if let Some(paused) = self.0.as_mut().filter(|it| it.extended + CHECK_PERIOD <= now) {
             let lost = now - std::mem::replace(&mut paused.extended, now);

@@ -27,6 +27,7 @@ mod notifications;
 mod one_offs;
 mod pacer;
 mod probes;
+mod problems;
 mod publisher;
 mod reload;
 mod requests;

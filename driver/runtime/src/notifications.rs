@@ -41,6 +41,15 @@ impl Notifications {
         (!writes.is_empty()).then_some(ResourceWrite::Documents(writes))
     }
 
+    /// Sends the notifications of the commit that `controller` has just built, which cannot be written now.
+    pub(crate) fn send_unjournaled(&mut self, controller: &mut Controller) {
+        let mut found = controller.recorder.notifications.take();
+        let Some(settings) = &controller.shape().run_settings().notify else { return };
+        found.retain(|one| settings.reports(one.event));
+        self.outbox.number(&mut found, controller.fence());
+        self.notifier.send_unjournaled(&found);
+    }
+
     pub(crate) const fn note_submitted(&mut self, ticket: Ticket) {
         self.awaited = Some(ticket);
     }
@@ -60,7 +69,13 @@ impl Notifications {
             repair: Repair::Person,
             expected: "a delivery".to_owned(),
             found: problem.clone(),
-            reason: "notifications wait in the journal, and are retried".to_owned(),
+            reason: match channel {
+                Channel::Command | Channel::Url => {
+                    "notifications wait in the journal, and are retried"
+                }
+                Channel::Heartbeat => "the monitor gets no heartbeat, and the request is retried",
+            }
+            .to_owned(),
             detail: format!("desired=delivered;observed={problem}"),
             way_out: None,
         };

@@ -7,6 +7,7 @@
 //! `executor-process`, `executor-remote`, `executor-source`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
+mod archives;
 mod code;
 mod directory;
 mod effects;

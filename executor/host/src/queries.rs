@@ -50,6 +50,18 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
             reply(host.unstamp(&mut lease)?.provider()?.last_lines(&lease).await)
         }
         Query::Usage(nodes) => reply(usage(host, nodes).await),
+        Query::Disks(mut paths) => {
+            // The run's directory exists only once the host has had a node.
+            let own = host.directory.root().ancestors().find(|dir| dir.exists());
+            paths.splice(..0, own.map(Into::into));
+            paths.push("/var/lib/docker".into());
+            reply(
+                tokio::task::spawn_blocking(move || executor_plugin::disk::measure(&paths))
+                    .await
+                    .map_err(io::Error::from)?,
+            )
+        }
+        Query::Machine => reply(executor_remote::wire::calls::this_machine()?),
         Query::Gpus => reply(gpus::survey().await),
         Query::Warnings => {
             let mut all = Vec::new();

@@ -38,6 +38,7 @@ pub(super) async fn serve(
             let _cancel = permit.cancel_on_drop();
             reply(code::prepare(host, &permit, &request, sender).await)
         }
+        Stream::Archive(path, call) => super::archives::serve(&path, call, sender, receiver).await,
         Stream::Volume(volume, slot, call) => {
             volumes::serve(host, *volume, slot, call, sender, receiver).await
         }

@@ -8,10 +8,11 @@ use std::{
 
 use executor_plugin::{
     ResourceCall, ResourceHandler,
-    volume::{RemoteRestore, Volume, VolumeError, VolumeStore, create_private_dir},
+    disk::has_ample_room,
+    volume::{NotKept, RemoteRestore, Volume, VolumeError, VolumeStore, create_private_dir},
 };
 use executor_remote::wire::{
-    calls::{ResourceStep, VolumeCall},
+    calls::{ResourceStep, STREAMED, VolumeCall},
     frame::Refusal,
     peer::{Receiver, Sender},
     transfer,
@@ -109,7 +110,7 @@ impl Drop for Scratch {
     }
 }
 
-/// Makes a restore undo its work if its client has left.
+/// Ends a copy, or makes a restore undo its work, if its client has left.
 struct CancelOnDrop(VolumeStore);
 
 impl Drop for CancelOnDrop {
@@ -142,14 +143,23 @@ pub(super) async fn serve(
         VolumeCall::Users => {
             reply(blocking(move || store.users(&volume, slot.as_ref())).await?.map_err(flat))
         }
+        VolumeCall::Stream => stream(store, volume, slot, sender).await,
         VolumeCall::Save => {
-            create_private_dir(&dir)?;
-            let save = move || (store.save(&volume, slot.as_ref(), &path), scratch);
-            let (saved, _scratch) = blocking(save).await?;
-            if saved.is_ok() {
-                send(archive).await?;
+            let _cancel = CancelOnDrop(store.clone());
+            let own = (store.clone(), volume.clone(), slot.clone());
+            let staged = blocking(move || {
+                let (store, volume, slot) = own;
+                stage(&store, &volume, slot.as_ref(), &scratch)
+            });
+            match staged.await? {
+                Ok(None) => stream(store, volume, slot, sender).await,
+                Ok(Some((file, not_kept))) => {
+                    sender.item((), &[]).await?;
+                    transfer::send(File::from(file), sender).await?;
+                    reply(Ok::<_, ()>(not_kept))
+                }
+                Err(error) => reply(Err::<(), _>(flat(error))),
             }
-            reply(saved.map(|it| it.not_kept).map_err(flat))
         }
         VolumeCall::Restore => {
             host.begin_to_use(runner).await?;
@@ -171,6 +181,49 @@ pub(super) async fn serve(
             reply(restored.map(RemoteRestore::from).map_err(flat))
         }
     }
+}
+
+/// Writes an archive to this disk, so that stopped nodes need not wait for the network. Returns `None` if
+/// there is no room for it. The file is open, and so outlives `scratch`.
+fn stage(
+    store: &VolumeStore,
+    volume: &Volume,
+    slot: Option<&LogicalNodeId>,
+    scratch: &Scratch,
+) -> Result<Option<(std::fs::File, Vec<NotKept>)>, VolumeError> {
+    let Scratch(path) = scratch;
+    let dir = path.parent().unwrap_or(path);
+    if create_private_dir(dir).is_err()
+        || !has_ample_room(dir, store.report(volume)?.size.unwrap_or(0))
+    {
+        return Ok(None);
+    }
+    match store.save(volume, slot, path) {
+        Ok(saved) => Ok(Some((std::fs::File::open(path)?, saved.not_kept))),
+        Err(VolumeError::Io(error)) if error.kind() == io::ErrorKind::StorageFull => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Sends an archive while the volume is read.
+async fn stream(
+    store: VolumeStore,
+    volume: Volume,
+    slot: Option<LogicalNodeId>,
+    sender: &Sender,
+) -> Result<Value, Refusal> {
+    sender.item(STREAMED, &[]).await?;
+    let (done, result) = tokio::sync::oneshot::channel();
+    // A failure is the call's result, which keeps its kind and its text.
+    let write = move |to: &mut dyn io::Write| {
+        drop(done.send(store.stream(&volume, slot.as_ref(), to)));
+        Ok(())
+    };
+    transfer::send_from(sender, write).await.map_err(io::Error::other)?;
+    let result = result.await.map_err(io::Error::other)?;
+    let header = result.as_ref().map(|streamed| streamed.header.as_slice()).unwrap_or_default();
+    transfer::send(header, sender).await?;
+    reply(result.map(|streamed| streamed.not_kept).map_err(flat))
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]

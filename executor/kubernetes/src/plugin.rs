@@ -243,9 +243,9 @@ impl Exec for KubernetesPlugin {
         io: ExecIo,
     ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
         let (pod, terminal) = (call.node.lease.id.as_str(), call.terminal);
-        let command =
-            exec::Command { pod, argv: &call.argv, env: &call.env, terminal, grace: call.grace };
         Box::pin(async move {
+            let argv = &crate::access::probe::arguments_of(call).map_err(AccessError::failed)?;
+            let command = exec::Command { pod, argv, env: &call.env, terminal, grace: call.grace };
             exec::run(&self.cluster, &command, io).await.map_err(AccessError::failed)
         })
     }

@@ -10,6 +10,7 @@ pub mod agent_api;
 pub mod atomic_file;
 pub mod boot_files;
 mod compat;
+pub mod disk;
 pub mod documents;
 pub mod duration;
 pub mod gpus;

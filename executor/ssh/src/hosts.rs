@@ -10,7 +10,11 @@ use executor_plugin::{
     BoxFuture, FailedProbe, Gateways, Gpus, Provider, ProviderEnv, Tunnels, mutex::locked,
     permit::Permit,
 };
-use executor_remote::{RemoteProvider, host_of, link::Link, tunnel::Tunnelled};
+use executor_remote::{
+    RemoteProvider, host_of,
+    link::{Link, Target},
+    tunnel::Tunnelled,
+};
 use reconciler_core::{
     desired::NodeSpec,
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
@@ -19,7 +23,7 @@ use reconciler_core::{
     redact::Redacted,
 };
 
-use super::options::Options;
+use super::{former_hosts::FormerHosts, options::Options};
 
 #[derive(Clone)]
 pub(super) struct Host {
@@ -27,15 +31,34 @@ pub(super) struct Host {
     pub(super) remote: RemoteProvider,
     /// The same host, with addresses that this machine can reach.
     pub(super) provider: Arc<dyn Provider>,
-    tunnels: Arc<Tunnelled>,
+    pub(super) tunnels: Arc<Tunnelled>,
+    pub(super) target: Target,
     peer_address: Option<String>,
     gpus: Option<Vec<u32>>,
+}
+
+impl Host {
+    pub(super) fn new(name: &str, target: &Target, options: &Options, env: &ProviderEnv) -> Self {
+        let link = Link::new(target.clone(), &options.ssh, env);
+        let remote = RemoteProvider::new(link.clone(), name, env, options.remote.clone());
+        let tunnels = Arc::new(Tunnelled::new(remote.clone(), link, name, env));
+        Self {
+            name: name.into(),
+            provider: Arc::<Tunnelled>::clone(&tunnels),
+            remote,
+            tunnels,
+            target: target.clone(),
+            peer_address: None,
+            gpus: None,
+        }
+    }
 }
 
 /// The hosts, in the order of the file. Clones share them.
 #[derive(Clone)]
 pub(super) struct Hosts {
     all: Arc<[Host]>,
+    former: Arc<FormerHosts>,
     /// The host of each attempt that may have a lease which the driver does not know yet.
     located: Arc<Mutex<BTreeMap<Uuid, String>>>,
     /// The time from which listings do not wait for hosts that are still connecting.
@@ -44,21 +67,14 @@ pub(super) struct Hosts {
 
 impl Hosts {
     pub(super) fn new(options: &Options, env: &ProviderEnv) -> Self {
-        let hosts = options.hosts.iter().map(|decl| {
-            let (name, link) = (&decl.site.name, Link::new(decl.target.clone(), &options.ssh, env));
-            let remote = RemoteProvider::new(link.clone(), name, env, options.remote.clone());
-            let tunnels = Arc::new(Tunnelled::new(remote.clone(), link, name, env));
-            Host {
-                name: name.as_str().into(),
-                provider: Arc::<Tunnelled>::clone(&tunnels),
-                remote,
-                tunnels,
-                peer_address: decl.peer_address.clone(),
-                gpus: decl.gpus.clone(),
-            }
+        let hosts = options.hosts.iter().map(|decl| Host {
+            peer_address: decl.peer_address.clone(),
+            gpus: decl.gpus.clone(),
+            ..Host::new(&decl.site.name, &decl.target, options, env)
         });
         Self {
             all: hosts.collect(),
+            former: Arc::new(FormerHosts::new(options, env)),
             located: Arc::default(),
             first_connections_due: Arc::default(),
         }
@@ -66,6 +82,17 @@ impl Hosts {
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Host> {
         self.all.iter()
+    }
+
+    pub(super) fn get(&self, name: &str) -> Option<&Host> {
+        self.iter().find(|host| *host.name == *name)
+    }
+
+    /// The host `name`, even if it has left `hosts` while it had a gateway.
+    fn with_gateway(&self, name: &str) -> Result<Host, Redacted> {
+        self.named(Some(name))
+            .cloned()
+            .or_else(|failure| self.former.recall(name)?.ok_or(failure.message))
     }
 
     /// The host `name`. Without a name it is the first, as for the nodes of the conformance suite.
@@ -165,8 +192,12 @@ impl Gateways for Hosts {
         run: Uuid,
         request: String,
     ) -> BoxFuture<'a, Result<String, Redacted>> {
-        // The request has the permit's fence, which the gateway checks.
-        Gateways::ask(self, site, run, request)
+        Box::pin(async move {
+            let host = self.with_gateway(site)?;
+            self.former.remember(&host);
+            // The request has the permit's fence, which the gateway checks.
+            host.remote.ask_gateway(run, request).await
+        })
     }
 
     fn peer_address<'a>(&'a self, site: &'a str) -> BoxFuture<'a, Option<String>> {
@@ -191,7 +222,7 @@ impl Gateways for Hosts {
         targets: &'a [SocketAddr],
     ) -> BoxFuture<'a, Result<Vec<SocketAddr>, Redacted>> {
         Box::pin(async move {
-            let host = self.named(Some(site)).map_err(|it| it.message)?;
+            let host = self.with_gateway(site)?;
             permit.check()?;
             host.tunnels.gateway_tunnels(run, targets).await
         })

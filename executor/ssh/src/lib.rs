@@ -5,6 +5,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod factory;
+mod former_hosts;
 mod gather;
 mod hosts;
 mod images;

@@ -28,7 +28,7 @@ use reconciler_core::{
     },
     id::{AttemptId, Fence, LogicalNodeId, Uuid},
     image::StoredImage,
-    observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},
+    observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata, conditions::Disk},
     redact::Redacted,
 };
 use tokio::sync::{Notify, broadcast};
@@ -134,6 +134,14 @@ impl Sites for SshProvider {
     fn connect_all(&self, run: Uuid) -> BoxFuture<'_, ()> {
         let connect = move |host: Host| async move { host.remote.connect(run).await };
         Box::pin(async move { drop(self.hosts.each(connect).await) })
+    }
+
+    fn disks<'a>(&'a self, site: &'a str, paths: Vec<PathBuf>) -> BoxFuture<'a, Option<Vec<Disk>>> {
+        Box::pin(async move { self.hosts.get(site)?.remote.disks(*self.run.get()?, paths).await })
+    }
+
+    fn forwards<'a>(&'a self, site: &'a str) -> BoxFuture<'a, Option<bool>> {
+        Box::pin(async move { self.hosts.get(site)?.tunnels.forwards().await })
     }
 
     fn free_held(&self) -> BoxFuture<'_, Result<(), Redacted>> {

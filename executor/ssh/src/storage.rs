@@ -5,7 +5,8 @@ use std::{fmt, fs::File, io, sync::atomic::AtomicBool};
 use executor_plugin::{
     BoxFuture, DataStore, ResourceCall, ResourceHandler, SlotData,
     volume::{
-        NotKept, RemoteRestore, RemoteVolumes, Volume, VolumeError, VolumeReport, VolumeUser,
+        ArchiveInfo, HostPath, NotKept, RemoteRestore, RemoteVolumes, Signals, Volume, VolumeError,
+        VolumeReport, VolumeUser,
     },
 };
 use executor_remote::{RemoteProvider, VolumeCall};
@@ -41,6 +42,14 @@ impl Storage {
         self.0.named(site).map(|host| &host.remote)
     }
 
+    fn host(&self, name: Option<&str>) -> Result<&RemoteProvider, VolumeError> {
+        let host = self
+            .0
+            .named(name)
+            .map_err(|failure| VolumeError::Invalid(failure.message.to_string()))?;
+        Ok(&host.remote)
+    }
+
     fn command<T: DeserializeOwned>(
         &self,
         subject: Subject<'_>,
@@ -48,11 +57,10 @@ impl Storage {
         input: Option<(File, &AtomicBool)>,
         output: Option<File>,
     ) -> Result<T, VolumeError> {
-        let host = self.0.named(subject.0.spec.site.as_deref());
-        let host = host.map_err(|failure| VolumeError::Invalid(failure.message.to_string()))?;
+        let host = self.host(subject.0.spec.site.as_deref())?;
         let (input, output) =
             (input.map(|(file, cancelled)| (file.into(), cancelled)), output.map(Into::into));
-        Handle::current().block_on(host.remote.volume_command(subject, call, input, output))
+        Handle::current().block_on(host.volume_command(subject, call, input, output))
     }
 }
 
@@ -68,8 +76,43 @@ impl RemoteVolumes for Storage {
         self.command(subject, VolumeCall::Users, None, None)
     }
 
-    fn save(&self, subject: Subject<'_>, target: File) -> Result<Vec<NotKept>, VolumeError> {
-        self.command(subject, VolumeCall::Save, None, Some(target))
+    fn save(
+        &self,
+        subject: Subject<'_>,
+        target: &File,
+        signals: &Signals,
+    ) -> Result<Vec<NotKept>, VolumeError> {
+        Handle::current().block_on(
+            self.host(subject.0.spec.site.as_deref())?.save_volume(subject, target, signals),
+        )
+    }
+
+    fn is_here(&self, volume: &Volume) -> bool {
+        self.host(volume.spec.site.as_deref())
+            .is_ok_and(|host| Handle::current().block_on(host.is_here(volume.run)))
+    }
+
+    fn save_on_host(
+        &self,
+        volume: &Volume,
+        target: HostPath<'_>,
+        signals: &Signals,
+    ) -> Result<(), VolumeError> {
+        let holder = self.host(volume.spec.site.as_deref())?;
+        let keeper = self.host(Some(target.host))?;
+        Handle::current().block_on(holder.relay_volume(volume, keeper, target, signals))
+    }
+
+    fn find_archive(&self, at: HostPath<'_>) -> Result<Option<ArchiveInfo>, VolumeError> {
+        Handle::current().block_on(self.host(Some(at.host))?.find_archive(at))
+    }
+
+    fn fetch_archive(&self, at: HostPath<'_>, to: &File) -> Result<(), VolumeError> {
+        Handle::current().block_on(self.host(Some(at.host))?.fetch_archive(at, to))
+    }
+
+    fn delete_archive(&self, at: HostPath<'_>) -> Result<(), VolumeError> {
+        Handle::current().block_on(self.host(Some(at.host))?.delete_archive(at))
     }
 
     fn restore(

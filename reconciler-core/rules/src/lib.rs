@@ -6,6 +6,8 @@
 
 extern crate alloc;
 
+#[doc(hidden)]
+pub mod backup;
 mod compat;
 pub mod cost;
 pub mod image;
@@ -17,6 +19,8 @@ pub mod maintenance;
 pub mod node_manager;
 pub mod ownership;
 pub mod placement;
+#[doc(hidden)]
+pub mod problem;
 pub mod reconcile;
 #[doc(hidden)]
 pub mod release;

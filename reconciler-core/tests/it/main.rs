@@ -16,6 +16,7 @@ mod ownership;
 mod placement;
 mod plan;
 mod probes;
+mod problems;
 mod properties;
 mod releases;
 mod resources;

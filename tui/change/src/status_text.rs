@@ -101,7 +101,8 @@ fn print_summary(status: &Status, layout: Layout) {
         (!status.stale.is_empty()).then(|| format!(" ({} not inspected)", status.stale.len()));
     let doubt = doubt.unwrap_or_default();
     let outcome = progress::outcome(view, view.state == RunState::Held);
-    print::line(format!("{word}: {outcome}{scope}{doubt}"));
+    let site = if status.features.is_site_down { "; the site is down" } else { "" };
+    print::line(format!("{word}: {outcome}{scope}{doubt}{site}"));
 }
 
 fn unsupervised(view: &RunView) -> &'static str {
@@ -155,7 +156,7 @@ fn lack_of_space(context: &Context) -> Option<String> {
 }
 
 /// True if the node is ready, has completed, or is stopped on request.
-fn is_healthy(node: &NodeView) -> bool {
+pub(crate) fn is_healthy(node: &NodeView) -> bool {
     let leased = [StageName::New, StageName::LeaseCreated, StageName::EndpointKnown];
     let is_stopped = leased.contains(&node.stage) && node.hold.is_none();
     node.completed || if node.off { is_stopped } else { node.ready }

@@ -28,7 +28,9 @@ impl WorkingCopy {
         let all_runs = state_dir.parent().filter(|_| context.global.state_dir.is_none());
         let excluded = named.map(PathBuf::as_path).chain([state_dir]).chain(all_runs);
         let backups = context.loaded.shape.run_settings().backups.values();
-        let backups = backups.map(|backup| context.base_dir().join(&backup.to));
+        let backups = backups
+            .filter(|backup| backup.host.is_none())
+            .map(|backup| context.base_dir().join(&backup.to));
         Self {
             base: context.base_dir(),
             store: Store::of(state_dir),

@@ -89,6 +89,13 @@ pub(crate) fn named(providers: &Providers, host: &str) -> Result<Target, InputEr
     }
 }
 
+/// The name of the host at `target`, whichever user logs in there.
+pub(crate) fn name_of(providers: &Providers, target: &Target) -> String {
+    let same = listed(providers).find(|host| host.target == *target);
+    let found = same.or_else(|| listed(providers).find(|host| host.target.host() == target.host()));
+    found.map_or_else(|| target.host().to_owned(), |host| host.name)
+}
+
 /// The listed host of which `host` is probably a misspelling.
 pub(crate) fn similar(providers: &Providers, host: &str) -> Option<String> {
     let names: Vec<_> = listed(providers).map(|listed| listed.name).collect();

@@ -211,6 +211,35 @@ pub(crate) fn check_may_leave(context: &Context) -> Outcome {
     Ok(())
 }
 
+/// Describes the snapshots and the scheduled backups that are on this machine.
+pub(crate) fn archives(context: &Context) -> Vec<String> {
+    let mut found = Vec::new();
+    for provider in entries(&context.paths.providers()) {
+        for volume in entries(&provider.path().join("snapshots")) {
+            let count = entries(&volume.path()).count();
+            if count > 0 {
+                found.push(format!(
+                    "{count} snapshot(s) of volume `{}`, in {}",
+                    volume.file_name().display(),
+                    volume.path().display()
+                ));
+            }
+        }
+    }
+    let live = tui_session::known_runs::KnownRun::read(context.paths.dir());
+    for (volume, backup) in live.iter().flat_map(|run| &run.shape.run_settings().backups) {
+        let to = Path::new(&backup.to);
+        let dir = match (to.strip_prefix("~"), std::env::home_dir()) {
+            (Ok(rest), Some(home)) => home.join(rest),
+            _ => context.base_dir().join(to),
+        };
+        if backup.host.is_none() && entries(&dir).next().is_some() {
+            found.push(format!("the backups of volume `{volume}`, in {}", dir.display()));
+        }
+    }
+    found
+}
+
 fn entries(dir: &Path) -> impl Iterator<Item = fs::DirEntry> + use<> {
     dir.read_dir().into_iter().flatten().flatten()
 }

@@ -28,6 +28,8 @@ pub(crate) struct Hello {
     pub(crate) is_quiet: bool,
     /// True for a verb that changes no node.
     pub(crate) only_reads: bool,
+    /// True for a verb that sends code or a journal, and so cannot work on a full disk.
+    pub(crate) needs_disk: bool,
 }
 
 /// The state of the run on a server.
@@ -152,6 +154,8 @@ pub(crate) enum Request {
     Changed(KeyChanges),
     /// Checks that the run can leave this server.
     MayLeave,
+    /// Responds with a description of each folder of archives that a move leaves behind.
+    ListArchives,
     /// Keeps the other open visits from moving the run. One may still have a request under way,
     /// although its checkout is gone.
     Supersede,

@@ -44,6 +44,8 @@ pub struct Visit {
     pub build: Option<String>,
     /// True if that would replace the driver's binary.
     pub upgrades: bool,
+    /// The name that the server has among the hosts, or else its address.
+    pub server_name: String,
     /// The shape of that file with the ids of its code, for a verb that plans or applies it.
     pub release: Option<ClusterShape>,
     /// True if the server can log in to a host that its running driver could not reach.

@@ -8,11 +8,11 @@ use checkpoint::{
 };
 use driver_controller::{explain_past, read_trace, snapshot::published::Snapshot};
 use driver_protocol::{
-    BundleView, Refusal, RefusalKind, query,
+    BundleView, Refusal, RefusalKind, RunState, query,
     refusal::refuse,
     status::{Features, Status},
 };
-use reconciler_core::time::Timestamp;
+use reconciler_core::{problem, time::Timestamp};
 
 use super::{
     access,
@@ -72,7 +72,12 @@ impl Answer for query::Status {
         let status = blocking(move || {
             let snapshot = &reading.snapshot;
             let resources = snapshot.resources_with_warnings(&services_dir);
-            let status = Status::new(reading.view(), resources);
+            let mut view = reading.view();
+            // Commands wait for the nodes alone, and report on the gateways afterwards.
+            if view.state == RunState::Converged && problem::is_site_down(snapshot.cluster()) {
+                view.state = RunState::Held;
+            }
+            let status = Status::new(view, resources);
             let (cost, features) = (snapshot.cost(now), features(snapshot, now));
             Status { cost, features, etcd_denies, stale: reading.stale, ..status }
         });
@@ -106,6 +111,8 @@ fn features_of(
         abandoned_release: snapshot.abandoned_release(),
         outdated_gateways: snapshot.outdated_gateways(),
         left_behind_bytes: snapshot.left_behind_bytes(),
+        problems: problem::present(snapshot.cluster(), snapshot.shape(), now),
+        is_site_down: problem::is_site_down(snapshot.cluster()),
         traces,
     }
 }

@@ -18,9 +18,19 @@ pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> Option<Notify> {
     let before = out.len();
     let table = Section::open(root.raw("notify")?, &keys::NOTIFY, out);
     let mut notify = Notify::default();
-    (notify.command, notify.url, notify.on) =
-        (command(&table, out), url(&table, out), events(&table, out));
-    if notify.command.is_none() && notify.url.is_none() && out.len() == before {
+    notify.command = command(&table, out);
+    notify.url = url(&table, "url", out);
+    notify.heartbeat = url(&table, "heartbeat", out);
+    notify.on = events(&table, out);
+    let has_problems = notify.on.remove(&NotifyEvent::Problem);
+    if notify.reports(NotifyEvent::Problem) != has_problems {
+        notify.problems = Some(has_problems);
+    }
+    if notify.command.is_none()
+        && notify.url.is_none()
+        && notify.heartbeat.is_none()
+        && out.len() == before
+    {
         let missing = Diagnostic::new(table.span, "[notify] needs a `command` or a `url`");
         out.push(missing.hint("add one, or remove the table").doubtful());
     }
@@ -37,15 +47,15 @@ fn command(table: &Section<'_>, out: &mut Report) -> Option<Vec<String>> {
     Some(words.value.iter().map(|word| word.value.to_owned()).collect())
 }
 
-fn url(table: &Section<'_>, out: &mut Report) -> Option<Webhook> {
-    let text = table.text("url", out)?;
+fn url(table: &Section<'_>, key: &str, out: &mut Report) -> Option<Webhook> {
+    let text = table.text(key, out)?;
     let message = match text.value.parse() {
         Ok(reference) => return Some(Webhook::Secret(reference)),
         Err(SecretRefError::NoScheme) if is_url(text.value) => {
             credential::check(std::slice::from_ref(&text), out);
             return Some(Webhook::Url(text.value.to_owned()));
         }
-        Err(SecretRefError::NoScheme) => "`url` is not an HTTP or HTTPS URL".to_owned(),
+        Err(SecretRefError::NoScheme) => format!("`{key}` is not an HTTP or HTTPS URL"),
         Err(error) => error.to_string(),
     };
     let hint = "write \"https://HOST/PATH\", or a secret reference such as \"env:NAME\"";
@@ -62,11 +72,12 @@ fn is_url(text: &str) -> bool {
 }
 
 fn events(table: &Section<'_>, out: &mut Report) -> BTreeSet<NotifyEvent> {
-    let Some(words) = table.texts("on", out) else { return NotifyEvent::ALL.into() };
+    let all = || NotifyEvent::ALL.into_iter().chain([NotifyEvent::Problem]);
+    let Some(words) = table.texts("on", out) else { return all().collect() };
     let known = words.value.into_iter().filter_map(|word| {
-        let found = NotifyEvent::ALL.into_iter().find(|event| event.as_str() == word.value);
+        let found = all().find(|event| event.as_str() == word.value);
         if found.is_none() {
-            let hint = format!("use {}", listed(NotifyEvent::ALL.map(NotifyEvent::as_str)));
+            let hint = format!("use {}", listed(all().map(NotifyEvent::as_str)));
             let message = format!("unknown event `{}`", word.value);
             out.push(Diagnostic::new(word.span, message).hint(hint));
         }

@@ -44,3 +44,17 @@ fn mistakes_are_refused() {
         assert_eq!(found, [message]);
     }
 }
+
+#[test]
+fn problems_are_reported_by_default_or_by_name() {
+    let others =
+        "on = ['hold', 'rollback', 'job-failed', 'job-finished', 'expired', 'certificate']";
+    for (on, expected) in
+        [("", true), ("on = ['problem']", true), ("on = ['hold']", false), (others, false)]
+    {
+        let shape = checked(&file(&format!("heartbeat = '${{PATH}}'\n{on}"))).unwrap().shape;
+        let notify = shape.run_settings().notify.clone().unwrap();
+        assert_eq!(notify.reports(NotifyEvent::Resolved), expected, "{on}");
+        assert_eq!(notify.secrets().count(), 1);
+    }
+}

@@ -170,6 +170,7 @@ impl Controller {
         }
         let old = self.desired.replace(edit, &target, plan.hash, source, &mut commit);
         self.record_release((edit, source), &old, is_prepared, &mut commit);
+        self.overrule_backups(edit, &mut commit);
         let (from, to) = (old.generation, target.generation);
         let has_new_values = old.origin().releases.values != self.shape().origin().releases.values;
         let changes = !plan.is_empty()

@@ -1,6 +1,7 @@
 //! The [`Controller`]. Only these files can reach its fields, and they only call its components.
 
 mod autoscale;
+mod backups;
 mod budget;
 mod confirm;
 mod construct;
@@ -11,6 +12,7 @@ mod maintenance;
 mod moves;
 mod one_off;
 mod pass;
+mod problems;
 mod recover;
 mod releases;
 mod resources;

@@ -3,6 +3,7 @@
 use checkpoint::{model::event::Subject, store::Commit};
 use driver_protocol::{status::ScheduledRunView, utc_second};
 use reconciler_core::{
+    backup::NewestBackup,
     desired::{BackupFile, RunEnd, RunOutcome, Scheduled, ScheduledRun},
     id::ResourceName,
     run::{RunDecision, RunRule, ScheduleChange},
@@ -38,6 +39,7 @@ impl Controller {
         (volume, number): (&ResourceName, u32),
         end: RunEnd,
         archives: Vec<BackupFile>,
+        newest: Option<NewestBackup>,
     ) -> Option<Commit> {
         let of = Scheduled::Backup(volume.clone());
         let mut firings = self.shape().firings(&of)?.clone();
@@ -51,6 +53,7 @@ impl Controller {
             self.recorder.notifications.add_failed_backup(volume, &summary, commit.at);
         }
         firings.archives = archives;
+        firings.newest = newest.or(firings.newest);
         self.desired.set_firings(&of, Some(firings), &mut commit);
         Some(commit)
     }

@@ -56,6 +56,7 @@ impl StateRef<'_> {
 
     /// Refuses a deploy while another one is preparing, or if it would end a running migration.
     pub(super) fn check_turn(&self, edit: &Edit, target: &ClusterShape) -> Result<(), Refusal> {
+        self.refuse_during_backup(target)?;
         if !matches!(edit, Edit::File { .. }) {
             return Ok(());
         }
@@ -67,6 +68,22 @@ impl StateRef<'_> {
             return Ok(());
         }
         Err(deploy_in_progress(busy))
+    }
+
+    /// An update of a group that is stopped would count as done without a start.
+    fn refuse_during_backup(&self, target: &ClusterShape) -> Result<(), Refusal> {
+        for (volume, slot) in reconciler_core::backup::stopped(self.shape) {
+            if let (Some(old), Some(new)) =
+                (self.shape.group(&slot.group), target.group(&slot.group))
+                && old.revision != new.revision
+            {
+                let message = format!("{slot} is stopped for a backup of volume `{volume}`");
+                let hint =
+                    format!("repeat this after the backup, or after `levelhead start {slot}`");
+                return Err(refuse(RefusalKind::Busy, message).with_hint(hint));
+            }
+        }
+        Ok(())
     }
 
     /// Refuses a file whose commit another deploy has overtaken.
@@ -212,7 +229,7 @@ pub fn check_prepared(failures: Vec<(Preparation, EffectFailure)>) -> Result<(),
         .source()
         .is_some_and(|source| !source.setup.is_empty() || source.install.is_some());
     let hint = has_setup.then(|| {
-        format!("the setup gets only the variables of `boot.setup_env`; if {group} has nodes, `levelhead logs {group}` shows its output")
+        format!("the setup gets only the variables of `boot.setup_env`; `levelhead logs {group}` shows its output")
     });
     Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
 }

@@ -190,8 +190,8 @@ fn refusal(error: &ResourceRefusal, cluster: &ClusterState, target: &ClusterShap
         }
         ResourceRefusal::WouldMove(id) => {
             let hint = format!(
-                "give the new volume another name, which keeps the old one; or, to discard the \
-                 data, run `levelhead down` and then `levelhead volume delete {}`",
+                "to keep the data, undo that edit and follow \"Move a volume\" in docs/volumes.md; \
+                 to discard it, run `levelhead down` and then `levelhead volume delete {}`",
                 id.name
             );
             (RefusalKind::Forbidden, keys(id), hint)

@@ -3,6 +3,7 @@
 use driver_config::cron;
 use driver_protocol::{GroupView, NodeView, status::ScheduleView};
 use reconciler_core::{
+    backup,
     desired::{Firings, JobSchedule, RunOutcome, Scheduled},
     observed::NodeRecord,
     reconcile::held_dependency,
@@ -45,6 +46,11 @@ impl Snapshot {
                 Scheduled::Job(_) | Scheduled::Backup(_) => None,
             },
             runs: firings.runs.iter().rev().map(Into::into).collect(),
+            newest_backup: firings.newest.clone(),
+            stopped: backup::stopped(shape)
+                .filter(|(volume, _)| of == Scheduled::Backup((*volume).clone()))
+                .map(|(_, slot)| slot.clone())
+                .collect(),
             of,
         }
     }

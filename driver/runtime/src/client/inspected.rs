@@ -80,6 +80,12 @@ impl Offline {
         }
         if with_resources {
             inspect_resources(&mut state, options, &providers).await;
+            let shape = Arc::clone(state.shape());
+            let asked =
+                tokio::time::timeout(INSPECT_TIMEOUT, driver_gateway::inspect(&shape, &providers));
+            for (machine, fact) in asked.await.unwrap_or_default() {
+                state.fold_gateway(&machine, fact);
+            }
         }
         let published = self.publish(state, (options.clock)());
         Inspected {

@@ -69,6 +69,7 @@ impl EventLoop {
         });
         let mut watchers = self.spawn_watchers();
         let deliveries = self.start_deliveries();
+        crate::work::conditions::register(&mut self.work);
         let ended = self.run().await;
         self.work.stop();
         if ended.is_ok() {

@@ -8,6 +8,7 @@ use driver_api::mailbox::{
 };
 use driver_controller::{options::Options, snapshot::published::Snapshot};
 use driver_work::Runner;
+use reconciler_core::backup;
 use tokio::sync::mpsc;
 
 use crate::{
@@ -21,6 +22,7 @@ use crate::{
     one_offs::OneOffs,
     pacer::Pacer,
     probes::run::Probes,
+    problems::Problems,
     publisher::Publisher,
     reload::apply::Reload,
     requests::queue::RequestQueue,
@@ -51,6 +53,7 @@ pub struct EventLoop {
     pub(super) shutdown: MachineShutdown,
     pub(super) store: StoreHealth,
     pub(super) pause: JournalPause,
+    pub(super) problems: Box<Problems>,
     pub(super) last_run: LastRun,
     /// True once the workloads from the journal are being watched.
     pub(super) adopted: bool,
@@ -89,6 +92,7 @@ impl EventLoop {
             pacer: Pacer::new(options.pace),
             store: StoreHealth::default(),
             pause: JournalPause::default(),
+            problems: Box::default(),
             last_run: LastRun::new(now),
             adopted: false,
             has_current_records: false,
@@ -182,6 +186,26 @@ impl EventLoop {
         goes_on && self.cx.controller.is_driving() && self.has_current_records
     }
 
+    /// True while a command that ends would leave something undone.
+    fn delays_exit(&self) -> bool {
+        let controller = &self.cx.controller;
+        self.work.delays_exit()
+            || self.cx.work.gateways.is_clearing_former_host()
+            || (controller.is_driving() && backup::stopped(controller.shape()).next().is_some())
+    }
+
+    pub(super) fn poll_problems(&mut self) {
+        let is_paused = self.is_paused();
+        let is_informed = self.has_current_records || is_paused;
+        if is_informed
+            && self.cx.controller.is_driving()
+            && !self.shutdown.has_begun()
+            && self.problems.poll(&mut self.cx, is_paused)
+        {
+            self.publisher.mark_stale();
+        }
+    }
+
     /// Folds the results of the work beside the steps.
     pub(super) fn fold_work(&mut self) {
         self.cx.work.is_supervising = self.is_supervising();
@@ -231,7 +255,7 @@ impl EventLoop {
         self.cx.notifications.notifier.follow(settings, controller.is_driving());
         snapshot.totals.store = self.cx.journal.stats();
         snapshot.in_progress = self.is_in_progress();
-        snapshot.verifying |= self.reload.is_pending() || self.work.delays_exit();
+        snapshot.verifying |= self.reload.is_pending() || self.delays_exit();
         snapshot.observed = self.first_round_over();
         snapshot.gateways = self.cx.work.gateways.status();
         self.publisher.publish(snapshot);

@@ -8,7 +8,7 @@ use reconciler_core::time::Timestamp;
 use tokio::time::Instant;
 
 use super::{run::DriveError, state::EventLoop};
-use crate::{journal_pause, work::preparations::Preparations};
+use crate::{journal_pause, work::backups, work::preparations::Preparations};
 
 /// The longest sleep. A jump of the clock is noticed within this time.
 const MAX_SLEEP: Duration = Duration::from_secs(5);
@@ -79,6 +79,7 @@ impl EventLoop {
         if may_observe {
             self.resources.poll(&self.cx);
         }
+        self.poll_problems();
         // One sync covers all commits of this step. Start it before the snapshot is built.
         self.cx.journal.flush();
         // Publishing starts the work too.
@@ -189,6 +190,7 @@ impl EventLoop {
         }
         self.answer_releases();
         self.advance_handoffs();
+        backups::switch_writers(&mut self.cx);
         self.answer_ready_plans();
     }
 
@@ -260,7 +262,10 @@ impl EventLoop {
             Instant::now() + MAX_SLEEP,
             &[self.inventory.next_at(), self.resources.next_at(), audit, self.shutdown.next_at()],
         );
-        let at = first(at, &[self.work.next_at(), self.cx.work.preparations.next_check()]);
+        let at = first(
+            at,
+            &[self.work.next_at(), self.cx.work.preparations.next_check(), self.problems.next_at()],
+        );
         if self.cx.journal.has_barrier() || !self.first_round_over() {
             return at;
         }

@@ -1,7 +1,6 @@
 //! One backup: writes the archive, runs `after`, and deletes the archives beyond `keep`.
 
 use std::{
-    fs,
     io::{self, ErrorKind},
     path::{Path, PathBuf},
     sync::Arc,
@@ -9,11 +8,11 @@ use std::{
 
 use driver_controller::options::Options;
 use driver_protocol::utc_second;
-use driver_work::Task;
+use driver_work::{Task, Wake};
 use executor_plugin::{
     BuildError, ProviderEnv,
     permit::{Permit, Revoked},
-    volume::{Volume, VolumeError, VolumeStore, create_private_dir},
+    volume::{ArchiveInfo, Volume, VolumeError, VolumeStore},
 };
 use reconciler_core::{
     desired::{Backup, BackupFile, ClusterShape},
@@ -26,7 +25,11 @@ use tokio::{
     task::{JoinError, spawn_blocking},
 };
 
-use super::after::{self, AfterError};
+use super::{
+    after::{self, AfterError},
+    before::BeforeError,
+    destination::Destination,
+};
 
 /// Carries out a backup. The simulator has its own.
 pub type Archiver = Arc<dyn Fn(Permit, BackupRun) -> Task<Archived, BackupError> + Send + Sync>;
@@ -47,10 +50,14 @@ pub enum BackupError {
     OtherBackend(Redacted),
     #[error("cannot write {}: {source}", path.display())]
     Write { path: PathBuf, source: io::Error },
+    #[error("`before` {0}")]
+    Before(#[from] BeforeError),
+    #[error("a writer was not stopped, so {0} may be inconsistent")]
+    NotStopped(String),
     #[error("`after` {source}; the archive is {archive}")]
     After { archive: String, source: AfterError },
     #[error("cannot delete {path}: {source}")]
-    Delete { path: String, source: io::Error },
+    Delete { path: String, source: VolumeError },
     #[error(transparent)]
     Volume(#[from] VolumeError),
     #[error(transparent)]
@@ -61,7 +68,11 @@ pub enum BackupError {
 
 /// A backup whose archive was written.
 pub struct Archived {
+    /// Its path, or `HOST:PATH`.
     pub path: String,
+    /// True if it is on the volume's machine, and no `after` command may have copied it.
+    pub is_beside_volume: bool,
+    pub host: Option<String>,
     /// The archives that the schedule has now.
     pub archives: Vec<BackupFile>,
     /// A failure of `after`, or of the deletion of older archives.
@@ -80,6 +91,8 @@ pub struct BackupRun {
     pub started: Timestamp,
     /// True if an earlier driver began the backup, and may have written the archive.
     pub(super) is_resumed: bool,
+    /// Call it once the volume is read. The nodes that were stopped then start again.
+    pub note_read: Wake,
 }
 
 /// Ends the copy of a task that is cancelled, which also removes its unfinished file.
@@ -95,21 +108,41 @@ pub(super) async fn run(permit: Permit, backup: BackupRun) -> Result<Archived, B
     let dir = backup.directory()?;
     let time = utc_second(backup.started).to_string().replace(['-', ':'], "");
     let name = format!("{}-{}-{time}.tar", backup.shape.run, backup.volume);
-    let archive = backup.save(dir.join(name)).await?;
-    let path = archive.path.clone();
+    let destination = backup.open()?;
+    let _cancel = CancelOnDrop(destination.store.clone());
+    let (saved, is_beside) = backup.save(&destination, dir.join(name)).await?;
+    let mut archive = BackupFile::new(saved.path, saved.bytes);
+    archive.host.clone_from(&destination.host);
+    let path = archive
+        .host
+        .as_ref()
+        .map_or(archive.path.clone(), |host| format!("{host}:{}", archive.path));
 
     // The copy may have taken hours, in which another driver may have taken over.
     permit.check()?;
     let after = backup.run_after(&path).await;
     let problem = after.err().map(|source| BackupError::After { archive: path.clone(), source });
-    let mut archived = Archived { path, archives: backup.archives, problem };
+    let is_beside_volume = is_beside && backup.settings.after.is_empty();
+    let mut archived = Archived {
+        path,
+        is_beside_volume,
+        host: archive.host.clone(),
+        archives: backup.archives,
+        problem,
+    };
+    if backup.settings.stop && !saved.writers_stopped {
+        archived.problem.get_or_insert(BackupError::NotStopped(archived.path.clone()));
+    }
     let Some(keep) = backup.settings.keep else { return Ok(archived) };
 
     // An earlier `to` has archives that the user has moved on from.
-    archived.archives.retain(|old| Path::new(&old.path).parent() == Some(&dir));
+    archived.archives.retain(|old| {
+        old.host == archive.host
+            && Path::new(&old.path).parent() == Path::new(&archive.path).parent()
+    });
     archived.archives.push(archive);
     let pruned = spawn_blocking(move || {
-        if let Err(error) = prune(&permit, &mut archived.archives, keep) {
+        if let Err(error) = destination.prune(&permit, &mut archived.archives, keep) {
             archived.problem.get_or_insert(error);
         }
         archived
@@ -120,6 +153,9 @@ pub(super) async fn run(permit: Permit, backup: BackupRun) -> Result<Archived, B
 impl BackupRun {
     fn directory(&self) -> Result<PathBuf, BackupError> {
         let to = Path::new(&self.settings.to);
+        if self.settings.host.is_some() {
+            return Ok(to.to_owned());
+        }
         let dir = match to.strip_prefix("~") {
             Ok(rest) => std::env::home_dir().ok_or(BackupError::NoHome)?.join(rest),
             Err(_) => self.options.base_dir.join(to),
@@ -128,25 +164,34 @@ impl BackupRun {
         Ok(dir.components().collect())
     }
 
-    async fn save(&self, path: PathBuf) -> Result<BackupFile, BackupError> {
-        let (volume, store) = self.open()?;
-        let _cancel = CancelOnDrop(store.clone());
+    /// Returns the archive, and whether it is on the volume's machine.
+    async fn save(
+        &self,
+        destination: &Destination,
+        path: PathBuf,
+    ) -> Result<(ArchiveInfo, bool), BackupError> {
+        let own = destination.clone();
         let is_resumed = self.is_resumed;
-        let saved = spawn_blocking(move || {
-            let failed = |source| BackupError::Write { path: path.clone(), source };
+        let is_local = self.options.machine_local().contains(&own.volume.spec.provider);
+        let mut saving = spawn_blocking(move || {
             // An archive appears only once it is complete and verified.
-            if !(is_resumed && path.exists()) {
-                path.parent().map_or(Ok(()), create_private_dir).map_err(failed)?;
-                store.save(&volume, None, &path)?;
+            if !(is_resumed && own.find(&path)?.is_some()) {
+                own.save(&path)?;
             }
-            let bytes = path.metadata().map_err(failed)?.len();
-            Ok(BackupFile::new(path.to_string_lossy().into_owned(), bytes))
+            let saved = own
+                .find(&path)?
+                .ok_or(BackupError::Write { path, source: ErrorKind::NotFound.into() })?;
+            Ok((saved, is_local || own.is_host_of_volume()))
         });
-        saved.await?
+        let saved = tokio::select! {
+            saved = &mut saving => Some(saved),
+            () = destination.store.until_read() => None,
+        };
+        (self.note_read)();
+        if let Some(saved) = saved { saved? } else { saving.await? }
     }
 
-    /// The volume, and the store of its provider.
-    fn open(&self) -> Result<(Volume, VolumeStore), BackupError> {
+    fn open(&self) -> Result<Destination, BackupError> {
         let Self { options, shape, volume, .. } = self;
         let mut named = shape.resources().iter().filter(|(id, _)| id.name == *volume);
         let spec = named.find_map(|(_, spec)| spec.as_volume()).ok_or(BackupError::Undeclared)?;
@@ -164,7 +209,11 @@ impl BackupRun {
             .map_err(|source| BackupError::Provider { provider: provider.clone(), source })?
             .ok_or_else(unsupported)?;
         store.backend.set_shape(shape);
-        Ok((Volume::new(shape.uuid, volume.clone(), spec.clone()), store))
+        Ok(Destination {
+            volume: Volume::new(shape.uuid, volume.clone(), spec.clone()),
+            store,
+            host: self.settings.host.clone(),
+        })
     }
 
     async fn run_after(&self, archive: &str) -> Result<(), AfterError> {
@@ -177,21 +226,4 @@ impl BackupRun {
             .current_dir(&self.options.base_dir);
         after::run(command).await
     }
-}
-
-/// Deletes the oldest of `archives` until `keep` are left. A file that is gone or has been changed
-/// is forgotten first, and so does not count.
-fn prune(permit: &Permit, archives: &mut Vec<BackupFile>, keep: u32) -> Result<(), BackupError> {
-    archives.retain(|archive| match fs::symlink_metadata(&archive.path) {
-        Ok(file) => file.is_file() && file.len() == archive.bytes,
-        Err(error) => error.kind() != ErrorKind::NotFound,
-    });
-    while archives.len() > keep as usize {
-        permit.check()?;
-        let oldest = &archives[0].path;
-        fs::remove_file(oldest)
-            .map_err(|source| BackupError::Delete { path: oldest.clone(), source })?;
-        archives.remove(0);
-    }
-    Ok(())
 }

@@ -4,15 +4,19 @@
 
 use std::{sync::Arc, time::Duration};
 
-use driver_work::{Basis, Due, Failure, Task, Work};
-use executor_plugin::permit::Permit;
+use driver_work::{Basis, Due, Failure, Task, Wake, Work};
+use executor_plugin::{mutex::locked, permit::Permit};
 use reconciler_core::{
+    backup::{self, NewestBackup},
     desired::{Firings, RunEnd, RunOutcome, Scheduled},
     id::{ResourceId, ResourceName},
     redact::Redacted,
 };
 
-use super::archive::{Archived, BackupError, BackupRun};
+use super::{
+    archive::{Archived, BackupError, BackupRun},
+    before::Before,
+};
 use crate::context::Context;
 
 pub(super) struct Backups;
@@ -23,6 +27,28 @@ fn firings<'a>(cx: &'a Context, volume: &ResourceName) -> Option<&'a Firings> {
 
 fn open_run(cx: &Context, volume: &ResourceName) -> Option<u32> {
     Some(firings(cx, volume)?.open()?.number)
+}
+
+/// Stops and starts the nodes of the backups that have `stop`.
+pub(crate) fn switch_writers(cx: &mut Context) {
+    while cx.work.is_supervising && !cx.journal.has_barrier() {
+        let is_read =
+            |volume: &ResourceName, run| locked(&cx.work.read_volumes).get(volume) == Some(&run);
+        let Some(commit) = cx.controller.switch_for_backup(is_read, (cx.clock)()) else { return };
+        cx.submit(commit);
+        cx.facts.set_trigger("backup");
+        cx.facts.request_pass();
+    }
+}
+
+/// Returns the function with which a task reports that it has read the volume.
+fn read_notice(cx: &Context, volume: ResourceName, run: u32) -> Wake {
+    let read = Arc::clone(&cx.work.read_volumes);
+    let wake = Arc::clone(&cx.work.gateways.around.wake);
+    Arc::new(move || {
+        locked(&read).insert(volume.clone(), run);
+        wake();
+    })
 }
 
 impl Work<Context> for Backups {
@@ -41,14 +67,23 @@ impl Work<Context> for Backups {
         if !cx.work.is_supervising {
             return Vec::new();
         }
-        let volumes = cx.controller.shape().run_settings().backups.keys();
+        let controller = &cx.controller;
+        let volumes = controller.shape().run_settings().backups.keys().filter(|volume| {
+            backup::may_copy(
+                controller.cluster(),
+                controller.shape(),
+                volume,
+                controller.fence(),
+                cx.now(),
+            )
+        });
         volumes.filter_map(|volume| Some(Due::now(volume.clone(), open_run(cx, volume)?))).collect()
     }
 
     fn start(
         cx: &mut Context,
         volume: &ResourceName,
-        _: &u32,
+        number: &u32,
         permit: Permit,
     ) -> Option<Task<Archived, BackupError>> {
         let shape = cx.controller.shape();
@@ -62,7 +97,9 @@ impl Work<Context> for Backups {
             archives: firings.archives.clone(),
             started,
             is_resumed: started < cx.work.since,
+            note_read: read_notice(cx, volume.clone(), *number),
         };
+        let commands = Before::all(cx, volume, &backup.settings.before);
         let record = cx.controller.cluster().resource(&ResourceId::volume(volume.clone())).cloned();
         let guards = cx.controller.providers().backends().clone();
         let archiver = Arc::clone(&cx.work.archiver);
@@ -70,6 +107,10 @@ impl Work<Context> for Backups {
             // Archives of another backend's volume would push the real ones beyond `keep`.
             if let Some(record) = record {
                 guards.admit_resource(&record).await.map_err(BackupError::OtherBackend)?;
+            }
+            for command in commands? {
+                permit.check()?;
+                command.run().await?;
             }
             archiver(permit, backup).await
         }))
@@ -88,6 +129,14 @@ impl Work<Context> for Backups {
             }
             Err(failure) => (RunOutcome::Failed, failure.to_string()),
         };
+        locked(&cx.work.read_volumes).remove(volume);
+        let started = firings(cx, volume).and_then(|firings| firings.open()?.started);
+        let newest = result.as_ref().ok().map(|archived| NewestBackup {
+            at: started.unwrap_or_default(),
+            archive: archived.path.clone(),
+            host: archived.host.clone(),
+            is_beside_volume: archived.is_beside_volume,
+        });
         let archives = match result {
             Ok(archived) => archived.archives,
             Err(_) => {
@@ -95,7 +144,7 @@ impl Work<Context> for Backups {
             }
         };
         let end = RunEnd::new(cx.now(), outcome, Some(Redacted::new(&cx.secrets.cleaned(&detail))));
-        if let Some(commit) = cx.controller.end_backup((volume, *number), end, archives) {
+        if let Some(commit) = cx.controller.end_backup((volume, *number), end, archives, newest) {
             cx.submit(commit);
         }
         cx.work.has_news = true;

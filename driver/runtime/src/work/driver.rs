@@ -1,6 +1,9 @@
 //! Connects the runner to the controller and the journal.
 
-use std::sync::Arc;
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+};
 
 use driver_api::mailbox::message::Message;
 use driver_controller::{backend::Providers, options::Options};
@@ -9,6 +12,7 @@ use driver_work::{Basis, Driver, Mark, Runner};
 use executor_plugin::permit::Permit;
 use executor_proxy::service::Services;
 use reconciler_core::{
+    id::ResourceName,
     observed::gateways::{CertificateFact, GatewayFact, Gateways, Machine},
     time::Timestamp,
 };
@@ -33,6 +37,10 @@ pub(crate) struct WorkState {
     pub(crate) is_supervising: bool,
     /// Set by a result that changes the snapshot without a pass.
     pub(crate) has_news: bool,
+    /// Set by a result that may be a problem, which a command should report before it ends.
+    pub(crate) has_new_condition: bool,
+    /// For each volume, the last run of its schedule that has read it.
+    pub(super) read_volumes: Arc<Mutex<BTreeMap<ResourceName, u32>>>,
     pub(crate) transport: Transport,
     pub(crate) archiver: Archiver,
     pub(crate) preparations: Preparations,
@@ -62,6 +70,8 @@ impl WorkState {
             since: (options.clock)(),
             is_supervising: false,
             has_news: false,
+            has_new_condition: false,
+            read_volumes: Arc::default(),
             transport: Arc::new(|permit, transfer| Box::pin(transfer::run(permit, transfer))),
             archiver: Arc::new(|permit, backup| Box::pin(archive::run(permit, backup))),
             preparations: Preparations::default(),
@@ -118,6 +128,7 @@ impl GatewayDriver for Context {
     }
 
     fn fold_gateway(&mut self, machine: &Machine, fact: GatewayFact) {
+        self.work.has_news |= matches!(fact, GatewayFact::Removed);
         let before = self.observed().all().get(machine).cloned().unwrap_or_default();
         self.controller.fold_gateway(machine, fact);
         let after = self.observed().all().get(machine).cloned().unwrap_or_default();

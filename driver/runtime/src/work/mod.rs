@@ -2,9 +2,12 @@
 
 pub(crate) mod after;
 pub(crate) mod archive;
-mod backups;
+pub(crate) mod backups;
+mod before;
 mod chores;
+pub(crate) mod conditions;
 mod deadlines;
+mod destination;
 pub(crate) mod driver;
 pub(crate) mod preparations;
 pub(crate) mod transfer;

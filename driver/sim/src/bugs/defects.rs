@@ -70,6 +70,10 @@ pub enum Defect {
     PermitUnfenced,
     /// A backup never ends.
     BackupHangs,
+    /// A backup does not stop the writers of its volume.
+    BackupStopIgnored,
+    /// A new driver does not know which problems were reported.
+    ProblemsForgotten,
     /// A failed setup is reported as a success.
     SetupIgnored,
     /// A new driver has lost the results of releases.
@@ -152,6 +156,8 @@ impl Defect {
             Self::PermitEarly => "work-follows-journal",
             Self::PermitUnfenced => "work-is-fenced",
             Self::BackupHangs => "backups-end",
+            Self::BackupStopIgnored => "backup-stops-writers",
+            Self::ProblemsForgotten => "problems-reported-once",
             Self::SetupIgnored => "setup-before-commit",
             Self::ResultsForgotten => "results-final",
             Self::SecretsPromoted => "secrets-belong",
@@ -211,6 +217,9 @@ pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
                 .for_each(|it| Arc::make_mut(it).spec = Arc::clone(&oldest.spec));
         }
         row.shape = Arc::new(row.shape.with_origin(origin));
+        if defect == Some(Defect::ProblemsForgotten) {
+            Arc::make_mut(&mut row.shape).reported.clear();
+        }
     }
     let job = Scheduled::Job(CRON.parse().expect("a valid group name"));
     if let Some(row) = &mut recovered.shape

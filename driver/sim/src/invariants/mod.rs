@@ -12,6 +12,7 @@ mod jobs;
 pub(crate) mod limits;
 pub(crate) mod liveness;
 pub(crate) mod machines;
+mod outages;
 pub(crate) mod placement;
 pub(crate) mod quiescence;
 pub(crate) mod registry;

@@ -476,6 +476,7 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
             &super::machines::INVARIANTS,
             &super::work::INVARIANTS,
             &super::deploys::INVARIANTS,
+            &super::outages::INVARIANTS,
         ])
         .find_map(find)
     {

@@ -60,6 +60,8 @@ pub struct Setup {
     pub site: Option<String>,
     /// True if the volume of `writer` is backed up in the scenario's first minutes.
     pub backups: bool,
+    /// True if those backups stop the writer.
+    pub backups_stop: bool,
     /// A group with `boot.setup`. That of its revision 2 fails.
     pub shipped: Option<String>,
     /// Sets `deploy.atomic`.

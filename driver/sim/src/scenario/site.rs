@@ -22,6 +22,7 @@ pub(super) fn add(
     }
     setup.atomic = rng.one_in(3);
     setup.secrets = rng.one_in(2);
+    setup.backups_stop = setup.backups && setup.secrets;
     let served =
         groups.iter().find(|group| group.provider == OWN && group.kind == GroupKind::Service);
     let Some(served) = served else { return };

@@ -238,7 +238,11 @@ impl ConfigFile {
             add(if is_shared { "access = 'shared'" } else { "access = 'single'" });
             add(if provider == OWN { "host = 'a'" } else { "" });
             if setup.backups {
-                add(&format!("backup = {{ schedule = '{}', to = 'backups' }}", cron(30)));
+                let stop = setup.backups_stop && self.defect != Some(Defect::BackupStopIgnored);
+                add(&format!(
+                    "backup = {{ schedule = '{}', to = 'backups', stop = {stop} }}",
+                    cron(30)
+                ));
             }
         }
         text

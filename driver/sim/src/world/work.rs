@@ -100,7 +100,9 @@ impl Worker {
 
     async fn back_up(self, permit: Permit, backup: BackupRun) -> Result<Archived, BackupError> {
         self.enter(&permit, Effect::Backup(&backup)).await;
-        self.delay("backup", 40_000).await;
+        self.delay("backup", 20_000).await;
+        (backup.note_read)();
+        self.delay("transfer", 20_000).await;
         if self.shared.with(|sim| sim.defect == Some(Defect::BackupHangs)) {
             return pending().await;
         }
@@ -111,7 +113,13 @@ impl Worker {
                 let source = io::ErrorKind::StorageFull.into();
                 return Err(BackupError::Write { path: path.into(), source });
             }
-            Ok(Archived { path, archives: Vec::new(), problem: None })
+            Ok(Archived {
+                path,
+                host: None,
+                is_beside_volume: false,
+                archives: Vec::new(),
+                problem: None,
+            })
         })
     }
 }

@@ -3,6 +3,7 @@
 mod bugs;
 mod deploys;
 mod handover;
+mod outages;
 mod scripts;
 mod seeds;
 mod stories;

@@ -72,7 +72,7 @@ fn every_key_has_exactly_one_class() {
 
 #[test]
 fn every_command_is_known_to_redaction() {
-    let known = "AUTOSCALE.command BACKUP.after BOOT.command BOOT.entrypoint BOOT.setup EXEC.program \
+    let known = "AUTOSCALE.command BACKUP.after BACKUP.before BOOT.command BOOT.entrypoint BOOT.setup EXEC.program \
                  HEALTHCHECK.command HOOK.command INSTALL.command NOTIFY.command PROBE.exec VERIFY.command";
     assert_eq!(
         Keys::of_file().commands,

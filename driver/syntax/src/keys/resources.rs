@@ -78,8 +78,14 @@ tables! {
         schedule: Text,
         /// The IANA time zone of `schedule`. Default: UTC.
         timezone: Text,
-        /// The directory of the archives. Required.
+        /// The directory of the archives. Required without `host`.
         to: Text,
+        /// The host that keeps the archives. Default: the driver's machine.
+        host: Text,
+        /// Stop the services that write to the volume while it is read.
+        stop: SWITCH,
+        /// A command to run in a node that writes to the volume, such as a dump.
+        before: Command,
         /// The number of archives to keep.
         keep: Whole(1, 1_000),
         /// A command that runs after each backup, for example to upload it.

@@ -158,8 +158,10 @@ tables! {
         url: Text,
         /// The events to report. Default: all.
         on: List(&Words(&[
-            "hold", "rollback", "job-failed", "job-finished", "expired", "certificate",
+            "hold", "rollback", "job-failed", "job-finished", "expired", "certificate", "problem",
         ])),
+        /// A URL that the driver requests every minute, or a secret reference to one.
+        heartbeat: Text,
     }
 
     BUDGET("[budget]") {

@@ -45,7 +45,9 @@ pub fn normalize(root: &mut DeTable<'_>, version: FileVersion, out: &mut Report)
         visit(notify, &["command"], &mut |value| command(value, version, out));
     }
     if let Some(volumes) = root.get_mut("volume") {
-        visit(volumes, &["*", "backup", "after"], &mut |value| command(value, version, out));
+        for key in ["before", "after"] {
+            visit(volumes, &["*", "backup", key], &mut |value| command(value, version, out));
+        }
     }
     let Some(groups) = root.get_mut("group") else { return };
     visit(groups, &["*"], &mut |group| {

@@ -3,7 +3,11 @@
 //! The engine cannot end an exec. Each command therefore has a mark in its environment, by which a
 //! second exec finds and signals its processes. That needs `sh` and `grep` in the image.
 
-use std::{convert::Infallible, pin::Pin, time::Duration};
+use std::{
+    convert::Infallible,
+    pin::Pin,
+    time::{Duration, Instant},
+};
 
 use bollard::{
     Docker,
@@ -42,6 +46,7 @@ const DETACH_KEYS: &str = "ctrl-^,ctrl-],ctrl-^,ctrl-]";
 const NOT_STARTED: &[u8] = b"OCI runtime exec failed";
 /// The engine may close the streams just before it records the exit.
 const STATUS_PERIOD: Duration = Duration::from_millis(20);
+const INSPECT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Runs `call` to its end.
 pub(crate) async fn run(
@@ -52,7 +57,15 @@ pub(crate) async fn run(
     if call.is_own || call.has_ended {
         return Box::pin(super::stand_in::run(provider, call, io)).await;
     }
-    in_container(provider, call, io).await
+    let mut call = call.clone();
+    if call.has_placeholders {
+        let limit = Instant::now() + INSPECT_TIMEOUT;
+        let filled =
+            super::probe::filled(provider, &call.node.request, &call.node.lease, &call.argv, limit)
+                .await;
+        call.argv = filled.map_err(|problem| AccessError::Failed(problem.message()))?;
+    }
+    in_container(provider, &call, io).await
 }
 
 pub(super) async fn in_container(

@@ -14,7 +14,11 @@ use executor_plugin::{
     secret::{Missing, redact::log_tail::clean},
 };
 use futures_util::StreamExt as _;
-use reconciler_core::{observed::ProbeAnswer, redact::Redacted};
+use reconciler_core::{
+    effect::NodeRequest,
+    observed::{LeaseFacts, ProbeAnswer},
+    redact::Redacted,
+};
 
 use crate::{
     context::DockerContext,
@@ -69,7 +73,7 @@ async fn execute(provider: &DockerContext, call: &ProbeCall) -> Result<Option<En
         }
         locked(&provider.timed_out_execs).remove(&key);
     }
-    let argv = filled(provider, call, limit).await?;
+    let argv = filled(provider, &call.request, &call.lease, &call.argv, limit).await?;
     let options = CreateExecOptions {
         cmd: Some(argv),
         attach_stdout: Some(true),
@@ -93,28 +97,30 @@ async fn execute(provider: &DockerContext, call: &ProbeCall) -> Result<Option<En
 }
 
 /// Fills the command's placeholders from the container's labels.
-async fn filled(
+pub(super) async fn filled(
     provider: &DockerContext,
-    call: &ProbeCall,
+    request: &NodeRequest,
+    lease: &LeaseFacts,
+    argv: &[String],
     limit: Instant,
 ) -> Result<Vec<String>, Problem> {
-    if !call.argv.iter().any(|text| text.contains('{')) {
-        return Ok(call.argv.clone());
+    if !argv.iter().any(|text| text.contains('{')) {
+        return Ok(argv.to_vec());
     }
-    let id = call.lease.id.as_str();
+    let id = lease.id.as_str();
     let found = provider.inspect(id, limit).await?;
     let container = found.ok_or_else(|| Problem::NoLease(id.to_owned()))?;
-    let request = &call.request;
+
     let identity = container.identity_of(request.run, &request.slot, request.attempt.uuid)?;
     let data = identity.data.and_then(|data| data.dir());
     let ports = identity.ports.into_iter().map(|(name, pair)| (name, pair.inside)).collect();
     let values = Values::new(&request.slot, request.attempt.uuid, &request.spec.boot, &ports);
     let mut values = values.with_data(data).with_volumes(mount_paths(&request.spec));
-    if call.argv.iter().any(|text| text.contains("{secret:")) {
+    if argv.iter().any(|text| text.contains("{secret:")) {
         let secrets = provider.env.secrets.of(request.revision).resolve(&request.spec.boot);
         values.secrets = secrets.map_err(|missing| Problem::Secrets(Missing::summary(&missing)))?;
     }
-    Ok(call.argv.iter().map(|text| values.fill(text)).collect::<Result<_, _>>()?)
+    Ok(argv.iter().map(|text| values.fill(text)).collect::<Result<_, _>>()?)
 }
 
 /// Starts an exec and returns its output, or `None` if it timed out.

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use executor_plugin::{ExecIo, ExecOutput, ProbeCall, secret::redact::log_tail::clean};
+use executor_plugin::{ExecCall, ExecIo, ExecOutput, ProbeCall, secret::redact::log_tail::clean};
 use reconciler_core::{effect::ExitStatus, observed::ProbeAnswer, redact::Redacted};
 use tokio::time::timeout;
 
@@ -80,4 +80,15 @@ async fn answer(cluster: &Cluster, call: &ProbeCall) -> Result<ProbeAnswer, Stri
             executor_plugin::duration::shown(call.timeout)
         )),
     }
+}
+
+/// The arguments of a command, with any placeholders filled as those of a probe are.
+pub(crate) fn arguments_of(call: &ExecCall) -> Result<Vec<String>, impl std::fmt::Display + use<>> {
+    if !call.has_placeholders {
+        return Ok(call.argv.clone());
+    }
+    let ports =
+        call.node.endpoint.as_ref().map(|endpoint| endpoint.ports.clone()).unwrap_or_default();
+    let values = values(&call.node.request, &ports);
+    call.argv.iter().map(|word| values.fill(word)).collect()
 }

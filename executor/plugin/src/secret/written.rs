@@ -1,7 +1,7 @@
 //! Finds the credentials that a file writes out in its commands, which may repeat them in output.
 
 use reconciler_core::{
-    desired::{ClusterShape, NodeSpec, ProbeCheck, SecretRef, Webhook},
+    desired::{ClusterShape, NodeSpec, ProbeCheck, SecretRef},
     redact::{MARK, arguments},
 };
 
@@ -32,9 +32,10 @@ pub fn in_shape(shape: &ClusterShape) -> Vec<String> {
     }
     let run = shape.run_settings();
     found.extend(run.backups.values().flat_map(|backup| in_command(&backup.after)));
+    found.extend(run.backups.values().flat_map(|backup| in_command(&backup.before)));
     if let Some(notify) = &run.notify {
         found.extend(in_command(notify.command.as_deref().unwrap_or_default()));
-        if let Some(Webhook::Secret(reference)) = &notify.url {
+        for (_, reference) in notify.secrets() {
             found.extend(in_reference(reference));
         }
     }

@@ -1,14 +1,18 @@
 //! Makes snapshots and backups.
 
-use std::path::Path;
+use std::{io, path::Path};
 
 use reconciler_core::id::LogicalNodeId;
 
 use super::{
-    archive::{manifest::Manifest, write::write},
+    archive::{
+        manifest::Manifest,
+        write::{Add, stream, write},
+    },
     backend::{Found, Part, Volume},
     error::VolumeError,
     losses::Losses,
+    received::{NewArchive, Streamed},
     snapshots::SavedCopy,
     state::{Gate, Lock, Marker, create_private_dir},
     store::{VolumeStore, parts},
@@ -48,8 +52,45 @@ impl VolumeStore {
         target: &Path,
     ) -> Result<SavedCopy, VolumeError> {
         if let Some(remote) = &self.remote {
-            return super::remote::save(remote.as_ref(), (volume, slot), target, &self.cancelled);
+            let new = NewArchive::create(target)?;
+            let not_kept = remote.save((volume, slot), new.file(), &self.signals)?;
+            return Ok(SavedCopy { not_kept, ..new.publish(&self.signals.cancelled)? });
         }
+        self.read(volume, slot, |parts, manifest, gates| self.write(parts, manifest, gates, target))
+    }
+
+    /// Like [`Self::save`], without using a disk. The receiver puts the header into place, and verifies the result.
+    #[doc(hidden)]
+    pub fn stream(
+        &self,
+        volume: &Volume,
+        slot: Option<&LogicalNodeId>,
+        to: &mut dyn io::Write,
+    ) -> Result<Streamed, VolumeError> {
+        self.read(volume, slot, |parts, manifest, _gates| {
+            let per_slot = manifest.per_slot;
+            let mut losses = Losses::default();
+            let header = stream(to, manifest, &self.signals.cancelled, |archive| {
+                self.export(parts, per_slot, archive, &mut losses)
+            })?;
+            Ok(Streamed { header, not_kept: losses.0 })
+        })
+    }
+
+    /// Resolves once a copy has read the whole volume, so that its writers can start. The archive may not be
+    /// transferred or verified yet.
+    #[doc(hidden)]
+    pub async fn until_read(&self) {
+        self.signals.read.notified().await;
+    }
+
+    /// Checks that the volume can be copied. `copy` gets the locks that keep its writers from starting.
+    fn read<T>(
+        &self,
+        volume: &Volume,
+        slot: Option<&LogicalNodeId>,
+        copy: impl FnOnce(&[Part<'_>], Manifest, Option<Vec<Lock>>) -> Result<T, VolumeError>,
+    ) -> Result<T, VolumeError> {
         let _command = self.state(volume).command(volume)?;
         self.undo_killed_restore(volume)?;
         let slots = self.selected(volume, slot)?;
@@ -65,7 +106,7 @@ impl VolumeStore {
         }
         let gates = self.exclude_writers(&parts)?;
         let per_slot = volume.is_per_slot() && slot.is_none();
-        self.write(&parts, Manifest::new(volume, gates.is_some(), per_slot), target)
+        copy(&parts, Manifest::new(volume, gates.is_some(), per_slot), gates)
     }
 
     /// Keeps writers from starting. Returns `None` if one is running already.
@@ -99,22 +140,39 @@ impl VolumeStore {
         }
         let target = self.snapshots().next(&volume.name, prefix)?;
         target.parent().map_or(Ok(()), create_private_dir)?;
-        self.write(&complete, Manifest::new(volume, true, volume.is_per_slot()), &target).map(Some)
+        self.write(&complete, Manifest::new(volume, true, volume.is_per_slot()), None, &target)
+            .map(Some)
     }
 
     fn write(
         &self,
         parts: &[Part<'_>],
         manifest: Manifest,
+        gates: Option<Vec<Lock>>,
         target: &Path,
     ) -> Result<SavedCopy, VolumeError> {
         let (per_slot, mut losses) = (manifest.per_slot, Losses::default());
-        let manifest = write(target, manifest, &self.cancelled, |archive| {
-            parts.iter().try_for_each(|part| {
-                let slot = part.slot.filter(|_| per_slot);
-                self.backend.export(*part, &mut |item, data| archive(slot, item, data), &mut losses)
-            })
+        let manifest = write(target, manifest, &self.signals.cancelled, |archive| {
+            self.export(parts, per_slot, archive, &mut losses)?;
+            if let Some(gates) = gates {
+                drop(gates);
+                self.signals.read.notify_one();
+            }
+            Ok(())
         })?;
         Ok(SavedCopy { not_kept: losses.0, ..SavedCopy::new(target.to_owned(), Some(manifest)) })
+    }
+
+    fn export(
+        &self,
+        parts: &[Part<'_>],
+        per_slot: bool,
+        archive: Add<'_>,
+        losses: &mut Losses,
+    ) -> io::Result<()> {
+        parts.iter().try_for_each(|part| {
+            let slot = if per_slot { part.slot } else { None };
+            self.backend.export(*part, &mut |item, data| archive(slot, item, data), losses)
+        })
     }
 }

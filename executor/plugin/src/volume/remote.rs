@@ -1,31 +1,36 @@
 //! Volumes on another machine, where a store of its own does the work and holds the locks.
 //! Archives, and so snapshots, are kept on this machine.
 
-use std::{fmt, fs::File, io, os::fd::AsRawFd as _, path::Path, sync::atomic::AtomicBool};
+use std::{fmt, fs::File, io, path::Path, sync::atomic::AtomicBool};
 
 use reconciler_core::{
     effect::EffectFailure,
-    id::{Fence, LogicalNodeId},
+    id::{Fence, LogicalNodeId, Uuid},
 };
 use serde::{Deserialize, Serialize};
 
 use super::{
-    archive::{
-        item::{Sink, Source},
-        new_file::NewFile,
-        read::Archive,
-    },
+    archive::item::{Sink, Source},
     backend::{Found, Part, Volume, VolumeBackend, VolumeUser},
-    error::{VolumeError, cannot},
+    error::VolumeError,
     losses::{Losses, NotKept},
+    received::{ArchiveInfo, NewArchive},
     restore::Restored,
     snapshots::{SavedCopy, Snapshots},
     state::create_private_dir,
-    store::VolumeReport,
+    store::{Signals, VolumeReport},
 };
 
 /// A volume, and the slot whose copy is meant.
 type Subject<'a> = (&'a Volume, Option<&'a LogicalNodeId>);
+
+/// A file on a host of a run. A relative path starts in the home directory.
+#[derive(Clone, Copy, Debug)]
+pub struct HostPath<'a> {
+    pub run: Uuid,
+    pub host: &'a str,
+    pub path: &'a Path,
+}
 
 /// The result of a restore on another machine.
 #[derive(Debug, Serialize, Deserialize)]
@@ -48,7 +53,29 @@ pub trait RemoteVolumes: Send + Sync + fmt::Debug {
 
     fn users(&self, subject: Subject<'_>) -> Result<Vec<VolumeUser>, VolumeError>;
 
-    fn save(&self, subject: Subject<'_>, target: File) -> Result<Vec<NotKept>, VolumeError>;
+    fn save(
+        &self,
+        subject: Subject<'_>,
+        target: &File,
+        signals: &Signals,
+    ) -> Result<Vec<NotKept>, VolumeError>;
+
+    /// True if the volume's host is this machine.
+    fn is_here(&self, volume: &Volume) -> bool;
+
+    /// Writes an archive to a host, which verifies it. It passes through this machine, but not its disk.
+    fn save_on_host(
+        &self,
+        volume: &Volume,
+        target: HostPath<'_>,
+        signals: &Signals,
+    ) -> Result<(), VolumeError>;
+
+    fn find_archive(&self, at: HostPath<'_>) -> Result<Option<ArchiveInfo>, VolumeError>;
+
+    fn fetch_archive(&self, at: HostPath<'_>, to: &File) -> Result<(), VolumeError>;
+
+    fn delete_archive(&self, at: HostPath<'_>) -> Result<(), VolumeError>;
 
     /// Writes the content that is replaced to `previous`, if there is any. Once `cancelled` is set,
     /// it makes the other machine undo its work, and waits for that.
@@ -61,20 +88,6 @@ pub trait RemoteVolumes: Send + Sync + fmt::Debug {
     ) -> Result<RemoteRestore, VolumeError>;
 }
 
-pub(super) fn save(
-    remote: &dyn RemoteVolumes,
-    subject: Subject<'_>,
-    target: &Path,
-    cancelled: &AtomicBool,
-) -> Result<SavedCopy, VolumeError> {
-    if target.symlink_metadata().is_ok() {
-        return Err(VolumeError::Invalid(format!("{} already exists", target.display())));
-    }
-    let new = NewFile::beside(target).map_err(cannot("create", target))?;
-    let not_kept = remote.save(subject, new.file.try_clone()?)?;
-    Ok(SavedCopy { not_kept, ..publish(new, target, cancelled)? })
-}
-
 pub(super) fn restore(
     remote: &dyn RemoteVolumes,
     subject: Subject<'_>,
@@ -83,12 +96,12 @@ pub(super) fn restore(
 ) -> Result<Restored, VolumeError> {
     let target = snapshots.next(&subject.0.name, "before-restore")?;
     target.parent().map_or(Ok(()), create_private_dir)?;
-    let new = NewFile::beside(&target).map_err(cannot("create", &target))?;
+    let new = NewArchive::create(&target)?;
     let RemoteRestore { slots, not_kept, not_saved } =
-        remote.restore(subject, File::open(&from.path)?, new.file.try_clone()?, cancelled)?;
-    let had_content = new.file.metadata()?.len() > 0;
+        remote.restore(subject, File::open(&from.path)?, new.file().try_clone()?, cancelled)?;
+    let had_content = new.file().metadata()?.len() > 0;
     // The volume has been restored, so it is too late for an interruption.
-    let previous = had_content.then(|| publish(new, &target, &AtomicBool::new(false)));
+    let previous = had_content.then(|| new.publish(&AtomicBool::new(false)));
     let previous = previous.transpose().map_err(|why| {
         io::Error::other(format!(
             "the volume was restored, but its earlier content is only on its host: {why}"
@@ -96,15 +109,6 @@ pub(super) fn restore(
     })?;
     let previous = previous.map(|saved| SavedCopy { not_kept: not_saved, ..saved });
     Ok(Restored { from, previous, slots, not_kept })
-}
-
-/// Verifies a received archive, and gives it its name.
-fn publish(new: NewFile, target: &Path, cancelled: &AtomicBool) -> Result<SavedCopy, VolumeError> {
-    new.file.sync_all()?;
-    let unnamed = format!("/proc/self/fd/{}", new.file.as_raw_fd());
-    let manifest = Archive::open(Path::new(&unnamed), cancelled)?.manifest;
-    new.publish(target).map_err(cannot("write", target))?;
-    Ok(SavedCopy::new(target.to_owned(), Some(manifest)))
 }
 
 /// The backend of a store for another machine. No command reaches it.

@@ -59,7 +59,7 @@ impl VolumeStore {
         slot: Option<&LogicalNodeId>,
         source: &Path,
     ) -> Result<Manifest, VolumeError> {
-        let archive = Archive::open(source, &self.cancelled)?;
+        let archive = Archive::open(source, &self.signals.cancelled)?;
         slots_to_restore(volume, slot, &archive)?;
         Ok(archive.manifest)
     }
@@ -76,11 +76,11 @@ impl VolumeStore {
         slot: Option<&LogicalNodeId>,
         source: &Path,
     ) -> Result<Restored, VolumeError> {
-        let archive = Archive::open(source, &self.cancelled)?;
+        let archive = Archive::open(source, &self.signals.cancelled)?;
         let slots = slots_to_restore(volume, slot, &archive)?;
         if let Some(remote) = &self.remote {
             let from = SavedCopy::new(source.to_owned(), Some(archive.manifest));
-            let local = (&self.snapshots(), &*self.cancelled);
+            let local = (&self.snapshots(), &self.signals.cancelled);
             return super::remote::restore(remote.as_ref(), (volume, slot), from, local);
         }
         let parts = parts(volume, &slots);

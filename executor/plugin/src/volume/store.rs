@@ -33,7 +33,16 @@ pub struct VolumeStore {
     pub(super) remote: Option<Arc<dyn RemoteVolumes>>,
     dir: PathBuf,
     documents: Documents,
-    pub(super) cancelled: Arc<AtomicBool>,
+    #[doc(hidden)]
+    pub signals: Arc<Signals>,
+}
+
+/// Connects a copy or a restore to the task that waits for it.
+#[derive(Debug, Default)]
+pub struct Signals {
+    pub cancelled: AtomicBool,
+    /// See [`VolumeStore::until_read`].
+    pub read: tokio::sync::Notify,
 }
 
 /// The result of inspecting a volume.
@@ -63,8 +72,13 @@ impl VolumeStore {
     /// `dir` is the provider's directory.
     #[doc(hidden)]
     pub fn new(backend: Arc<dyn VolumeBackend>, dir: &Path) -> Self {
-        let (documents, cancelled) = (Documents::of(dir), Arc::default());
-        Self { backend, remote: None, dir: dir.to_owned(), documents, cancelled }
+        Self {
+            backend,
+            remote: None,
+            dir: dir.to_owned(),
+            documents: Documents::of(dir),
+            signals: Arc::default(),
+        }
     }
 
     /// Like [`Self::new`], for volumes that are in `dir` themselves. Their markers stay with them.
@@ -85,9 +99,17 @@ impl VolumeStore {
         self.remote.is_some()
     }
 
+    /// The hosts of a store that is remote.
+    #[doc(hidden)]
+    pub fn hosts(&self) -> Result<&dyn RemoteVolumes, VolumeError> {
+        self.remote
+            .as_deref()
+            .ok_or_else(|| VolumeError::Invalid("the volume's provider has no hosts".to_owned()))
+    }
+
     /// Makes the copy or restore in progress fail soon, and undo what it has done.
     pub fn cancel(&self) {
-        self.cancelled.store(true, Ordering::Relaxed);
+        self.signals.cancelled.store(true, Ordering::Relaxed);
     }
 
     /// Inspects a volume.

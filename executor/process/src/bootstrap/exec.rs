@@ -111,12 +111,16 @@ fn start(
         }
     };
     let preparation = Preparation::new(provider, &dir, &owner, request)?;
+    let mut call = call.clone();
+    if call.has_placeholders {
+        (_, call.argv) = preparation.resolve(&call.argv)?;
+    }
     let name = call.argv.first().map_or("", String::as_str);
     let program = preparation.find_from_workdir(name).map_err(|error| {
         let code = if matches!(error, LookupError::NotExecutable(_)) { 126 } else { 127 };
         NotStarted::Program(code, error.to_string())
     })?;
-    let mut launch = preparation.exec(&program, call)?;
+    let mut launch = preparation.exec(&program, &call)?;
     let (streams, child_ends) =
         Streams::open(call.terminal).map_err(Problem::io("open", "the command's streams"))?;
     launch.streams = Some(child_ends.paths());

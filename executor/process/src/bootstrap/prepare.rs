@@ -240,7 +240,7 @@ impl<'a> Preparation<'a> {
     }
 
     /// Fills the placeholders of a command and finds its program.
-    fn resolve(&self, argv: &[String]) -> Result<(PathBuf, Vec<String>), Problem> {
+    pub(super) fn resolve(&self, argv: &[String]) -> Result<(PathBuf, Vec<String>), Problem> {
         let argv: Vec<String> =
             argv.iter().map(|text| self.values.fill(text)).collect::<Result<_, _>>()?;
         let Some(name) = argv.first().filter(|name| !name.is_empty()) else {

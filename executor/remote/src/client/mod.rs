@@ -1,5 +1,6 @@
 //! The driver's side of the channel to a host.
 
+mod archives;
 mod code;
 mod connector;
 mod host;

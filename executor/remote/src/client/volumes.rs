@@ -2,6 +2,7 @@
 
 use std::{
     io,
+    path::PathBuf,
     sync::atomic::{AtomicBool, Ordering},
     time::{Duration, Instant},
 };
@@ -14,7 +15,7 @@ use reconciler_core::{
     effect::EffectFailure,
     id::{LogicalNodeId, Uuid},
     image::StoredImage,
-    observed::ProviderMetadata,
+    observed::{ProviderMetadata, conditions::Disk},
     resource::ResourceInspection,
 };
 use serde::de::DeserializeOwned;
@@ -47,10 +48,18 @@ impl RemoteProvider {
         done.map_err(|error| self.0.failure(error))?
     }
 
-    async fn plain<T: DeserializeOwned>(&self, run: Uuid, call: Call) -> io::Result<T> {
+    pub(super) async fn plain<T: DeserializeOwned>(&self, run: Uuid, call: Call) -> io::Result<T> {
         let session = self.0.session(run, None).await.map_err(|it| other(&it))?;
         let done = session.call(call, Supplies::default()).await;
         done.map_err(|error| other(&self.0.failure(error)))
+    }
+
+    /// `None` unless the host is connected and answers.
+    pub async fn disks(&self, run: Uuid, paths: Vec<PathBuf>) -> Option<Vec<Disk>> {
+        let disks = self.plain(run, Call::Query(Query::Disks(paths))).await;
+        disks
+            .inspect_err(|error| tracing::debug!(%error, "cannot measure the disks of a host"))
+            .ok()
     }
 
     pub async fn list_data(&self, run: Uuid) -> io::Result<Vec<SlotData>> {
@@ -121,24 +130,25 @@ impl RemoteProvider {
     }
 }
 
+pub(super) async fn cancellation(cancelled: &AtomicBool) {
+    while !cancelled.load(Ordering::Relaxed) {
+        tokio::time::sleep(CANCEL_POLL).await;
+    }
+}
+
 /// Sends an archive, and then one more item if the command is cancelled.
 async fn send_archive(archive: File, cancelled: &AtomicBool, to: &Sender) -> io::Result<()> {
-    let cancellation = async || {
-        while !cancelled.load(Ordering::Relaxed) {
-            tokio::time::sleep(CANCEL_POLL).await;
-        }
-    };
     tokio::select! {
         sent = transfer::send(archive, to) => sent?,
-        () = cancellation() => {
+        () = cancellation(cancelled) => {
             return Err(io::Error::other("interrupted; the volume is as it was before"));
         }
     }
-    cancellation().await;
+    cancellation(cancelled).await;
     to.item((), &[]).await
 }
 
-fn other(failure: &EffectFailure) -> io::Error {
+pub(super) fn other(failure: &EffectFailure) -> io::Error {
     io::Error::other(failure.message.to_string())
 }
 

@@ -15,6 +15,7 @@ use super::{
 
 /// A host that takes longer to run an empty command counts as unreachable.
 const ROUND_TRIP_MAX: Duration = Duration::from_secs(3);
+const LOGIN_MAX: Duration = Duration::from_secs(10);
 
 /// One port forwarding, as the two arguments that `ssh` takes for it.
 pub(crate) type Forwarding = [String; 2];
@@ -82,16 +83,35 @@ impl Forwarder {
     }
 
     /// True if the host's sshd refuses every tunnel to its ports. A forwarding is accepted without
-    /// asking it, and only a login of its own gets the reason for a refused connection.
-    pub(crate) async fn is_prohibited(&self) -> bool {
+    /// asking it, and only a login of its own gets the reason for a refused connection. `None` if that
+    /// login fails.
+    pub(crate) async fn is_prohibited(&self) -> Option<bool> {
         // tidy: reads the output of ssh
         let login = self.link.login_command(&Master::new("none".to_owned(), "no"), "no");
         let login = login.as_std();
         let mut ssh = tokio::process::Command::new(login.get_program());
         ssh.args(["-o", "LogLevel=INFO", "-W", "127.0.0.1:1"]).args(login.get_args());
         ssh.current_dir(self.link.dir()).stdin(Stdio::null()).process_group(0).kill_on_drop(true);
-        let Ok(Ok(output)) = timeout(ROUND_TRIP_MAX, ssh.output()).await else { return false };
-        String::from_utf8_lossy(&output.stderr).contains("administratively prohibited")
+        let Ok(Ok(output)) = timeout(LOGIN_MAX, ssh.output()).await else { return None };
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let has_answered = output.status.success() || stderr.contains("open failed");
+        has_answered.then(|| stderr.contains("administratively prohibited"))
+    }
+
+    /// Whether the host's sshd accepts a forwarding of its own ports, which nearly always means that it
+    /// allows both directions. This needs no login. `None` if no connection is open.
+    pub(crate) async fn accepts_remote_forwarding(&self) -> Option<bool> {
+        const NOWHERE: &str = "127.0.0.1:0:127.0.0.1:1";
+        let master = &self.link.0.commands;
+        self.link.control_socket(master).await?;
+        let request = |verb| async move {
+            timeout(ROUND_TRIP_MAX, self.link.control(master, &[verb, "-R", NOWHERE])).await
+        };
+        let Ok(Ok(output)) = request("forward").await else { return None };
+        if output.status.success() {
+            drop(request("cancel").await);
+        }
+        Some(output.status.success())
     }
 
     /// Checks that the host answers now. An open connection may be dead for some seconds.

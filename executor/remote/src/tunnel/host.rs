@@ -408,9 +408,7 @@ impl HostTunnels {
             Forwarding::Allowed => false,
         };
         if asks {
-            let is_refused = self.forwarder.is_prohibited().await;
-            *state =
-                if is_refused { Forwarding::Refused(Instant::now()) } else { Forwarding::Allowed };
+            self.ask_sshd(&mut state).await;
         }
         if !matches!(*state, Forwarding::Refused(_)) {
             return Ok(());
@@ -420,6 +418,34 @@ impl HostTunnels {
              use `addresses = \"direct\"`",
             self.name
         )))
+    }
+
+    /// Whether the host's sshd forwards connections to its ports. `None` while it is not connected.
+    pub(super) async fn forwards(&self) -> Option<bool> {
+        let mut state = self.forwarding.lock().await;
+        let is_accepted = self.forwarder.accepts_remote_forwarding().await?;
+        if is_accepted && !matches!(*state, Forwarding::Refused(_)) {
+            return Some(true);
+        }
+        self.ask_sshd(&mut state).await
+    }
+
+    /// Returns whether it forwards, if it has answered.
+    async fn ask_sshd(&self, state: &mut Forwarding) -> Option<bool> {
+        let was_refused = matches!(state, Forwarding::Refused(_));
+        // If there is no answer, the next login must not follow at once.
+        *state = if was_refused {
+            Forwarding::Refused(Instant::now())
+        } else {
+            Forwarding::Suspected(Instant::now() + REFUSAL_LASTS)
+        };
+        let is_refused = self.forwarder.is_prohibited().await?;
+        *state = if is_refused { Forwarding::Refused(Instant::now()) } else { Forwarding::Allowed };
+        if was_refused && !is_refused {
+            // A connection keeps the settings that sshd had at its login.
+            self.forwarder.disconnect().await;
+        }
+        Some(!is_refused)
     }
 
     /// Checks that the host answers. Callers that wait for a check share its result.
@@ -454,7 +480,8 @@ impl HostTunnels {
             }
             // Hosts ban an address that keeps failing to log in.
             let is_refused = matches!(error.kind, LinkErrorKind::Denied | LinkErrorKind::HostKey);
-            sleep(if is_refused { pause * 8 } else { pause }).await;
+            let usual = if is_refused { pause * 8 } else { pause };
+            sleep(self.forwarder.link.pause_before_retry(usual)).await;
             pause = longest.min(pause * 2);
         }
     }

@@ -58,6 +58,17 @@ impl Tunnelled {
         }
     }
 
+    /// False if the host refuses the tunnels that its nodes need. `None` while it is not connected.
+    pub async fn forwards(&self) -> Option<bool> {
+        if self.direct.is_some() {
+            return Some(true);
+        }
+        if self.remote.unreachable().is_some() {
+            return None;
+        }
+        self.host.forwards().await
+    }
+
     /// Closes all tunnels without reaching the host, which is about to be destroyed.
     pub(crate) async fn close_tunnels(&self) {
         self.host.close_all().await;

@@ -1,6 +1,10 @@
 //! The calls that a host serves. They may hold secrets, so none has `Debug`.
 
-use std::time::{Duration, Instant};
+use std::{
+    fs, io,
+    path::PathBuf,
+    time::{Duration, Instant},
+};
 
 use executor_plugin::{
     EffectContext, ExecCall, LogRequest, NodeRef, ProbeCall, ProviderOptions, SlotData,
@@ -177,6 +181,10 @@ pub enum Query {
     Usage(Vec<NodeRef>),
     Gpus,
     Warnings,
+    /// Measures the disks of the run's directory, and of these paths.
+    Disks(Vec<PathBuf>),
+    /// Returns [`this_machine`].
+    Machine,
     ListData,
     ListImages,
     /// Deletes the archived output of attempts that ended longer ago than this.
@@ -203,6 +211,27 @@ pub enum Stream {
         fence: Option<Fence>,
     },
     Volume(Box<Volume>, Option<LogicalNodeId>, VolumeCall),
+    /// Concerns a backup that the host keeps.
+    Archive(PathBuf, ArchiveCall),
+}
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub enum ArchiveCall {
+    /// The host receives the archive, and then the header to write over its start.
+    Keep,
+    Find,
+    /// The host sends it.
+    Fetch,
+    Delete,
+}
+
+/// The item that announces an archive which is sent while its volume is read. Its header follows it.
+pub const STREAMED: &str = "Streamed";
+
+/// Tells the machine from others until it reboots.
+pub fn this_machine() -> io::Result<String> {
+    let read = |name| fs::read_to_string(format!("/proc/sys/kernel/{name}"));
+    Ok(read("random/boot_id")? + &read("hostname")?)
 }
 
 /// The item among the input of a command that asks the host to end it.
@@ -212,8 +241,10 @@ pub const STOP_COMMAND: &str = "Stop";
 pub enum VolumeCall {
     Report,
     Users,
-    /// The host sends an archive.
+    /// The host sends an archive. If it has the room, it writes that to its disk first.
     Save,
+    /// Like `Save`, and never through the disk.
+    Stream,
     /// The host receives an archive, and sends one of the content that it replaced. An item after
     /// the archive cancels the restore.
     Restore,

@@ -114,7 +114,7 @@ pub async fn receive_into(
 }
 
 /// Returns `None` once the content is complete.
-async fn next_chunk(from: &mut Receiver) -> io::Result<Option<Vec<u8>>> {
+pub async fn next_chunk(from: &mut Receiver) -> io::Result<Option<Vec<u8>>> {
     match from.next().await? {
         Incoming::Item(value, _) if value == BROKEN => {
             Err(io::Error::other("the other side could not read it"))

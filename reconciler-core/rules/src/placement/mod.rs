@@ -5,6 +5,8 @@ mod data;
 mod eligibility;
 mod forecast;
 mod gpus;
+#[doc(hidden)]
+pub mod loss;
 mod placer;
 mod report;
 mod usage;

@@ -28,7 +28,7 @@ pub use pass::{Pass, ReconcilePlan, Start, decide, decide_some, reconcile, recon
 pub use resources::{
     demand::{resource_demand, resource_steps},
     outlook::{OutstandingResource, resource_outlook},
-    routing::{connection_wait, serving},
+    routing::{connection_wait, serving, serving_without_ssh},
 };
 pub use rollout::caution::{completes_canary, is_unproven};
 pub use rollout::migration::{MigrationObstacle, check_migration, is_migrated};

@@ -11,6 +11,8 @@ mod maintenance;
 pub mod placement;
 mod policy;
 mod probe;
+#[doc(hidden)]
+pub mod problem;
 mod resources;
 pub mod revision;
 mod run_state;
@@ -53,6 +55,8 @@ pub use schedule::{
     Backup, BackupFile, Cron, Firings, JobSchedule, Overlap, RunEnd, RunOutcome, Scheduled,
     ScheduledRun,
 };
+#[doc(hidden)]
+pub use schedule::{BackupStop, NewestBackup};
 pub use secret::{SecretRef, SecretRefError, is_variable_name};
 #[doc(hidden)]
 pub use settings::autoscale::{Autoscale, ScaleLimit, Scaling};

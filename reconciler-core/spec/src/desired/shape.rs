@@ -47,6 +47,10 @@ pub struct ClusterShape {
     #[serde(default, skip_serializing_if = "compact_serde::is_default")]
     #[doc(hidden)]
     pub timetable: Timetable,
+    /// The problems that were reported and have not ended. Not part of the shape's content.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[doc(hidden)]
+    pub reported: Vec<super::problem::Problem>,
 }
 
 impl ClusterShape {
@@ -143,6 +147,7 @@ impl ClusterShape {
             resources: Resources::new(),
             run_settings: None,
             timetable: Timetable::NONE,
+            reported: Vec::new(),
         }
     }
 

@@ -80,6 +80,7 @@ pub struct ClusterState {
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
     pub(super) resources: ResourceTable,
     pub(super) gateways: Arc<super::gateways::Gateways>,
+    pub(super) conditions: Arc<super::conditions::Conditions>,
     pub(super) due: TimerQueue,
     /// The slots that changed.
     pub(super) dirty: Marks,
@@ -177,6 +178,7 @@ impl ClusterState {
             rollouts: self.rollouts.clone(),
             resources: self.resources.snapshot(),
             gateways: Arc::clone(&self.gateways),
+            conditions: Arc::clone(&self.conditions),
             due: TimerQueue::default(),
             dirty: Marks::default(),
             dirty_groups: BTreeSet::new(),

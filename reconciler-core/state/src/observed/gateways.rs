@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use super::ClusterState;
 use crate::{
     certificate::{CertificateState, Issuer, Validity},
+    desired::NodeSpec,
     id::{ProviderName, Uuid},
     redact::Redacted,
     time::Timestamp,
@@ -118,6 +119,11 @@ impl Gateways {
     /// The gateways that are to serve the run's domains.
     pub fn ingress(&self) -> impl Iterator<Item = &GatewayState> {
         self.machines.values().filter(|gateway| gateway.is_ingress)
+    }
+
+    /// The gateway on the host of a node.
+    pub fn of_node(&self, spec: &NodeSpec) -> Option<&GatewayState> {
+        self.machines.get(&Machine::Host(spec.provider.clone(), spec.site()?.into()))
     }
 
     pub fn certificate(&self, domain: &str) -> Option<&CertificateState> {

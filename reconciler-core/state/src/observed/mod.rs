@@ -4,6 +4,8 @@ mod access;
 mod clamp_times;
 mod clock;
 mod cluster;
+#[doc(hidden)]
+pub mod conditions;
 #[cfg(feature = "fixture")]
 pub mod draft;
 mod event;

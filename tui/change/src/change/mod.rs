@@ -3,6 +3,7 @@
 pub mod apply;
 pub mod deadline;
 pub mod entry;
+mod gateways;
 pub(crate) mod kills;
 pub mod prompt;
 pub mod pulls;

@@ -88,6 +88,9 @@ pub async fn run(
         }
         problems = timeout_details(context, &view);
         let latest = view.requested.unwrap_or(view.generation);
+        if request.is_step && latest >= generation && has_switched(&view, edit) {
+            return Ok(Exit::Done);
+        }
         if latest > generation && is_rolled_back(&view) {
             note_takeover(&view);
             progress.keep_screen();
@@ -123,18 +126,9 @@ async fn conclude(
         resources = final_resources(session, edit, view.state, deadline.until()) => resources,
         reason = stops.requested() => return Ok(exit_of(reason)),
     };
-    let has_domains = resources.iter().any(|resource| !resource.domains.is_empty());
-    if has_domains
-        && view.state == RunState::Converged
-        && let Ok(features) = session.link.query(driver_protocol::query::Features).await
-        && !features.outdated_gateways.is_empty()
-    {
-        let hosts = features.outdated_gateways.join(", ");
-        let text = format!(
-            "the nodes are ready, but the gateway on {hosts} still serves its old table and cannot be updated"
-        );
-        return Err(Failure::new(Exit::Partial, text)
-            .hint("restore SSH to that host, or take it out of DNS and `ingress.hosts`"));
+    let has_services = resources.iter().any(|resource| resource.spec.as_service().is_some());
+    if has_services && view.state == RunState::Converged {
+        super::gateways::check(&session.link, edit).await?;
     }
     show_jobs(context, &session.link, view).await;
     summary(context, session, edit, view, &context.hints.resources(resources))
@@ -238,6 +232,22 @@ fn lost_driver() -> Failure {
     let text = "the change was accepted, but its driver has stopped, and this command cannot \
                 follow another one";
     Failure::new(Exit::Unavailable, text).hint("levelhead status")
+}
+
+/// True once the nodes that `edit` names are stopped or ready. The rest of the run must not keep a
+/// database stopped, least of all an update that waits for it.
+fn has_switched(view: &RunView, edit: &Edit) -> bool {
+    let (Edit::Stop { subjects } | Edit::Start { subjects }) = edit else { return false };
+    let stops = matches!(edit, Edit::Stop { .. });
+    !subjects.is_empty()
+        && subjects.iter().all(|name| {
+            view.nodes.iter().find(|node| node.slot.to_string() == *name).is_some_and(|node| {
+                node.off == stops
+                    && node.pending.is_none()
+                    && node.second.is_none()
+                    && crate::status_text::is_healthy(node)
+            })
+        })
 }
 
 /// True if all outstanding work waits for other nodes or for an operator.

@@ -112,6 +112,7 @@ fn kind(names: &[&str], args: &ArgMatches) -> Option<Kind> {
         ["journal", "verify"] if is_given("backup") => return None,
         ["driver"] if is_set(args, "launched") => return None,
         ["driver"] if !is_set(args, "background") && !is_set(args, "stop") => Kind::Driver,
+        ["plan"] if is_given("without") => Kind::Read,
         ["plan"] => deploy(Deploy::Plan),
         ["up"] if is_set(args, "dry_run") => deploy(Deploy::Plan),
         ["up" | "apply"] if is_given("confirm") || is_given("plan") => deploy(Deploy::Reviewed),

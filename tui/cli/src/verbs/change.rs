@@ -33,6 +33,9 @@ pub(crate) enum ChangeVerb {
         /// Exit with 2 if there are changes, and 0 if there are none.
         #[arg(long)]
         detailed_exitcode: bool,
+        /// Show instead what happens to the deployed run if this host dies.
+        #[arg(long, value_name = "HOST", conflicts_with = "detailed_exitcode")]
+        without: Option<String>,
         #[command(flatten)]
         reset: ResetFlags,
     },
@@ -140,6 +143,10 @@ impl ChangeVerb {
         let act = async |action, how| start_stop::run(&target.open()?, action, &how).await;
         let update = async |what, args| update::run(&target.open()?, what, args).await;
         match self {
+            Self::Plan { without: Some(host), .. } => crate::commands::inspect::without::run(
+                &target.local("plan --without")?.lenient()?,
+                &host,
+            ),
             Self::Plan { offline, detailed_exitcode, reset, .. } => {
                 let target = target.local_if(offline, "plan --offline")?;
                 plan::run(&target.applying(reset)?, offline, detailed_exitcode).await

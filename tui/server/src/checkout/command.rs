@@ -79,6 +79,7 @@ impl Checkout {
             typed: self.global.typed(&self.file),
             terminals: tui_session::visit::terminals(),
             zone: tui_session::visit::Zone::of_this_machine(),
+            server_name: crate::hosts::name_of(&self.providers, &server.target),
             files_root: server.greeting.files.to_string_lossy().into_owned(),
             ..Visit::default()
         })

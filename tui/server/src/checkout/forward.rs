@@ -305,7 +305,7 @@ impl Checkout {
             (Some(to), Deploy::Ask { is_confirmed }) => {
                 return self.move_and_deploy(&context, from, to, is_confirmed, intent, &fleet);
             }
-            (Some(to), Deploy::Plan) => print::note(self.describe_move(&from, &to)),
+            (Some(to), Deploy::Plan) => self.describe_move(&mut from, &to)?,
             (Some(_), Deploy::Reviewed) => return Err(MoveError::SavedPlan.into()),
             (None, Deploy::Plan) => {}
             (None, Deploy::Ask { .. } | Deploy::Reviewed) => self.stay(&mut from)?,

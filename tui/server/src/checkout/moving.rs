@@ -36,7 +36,7 @@ impl Checkout {
             Location::Here => journal::check_may_leave(&self.local_run()?)?,
             Location::On(server) => server.tell(&Request::MayLeave)?,
         }
-        print::note(self.describe_move(from, to));
+        self.describe_move(from, to)?;
         if is_confirmed {
             return Ok(());
         }
@@ -52,7 +52,11 @@ impl Checkout {
         Err(MoveError::NotConfirmed.into())
     }
 
-    pub(super) fn describe_move(&self, from: &Location, to: &Location) -> String {
+    pub(super) fn describe_move(&self, from: &mut Location, to: &Location) -> Outcome {
+        let archives: Vec<String> = match from {
+            Location::Here => journal::archives(&self.local_run()?),
+            Location::On(server) => server.ask(&Request::ListArchives)?,
+        };
         let name = |location: &Location| match location {
             Location::Here => "this machine".to_owned(),
             Location::On(server) => server.target.to_string(),
@@ -60,9 +64,18 @@ impl Checkout {
         let run = &self.run;
         let from = name(from);
         let to = name(to);
-        format!(
+        print::note(format!(
             "note: `up` moves the driver of `{run}` from {from} to {to}; its nodes keep running"
-        )
+        ));
+        if !archives.is_empty() {
+            print::note(format!(
+                "warning: these stay on {from}; copy them before you give that machine up:"
+            ));
+        }
+        for archive in archives {
+            print::note(format!("  {archive}"));
+        }
+        Ok(())
     }
 
     /// Takes the journal, the private keys and the snapshots to `to`, which must be prepared.

@@ -92,6 +92,7 @@ impl Server {
             typed: checkout.global.typed(&checkout.file),
             log_filter: super::forward::log_filter(),
             is_quiet: print::is_quiet(),
+            needs_disk: matches!(checkout.line.kind, Kind::Deploy { .. } | Kind::Restore),
             only_reads: matches!(checkout.line.kind, Kind::Read | Kind::Status | Kind::Journal),
         };
         let greeting = wire.call(&hello, Call::receive)?;

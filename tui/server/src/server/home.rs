@@ -11,6 +11,7 @@
 use std::{
     fs::{self, File, TryLockError},
     io,
+    os::unix::fs::{PermissionsExt as _, symlink},
     path::{Path, PathBuf},
 };
 
@@ -24,6 +25,8 @@ use tui_session::output::exit::{Exit, Failure, chain};
 use crate::error::{MoveError, Outcome, cannot};
 
 const FILES: &str = "files";
+/// In a visit that is kept in memory: a link to its home.
+const HOME_LINK: &str = "home";
 /// Exists in a visit that may no longer move the run.
 const SUPERSEDED: &str = "superseded";
 
@@ -35,7 +38,8 @@ pub(super) struct Home {
 impl Home {
     /// The home that has the directory `visit`.
     pub(super) fn of_visit(visit: &Path) -> Self {
-        Self { dir: visit.ancestors().nth(2).unwrap_or(visit).to_owned() }
+        let usual = |_no_link| visit.ancestors().nth(2).unwrap_or(visit).to_owned();
+        Self { dir: fs::read_link(visit.join(HOME_LINK)).unwrap_or_else(usual) }
     }
 
     pub(super) fn state(&self) -> StatePaths {
@@ -96,6 +100,26 @@ impl Home {
             if_found(fs::write(other.join(SUPERSEDED), "")).map_err(cannot("begin the move"))?;
         }
         Ok(lock)
+    }
+
+    /// Like [`Self::open_visit`]. On a full disk, the visit is kept in memory if it can do without one.
+    pub(super) fn open_visit_for(&self, needs_disk: bool) -> Outcome<(PathBuf, File)> {
+        if needs_disk || !checkpoint::local::is_disk_full(self.state().dir()) {
+            return self.open_visit();
+        }
+        let in_memory = || {
+            let private = fs::Permissions::from_mode(0o700);
+            let dir = tempfile::Builder::new()
+                .prefix("levelhead-")
+                .permissions(private)
+                .tempdir_in("/dev/shm")?;
+            symlink(&self.dir, dir.path().join(HOME_LINK))?;
+            lock_dir(dir.path()).map(|lock| (dir.keep(), lock))
+        };
+        in_memory().or_else(|error| {
+            debug!(%error, "cannot keep the visit in memory");
+            self.open_visit()
+        })
     }
 
     /// Creates the directory of a new visit, and removes those whose checkouts are gone.

@@ -93,7 +93,7 @@ pub fn serve(global: &Global, catalogue: &ProviderRegistry) -> Outcome<Exit> {
         print::set_quiet();
     }
     let home = Home { dir: hello.root.join("drivers").join(hello.run.as_str()) };
-    let (dir, _open) = match home.open_visit() {
+    let (dir, _open) = match home.open_visit_for(hello.needs_disk) {
         Ok(opened) => opened,
         Err(failure) => {
             call.end(Err(failure));
@@ -185,6 +185,7 @@ impl Server<'_> {
             }
             Request::Finish => call.send(&self.finish()?),
             Request::Changed(done) => self.note_changes(done),
+            Request::ListArchives => call.send(&journal::archives(&self.context()?)),
             Request::MayLeave => journal::check_may_leave(&self.context()?),
             Request::Leave(to) => self.leave(&to, call),
             Request::Left => self.clear(),

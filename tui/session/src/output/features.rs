@@ -7,7 +7,12 @@ use driver_protocol::{
     history::Preparation,
     status::{Features, ScheduleView},
 };
-use reconciler_core::{image::ImageLease, leadership::Obstacle, supply::ImageVerdict};
+use reconciler_core::{
+    image::ImageLease,
+    leadership::Obstacle,
+    problem::{Problem, ProblemKind},
+    supply::ImageVerdict,
+};
 use tui_console::model::external::Brief;
 use tui_text::quotes;
 
@@ -35,7 +40,15 @@ pub fn lines(features: &Features) -> impl Iterator<Item = String> + use<> {
     let mut lines: Vec<_> = features.schedules.iter().flat_map(schedule).collect();
     lines.extend(super::job_text::lines(&features.jobs));
     lines.extend(release_lines(features));
+    // The run's view has the unreachable hosts too, with the time.
+    let problems =
+        features.problems.iter().filter(|problem| problem.kind != ProblemKind::HostUnreachable);
+    lines.extend(problems.map(problem_line));
     lines.into_iter().chain(entries(features).flat_map(|entry| entry.lines))
+}
+
+pub fn problem_line(problem: &Problem) -> String {
+    format!("problem: {}", escape::line(&problem.to_string()))
 }
 
 fn release_lines(features: &Features) -> Vec<String> {
@@ -65,7 +78,11 @@ fn release_lines(features: &Features) -> Vec<String> {
 
 /// The entries of the console's row. Jobs and schedules are shown with their groups instead.
 pub fn briefs(features: &Features) -> Vec<Brief> {
-    entries(features).map(|entry| entry.brief).collect()
+    let problems = features
+        .problems
+        .iter()
+        .map(|problem| Brief { text: problem.headline(), is_problem: true });
+    problems.chain(entries(features).map(|entry| entry.brief)).collect()
 }
 
 fn entries(features: &Features) -> impl Iterator<Item = Entry> + use<> {
@@ -97,7 +114,24 @@ fn schedule(view: &ScheduleView) -> Vec<String> {
             skipped.unwrap_or_default()
         )
     });
-    [head].into_iter().chain(runs).collect()
+    [head].into_iter().chain(runs).chain(backup_lines(view)).collect()
+}
+
+fn backup_lines(view: &ScheduleView) -> Vec<String> {
+    let mut lines = Vec::new();
+    for slot in &view.stopped {
+        lines.push(format!("  {slot} is stopped for this backup; a driver starts it again"));
+    }
+    let Some(newest) = &view.newest_backup else { return lines };
+    lines.push(format!(
+        "  newest backup: {}  {}",
+        style::time(newest.at),
+        escape::line(&newest.archive)
+    ));
+    if newest.is_beside_volume {
+        lines.push("  warning: it is on the same machine as the volume; set `backup.host`, or copy it with `after`".to_owned());
+    }
+    lines
 }
 
 fn maintenance(view: &MaintenanceView) -> Entry {

@@ -8,7 +8,7 @@ use std::{
 use driver_config::{Inputs, Resolved};
 use executor_plugin::secret::Secrets;
 use reconciler_core::{
-    desired::{SecretRef, Webhook},
+    desired::{Notify, SecretRef},
     redact::MARK,
 };
 use serde::{Deserialize, Serialize};
@@ -46,7 +46,7 @@ impl Variables {
             group.spec.all_secrets().secret_env.values().for_each(|it| found.add_secret(it));
         }
         let notify = file.loaded.shape.run_settings().notify.as_ref();
-        if let Some(Webhook::Secret(url)) = notify.and_then(|it| it.url.as_ref()) {
+        for (_, url) in notify.into_iter().flat_map(Notify::secrets) {
             found.add_secret(url);
         }
         let password = file.store.login.iter().map(|(_, password)| password);

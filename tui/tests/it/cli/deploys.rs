@@ -143,9 +143,15 @@ fn a_release_that_ends_in_its_setup_is_on_record_and_keeps_its_secret_to_itself(
     until_true("the event is stored", || {
         world.expect(0, &["events"]).out.contains("failed: cannot deploy")
     });
+    let file = project.read("cluster.toml").replace("confirm = 'manual'", "");
+    project.put("cluster.toml", &(file + "\n[restart_budget]\nattempts = 99\nwindow = '1m'"));
+    until_true("the edit is applied", || {
+        world.expect(0, &["status"]).out.contains("of 99 restarts")
+    });
     project.put("log", "");
     kill(world.pids()["worker-0"]);
     project.until_has("log", "worker 1 first-value");
+    project.declare("web", "", "");
 
     project.put(".env", "API_TOKEN=");
     assert!(world.expect(0, &["plan"]).out.contains("API_TOKEN becomes empty"));
@@ -223,7 +229,7 @@ fn a_failed_migration_leaves_the_old_release_whole_and_up_retries_it() {
 }
 
 #[test]
-fn an_open_console_shows_a_release_while_it_prepares() {
+fn an_open_console_shows_a_preparing_release_and_an_edit_that_waits_for_it_does_not_undo_down() {
     let project = Project::deployed("", "");
     let Some(terminal) = Terminal::open(&project.0, 160, 40) else { return };
     terminal.console(&project.0, "");
@@ -231,8 +237,26 @@ fn an_open_console_shows_a_release_while_it_prepares() {
     project.put("wait-setup-2", "");
     let mut up = project.spawn_up(2);
     terminal.shows(&["preparing"]);
+    let file = project.read("cluster.toml").replace("confirm = 'manual'", "");
+    project.put("cluster.toml", &(file + "\ncount = 2"));
+    until_true("the edit waits", || {
+        project.0.expect(0, &["events"]).out.contains("was not applied")
+    });
     project.down();
     assert_eq!(code(ended(&mut up)), 71);
+}
+
+#[test]
+fn a_backup_that_stops_a_node_does_not_wait_for_a_deploy() {
+    let db = "[volume.data]\n[group.db]\nboot = { command = 'sleep 600', volumes = ['data'] }";
+    let project = Project::deployed(db, "");
+    project.put("wait-migrate-2", "");
+    project.put("app/version", "2");
+    project.0.expect(0, &["up", "-d", "--yes", "--detach"]);
+    project.until_has("log", "migrate 2");
+    project.0.expect(0, &["volume", "backup", "data", "data.tar", "--stop"]);
+    assert!(project.0.pids().contains_key("db-0"));
+    project.down();
 }
 
 #[test]

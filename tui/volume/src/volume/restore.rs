@@ -8,7 +8,7 @@ use std::{
 use clap::Args;
 use driver_controller::StartMode;
 use driver_protocol::Edit;
-use executor_plugin::volume::{Manifest, VolumeError};
+use executor_plugin::volume::{HostPath, Manifest, NewArchive, VolumeError, create_private_dir};
 use reconciler_core::resource::ResourceState;
 use tui_session::{
     absolute_path::absolute,
@@ -30,7 +30,7 @@ use crate::change::prompt;
 pub struct RestoreArgs {
     #[command(flatten)]
     pub(super) of: TargetArgs,
-    /// The name of one of the volume's snapshots, or the path of a backup.
+    /// The name of one of the volume's snapshots, the path of a backup, or `HOST:PATH`.
     #[arg(value_name = "SNAPSHOT|BACKUP")]
     source: PathBuf,
 }
@@ -38,7 +38,12 @@ pub struct RestoreArgs {
 pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     let (target, name) = (Target::open(context, &args.of).await?, &args.of.volume);
     check_leader(context, &target)?;
-    let source = source(context, &args)?;
+    let fetched = fetch(context, &target, &args.source).await?;
+    let source = match &fetched {
+        Some(archive) => archive.temporary_path(),
+        None => source(context, &args)?,
+    };
+    let shown = if fetched.is_some() { args.source.clone() } else { source.clone() };
     let asks = !args.of.yes && tui_session::visit::terminals() == (true, true);
     if asks || args.of.stop {
         // No node should stop, and nobody be asked, for an archive that cannot be restored.
@@ -46,11 +51,13 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
         let manifest =
             blocking(move || it.store.verify(&it.volume, it.slot.as_ref(), &path)).await?;
         if asks {
-            confirm(&target, args.of.stop, &source, &manifest).await?;
+            confirm(&target, args.of.stop, &shown, &manifest).await?;
         }
     }
     let job = move |it: Target| it.store.restore(&it.volume, it.slot.as_ref(), &source);
-    let restored = target.run(context, |_| true, job).await?;
+    let mut restored = target.run(context, |_| true, job).await?;
+    restored.from.name = shown.file_stem().unwrap_or_default().to_string_lossy().into_owned();
+    restored.from.path = shown;
     // A driver inspects lost volumes before it plans, and so sees at once that this one is back.
     if let Ok(Some(driver)) = context.attached().await {
         drop(driver.propose(Edit::None.into()).await);
@@ -133,6 +140,34 @@ async fn confirm(
     }
     let failure = Failure::new(Exit::Refused, "not confirmed; nothing was changed");
     Err(failure.hint("answer yes, or add --yes"))
+}
+
+/// Copies the archive to this machine if `source` is `HOST:PATH`. The copy has no name, so nothing is left of it.
+async fn fetch(
+    context: &Context,
+    target: &Target,
+    source: &Path,
+) -> Result<Option<NewArchive>, Failure> {
+    let pool = context.loaded.shape.placement().pools.get(&target.volume.spec.provider);
+    let found = pool.iter().flat_map(|pool| pool.sites.keys()).find_map(|host| {
+        let path = source.to_str()?.strip_prefix(host)?.strip_prefix(':')?;
+        Some((host.clone(), PathBuf::from(path)))
+    });
+    let Some((host, path)) = found else { return Ok(None) };
+    if source.exists() {
+        return Ok(None);
+    }
+    print::note(format!("fetching the archive from {host}"));
+    let dir = context.paths.dir().to_owned();
+    let target = target.clone();
+    blocking(move || {
+        create_private_dir(&dir)?;
+        let archive = NewArchive::create(&dir.join("fetched.tar"))?;
+        let at = HostPath { run: target.volume.run, host: &host, path: &path };
+        target.store.hosts()?.fetch_archive(at, archive.file())?;
+        Ok(Some(archive))
+    })
+    .await
 }
 
 /// The newest snapshot with the given name, or else the file.

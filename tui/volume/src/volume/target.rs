@@ -93,12 +93,22 @@ impl Target {
         print::note(format!("if this command is killed, run `{}`", context.command(&start)));
         print::note(format!("stopping {}", nodes.join(", ")));
         let stopped = power(context, &self.flags, Edit::Stop { subjects: nodes.clone() }).await;
-        let result = match stopped {
-            Ok(()) => self.until_signal(job).await,
-            Err(failure) => Err(failure),
+        let (finished, has_finished) = tokio::sync::oneshot::channel::<()>();
+        let work = async {
+            let _finished = finished;
+            stopped?;
+            self.until_signal(job).await
         };
-        print::note(format!("starting {}", nodes.join(", ")));
-        match (result, power(context, &self.flags, Edit::Start { subjects: nodes }).await) {
+        // A copy is still transferred and verified while the nodes start.
+        let restart = async {
+            tokio::select! {
+                _ = has_finished => {}
+                () = self.store.until_read() => {}
+            }
+            print::note(format!("starting {}", nodes.join(", ")));
+            power(context, &self.flags, Edit::Start { subjects: nodes.clone() }).await
+        };
+        match tokio::join!(work, restart) {
             (Ok(done), Ok(())) => Ok(done),
             (Err(failure), Ok(())) => Err(failure),
             (result, Err(late)) => {

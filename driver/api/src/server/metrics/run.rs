@@ -17,7 +17,11 @@ use prometheus_client::{
     registry::Registry,
 };
 use reconciler_core::{
-    id::ResourceKind, observed::StageName, resource::ResourceStatus, time::Timestamp,
+    id::ResourceKind,
+    observed::StageName,
+    problem::{self, ProblemKind},
+    resource::ResourceStatus,
+    time::Timestamp,
 };
 
 use crate::server::counters::ApiCounters;
@@ -75,6 +79,7 @@ impl Collector for Scrape {
         resources(out, &self.snapshot)?;
         self.snapshot.cost(self.now).map_or(Ok(()), |view| cost(out, &view))?;
         limits(out, &self.snapshot, self.now)?;
+        problems(out, &self.snapshot, self.now)?;
         providers(out, &self.snapshot, self.now)?;
         passes(out, &self.snapshot.totals)?;
         api(out, &self.api)
@@ -197,6 +202,13 @@ fn resources(out: &mut Encoder<'_>, snapshot: &Snapshot) -> fmt::Result {
         }
     }
     Ok(())
+}
+
+fn problems(out: &mut Encoder<'_>, snapshot: &Snapshot, now: Timestamp) -> fmt::Result {
+    let all = problem::present(&snapshot.cluster, &snapshot.shape, now);
+    let count = |kind| all.iter().filter(|problem| problem.kind == kind).count() as u64;
+    let counts = ProblemKind::ALL.map(|kind| (kind.as_str(), count(kind)));
+    out.gauges("levelhead_problems", "Problems that `status` shows.", "kind", counts)
 }
 
 /// The restart budget, the supply checks and the maintenance windows, if the run has them.

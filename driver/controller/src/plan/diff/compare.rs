@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use driver_protocol::plan::config_change::ConfigChange;
 use reconciler_core::{
-    desired::{ClusterShape, Guardrail, Origin, RunNodeGroupSpec, RunSettings, Webhook},
+    desired::{ClusterShape, Guardrail, Origin, RunNodeGroupSpec, RunSettings},
     id::GroupId,
     observed::ClusterState,
     plan::{ChangeKind, LifecyclePlan},
@@ -119,13 +119,14 @@ fn with_credentials(settings: &RunSettings) -> Vec<(String, Value)> {
     let mut found = Vec::new();
     for (volume, backup) in &settings.backups {
         found.push((format!("volume.{volume}.backup.after"), Value::List(backup.after.clone())));
+        found.push((format!("volume.{volume}.backup.before"), Value::List(backup.before.clone())));
     }
     if let Some(notify) = &settings.notify {
         if let Some(command) = &notify.command {
             found.push(("notify.command".to_owned(), Value::List(command.clone())));
         }
-        if let Some(Webhook::Secret(reference)) = &notify.url {
-            found.push(("notify.url".to_owned(), Value::Reference(reference.clone())));
+        for (key, reference) in notify.secrets() {
+            found.push((key.to_owned(), Value::Reference(reference.clone())));
         }
     }
     if let Some(url) = settings.ingress.as_ref().and_then(|ingress| ingress.acme.directory.clone())

@@ -42,6 +42,10 @@ pub struct ExecCall {
     #[doc(hidden)]
     #[serde(default)]
     pub has_ended: bool,
+    /// True if `argv` is from the cluster file, and has the placeholders of the node itself to be filled.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub has_placeholders: bool,
     #[doc(hidden)]
     #[serde(skip)]
     pub non_exhaustive: (),
@@ -58,6 +62,7 @@ impl ExecCall {
             grace: default_grace(),
             is_own: false,
             has_ended: false,
+            has_placeholders: false,
             non_exhaustive: (),
         }
     }

@@ -1,8 +1,8 @@
 //! The reachability of a provider's sites.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, path::PathBuf};
 
-use reconciler_core::{id::AttemptId, redact::Redacted};
+use reconciler_core::{id::AttemptId, observed::conditions::Disk, redact::Redacted};
 
 use crate::traits::provider::BoxFuture;
 
@@ -37,6 +37,22 @@ pub trait Sites: Send + Sync {
     #[doc(hidden)]
     fn connect_all(&self, _run: reconciler_core::id::Uuid) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
+    }
+
+    /// The disks of `site` that have the run's directory or one of `paths`. `None` if it does not answer.
+    #[doc(hidden)]
+    fn disks<'a>(
+        &'a self,
+        _site: &'a str,
+        _paths: Vec<PathBuf>,
+    ) -> BoxFuture<'a, Option<Vec<Disk>>> {
+        Box::pin(std::future::ready(None))
+    }
+
+    /// False if `site` refuses the tunnels to its nodes. `None` while it is not connected.
+    #[doc(hidden)]
+    fn forwards<'a>(&'a self, _site: &'a str) -> BoxFuture<'a, Option<bool>> {
+        Box::pin(std::future::ready(Some(true)))
     }
 
     /// Ends the holds that [`held`](Self::held) reports, so that the next driver can take the sites.

@@ -1,7 +1,7 @@
 //! Writes an archive, reads it back, and only then gives it its name.
 
 use std::{
-    io::{self, BufWriter, Read, Write as _},
+    io::{self, BufWriter, Read, Write},
     os::unix::fs::FileExt as _,
     path::Path,
     sync::atomic::AtomicBool,
@@ -17,39 +17,27 @@ use super::{
     new_file::NewFile,
     read::{Archive, root_of},
 };
-use crate::volume::error::{VolumeError, cannot};
+use crate::{
+    disk::LeavingReserve,
+    volume::error::{VolumeError, cannot},
+};
 
 /// Adds an item of a slot, or with `None` of the volume.
-type Add<'a> = &'a mut dyn FnMut(Option<&LogicalNodeId>, &Item, &mut dyn Read) -> io::Result<()>;
+pub(in crate::volume) type Add<'a> =
+    &'a mut dyn FnMut(Option<&LogicalNodeId>, &Item, &mut dyn Read) -> io::Result<()>;
 
 /// Creates the archive `target` with the items that `content` adds. Returns the complete manifest.
 pub(in crate::volume) fn write(
     target: &Path,
-    mut manifest: Manifest,
+    manifest: Manifest,
     cancelled: &AtomicBool,
     content: impl FnOnce(Add<'_>) -> io::Result<()>,
 ) -> Result<Manifest, VolumeError> {
     let write = || -> io::Result<Manifest> {
         let new = NewFile::beside(target)?;
-        let mut file = &new.file;
-        file.write_all(&[0; LENGTH])?;
-        let body = Digesting::new(BufWriter::with_capacity(BUFFER, file), cancelled);
-        let mut tar = tar::Builder::new(body);
-        content(&mut |slot, item, data| {
-            if let Kind::File(size) = item.kind {
-                manifest.files += 1;
-                manifest.bytes = manifest.bytes.saturating_add(size);
-            }
-            if item.extents.is_some() {
-                manifest.format = SPARSE_FORMAT;
-            }
-            item.append(&mut tar, &root_of(slot), data)
-        })?;
-        let mut body = tar.into_inner()?;
-        body.flush()?;
-        manifest.sha256 = body.digest();
-        drop(body);
-        file.write_all_at(&manifest.entry()?, 0)?;
+        let file = &new.file;
+        let header = stream(&mut LeavingReserve(file), manifest, cancelled, content)?;
+        file.write_all_at(&header, 0)?;
         file.sync_all()?;
         // Where the system allows it, verify what is on the disk and not what is cached.
         fadvise(file, 0, None, Advice::DontNeed).unwrap_or(());
@@ -58,4 +46,30 @@ pub(in crate::volume) fn write(
         Ok(verified.manifest)
     };
     Ok(write().map_err(cannot("write", target))?)
+}
+
+/// Writes an archive with zeros in place of its first entry, which needs the digest of the rest. Returns that entry.
+pub(in crate::volume) fn stream(
+    to: &mut dyn Write,
+    mut manifest: Manifest,
+    cancelled: &AtomicBool,
+    content: impl FnOnce(Add<'_>) -> io::Result<()>,
+) -> io::Result<Vec<u8>> {
+    to.write_all(&[0; LENGTH])?;
+    let body = Digesting::new(BufWriter::with_capacity(BUFFER, to), cancelled);
+    let mut tar = tar::Builder::new(body);
+    content(&mut |slot, item, data| {
+        if let Kind::File(size) = item.kind {
+            manifest.files += 1;
+            manifest.bytes = manifest.bytes.saturating_add(size);
+        }
+        if item.extents.is_some() {
+            manifest.format = SPARSE_FORMAT;
+        }
+        item.append(&mut tar, &root_of(slot), data)
+    })?;
+    let mut body = tar.into_inner()?;
+    body.flush()?;
+    manifest.sha256 = body.digest();
+    manifest.entry()
 }

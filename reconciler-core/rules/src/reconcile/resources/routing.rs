@@ -4,6 +4,7 @@ use crate::{
     desired::ClusterShape,
     id::GroupId,
     limits,
+    observed::gateways::Health,
     observed::{ClusterState, Endpoint, NodeRecord},
     time::Millis,
 };
@@ -21,6 +22,29 @@ pub fn serving<'a>(
     let serves =
         |node: &&NodeRecord| node.is_ready() && !node.is_completed() && !node.is_stopping();
     attempts.filter(serves).filter_map(|node| Some((node, node.stage.endpoint()?)))
+}
+
+/// The attempts of `group` that the driver cannot reach, and that keep the traffic of the hosts' gateways.
+///
+/// A firewall or a ban may have ended only SSH. Such a node loses its traffic once no machine can connect
+/// to its host's gateway. If its host has none, it gets traffic only while no other node is ready.
+#[doc(hidden)]
+pub fn serving_without_ssh<'a>(
+    observed: &'a ClusterState,
+    group: &GroupId,
+) -> impl Iterator<Item = &'a NodeRecord> + use<'a> {
+    let state = observed.group(group);
+    let is_last_resort = state.is_none_or(|state| state.ready() == 0);
+    let records = state.into_iter().flat_map(|state| state.records());
+    records.flat_map(|record| record.attempts()).filter(move |node| {
+        let was_ready = node.stage.is_ready() && !node.is_completed() && !node.is_unready();
+        if node.outage().is_none() || !was_ready || node.deletion.is_some() || node.is_stopping() {
+            return false;
+        }
+        observed.gateways().of_node(&node.spec).map_or(is_last_resort, |gateway| {
+            gateway.is_stranded || !matches!(gateway.health, Health::Failing(_))
+        })
+    })
 }
 
 /// How long a new connection may wait while no node of `group` accepts it.

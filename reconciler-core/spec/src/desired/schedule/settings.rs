@@ -90,24 +90,50 @@ pub struct Backup {
     pub keep: Option<u32>,
     /// A program and its arguments, to run after each backup. May be empty.
     pub after: Vec<String>,
+    /// True if the services that write to the volume are stopped while it is read.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub stop: bool,
+    /// A command to run in a node that writes to the volume, before each backup. May be empty.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub before: Vec<String>,
+    /// The host that has `to`, in place of the driver's machine.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
 }
 
 impl Backup {
     /// Backups that are all kept.
     pub const fn new(cron: Cron, to: String) -> Self {
-        Self { cron, to, keep: None, after: Vec::new() }
+        Self {
+            cron,
+            to,
+            keep: None,
+            after: Vec::new(),
+            stop: false,
+            before: Vec::new(),
+            host: None,
+        }
     }
 
     /// The config keys with their values.
     pub(crate) fn keys(&self, volume: &ResourceName) -> Vec<(String, String)> {
-        let Self { cron, to, keep, after } = self;
-        let command = Canon::list(after.iter().map(|word| Canon::text(word)));
+        let Self { cron, to, keep, after, stop, before, host } = self;
+        let command = |words: &[String]| {
+            (!words.is_empty())
+                .then(|| Canon::list(words.iter().map(|word| Canon::text(word))).write())
+        };
         let keys = [
             ("schedule", Some(Canon::text(&cron.pattern).write())),
             ("timezone", Some(Canon::text(&cron.timezone).write())),
             ("to", Some(Canon::text(to).write())),
             ("keep", keep.map(|keep| keep.to_string())),
-            ("after", (!after.is_empty()).then(|| command.write())),
+            ("after", command(after)),
+            ("stop", stop.then(|| "true".to_string())),
+            ("before", command(before)),
+            ("host", host.as_ref().map(|host| Canon::text(host).write())),
         ];
         let named = |(key, value): (&str, Option<String>)| {
             Some((format!("volume.{volume}.backup.{key}"), value?))

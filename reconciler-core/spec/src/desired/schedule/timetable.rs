@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::settings::{Cron, JobSchedule};
 use crate::{
     desired::{ClusterShape, compact_serde::is_default},
-    id::{GroupId, ResourceName},
+    id::{Fence, GroupId, LogicalNodeId, ResourceName},
     redact::Redacted,
     time::Timestamp,
 };
@@ -54,6 +54,36 @@ pub struct Firings {
     /// The archives that `keep` may delete, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub archives: Vec<BackupFile>,
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub newest: Option<NewestBackup>,
+}
+
+/// The last archive that a schedule has written.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct NewestBackup {
+    /// The start of its backup.
+    pub at: Timestamp,
+    /// Its path, or `HOST:PATH`.
+    pub archive: String,
+    /// `None` for the driver's machine.
+    pub host: Option<String>,
+    /// True if it is on the volume's machine, and no `after` command may have copied it.
+    pub is_beside_volume: bool,
+}
+
+/// The nodes that the driver has stopped for a backup. It outlives a schedule that is removed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
+pub struct BackupStop {
+    /// The number of the schedule's run.
+    pub run: u32,
+    /// The driver that last stopped or started the nodes.
+    pub fence: Fence,
+    pub since: Timestamp,
+    /// Empty once they were started again.
+    pub slots: Vec<LogicalNodeId>,
 }
 
 /// One run of a scheduled job, or one backup.
@@ -128,12 +158,16 @@ pub struct BackupFile {
     pub path: String,
     /// Its length. A file with another length is not this archive any more.
     pub bytes: u64,
+    /// The host that has it, unless it is on the driver's machine.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub host: Option<String>,
 }
 
 impl BackupFile {
     /// Describes an archive.
     pub const fn new(path: String, bytes: u64) -> Self {
-        Self { path, bytes }
+        Self { path, bytes, host: None }
     }
 }
 
@@ -177,10 +211,13 @@ impl Firings {
 pub struct Timetable {
     jobs: BTreeMap<GroupId, Arc<Firings>>,
     backups: BTreeMap<ResourceName, Arc<Firings>>,
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub stops: BTreeMap<ResourceName, BackupStop>,
 }
 
 impl Timetable {
-    pub(crate) const NONE: Self = Self { jobs: BTreeMap::new(), backups: BTreeMap::new() };
+    pub(crate) const NONE: Self =
+        Self { jobs: BTreeMap::new(), backups: BTreeMap::new(), stops: BTreeMap::new() };
 
     /// Everything that has firings, whether or not it still has a schedule.
     pub fn subjects(&self) -> impl Iterator<Item = Scheduled> {
@@ -243,6 +280,7 @@ impl ClusterShape {
     #[must_use]
     pub fn with_firings_of(mut self, live: &Self) -> Self {
         self.timetable = live.timetable.clone();
+        self.reported.clone_from(&live.reported);
         self
     }
 

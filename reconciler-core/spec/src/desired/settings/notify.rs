@@ -20,8 +20,15 @@ pub struct Notify {
     pub command: Option<Vec<String>>,
     /// The address to which the notification is posted.
     pub url: Option<Webhook>,
-    /// The events to report.
+    /// The events to report, among [`NotifyEvent::ALL`].
     pub on: BTreeSet<NotifyEvent>,
+    /// Whether problems are reported. With `None` they are if `on` has every event, as in the journal
+    /// of a release up to 0.1.2. Such a release could not read them in `on`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub problems: Option<bool>,
+    /// The address that a driver requests every minute.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub heartbeat: Option<Webhook>,
 }
 
 /// The address of a webhook.
@@ -50,10 +57,14 @@ pub enum NotifyEvent {
     Expired,
     /// A certificate could not be obtained or renewed.
     Certificate,
+    /// A problem has begun.
+    Problem,
+    /// A problem has ended.
+    Resolved,
 }
 
 impl NotifyEvent {
-    /// Every kind.
+    /// Every kind but those of problems.
     pub const ALL: [Self; 6] = [
         Self::Hold,
         Self::Rollback,
@@ -72,6 +83,8 @@ impl NotifyEvent {
             Self::JobFinished => "job-finished",
             Self::Expired => "expired",
             Self::Certificate => "certificate",
+            Self::Problem => "problem",
+            Self::Resolved => "resolved",
         }
     }
 }
@@ -91,14 +104,36 @@ impl Webhook {
 }
 
 impl Notify {
+    /// True if the receivers get `event`.
+    pub fn reports(&self, event: NotifyEvent) -> bool {
+        if matches!(event, NotifyEvent::Problem | NotifyEvent::Resolved) {
+            return self.problems.unwrap_or(self.on.len() == NotifyEvent::ALL.len());
+        }
+        self.on.contains(&event)
+    }
+
+    /// The keys whose URL is a secret, with its reference.
+    pub fn secrets(&self) -> impl Iterator<Item = (&'static str, &SecretRef)> {
+        let webhooks = [("notify.url", &self.url), ("notify.heartbeat", &self.heartbeat)];
+        webhooks.into_iter().filter_map(|(key, webhook)| match webhook {
+            Some(Webhook::Secret(reference)) => Some((key, reference)),
+            Some(Webhook::Url(_)) | None => None,
+        })
+    }
+
     pub(crate) fn keys(&self) -> impl Iterator<Item = (String, String)> {
-        let Self { command, url, on } = self;
+        let Self { command, url, on, problems, heartbeat } = self;
+        let mut events: Vec<_> = on.iter().map(|event| event.as_str().to_string()).collect();
+        events.extend(
+            problems.map(|is_on| if is_on { "problem" } else { "not problem" }.to_string()),
+        );
         let list = |words: Vec<String>| format!("{words:?}");
         let command = command.as_ref().map(|it| arguments(it.iter().map(String::as_str)).collect());
         let keys = [
             ("notify.command", command.map(list)),
             ("notify.url", url.as_ref().map(Webhook::shown)),
-            ("notify.on", Some(list(on.iter().map(|it| it.as_str().to_string()).collect()))),
+            ("notify.on", Some(list(events))),
+            ("notify.heartbeat", heartbeat.as_ref().map(Webhook::shown)),
         ];
         keys.into_iter().filter_map(|(key, value)| Some((key.to_string(), value?)))
     }

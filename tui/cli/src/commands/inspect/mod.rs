@@ -14,6 +14,7 @@ pub(crate) mod status_all;
 pub(crate) mod top;
 pub(crate) mod trace;
 pub(crate) mod watch;
+pub(crate) mod without;
 
 use std::time::Duration;
 

@@ -135,3 +135,43 @@ fn a_webhook_is_retried_and_its_secret_url_is_never_stored() {
     until_true("the failure is over", || world.events_of("notify", "run").len() == 2);
     assert!(!world.expect(0, &["journal", "export"]).out.contains("canary"));
 }
+
+#[test]
+fn a_stuck_schedule_is_a_problem_everywhere_until_it_ends_and_the_heartbeat_is_requested() {
+    let monitor = TcpListener::bind("127.0.0.1:0").unwrap();
+    monitor.set_nonblocking(true).unwrap();
+    let mut world = World::new("");
+    world.write_raw(&format!(
+        "run = 'it'\nuuid = '{}'\n{NOTIFY}on = ['problem']\nheartbeat = 'http://{}/beat'
+         [group.db]
+         boot.command = 'sleep 600'
+         policy.probes.readiness = {{ exec = 'test ! -e sick', interval = '1s', failures = 1 }}
+         [group.dump]
+         kind = 'job'
+         schedule = '*/3 * * * * *'
+         after.db = 'ready'
+         boot.command = 'true'",
+        world.uuid(),
+        monitor.local_addr().unwrap()
+    ));
+    world.drive();
+    let (mut beat, _) = until("a heartbeat", || monitor.accept().ok());
+    assert_eq!(BufReader::new(&beat).lines().next().unwrap().unwrap(), "GET /beat HTTP/1.1");
+    beat.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").unwrap();
+    drop(monitor);
+    until_true("db is ready", || world.status()["nodes"][0]["ready"] == true);
+
+    fs::write(world.dir().join("sick"), "").unwrap();
+    until_true("both are reported", || events(&world).len() == 2);
+    assert!(
+        world.expect(0, &["status"]).out.contains("problem: job dump is not running on schedule")
+    );
+    assert!(
+        world.expect(0, &["metrics"]).out.contains("levelhead_problems{kind=\"service-down\"} 1")
+    );
+    fs::remove_file(world.dir().join("sick")).unwrap();
+    until_true("both have ended", || events(&world).len() == 4);
+    let mut all = events(&world);
+    all.sort();
+    assert_eq!(all, ["problem db", "problem job dump", "resolved db", "resolved job dump"]);
+}

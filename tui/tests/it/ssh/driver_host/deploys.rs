@@ -220,3 +220,30 @@ fn a_built_image_reaches_the_engine_of_the_server() {
     assert_eq!(ada.expect(0, "levelhead exec web -- /busybox cat /version").out, "2");
     ada.expect(0, "levelhead down --yes");
 }
+
+#[test]
+fn a_server_with_a_full_disk_reports_that_and_still_answers() {
+    let Some(rig) = Rig::start(1) else { return };
+    let disk = rig.small_disk(1, ".levelhead/drivers", "1g");
+    let ada = Checkout::new(&rig, "ada");
+    let body = "[group.web]\nprovider = 'own'\nboot.command = ['sh', '-c', 'echo hello; exec sleep 600']\n\
+                [notify]\ncommand = ['sh', '-c', 'echo $LEVELHEAD_NOTIFICATION >> ~/told']\n";
+    ada.declare(&rig, Some(1), body);
+    ada.expect(0, "levelhead up --yes");
+    assert_eq!(ada.json("levelhead plan --without 10.77.0.11")["loses_driver"], true);
+    let junk = disk.join("junk").display().to_string();
+    let fill = format!(
+        "fallocate -l $(df -B1 --output=avail {} | tail -1) {junk}; cat /dev/zero >> {junk}; true",
+        disk.display()
+    );
+    rig.in_mounts_of_sshd(1, &fill);
+    let until_told =
+        |text: &str| until_true(text, || lines(&rig, 1, "told").concat().contains(text));
+    kill(ada.nodes()["web-0"][0]);
+    until_told("the journal cannot be written");
+    assert_has(&ada.expect(0, "levelhead status").out, &["problem: the journal cannot be written"]);
+    assert_has(&ada.expect(0, "levelhead logs web").out, &["hello"]);
+    rig.in_mounts_of_sshd(1, &format!("rm {junk}"));
+    until_told("resolved: the journal");
+    ada.expect(0, "levelhead down --yes");
+}

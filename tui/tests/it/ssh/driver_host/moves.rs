@@ -25,7 +25,8 @@ const CERTIFICATE: &str = "mkdir tls; openssl req -x509 -newkey ec -pkeyopt ec_p
 #[test]
 fn the_driver_moves_to_a_server_to_another_and_back_without_touching_a_node() {
     let Some(rig) = Rig::start(2) else { return };
-    let (ada, body) = (Checkout::new(&rig, "ada"), format!("{WEB}{SERVICE}"));
+    let ada = Checkout::new(&rig, "ada");
+    let body = format!("{WEB}{SERVICE}[volume.data]\nprovider = 'own'\nhost = '10.77.0.11'\n");
     ada.declare(&rig, None, &body);
     ada.expect(0, &format!("{CERTIFICATE} && levelhead up -d --yes"));
     ada.write("app/version", "2");
@@ -41,8 +42,12 @@ fn the_driver_moves_to_a_server_to_another_and_back_without_touching_a_node() {
         [rig.get(host, "127.0.0.1:7100").contains("api-0"), has_ingress]
     };
 
+    ada.expect(0, "levelhead volume snapshot data");
     ada.declare(&rig, Some(1), &body);
-    assert_has(&ada.expect(71, "levelhead up").err, &["from this machine to root@10.77.0.11"]);
+    assert_has(
+        &ada.expect(71, "levelhead up").err,
+        &["from this machine to root@10.77.0.11", "1 snapshot(s) of volume `data`"],
+    );
     ada.expect(0, "levelhead up --yes");
     assert_eq!((ada.driver_host(&rig), accepted(&rig, 2)), (Some(1), vec![vec![1]; 2]));
     until_true("the server has the service", || serves(Some(1)) == [true; 2]);

@@ -7,7 +7,7 @@ use crate::{
 };
 
 /// `web` on the first host asks `db` on the second, through its service and by its own address.
-fn site(rig: &Rig) -> World {
+pub(super) fn site(rig: &Rig) -> World {
     let uses = "boot.env.BACKEND = '{service:db},{nodes:db}'\nafter = { db = 'ready' }";
     let (web, db) = (app("web", 1, &(on(1) + uses)), app("db", 1, &on(2)));
     let ingress = "[service.db]\n[service.web]\ndomains = ['a.test']\ntls = false\n[ingress]\nhosts = ['10.77.0.11', '10.77.0.12']\n";
@@ -15,11 +15,11 @@ fn site(rig: &Rig) -> World {
 }
 
 /// The page through the ingress of each host, as that host sees it.
-fn pages(rig: &Rig) -> [String; 2] {
+pub(super) fn pages(rig: &Rig) -> [String; 2] {
     [1, 2].map(|host| sh(rig, Some(host), "curl -sS -m 20 -H 'Host: a.test' 127.0.0.1"))
 }
 
-const PAGES: [&str; 2] = ["web-0 hello db-0 hello db-0 hello"; 2];
+pub(super) const PAGES: [&str; 2] = ["web-0 hello db-0 hello db-0 hello"; 2];
 
 #[test]
 fn hosts_reach_each_other_without_the_driver_and_a_stranger_reaches_nothing() {
@@ -92,8 +92,13 @@ fn host_whose_sshd_forbids_forwarding_is_named() {
     let key = rig.dir().join("id.pub");
     let allowed = std::fs::read_to_string(&key).unwrap();
     std::fs::write(key, format!("no-port-forwarding {allowed}")).unwrap();
-    let mut world = world(&rig, &(rig.provider("own") + &app("web", 1, &on(1))));
+    let unprobed = "[group.api]\nprovider = 'own'\nboot.command = 'sleep 600'\nboot.ports = ['http']\n[service.api]\n";
+    let mut world = world(&rig, &(rig.provider("own") + unprobed));
+    assert!(world.expect(0, &["up", "--yes"]).err.contains("refuses SSH forwarding"));
+    assert_eq!(world.status()["problems"][0]["kind"], "forwarding-refused");
+    super::support::write(&world, &(rig.provider("own") + unprobed + &app("web", 1, &on(1))));
     world.drive();
+    world.expect(0, &["up", "--yes", "--detach"]);
     let status = until("the cause is shown", || {
         Some(world.expect(0, &["status"]).out).filter(|it| it.contains("forbids forwarding"))
     });

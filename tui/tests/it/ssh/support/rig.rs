@@ -247,6 +247,28 @@ impl Rig {
         self.start_sshd(host);
     }
 
+    /// Runs a script where the logins to `host` have their mounts.
+    pub(crate) fn in_mounts_of_sshd(&self, host: usize, script: &str) {
+        let pid = self
+            .on_host(host, "ss -Hltnp sport = :22 | grep -o 'pid=[0-9]*' | head -n 1 | cut -c 5-");
+        let entered = Command::new("nsenter")
+            .args(["--mount", "--target", pid.trim(), "sh", "-c", script])
+            .output()
+            .unwrap();
+        assert!(entered.status.success(), "{script}: {entered:?}");
+    }
+
+    /// Makes `folder` in the home of `host` a disk of `size`, which only its logins see.
+    pub(crate) fn small_disk(&self, host: usize, folder: &str, size: &str) -> PathBuf {
+        let path = self.home(host).join(folder);
+        fs::create_dir_all(&path).unwrap();
+        self.in_mounts_of_sshd(
+            host,
+            &format!("mount -t tmpfs -o size={size},mode=700 none {}", path.display()),
+        );
+        path
+    }
+
     fn new_key(&self, host: usize) {
         let key = format!("{}/key{host}", self.dir().display());
         self.hub.sh(&format!("rm -f {key} {key}.pub; ssh-keygen -q -t ed25519 -N '' -f {key}"));

@@ -19,6 +19,7 @@ pub(super) fn read(
     sites: &[String],
     out: &mut Report,
 ) {
+    super::backup::check_host(table, sites, out);
     let (provider, all) = (&spec.provider, || listed(sites.iter().map(String::as_str)));
     let mut refuse = |span, message: String, hint: String| {
         out.push(Diagnostic::new(span, message).hint(hint));

@@ -1,0 +1,83 @@
+//! The machine that keeps the archives of a scheduled backup. All calls block.
+
+use std::{fs, path::Path};
+
+use executor_plugin::{
+    permit::Permit,
+    volume::{ArchiveInfo, HostPath, Volume, VolumeError, VolumeStore, create_private_dir},
+};
+use reconciler_core::desired::BackupFile;
+
+use super::archive::BackupError;
+
+#[derive(Clone)]
+pub(super) struct Destination {
+    pub(super) volume: Volume,
+    pub(super) store: VolumeStore,
+    /// `None` for the driver's machine.
+    pub(super) host: Option<String>,
+}
+
+impl Destination {
+    pub(super) fn save(&self, path: &Path) -> Result<(), BackupError> {
+        if let Some(target) = self.on_host(path) {
+            return Ok(self.store.hosts()?.save_on_host(
+                &self.volume,
+                target,
+                &self.store.signals,
+            )?);
+        }
+        let made = path.parent().map_or(Ok(()), create_private_dir);
+        made.map_err(|source| BackupError::Write { path: path.to_owned(), source })?;
+        self.store.save(&self.volume, None, path)?;
+        Ok(())
+    }
+
+    pub(super) fn find(&self, path: &Path) -> Result<Option<ArchiveInfo>, VolumeError> {
+        match self.on_host(path) {
+            Some(at) => self.store.hosts()?.find_archive(at),
+            None => Ok(ArchiveInfo::of(path)?),
+        }
+    }
+
+    /// True if the volume is on an SSH host that is this destination.
+    pub(super) fn is_host_of_volume(&self) -> bool {
+        if self.host.is_some() {
+            return self.host == self.volume.spec.site;
+        }
+        self.store.hosts().is_ok_and(|hosts| hosts.is_here(&self.volume))
+    }
+
+    /// Deletes the oldest of `archives` until `keep` are left. A file that is gone or has been changed
+    /// is forgotten first, and so does not count.
+    pub(super) fn prune(
+        &self,
+        permit: &Permit,
+        archives: &mut Vec<BackupFile>,
+        keep: u32,
+    ) -> Result<(), BackupError> {
+        archives.retain(|archive| match self.find(Path::new(&archive.path)) {
+            Ok(found) => found.is_some_and(|found| found.bytes == archive.bytes),
+            Err(_unknown) => true,
+        });
+        while archives.len() > keep as usize {
+            permit.check()?;
+            let oldest = &archives[0].path;
+            self.delete(Path::new(oldest))
+                .map_err(|source| BackupError::Delete { path: oldest.clone(), source })?;
+            archives.remove(0);
+        }
+        Ok(())
+    }
+
+    fn delete(&self, path: &Path) -> Result<(), VolumeError> {
+        match self.on_host(path) {
+            Some(at) => self.store.hosts()?.delete_archive(at),
+            None => Ok(fs::remove_file(path)?),
+        }
+    }
+
+    fn on_host<'a>(&'a self, path: &'a Path) -> Option<HostPath<'a>> {
+        Some(HostPath { run: self.volume.run, host: self.host.as_ref()?, path })
+    }
+}

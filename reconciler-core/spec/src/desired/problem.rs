@@ -1,0 +1,94 @@
+//! The problems that a person should know about. The journal has those that were reported.
+#![allow(missing_docs, reason = "internal")]
+
+use alloc::string::String;
+use core::fmt;
+
+use serde::{Deserialize, Serialize};
+
+use crate::{id::GroupId, redact::Redacted};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum ProblemKind {
+    HostUnreachable,
+    ServiceDown,
+    GatewayDown,
+    ForwardingRefused,
+    DiskFull,
+    JournalUnwritable,
+    ScheduleStuck,
+    BackupFailed,
+    /// A kind of a later version.
+    #[serde(other)]
+    Other,
+}
+
+impl ProblemKind {
+    pub const ALL: [Self; 8] = [
+        Self::HostUnreachable,
+        Self::ServiceDown,
+        Self::GatewayDown,
+        Self::ForwardingRefused,
+        Self::DiskFull,
+        Self::JournalUnwritable,
+        Self::ScheduleStuck,
+        Self::BackupFailed,
+    ];
+
+    pub const fn as_str(self) -> &'static str {
+        match self {
+            Self::HostUnreachable => "host-unreachable",
+            Self::ServiceDown => "service-down",
+            Self::GatewayDown => "gateway-down",
+            Self::ForwardingRefused => "forwarding-refused",
+            Self::DiskFull => "disk-full",
+            Self::JournalUnwritable => "journal-unwritable",
+            Self::ScheduleStuck => "schedule-stuck",
+            Self::BackupFailed => "backup-failed",
+            Self::Other => "other",
+        }
+    }
+
+    /// The words that follow the subject.
+    pub const fn predicate(self) -> &'static str {
+        match self {
+            Self::HostUnreachable => "is unreachable",
+            Self::ServiceDown => "has no ready node",
+            Self::GatewayDown => "does not serve",
+            Self::ForwardingRefused => "refuses SSH forwarding",
+            Self::DiskFull => "has a disk that is nearly full",
+            Self::JournalUnwritable => "cannot be written",
+            Self::ScheduleStuck => "is not running on schedule",
+            Self::BackupFailed => "has failed",
+            Self::Other => "has a problem",
+        }
+    }
+}
+
+/// A condition that lasts until its cause ends. Its kind and its subject identify it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Problem {
+    pub kind: ProblemKind,
+    /// Only names and fixed words, such as `host web1`.
+    pub subject: String,
+    pub group: Option<GroupId>,
+    /// The cause, and the remedy if there is one.
+    pub message: Redacted,
+}
+
+impl Problem {
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.kind == other.kind && self.subject == other.subject
+    }
+
+    pub fn headline(&self) -> String {
+        alloc::format!("{} {}", self.subject, self.kind.predicate())
+    }
+}
+
+impl fmt::Display for Problem {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.headline(), self.message)
+    }
+}

@@ -1,0 +1,64 @@
+//! The list of problems, and the times at which they are reported.
+
+#![cfg(test)]
+
+use reconciler_core::{
+    desired::ClusterShape,
+    observed::{
+        ClusterState,
+        conditions::{ConditionFact, Disk},
+        gateways::Machine,
+    },
+    problem::{Change, Problem, Watch, present},
+};
+
+use crate::support::builders::{T0, at, shape};
+
+const GIB: u64 = 1 << 30;
+
+fn with_disk(shape: &ClusterShape, disk: Disk) -> Vec<Problem> {
+    let mut state = ClusterState::default();
+    state.fold_condition(ConditionFact::Disks(Machine::Driver, vec![disk]));
+    present(&state, shape, T0)
+}
+
+fn disk(free_bytes: u64, bytes: u64) -> Disk {
+    Disk { bytes, free_bytes, ..Disk::default() }
+}
+
+#[test]
+fn a_disk_is_nearly_full_by_its_bytes_or_inodes_until_it_has_clearly_recovered() {
+    let mut shape = shape(&[("web", 1)]);
+    for (disk, count) in [
+        (disk(11, 100), 0),
+        (disk(9, 100), 1),
+        (disk(6 * GIB, 1_000 * GIB), 0),
+        (disk(4 * GIB, 1_000 * GIB), 1),
+        (disk(0, 0), 0),
+        (Disk { files: 100, free_files: 1, ..disk(90, 100) }, 1),
+    ] {
+        assert_eq!(with_disk(&shape, disk.clone()).len(), count, "{disk:?}");
+    }
+    shape.reported = with_disk(&shape, disk(9, 100));
+    assert_eq!(with_disk(&shape, disk(11, 100)).len(), 1);
+    assert_eq!(with_disk(&shape, disk(12, 100)), []);
+    assert_eq!(present(&ClusterState::default(), &shape, T0), shape.reported, "not measured yet");
+}
+
+#[test]
+fn a_problem_that_flaps_begins_and_ends_once() {
+    let full = with_disk(&shape(&[("web", 1)]), disk(1, 100));
+    let mut watch = Watch::default();
+    let mut reported = Vec::new();
+    let mut changes = Vec::new();
+    for second in 0..100 {
+        let is_full = matches!(second, 0..5 | 10..30 | 35..50);
+        for change in
+            watch.advance(if is_full { &full } else { &[] }, &reported, at(second * 1_000))
+        {
+            change.apply_to(&mut reported);
+            changes.push((second, matches!(change, Change::Began(_))));
+        }
+    }
+    assert_eq!(changes, [(20, true), (60, false)]);
+}
