@@ -49,7 +49,7 @@ impl Client {
             Err(error) if error.code() == Some(&RefusalCode::NoRoute) => key,
             Err(error) => return Err(error),
             Ok(_) => {
-                let Some(key) = first_deploy_key(shape) else { return Ok(()) };
+                let Some(key) = first_recent_key(shape) else { return Ok(()) };
                 let driver = self.query(driver_protocol::query::Run).await?.driver.clone();
                 if driver.is_none_or(|driver| driver.version != FIRST_VERSION) {
                     return Ok(());
@@ -80,7 +80,7 @@ fn first_new_key(file: &ClusterShape) -> Option<String> {
 }
 
 /// Names a key of `file` that release 0.1.2 does not have.
-fn first_deploy_key(file: &ClusterShape) -> Option<&'static str> {
+fn first_recent_key(file: &ClusterShape) -> Option<&'static str> {
     for group in file.groups() {
         let Some(source) = group.spec.source() else { continue };
         if source.install.is_some() || !source.setup_env.is_empty() {
@@ -90,7 +90,22 @@ fn first_deploy_key(file: &ClusterShape) -> Option<&'static str> {
             return Some("a volume at a relative path");
         }
     }
-    file.run_settings().atomic.then_some("`deploy.atomic`")
+    let settings = file.run_settings();
+    if settings
+        .backups
+        .values()
+        .any(|backup| backup.stop || backup.host.is_some() || !backup.before.is_empty())
+    {
+        return Some("`stop`, `before` and `host` of a backup");
+    }
+    if settings
+        .notify
+        .iter()
+        .any(|notify| notify.heartbeat.is_some() || notify.problems == Some(true))
+    {
+        return Some("`notify.heartbeat` and the event `problem`");
+    }
+    settings.atomic.then_some("`deploy.atomic`")
 }
 
 fn new_node_key(spec: &NodeSpec) -> Option<String> {

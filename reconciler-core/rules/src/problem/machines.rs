@@ -8,7 +8,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{ProblemKind, Survey};
+use super::{ProblemKind, survey::Survey};
 use crate::{
     desired::{ClusterShape, Location, SiteMark},
     observed::{

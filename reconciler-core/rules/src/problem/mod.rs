@@ -8,66 +8,11 @@
 mod machines;
 mod schedules;
 mod services;
+mod survey;
 mod watch;
 
-use alloc::{string::ToString, vec::Vec};
-
 pub use machines::{is_site_down, watched_machines};
+pub use survey::present;
 pub use watch::{Change, Watch};
 
 pub use crate::desired::problem::{Problem, ProblemKind};
-use crate::{
-    desired::ClusterShape, id::GroupId, observed::ClusterState, redact::Redacted, time::Timestamp,
-};
-
-/// The problems of a run at `now`. A run that is down has none.
-pub fn present(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> Vec<Problem> {
-    if desired.origin().down || desired.is_blank() {
-        return Vec::new();
-    }
-    let mut survey = Survey { observed, desired, now, found: Vec::new() };
-    survey.add_machines();
-    survey.add_services();
-    survey.add_schedules();
-    survey.found.sort_by_key(|problem| problem.kind);
-    survey.found
-}
-
-struct Survey<'a> {
-    observed: &'a ClusterState,
-    desired: &'a ClusterShape,
-    now: Timestamp,
-    found: Vec<Problem>,
-}
-
-impl<'a> Survey<'a> {
-    fn add(&mut self, kind: ProblemKind, subject: &str, group: Option<&GroupId>, message: &str) {
-        self.push(Problem {
-            kind,
-            subject: subject.to_string(),
-            group: group.cloned(),
-            message: Redacted::new(message),
-        });
-    }
-
-    /// Two providers may have the same host.
-    fn push(&mut self, problem: Problem) {
-        if !self.found.iter().any(|known| known.is_same(&problem)) {
-            self.found.push(problem);
-        }
-    }
-
-    fn reported(&self, kind: ProblemKind, subject: &str) -> Option<&'a Problem> {
-        self.desired
-            .reported
-            .iter()
-            .find(|problem| problem.kind == kind && problem.subject == subject)
-    }
-
-    /// Keeps a reported problem of which it is not known that it has ended.
-    fn keep(&mut self, kind: ProblemKind, subject: &str) {
-        if let Some(problem) = self.reported(kind, subject) {
-            self.push(problem.clone());
-        }
-    }
-}

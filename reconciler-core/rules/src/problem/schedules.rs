@@ -6,7 +6,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{ProblemKind, Survey};
+use super::{ProblemKind, survey::Survey};
 use crate::{
     backup,
     desired::{Firings, GroupKind, RunOutcome, Scheduled},
@@ -84,7 +84,7 @@ impl Survey<'_> {
         records.any(|node| {
             let is_working = match node.policy.kind {
                 GroupKind::Job => !node.is_completed(),
-                GroupKind::Service => !node.stage.is_ready() && node.backoff.failures == 0,
+                GroupKind::Service => self.is_starting(node),
             };
             is_working && (node.may_run() || node.is_open()) && !node.is_cut_off()
         })

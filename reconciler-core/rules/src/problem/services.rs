@@ -2,10 +2,16 @@
 
 use alloc::{format, string::String};
 
-use super::{ProblemKind, Survey};
+use super::{ProblemKind, survey::Survey};
 use crate::{
-    desired::GroupKind, id::GroupId, observed::NodeRecord, reconcile::serving_without_ssh,
+    desired::{GroupKind, ProbeKind},
+    id::GroupId,
+    observed::{NodeRecord, ProbeVerdict},
+    reconcile::serving_without_ssh,
+    time::Millis,
 };
+
+const START_MAX: Millis = Millis::from_secs(5 * 60);
 
 impl Survey<'_> {
     pub(super) fn add_services(&mut self) {
@@ -41,16 +47,30 @@ impl Survey<'_> {
         if let Some(hold) = seen.hold() {
             return Some(format!("it is on hold ({})", hold.code.as_str()));
         }
-        seen.records().find_map(|node| Some(format!("{} {}", node.slot, trouble(node)?)))
+        seen.records().find_map(|node| {
+            Some(format!("{} {}", node.slot, trouble(node, self.is_starting(node))?))
+        })
+    }
+
+    /// True for a node that is not ready yet, and has not failed. A readiness probe fails while a program
+    /// starts, so that counts only outside a deploy and a wake-up, or after a long time.
+    pub(super) fn is_starting(&self, node: &NodeRecord) -> bool {
+        let group = &node.slot.group;
+        let release = self.desired.origin().releases.last_of(group);
+        let is_expected = release.is_some_and(|(release, _)| release.result.is_none())
+            || self.desired.autoscale(group).is_some()
+            || node.verdict(ProbeKind::Readiness) == ProbeVerdict::Unproven;
+        let is_young = node.running_since().is_none_or(|at| self.now.since(at) < START_MAX);
+        !node.is_ready() && node.backoff.failures == 0 && is_expected && is_young
     }
 }
 
-fn trouble(node: &NodeRecord) -> Option<&'static str> {
+fn trouble(node: &NodeRecord, is_starting: bool) -> Option<&'static str> {
     if node.outage().is_some() || !node.left_behind().is_empty() {
         Some("has lost its host")
     } else if node.hold.is_some() {
         Some("is on hold")
-    } else if node.deletion.is_none() && node.is_unready() && !node.is_stopping() {
+    } else if node.deletion.is_none() && node.is_unready() && !node.is_stopping() && !is_starting {
         Some("fails its readiness probe")
     } else if node.backoff.failures > 0 {
         Some("has failed, and is being restarted")

@@ -154,11 +154,18 @@ fn a_stuck_schedule_is_a_problem_everywhere_until_it_ends_and_the_heartbeat_is_r
         world.uuid(),
         monitor.local_addr().unwrap()
     ));
+    fs::write(world.dir().join("sick"), "").unwrap();
     world.drive();
     let (mut beat, _) = until("a heartbeat", || monitor.accept().ok());
     assert_eq!(BufReader::new(&beat).lines().next().unwrap().unwrap(), "GET /beat HTTP/1.1");
     beat.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n").unwrap();
     drop(monitor);
+    until_true("db is slow to start", || world.expect(0, &["status"]).out.contains("NotReady"));
+    assert_eq!(world.status()["problems"], Value::Null);
+    fs::remove_file(world.dir().join("sick")).unwrap();
+    until_true("it is deployed", || {
+        world.json(&["history"])["releases"][0]["result"] == "deployed"
+    });
     until_true("db is ready", || world.status()["nodes"][0]["ready"] == true);
 
     fs::write(world.dir().join("sick"), "").unwrap();

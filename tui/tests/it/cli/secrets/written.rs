@@ -14,6 +14,7 @@ url = "cmd:false --password canary-url-N"
 [volume.data.backup]
 schedule = "@yearly"
 to = "backups"
+before = "true --password canary-before-N"
 after = "true --password canary-after-N"
 [group.box]
 provider = "engine"
@@ -72,8 +73,15 @@ fn no_output_has_the_credential_of_any_command() {
     world.write_raw(&file("-2"));
     shown("plan --json", 0);
     let plan = shown("plan", 0);
-    for key in ["notify.command", "notify.url", "backup.after", "entrypoint", "setup", "secret_env"]
-    {
+    for key in [
+        "notify.command",
+        "notify.url",
+        "backup.before",
+        "backup.after",
+        "entrypoint",
+        "setup",
+        "secret_env",
+    ] {
         assert!(
             plan.lines().any(|line| line.contains(key) && line.contains("->")),
             "{key}: {plan}"

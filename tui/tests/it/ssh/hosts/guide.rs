@@ -19,6 +19,7 @@ fn ssh_guide_works() {
     follow(&world, GUIDE, |line, text| match line {
         "levelhead host list" => assert_eq!(text.matches("Ready").count(), 2, "{text}"),
         "levelhead up -d --yes" => assert_eq!(counts(), [1, 1], "{text}"),
+        "levelhead plan --without web1" => assert!(text.contains("moves to web2 after"), "{text}"),
         "levelhead logs web" => assert!(text.contains("GET /"), "{text}"),
         "levelhead exec web-0 -- hostname" => assert_eq!(text, "h1\n"),
         "levelhead host drain web1 --yes" => assert_eq!(counts(), [0, 2], "{text}"),
