@@ -31,6 +31,8 @@ impl Site {
             format!("{:?} had failed, and now {failed:?} have", self.failed),
         )?;
         self.failed = failed;
+        // A local driver also deploys an edit whose `up` has failed, with the env file as it is then.
+        self.may_mix_secrets |= history.has_reloaded();
         for node in processes::nodes()? {
             let Some(version) = node.version else { continue };
             if let Some(secret) = node.secret.filter(|secret| *secret != version) {

@@ -35,6 +35,7 @@ pub(super) struct History {
 struct Release {
     number: u64,
     message: Option<String>,
+    author: String,
     result: String,
     preparation: Option<serde_json::Value>,
     groups: Vec<Change>,
@@ -59,6 +60,11 @@ impl History {
     pub(super) fn failed(&self) -> BTreeSet<u64> {
         let failed = self.releases.iter().filter(|release| release.result == "failed");
         failed.map(|release| release.number).collect()
+    }
+
+    /// True if the driver has made a release of a saved edit.
+    pub(super) fn has_reloaded(&self) -> bool {
+        self.releases.iter().any(|release| release.author == "the config file")
     }
 
     /// True if `version` has releases, and all of them have failed or were cancelled.
