@@ -65,7 +65,7 @@ pub use reconciler_fixture::fixture;
 #[doc(inline)]
 pub use reconciler_plan::{drift, orphan, plan, run};
 #[doc(hidden)]
-pub use reconciler_rules::{backup, job, leadership, problem, release};
+pub use reconciler_rules::{backup, job, leadership, problem, release, volume_move};
 #[doc(inline)]
 pub use reconciler_rules::{cost, image, node_manager, ownership};
 #[doc(inline)]
@@ -84,7 +84,7 @@ pub mod desired {
     #[doc(hidden)]
     pub use reconciler_spec::desired::{
         Acme, Autoscale, Deed, HttpRoute, Ingress, Notify, NotifyEvent, Power, ScaleLimit, Scaling,
-        Tls, Webhook,
+        Tls, VolumeMove, Webhook,
     };
     pub use reconciler_spec::desired::{
         Amount, AppliedInputs, ApplyOptions, Backup, BackupFile, BootSpec, Budget, Claim,

@@ -29,6 +29,7 @@ use tokio::fs::File;
 use super::{
     directory::unavailable,
     effects::reply,
+    hold::on_host,
     providers::{Host, Runner},
 };
 
@@ -161,6 +162,13 @@ pub(super) async fn serve(
                 Err(error) => reply(Err::<(), _>(flat(error))),
             }
         }
+        VolumeCall::Receive(fence) => {
+            if host.directory.check(on_host(fence, host.hold.base()?)).is_err() {
+                return Err(io::Error::other("another driver has taken over").into());
+            }
+            host.begin_to_use(runner).await?;
+            receive(store, volume, slot, receiver).await
+        }
         VolumeCall::Restore => {
             host.begin_to_use(runner).await?;
             create_private_dir(&dir)?;
@@ -224,6 +232,29 @@ async fn stream(
     let header = result.as_ref().map(|streamed| streamed.header.as_slice()).unwrap_or_default();
     transfer::send(header, sender).await?;
     reply(result.map(|streamed| streamed.not_kept).map_err(flat))
+}
+
+/// Writes a volume while it arrives.
+async fn receive(
+    store: VolumeStore,
+    volume: Volume,
+    slot: Option<LogicalNodeId>,
+    receiver: &mut Receiver,
+) -> Result<Value, Refusal> {
+    let (done, mut result) = tokio::sync::oneshot::channel();
+    let read = move |from: &mut dyn io::Read| {
+        drop(done.send(store.receive(&volume, slot.as_ref(), from)));
+        Ok(())
+    };
+    // A failure must not wait for the rest of the data.
+    let result = tokio::select! {
+        result = &mut result => result,
+        streamed = transfer::receive_into(receiver, read) => {
+            streamed.map_err(io::Error::other)?;
+            result.await
+        }
+    };
+    reply(result.map_err(io::Error::other)?.map_err(flat))
 }
 
 #[expect(clippy::needless_pass_by_value, reason = "it is passed to `map_err`")]

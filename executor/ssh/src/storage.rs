@@ -12,7 +12,7 @@ use executor_plugin::{
 use executor_remote::{RemoteProvider, VolumeCall};
 use reconciler_core::{
     effect::EffectFailure,
-    id::{LogicalNodeId, Uuid},
+    id::{Fence, LogicalNodeId, Uuid},
     observed::ProviderMetadata,
     resource::ResourceInspection,
 };
@@ -103,6 +103,35 @@ impl RemoteVolumes for Storage {
         Handle::current().block_on(holder.relay_volume(volume, keeper, target, signals))
     }
 
+    fn copy_to_host(
+        &self,
+        volume: &Volume,
+        to: &str,
+        fence: Fence,
+        signals: &Signals,
+    ) -> Result<Vec<NotKept>, VolumeError> {
+        let source = self.host(volume.spec.site.as_deref())?;
+        let target = self.host(Some(to))?;
+        let mut slots = Vec::new();
+        if volume.is_per_slot() {
+            let report = self.report(volume)?;
+            // On the new host, such a slot would look new and start empty.
+            if let Some(slot) = report.lost_slots.first() {
+                return Err(VolumeError::Missing(format!("{} is lost", volume.part(slot))));
+            }
+            if !report.exists {
+                return Err(VolumeError::Missing(format!("{} is lost", volume.whole())));
+            }
+            slots = report.slots;
+        }
+        let mut not_kept = Vec::new();
+        for slot in std::iter::once(None).chain(slots.iter().map(Some)) {
+            let sending = source.send_volume((volume, slot), target, fence, signals);
+            not_kept.extend(Handle::current().block_on(sending)?);
+        }
+        Ok(not_kept)
+    }
+
     fn find_archive(&self, at: HostPath<'_>) -> Result<Option<ArchiveInfo>, VolumeError> {
         Handle::current().block_on(self.host(Some(at.host))?.find_archive(at))
     }
@@ -142,15 +171,26 @@ impl ResourceHandler for Storage {
     }
 
     fn inspect<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, ResourceInspection> {
-        match self.holder(call) {
-            Ok(host) => host.inspect(call),
-            Err(it) => Box::pin(std::future::ready(ResourceInspection::Unknown(it.message))),
-        }
+        Box::pin(async move {
+            match self.holder(call) {
+                Ok(host) => host.inspect(&as_on_host(call)).await,
+                Err(failure) => ResourceInspection::Unknown(failure.message),
+            }
+        })
     }
 
     fn remove<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        Box::pin(async move { self.holder(call)?.remove(call).await })
+        Box::pin(async move { self.holder(call)?.remove(&as_on_host(call)).await })
     }
+}
+
+/// A host has the copy that a move has left under the name of its volume.
+fn as_on_host(call: &ResourceCall) -> ResourceCall {
+    let mut own = call.clone();
+    if let Some(name) = call.record.spec.as_volume().and_then(|volume| volume.copy_of.clone()) {
+        own.record.id.name = name;
+    }
+    own
 }
 
 /// Slot data, whose ids and locations start with the name of the host.

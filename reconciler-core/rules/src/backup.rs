@@ -53,6 +53,7 @@ pub fn next_switch(
         let run = stopping_run(desired, volume)?;
         // One node may write to two volumes, so their backups take turns.
         let waits = desired.timetable.stops.contains_key(volume)
+            || desired.volume_moves.of(volume).is_some()
             || stopped(desired).next().is_some()
             || release::busy(observed, desired).is_some()
             || writers(desired, volume).any(|group| is_updating(observed, group));
@@ -70,7 +71,7 @@ pub fn next_switch(
     })
 }
 
-/// True if the open backup of `volume` waits neither for a stop, nor for a node to run `before` in.
+/// True if the open backup of `volume` waits neither for a move or a stop, nor for a node to run `before` in.
 pub fn may_copy(
     observed: &ClusterState,
     desired: &ClusterShape,
@@ -78,6 +79,9 @@ pub fn may_copy(
     fence: Fence,
     now: Timestamp,
 ) -> bool {
+    if desired.volume_moves.of(volume).is_some() {
+        return false;
+    }
     let Some(run) = stopping_run(desired, volume) else {
         return !awaits_node(observed, desired, volume, now);
     };

@@ -25,6 +25,8 @@ pub mod reconcile;
 #[doc(hidden)]
 pub mod release;
 pub mod supply;
+#[doc(hidden)]
+pub mod volume_move;
 
 use reconciler_spec::{desired, effect, hold, id, limits, money, redact, resource, time, util};
 use reconciler_state::{fold, observed, saga};

@@ -7,6 +7,7 @@
 //! Every call blocks. Make it on a blocking thread of a Tokio runtime.
 
 pub mod archive;
+mod arrival;
 pub mod backend;
 mod copy;
 pub mod error;

@@ -71,6 +71,16 @@ pub trait RemoteVolumes: Send + Sync + fmt::Debug {
         signals: &Signals,
     ) -> Result<(), VolumeError>;
 
+    /// Copies a volume without writers to the host `to`, for the driver with `fence`. The data passes
+    /// through this machine, but not its disk.
+    fn copy_to_host(
+        &self,
+        volume: &Volume,
+        to: &str,
+        fence: Fence,
+        signals: &Signals,
+    ) -> Result<Vec<NotKept>, VolumeError>;
+
     fn find_archive(&self, at: HostPath<'_>) -> Result<Option<ArchiveInfo>, VolumeError>;
 
     fn fetch_archive(&self, at: HostPath<'_>, to: &File) -> Result<(), VolumeError>;

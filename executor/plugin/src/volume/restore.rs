@@ -157,7 +157,7 @@ impl VolumeStore {
     }
 
     /// Passes the content of `part` to `sink`, and notes how its properties differ from `expected`.
-    fn read_back(
+    pub(super) fn read_back(
         &self,
         part: Part<'_>,
         expected: &Expected,

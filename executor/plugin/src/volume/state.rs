@@ -29,6 +29,8 @@ pub(super) enum Marker {
     Created,
     /// A restore or a deletion has begun to change it.
     Incomplete,
+    /// A move has written it, and no driver has put it to use. Only such a volume may be replaced by a move.
+    Arriving,
 }
 
 impl Marker {
@@ -36,6 +38,7 @@ impl Marker {
         match self {
             Self::Created => "created",
             Self::Incomplete => "incomplete",
+            Self::Arriving => "arriving",
         }
     }
 }

@@ -22,7 +22,7 @@ use super::{
 use crate::documents::Documents;
 
 /// The default of `min_free`. It only catches a file system that is all but full.
-const MIN_FREE_MIB: u32 = 64;
+pub(super) const MIN_FREE_MIB: u32 = 64;
 
 /// The volumes of one provider. Clones share their state.
 #[derive(Clone, Debug)]
@@ -178,7 +178,7 @@ impl VolumeStore {
         Snapshots::new(&self.dir)
     }
 
-    fn slots(&self, volume: &Volume) -> io::Result<Vec<LogicalNodeId>> {
+    pub(super) fn slots(&self, volume: &Volume) -> io::Result<Vec<LogicalNodeId>> {
         if volume.is_per_slot() { self.backend.slots(volume) } else { Ok(Vec::new()) }
     }
 
@@ -210,7 +210,11 @@ impl VolumeStore {
             self.check_space(part)?;
             self.backend.create(part)?;
         }
-        Ok(self.state(part.volume).set(Marker::Created, part)?)
+        let state = self.state(part.volume);
+        if state.has(Marker::Arriving, part)? {
+            state.clear(Marker::Arriving, part)?;
+        }
+        Ok(state.set(Marker::Created, part)?)
     }
 
     /// False if the part can be created. Fails if it is foreign, or is external and absent.
@@ -285,14 +289,21 @@ impl VolumeStore {
         if volume.spec.external {
             return Ok(());
         }
+        let _command = self.state(volume).command(volume)?;
+        self.delete_locked(volume, back_up)
+    }
+
+    /// Like [`Self::delete`]. The caller holds the command lock.
+    pub(super) fn delete_locked(&self, volume: &Volume, back_up: bool) -> Result<(), VolumeError> {
         let state = self.state(volume);
-        let _command = state.command(volume)?;
         if back_up {
             self.undo_killed_restore(volume)?;
         }
         let slots = self.slots(volume)?;
         let present = if self.exists(volume)? { parts(volume, &slots) } else { Vec::new() };
-        if let Some(user) = self.users_of(&present)?.first() {
+        // A job that has completed stays on the host that its volume has left.
+        let blocks = |user: &&VolumeUser| user.running || volume.spec.copy_of.is_none();
+        if let Some(user) = self.users_of(&present)?.iter().find(blocks) {
             let whole = volume.whole();
             return Err(VolumeError::InUse(format!("{whole} is still mounted by {}", user.name)));
         }
@@ -306,7 +317,7 @@ impl VolumeStore {
         if volume.is_per_slot() && self.backend.find(volume.whole())? == Found::Present {
             self.backend.delete(volume.whole())?;
         }
-        for marker in [Marker::Created, Marker::Incomplete] {
+        for marker in [Marker::Created, Marker::Incomplete, Marker::Arriving] {
             state.clear(marker, volume.whole())?;
             for slot in state.slots_with(marker)? {
                 state.clear(marker, Part { volume, slot: Some(&slot) })?;

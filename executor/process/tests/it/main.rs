@@ -10,3 +10,4 @@ mod recovery;
 mod sandbox;
 mod sessions;
 mod trees;
+mod volume_moves;

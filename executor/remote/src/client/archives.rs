@@ -12,7 +12,7 @@ use executor_plugin::{
     disk::LeavingReserve,
     volume::{ArchiveInfo, HostPath, NotKept, Signals, Streamed, Volume, VolumeError},
 };
-use reconciler_core::id::{LogicalNodeId, Uuid};
+use reconciler_core::id::{Fence, LogicalNodeId, Uuid};
 
 use super::{
     host::RemoteProvider,
@@ -74,6 +74,44 @@ impl RemoteProvider {
             kept = finish(&mut ends.receiver, |_, _| ()) => kept.map_err(|error| keeper.failed(error)),
             failed = sending => failed,
         }
+    }
+
+    /// Passes a volume, or one slot's copy, on to `target`, which writes it while it arrives.
+    pub async fn send_volume(
+        &self,
+        (volume, slot): Subject<'_>,
+        target: &Self,
+        fence: Fence,
+        signals: &Signals,
+    ) -> Result<Vec<NotKept>, VolumeError> {
+        let session =
+            target.0.session(volume.run, None).await.map_err(|failure| other(&failure))?;
+        target.0.claim(&session).await.map_err(|failure| other(&failure))?;
+        let stream =
+            Stream::Volume(Box::new(volume.clone()), slot.cloned(), VolumeCall::Receive(fence));
+        let mut ends = target.begin(volume.run, stream).await?;
+        let to = &ends.sender;
+        let mut not_read = Vec::new();
+        let sending = async {
+            let mut header = Vec::new();
+            if slot.is_some() || !volume.is_per_slot() {
+                let send = async |chunk: &[u8]| to.item((), chunk).await;
+                let streamed =
+                    self.read_volume((volume, slot), VolumeCall::Stream, signals, send).await?;
+                header = streamed.header;
+                not_read = streamed.not_kept;
+            }
+            transfer::send(header.as_slice(), to).await?;
+            std::future::pending::<Result<_, VolumeError>>().await
+        };
+        // The target may refuse before it has read everything.
+        let received: Result<Vec<NotKept>, (String, String)> = tokio::select! {
+            biased;
+            received = finish(&mut ends.receiver, |_, _| ()) => received.map_err(|error| target.failed(error))?,
+            failed = sending => failed?,
+        };
+        not_read.extend(received.map_err(VolumeError::from_parts)?);
+        Ok(not_read)
     }
 
     pub async fn find_archive(&self, at: HostPath<'_>) -> Result<Option<ArchiveInfo>, VolumeError> {

@@ -248,6 +248,8 @@ pub enum VolumeCall {
     /// The host receives an archive, and sends one of the content that it replaced. An item after
     /// the archive cancels the restore.
     Restore,
+    /// The host receives a volume that moves to it, from the driver with this fence.
+    Receive(Fence),
 }
 
 /// Creates or removes a volume.

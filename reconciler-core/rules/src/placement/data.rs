@@ -4,7 +4,7 @@ use alloc::vec::Vec;
 
 use crate::{
     desired::{ClusterShape, Location, NodeSpec},
-    id::LogicalNodeId,
+    id::{LogicalNodeId, ResourceName},
     observed::{ClusterState, NodeRecord},
 };
 
@@ -47,6 +47,25 @@ pub(super) fn of_volumes(
     all.sort();
     all.dedup();
     all
+}
+
+/// A volume of `spec` that `shape` declares on another host than `site`.
+pub(crate) fn volume_elsewhere(
+    shape: &ClusterShape,
+    spec: &NodeSpec,
+    site: Option<&str>,
+) -> Option<ResourceName> {
+    let site = site?;
+    if shape.resources().is_empty() {
+        return None;
+    }
+    let is_elsewhere = |name: &ResourceName| {
+        shape
+            .volume(name)
+            .and_then(|volume| volume.site.as_deref())
+            .is_some_and(|host| host != site)
+    };
+    spec.volume_mounts().into_iter().map(|mount| mount.name).find(is_elsewhere)
 }
 
 /// Returns `target`, the successor of `live`, with the locations of the data that its nodes may

@@ -3,7 +3,10 @@
 use alloc::{string::String, vec::Vec};
 use core::fmt;
 
-use super::{data::has_data, usage::unplaced};
+use super::{
+    data::{has_data, volume_elsewhere},
+    usage::unplaced,
+};
 use crate::{
     desired::{ClusterShape, GroupKind, Location, Placement, PortSpec, RunNodeGroupSpec, SiteMark},
     id::GroupId,
@@ -13,7 +16,7 @@ use crate::{
 
 /// The reason that a node does not go to a location.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Rejection<'a> {
+pub(crate) enum Rejection<'a> {
     /// It is not in the file, or its provider is not in the group's list.
     Unlisted,
     /// It lacks a required label.
@@ -86,7 +89,7 @@ pub(super) fn unmet<'a>(
 
 /// The reason that no node of `group` may start at a listed `location`. A node whose data is there
 /// (`is_home`) ignores labels and a cordon.
-pub(super) fn barred<'a>(
+pub(crate) fn barred<'a>(
     observed: &ClusterState,
     placement: &'a Placement,
     group: &GroupId,
@@ -105,10 +108,15 @@ pub(super) fn barred<'a>(
 enum Eviction {
     WithoutData,
     All,
+    /// Their volume is on another host. A job that has completed stays.
+    Unfinished,
 }
 
 fn eviction(shape: &ClusterShape, group: &RunNodeGroupSpec, at: &Location) -> Option<Eviction> {
     let (placement, name) = (shape.placement(), &group.group);
+    if volume_elsewhere(shape, &group.spec, at.site.as_deref()).is_some() {
+        return Some(Eviction::Unfinished);
+    }
     // A job that moved would run again.
     if group.policy.kind == GroupKind::Job {
         return None;
@@ -133,7 +141,11 @@ pub fn is_misplaced(shape: &ClusterShape, group: &RunNodeGroupSpec, record: &Nod
     // The run of a scheduled job ends where it began, and the next one is placed again.
     let moves = shape.schedule(&group.group).is_none();
     let eviction = spec.location().filter(|_| moves).and_then(|at| eviction(shape, group, &at));
-    eviction.is_some_and(|it| it == Eviction::All || !has_data(shape, record))
+    eviction.is_some_and(|eviction| match eviction {
+        Eviction::WithoutData => !has_data(shape, record),
+        Eviction::All => true,
+        Eviction::Unfinished => !record.is_completed(),
+    })
 }
 
 /// The nodes of `group` that must move: their host is drained, or the group's rules no longer allow

@@ -3,7 +3,7 @@
 use alloc::{collections::BTreeMap, vec::Vec};
 
 use super::{
-    data::has_data,
+    data::{has_data, has_slot_data, volume_elsewhere},
     eligibility::{is_misplaced, misplaced},
     placer::{Placer, Request},
 };
@@ -12,6 +12,7 @@ use crate::{
     id::{GroupId, LogicalNodeId},
     observed::{ClusterState, GroupState, NodeRecord, NodeStage},
     redact::Redacted,
+    resource::ResourceState,
 };
 
 /// The placement that a plan leads to. Groups without placement are left out.
@@ -59,7 +60,7 @@ impl Forecast {
         for group in target.groups().filter(|group| placer.concerns(&group.group)) {
             let Some(state) = after.group(&group.group) else { continue };
             for record in state.records().filter(|record| !record.spec.awaits_place()) {
-                forecast.add(record, before);
+                forecast.add(record, before, target);
             }
             forecast.unplaced.extend(unplaced(group, state, &placer, before));
         }
@@ -69,13 +70,17 @@ impl Forecast {
         forecast
     }
 
-    fn add(&mut self, record: &NodeRecord, (observed, base): Run<'_>) {
+    fn add(&mut self, record: &NodeRecord, (observed, base): Run<'_>, target: &ClusterShape) {
         let (slot, Some(location)) = (&record.slot, record.spec.location()) else { return };
         let of_group = self.nodes.entry(slot.group.clone()).or_default();
         let nodes = of_group.entry(location.clone()).or_default();
         *nodes = nodes.saturating_add(1);
         let old = observed.record(slot);
-        let data = old.filter(|old| has_data(base, old)).and_then(|old| old.spec.location());
+        let stays = |old: &NodeRecord| match volume_elsewhere(target, &old.spec, old.spec.site()) {
+            Some(_moving) => has_slot_data(base, old),
+            None => has_data(base, old),
+        };
+        let data = old.filter(|old| stays(old)).and_then(|old| old.spec.location());
         self.left_behind.extend(data.filter(|at| *at != location).map(|at| (slot.clone(), at)));
         if old.is_none_or(|old| old.attempt != record.attempt || old.spec.awaits_place()) {
             self.placed.push((slot.clone(), location));
@@ -103,6 +108,12 @@ fn unplaced(
         live.revision != group.revision
             || (is_misplaced(placer.shape, group, old) && !is_misplaced(base, live, old))
     };
+    // Such nodes get their place when the volume is restored on another host.
+    let has_lost_volume = first.spec.resources().iter().any(|id| {
+        observed
+            .resource(id)
+            .is_some_and(|record| record.holds_data() && record.state == ResourceState::Lost)
+    });
     Some(Unplaced {
         slot: slot.clone(),
         count: stuck.len(),
@@ -110,7 +121,7 @@ fn unplaced(
         lacks_gpus: false,
         is_surge: state.record(slot.index).is_some_and(|it| it.attempt != first.attempt),
         has_volume: !first.spec.volume_mounts().is_empty(),
-        is_hopeless: !answer.is_temporary && stuck.iter().any(is_caused),
+        is_hopeless: !answer.is_temporary && !has_lost_volume && stuck.iter().any(is_caused),
     })
 }
 

@@ -205,7 +205,9 @@ impl Server<'_> {
     fn volumes(&self, observed: &ClusterState, desired: &ClusterShape) -> Vec<LostVolume> {
         let mut volumes = Vec::new();
         for record in observed.resources().filter(|record| !record.is_gone()) {
-            let Some(spec) = record.spec.as_volume() else { continue };
+            let Some(spec) = record.spec.as_volume().filter(|spec| spec.copy_of.is_none()) else {
+                continue;
+            };
             let name = record.id.name.clone();
             let newest_backup = desired
                 .firings(&Scheduled::Backup(name.clone()))

@@ -206,6 +206,7 @@ impl<'a> Placer<'a> {
             placement.providers_of(group, declared).contains(&at.provider)
                 && placement.declares(&at)
                 && barred(self.observed, placement, group, &at, false).is_none()
+                && super::volume_elsewhere(self.shape, declared, at.site.as_deref()).is_none()
         })
     }
 

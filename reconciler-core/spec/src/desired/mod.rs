@@ -41,6 +41,8 @@ pub use policy::{GroupKind, Policy, RestartPolicy, Timeouts};
 pub use probe::{LivenessBudget, Probe, ProbeCheck, ProbeKind, Probes};
 #[doc(hidden)]
 pub use resources::ingress::{Acme, HttpRoute, Ingress, Tls};
+#[doc(hidden)]
+pub use resources::moves::{VolumeMove, VolumeMoves};
 pub use resources::{
     claims::Claim,
     dns::DnsSpec,

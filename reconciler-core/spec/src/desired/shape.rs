@@ -51,6 +51,10 @@ pub struct ClusterShape {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[doc(hidden)]
     pub reported: Vec<super::problem::Problem>,
+    /// The moves of its volumes. Not part of the shape's content.
+    #[serde(default, skip_serializing_if = "compact_serde::is_default")]
+    #[doc(hidden)]
+    pub volume_moves: super::VolumeMoves,
 }
 
 impl ClusterShape {
@@ -148,6 +152,7 @@ impl ClusterShape {
             run_settings: None,
             timetable: Timetable::NONE,
             reported: Vec::new(),
+            volume_moves: super::VolumeMoves::NONE,
         }
     }
 

@@ -17,12 +17,15 @@ pub struct ResourceDemand<'a> {
     pub wanted: Option<&'a Arc<ResourceSpec>>,
     /// True while a node that uses it may exist, or a rollback may need it.
     pub in_use: bool,
+    /// True while a move takes its data to the host of `wanted`.
+    #[doc(hidden)]
+    pub is_moving: bool,
 }
 
 impl<'a> ResourceDemand<'a> {
     /// Creates a demand.
     pub const fn new(wanted: Option<&'a Arc<ResourceSpec>>, in_use: bool) -> Self {
-        Self { wanted, in_use }
+        Self { wanted, in_use, is_moving: false }
     }
 }
 
@@ -75,6 +78,9 @@ pub fn decide(
     if let Some(action) = record.deletion {
         // Lost data cannot be backed up.
         return remove(if is_gone { ResourceAction::Remove } else { action });
+    }
+    if demand.is_moving {
+        return ResourceStep::Wait(None);
     }
     let is_kept = demand.in_use || rules.holds_data();
     match demand.wanted {

@@ -51,6 +51,12 @@ pub enum ResourceFact {
     Forgotten,
     /// A person gave up the host that has it, so the record is dropped whatever its state.
     GivenUp,
+    /// A person gave up the host that has it, and the run still needs it.
+    #[doc(hidden)]
+    HostLost,
+    /// Its data is now where this spec says. It is never created there: if it is absent, it is lost.
+    #[doc(hidden)]
+    Moved(Arc<ResourceSpec>),
 }
 
 impl ResourceRecord {
@@ -87,6 +93,15 @@ impl ResourceRecord {
             ResourceFact::Inspected(inspection) => self.inspected(inspection, now),
             ResourceFact::Deletion(action) if action != self.deletion => {
                 (self.deletion, self.failure) = (action, None);
+            }
+            ResourceFact::HostLost => {
+                let has_data = self.state != ResourceState::Absent && self.holds_data();
+                self.state = if has_data { ResourceState::Lost } else { ResourceState::Absent };
+                self.pending = None;
+                self.failure = None;
+            }
+            ResourceFact::Moved(spec) => {
+                *self = Self { state: ResourceState::Outdated, ..Self::new(self.id.clone(), spec) };
             }
             ResourceFact::Retry => self.failure = None,
             ResourceFact::Deletion(_) | ResourceFact::Forgotten | ResourceFact::GivenUp => {}

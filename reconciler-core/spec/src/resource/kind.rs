@@ -42,8 +42,9 @@ impl Kind for crate::desired::VolumeSpec {
     fn can_update_to(&self, next: &ResourceSpec) -> bool {
         let per_slot = |volume: &Self| volume.access == crate::desired::VolumeAccess::PerSlot;
         next.as_volume().is_some_and(|next| {
-            (&next.provider, &next.site, &next.name, next.external, per_slot(next))
-                == (&self.provider, &self.site, &self.name, self.external, per_slot(self))
+            next.copy_of == self.copy_of
+                && (&next.provider, &next.site, &next.name, next.external, per_slot(next))
+                    == (&self.provider, &self.site, &self.name, self.external, per_slot(self))
         })
     }
 }

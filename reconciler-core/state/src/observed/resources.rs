@@ -101,6 +101,13 @@ impl ClusterState {
         true
     }
 
+    /// Adds the record of a copy that a move has left.
+    #[doc(hidden)]
+    pub fn add_volume_copy(&mut self, record: ResourceRecord) {
+        self.resources.dirty.insert(record.id.clone());
+        Arc::make_mut(&mut self.resources.records).insert(record.id.clone(), Arc::new(record));
+    }
+
     /// Whether any resource changed since the last call of [`Self::take_dirty_resources`].
     pub fn has_dirty_resources(&self) -> bool {
         !self.resources.dirty.is_empty()

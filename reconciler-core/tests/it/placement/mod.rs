@@ -7,3 +7,4 @@ mod model;
 mod moves;
 mod ports;
 mod properties;
+mod volume_moves;

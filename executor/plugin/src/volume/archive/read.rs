@@ -15,7 +15,7 @@ use sha2::{Digest as _, Sha256};
 use super::{
     digest::{BUFFER, Digesting},
     item::{Item, Kind, Sink, invalid},
-    manifest::Manifest,
+    manifest::{LENGTH, Manifest},
     tar_stream::read_tar,
 };
 use crate::volume::error::VolumeError;
@@ -99,6 +99,35 @@ impl<'a> Archive<'a> {
         }
         read
     }
+}
+
+/// Passes the items of an archive that arrives as a stream to `sink`. Its manifest comes last, so the
+/// items are verified only once this has returned it.
+pub(in crate::volume) fn read_stream(
+    from: &mut dyn Read,
+    cancelled: &AtomicBool,
+    sink: Sink<'_>,
+) -> io::Result<Manifest> {
+    from.read_exact(&mut [0; LENGTH])?;
+    let mut body = Digesting::new(&mut *from, cancelled);
+    let mut seen = Seen::default();
+    let mut check = |entry: &Item, data: &mut dyn Read| {
+        let item = entry.below(&root_of(None))?;
+        seen.add(entry, item.path.as_os_str().is_empty())?;
+        sink(&item, data)
+    };
+    read_tar(&mut body, &mut check, |path| Err(invalid(path, "has an unsupported type")))?;
+    let mut hasher = body.hasher;
+    let mut rest = Vec::new();
+    from.take(BUFFER as u64).read_to_end(&mut rest)?;
+    let end_of_body = rest.len().checked_sub(LENGTH).ok_or(io::ErrorKind::UnexpectedEof)?;
+    let (padding, mut entry) = rest.split_at(end_of_body);
+    hasher.update(padding);
+    let manifest = Manifest::read(&mut entry)?;
+    if hex::encode(hasher.finalize()) != manifest.sha256 {
+        return Err(io::Error::other("the copy is damaged: it does not match its digest"));
+    }
+    Ok(manifest)
 }
 
 /// The directory in an archive that holds the items of `slot`, or with `None` of the volume.

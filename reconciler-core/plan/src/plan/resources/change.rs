@@ -110,6 +110,8 @@ pub fn project_resources(
             (deletion.is_some() || withdraws).then_some(ResourceFact::Deletion(deletion));
         let kind = if deletion.is_some() {
             Some(ResourceChangeKind::Delete)
+        } else if wanted.is_some() && target.move_of(id).is_some() {
+            Some(ResourceChangeKind::Update)
         } else {
             let record = record.cloned().map(|record| settled(record, withdraws));
             let kind = predict(record.as_ref(), wanted, now);

@@ -10,8 +10,13 @@ use super::{
 use crate::{
     desired::HookPoint,
     effect::CommandKind,
+    id::ResourceId,
     observed::{AttemptSide, NodeRecord},
-    reconcile::{explain::reason::Rule, wait::Obstacle},
+    placement::volume_elsewhere,
+    reconcile::{
+        explain::reason::Rule,
+        wait::{Obstacle, Wait},
+    },
 };
 
 /// The rule that blocks `step` of the attempt on `side`, if any.
@@ -26,6 +31,7 @@ pub(crate) fn obstacle(
             CommandKind::CreateLease => stalled(record, group)
                 .map(Obstacle::from)
                 .or_else(|| group.unmet_dependencies(record))
+                .or_else(|| away_from_volume(record, group))
                 .or_else(|| occupied(record, group))
                 .or_else(|| exclusive::taken(record, group).map(Obstacle::from))
                 .or_else(|| take_room(side, group).map(Obstacle::from)),
@@ -45,7 +51,17 @@ pub(crate) fn obstacle(
 }
 
 fn before_start(record: &NodeRecord, group: &mut GroupContext<'_>) -> Option<Obstacle> {
-    group.unmet_dependencies(record).or_else(|| exclusive::lent(record, group).map(Obstacle::from))
+    group
+        .unmet_dependencies(record)
+        .or_else(|| away_from_volume(record, group))
+        .or_else(|| exclusive::lent(record, group).map(Obstacle::from))
+}
+
+/// Keeps an attempt off the old copy of a volume that has moved.
+#[inline]
+fn away_from_volume(record: &NodeRecord, group: &GroupContext<'_>) -> Option<Obstacle> {
+    let volume = volume_elsewhere(group.shape, &record.spec, record.spec.site())?;
+    Some(Wait::Resource { id: ResourceId::volume(volume), is_known: true }.into())
 }
 
 /// Reserves room for a lease, or returns the reason that there is none. Leases are limited to the

@@ -3,10 +3,10 @@
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
 use crate::{
-    desired::{ClusterShape, NodeSpec, ResourceSpec},
+    desired::{ClusterShape, Location, NodeSpec, ResourceSpec, SiteMark},
     id::{GroupId, ResourceId},
     observed::{ClusterState, GroupState, NodeRecord, StageName},
-    resource::{ResourceDemand, ResourceRecord, ResourceStep, decide},
+    resource::{ResourceDemand, ResourceRecord, ResourceState, ResourceStep, decide},
     time::Timestamp,
 };
 
@@ -27,6 +27,14 @@ pub fn resource_steps(
     let new = desired.resources().keys().filter(|id| observed.resource(id).is_none());
     let step = |id: &ResourceId| {
         let record = observed.resource(id).map(AsRef::as_ref);
+        // Its deletion must not wait for a host that will never answer.
+        if record.is_some_and(|record| {
+            record.deletion.is_some()
+                && record.pending.is_none()
+                && is_on_lost_host(desired, record)
+        }) {
+            return Some((id.clone(), ResourceStep::Forget));
+        }
         let step = decide(record, resource_demand(observed, desired, id), now);
         (step != ResourceStep::Steady).then(|| (id.clone(), step))
     };
@@ -50,7 +58,9 @@ pub fn resource_demand<'a>(
     if wanted.is_some() {
         // Slots that wait for the resource do not count, or it could never be replaced.
         let in_use = observed.groups().any(|(_, group)| has_user(group, 0, &lists));
-        return ResourceDemand::new(wanted, in_use);
+        let mut demand = ResourceDemand::new(wanted, in_use);
+        demand.is_moving = desired.move_of(id).is_some();
+        return demand;
     }
     let mut in_use = false;
     // An empty group may get nodes again, and only the record still has the spec of its network.
@@ -77,6 +87,17 @@ pub fn resource_demand<'a>(
         || served.is_some_and(|group| group.owning() > 0)
         || observed.groups().any(|(name, group)| has_user(group, count(name), &lists));
     ResourceDemand::new(None, in_use)
+}
+
+/// True for a volume that is lost with a host that a person has given up.
+pub(super) fn is_on_lost_host(desired: &ClusterShape, record: &ResourceRecord) -> bool {
+    let Some(volume) = record.spec.as_volume().filter(|volume| volume.site.is_some()) else {
+        return false;
+    };
+    let host = Location::new(volume.provider.clone(), volume.site.clone());
+    let placement = desired.placement();
+    record.state == ResourceState::Lost
+        && (placement.mark(&host) == Some(SiteMark::Abandoned) || !placement.declares(&host))
 }
 
 /// The declared spec of a resource, unless the run is down.

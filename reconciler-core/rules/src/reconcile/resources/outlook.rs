@@ -6,7 +6,7 @@ use alloc::{
     vec::Vec,
 };
 
-use super::demand::{declared, resource_demand, resource_steps};
+use super::demand::{declared, is_on_lost_host, resource_demand, resource_steps};
 use crate::{
     desired::ClusterShape,
     id::ResourceId,
@@ -39,7 +39,21 @@ pub fn resource_outlook(
 ) -> Vec<OutstandingResource> {
     let row = |(id, step): (ResourceId, ResourceStep)| {
         let is_declared = declared(desired, &id).is_some();
+        if let Some(open) = desired.move_of(&id) {
+            let why = format!("moving from host {} to {}", open.from, open.to);
+            return OutstandingResource { id, why, waits_for: WaitsFor::Itself, way_out: None };
+        }
         let (why, waits_for, way_out) = match observed.resource(&id) {
+            Some(record)
+                if step == ResourceStep::NeedsOperator && is_on_lost_host(desired, record) =>
+            {
+                let why = format!(
+                    "it is lost with its host; restore it on another one with `levelhead volume restore {} \
+                     --latest --host HOST`, or with a backup's path in place of --latest",
+                    id.name
+                );
+                (why, WaitsFor::Person, Some("levelhead host list".into()))
+            }
             Some(record) => explain(record, &step, (is_declared, desired.origin().down), || {
                 resource_demand(observed, desired, &id).in_use
             }),
@@ -71,8 +85,7 @@ fn explain(
         }
         ResourceStep::NeedsOperator => {
             let why = "its new settings need another place for its data; undo the change of \
-                       `provider`, `name`, `external` or `access`, or declare a volume with a new \
-                       name";
+                       `provider`, `host`, `name`, `external` or `access`";
             return person(why, Some(again.into()));
         }
         ResourceStep::WaitForNodes if is_declared && record.deletion.is_none() => {

@@ -10,7 +10,7 @@ use crate::{
     desired::LogicalNodeSpec,
     fold::Transition,
     observed::{DeleteReason, NodeRecord},
-    placement::{Request, has_data, misplaced},
+    placement::{Request, has_data, misplaced, volume_elsewhere},
     reconcile::{
         node::{
             decision::{Decision, GroupContext, wait},
@@ -38,12 +38,15 @@ pub(crate) fn decide(group: &mut GroupContext<'_>) -> BTreeMap<u32, Decision> {
         let (slot, serves) = (&record.slot, record.is_ready());
         let surges = serves && may_surge && !has_data(shape, record);
         let budget = if surges { &mut may_add } else { &mut may_take };
-        if serves && *budget == 0 {
+        // A volume is copied only once all its nodes are gone, and their successors wait for it.
+        let follows_volume = volume_elsewhere(shape, &record.spec, record.spec.site()).is_some();
+        if serves && *budget == 0 && !follows_volume {
             continue;
         }
         let request =
             Request { slot, spec: &wanted.spec, revision: wanted.revision, follows: None };
-        let found = match group.successor_blocked() {
+        let blocked = if follows_volume { None } else { group.successor_blocked() };
+        let found = match blocked {
             Some(obstacle) => Err(obstacle),
             None => placer
                 .place(request)

@@ -42,7 +42,9 @@ impl ResourceSpec {
                 site,
                 for_containers,
                 adopt,
+                copy_of,
             }) => &[
+                ("copy_of", copy_of.as_ref().map(|volume| text(volume))),
                 ("compose_project", flag(adopt)),
                 ("provider", Some(text(provider))),
                 ("host", optional(site)),

@@ -4,6 +4,7 @@ pub(crate) mod claims;
 pub(crate) mod dns;
 pub(crate) mod ingress;
 mod keys;
+pub(crate) mod moves;
 pub(crate) mod network;
 pub(crate) mod service;
 pub(crate) mod shape;

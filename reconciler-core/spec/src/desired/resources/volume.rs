@@ -4,7 +4,10 @@ use alloc::string::String;
 
 use serde::{Deserialize, Serialize};
 
-use crate::{desired::compact_serde::is_default, id::ProviderName};
+use crate::{
+    desired::compact_serde::is_default,
+    id::{ProviderName, ResourceName},
+};
 
 /// The desired state of a volume.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -36,6 +39,10 @@ pub struct VolumeSpec {
     /// True if a volume of its `name` that Compose made is taken over with its data.
     #[serde(default, skip_serializing_if = "is_default")]
     pub adopt: bool,
+    /// Set for a copy that a move has left: the volume under whose name its host has it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub copy_of: Option<ResourceName>,
 }
 
 impl VolumeSpec {
@@ -51,6 +58,7 @@ impl VolumeSpec {
             site: None,
             for_containers: false,
             adopt: false,
+            copy_of: None,
         }
     }
 }

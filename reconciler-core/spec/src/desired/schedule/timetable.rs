@@ -281,6 +281,7 @@ impl ClusterShape {
     pub fn with_firings_of(mut self, live: &Self) -> Self {
         self.timetable = live.timetable.clone();
         self.reported.clone_from(&live.reported);
+        self.volume_moves.clone_from(&live.volume_moves);
         self
     }
 

@@ -62,7 +62,7 @@ impl ClusterState {
         slots
     }
 
-    /// Forgets the volumes on a site that will never return, unless `shape` still has a use for them.
+    /// Forgets the volumes on a site that will never return. Those that `shape` still has a use for are lost.
     #[doc(hidden)]
     pub fn forget_volumes(
         &mut self,
@@ -76,10 +76,11 @@ impl ClusterState {
         let there = self.resources().filter(|it| it.spec.as_volume().is_some_and(is_there));
         // After a rollback, a group can mount a volume that is not declared.
         let is_mounted = |id| shape.groups().any(|group| group.spec.resources().contains(id));
-        let kept =
-            there.filter(|it| !shape.resources().contains_key(&it.id) && !is_mounted(&it.id));
-        for id in kept.map(|record| record.id.clone()).collect::<Vec<_>>() {
-            self.fold_resource(&id, ResourceFact::GivenUp, now);
+        let ids: Vec<_> = there.map(|record| record.id.clone()).collect();
+        for id in &ids {
+            let is_needed = shape.resources().contains_key(id) || is_mounted(id);
+            let fact = if is_needed { ResourceFact::HostLost } else { ResourceFact::GivenUp };
+            self.fold_resource(id, fact, now);
         }
     }
 
