@@ -60,7 +60,7 @@ async fn main() -> Result<(), Box<dyn Error>> {
         handle.stop(StopReason::Done);
         Ok::<_, Box<dyn Error>>(())
     };
-    tokio::try_join!(async { Ok(driver.run().await?) }, script)?;
+    tokio::try_join!(async { Ok(Box::pin(driver.run()).await?) }, script)?;
     Ok(())
 }
 

@@ -8,6 +8,7 @@ use driver_protocol::{
 use reconciler_core::{
     id::{Generation, PassNumber, PlanHash},
     plan::DeleteVolumes,
+    volume_move::MoveRequest,
 };
 use serde::{Deserialize, Serialize};
 
@@ -24,6 +25,8 @@ pub(crate) struct PlanCall {
     pub(super) override_maintenance: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) release: Option<released::EarlierRelease>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) move_volume: Option<MoveRequest>,
 }
 
 /// `POST /v1/apply`.
@@ -39,6 +42,8 @@ pub(crate) struct ApplyCall {
     pub(super) override_maintenance: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) release: Option<released::EarlierRelease>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) move_volume: Option<MoveRequest>,
     pub(super) hash: PlanHash,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) since: Option<Generation>,
@@ -47,9 +52,16 @@ pub(crate) struct ApplyCall {
 
 impl From<Change> for PlanCall {
     fn from(change: Change) -> Self {
-        let released::Change { edit, delete_volumes, fleet, override_maintenance, release, .. } =
-            change.into();
-        Self { edit, delete_volumes, fleet, override_maintenance, release }
+        let released::Change {
+            edit,
+            delete_volumes,
+            fleet,
+            override_maintenance,
+            release,
+            move_volume,
+            ..
+        } = change.into();
+        Self { edit, delete_volumes, fleet, override_maintenance, release, move_volume }
     }
 }
 
@@ -57,17 +69,36 @@ impl TryFrom<PlanCall> for Change {
     type Error = Refusal;
 
     fn try_from(call: PlanCall) -> Result<Self, Refusal> {
-        let PlanCall { edit, delete_volumes, fleet, override_maintenance, release } = call;
-        released::Change { delete_volumes, fleet, override_maintenance, release, ..edit.into() }
-            .try_into()
+        let PlanCall { edit, delete_volumes, fleet, override_maintenance, release, move_volume } =
+            call;
+        released::Change {
+            delete_volumes,
+            fleet,
+            override_maintenance,
+            release,
+            move_volume,
+            ..edit.into()
+        }
+        .try_into()
     }
 }
 
 impl ApplyCall {
     pub(crate) fn new(change: Change, consent: Consent, source: Requester) -> Self {
-        let PlanCall { edit, delete_volumes, fleet, override_maintenance, release } = change.into();
+        let PlanCall { edit, delete_volumes, fleet, override_maintenance, release, move_volume } =
+            change.into();
         let Consent { hash, since } = consent;
-        Self { edit, delete_volumes, fleet, override_maintenance, release, hash, since, source }
+        Self {
+            edit,
+            delete_volumes,
+            fleet,
+            override_maintenance,
+            release,
+            move_volume,
+            hash,
+            since,
+            source,
+        }
     }
 
     pub(crate) fn into_parts(self) -> Result<(Change, Consent, Requester), Refusal> {
@@ -77,12 +108,14 @@ impl ApplyCall {
             fleet,
             override_maintenance,
             release,
+            move_volume,
             hash,
             since,
             source,
         } = self;
         let change =
-            PlanCall { edit, delete_volumes, fleet, override_maintenance, release }.try_into()?;
+            PlanCall { edit, delete_volumes, fleet, override_maintenance, release, move_volume }
+                .try_into()?;
         Ok((change, Consent { hash, since }, source))
     }
 }

@@ -96,16 +96,20 @@ impl Desired {
     ) -> Arc<ClusterShape> {
         let digest = if let Edit::File { digest, .. } = edit { Some(digest.clone()) } else { None };
         let origin = self.origin_after(edit, target);
-        let target = self.keeping_failed_updates(edit, target.with_origin(origin));
+        let mut target = self.keeping_failed_updates(edit, target.with_origin(origin));
+        if let Edit::File { shape, .. } = edit {
+            target = target.with_hosts_of_file(shape);
+        }
         let reshaped = target.generation != self.shape.generation;
         let file_changed = (digest.is_some() && digest != self.file_digest)
             || (target.origin() != self.shape.origin() && self.source.is_some());
         let failures_changed = target.failed_updates().ne(self.shape.failed_updates());
+        let moves_changed = target.volume_moves != self.shape.volume_moves;
         let old = std::mem::replace(&mut self.shape, Arc::new(target));
         if digest.is_some() {
             self.file_digest = digest;
         }
-        if reshaped || file_changed || failures_changed {
+        if reshaped || file_changed || failures_changed || moves_changed {
             let who = Redacted::new(&source.who);
             (self.source, self.who) = (Some(source.face.into()), Some(who.as_str().into()));
             commit.shape = Some(ShapeRow {

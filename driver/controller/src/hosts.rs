@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use driver_protocol::{Change, Edit, HostAction, Refusal, RefusalKind, refusal::refuse};
 use reconciler_core::{
     desired::{ClusterShape, SiteMark},
-    id::{GroupId, LogicalNodeId, ProviderName},
+    id::{GroupId, LogicalNodeId, ProviderName, ResourceName},
     observed::{ClusterState, NodeRecord},
     placement::has_slot_data,
     time::Timestamp,
+    volume_move::MoveRequest,
 };
 
 use super::state::StateRef;
@@ -89,11 +90,11 @@ impl StateRef<'_> {
             if action == HostAction::Forget {
                 self.refuse_reachable(host)?;
             }
-            if matches!(action, HostAction::Drain | HostAction::Forget) {
+            if action == HostAction::Drain {
                 self.refuse_volumes(host)?;
-                if !abandon_data {
-                    self.refuse_data(host)?;
-                }
+            }
+            if matches!(action, HostAction::Drain | HostAction::Forget) && !abandon_data {
+                self.refuse_data(host)?;
             }
             let mark = match action {
                 HostAction::Uncordon => None,
@@ -135,16 +136,35 @@ impl StateRef<'_> {
                     let group = &group.group;
                     let message =
                         format!("group `{group}` mounts volume `{name}`, which is on host {host}");
-                    let hint = format!(
-                        "move its data first, by the steps under \"Move a volume\" in docs/volumes.md; \
-                         a volume that is only renamed starts empty. Or run `levelhead scale {group}=0`"
-                    );
+                    let hint = if self.cluster.outages().contains_key(&(provider, host)) {
+                        format!(
+                            "wait for the host; if it is gone for good, run `levelhead host forget {host}` and restore a backup"
+                        )
+                    } else {
+                        let to = self.host_for(&name, provider).unwrap_or("HOST");
+                        format!("levelhead volume move {name} {to}")
+                    };
                     let refusal = refuse(RefusalKind::Forbidden, message);
                     return Err(Refusal { hint: Some(hint), ..refusal });
                 }
             }
         }
         Ok(())
+    }
+
+    /// Another host that `volume` could move to, or else any other host.
+    fn host_for(&self, volume: &ResourceName, provider: &ProviderName) -> Option<&str> {
+        let present = self.shape.volume(volume)?.site.as_deref()?;
+        let others = declared(self.shape).filter(|(of, host)| *of == provider && *host != present);
+        others.map(|(_, host)| host).min_by_key(|host| {
+            let request = MoveRequest {
+                volume: volume.clone(),
+                to: (*host).to_owned(),
+                is_restored: false,
+                abandon_data: true,
+            };
+            self.with_volume_moved(&request).is_err()
+        })
     }
 
     fn refuse_data(&self, host: (&ProviderName, &str)) -> Result<(), Refusal> {

@@ -76,8 +76,8 @@ pub(super) fn check(forecast: &Forecast) -> Result<(), Refusal> {
     let hint = if first.is_surge {
         format!("set `max_surge = 0` and `max_unavailable = 1`, {more_room}")
     } else if first.has_volume {
-        "a node runs on the host of its volumes; make room there and keep it open, or mount a volume \
-         on another host and fill it with `levelhead volume restore`"
+        "a node runs on the host of its volumes; make room there and keep it open, or take them \
+         to another host with `levelhead volume move NAME HOST`"
             .to_owned()
     } else {
         format!("request fewer or smaller nodes, {more_room}")

@@ -7,6 +7,7 @@ use reconciler_core::{
     id::{GroupId, OperationId, ProviderName},
     orphan::OrphanAction,
     plan::DeleteVolumes,
+    volume_move::MoveRequest,
 };
 
 use crate::{HostAction, RecoveryVerb};
@@ -99,6 +100,8 @@ pub enum Edit {
     Orphans { action: OrphanAction, orphans: Vec<String> },
     /// Moves a group to another provider.
     Migrate { group: GroupId, to: ProviderName },
+    /// Moves a volume to another host, with the nodes that mount it and their other volumes.
+    MoveVolume(MoveRequest),
 }
 
 impl Edit {
@@ -115,6 +118,7 @@ impl Edit {
             | Self::CancelDeferred
             | Self::Hosts { .. }
             | Self::Orphans { .. }
+            | Self::MoveVolume(_)
             | Self::Migrate { .. } => true,
             Self::Counts { .. }
             | Self::File { .. }

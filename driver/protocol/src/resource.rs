@@ -32,7 +32,7 @@ pub struct ResourceView {
     pub reason: String,
     /// The command that deletes a kept volume or clears a lost one.
     pub next: Option<String>,
-    /// A recent problem of a service's proxy. Only a status has it.
+    /// A recent problem of a service's proxy, which only a status has, or the failure of a volume's last move.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
     /// For a service, its domains. Only a status has them.

@@ -66,4 +66,5 @@ pub use work::{
     after::AfterError,
     archive::{Archived, Archiver, BackupError, BackupRun},
     transfer::{Transfer, TransferError, Transport},
+    volume_moves::{Copier, VolumeCopy},
 };

@@ -51,6 +51,7 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
     let worker = Worker { shared: shared.clone(), process: number };
     driver.set_transport(crate::world::training::transport(worker.clone()));
     driver.set_gateway_io(Arc::new(worker.clone()), Arc::new(worker.clone()));
+    driver.set_copier(worker.clone().copier());
     driver.set_archiver(worker.archiver());
     driver.set_service_handler(Arc::new(SimHandler { shared: shared.clone(), process: number }));
     shared.with(|sim| {

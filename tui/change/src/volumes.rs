@@ -176,6 +176,7 @@ fn removes(edit: &Edit, slot: &LogicalNodeId) -> bool {
         | Edit::CancelDeferred
         | Edit::Hosts { .. }
         | Edit::Orphans { .. }
+        | Edit::MoveVolume(_)
         | Edit::Migrate { .. } => false,
     }
 }

@@ -2,12 +2,12 @@
 
 use driver_protocol::{
     Change, Edit, RefusalCode, RefusalKind,
-    query::{Features, Query as _, Resources},
+    query::{Features, Query as _, Resources, Run},
     refusal::refuse,
 };
 use reconciler_core::plan::DeleteVolumes;
 
-use super::{error::RequestError, http::Client};
+use super::{error::RequestError, http::Client, old_keys::FIRST_VERSION};
 
 pub(super) const UPGRADE_HINT: &str = "run `levelhead driver --stop` and `levelhead up -d` on its \
     machine, or `levelhead systemd upgrade` under systemd; the nodes keep running";
@@ -15,8 +15,8 @@ pub(super) const UPGRADE_HINT: &str = "run `levelhead driver --stop` and `levelh
 /// The first version whose driver can read a change.
 pub(super) struct Needed {
     version: &'static str,
-    /// A route that came with that version. Drivers up to 0.1.2 all report the number 0.1.0.
-    route: &'static str,
+    /// A route that came with that version, if it is one of those that all report the number 0.1.0.
+    route: Option<&'static str>,
     action: &'static str,
 }
 
@@ -25,7 +25,10 @@ impl Needed {
     pub(super) fn by(change: &Change) -> Option<Self> {
         if matches!(change.edit, Edit::Restore { .. }) {
             let action = "roll back a finished update";
-            return Some(Self { version: "0.1.2", route: Features::PATH, action });
+            return Some(Self { version: "0.1.2", route: Some(Features::PATH), action });
+        }
+        if matches!(change.edit, Edit::MoveVolume(_)) {
+            return Some(Self { version: "0.1.3", route: None, action: "move a volume" });
         }
         let is_of_fleet = change.edit.is_move()
             || matches!(
@@ -41,7 +44,7 @@ impl Needed {
         } else {
             return None;
         };
-        Some(Self { version: "0.1.1", route: Resources::PATH, action })
+        Some(Self { version: "0.1.1", route: Some(Resources::PATH), action })
     }
 }
 
@@ -57,8 +60,16 @@ impl Client {
         {
             return error;
         }
-        let answer = self.get(route).await;
-        if !answer.is_err_and(|missing| missing.code() == Some(&RefusalCode::NoRoute)) {
+        let is_older = if let Some(route) = route {
+            let answer = self.get(route).await;
+            answer.is_err_and(|missing| missing.code() == Some(&RefusalCode::NoRoute))
+        } else {
+            let run = self.query(Run).await;
+            run.is_ok_and(|run| {
+                run.driver.as_ref().is_some_and(|driver| driver.version == FIRST_VERSION)
+            })
+        };
+        if !is_older {
             return error;
         }
         let message = format!("the running driver is older than {version}, and cannot {action}");

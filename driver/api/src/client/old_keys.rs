@@ -15,7 +15,7 @@ use serde::Serialize;
 use super::{error::RequestError, http::Client, old_changes::UPGRADE_HINT};
 
 /// The version that the releases up to 0.1.2 report.
-const FIRST_VERSION: &str = "0.1.0";
+pub(super) const FIRST_VERSION: &str = "0.1.0";
 const RUN: &str = "budget destroy_orphans_after limits maintenance placement rented replace_after \
     restart_budget retention supply";
 const GROUP: &str = "limit_attempts probes surge_unless_data";

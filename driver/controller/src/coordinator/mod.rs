@@ -20,8 +20,10 @@ mod run;
 mod schedules;
 mod state;
 mod supply;
+mod volume_moves;
 
 pub use confirm::{Confirming, Preparing};
 pub use construct::Setup;
 pub use pass::Pass;
 pub use state::Controller;
+pub use volume_moves::MoveEnd;

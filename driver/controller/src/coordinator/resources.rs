@@ -48,6 +48,7 @@ impl Controller {
     /// Takes the next step of every resource. Returns those that must be inspected.
     pub(super) fn decide_resources(&mut self, now: Timestamp) -> Vec<ResourceId> {
         let mut inspections = Vec::new();
+        self.drop_reused_copies(now);
         for (id, step) in resource_steps(&self.cluster, self.shape(), now) {
             if let ResourceStep::Act(action, spec) = step {
                 self.fold_resource(&id, ResourceFact::Began(action, spec, self.fence()), now);

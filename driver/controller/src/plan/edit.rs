@@ -40,6 +40,7 @@ impl StateRef<'_> {
                 ClusterShape::clone(live)
             }
             Edit::Migrate { group, to } => self.migrated(group, to)?,
+            Edit::MoveVolume(request) => self.with_volume_moved(request)?,
             Edit::Hosts { action, hosts, abandon_data } => {
                 self.with_hosts(*action, hosts, *abandon_data)?
             }
@@ -75,6 +76,7 @@ impl StateRef<'_> {
         let target =
             target.with_settings_history(live, |group, revision| self.may_run(group, revision));
         self.refuse_stranding(&target)?;
+        self.refuse_during_move(edit, &target)?;
         let target = self.with_placement_checked(target, edit)?;
         // Other edits, and rollbacks in particular, must never be blocked by this check.
         if matches!(edit, Edit::Counts { .. } | Edit::File { .. }) {
@@ -84,6 +86,7 @@ impl StateRef<'_> {
         let mut origin = target.origin().clone();
         origin.down = is_down_after(edit, live);
         let is_same = live.same_content(&target)
+            && live.volume_moves.open == target.volume_moves.open
             && (origin.down == live.origin().down || !depends_on_down(&target));
         Ok(if is_same { Arc::clone(live) } else { Arc::new(target.with_origin(origin)) })
     }

@@ -26,6 +26,7 @@ pub(crate) const fn is_judged(edit: &Edit) -> bool {
         | Edit::RollingRestart { .. }
         | Edit::Orphans { .. }
         | Edit::Migrate { .. } => true,
+        Edit::MoveVolume(request) => !request.is_restored,
         Edit::Hosts { action, .. } => matches!(action, HostAction::Drain | HostAction::Forget),
         Edit::None
         | Edit::Rollback { .. }

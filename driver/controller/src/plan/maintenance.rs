@@ -36,6 +36,10 @@ impl StateRef<'_> {
         match &change.edit {
             // Forgetting a host replaces nodes that are lost.
             Edit::Hosts { action: HostAction::Forget, .. }
+            | Edit::MoveVolume(reconciler_core::volume_move::MoveRequest {
+                is_restored: true,
+                ..
+            })
             | Edit::Rollback { .. }
             | Edit::Restore { .. }
             | Edit::Recover { .. }
@@ -57,6 +61,7 @@ impl StateRef<'_> {
             | Edit::CancelDeferred
             | Edit::Hosts { .. }
             | Edit::Orphans { .. }
+            | Edit::MoveVolume(_)
             | Edit::Migrate { .. } => found(),
         }
     }

@@ -20,6 +20,8 @@ use reconciler_core::{
     time::Timestamp,
 };
 
+use crate::moves::volumes::replaced_copies;
+
 /// The part of a plan that concerns resources.
 #[derive(Clone, Debug)]
 pub(crate) struct ResourcePlan {
@@ -43,6 +45,10 @@ impl ResourcePlan {
         if matches!(face, Frontend::Cli | Frontend::Console) {
             deletions.requested = change.delete_volumes.clone();
             deletions.reclaims = matches!(change.edit, Edit::File { .. } | Edit::Down);
+        }
+        if matches!(change.edit, Edit::MoveVolume(_)) && deletions.requested == DeleteVolumes::None
+        {
+            deletions.requested = DeleteVolumes::Named(replaced_copies(cluster, target));
         }
         let changes = project_resources(cluster, (base, target), &deletions, now)
             .map_err(|error| refusal(&error, cluster, target))?;
@@ -99,8 +105,21 @@ fn view(
     let unwanted = if declared.is_some() { "the run goes down" } else { "no longer declared" };
     let is_external = |spec: &ResourceSpec| spec.keys().contains_key("external");
     let why = match (change.kind, record) {
+        (ResourceChangeKind::Update, _) if let Some(open) = target.move_of(&change.id) => {
+            if open.is_restored {
+                format!("its backup on host {} takes its place", open.to)
+            } else {
+                format!(
+                    "its nodes are down while it is copied to host {}; the old copy stays until it is pruned",
+                    open.to
+                )
+            }
+        }
         (ResourceChangeKind::Delete, Some(record)) => {
             let cause = match requested {
+                _ if replaced_copies(cluster, target).contains(&change.id.name) => {
+                    "the move replaces this old copy".to_owned()
+                }
                 _ if change.on_confirm.is_none() => "confirmed earlier".to_owned(),
                 DeleteVolumes::None => format!("{unwanted}, and its `reclaim` setting applies"),
                 DeleteVolumes::Named(_) | DeleteVolumes::Undeclared | DeleteVolumes::All | _ => {
@@ -189,11 +208,21 @@ fn refusal(error: &ResourceRefusal, cluster: &ClusterState, target: &ClusterShap
             (RefusalKind::Forbidden, Vec::new(), hint)
         }
         ResourceRefusal::WouldMove(id) => {
-            let hint = format!(
-                "to keep the data, undo that edit and follow \"Move a volume\" in docs/volumes.md; \
-                 to discard it, run `levelhead down` and then `levelhead volume delete {}`",
-                id.name
-            );
+            let name = &id.name;
+            let old = cluster.resource(id).and_then(|record| record.spec.as_volume());
+            let hosts = old.zip(target.volume(name)).and_then(|(old, new)| {
+                let hosts = old.site.as_ref().zip(new.site.as_ref());
+                hosts.filter(|(from, to)| old.provider == new.provider && from != to)
+            });
+            let hint = match hosts {
+                Some((from, to)) => format!(
+                    "its data is on host {from}; run `levelhead volume move {name} {to}` first, or keep `host = \"{from}\"`"
+                ),
+                None => format!(
+                    "to keep the data, undo that edit and follow \"To another provider\" in docs/volumes.md; \
+                     to discard it, run `levelhead down` and then `levelhead volume delete {name}`"
+                ),
+            };
             (RefusalKind::Forbidden, keys(id), hint)
         }
         ResourceRefusal::CannotReplace(id, _) => {

@@ -35,6 +35,7 @@ pub(crate) fn pauses(edit: &Edit) -> impl Iterator<Item = Fact> + '_ {
         | Edit::CancelDeferred
         | Edit::Hosts { .. }
         | Edit::Orphans { .. }
+        | Edit::MoveVolume(_)
         | Edit::Migrate { .. } => (&[] as &[GroupId], false),
     };
     groups.iter().map(move |group| Fact::Paused(group.clone(), paused))

@@ -84,6 +84,9 @@ impl Snapshot {
         let list = (status == ResourceStatus::Lost).then(|| "levelhead volume list".to_owned());
         let location = record.location().filter(|_| record.state != ResourceState::Absent);
         let nodes = spec.as_service().map(|service| self.nodes_behind(service));
+        let copy_of = record.spec.as_volume().and_then(|volume| volume.copy_of.as_ref());
+        let failed_move = spec.as_volume().and(self.shape.volume_moves.failed.get(&record.id.name));
+        let moving = self.shape.move_of(&record.id);
         ResourceView {
             id: record.id.clone(),
             status,
@@ -92,6 +95,12 @@ impl Snapshot {
             used_by: Vec::new(),
             nodes,
             reason: match status {
+                _ if let Some(open) = moving => {
+                    format!("moving from host {} to {}", open.from, open.to)
+                }
+                ResourceStatus::Kept if let Some(volume) = copy_of => {
+                    format!("a copy of volume `{volume}` that a move has left")
+                }
                 ResourceStatus::Ready => summary(&spec, nodes),
                 ResourceStatus::Kept if declared.is_some() => "the run is down".to_owned(),
                 ResourceStatus::Kept => "no longer declared".to_owned(),
@@ -103,7 +112,7 @@ impl Snapshot {
             },
             next: (status == ResourceStatus::Kept).then(delete).or(list),
             spec,
-            warning: None,
+            warning: failed_move.map(|why| format!("was not moved: {why}")),
             domains: Vec::new(),
             non_exhaustive: (),
         }

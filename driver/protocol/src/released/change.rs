@@ -7,6 +7,7 @@ use reconciler_core::{
     id::{GroupId, OperationId, ProviderName},
     orphan::OrphanAction,
     plan::DeleteVolumes,
+    volume_move::MoveRequest,
 };
 use serde::{Deserialize, Serialize};
 
@@ -111,6 +112,9 @@ pub struct Change {
     /// Makes [`Edit::Rollback`] go back to an earlier release, also after an update has finished.
     #[doc(hidden)]
     pub release: Option<EarlierRelease>,
+    /// Moves a volume to another host. `edit` must then be [`Edit::None`].
+    #[doc(hidden)]
+    pub move_volume: Option<MoveRequest>,
     #[doc(hidden)]
     pub non_exhaustive: (),
 }
@@ -139,6 +143,7 @@ impl From<Edit> for Change {
             fleet: None,
             override_maintenance: None,
             release: None,
+            move_volume: None,
             non_exhaustive: (),
         }
     }
@@ -235,7 +240,9 @@ impl TryFrom<Change> for crate::Change {
     type Error = crate::Refusal;
 
     fn try_from(change: Change) -> Result<Self, Self::Error> {
-        let Change { edit, delete_volumes, fleet, override_maintenance, release, .. } = change;
+        let Change {
+            edit, delete_volumes, fleet, override_maintenance, release, move_volume, ..
+        } = change;
         let edit = match (edit, fleet, release) {
             (edit, None, None) => edit.into(),
             (Edit::None, Some(fleet), None) => fleet.into(),
@@ -247,6 +254,13 @@ impl TryFrom<Change> for crate::Change {
             }
             (_, Some(_), _) => {
                 return Err(refuse(RefusalKind::Invalid, "`fleet` needs the edit `none`"));
+            }
+        };
+        let edit = match (edit, move_volume) {
+            (edit, None) => edit,
+            (crate::Edit::None, Some(request)) => crate::Edit::MoveVolume(request),
+            (_, Some(_)) => {
+                return Err(refuse(RefusalKind::Invalid, "`move_volume` needs the edit `none`"));
             }
         };
         Ok(Self { edit, delete_volumes, override_maintenance, rights: crate::Rights::Full })
@@ -295,6 +309,9 @@ impl Change {
             }
             Internal::Orphans { action, orphans } => FleetEdit::Orphans { action, orphans }.into(),
             Internal::Migrate { group, to } => FleetEdit::Migrate { group, to }.into(),
+            Internal::MoveVolume(request) => {
+                Self { move_volume: Some(request), ..Edit::None.into() }
+            }
         }
     }
 }

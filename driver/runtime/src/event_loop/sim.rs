@@ -23,6 +23,11 @@ impl EventLoop {
         self.cx.work.archiver = archiver;
     }
 
+    /// Replaces the copying of volumes between hosts.
+    pub fn set_copier(&mut self, copier: crate::Copier) {
+        self.cx.work.copier = copier;
+    }
+
     /// Replaces the files of the gateways, and the authority that issues their certificates.
     pub fn set_gateway_io(&mut self, storage: Arc<dyn Storage>, authority: Arc<dyn Authority>) {
         let around = &mut self.cx.work.gateways.around;

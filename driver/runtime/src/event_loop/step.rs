@@ -191,6 +191,7 @@ impl EventLoop {
         self.answer_releases();
         self.advance_handoffs();
         backups::switch_writers(&mut self.cx);
+        crate::work::volume_moves::advance(&mut self.cx);
         self.answer_ready_plans();
     }
 

@@ -96,7 +96,7 @@ pub struct BackupRun {
 }
 
 /// Ends the copy of a task that is cancelled, which also removes its unfinished file.
-struct CancelOnDrop(VolumeStore);
+pub(super) struct CancelOnDrop(pub(super) VolumeStore);
 
 impl Drop for CancelOnDrop {
     fn drop(&mut self) {
@@ -150,6 +150,27 @@ pub(super) async fn run(permit: Permit, backup: BackupRun) -> Result<Archived, B
     Ok(pruned.await?)
 }
 
+pub(super) fn open_store(
+    options: &Options,
+    shape: &ClusterShape,
+    provider: &ProviderName,
+) -> Result<VolumeStore, BackupError> {
+    let unsupported = || BackupError::Unsupported(provider.clone());
+    let declared = options.providers.get(provider).ok_or_else(unsupported)?;
+    let factory = options.catalogue.get(&declared.kind).ok_or_else(unsupported)?;
+    let env = ProviderEnv {
+        state_dir: options.paths.provider(provider),
+        base_dir: options.base_dir.clone(),
+        secrets: options.secrets.clone(),
+    };
+    let store = factory
+        .volume_store(&declared.options, &env)
+        .map_err(|source| BackupError::Provider { provider: provider.clone(), source })?
+        .ok_or_else(unsupported)?;
+    store.backend.set_shape(shape);
+    Ok(store)
+}
+
 impl BackupRun {
     fn directory(&self) -> Result<PathBuf, BackupError> {
         let to = Path::new(&self.settings.to);
@@ -195,20 +216,7 @@ impl BackupRun {
         let Self { options, shape, volume, .. } = self;
         let mut named = shape.resources().iter().filter(|(id, _)| id.name == *volume);
         let spec = named.find_map(|(_, spec)| spec.as_volume()).ok_or(BackupError::Undeclared)?;
-        let provider = &spec.provider;
-        let unsupported = || BackupError::Unsupported(provider.clone());
-        let declared = options.providers.get(provider).ok_or_else(unsupported)?;
-        let factory = options.catalogue.get(&declared.kind).ok_or_else(unsupported)?;
-        let env = ProviderEnv {
-            state_dir: options.paths.provider(provider),
-            base_dir: options.base_dir.clone(),
-            secrets: options.secrets.clone(),
-        };
-        let store = factory
-            .volume_store(&declared.options, &env)
-            .map_err(|source| BackupError::Provider { provider: provider.clone(), source })?
-            .ok_or_else(unsupported)?;
-        store.backend.set_shape(shape);
+        let store = open_store(options, shape, &spec.provider)?;
         Ok(Destination {
             volume: Volume::new(shape.uuid, volume.clone(), spec.clone()),
             store,

@@ -6,13 +6,13 @@ use std::{
 };
 
 use driver_api::mailbox::message::Message;
-use driver_controller::{backend::Providers, options::Options};
+use driver_controller::{MoveEnd, backend::Providers, options::Options};
 use driver_gateway::{Disk, GatewayDriver, Hub, Issuers, Surroundings};
 use driver_work::{Basis, Driver, Mark, Runner};
 use executor_plugin::permit::Permit;
 use executor_proxy::service::Services;
 use reconciler_core::{
-    id::ResourceName,
+    id::{Generation, ResourceName},
     observed::gateways::{CertificateFact, GatewayFact, Gateways, Machine},
     time::Timestamp,
 };
@@ -25,6 +25,7 @@ use super::{
     deadlines::Deadlines,
     preparations::Preparations,
     transfer::{self, Transport},
+    volume_moves::{self, Copier, VolumeMoves},
 };
 use crate::context::Context;
 
@@ -43,6 +44,11 @@ pub(crate) struct WorkState {
     pub(super) read_volumes: Arc<Mutex<BTreeMap<ResourceName, u32>>>,
     pub(crate) transport: Transport,
     pub(crate) archiver: Archiver,
+    pub(crate) copier: Copier,
+    /// The move of a volume that this driver follows, and since when.
+    pub(super) move_since: Option<(Generation, Timestamp)>,
+    /// The result of a move's copy, until it can be journaled.
+    pub(super) move_end: Option<(Generation, MoveEnd)>,
     pub(crate) preparations: Preparations,
     pub(crate) gateways: Hub,
 }
@@ -74,6 +80,9 @@ impl WorkState {
             read_volumes: Arc::default(),
             transport: Arc::new(|permit, transfer| Box::pin(transfer::run(permit, transfer))),
             archiver: Arc::new(|permit, backup| Box::pin(archive::run(permit, backup))),
+            copier: Arc::new(|permit, copy| Box::pin(volume_moves::copy(permit, copy))),
+            move_since: None,
+            move_end: None,
             preparations: Preparations::default(),
             gateways,
         }
@@ -87,6 +96,7 @@ pub(crate) fn runner(cx: &Context) -> Runner<Context> {
     runner.register::<Deadlines>();
     runner.register::<Chores>();
     runner.register::<Backups>();
+    runner.register::<VolumeMoves>();
     runner.register::<Preparations>();
     driver_gateway::register(&mut runner);
     runner

@@ -11,3 +11,4 @@ mod destination;
 pub(crate) mod driver;
 pub(crate) mod preparations;
 pub(crate) mod transfer;
+pub(crate) mod volume_moves;

@@ -72,6 +72,8 @@ pub enum Defect {
     BackupHangs,
     /// A backup does not stop the writers of its volume.
     BackupStopIgnored,
+    /// The copy of a moving volume succeeds without its data.
+    CopyFaked,
     /// A new driver does not know which problems were reported.
     ProblemsForgotten,
     /// A failed setup is reported as a success.
@@ -157,6 +159,7 @@ impl Defect {
             Self::PermitUnfenced => "work-is-fenced",
             Self::BackupHangs => "backups-end",
             Self::BackupStopIgnored => "backup-stops-writers",
+            Self::CopyFaked => "moves-keep-data",
             Self::ProblemsForgotten => "problems-reported-once",
             Self::SetupIgnored => "setup-before-commit",
             Self::ResultsForgotten => "results-final",

@@ -12,7 +12,7 @@ use super::{
     registry::{CheckResult, unless},
     truth::commands_of,
 };
-use crate::{scenario::event::Event, simulation::Simulation};
+use crate::{scenario::event::Event, simulation::Simulation, world::volume_moves::host_of_copy};
 
 fn stored(sim: &Simulation, id: &ResourceId) -> Option<ResourceRecord> {
     sim.disk.recovered_resources().into_iter().find(|record| record.id == *id)
@@ -120,7 +120,8 @@ pub(crate) fn all_accounted(sim: &Simulation, event: &Event<'_>) -> CheckResult 
     unless(!controller.cluster().resources().map(AsRef::as_ref).eq(&records), || {
         "the resources in memory differ from the journal".to_owned()
     })?;
-    let recorded = records.iter().filter(|record| !record.is_gone());
+    let recorded =
+        records.iter().filter(|record| !record.is_gone() && host_of_copy(record).is_none());
     let existing = &sim.attachments.existing;
     unless(!recorded.map(|record| &record.id).eq(existing), || {
         format!("{existing:?} exist, but the journal has {records:?}")

@@ -21,4 +21,5 @@ mod room;
 pub(crate) mod schedules;
 pub(crate) mod traffic;
 pub(crate) mod truth;
+mod volume_moves;
 mod work;

@@ -30,7 +30,7 @@ fn original(group: &GroupId) -> Option<&str> {
     group.as_str().trim_end_matches(char::is_numeric).strip_suffix("-run")
 }
 
-fn is_writer(sim: &Simulation, group: &GroupId) -> bool {
+pub(super) fn is_writer(sim: &Simulation, group: &GroupId) -> bool {
     let name = original(group).unwrap_or(group.as_str());
     sim.setup().is_some_and(|setup| setup.writer.as_deref() == Some(name))
 }
@@ -73,9 +73,7 @@ pub(crate) fn placed_by_rules(sim: &Simulation, event: &Event<'_>) -> CheckResul
     let (group, host) = (&lease.slot.group, HOSTS.iter().find(|it| Some(it.0) == lease.host()));
     let needs_east =
         setup.east.iter().any(|name| name == original(group).unwrap_or(group.as_str()));
-    let fits = host.map_or(lease.provider != OWN, |(host, zone)| {
-        (!needs_east || *zone == "east") && (!is_writer(sim, group) || *host == "a")
-    });
+    let fits = host.map_or(lease.provider != OWN, |(_, zone)| !needs_east || *zone == "east");
     unless(!fits, || format!("{} is created on {} at {host:?}", lease.slot, lease.provider))
 }
 

@@ -477,6 +477,7 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
             &super::work::INVARIANTS,
             &super::deploys::INVARIANTS,
             &super::outages::INVARIANTS,
+            &super::volume_moves::INVARIANTS,
         ])
         .find_map(find)
     {

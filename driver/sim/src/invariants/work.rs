@@ -106,6 +106,12 @@ fn work_follows_journal(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             let started = firings.and_then(Firings::open).and_then(|run| run.started);
             unless(started != Some(backup.started), || "a backup is not in the journal".to_owned())
         }
+        Effect::Copy(copy) => {
+            let open = shape()?.volume_moves.of(&copy.volume.name);
+            unless(open.is_none_or(|open| open.to != copy.to), || {
+                "a move is not in the journal".to_owned()
+            })
+        }
         Effect::Table(host) => {
             let is_recorded = sim.site.recorded.keys().any(|machine| is_host(machine, host));
             let is_declared = shape()?.run_settings().ingress.is_some();

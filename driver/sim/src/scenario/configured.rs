@@ -53,6 +53,7 @@ impl Script {
             &mut Rng::new(seed, "machines"),
         );
         super::site::add(&mut setup, groups, &mut script.actions, &mut Rng::new(seed, "site"));
+        move_volume(&setup, groups, inputs, &mut script.actions, &mut Rng::new(seed, "moves"));
         inputs.sort_by_key(|timed| timed.at);
         script.actions.sort_by_key(|(at, _)| *at);
         Self { setup: Some(setup), ..script }
@@ -198,6 +199,37 @@ fn rent_machines(
         if rng.one_in(2) {
             let action = Action::MachinesFail(call, rng.between(5_000, 200_000));
             actions.push((rng.below(LENGTH_MS), action));
+        }
+    }
+}
+
+/// Moves the volume of a writer on hosts a few times, with crashes and outages during the moves.
+fn move_volume(
+    setup: &Setup,
+    groups: &[Group],
+    inputs: &mut Vec<Timed>,
+    actions: &mut Vec<(u64, Action)>,
+    rng: &mut Rng,
+) {
+    let writer = groups.iter().find(|group| setup.writer.as_ref() == Some(&group.name));
+    if writer.is_none_or(|group| group.provider != "own") {
+        return;
+    }
+    for _ in 0..rng.between(2, 5) {
+        let at = rng.below(LENGTH_MS);
+        let host = rng.pick(&HOSTS).0.to_owned();
+        actions.push((at, Action::Command(Command::MoveVolume(host.clone()))));
+        let during = at + rng.below(15_000);
+        let moment =
+            *rng.pick(&[CrashPoint::Now, CrashPoint::BeforeCommit, CrashPoint::AfterCommit]);
+        match rng.below(4) {
+            0 | 1 => inputs
+                .push(Timed { at: during, input: Input::Crash(moment, rng.between(1, 20_000)) }),
+            2 => actions.extend([
+                (during, Action::HostDown(host.clone())),
+                (during + 20_000, Action::HostUp(host)),
+            ]),
+            _ => {}
         }
     }
 }

@@ -152,6 +152,8 @@ pub enum Command {
     Uncordon(String),
     /// Moves a group to a provider.
     Migrate(String, String),
+    /// Moves the volume of the writer to a host.
+    MoveVolume(String),
     /// `budget clear --reset`.
     ClearExpiry,
     /// `rollback`, with the number of `--to`.

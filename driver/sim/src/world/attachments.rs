@@ -20,7 +20,10 @@ use reconciler_core::{
     resource::{ResourceInspection, ResourceRecord},
 };
 
-use super::resources::{doubt, refusal};
+use super::{
+    resources::{doubt, refusal},
+    volume_moves::{WholeCopies, host_of_copy},
+};
 use crate::{
     invariants::registry,
     scenario::{event::Event, model::CrashPoint, rng::Rng},
@@ -38,6 +41,7 @@ pub(crate) struct Attachments {
     /// The writes that belong to the commit being written, and the intents that became durable.
     pub(crate) writes: Vec<ResourceWrite>,
     pub(crate) durable: Vec<Durable<Arc<ResourceRecord>>>,
+    pub(crate) whole: WholeCopies,
     highest: Fence,
     drawn: u64,
 }
@@ -100,7 +104,9 @@ impl SimHandler {
                 Fate::Succeed | Fate::Lost(true) | Fate::Hang => {}
             }
             known.vanished.remove(id);
-            if exists {
+            if let Some(host) = host_of_copy(&call.record) {
+                known.whole.0.remove(host);
+            } else if exists {
                 known.existing.insert(id.clone());
             } else {
                 known.existing.remove(id);
@@ -147,7 +153,10 @@ impl ResourceHandler for SimHandler {
     fn inspect<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, ResourceInspection> {
         Box::pin(async move {
             // The answer is from the start of the call, so that it can be outdated on arrival.
-            let exists = self.shared.with(|sim| sim.attachments.existing.contains(&call.record.id));
+            let exists = self.shared.with(|sim| match host_of_copy(&call.record) {
+                Some(host) => sim.attachments.whole.0.contains_key(host),
+                None => sim.attachments.existing.contains(&call.record.id),
+            });
             match self.enter(call, false).await {
                 (Fate::Succeed, _) if exists => ResourceInspection::Present,
                 (Fate::Succeed, _) => ResourceInspection::Absent,

@@ -236,7 +236,9 @@ impl ConfigFile {
             let is_shared = self.defect == Some(Defect::AccessIgnored);
             add("boot.volumes = ['data']\n[volume.data]");
             add(if is_shared { "access = 'shared'" } else { "access = 'single'" });
-            add(if provider == OWN { "host = 'a'" } else { "" });
+            if provider == OWN {
+                add(&format!("host = '{}'", super::volume_moves::FIRST_HOST));
+            }
             if setup.backups {
                 let stop = setup.backups_stop && self.defect != Some(Defect::BackupStopIgnored);
                 add(&format!(

@@ -16,4 +16,5 @@ pub(crate) mod resources;
 pub(crate) mod signal;
 pub(crate) mod store;
 pub(crate) mod training;
+pub(crate) mod volume_moves;
 pub(crate) mod work;

@@ -214,6 +214,12 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
         Command::Migrate(group, to) => {
             Edit::Migrate { group: group.parse().ok()?, to: to.parse().ok()? }
         }
+        Command::MoveVolume(to) => Edit::MoveVolume(reconciler_core::volume_move::MoveRequest {
+            volume: "data".parse().ok()?,
+            to: to.clone(),
+            is_restored: false,
+            abandon_data: false,
+        }),
         Command::Restore(to) => Edit::Restore { groups: Vec::new(), to: *to },
         Command::ClearExpiry => Edit::ClearExpiry { groups: Vec::new(), reset: true },
         Command::Run(job) => Edit::Run { groups: vec![job.parse().ok()?] },

@@ -2,7 +2,7 @@
 
 use std::{future::pending, io, sync::Arc, time::Duration};
 
-use driver_runtime::{Archived, Archiver, BackupError, BackupRun};
+use driver_runtime::{Archived, Archiver, BackupError, BackupRun, VolumeCopy};
 use driver_work::Task;
 use executor_plugin::{
     BoxFuture, MachineLimit, NodeRef, Preparation, Prepare, StageSink, permit::Permit,
@@ -30,6 +30,7 @@ pub(crate) enum Effect<'a> {
     Chore(&'a NodeRef, Chore),
     Limit(&'a NodeRef, MachineLimit),
     Backup(&'a BackupRun),
+    Copy(&'a VolumeCopy),
     Setup,
     /// A change of the gateway on this host.
     Table(&'a str),

@@ -8,4 +8,5 @@ mod scripts;
 mod seeds;
 mod stories;
 mod text;
+mod volume_moves;
 mod work;

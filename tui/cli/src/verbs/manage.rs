@@ -62,7 +62,7 @@ pub(crate) enum ManageVerb {
     /// Run the driver as a systemd service, and upgrade it.
     #[command(subcommand)]
     Systemd(SystemdVerb),
-    /// List, back up, restore or delete volumes.
+    /// List, back up, restore, move or delete volumes.
     #[command(subcommand)]
     Volume(VolumeVerb),
     /// List images, or remove the unused ones that the run pulled.
@@ -208,7 +208,8 @@ async fn run_systemd(target: &Target<'_>, verb: SystemdVerb) -> Outcome {
 }
 
 async fn run_volume(target: &Target<'_>, verb: VolumeVerb) -> Outcome {
-    let is_plan = matches!(verb, VolumeVerb::Delete(_) | VolumeVerb::Prune(_));
+    let is_plan =
+        matches!(verb, VolumeVerb::Move(_) | VolumeVerb::Delete(_) | VolumeVerb::Prune(_));
     let context = target.local_if(!is_plan, "volume")?.open()?;
     let _shared = if is_plan { None } else { context.edit_shared()? };
     volume::run(&context, verb).await

@@ -68,6 +68,7 @@ pub(crate) fn describe(edit: &Edit) -> Option<String> {
         | Edit::CancelDeferred
         | Edit::Hosts { .. }
         | Edit::Orphans { .. }
+        | Edit::MoveVolume(_)
         | Edit::Migrate { .. } => None,
         Edit::File { .. } => Some("the file".to_owned()),
         Edit::Down => Some("down".to_owned()),

@@ -185,3 +185,31 @@ fn an_interruption_reaches_a_command_and_a_restore_on_the_host() {
     assert_eq!(count.trim(), if is_restored { "20000" } else { "1" });
     world.expect(0, &["down", "--volumes", "--yes"]);
 }
+
+#[test]
+fn a_backup_brings_the_volume_of_a_forgotten_host_back_under_its_name() {
+    let Some(mut rig) = Rig::start(2) else { return };
+    let (alive, dead) = (Rig::address(1), Rig::address(2));
+    let mut world = rig.world("");
+    let body = format!(
+        "{}[volume.data]\nhost = '{dead}'\n[group.db]\nprovider = 'own'\n[group.db.boot]\n\
+         command = 'sleep 3600'\nvolumes = ['data']\nenv.DIR = '{{volume:data}}'\nsettle = '50ms'\n",
+        rig.provider("own")
+    );
+    write_v2(&world, &body);
+    world.drive();
+    world.until_state("converged");
+    world.expect(0, &["exec", "db-0", "--", "sh", "-c", "echo saved >$DIR/row"]);
+    world.expect(0, &["volume", "backup", "data", "db.tar"]);
+    let restore = ["volume", "restore", "data", "db.tar", "--host", &alive, "--yes"];
+    world.expect(71, &restore);
+    rig.power_off(2);
+    world.until_state("held");
+
+    let forgotten = world.expect(72, &["host", "forget", &dead, "--yes"]);
+    assert!(forgotten.err.contains("volume restore data --latest --host"), "{forgotten:?}");
+    world.expect(0, &restore);
+    assert_eq!(world.expect(0, &["exec", "db-0", "--", "sh", "-c", "cat $DIR/row"]).out, "saved\n");
+    world.stop_drivers();
+    world.expect(0, &["down", "--yes"]);
+}

@@ -7,7 +7,7 @@ use tui_session::{
     output::exit::Outcome,
 };
 
-use super::{delete, list, restore, save};
+use super::{delete, list, relocate, restore, save};
 
 #[derive(Debug, Subcommand)]
 pub enum VolumeVerb {
@@ -23,10 +23,12 @@ pub enum VolumeVerb {
     Backup(super::save::BackupArgs),
     /// Replace a volume's content with a snapshot or a backup.
     Restore(super::restore::RestoreArgs),
+    /// Move a volume to another host, with the nodes that mount it.
+    Move(super::relocate::MoveArgs),
     /// Delete volumes with their data.
     #[command(alias = "rm")]
     Delete(super::delete::DeleteArgs),
-    /// Delete the volumes that are no longer declared.
+    /// Delete the volumes that are no longer declared, and the old copies of moved ones.
     Prune(ChangeFlags),
 }
 
@@ -35,7 +37,8 @@ pub async fn run(context: &Context, verb: VolumeVerb) -> Outcome {
         VolumeVerb::List { .. } => list::run(context).await,
         VolumeVerb::Snapshot(args) => save::snapshot(context, args).await,
         VolumeVerb::Backup(args) => save::backup(context, args).await,
-        VolumeVerb::Restore(args) => restore::run(context, args).await,
+        VolumeVerb::Restore(args) => Box::pin(restore::run(context, args)).await,
+        VolumeVerb::Move(args) => Box::pin(relocate::run(context, args)).await,
         VolumeVerb::Delete(args) => Box::pin(delete::named(context, &args)).await,
         VolumeVerb::Prune(change) => Box::pin(delete::prune(context, &change)).await,
     }

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs};
 
-use driver_controller::system_clock;
+use driver_controller::{snapshot::published::Snapshot, system_clock};
 use driver_runtime::Offline;
 use executor_plugin::{
     ProviderEnv,
@@ -32,12 +32,20 @@ pub(super) struct Known {
     pub(super) wanted: Option<ResourceSpec>,
 }
 
-pub(super) fn volumes(context: &Context) -> Result<BTreeMap<ResourceName, Known>, Failure> {
+/// The run as its journal has it.
+pub(super) fn live(context: &Context) -> Result<Snapshot, Failure> {
     let file = &context.loaded.shape;
     context.migrate_journal()?;
-    let live = Offline::open(&context.paths)?.published(&file.run, file.uuid, system_clock()());
+    Ok(Offline::open(&context.paths)?.published(&file.run, file.uuid, system_clock()()))
+}
+
+pub(super) fn volumes(context: &Context) -> Result<BTreeMap<ResourceName, Known>, Failure> {
+    let file = &context.loaded.shape;
+    let live = live(context)?;
     let known = |id: &ResourceId, spec: &ResourceSpec, record: Option<&ResourceRecord>| {
-        let volume = Volume::new(file.uuid, id.name.clone(), spec.as_volume()?.clone());
+        let spec = spec.as_volume()?;
+        let name_on_host = spec.copy_of.as_ref().unwrap_or(&id.name);
+        let volume = Volume::new(file.uuid, name_on_host.clone(), spec.clone());
         let wanted = live.shape().resources().get(id).filter(|_| !live.shape().origin().down);
         let wanted = wanted.map(|spec| ResourceSpec::clone(spec));
         Some((id.name.clone(), Known { volume, record: record.cloned(), wanted }))

@@ -94,7 +94,10 @@ pub(super) async fn run(context: &Context) -> Outcome {
                 (row.status, row.report) = (status(&known, &report), Some(report));
             }
             Err(failure) => {
-                (row.status, row.problem) = ("unknown".to_owned(), Some(failure.message));
+                let is_lost =
+                    known.record.as_ref().is_some_and(|record| record.state == ResourceState::Lost);
+                let status = if is_lost { "lost" } else { "unknown" };
+                (row.status, row.problem) = (status.to_owned(), Some(failure.message));
             }
         }
         if let Some(moved) = moved.as_ref().filter(|_| row.status == "lost") {

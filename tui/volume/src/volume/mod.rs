@@ -2,8 +2,10 @@
 
 mod args;
 mod delete;
+mod elsewhere;
 mod known;
 mod list;
+mod relocate;
 mod restore;
 mod save;
 mod target;

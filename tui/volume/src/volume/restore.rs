@@ -9,7 +9,7 @@ use clap::Args;
 use driver_controller::StartMode;
 use driver_protocol::Edit;
 use executor_plugin::volume::{HostPath, Manifest, NewArchive, VolumeError, create_private_dir};
-use reconciler_core::resource::ResourceState;
+use reconciler_core::{desired::Scheduled, id::ResourceName, resource::ResourceState};
 use tui_session::{
     absolute_path::absolute,
     context::Context,
@@ -20,6 +20,7 @@ use tui_session::{
 };
 
 use super::{
+    elsewhere,
     known::{self, blocking},
     save::{describe, note_losses, size},
     target::{Target, TargetArgs},
@@ -31,19 +32,31 @@ pub struct RestoreArgs {
     #[command(flatten)]
     pub(super) of: TargetArgs,
     /// The name of one of the volume's snapshots, the path of a backup, or `HOST:PATH`.
-    #[arg(value_name = "SNAPSHOT|BACKUP")]
-    source: PathBuf,
+    #[arg(value_name = "SNAPSHOT|BACKUP", required_unless_present = "latest")]
+    source: Option<PathBuf>,
+    /// Restore the newest scheduled backup.
+    #[arg(long, conflicts_with = "source")]
+    latest: bool,
+    /// Restore a lost volume on this host, and start its nodes there.
+    #[arg(long, value_name = "HOST", conflicts_with = "slot")]
+    host: Option<String>,
 }
 
 pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
-    let (target, name) = (Target::open(context, &args.of).await?, &args.of.volume);
+    let name = &args.of.volume;
+    let mut target = Target::open(context, &args.of).await?;
+    let relocation = elsewhere::request(context, &target, args.host.as_deref())?;
+    if let Some(request) = &relocation {
+        target.volume.spec = target.volume.spec.on_host(&request.to);
+    }
     check_leader(context, &target)?;
-    let fetched = fetch(context, &target, &args.source).await?;
+    let named = args.source.clone().map_or_else(|| latest(context, name), Ok)?;
+    let fetched = fetch(context, &target, &named).await?;
     let source = match &fetched {
         Some(archive) => archive.temporary_path(),
-        None => source(context, &args)?,
+        None => source(context, name, &named)?,
     };
-    let shown = if fetched.is_some() { args.source.clone() } else { source.clone() };
+    let shown = if fetched.is_some() { named } else { source.clone() };
     let asks = !args.of.yes && tui_session::visit::terminals() == (true, true);
     if asks || args.of.stop {
         // No node should stop, and nobody be asked, for an archive that cannot be restored.
@@ -58,8 +71,11 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     let mut restored = target.run(context, |_| true, job).await?;
     restored.from.name = shown.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     restored.from.path = shown;
-    // A driver inspects lost volumes before it plans, and so sees at once that this one is back.
-    if let Ok(Some(driver)) = context.attached().await {
+    let mut exit = Exit::Done;
+    if let Some(request) = &relocation {
+        exit = elsewhere::switch(context, &target, request).await?;
+    } else if let Ok(Some(driver)) = context.attached().await {
+        // A driver inspects lost volumes before it plans, and so sees at once that this one is back.
         drop(driver.propose(Edit::None.into()).await);
     }
     if let Some(previous) = &restored.previous {
@@ -68,7 +84,7 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     note_losses("the restored volume", &restored.not_kept);
     if context.global.json {
         print::json(&restored)?;
-        return Ok(Exit::Done);
+        return Ok(exit);
     }
     let manifest = restored.from.manifest.as_ref();
     let made = manifest.map(|manifest| style::time(manifest.created)).unwrap_or_default();
@@ -80,7 +96,18 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     if !context.is_driven()? && record.is_none_or(|record| record.state == ResourceState::Lost) {
         print::note(format!("next: {}", context.command("up -d")));
     }
-    Ok(Exit::Done)
+    Ok(exit)
+}
+
+/// The path, or `HOST:PATH`, of the newest archive that the volume's schedule has written.
+fn latest(context: &Context, volume: &ResourceName) -> Result<PathBuf, Failure> {
+    let live = known::live(context)?;
+    let firings = live.shape().firings(&Scheduled::Backup(volume.clone()));
+    let Some(newest) = firings.and_then(|firings| firings.newest.as_ref()) else {
+        let text = format!("the journal knows no scheduled backup of volume `{volume}`");
+        return Err(Failure::new(Exit::Invalid, text).hint("name a backup in place of --latest"));
+    };
+    Ok(newest.archive.clone().into())
 }
 
 /// Fails if a leader on another machine could start a node on the volume during the restore. The
@@ -171,16 +198,16 @@ async fn fetch(
 }
 
 /// The newest snapshot with the given name, or else the file.
-fn source(context: &Context, args: &RestoreArgs) -> Result<PathBuf, Failure> {
-    let snapshots = known::snapshots(context)?.remove(&args.of.volume).unwrap_or_default();
-    let named = snapshots.into_iter().filter(|one| args.source.as_os_str() == one.name.as_str());
+fn source(context: &Context, volume: &ResourceName, source: &Path) -> Result<PathBuf, Failure> {
+    let snapshots = known::snapshots(context)?.remove(volume).unwrap_or_default();
+    let named = snapshots.into_iter().filter(|one| source.as_os_str() == one.name.as_str());
     if let Some(snapshot) = named.max_by_key(|one| one.manifest.as_ref().map(|it| it.created)) {
         return Ok(snapshot.path);
     }
-    if args.source.symlink_metadata().is_ok() {
-        return absolute(&args.source);
+    if source.symlink_metadata().is_ok() {
+        return absolute(source);
     }
-    let (source, volume) = (args.source.display(), &args.of.volume);
+    let source = source.display();
     let text = format!("`{source}` is neither a snapshot of volume `{volume}` nor a file");
     Err(Failure::new(Exit::Invalid, text).hint("levelhead volume list"))
 }

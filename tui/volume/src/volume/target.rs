@@ -54,7 +54,7 @@ pub(super) struct Target {
     pub(super) slot: Option<LogicalNodeId>,
     stop: bool,
     /// The flags for stopping and starting nodes.
-    flags: ApplyFlags,
+    pub(super) flags: ApplyFlags,
 }
 
 impl Target {
@@ -63,6 +63,13 @@ impl Target {
             let text = format!("volume `{}` is not declared", args.volume);
             return Err(Failure::new(Exit::Invalid, text).hint("levelhead volume list"));
         };
+        if let Some(open) = known::live(context)?.shape().volume_moves.of(&known.volume.name) {
+            let (name, to) = (&known.volume.name, &open.to);
+            let wait = context.command(&format!("volume move {name} {to}"));
+            let failure =
+                Failure::new(Exit::Refused, format!("volume `{name}` is moving to host {to}"));
+            return Err(failure.hint(format!("wait for that with `{wait}`, and repeat this")));
+        }
         provider::check(context).await?;
         let store = known::store(context, &known.volume)?;
         let mut flags = ApplyFlags::unasked(POWER_TIMEOUT);

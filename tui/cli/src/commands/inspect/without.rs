@@ -74,9 +74,19 @@ fn lines(loss: &Loss, now: Timestamp) -> Vec<String> {
     }
     for lost in &loss.volumes {
         lines.push(format!("volume {}: {}", lost.name, volume(lost, now)));
+        if lost.is_lost && lost.newest_backup.is_some() && !lost.is_backup_lost {
+            lines.push(format!(
+                "  after `host forget`, `volume restore {} --latest --host HOST` brings it back",
+                lost.name
+            ));
+        }
     }
     for slot in &loss.slot_data {
         lines.push(format!("data of {slot}: is lost, and only volumes have backups"));
+    }
+    if loss.volumes.iter().any(|volume| volume.is_lost) {
+        lines
+            .push("while the host works, `volume move NAME HOST` takes a volume off it".to_owned());
     }
     if lines.len() == 1 {
         lines.push("no node, domain or data depends on it".to_owned());

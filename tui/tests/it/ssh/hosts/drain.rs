@@ -48,15 +48,29 @@ fn drain_keeps_update_limits_and_leaves_data_in_place() {
     world.expect(0, &["scale", "web=6", "--yes"]);
     assert_eq!(running_on(&rig, &world, 1), ["web-5"]);
 
-    let mount = "boot.volumes = [\"files\"]";
+    let mount = "boot.volumes = [\"files\"]\nboot.env.DIR = \"{volume:files}\"";
     let volume = format!("[volume.files]\nprovider = \"own\"\nhost = \"{first}\"\n");
     world.write(&(rig.provider("own") + &volume + &group("store", 1, mount)));
     world.expect(0, &["up", "--yes"]);
     let refused = world.expect(71, &["host", "drain", &first, "--abandon-data", "--yes"]);
     assert!(refused.err.contains("mounts volume `files`"), "{refused:?}");
-    let moved = (volume + &group("store", 1, mount)).replace("files", "moved");
-    world.write(&(rig.provider("own") + &moved.replace(&first, &Rig::address(2))));
+    world.expect(0, &["exec", "store-0", "--", "sh", "-c", "echo saved >$DIR/row"]);
+    assert!(refused.err.contains(&format!("volume move files {}", Rig::address(2))), "{refused:?}");
+    world.expect(0, &["volume", "move", "files", &Rig::address(2), "--abandon-data", "--yes"]);
+    // The file still names the first host.
     world.expect(0, &["up", "--yes"]);
+    assert_eq!(
+        world.expect(0, &["exec", "store-0", "--", "sh", "-c", "cat $DIR/row"]).out,
+        "saved\n"
+    );
+    let copies = || {
+        let found =
+            Command::new("find").args([rig.home(1), rig.home(2)]).args(["-name", "row"]).output();
+        String::from_utf8(found.unwrap().stdout).unwrap().lines().count()
+    };
+    assert_eq!(copies(), 2);
+    world.expect(0, &["volume", "prune", "--yes"]);
+    assert_eq!(copies(), 1);
     world.expect(0, &["host", "drain", &first, "--yes"]);
     assert_eq!(running_on(&rig, &world, 2), ["store-0"]);
 }

@@ -1,0 +1,52 @@
+//! Invariants of a volume that moves between hosts.
+
+use super::{
+    placement::is_writer,
+    registry::{CheckResult, Invariant, invariant, unless},
+};
+use crate::{scenario::event::Event, simulation::Simulation, world::work::Effect};
+
+pub(super) const INVARIANTS: [Invariant; 1] = [invariant(
+    "moves-keep-data",
+    "placement",
+    "a volume is copied only without a writer, a writer runs only on a whole and current copy, and a move ends",
+    moves_keep_data,
+)];
+
+fn moves_keep_data(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let leases = sim.resources.leases.values();
+    let mut writers = leases.filter(|lease| lease.runs() && is_writer(sim, &lease.slot.group));
+    if let Event::Worked { effect: Effect::Copy(_), .. } = event {
+        return writers
+            .next()
+            .map_or(Ok(()), |lease| Err(format!("{} runs during the copy", lease.slot)));
+    }
+    if let Event::Settled { driver } = event {
+        let open = &driver.controller().shape().volume_moves.open;
+        unless(open.is_some(), || format!("{open:?} has not ended"))?;
+    } else if !matches!(event, Event::Applied { .. }) {
+        return Ok(());
+    }
+    for lease in writers {
+        let Some(host) = lease.host() else { continue };
+        let Some(made) = sim.attachments.whole.0.get(host) else {
+            return Err(format!("{} runs on {host}, which has no whole copy", lease.slot));
+        };
+        let later = sim.truth.lives.values().find(|life| {
+            let is_elsewhere = life.spec.site().is_some_and(|other| other != host);
+            life.has_run
+                && is_elsewhere
+                && life.requested_at > *made
+                && is_writer(sim, &life.slot.group)
+        });
+        if let Some(life) = later {
+            return Err(format!(
+                "{} lacks what {} wrote on {:?}",
+                lease.slot,
+                life.slot,
+                life.spec.site()
+            ));
+        }
+    }
+    Ok(())
+}
