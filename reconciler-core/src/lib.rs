@@ -65,7 +65,9 @@ pub use reconciler_fixture::fixture;
 #[doc(inline)]
 pub use reconciler_plan::{drift, orphan, plan, run};
 #[doc(hidden)]
-pub use reconciler_rules::{backup, job, leadership, problem, release, volume_move};
+pub use reconciler_rules::{
+    backup, job, leadership, problem, release, standing_order, volume_move,
+};
 #[doc(inline)]
 pub use reconciler_rules::{cost, image, node_manager, ownership};
 #[doc(inline)]

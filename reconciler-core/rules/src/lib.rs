@@ -24,6 +24,8 @@ pub mod problem;
 pub mod reconcile;
 #[doc(hidden)]
 pub mod release;
+#[doc(hidden)]
+pub mod standing_order;
 pub mod supply;
 #[doc(hidden)]
 pub mod volume_move;

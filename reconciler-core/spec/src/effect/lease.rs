@@ -80,6 +80,9 @@ impl ProviderMetadata {
     /// The name of the site that the lease is on, for a provider that has sites.
     pub const SITE: &str = "site";
 
+    /// An entry of a listed lease: how often its host has restarted it under a standing order.
+    #[doc(hidden)]
+    pub const HOST_RESTARTS: &str = "host-restarts";
     /// An entry of a listed lease: the number of its attempt.
     pub const ORDINAL: &str = "attempt-ordinal";
     /// An entry of a listed lease: when it was created, in milliseconds since 1970.
@@ -105,6 +108,18 @@ impl ProviderMetadata {
     #[doc(hidden)]
     pub fn has_files(&self) -> bool {
         self.get(Self::HAS_FILES).is_some()
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_host_restarts(&self, count: u32) -> Self {
+        let known = self.iter().map(|(name, fact)| (name.into(), fact.into()));
+        Self::new(known.chain([(Self::HOST_RESTARTS.into(), count.to_string())]).collect())
+    }
+
+    #[doc(hidden)]
+    pub fn host_restarts(&self) -> u32 {
+        self.get(Self::HOST_RESTARTS).and_then(|count| count.parse().ok()).unwrap_or(0)
     }
 
     /// True if the lease has slot data, whether or not the spec of its node shows that.

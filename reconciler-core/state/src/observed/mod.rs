@@ -49,7 +49,8 @@ pub use node::{
 pub use outage::Outage;
 pub(crate) use outage::Outages;
 pub use prices::Prices;
-pub(crate) use retries::{Retries, RetryProviders, delay, is_outage};
+pub use retries::delay;
+pub(crate) use retries::{Retries, RetryProviders, is_outage};
 pub use rollout::{DeadlinePause, Failing, Freeze, Hooked, Prior, RollbackUnavailable, Rollout};
 pub(crate) use sighting::Sighting;
 

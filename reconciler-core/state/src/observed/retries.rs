@@ -52,7 +52,7 @@ pub struct Retries {
 ///
 /// It doubles from the initial delay up to the cap. The jitter is derived from the attempt, so the
 /// result is deterministic.
-pub(crate) fn delay(policy: &RestartPolicy, nth: u32, attempt: AttemptId) -> Millis {
+pub fn delay(policy: &RestartPolicy, nth: u32, attempt: AttemptId) -> Millis {
     let doubled = policy.initial.get().saturating_mul(1u64.checked_shl(nth).unwrap_or(u64::MAX));
     let full = doubled.min(policy.cap.get());
     let seed = attempt

@@ -48,6 +48,7 @@ impl ClusterState {
                 Some(one) => {
                     let suspected = needs_check.contains(&lease.slot.group);
                     let has_files = lease.lease.handle.has_files();
+                    self.fold_host_restarts(one, &lease, round.asked_at, now);
                     self.seen(one, lease, round, suspected, now);
                     self.release_again(one, round, now);
                     if has_files {
