@@ -78,6 +78,11 @@ impl Delivered {
         read.map_err(|source| ReadError::Io { path, source })
     }
 
+    /// True if `folder` has one, and so is the project of a driver on a server.
+    pub fn is_in(folder: &Path) -> bool {
+        folder.join(FILE).exists()
+    }
+
     pub fn write_beside(&self, file: &Path) -> io::Result<()> {
         write_private(&file.with_file_name(FILE), &serde_json::to_vec(self)?)
     }

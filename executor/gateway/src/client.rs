@@ -14,6 +14,7 @@ use executor_proxy::{
     daemon::client::{exchange, socket_in, with_retries},
     parts::bind,
 };
+use reconciler_core::id::Uuid;
 use tokio::{
     task::spawn_blocking,
     time::{sleep, timeout},
@@ -58,6 +59,21 @@ pub async fn send(root: &Path, request: &Request) -> io::Result<Reply> {
         kill_if_frozen(&dir).await?;
     }
     with_retries(limit, || send_once(&dir, request)).await
+}
+
+/// True if the gateway below `root` has a stored table of `run`, whether or not it is running.
+pub fn has_entry(root: &Path, run: Uuid) -> bool {
+    running::directory(root).is_ok_and(|dir| Stored::exists_for(&dir, run))
+}
+
+/// Starts the gateway below `root` again if it is dead or frozen, and has a stored table of `run`.
+pub async fn revive(root: &Path, run: Uuid) -> io::Result<()> {
+    let dir = running::directory(root)?;
+    if !Stored::exists_for(&dir, run) {
+        return Ok(());
+    }
+    kill_if_frozen(&dir).await?;
+    with_retries(REPLY_TIMEOUT, || ensure(&dir, false)).await
 }
 
 /// The next gateway starts with the stored tables of all runs.

@@ -30,6 +30,6 @@ mod share;
 mod state;
 mod tls;
 
-pub use client::{dial, local_root, send, send_encoded};
+pub use client::{dial, has_entry, local_root, revive, send, send_encoded};
 pub use entry::run_if_daemon;
 pub use tls::certified_key;

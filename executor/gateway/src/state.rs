@@ -72,6 +72,13 @@ impl Stored {
         files.filter_map(read).collect()
     }
 
+    /// Reads only the names of the files, so it is cheap to repeat.
+    pub(crate) fn exists_for(dir: &Path, run: Uuid) -> bool {
+        let prefix = run.to_string();
+        let mut files = fs::read_dir(dir.join(ENTRIES)).into_iter().flatten().flatten();
+        files.any(|file| file.file_name().to_string_lossy().starts_with(&prefix))
+    }
+
     /// The reply to a removal under `fence`, if a later driver has sent this entry.
     pub(crate) fn refuse_removal(&self, fence: Option<Fence>) -> Option<Reply> {
         let (own_fence, _) = self.version;

@@ -33,6 +33,13 @@ pub(super) async fn perform(
     {
         return reply(Err::<(), _>(unavailable(error)));
     }
+    // This comes before the wait for the lock, so that no further restart begins meanwhile.
+    if let Some(lease) = effect.stopped_lease()
+        && host.directory.check(ctx.fence).is_ok()
+        && let Err(error) = host.orders.disarm(lease)
+    {
+        tracing::warn!(%error, slot = %ctx.slot, "cannot end a standing order");
+    }
     let slot = ctx.slot.to_string();
     let keys = if effect.lease().is_some() { vec![&*slot] } else { vec![&*slot, CREATES] };
     let _turns = match host.directory.enter(&keys, ctx.fence, ctx.deadline).await {
@@ -52,6 +59,9 @@ pub(super) async fn perform(
         }
         Effect::Start(mut start) => {
             host.localize(&mut start.request)?;
+            if let Err(error) = host.orders.note_driver_start(&start.lease.id) {
+                return reply(Err::<(), _>(unavailable(error)));
+            }
             // A report that cannot be sent has no reader.
             let sink: SessionSink = Arc::new(move |report| drop(sender.note(&report)));
             let provider = host.unstamp(&mut start.lease)?.provider()?;
@@ -71,7 +81,10 @@ pub(super) async fn perform(
         }
         Effect::Destroy(mut lease) => {
             let destroyed = host.unstamp(&mut lease)?.provider()?.destroy_lease(ctx, &lease).await;
-            reply(destroyed.inspect(|()| host.files.release(ctx.attempt.uuid)))
+            reply(destroyed.inspect(|()| {
+                host.files.release(ctx.attempt.uuid);
+                host.orders.forget(&lease.id);
+            }))
         }
     }
 }

@@ -1,10 +1,10 @@
 //! Internal: the process that serves one driver's calls on an SSH host.
 //!
 //! It builds an ordinary `process` provider, and a `docker` provider if that is needed. It uses only
-//! their factories.
+//! their factories. The same program runs as the keeper of the host's standing `orders`.
 //!
 //! May depend on: `executor-docker`, `executor-gateway`, `executor-kit`, `executor-plugin`,
-//! `executor-process`, `executor-remote`, `executor-source`, `reconciler-core`.
+//! `executor-process`, `executor-proxy`, `executor-remote`, `executor-source`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod archives;
@@ -12,6 +12,7 @@ mod code;
 mod directory;
 mod effects;
 mod hold;
+mod orders;
 mod providers;
 mod queries;
 mod server;

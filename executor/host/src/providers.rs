@@ -27,7 +27,7 @@ use reconciler_core::{
     observed::{LeaseFacts, ProviderMetadata},
 };
 
-use super::{directory::Directory, hold::Hold};
+use super::{directory::Directory, hold::Hold, orders::files::OrderFiles};
 
 /// The factory of the provider that runs containers on a host, if this build has one.
 pub fn containers() -> Option<&'static dyn ProviderFactory> {
@@ -43,6 +43,7 @@ pub(super) struct Host {
     pub(super) hello: Hello,
     pub(super) directory: Directory,
     pub(super) hold: Hold,
+    pub(super) orders: OrderFiles,
     pub(super) snapshots: Store,
     /// The directories of `boot.files`, and those of `boot.source`.
     pub(super) files: Trees,
@@ -110,6 +111,7 @@ impl Host {
             snapshots: Store::of(&root.join("process")),
             files: Trees::new(root.join("files")),
             sources: Trees::of_sources(&root.join("process")),
+            orders: OrderFiles::new(&root),
             directory: Directory::open(root, hello.connection.clone())?,
             hold,
             hello,
@@ -175,8 +177,11 @@ impl Host {
     /// Restores `lease` to what its provider returned, and finds that provider.
     pub(super) fn unstamp(&self, lease: &mut LeaseFacts) -> io::Result<&Runner> {
         let runner = self.runner(lease.handle.get(CONTAINER_FACT).is_some());
-        let own =
-            lease.handle.iter().filter(|it| it.0 != HOST_FACT && !it.0.starts_with(FACT_PREFIX));
+        let is_added = |name: &str| {
+            [HOST_FACT, ProviderMetadata::HOST_RESTARTS].contains(&name)
+                || name.starts_with(FACT_PREFIX)
+        };
+        let own = lease.handle.iter().filter(|(name, _)| !is_added(name));
         let own = own.map(|(name, fact)| (name.to_owned(), fact.to_owned())).collect();
         lease.handle = ProviderMetadata::new(own);
         runner

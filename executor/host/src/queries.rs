@@ -5,13 +5,13 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use executor_plugin::{AccessError, DataStore, NodeRef, SlotData, UsageSample, gpus};
+use executor_plugin::{AccessError, DataStore, Exit, NodeRef, SlotData, UsageSample, gpus};
 use executor_remote::wire::{calls::Query, frame::Refusal};
 use reconciler_core::{
     effect::{Inspection, Listing},
     id::{AttemptId, LogicalNodeId},
     image::StoredImage,
-    observed::LeaseFacts,
+    observed::{LeaseFacts, ProviderMetadata},
     redact::Redacted,
 };
 use serde_json::Value;
@@ -29,12 +29,7 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
     match query {
         Query::List => reply(list(host).await?),
         Query::Inspect(slot, attempt, lease) => reply(inspect(host, &slot, attempt, lease).await?),
-        Query::Watch(mut lease, workload) => {
-            match host.unstamp(&mut lease)?.provider()?.watch(&lease, &workload) {
-                Some(exit) => reply(Some(exit.await)),
-                None => Ok(Value::Null),
-            }
-        }
+        Query::Watch(lease, workload) => reply(watch(host, lease, workload).await?),
         Query::Probe(mut call) => {
             host.localize(&mut call.request)?;
             reply(host.unstamp(&mut call.lease)?.provider()?.probe(&call).await)
@@ -97,6 +92,24 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
     }
 }
 
+/// Waits for the exit of `workload`, or of the one that a standing order has put in its place.
+async fn watch(
+    host: &Host,
+    mut lease: LeaseFacts,
+    workload: ProviderMetadata,
+) -> io::Result<Option<Exit>> {
+    let provider = host.unstamp(&mut lease)?.provider()?;
+    let mut workload = host.orders.successor(&lease.id).unwrap_or(workload);
+    loop {
+        let Some(exit) = provider.watch(&lease, &workload) else { return Ok(None) };
+        let exit = exit.await;
+        match host.orders.successor(&lease.id) {
+            Some(successor) if successor != workload => workload = successor,
+            Some(_) | None => return Ok(Some(exit)),
+        }
+    }
+}
+
 /// Waits for the creates of other servers, before whose end nothing is known to be absent.
 async fn await_creates(host: &Host, key: &str) -> io::Result<()> {
     if host.directory.identity()?.is_some() {
@@ -117,6 +130,7 @@ async fn list(host: &Host) -> io::Result<Listing> {
         gap = gap.or(why);
         for mut one in owned {
             host.stamp_lease(&mut one.lease, &one.slot, runner);
+            host.orders.report(&mut one);
             one.fence = host.hold.shown(one.fence);
             let place = format!("host {}, {}", host.hello.host, one.site.place);
             one.site.place = place.trim_end_matches(", ").into();

@@ -17,6 +17,7 @@ use tokio::{
 use super::{
     effects::{self, reply},
     hold::{Hold, on_host},
+    orders::{keeper, relay},
     providers::{Host, root_of},
     queries, streams, volumes,
 };
@@ -31,6 +32,9 @@ const PATIENCE: Duration = Duration::from_mins(1);
 /// # Errors
 /// Fails if no runtime can be started, or standard output is closed.
 pub fn serve() -> io::Result<()> {
+    if keeper::is_this_process() {
+        return keeper::serve();
+    }
     let main = Builder::new_current_thread().enable_all().build()?;
     // Reading logs blocks on files, so streams get a thread of their own.
     let bulk = Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
@@ -127,6 +131,9 @@ fn accept(host: &Arc<Host>, request: Value, ends: Ends, bulk: &Handle, busy: mps
 }
 
 fn notify(host: &Host, call: &Call) -> io::Result<()> {
+    if let Call::GiveOrders(fence, orders) = call {
+        return relay::arm(host, *fence, orders);
+    }
     for runner in host.in_use() {
         if let Call::Serves(slot, attempt) = call {
             runner.provider()?.serves(slot, *attempt);
@@ -162,6 +169,8 @@ async fn execute(
         Call::Gateway(request) => {
             reply(executor_gateway::send_encoded(host.top()?, &request).await?)
         }
+        Call::GiveOrders(fence, orders) => reply(relay::give(host, fence, orders).await?),
+        Call::RenewOrders(fence) => reply(relay::renew(host, fence).await?),
         Call::Wipe => {
             let root = host.directory.root();
             executor_plugin::volume::error::if_found(fs::remove_dir_all(root))?;

@@ -30,6 +30,7 @@ use reconciler_core::{
     image::StoredImage,
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata, conditions::Disk},
     redact::Redacted,
+    standing_order::Order,
 };
 use tokio::sync::{Notify, broadcast};
 
@@ -142,6 +143,38 @@ impl Sites for SshProvider {
 
     fn forwards<'a>(&'a self, site: &'a str) -> BoxFuture<'a, Option<bool>> {
         Box::pin(async move { self.hosts.get(site)?.tunnels.forwards().await })
+    }
+
+    fn renew_orders<'a>(
+        &'a self,
+        permit: &'a Permit,
+        site: &'a str,
+        run: Uuid,
+    ) -> BoxFuture<'a, Result<bool, Redacted>> {
+        Box::pin(async move {
+            let host = self.hosts.named(Some(site)).map_err(|failure| failure.message)?;
+            host.remote.renew_orders(permit, run).await
+        })
+    }
+
+    fn give_orders<'a>(
+        &'a self,
+        permit: &'a Permit,
+        site: &'a str,
+        run: Uuid,
+        mut orders: Vec<Order>,
+    ) -> BoxFuture<'a, Result<(), Redacted>> {
+        Box::pin(async move {
+            let host = self.hosts.named(Some(site)).map_err(|failure| failure.message)?;
+            self.record_fence(permit.fence()).map_err(|failure| failure.message)?;
+            for order in &mut orders {
+                // An order is of use without the pin, since its container has the image already.
+                if let Ok(pinned) = self.images.pin(&order.request).await {
+                    order.request = pinned;
+                }
+            }
+            host.remote.give_orders(permit, run, orders).await
+        })
     }
 
     fn free_held(&self) -> BoxFuture<'_, Result<(), Redacted>> {

@@ -18,6 +18,11 @@ impl EventLoop {
         self.cx.work.transport = transport;
     }
 
+    /// Makes it a driver with `[driver] host`, or one without.
+    pub fn set_on_server(&mut self, is_on_server: bool) {
+        self.cx.work.given_orders = is_on_server.then(std::collections::BTreeMap::new);
+    }
+
     /// Replaces the writing of backups.
     pub fn set_archiver(&mut self, archiver: crate::Archiver) {
         self.cx.work.archiver = archiver;

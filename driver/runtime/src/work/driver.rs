@@ -6,6 +6,7 @@ use std::{
 };
 
 use driver_api::mailbox::message::Message;
+use driver_config::delivered::Delivered;
 use driver_controller::{MoveEnd, backend::Providers, options::Options};
 use driver_gateway::{Disk, GatewayDriver, Hub, Issuers, Surroundings};
 use driver_work::{Basis, Driver, Mark, Runner};
@@ -24,6 +25,7 @@ use super::{
     chores::Chores,
     deadlines::Deadlines,
     preparations::Preparations,
+    standing_orders::{Given, StandingOrders},
     transfer::{self, Transport},
     volume_moves::{self, Copier, VolumeMoves},
 };
@@ -36,6 +38,8 @@ pub(crate) struct WorkState {
     pub(super) since: Timestamp,
     /// True while the driver decides about nodes: it has observed them, and is not paused or stopping.
     pub(crate) is_supervising: bool,
+    /// `None` for a run without `[driver] host`, whose hosts get no standing orders.
+    pub(crate) given_orders: Option<Given>,
     /// Set by a result that changes the snapshot without a pass.
     pub(crate) has_news: bool,
     /// Set by a result that may be a problem, which a command should report before it ends.
@@ -75,6 +79,7 @@ impl WorkState {
             options: Arc::new(options.clone()),
             since: (options.clock)(),
             is_supervising: false,
+            given_orders: Delivered::is_in(&options.base_dir).then(Given::new),
             has_news: false,
             has_new_condition: false,
             read_volumes: Arc::default(),
@@ -98,6 +103,7 @@ pub(crate) fn runner(cx: &Context) -> Runner<Context> {
     runner.register::<Backups>();
     runner.register::<VolumeMoves>();
     runner.register::<Preparations>();
+    runner.register::<StandingOrders>();
     driver_gateway::register(&mut runner);
     runner
 }

@@ -10,5 +10,6 @@ mod deadlines;
 mod destination;
 pub(crate) mod driver;
 pub(crate) mod preparations;
+mod standing_orders;
 pub(crate) mod transfer;
 pub(crate) mod volume_moves;

@@ -1,7 +1,7 @@
 //! One host as the driver knows it, and the steps that all calls to it share.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io,
     sync::{Arc, Mutex, OnceLock},
     time::{Duration, Instant},
@@ -16,7 +16,7 @@ use reconciler_core::{
     desired::JoinMode,
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     id::{AttemptId, GroupId, LogicalNodeId, ResourceId, Uuid},
-    observed::{GpuSurvey, LeaseFacts, ProviderMetadata},
+    observed::{GpuSurvey, LeaseFacts, LeaseId, ProviderMetadata},
     redact::Redacted,
     time::Millis,
 };
@@ -78,6 +78,9 @@ pub(super) struct Host {
     is_shared: bool,
     /// The attempt that serves each slot, which the host must know before it destroys another.
     pub(super) serving: Mutex<BTreeMap<LogicalNodeId, AttemptId>>,
+    /// The leases that were told to stop, until a list of standing orders lacks them. `None` unless the
+    /// driver gives such orders.
+    pub(super) stopped: Mutex<Option<BTreeSet<LeaseId>>>,
     pub(super) agent_addresses: Mutex<BTreeMap<Uuid, String>>,
     /// Ends the watches, which would keep the session open.
     pub(super) is_closed: watch::Sender<bool>,
@@ -116,6 +119,7 @@ impl RemoteProvider {
             destroying: RwLock::default(),
             is_shared: options.is_shared,
             serving: Mutex::default(),
+            stopped: Mutex::default(),
             agent_addresses: Mutex::default(),
             is_closed: watch::Sender::new(false),
             uploading: tokio::sync::Mutex::default(),
@@ -339,6 +343,7 @@ impl Host {
             *locked(&self.creates) += 1;
             self.record.bind(identity).await.map_err(|error| self.unsent(&error))?;
         }
+        self.note_stop_or_start(&effect);
         let send = || async {
             if let Some(attempt) = locked(&self.serving).get(&ctx.slot).copied() {
                 session.begin(Call::Serves(ctx.slot.clone(), attempt), Supplies::default())?;

@@ -5,6 +5,7 @@ mod code;
 mod connector;
 mod host;
 mod operator;
+mod orders;
 mod provider;
 mod record;
 mod session;

@@ -11,16 +11,17 @@ use executor_plugin::{
     StartRequest, agent_api::join_token::Ticket, secret::Shipped, volume::Volume,
 };
 use reconciler_core::{
-    desired::NodeSpec,
+    desired::{HookPoint, NodeSpec},
     effect::{Certainty, EffectFailure, FailureClass, HookRun, NodeRequest},
     id::{
         AttemptId, Fence, GroupId, IdempotencyKey, LogicalNodeId, OperationId, RunName, StepId,
         Uuid,
     },
     image::StoredImage,
-    observed::{Endpoint, LeaseFacts, ProviderMetadata},
+    observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
     redact::Redacted,
     resource::ResourceRecord,
+    standing_order::Order,
     time::Millis,
 };
 use serde::{Deserialize, Serialize};
@@ -110,6 +111,13 @@ pub struct Supplies {
     pub stop_grace: Option<(GroupId, Millis)>,
 }
 
+/// A standing order, with everything that its host needs to carry it out alone.
+#[derive(Serialize, Deserialize)]
+pub struct SuppliedOrder {
+    pub order: Order,
+    pub supplies: Supplies,
+}
+
 #[derive(Serialize, Deserialize)]
 pub enum Call {
     /// Only delivers its supplies.
@@ -128,6 +136,10 @@ pub enum Call {
     RemoveImage(Box<StoredImage>),
     /// An encoded request to the host's gateway.
     Gateway(String),
+    /// Replaces the host's standing orders.
+    GiveOrders(Fence, Vec<SuppliedOrder>),
+    /// Keeps the host from carrying them out. Returns false if it has none under this fence.
+    RenewOrders(Fence),
     /// Deletes the provider's directory.
     Wipe,
     /// Finishes the providers' background work.
@@ -152,6 +164,19 @@ impl Effect {
             | Self::Start(StartRequest { request, .. })
             | Self::Hook(HookRun { request, .. }) => Some(request),
             Self::Lookup(_) | Self::Stop(..) | Self::Complete(..) | Self::Destroy(_) => None,
+        }
+    }
+
+    /// The lease whose workload is told to stop by this effect, which ends its standing order.
+    pub fn stopped_lease(&self) -> Option<&LeaseId> {
+        match self {
+            Self::Stop(lease, ..) | Self::Destroy(lease) => Some(&lease.id),
+            Self::Hook(run) if run.point == HookPoint::PreStop => Some(&run.lease.id),
+            Self::Create(_)
+            | Self::Lookup(_)
+            | Self::Start(_)
+            | Self::Complete(..)
+            | Self::Hook(_) => None,
         }
     }
 

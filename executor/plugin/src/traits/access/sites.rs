@@ -2,9 +2,14 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use reconciler_core::{id::AttemptId, observed::conditions::Disk, redact::Redacted};
+use reconciler_core::{
+    id::{AttemptId, Uuid},
+    observed::conditions::Disk,
+    redact::Redacted,
+    standing_order::Order,
+};
 
-use crate::traits::provider::BoxFuture;
+use crate::{permit::Permit, traits::provider::BoxFuture};
 
 /// The sites of a provider, such as SSH hosts, each of which can be unreachable on its own.
 pub trait Sites: Send + Sync {
@@ -35,7 +40,7 @@ pub trait Sites: Send + Sync {
 
     /// Tries every site, including slow ones that a listing would not wait for.
     #[doc(hidden)]
-    fn connect_all(&self, _run: reconciler_core::id::Uuid) -> BoxFuture<'_, ()> {
+    fn connect_all(&self, _run: Uuid) -> BoxFuture<'_, ()> {
         Box::pin(std::future::ready(()))
     }
 
@@ -53,6 +58,29 @@ pub trait Sites: Send + Sync {
     #[doc(hidden)]
     fn forwards<'a>(&'a self, _site: &'a str) -> BoxFuture<'a, Option<bool>> {
         Box::pin(std::future::ready(Some(true)))
+    }
+
+    /// Tells `site` that this driver supervises the run. Returns false if it lacks the driver's orders.
+    #[doc(hidden)]
+    fn renew_orders<'a>(
+        &'a self,
+        _permit: &'a Permit,
+        _site: &'a str,
+        _run: Uuid,
+    ) -> BoxFuture<'a, Result<bool, Redacted>> {
+        Box::pin(std::future::ready(Ok(true)))
+    }
+
+    /// Replaces the standing orders of `site`. Calls for one site must not overlap.
+    #[doc(hidden)]
+    fn give_orders<'a>(
+        &'a self,
+        _permit: &'a Permit,
+        _site: &'a str,
+        _run: Uuid,
+        _orders: Vec<Order>,
+    ) -> BoxFuture<'a, Result<(), Redacted>> {
+        Box::pin(std::future::ready(Ok(())))
     }
 
     /// Ends the holds that [`held`](Self::held) reports, so that the next driver can take the sites.

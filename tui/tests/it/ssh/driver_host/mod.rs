@@ -3,5 +3,6 @@
 mod deploys;
 mod moves;
 mod service;
+mod standing_orders;
 pub(crate) mod support;
 mod team;

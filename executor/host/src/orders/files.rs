@@ -1,0 +1,115 @@
+//! The files that a server and the keeper share for each lease. They hold no secrets.
+//!
+//! An order counts only while the lease's empty `.armed` file exists. A stop deletes that first, which
+//! works on a full disk and needs no answer from the keeper.
+
+use std::{
+    fs::{self, File},
+    io,
+    path::{Path, PathBuf},
+};
+
+use executor_plugin::{
+    atomic_file::{self, if_found},
+    volume::create_private_dir,
+};
+use reconciler_core::{
+    effect::{OwnedLease, WorkloadState},
+    observed::{LeaseId, ProviderMetadata},
+};
+use serde::{Deserialize, Serialize};
+
+const ARMED: &str = "armed";
+const RESTARTS: &str = "restarts";
+
+#[derive(Default, Serialize, Deserialize)]
+struct Restarts {
+    /// The keeper's restarts during the whole life of the lease.
+    count: u32,
+    /// The workload that it has started in place of the driver's.
+    workload: Option<ProviderMetadata>,
+}
+
+pub(crate) struct OrderFiles {
+    dir: PathBuf,
+}
+
+impl OrderFiles {
+    /// `root` is the provider's directory.
+    pub(crate) fn new(root: &Path) -> Self {
+        Self { dir: root.join("orders") }
+    }
+
+    /// This is also the keeper's working directory.
+    pub(super) fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    pub(super) fn arm(&self, lease: &LeaseId) -> io::Result<()> {
+        create_private_dir(&self.dir)?;
+        File::create(self.path(lease, ARMED)).map(drop)
+    }
+
+    pub(super) fn is_armed(&self, lease: &LeaseId) -> bool {
+        self.path(lease, ARMED).exists()
+    }
+
+    pub(crate) fn disarm(&self, lease: &LeaseId) -> io::Result<()> {
+        if_found(fs::remove_file(self.path(lease, ARMED))).map(drop)
+    }
+
+    pub(super) fn note_restart(
+        &self,
+        lease: &LeaseId,
+        workload: ProviderMetadata,
+    ) -> io::Result<()> {
+        let count = self.read(lease).count.saturating_add(1);
+        self.write(lease, &Restarts { count, workload: Some(workload) })
+    }
+
+    /// Forgets the keeper's workload, before the driver starts one of its own.
+    pub(crate) fn note_driver_start(&self, lease: &LeaseId) -> io::Result<()> {
+        let Restarts { count, workload: Some(_) } = self.read(lease) else { return Ok(()) };
+        self.write(lease, &Restarts { count, workload: None })
+    }
+
+    /// Deletes the record of a lease that is destroyed.
+    pub(crate) fn forget(&self, lease: &LeaseId) {
+        if let Err(error) = if_found(fs::remove_file(self.path(lease, RESTARTS))) {
+            tracing::warn!(%error, %lease, "cannot delete the record of restarts");
+        }
+    }
+
+    /// The workload that has taken the place of the one that the driver started.
+    pub(crate) fn successor(&self, lease: &LeaseId) -> Option<ProviderMetadata> {
+        self.read(lease).workload
+    }
+
+    /// Adds the keeper's restarts to an entry of a listing.
+    pub(crate) fn report(&self, listed: &mut OwnedLease) {
+        let Restarts { count, workload: successor } = self.read(&listed.lease.id);
+        if count > 0 {
+            listed.lease.handle = listed.lease.handle.with_host_restarts(count);
+        }
+        // A listing of containers does not identify their workloads.
+        if let WorkloadState::Running { workload } = &mut listed.workload
+            && let Some(successor) = successor
+        {
+            *workload = successor;
+        }
+    }
+
+    /// A lost record is harmless: the driver sees that its own workload has exited, and replaces the node.
+    fn read(&self, lease: &LeaseId) -> Restarts {
+        let bytes = fs::read(self.path(lease, RESTARTS)).unwrap_or_default();
+        serde_json::from_slice(&bytes).unwrap_or_default()
+    }
+
+    fn write(&self, lease: &LeaseId, restarts: &Restarts) -> io::Result<()> {
+        atomic_file::replace_unsynced(&self.path(lease, RESTARTS), &serde_json::to_vec(restarts)?)
+    }
+
+    fn path(&self, lease: &LeaseId, extension: &str) -> PathBuf {
+        self.dir.join(format!("{lease}.{extension}"))
+    }
+}
