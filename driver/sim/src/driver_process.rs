@@ -52,6 +52,7 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
     driver.set_transport(crate::world::training::transport(worker.clone()));
     driver.set_gateway_io(Arc::new(worker.clone()), Arc::new(worker.clone()));
     driver.set_copier(worker.clone().copier());
+    driver.set_on_server(shared.with(|sim| sim.setup().is_some_and(|setup| setup.standing_orders)));
     driver.set_archiver(worker.archiver());
     driver.set_service_handler(Arc::new(SimHandler { shared: shared.clone(), process: number }));
     shared.with(|sim| {

@@ -37,6 +37,7 @@ use super::{
         machines::Machines,
         resources::{Resource, Resources},
         signal::Signal,
+        standing_orders::Keepers,
     },
 };
 
@@ -153,6 +154,7 @@ pub(crate) struct Simulation {
     pub(crate) resources: Resources,
     pub(crate) attachments: Attachments,
     pub(crate) machines: Machines,
+    pub(crate) keepers: Keepers,
     pub(crate) site: Site,
     pub(crate) certificates: Certificates,
     /// The durable content of the journal.
@@ -214,6 +216,7 @@ impl SharedSim {
             resources: Resources::default(),
             attachments: Attachments::default(),
             machines: Machines::default(),
+            keepers: Keepers::new(),
             site: Site::default(),
             certificates: Certificates::default(),
             disk: MemoryStore::new(),

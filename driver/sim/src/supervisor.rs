@@ -15,7 +15,7 @@ use super::{
         script::{Action, Script},
     },
     simulation::{SharedSim, Simulation},
-    world::faults,
+    world::{faults, standing_orders},
 };
 
 /// The default delay before restarting a driver, in milliseconds.
@@ -49,6 +49,9 @@ impl Supervisor {
             sim.file = (1, shape);
             sim.edit_config(|_| ());
         });
+        if shared.with(|sim| sim.setup().is_some_and(|setup| setup.standing_orders)) {
+            standing_orders::begin(shared.clone());
+        }
         Self {
             shared: shared.clone(),
             begun: Instant::now(),

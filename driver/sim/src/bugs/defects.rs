@@ -74,6 +74,8 @@ pub enum Defect {
     BackupStopIgnored,
     /// The copy of a moving volume succeeds without its data.
     CopyFaked,
+    /// A host adds each list of standing orders to those that it has.
+    OrdersNotWithdrawn,
     /// A new driver does not know which problems were reported.
     ProblemsForgotten,
     /// A failed setup is reported as a success.
@@ -160,6 +162,7 @@ impl Defect {
             Self::BackupHangs => "backups-end",
             Self::BackupStopIgnored => "backup-stops-writers",
             Self::CopyFaked => "moves-keep-data",
+            Self::OrdersNotWithdrawn => "standing-orders-current",
             Self::ProblemsForgotten => "problems-reported-once",
             Self::SetupIgnored => "setup-before-commit",
             Self::ResultsForgotten => "results-final",

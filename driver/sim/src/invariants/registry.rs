@@ -478,6 +478,7 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
             &super::deploys::INVARIANTS,
             &super::outages::INVARIANTS,
             &super::volume_moves::INVARIANTS,
+            &super::standing_orders::INVARIANTS,
         ])
         .find_map(find)
     {

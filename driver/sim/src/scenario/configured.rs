@@ -27,6 +27,7 @@ impl Script {
         place(&mut setup, groups, rng);
         limit(&mut setup, groups, rng);
         fix_port(&mut setup, groups, &mut Rng::new(seed, "ports"));
+        setup.standing_orders = setup.host_nodes.is_some() && Rng::new(seed, "orders").one_in(2);
         adapt(inputs, &setup, rng);
         for _ in 0..rng.between(3, 9) {
             let at = rng.below(LENGTH_MS / 2);

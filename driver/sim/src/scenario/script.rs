@@ -32,6 +32,8 @@ pub struct Setup {
     pub host_nodes: Option<u32>,
     /// In seconds.
     pub replace_after: Option<u64>,
+    /// True if the driver is on a server, and so gives standing orders to the hosts.
+    pub standing_orders: bool,
     /// The groups that overflow from `own` to `rented`.
     pub overflow: Vec<String>,
     /// The groups that require the zone `east`.

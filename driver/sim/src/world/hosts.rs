@@ -2,13 +2,15 @@
 
 use std::{collections::BTreeMap, sync::Mutex};
 
-use executor_plugin::{Sites, mutex::locked};
+use executor_plugin::{BoxFuture, Sites, mutex::locked, permit::Permit};
 use reconciler_core::{
     id::{AttemptId, Uuid},
     observed::{LeaseFacts, ProviderMetadata},
     redact::Redacted,
+    standing_order::Order,
 };
 
+use super::work::Worker;
 use crate::{bugs::defects::Defect, simulation::SharedSim};
 
 /// The provider that has hosts.
@@ -23,10 +25,15 @@ pub(crate) fn unreachable() -> Redacted {
 /// The hosts as one driver sees them.
 pub(crate) struct SimHosts {
     pub(crate) shared: SharedSim,
+    pub(crate) process: usize,
     pub(crate) located: Mutex<BTreeMap<Uuid, String>>,
 }
 
 impl SimHosts {
+    fn worker(&self) -> Worker {
+        Worker { shared: self.shared.clone(), process: self.process }
+    }
+
     /// Returns true if an attempt may be on a host that is down, for all that the provider knows.
     pub(crate) fn hide(&self, attempt: AttemptId, lease: Option<&LeaseFacts>) -> bool {
         let named = lease.and_then(|lease| lease.handle.get(ProviderMetadata::SITE));
@@ -46,6 +53,25 @@ impl Sites for SimHosts {
             let is_down = |host| is_honest && sim.resources.down.contains(host);
             HOSTS.map(|(host, _)| (host.to_owned(), is_down(host).then(unreachable))).into()
         })
+    }
+
+    fn renew_orders<'a>(
+        &'a self,
+        permit: &'a Permit,
+        site: &'a str,
+        _run: Uuid,
+    ) -> BoxFuture<'a, Result<bool, Redacted>> {
+        Box::pin(async move { self.worker().renew_orders(permit, site).await })
+    }
+
+    fn give_orders<'a>(
+        &'a self,
+        permit: &'a Permit,
+        site: &'a str,
+        _run: Uuid,
+        orders: Vec<Order>,
+    ) -> BoxFuture<'a, Result<(), Redacted>> {
+        Box::pin(async move { self.worker().give_orders(permit, site, orders).await })
     }
 
     fn locate(&self, attempt: AttemptId, site: &str) {

@@ -14,6 +14,7 @@ pub(crate) mod operator;
 pub(crate) mod provider;
 pub(crate) mod resources;
 pub(crate) mod signal;
+pub(crate) mod standing_orders;
 pub(crate) mod store;
 pub(crate) mod training;
 pub(crate) mod volume_moves;

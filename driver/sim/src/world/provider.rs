@@ -82,8 +82,11 @@ impl SimProvider {
         let (images, defect) = shared.with(|sim| (sim.config.is_some(), sim.defect));
         let capabilities = Capabilities { images, ..capabilities(name) };
         let handler = SimHandler { shared: shared.clone(), process };
-        let hosts =
-            (name == OWN).then(|| SimHosts { shared: shared.clone(), located: Mutex::default() });
+        let hosts = (name == OWN).then(|| SimHosts {
+            shared: shared.clone(),
+            process,
+            located: Mutex::default(),
+        });
         let has_machines = name == RENTED && shared.with(|sim| stop_after_ms(sim)).is_some();
         let machines = has_machines.then(|| SimMachines { shared: shared.clone(), process });
         let worker = Worker { shared: shared.clone(), process };

@@ -11,6 +11,7 @@ use reconciler_core::{
     desired::NodeSpec,
     effect::{EffectFailure, FailureClass},
     job::Chore,
+    standing_order::Order,
 };
 
 use super::resources::refusal;
@@ -35,6 +36,7 @@ pub(crate) enum Effect<'a> {
     /// A change of the gateway on this host.
     Table(&'a str),
     Order,
+    StandingOrders(&'a [Order]),
 }
 
 /// The world as the work of one driver reaches it.

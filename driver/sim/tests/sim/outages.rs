@@ -37,3 +37,31 @@ fn the_next_driver_starts_the_nodes_that_a_backup_has_stopped() {
     assert!(trace.contains("backup of data: starting web-0"), "{trace}");
     assert_found("backup-stop-ignored", script);
 }
+
+/// A script on hosts with standing orders.
+fn on_server(group: &serde_json::Value, steps: &serde_json::Value) -> driver_sim::Script {
+    script(group, &json!({"host-nodes": 2, "standing-orders": true}), steps)
+}
+
+#[test]
+fn a_host_restarts_a_service_without_a_driver_and_the_next_drivers_count_that_once() {
+    let steps = json!([
+        [20, {"crash": ["now", 60_000]}], [25, {"exit": ["web-0", 1]}], [50, {"exit": ["web-0", 0]}],
+        [100, crash()], [120, {"exit": ["web-0", 1]}], [150, {"scale": ["web", 2]}]
+    ]);
+    let script = on_server(&json!({"provider": "own"}), &steps);
+    let trace = play(&script).trace;
+    // The third exit is the driver's to repair.
+    assert_eq!(trace.matches("its host restarts web-0").count(), 2, "{trace}");
+    assert_eq!(trace.matches("and its host restarted it").count(), 1, "{trace}");
+    assert!(trace.contains("restarted it 2 times"), "{trace}");
+    assert_found("orders-not-withdrawn", script);
+}
+
+#[test]
+fn a_host_does_not_repeat_a_job() {
+    let steps = json!([[5, {"crash": ["now", 60_000]}], [6, {"exit": ["web-0", 1]}]]);
+    let outcome = play(&on_server(&json!({"provider": "own", "kind": "job"}), &steps));
+    assert_eq!(outcome.broken, None, "{}", outcome.trace);
+    assert!(!outcome.trace.contains("its host restarts"), "{}", outcome.trace);
+}

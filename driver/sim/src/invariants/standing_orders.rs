@@ -1,0 +1,78 @@
+//! Invariants of the standing orders on hosts.
+
+use std::collections::BTreeSet;
+
+use reconciler_core::{desired::GroupKind, standing_order::Order};
+
+use super::registry::{CheckResult, Invariant, invariant, unless};
+use crate::{scenario::event::Event, simulation::Simulation};
+
+pub(super) const INVARIANTS: [Invariant; 2] = [
+    invariant(
+        "standing-orders-current",
+        "durability",
+        "in a settled run, a host has a standing order for each running service, and no other",
+        orders_are_current,
+    ),
+    invariant(
+        "host-restarts-folded",
+        "durability",
+        "in a settled run, the journal has counted each restart that a host made of a live node",
+        restarts_are_folded,
+    ),
+];
+
+/// Checks that each of `orders` is for a service, and that the journal has its start.
+pub(super) fn follow_journal(sim: &Simulation, orders: &[Order]) -> CheckResult {
+    orders.iter().try_for_each(|order| {
+        let slot = &order.request.slot;
+        let record = sim.disk.record(slot).and_then(|slot| slot.of_attempt(order.request.attempt));
+        let is_started_service = record.is_some_and(|record| {
+            record.policy.kind == GroupKind::Service && record.next_session > order.session
+        });
+        unless(!is_started_service, || format!("{slot} has an order, but is no started service"))
+    })
+}
+
+fn is_settled_with_orders(sim: &Simulation, event: &Event<'_>) -> bool {
+    matches!(event, Event::Settled { .. }) && sim.setup().is_some_and(|setup| setup.standing_orders)
+}
+
+fn orders_are_current(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if !is_settled_with_orders(sim, event) {
+        return Ok(());
+    }
+    let mut running = BTreeSet::new();
+    for (id, lease) in &sim.resources.leases {
+        let is_service = sim.disk.record(&lease.slot).is_some_and(|record| {
+            record.attempt.uuid == lease.attempt
+                && record.policy.kind == GroupKind::Service
+                && !record.spec.is_one_off()
+        });
+        if is_service
+            && lease.runs()
+            && lease.host().is_some()
+            && !sim.resources.is_down(lease.host())
+        {
+            running.insert(id.as_str());
+        }
+    }
+    let reachable = sim.keepers.iter().filter(|(host, _)| !sim.resources.down.contains(*host));
+    let orders = reachable.flat_map(|(_, keeper)| &keeper.orders);
+    let ordered: BTreeSet<_> = orders.map(|(order, _)| order.lease.id.as_str()).collect();
+    unless(ordered != running, || format!("orders for {ordered:?}, but {running:?} run"))
+}
+
+fn restarts_are_folded(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if !is_settled_with_orders(sim, event) {
+        return Ok(());
+    }
+    for lease in sim.resources.leases.values().filter(|one| !sim.resources.is_down(one.host())) {
+        let record = sim.disk.record(&lease.slot).filter(|one| one.attempt.uuid == lease.attempt);
+        let Some(known) = record.and_then(|record| record.stage.lease()) else { continue };
+        let made = lease.handle.host_restarts();
+        let counted = known.handle.host_restarts();
+        unless(made != counted, || format!("{} had {made} restarts, not {counted}", lease.slot))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,104 @@
+//! The standing orders on the simulated hosts, and the restarts that follow from them.
+
+use std::{collections::BTreeMap, time::Duration};
+
+use executor_plugin::permit::Permit;
+use reconciler_core::{
+    id::Fence,
+    redact::Redacted,
+    standing_order::{Order, SILENCE, Streak},
+    time::Timestamp,
+};
+
+use super::{
+    hosts::{OWN, unreachable},
+    work::{Effect, Worker},
+};
+use crate::{
+    Defect,
+    simulation::{SharedSim, Simulation},
+};
+
+/// The orders that one driver has given to a host.
+pub(crate) struct Keeper {
+    fence: Fence,
+    /// In simulated milliseconds.
+    renewed_at: u64,
+    pub(crate) orders: Vec<(Order, Streak)>,
+}
+
+/// By host.
+pub(crate) type Keepers = BTreeMap<String, Keeper>;
+
+impl Worker {
+    pub(super) async fn renew_orders(&self, permit: &Permit, host: &str) -> Result<bool, Redacted> {
+        if self.shared.is_dead(self.process) {
+            return std::future::pending().await;
+        }
+        self.shared.with(|sim| {
+            if sim.resources.down.contains(host) {
+                return Err(unreachable());
+            }
+            let now = sim.now();
+            let keeper = sim.keepers.get_mut(host).filter(|keeper| keeper.fence == permit.fence());
+            Ok(keeper.map(|keeper| keeper.renewed_at = now).is_some())
+        })
+    }
+
+    pub(super) async fn give_orders(
+        &self,
+        permit: &Permit,
+        host: &str,
+        orders: Vec<Order>,
+    ) -> Result<(), Redacted> {
+        self.enter(permit, Effect::StandingOrders(&orders)).await;
+        self.delay("standing orders", 200).await;
+        let fence = permit.fence();
+        self.shared.with(|sim| {
+            let is_fenced = sim.keepers.get(host).is_some_and(|keeper| keeper.fence > fence);
+            if sim.resources.down.contains(host) || is_fenced {
+                return Err(unreachable());
+            }
+            let mut orders: Vec<_> =
+                orders.into_iter().map(|order| (order, Streak::default())).collect();
+            if sim.defect == Some(Defect::OrdersNotWithdrawn) {
+                orders.extend(sim.keepers.remove(host).into_iter().flat_map(|old| old.orders));
+            }
+            sim.keepers.insert(host.to_owned(), Keeper { fence, renewed_at: sim.now(), orders });
+            Ok(())
+        })
+    }
+}
+
+/// Lets the hosts carry out their orders until the simulation ends.
+#[expect(clippy::disallowed_methods, reason = "the hosts run beside every driver")]
+pub(crate) fn begin(shared: SharedSim) {
+    tokio::spawn(async move {
+        loop {
+            tokio::time::sleep(Duration::from_secs(1)).await;
+            shared.with(restart_crashed);
+        }
+    });
+}
+
+fn restart_crashed(sim: &mut Simulation) {
+    let now = sim.now();
+    let highest = sim.resources.highest.get(OWN).copied().unwrap_or_default();
+    let acts =
+        |keeper: &&mut Keeper| keeper.fence >= highest && now - keeper.renewed_at > SILENCE.get();
+    let mut restarted = Vec::new();
+    for (order, streak) in sim.keepers.values_mut().filter(acts).flat_map(|own| &mut own.orders) {
+        let Some(lease) = sim.resources.leases.get_mut(order.lease.id.as_str()) else { continue };
+        let now = Timestamp::from_millis(now);
+        if lease.exit.as_ref().is_some_and(|status| streak.is_due(order, status, now)) {
+            streak.note_start(now);
+            lease.exit = None;
+            lease.handle = lease.handle.with_host_restarts(lease.handle.host_restarts() + 1);
+            restarted.push(lease.slot.clone());
+        }
+    }
+    for slot in restarted {
+        sim.log(&format!("its host restarts {slot}"));
+        sim.record_activity();
+    }
+}
