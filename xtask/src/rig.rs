@@ -24,18 +24,22 @@ pub(crate) const NETWORK: &str = r#"
     done
 "#;
 
-/// Starts one sshd for each of `$HOSTS`, and writes an `ssh_config` for them. Each has its own host
-/// name and the home `home-ADDRESS`, and finds the programs in `bin` first. After [`NETWORK`], each
-/// runs in its network namespace.
-pub(crate) const START_HOSTS: &str = r#"
+/// Writes the keys of the hosts, and an `ssh_config` for them.
+pub(crate) const KEYS: &str = r#"
     ip link set lo up; mkdir -p /run/sshd
     for key in id key; do ssh-keygen -q -t ed25519 -N '' -f $key; done
     echo "* $(cat key.pub)" >known_hosts
     printf '%s\n' "IdentityFile $PWD/id" 'IdentitiesOnly yes' 'IdentityAgent none' \
         "UserKnownHostsFile $PWD/known_hosts" 'BatchMode yes' >ssh_config
+"#;
+
+/// Starts one sshd for each of `$HOSTS`, with the [`KEYS`]. Each has its own host name and the home
+/// `home-ADDRESS`, and finds the programs in `bin` first. After [`NETWORK`], each runs in its network
+/// namespace.
+pub(crate) const START_HOSTS: &str = r#"
     path=$PWD/bin:/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
     for host in $HOSTS; do
-        home=$PWD/home-$host; mkdir "$home"
+        home=$PWD/home-$host; mkdir -p "$home"
         ${APART:+ip netns exec "$host"} unshare --uts sh -ec 'hostname "$0"; exec "$@"' "h${host##*.}" \
         /usr/sbin/sshd -f /dev/null -h "$PWD/key" -o ListenAddress="$host" -o PidFile=none \
             -o AuthorizedKeysFile="$PWD/id.pub $home/.ssh/authorized_keys" -o StrictModes=no \

@@ -16,7 +16,7 @@ use tempfile::TempDir;
 
 use super::peers;
 use crate::{
-    rig::{self, START_HOSTS},
+    rig::{self, KEYS, START_HOSTS},
     shell::Shell,
 };
 
@@ -130,7 +130,7 @@ impl<'a> Rig<'a> {
         );
         fs::write(dir.path().join("cluster.toml"), cluster)?;
         let rig = Self { dir, hosts, binary };
-        rig.sh(&format!("{network}\n{START_HOSTS}"))?;
+        rig.sh(&format!("{network}\n{KEYS}{START_HOSTS}"))?;
         Ok(rig)
     }
 

@@ -140,12 +140,15 @@ impl Site {
             Action::KillDriver => self.kill_driver(),
             Action::Reboot => self.reboot(),
             Action::Partition => self.machines.set_partitioned(!self.machines.is_partitioned),
+            Action::PowerCut { host } => self.cut_power(host),
+            Action::FullDisk { host } => self.deploy_on_full_disk(host),
+            Action::LoseHost { host } => self.lose_host(host),
             Action::Advice { .. } if advice.is_empty() => Ok(()),
             Action::Advice { index } => self.follow(&advice[index % advice.len()]),
         }
     }
 
-    fn deploy_good(&mut self, has_canary: bool) -> Result<()> {
+    pub(super) fn deploy_good(&mut self, has_canary: bool) -> Result<()> {
         self.project.has_canary = has_canary;
         self.project.new_version(Fault::None);
         let ended = self.up("")?;
@@ -269,7 +272,7 @@ impl Site {
         Ok(ended)
     }
 
-    fn try_up(&mut self) -> Result<()> {
+    pub(super) fn try_up(&mut self) -> Result<()> {
         self.up("").map(drop)
     }
 
@@ -279,7 +282,7 @@ impl Site {
         self.try_change(&format!("{verb} {subject}"))
     }
 
-    fn try_change(&mut self, line: &str) -> Result<()> {
+    pub(super) fn try_change(&mut self, line: &str) -> Result<()> {
         self.change(line).map(drop)
     }
 

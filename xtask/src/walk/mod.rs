@@ -10,6 +10,7 @@ mod advice;
 mod checks;
 mod client;
 mod machines;
+mod outages;
 mod processes;
 mod project;
 mod promise;

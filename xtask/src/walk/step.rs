@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use clap::{Parser, ValueEnum};
 
 use super::{
-    machines::Place,
+    machines::{Host, Place},
     project::{Fault, Role},
 };
 
@@ -43,7 +43,12 @@ const PATTERNS: &[(usize, &str)] = &[
     (4, "reboot"),
     (20, "advice:0|1|2"),
 ];
-const PATTERNS_ON_HOSTS: &[(usize, &str)] = &[(20, "partition")];
+const PATTERNS_ON_HOSTS: &[(usize, &str)] = &[
+    (20, "partition"),
+    (10, "power-cut:driver|database|spare"),
+    (8, "full-disk:driver|database|spare"),
+    (6, "lose-host:driver|spare"),
+];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Parser)]
 #[command(name = "STEP", no_binary_name = true, about = "Join a step and its arguments with `:`")]
@@ -116,6 +121,12 @@ pub(super) enum Action {
     Reboot,
     /// Cut off the host that has neither the driver nor the database, or reconnect it
     Partition,
+    /// Kill every process of a host, and boot it
+    PowerCut { host: Host },
+    /// Fill the disk of a host, deploy good code, and make room again
+    FullDisk { host: Host },
+    /// Destroy the driver's host or the spare one, recover as the tutorial says, and add an empty host
+    LoseHost { host: Host },
     /// Apply one of the commands that the previous step suggested, if any
     Advice { index: usize },
 }

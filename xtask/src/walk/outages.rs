@@ -1,0 +1,61 @@
+//! The actions in which a host loses its power, its free space or everything.
+
+use anyhow::Result;
+
+use super::{
+    machines::Host,
+    processes,
+    project::{Fault, Role},
+    promise::{Check, Promise},
+    site::Site,
+};
+
+impl Site {
+    pub(super) fn cut_power(&mut self, host: Host) -> Result<()> {
+        self.machines.set_partitioned(false)?;
+        let must_return = self.is_healthy()?
+            && processes::first_node(Role::Db)?.is_some()
+            && self.driver()?.is_some();
+        self.machines.cut_power(host)?;
+        if must_return {
+            Promise::Repairs.within(self.patience, || self.serves())?;
+            Promise::Repairs.within(self.patience, || {
+                Ok(Check::that(processes::first_node(Role::Db)?.is_some(), "no database runs"))
+            })?;
+        }
+        Ok(())
+    }
+
+    /// The deploy may fail in any way, but the site must go on, and the next deploy must work.
+    pub(super) fn deploy_on_full_disk(&mut self, host: Host) -> Result<()> {
+        self.machines.set_partitioned(false)?;
+        let must_keep_serving = self.is_healthy()?;
+        self.machines.fill_disk(host)?;
+        self.project.new_version(Fault::None);
+        self.try_up()?;
+        self.driver()?;
+        if must_keep_serving {
+            Promise::KeepsServing.within(self.patience, || self.serves())?;
+        }
+        self.machines.free_disk(host)?;
+        self.deploy_good(false)
+    }
+
+    pub(super) fn lose_host(&mut self, host: Host) -> Result<()> {
+        self.machines.set_partitioned(false)?;
+        // A run that is down has no copies of its journal.
+        self.deploy_good(false)?;
+        let database = processes::first_node(Role::Db)?.map(|node| node.pid);
+        let lost = self.machines.address(host);
+        self.machines.destroy(host)?;
+        self.try_up()?;
+        self.try_change(&format!("host forget {lost}"))?;
+        self.machines.has_spare = false;
+        self.try_up()?;
+        let now = processes::first_node(Role::Db)?.map(|node| node.pid);
+        Promise::KeepsServing.require(now == database, "the database has restarted")?;
+        self.machines.install_spare()?;
+        self.machines.has_spare = true;
+        self.deploy_good(false)
+    }
+}
