@@ -34,6 +34,12 @@ pub struct Delivered {
     /// The files that it was made from, relative to its folder, and whether each existed.
     #[serde(default)]
     files: BTreeMap<PathBuf, bool>,
+    /// The SSH address at which the checkout has reached this server.
+    #[serde(default)]
+    pub server: Option<String>,
+    /// The files that were sent with it, relative to its folder.
+    #[serde(default)]
+    pub named: BTreeSet<PathBuf>,
 }
 
 impl Delivered {
@@ -46,7 +52,8 @@ impl Delivered {
         let describe =
             |path: &PathBuf| (path.strip_prefix(folder).unwrap_or(path).to_owned(), path.exists());
         let files = file.files.iter().map(describe).collect();
-        Self { startup, shape, digest: file.loaded.digest.clone(), files }
+        let digest = file.loaded.digest.clone();
+        Self { startup, shape, digest, files, server: None, named: BTreeSet::new() }
     }
 
     /// An optional env file that `earlier` was made with and this one without, if nodes would lose
@@ -76,6 +83,18 @@ impl Delivered {
         }
         let read = fs::read(&path).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
         read.map_err(|source| ReadError::Io { path, source })
+    }
+
+    /// The files in `base` that a driver with this file reads, relative to `base`. This file comes
+    /// before its readable copy, which a driver must never apply.
+    pub fn paths_in(&self, base: &Path) -> io::Result<Vec<PathBuf>> {
+        let mut paths = vec![PathBuf::from(SECRETS)];
+        for entry in if_found(fs::read_dir(base.join(SETS)))?.into_iter().flatten() {
+            paths.push(Path::new(SETS).join(entry?.file_name()));
+        }
+        paths.push(FILE.into());
+        paths.extend(self.named.iter().cloned());
+        Ok(paths)
     }
 
     /// True if `folder` has one, and so is the project of a driver on a server.
@@ -179,6 +198,7 @@ impl SecretValues {
         write_private(&path(base), &serde_json::to_vec(self)?)
     }
 
+    /// Removes the secrets that a server keeps in `base`.
     pub fn remove_from(base: &Path) -> io::Result<()> {
         Self::remove_sets(base, |_| false)?;
         if_found(fs::remove_file(path(base))).map(drop)

@@ -16,7 +16,7 @@ use crate::{
         reader::{At, Section},
         strings::strings,
     },
-    sections::{keys, provider},
+    sections::{keys, provider, store},
 };
 
 /// The keys, outside the groups, whose values may name a file that the driver reads or runs.
@@ -28,6 +28,8 @@ const HINT: &str = "name a host of an `ssh` provider, or write `host = \"USER@HO
 pub struct DriverHost {
     /// The value of `[driver] host`.
     pub host: Option<String>,
+    /// The value of `[driver] standby`.
+    pub standby: Vec<String>,
     /// True for the copy of the file that `up` has left on that server.
     pub is_delivered: bool,
     /// The existing files that the tables outside the groups name by a relative path.
@@ -39,9 +41,9 @@ pub struct DriverHost {
 }
 
 impl DriverHost {
-    /// Relative paths start in `base`.
-    pub(crate) fn of(host: Option<String>, tree: &DeTable<'_>, base: &Path) -> Self {
-        let mut found = Self { host, ..Self::default() };
+    /// Adds the files and secrets that `tree` names. Relative paths start in `base`.
+    pub(crate) fn with_inputs(self, tree: &DeTable<'_>, base: &Path) -> Self {
+        let mut found = self;
         for (key, text) in strings(tree, |key| !["group", "template"].contains(&key)) {
             found.add(key, text, base);
         }
@@ -63,24 +65,39 @@ impl DriverHost {
     }
 }
 
-/// Reads `host`, and checks that the journal is one that a single server can have.
-pub(crate) fn read(root: &Section<'_>, store: &StoreConfig, out: &mut Report) -> Option<String> {
-    let host = host(root, out)?;
-    if store.kind == StoreKind::Etcd {
-        let message = "`[driver] host` cannot be combined with a journal in etcd";
-        let hint = "remove `host`, and run `levelhead driver` on each server that may lead";
-        out.push(Diagnostic::new(host.span, message).hint(hint));
+/// Reads `host` and `standby`.
+pub(crate) fn read(root: &Section<'_>, store: &StoreConfig, out: &mut Report) -> DriverHost {
+    let section = root.sub("driver", &keys::DRIVER, out);
+    let host = section.text("host", out).and_then(|host| checked("host", host, out));
+    let mut found =
+        DriverHost { host: host.map(|host| host.value.to_owned()), ..DriverHost::default() };
+    let Some(list) = section.texts("standby", out).filter(|list| !list.value.is_empty()) else {
+        return found;
+    };
+    section.require("host", "name the first server, as in `host = \"web1\"`", out);
+    if store.kind != StoreKind::Etcd {
+        let hint = "add a `[store]` table with `kind = \"etcd\"` and its `endpoints`; without it, \
+                    remove `standby`, and `up` recovers a lost server from the other hosts";
+        out.push(Diagnostic::new(list.span, "`standby` needs the journal in etcd").hint(hint));
     }
-    Some(host.value.to_owned())
+    for entry in list.value {
+        let Some(At { value, span }) = checked("standby", entry, out) else { continue };
+        if found.host.iter().chain(&found.standby).any(|known| known == value) {
+            let message = format!("`{value}` is named twice as a driver's server");
+            out.push(Diagnostic::new(span, message).hint("remove it from `standby`"));
+        } else {
+            found.standby.push(value.to_owned());
+        }
+    }
+    found
 }
 
-fn host<'d>(root: &Section<'d>, out: &mut Report) -> Option<At<&'d str>> {
-    let host = root.sub("driver", &keys::DRIVER, out).text("host", out)?;
+fn checked<'d>(key: &str, host: At<&'d str>, out: &mut Report) -> Option<At<&'d str>> {
     let is_legal = |c: char| c.is_ascii_alphanumeric() || "._-@:[]".contains(c);
     let address = host.value.strip_prefix("ssh://").unwrap_or(host.value);
     let has_password = address.rsplit_once('@').is_some_and(|(user, _)| user.contains(':'));
     if address.is_empty() || address.starts_with('-') || !address.chars().all(is_legal) {
-        out.push(Diagnostic::new(host.span, "`host` is not an SSH address").hint(HINT));
+        out.push(Diagnostic::new(host.span, format!("`{key}` is not an SSH address")).hint(HINT));
     } else if has_password {
         let message = "an SSH address cannot have a password";
         out.push(Diagnostic::new(host.span, message).hint("log in with a key").secret());
@@ -94,6 +111,9 @@ fn host<'d>(root: &Section<'d>, out: &mut Report) -> Option<At<&'d str>> {
 #[derive(Clone, Debug, Default)]
 pub struct Whereabouts {
     pub host: Option<String>,
+    pub standby: Vec<String>,
+    /// True if the file has the journal in etcd.
+    pub is_in_etcd: bool,
     pub providers: BTreeMap<ProviderName, ProviderDecl>,
 }
 
@@ -107,8 +127,14 @@ pub fn whereabouts(source: &Source, inputs: &Inputs, registry: &ProviderRegistry
         let providers = provider::read(&root, document.version, registry, out);
         let is_intact =
             document.syntax.is_empty() && providers.names.len() == providers.valid.len();
-        let host = host(&root, out).filter(|_| is_intact).map(|host| host.value.to_owned());
-        Whereabouts { host, providers: providers.valid }
+        let store = store::read(&root, &source.path, out);
+        let driver = if is_intact { read(&root, &store, out) } else { DriverHost::default() };
+        Whereabouts {
+            host: driver.host,
+            standby: driver.standby,
+            is_in_etcd: store.kind == StoreKind::Etcd,
+            providers: providers.valid,
+        }
     });
     found
 }
@@ -150,16 +176,16 @@ mod tests {
     }
 
     #[test]
-    fn a_host_that_is_no_address_or_goes_with_etcd_is_refused() {
+    fn a_host_that_is_no_address_or_a_standby_without_etcd_is_refused() {
         for (body, expected) in [
             ("driver.host = \"-oProxyCommand=x\"", "not an SSH address"),
             ("driver.host = \"a b\"", "not an SSH address"),
             ("driver.host = \"me:pw@box\"", "cannot have a password"),
             ("driver.hosts = \"box\"", "unknown key"),
-            (
-                "driver.host = \"box\"\nstore = { kind = \"etcd\", endpoints = [\"http://127.0.0.1:1\"] }",
-                "journal in etcd",
-            ),
+            ("driver = { host = \"a\", standby = [\"b\"] }", "needs the journal in etcd"),
+            ("driver = { host = \"a\", standby = [\"a\"] }", "named twice"),
+            ("driver = { host = \"a\", standby = [\"-b\"] }", "`standby` is not an SSH address"),
+            ("driver.standby = [\"b\"]", "`host`"),
         ] {
             let source = source(Path::new("/"), body);
             let problems = crate::resolve(&source, &Inputs::default(), &registry()).unwrap_err();

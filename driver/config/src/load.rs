@@ -7,7 +7,7 @@ use std::{
 };
 
 use reconciler_core::{
-    desired::{ClusterShape, JoinMode},
+    desired::{ClusterShape, HttpRoute, JoinMode, Tls},
     id::{Generation, GroupId, ProviderName, RunName, Uuid},
     limits,
 };
@@ -162,11 +162,14 @@ pub(super) fn validate<'d>(
     let ((loaded, on_edit, store, host), tree, out) = document.read(|tree, out| {
         let root = Section::root(tree, out);
         let loaded = root_settings(&root, version, source, inputs, registry, out);
-        let has_key = loaded.as_ref().is_some_and(|(loaded, _)| has_private_key(loaded, registry));
-        store::require_key(&root, has_key, out);
         let (on_edit, store) =
             (on_edit(&root, version, out), store::read(&root, &source.path, out));
         let host = driver_host::read(&root, &store, out);
+        let has_key = loaded.as_ref().is_some_and(|(loaded, _)| {
+            has_private_key(loaded, registry)
+                || (host.host.is_some() && orders_certificates(loaded))
+        });
+        store::require_key(&root, has_key, out);
         (loaded, on_edit, store, host)
     });
     let files = texts.files.clone();
@@ -180,7 +183,7 @@ pub(super) fn validate<'d>(
                 private_files: super::private_files::of(&tree, base_dir(source)),
                 driver: DriverHost {
                     env_files: document.env_files(),
-                    ..DriverHost::of(host, &tree, base_dir(source))
+                    ..host.with_inputs(&tree, base_dir(source))
                 },
                 on_edit,
                 store,
@@ -323,6 +326,13 @@ fn has_private_key(loaded: &Loaded, registry: &ProviderRegistry) -> bool {
     let mut factories = loaded.providers.values().filter_map(|decl| registry.get(&decl.kind));
     factories.any(|factory| factory.keeps_private_key())
         || loaded.shape.groups().any(|group| group.spec.join == JoinMode::Agent)
+}
+
+fn orders_certificates(loaded: &Loaded) -> bool {
+    let mut routes = loaded.shape.services().filter_map(|(_, service)| service.http.as_ref());
+    routes.any(|http| {
+        http.tls == Tls::Automatic && !http.domains.iter().all(|name| HttpRoute::is_local(name))
+    })
 }
 
 fn run(root: &Section<'_>, out: &mut Report) -> Option<RunName> {

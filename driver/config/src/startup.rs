@@ -43,6 +43,18 @@ impl Startup {
         }
     }
 
+    /// Makes the store's files below the folder `from` those below `to`, on the driver's server.
+    pub fn move_store_files(&mut self, from: &Path, to: &Path) {
+        let store = &mut self.store;
+        let client = store.client_certificate.iter_mut().flat_map(|(cert, key)| [cert, key]);
+        for path in store.ca.iter_mut().chain(client) {
+            if let Ok(within) = path.strip_prefix(from) {
+                *path = to.join(within);
+            }
+        }
+        to.clone_into(&mut store.base_dir);
+    }
+
     /// A stand-in for the file at `path`, to start a driver with. It has no groups and no digest,
     /// and must not be applied.
     pub fn into_resolved(self, path: &Path) -> Resolved {

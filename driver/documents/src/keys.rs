@@ -56,6 +56,18 @@ pub fn files(dir: &Path) -> io::Result<BTreeMap<String, Vec<u8>>> {
     Ok(found)
 }
 
+/// The certificate that the run's gateways show each other. No journal has it.
+const IDENTITY: &str = "gateways/identity.pem";
+
+/// Like [`files`], with every other key that a driver on another machine needs. Without the identity
+/// of the gateways, the hosts would refuse each other until all have a new one.
+pub fn of_driver(dir: &Path) -> io::Result<BTreeMap<String, Vec<u8>>> {
+    let mut keys = files(dir)?;
+    let identity = executor_plugin::atomic_file::if_found(std::fs::read(dir.join(IDENTITY)))?;
+    keys.extend(identity.map(|identity| (IDENTITY.to_owned(), identity)));
+    Ok(keys)
+}
+
 /// The key files of which the journal has no current copy.
 #[derive(Default)]
 pub(crate) struct Stale {

@@ -18,6 +18,8 @@ pub trait GatewayDriver: Driver + 'static {
     fn hub_mut(&mut self) -> &mut Hub;
     /// The gateways and certificates in the observed state.
     fn observed(&self) -> &Arc<Gateways>;
+    /// True while nodes that may have traffic were adopted, and are not in the tables yet.
+    fn is_adopting(&self) -> bool;
     fn fold_gateway(&mut self, machine: &Machine, fact: GatewayFact);
     fn fold_certificate(&mut self, domain: &str, fact: CertificateFact);
     /// Journals an event about the certificate of `domain`, which is new or has a problem.

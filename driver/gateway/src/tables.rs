@@ -90,7 +90,7 @@ impl<D: GatewayDriver> Work<D> for DeliverTables {
         let is_loading = hub.machines.is_pending()
             || (hub.identity.is_pending() && !hub.layout.is_empty())
             || hub.domains.keys().any(|domain| observed.certificate(domain).is_none());
-        if is_loading {
+        if is_loading || driver.is_adopting() {
             return Vec::new();
         }
         let gateways = observed.all().iter();

@@ -155,6 +155,11 @@ impl JournalWriter {
         }
     }
 
+    /// The last commit that a reader of the journal sees.
+    pub(crate) const fn settled(&self) -> Mark {
+        self.settled
+    }
+
     /// A permit for work that follows from the commits up to `mark`, once those are durable.
     pub(crate) fn permit(&self, mark: Mark) -> Option<Permit> {
         (mark <= self.settled).then(|| self.new_permit())

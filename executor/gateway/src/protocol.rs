@@ -18,7 +18,7 @@ use reconciler_core::id::{Fence, Uuid};
 use serde::{Deserialize, Serialize};
 
 /// Raise it when fields are added. A gateway is never replaced by a build with a lower one.
-pub(crate) const LEVEL: u32 = 3;
+pub(crate) const LEVEL: u32 = 4;
 /// The control socket, in the gateway's directory.
 pub(crate) const SOCKET: &str = executor_proxy::daemon::SOCKET;
 /// The name that it has until its gateway has taken over.

@@ -1,8 +1,9 @@
 //! The entries of a gateway, and the listeners that follow from them.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs, io,
+    net::SocketAddr,
     path::{Path, PathBuf},
     sync::{Arc, Mutex},
     time::Duration,
@@ -20,6 +21,7 @@ use tokio::{io::AsyncReadExt as _, net::UnixStream, runtime::Handle, sync::watch
 use crate::{
     http::routes::Routes,
     listeners::Listeners,
+    outlet::inherit_outlets,
     protocol::{Entry, Ingress, Member, Obstacle, Reply, Report, Rule},
     share::Share,
 };
@@ -36,6 +38,9 @@ pub(crate) struct Stored {
     pub(crate) entry: Entry,
     /// Set while another run has one of its domains.
     claimed: Option<Obstacle>,
+    /// The outlets of the entry that come from a driver whose journal was lost.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    inherited: BTreeSet<SocketAddr>,
 }
 
 /// The part of the state that the threads for traffic read.
@@ -189,8 +194,11 @@ impl State {
                 }
             }
         }
+        let inherited =
+            known.map(|known| inherit_outlets(&known.entry, &known.inherited, &mut entry));
+        let inherited = inherited.unwrap_or_default();
         let claimed = entry.ingress.as_ref().and_then(|ingress| self.claim(member.run, ingress));
-        let stored = Stored { member, version, entry, claimed };
+        let stored = Stored { member, version, entry, claimed, inherited };
         if let Err(error) = stored.save() {
             log(format_args!("cannot store the entry of run {}: {error}", stored.member.run));
         }
@@ -319,7 +327,13 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let path = Stored::path(&executor_proxy::relay::gateway_dir(root.path()), &member());
         let version = (Fence::new(5), 1);
-        let stored = Stored { member: member(), version, entry: Entry::default(), claimed: None };
+        let stored = Stored {
+            member: member(),
+            version,
+            entry: Entry::default(),
+            inherited: BTreeSet::new(),
+            claimed: None,
+        };
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(&path, serde_json::to_vec(&stored).unwrap()).unwrap();
         for (fence, stays) in [(4, true), (5, false)] {

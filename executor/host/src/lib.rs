@@ -12,6 +12,7 @@ mod code;
 mod directory;
 mod effects;
 mod hold;
+mod journal_copy;
 mod orders;
 mod providers;
 mod queries;

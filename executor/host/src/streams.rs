@@ -38,6 +38,12 @@ pub(super) async fn serve(
             let _cancel = permit.cancel_on_drop();
             reply(code::prepare(host, &permit, &request, sender).await)
         }
+        Stream::JournalCopy(offer) => {
+            reply(super::journal_copy::keep(host, *offer, sender, receiver).await?)
+        }
+        Stream::FetchSnapshot(id) => {
+            reply(super::journal_copy::send_snapshot(host, &id, sender, receiver).await?)
+        }
         Stream::Archive(path, call) => super::archives::serve(&path, call, sender, receiver).await,
         Stream::Volume(volume, slot, call) => {
             volumes::serve(host, *volume, slot, call, sender, receiver).await

@@ -14,6 +14,8 @@ pub mod disk;
 pub mod documents;
 pub mod duration;
 pub mod gpus;
+#[doc(hidden)]
+pub mod journal_copy;
 pub mod json_lines;
 pub mod lock_file;
 pub mod logs;

@@ -19,5 +19,5 @@ pub mod rented;
 pub mod tunnel;
 pub mod wire;
 
-pub use client::{RemoteOptions, RemoteProvider};
+pub use client::{RemoteOptions, RemoteProvider, journal_id};
 pub use wire::calls::{VolumeCall, host_of};

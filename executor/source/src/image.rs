@@ -46,6 +46,13 @@ struct Layers {
     diff_ids: Vec<String>,
 }
 
+/// True if this machine's engine has `image`. It blocks.
+pub fn is_in_engine(image: &str) -> bool {
+    let mut inspect = Command::new("docker");
+    inspect.args(["image", "inspect", image]).stdin(Stdio::null());
+    inspect.output().is_ok_and(|output| output.status.success())
+}
+
 impl Saved {
     /// Saves `image` from the engine that the `docker` command uses.
     pub fn new(store: &Store, image: &str) -> io::Result<Self> {

@@ -53,6 +53,11 @@ impl Store {
         self.read(id).is_ok_and(|it| it.is_some_and(|it| self.missing(&it).is_empty()))
     }
 
+    /// A quick [`Self::has`], which does not notice files that were lost since they were stored.
+    pub fn has_list(&self, id: &str) -> bool {
+        self.list_path(id).exists()
+    }
+
     pub fn read(&self, id: &str) -> io::Result<Option<Snapshot>> {
         if_found(fs::read(self.list_path(id)))?.map(|bytes| Snapshot::decode(&bytes)).transpose()
     }

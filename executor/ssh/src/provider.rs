@@ -17,7 +17,10 @@ use executor_plugin::{
     Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
     ImageStore, Leased, LogRequest, LogSender, Logs, NodeRef, Preparation, Prepare, ProbeCall,
     Provider, ProviderEnv, ResourceDirectory, SessionSink, Sites, StageSink, StartRequest, Stopped,
-    Usage, UsageSample, Warning, Warnings, permit::Permit, volume::create_private_dir,
+    Usage, UsageSample, Warning, Warnings,
+    journal_copy::{CopyOutcome, JournalCopy},
+    permit::Permit,
+    volume::create_private_dir,
 };
 use executor_remote::host_of;
 use reconciler_core::{
@@ -143,6 +146,34 @@ impl Sites for SshProvider {
 
     fn forwards<'a>(&'a self, site: &'a str) -> BoxFuture<'a, Option<bool>> {
         Box::pin(async move { self.hosts.get(site)?.tunnels.forwards().await })
+    }
+
+    fn forget_former(&self) {
+        let declared: Vec<_> = self.hosts.iter().map(|host| &host.remote).collect();
+        executor_remote::RemoteProvider::forget_all_but(&declared);
+    }
+
+    fn keep_journal<'a>(
+        &'a self,
+        permit: &'a Permit,
+        site: &'a str,
+        copy: &'a JournalCopy,
+    ) -> BoxFuture<'a, Result<CopyOutcome, Redacted>> {
+        Box::pin(async move {
+            let host = self.hosts.named(Some(site)).map_err(|failure| failure.message)?;
+            host.remote.keep_journal(permit, copy).await
+        })
+    }
+
+    fn fetch_snapshot<'a>(&'a self, run: Uuid, id: &'a str) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            for host in self.hosts.iter() {
+                if host.remote.fetch_snapshot(run, id).await {
+                    return true;
+                }
+            }
+            false
+        })
     }
 
     fn renew_orders<'a>(

@@ -11,7 +11,7 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    id::{GroupId, ProviderName},
+    id::{GroupId, ProviderName, ResourceName},
     time::{Millis, Timestamp},
 };
 
@@ -53,6 +53,16 @@ pub enum Obstacle {
         /// The group.
         group: GroupId,
     },
+    /// It lacks the code that new nodes of a group need.
+    Code {
+        /// The group.
+        group: GroupId,
+    },
+    /// It cannot read the certificate files of a service.
+    Certificate {
+        /// The service.
+        service: ResourceName,
+    },
     /// It is older than the leader, and may ignore settings that it does not know.
     Version,
     /// An obstacle that a newer version has reported.
@@ -67,6 +77,12 @@ impl Obstacle {
     /// True if the driver can do nothing at all.
     pub const fn is_total(&self) -> bool {
         matches!(self, Self::Disk | Self::Startup)
+    }
+
+    /// True if something was not copied to the driver's machine.
+    #[doc(hidden)]
+    pub const fn is_missing_file(&self) -> bool {
+        matches!(self, Self::Secret { .. } | Self::Code { .. } | Self::Certificate { .. })
     }
 
     /// True if this prevents all the work that `other` does.
@@ -94,6 +110,10 @@ impl fmt::Display for Obstacle {
                 write!(f, "cannot supervise the `{provider}` nodes of another machine")
             }
             Self::Secret { group } => write!(f, "cannot read a secret of group `{group}`"),
+            Self::Code { group } => write!(f, "lacks the code of group `{group}`"),
+            Self::Certificate { service } => {
+                write!(f, "cannot read the certificate of service `{service}`")
+            }
             Self::Version => f.write_str("is older than the leader"),
             Self::Other => f.write_str("has a problem that this version does not know"),
         }

@@ -28,10 +28,6 @@ use super::{
     location::{JournalLocation, lock_failure, now},
 };
 
-/// The driver of a lost server has raised the fence of the hosts at each start since the backup. A
-/// journal on a new server stays above that for this many starts.
-const LOST_STARTS_MAX: u64 = 100_000;
-
 pub(crate) fn restore(
     journal: &JournalLocation,
     catalogue: &ProviderRegistry,
@@ -80,7 +76,8 @@ fn replace(
     if tui_session::visit::current().is_some()
         && let Preview { present: None, fence, .. } = replacement.preview().map_err(failed)?
     {
-        replacement.seen = Fence::new(fence.get().saturating_add(LOST_STARTS_MAX));
+        replacement.seen =
+            Fence::new(fence.get().saturating_add(tui_session::visit::LOST_STARTS_MAX));
     }
     let Some(prefix) = confirm else {
         let preview = replacement.preview().map_err(failed)?;

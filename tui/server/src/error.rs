@@ -4,7 +4,7 @@ use std::{fmt::Display, io, path::PathBuf};
 
 use executor_remote::link::Target;
 use reconciler_core::id::{ProviderName, RunName, Uuid};
-use tui_session::output::exit::{Exit, Failure};
+use tui_session::output::exit::{DISK_HINT, Exit, Failure};
 use tui_text::command_hint::quoted;
 
 use crate::journal::Place;
@@ -13,7 +13,10 @@ pub(crate) type Outcome<T = ()> = Result<T, Failure>;
 
 /// Turns an error of this machine into a failure that says what was being done.
 pub(crate) fn cannot(action: impl Display) -> impl Fn(io::Error) -> Failure {
-    move |error| Failure::new(Exit::Unavailable, format!("cannot {action}: {error}"))
+    move |error| {
+        let failure = Failure::new(Exit::Unavailable, format!("cannot {action}: {error}"));
+        if error.kind() == io::ErrorKind::StorageFull { failure.hint(DISK_HINT) } else { failure }
+    }
 }
 
 /// The driver's server cannot be used.
@@ -47,8 +50,8 @@ impl From<ServerError> for Failure {
         let failure = Self::new(Exit::Unavailable, error.to_string());
         match error {
             ServerError::Login(_) => failure.hint(
-                "check that ssh logs in there; if that server is lost, see \"If the server is \
-                 lost\" in docs/driver-host.md",
+                "check that ssh logs in there; if that server is lost, set `[driver] host` to \
+                 another one and run `levelhead up`",
             ),
             ServerError::ConnectionLost { .. } => failure
                 .hint("`levelhead status` shows the current state; the command is safe to repeat"),
@@ -130,6 +133,23 @@ pub(crate) enum RunError {
     OnOtherMachine { machine: String },
     #[error("{place} had the run, but has no journal of it now; nothing was changed")]
     JournalLost { place: Place, mark: PathBuf },
+    #[error("the server that had the run's driver is lost, and {host} has a copy of its journal")]
+    NotRecovered { host: Target },
+    #[error("the run was recovered on {successor}, so the journal on {server} is out of date")]
+    Superseded { server: Target, successor: Target },
+    #[error("no copy of the journal can be used; nothing was changed")]
+    NoUsableCopy,
+    #[error("the recovery was not confirmed; nothing was changed")]
+    RecoveryNotConfirmed,
+    #[error("without a copy of the journal, the file needs the run's `uuid` to find its nodes")]
+    UnknownUuid,
+    #[error(
+        "the run's directory is {} on {leader}, but {} on {standby}; nothing was changed",
+        leader_dir.display(), standby_dir.display()
+    )]
+    OtherDirectory { leader: Target, leader_dir: PathBuf, standby: Target, standby_dir: PathBuf },
+    #[error("a driver of the run is still running on this machine; nothing was changed")]
+    LocalDriverRuns,
 }
 
 impl From<RunError> for Failure {
@@ -147,6 +167,27 @@ impl From<RunError> for Failure {
                 .hint(format!("choose another `run`, or set `uuid = \"{uuid}\"` to use that one")),
             RunError::OnOtherMachine { .. } => {
                 failure.hint("work there, or run `levelhead up` there with `[driver] host` set")
+            }
+            RunError::NotRecovered { .. } => {
+                failure.hint("set `[driver] host` to a server that is up, and run `levelhead up`")
+            }
+            RunError::Superseded { .. } => failure.hint(
+                "`levelhead up` retires the old journal; set `[driver] host` to the new server \
+                 first, or the driver moves back",
+            ),
+            RunError::NoUsableCopy => Failure { exit: Exit::Journal, ..failure }
+                .hint("continue the run with `levelhead journal restore BACKUP`"),
+            RunError::RecoveryNotConfirmed => failure.hint("levelhead up --yes"),
+            RunError::UnknownUuid => failure.hint(
+                "`ls ~/.levelhead/runs` on a host shows it; put `uuid = \"...\"` at the top of the \
+                 file, and run `levelhead up`",
+            ),
+            RunError::OtherDirectory { .. } => failure.hint(
+                "log in to all drivers' servers as the same user, or give the provider an absolute \
+                 `remote_dir`",
+            ),
+            RunError::LocalDriverRuns => {
+                failure.hint("stop it with `levelhead driver --stop`, and repeat this command")
             }
             RunError::JournalLost { mark, .. } => {
                 Failure { exit: Exit::Journal, ..failure }.hint(format!(
@@ -192,6 +233,8 @@ pub(crate) enum MoveError {
     Occupied(PathBuf),
     #[error("another command has started the run on the new server; nothing was moved")]
     StartedAtDestination,
+    #[error("a run whose journal is in etcd cannot be moved off its servers; nothing was changed")]
+    InEtcd,
 }
 
 impl From<MoveError> for Failure {
@@ -218,6 +261,9 @@ impl From<MoveError> for Failure {
             | MoveError::DriverStarted
             | MoveError::Occupied(_) => failure.hint("levelhead up"),
             MoveError::StartedAtDestination => failure,
+            MoveError::InEtcd => failure.hint(
+                "undo the change of `[driver] host`, and run `levelhead journal move --to sqlite` first",
+            ),
         }
     }
 }

@@ -8,7 +8,7 @@ use executor_remote::link::{SshOptions, Target};
 use reconciler_core::id::ProviderName;
 use serde_json::Value;
 
-use crate::error::InputError;
+use crate::{error::InputError, journal::Place};
 
 pub(crate) type Providers = BTreeMap<ProviderName, ProviderDecl>;
 
@@ -39,6 +39,12 @@ pub(crate) struct Host {
     pub(crate) options: ProviderOptions,
 }
 
+impl Host {
+    pub(crate) fn place(&self) -> Place {
+        Place::Server { target: self.target.clone(), options: self.options.clone() }
+    }
+}
+
 /// Each host once.
 pub(crate) fn all(providers: &Providers) -> Vec<Host> {
     let mut found: Vec<Host> = Vec::new();
@@ -48,6 +54,10 @@ pub(crate) fn all(providers: &Providers) -> Vec<Host> {
         }
     }
     found
+}
+
+pub(crate) fn ssh_providers(providers: &Providers) -> impl Iterator<Item = &ProviderName> {
+    providers.iter().filter(|(_, decl)| decl.kind == KIND).map(|(name, _)| name)
 }
 
 /// The address of each host, once.

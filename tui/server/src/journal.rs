@@ -7,6 +7,7 @@
 //! 3. [`clear`] sets the old journal aside. The mark stays, and leads to the new directory.
 
 use std::{
+    collections::BTreeMap,
     fmt, fs, io,
     path::{Path, PathBuf},
     process::{Command, Stdio},
@@ -15,6 +16,7 @@ use std::{
 };
 
 use checkpoint::{
+    etcd,
     local::{paths::StatePaths, this_machine},
     read_journal,
     sqlite::maintenance::{
@@ -66,6 +68,17 @@ pub(crate) enum Place {
     Machine { id: String, name: String },
 }
 
+impl Place {
+    pub(crate) fn is_server(&self, address: &Target) -> bool {
+        matches!(self, Self::Server { target, .. } if target == address)
+    }
+
+    /// True if both have the same address, whatever their options.
+    pub(crate) fn is_same_server(&self, other: &Self) -> bool {
+        matches!(other, Self::Server { target, .. } if self.is_server(target))
+    }
+}
+
 impl fmt::Display for Place {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -110,6 +123,32 @@ impl Standing {
     }
 }
 
+/// The place of a journal among the backups and copies that have the same origin.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Lineage {
+    id: Option<String>,
+    fence: Fence,
+}
+
+impl Lineage {
+    pub(crate) fn of(paths: &StatePaths) -> Self {
+        Self {
+            id: executor_remote::journal_id(&driver_documents::of(paths)),
+            fence: fence_of(paths),
+        }
+    }
+
+    /// True if this journal was recovered from a copy or a backup of `other`.
+    pub(crate) fn supersedes(&self, other: &Self) -> bool {
+        self.id == other.id && self.fence > other.fence
+    }
+}
+
+/// True if the directory has a copy of a journal in etcd.
+pub(crate) fn is_in_etcd(paths: &StatePaths) -> bool {
+    matches!(etcd::location(paths.dir()), Ok(etcd::Location::Etcd(_)))
+}
+
 fn has_journal(paths: &StatePaths) -> bool {
     paths.journal().exists() || paths.next_journal().exists()
 }
@@ -144,8 +183,16 @@ pub(crate) fn read_json<T: serde::de::DeserializeOwned>(path: &Path) -> Outcome<
     }
 }
 
+/// Leaves a file alone that has this content, so that commands work on a full disk.
 pub(crate) fn write_json(path: &Path, value: &impl Serialize) -> Outcome {
-    let write = || write_private(path, &serde_json::to_vec(value)?);
+    let write = || {
+        let content = serde_json::to_vec(value)?;
+        if fs::read(path).is_ok_and(|old| old == content) {
+            Ok(())
+        } else {
+            write_private(path, &content)
+        }
+    };
     write().map_err(cannot(format!("write {}", path.display())))
 }
 
@@ -265,10 +312,7 @@ pub(crate) async fn leave(context: &Context, to: &Place, backup: &Path) -> Outco
     let live = tui_session::known_runs::KnownRun::read(dir);
     let specs = || live.iter().flat_map(|run| code::specs(&run.shape));
     let kept = SecretValues::kept_in(&context.base_dir()).map_err(&failed)?;
-    let mut keys = driver_documents::keys::files(dir).map_err(&failed)?;
-    // No journal has this key. Without it, the hosts would refuse each other until all have a new one.
-    let identity = if_found(fs::read(dir.join(Member::IDENTITY_FILE))).map_err(&failed)?;
-    keys.extend(identity.map(|identity| (Member::IDENTITY_FILE.to_owned(), identity)));
+    let keys = driver_documents::keys::of_driver(dir).map_err(&failed)?;
     Ok(Parcel {
         secrets: kept
             .unwrap_or_else(|| SecretValues::read(code::secrets(specs()), &context.base_dir())),
@@ -282,18 +326,28 @@ pub(crate) fn arrive(paths: &StatePaths, from: &Place, parcel: &Parcel, backup: 
     if Standing::of(paths)?.is_home() {
         return Err(MoveError::Occupied(paths.dir().to_owned()).into());
     }
-    let failed = cannot("take over the journal");
     write_json(&came_from_path(paths), from)?;
+    install(paths, &parcel.keys, backup, Fence::default())
+}
+
+/// Replaces the journal of `paths` with `backup`. Its fence is above `seen`.
+pub(crate) fn install(
+    paths: &StatePaths,
+    keys: &BTreeMap<String, Vec<u8>>,
+    backup: &Path,
+    seen: Fence,
+) -> Outcome {
+    let failed = cannot("take over the journal");
     // A restore would keep the documents of an earlier journal.
     set_aside(paths).map_err(&failed)?;
-    for (name, content) in &parcel.keys {
+    for (name, content) in keys {
         write_private(&paths.dir().join(name), content).map_err(&failed)?;
     }
     let restore = Replacement {
         dir: paths.dir(),
         source: Source::Backup(backup.to_owned()),
         run: None,
-        seen: highest_fence(&paths.providers()).map_err(&failed)?,
+        seen: highest_fence(&paths.providers()).map_err(&failed)?.max(seen),
         now: system_clock()(),
     };
     let restored =
@@ -338,7 +392,7 @@ pub(crate) async fn clear(paths: &StatePaths) -> Outcome {
 
 async fn stop_proxies(paths: &StatePaths, nothing: ClusterShape, fence: Fence) {
     let dir = paths.services();
-    let services = Services::new(dir.clone(), std::collections::BTreeMap::new());
+    let services = Services::new(dir.clone(), BTreeMap::new());
     services.update(fence, ClusterState::default(), Arc::new(nothing));
     services.stop_strays();
     let names = entries(&dir).filter_map(|entry| entry.file_name().to_str()?.parse().ok());

@@ -4,6 +4,7 @@
 //! receives what the command needs. The second runs the command line itself, as a *visit*.
 //!
 //! - `checkout`: finds the run, sends the file and the code, authorises the run's key, and moves it.
+//!   It also recovers the run of a lost server, and keeps the standbys of a run in etcd current.
 //! - `server`: answers those requests, and keeps the driver running afterwards.
 //! - `wire` and `messages`: the first session. `code` sends snapshots and images over it.
 //! - `mark`: separates the output of the second session from that of the login shell.

@@ -55,12 +55,42 @@ pub(crate) struct Greeting {
     pub(crate) ssh: PathBuf,
     /// The machine that the run came from, while that has not been cleared.
     pub(crate) came_from: Option<Place>,
+    pub(crate) role: Role,
+    /// True if the journal here is a copy of one in etcd.
+    pub(crate) is_in_etcd: bool,
+    /// True if nothing was applied, or if `down` has finished.
+    pub(crate) is_down: bool,
+    /// The servers that the last `up` has given a driver of a run in etcd, this one included.
+    pub(crate) drivers: Vec<Place>,
+}
+
+/// The driver on a server.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Role {
+    Leader,
+    Standby,
+    Stopped,
+}
+
+/// A set of secrets that a deploy is about to use. It has no `Debug`.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct StagedSecrets {
+    pub(crate) id: String,
+    pub(crate) values: SecretValues,
+}
+
+/// The response to [`Request::Foresee`].
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Forecast {
+    /// True if the deploy restarts the driver, which a standby would take for its end.
+    pub(crate) restarts_driver: bool,
+    pub(crate) secrets: Option<StagedSecrets>,
 }
 
 /// A file that the driver reads or runs.
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct NamedFile {
-    /// Relative to the cluster file.
+    /// Relative to the cluster file. For a standby, it is relative to the run's directory.
     pub(crate) path: PathBuf,
     pub(crate) digest: String,
     pub(crate) is_executable: bool,
@@ -105,6 +135,8 @@ pub(crate) struct KeyChanges {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Finished {
     pub(crate) has_run: bool,
+    /// True if the visit has made its file that of the run.
+    pub(crate) is_committed: bool,
     pub(crate) public_key: String,
     pub(crate) changes: KeyChanges,
 }
@@ -169,4 +201,32 @@ pub(crate) enum Request {
     Arrive(Place),
     /// Records that the machine which the run came from has been cleared.
     Settled,
+    /// Responds with the [`Lineage`](crate::journal::Lineage) of the journal.
+    GetLineage,
+    /// This host sends the keys and the backup that it keeps for the driver of the run.
+    GetCopy(Uuid),
+    /// The checkout sends those, and they become the run. With `is_preview`, only this visit sees it.
+    Recover { is_preview: bool },
+    /// Stops the driver for good, and removes its keys and secrets. The run is at this place now.
+    Retire(Place),
+    /// Stops the driver until the visit ends.
+    Pause,
+    /// Stops the driver.
+    Stop,
+    /// Starts the driver, unless it runs.
+    Start,
+    /// Responds with a [`Forecast`] of the prepared deploy.
+    Foresee,
+    /// Stores a set of secrets on a standby.
+    PutSecrets(StagedSecrets),
+    /// Records the servers that have a driver of the run.
+    SetDrivers(Vec<Place>),
+    /// Deletes the run's SSH key, so that the next [`Request::Pin`] makes another.
+    DropKey,
+    /// Responds with a [`NamedFile`] for each file of the leader that a standby needs.
+    ListShared,
+    /// The leader sends the file that has this path in the list.
+    GetShared(PathBuf),
+    /// Responds with [`WantedFiles`], which the checkout then sends. The server stands by with them.
+    StandBy(Vec<NamedFile>),
 }

@@ -189,12 +189,21 @@ impl Call {
         run: impl AsyncFnOnce(&Sender, &mut Receiver) -> Result<(), TransferError>,
     ) -> Outcome {
         let result = self.channel.runtime.block_on(run(&self.ends.sender, &mut self.ends.receiver));
-        result.map_err(io::Error::other).map_err(cannot(action))
+        result.map_err(|(TransferError::Peer(error) | TransferError::Local(error))| {
+            cannot(action)(error)
+        })
     }
 
     /// Sends the content of a file that has been read already.
     pub(crate) fn send_content(&self, content: &[u8]) -> Outcome {
         self.channel.wait(transfer::send(content, &self.ends.sender))
+    }
+
+    /// The other end of [`Self::send_content`].
+    pub(crate) fn receive_content(&mut self) -> Outcome<Vec<u8>> {
+        let mut content = Vec::new();
+        self.channel.wait(transfer::receive(&mut self.ends.receiver, &mut content))?;
+        Ok(content)
     }
 
     pub(crate) fn send_file(&mut self, path: &Path) -> Outcome {

@@ -174,6 +174,23 @@ impl ConfigFile {
         Ok(loaded)
     }
 
+    /// Updates the copy of a journal in etcd, for the file that a checkout has sent.
+    pub(super) fn catch_up_sent(&mut self, global: &Global) -> Result<(), Failure> {
+        let Some(sent) = self.resolved.as_ref().filter(|sent| sent.driver.is_delivered) else {
+            return Ok(());
+        };
+        if sent.store.kind != driver_config::StoreKind::Etcd {
+            return Ok(());
+        }
+        let paths = state_paths(global, &sent.loaded.shape)?;
+        match store::catch_up(sent, &paths) {
+            Ok(false) => {}
+            Ok(true) => self.applied = KnownRun::read(paths.dir()),
+            Err(failure) => self.stale = Some(failure),
+        }
+        Ok(())
+    }
+
     /// Like [`Self::load`], but keeps nothing.
     pub fn resolve(
         &self,

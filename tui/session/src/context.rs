@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use tui_text::command_hint::CommandHints;
 
 use super::{
-    background::launcher::Launcher,
+    background::{claim, launcher::Launcher},
     config_file::{
         ConfigFile, Purpose, identity_from_journal, placeholder, remote_identity, state_paths,
     },
@@ -295,6 +295,16 @@ impl Context {
             || renewal::lock::is_held(&self.paths))
     }
 
+    /// True if this machine has a driver of the run, even if that stands by.
+    pub fn has_driver(&self) -> Result<bool, Failure> {
+        Ok(self.is_driven()? || self.is_standing_by()?)
+    }
+
+    /// True if this machine has a driver that does not lead.
+    pub fn is_standing_by(&self) -> Result<bool, Failure> {
+        Ok(self.is_in_etcd() && claim::holder(&self.paths).is_some() && !self.is_driven()?)
+    }
+
     /// True if a driver supervises the run, here or as the leader on another machine.
     pub fn is_supervised(&self) -> Result<bool, Failure> {
         let is_led = |cluster: Cluster| cluster.drivers().is_ok_and(|it| it.leader.is_some());
@@ -432,6 +442,7 @@ fn read(
     file: &Path,
     config: &mut ConfigFile,
 ) -> Result<Loaded, Failure> {
+    config.catch_up_sent(global)?;
     if let Some(sent) = &config.resolved {
         return Ok(sent.loaded.clone());
     }

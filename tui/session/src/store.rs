@@ -14,8 +14,14 @@ use crate::output::{
 
 /// The cluster that the file names, whatever its kind of store.
 pub(super) fn configured(file: &Resolved, paths: &StatePaths) -> Result<Option<Cluster>, Failure> {
+    // With `[driver] host`, only the servers connect to etcd.
+    if file.store.endpoints.is_empty() || (file.driver.host.is_some() && !paths.journal().exists())
+    {
+        return Ok(None);
+    }
+    let settings = file.store.settings_with(&crate::visit::secrets(&file.store.base_dir));
     let open = |settings| Cluster::new(settings, file.loaded.shape.uuid, paths.dir());
-    Ok(file.store.settings().map(open).transpose()?)
+    Ok(settings.map(open).transpose()?)
 }
 
 /// The cluster of the run's journal. Fails if the file names another store than the journal's.

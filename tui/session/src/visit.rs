@@ -17,6 +17,10 @@ use reconciler_core::desired::{ClusterShape, SecretRef};
 use serde::{Deserialize, Serialize};
 use tui_text::command_hint::CommandHints;
 
+/// The driver of a lost server has raised the fence of the hosts at each start since the backup. A
+/// journal on a new server stays above that for this many starts.
+pub const LOST_STARTS_MAX: u64 = 100_000;
+
 static CURRENT: OnceLock<Visit> = OnceLock::new();
 
 /// Everything that such a command knows from the checkout. It holds secrets, so it has no `Debug`.
@@ -53,6 +57,8 @@ pub struct Visit {
     /// Lines to show with the plan.
     pub notes: Vec<String>,
     pub undeployed: Vec<Undeployed>,
+    /// True if the run has other servers whose drivers stand by.
+    pub has_standbys: bool,
 }
 
 /// The arguments with which the person selected the run.

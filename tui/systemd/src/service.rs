@@ -242,7 +242,7 @@ impl<'c> Service<'c> {
             tokio::time::sleep(SETTLE).await;
             let now = self.manager.properties().await?;
             match pid.filter(|_| now.is_active() && now.pid() == pid) {
-                Some(pid) if self.context.attached().await?.is_some() => Ok(pid),
+                Some(pid) if super::standing::answers(self.context).await? => Ok(pid),
                 Some(_) | None => {
                     Err(failure(Exit::Unavailable, "the driver exited right after it started"))
                 }

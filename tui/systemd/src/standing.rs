@@ -45,7 +45,7 @@ enum Lacking {
 
 /// Installs and starts the unit, if the server can run one and no driver runs.
 pub async fn start_unit(context: &Context) -> Result<(), Failure> {
-    if context.is_driven()? {
+    if context.has_driver()? {
         return Ok(());
     }
     match scope(context).await? {
@@ -57,7 +57,7 @@ pub async fn start_unit(context: &Context) -> Result<(), Failure> {
 /// Makes sure that a driver runs, and that it returns after a reboot if that is possible.
 pub async fn keep(context: &Context) -> Result<(), Failure> {
     let installed = Record::read(context)?.map(|it| Manager::of(&it.unit));
-    if installed.as_ref().is_some_and(|it| !it.is_absent()) && context.is_driven()? {
+    if installed.as_ref().is_some_and(|it| !it.is_absent()) && context.has_driver()? {
         return Ok(());
     }
     let why = match scope(context).await? {
@@ -69,7 +69,7 @@ pub async fn keep(context: &Context) -> Result<(), Failure> {
         service::copy_binary(Path::new(OWN_BINARY), &service.path(CURRENT))?;
         service.save()?;
     }
-    if !context.is_driven()? {
+    if !context.has_driver()? {
         start_in_background(&service, Duration::ZERO).await?;
     }
     let at_boot = cron::add(context);
@@ -79,10 +79,33 @@ pub async fn keep(context: &Context) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Stops the run's driver, until [`keep`] or the next boot starts it.
+pub async fn stop(context: &Context) -> Result<(), Failure> {
+    if !context.has_driver()? {
+        return Ok(());
+    }
+    let service = Service::lock(context, PathBuf::new())?;
+    service.require_control().await?;
+    service.stop().await
+}
+
+/// Switches the driver of a standby to this program, and leaves it stopped. Unlike [`upgrade`], this
+/// needs no backup, because only the leader writes the journal.
+pub async fn replace_binary(context: &Context) -> Result<(), Failure> {
+    stop(context).await?;
+    let service = Service::installed(context)?;
+    service::copy_binary(Path::new(OWN_BINARY), &service.path(CURRENT))
+}
+
+/// True if the driver that was just started leads or stands by.
+pub(super) async fn answers(context: &Context) -> Result<bool, Failure> {
+    Ok(context.is_standing_by()? || context.attached().await?.is_some())
+}
+
 /// Stops the run's driver, and removes whatever would start it again.
 pub async fn retire(context: &Context) -> Result<(), Failure> {
     let installed = Record::read(context)?.is_some();
-    if !installed && !context.is_driven()? {
+    if !installed && !context.has_driver()? {
         return Ok(());
     }
     let service = Service::lock(context, PathBuf::new())?;
@@ -244,7 +267,7 @@ pub(super) async fn start_in_background(
         ));
     };
     tokio::time::sleep(settle).await;
-    if BackgroundDriver::find(&context.paths).is_none() || context.attached().await?.is_none() {
+    if BackgroundDriver::find(&context.paths).is_none() || !answers(context).await? {
         return Err(failure("it exited right away"));
     }
     Ok(u32::try_from(pid).unwrap_or_default())

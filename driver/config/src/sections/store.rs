@@ -60,26 +60,35 @@ pub struct StoreConfig {
 impl StoreConfig {
     /// The settings of the etcd cluster, whatever the kind. `None` without `endpoints`.
     pub fn settings(&self) -> Option<Settings> {
+        self.settings_with(&crate::delivered::secrets(&self.base_dir))
+    }
+
+    /// Like [`Self::settings`], and reads the password and the key from `secrets`.
+    #[doc(hidden)]
+    pub fn settings_with(&self, secrets: &Secrets) -> Option<Settings> {
         let mut settings = Settings::new(self.endpoints.clone(), &self.prefix);
         (settings.lease, settings.compact) = (self.lease, self.compact);
         settings.ca.clone_from(&self.ca);
         settings.client_certificate.clone_from(&self.client_certificate);
         settings.login = self.login.clone().map(|(user, password)| {
-            let secrets = Secrets::new(self.base_dir.clone());
+            let secrets = secrets.clone();
             Login::new(user, move || {
                 let unreadable = |why| format!("cannot read store.password ({password}): {why}");
                 secrets.credential(&password).map_err(unreadable)
             })
         });
-        settings.encryption_key = self.key();
+        settings.encryption_key = self.key_with(secrets.clone());
         (!self.endpoints.is_empty()).then_some(settings)
     }
 
     /// Reads `encryption_key` when it is needed.
     #[doc(hidden)]
     pub fn key(&self) -> Option<EncryptionKey> {
-        let (key, secrets) =
-            (self.encryption_key.clone()?, crate::delivered::secrets(&self.base_dir));
+        self.key_with(crate::delivered::secrets(&self.base_dir))
+    }
+
+    fn key_with(&self, secrets: Secrets) -> Option<EncryptionKey> {
+        let key = self.encryption_key.clone()?;
         Some(EncryptionKey::new(move || {
             let unreadable = |why| format!("cannot read store.encryption_key ({key}): {why}");
             secrets.credential(&key).map_err(unreadable)
@@ -146,8 +155,8 @@ pub(crate) fn read(root: &Section<'_>, file: &Path, out: &mut Report) -> StoreCo
 pub(crate) fn require_key(root: &Section<'_>, has_private_key: bool, out: &mut Report) {
     let section = root.sub_free("store", "[store]", &mut Report::default());
     if has_private_key && kind(&section, &mut Report::default()) == StoreKind::Etcd {
-        let hint = "the drivers share a private key for agents or rented machines; add \
-                    `encryption_key = \"file:store.key\"`, and give every machine that file, \
+        let hint = "the drivers share a private key for agents, certificates or rented machines; \
+                    add `encryption_key = \"file:store.key\"`, and give every machine that file, \
                     made with `(umask 077; openssl rand -hex 32 > store.key)`";
         section.require("encryption_key", hint, out);
     }

@@ -159,7 +159,8 @@ impl Controller {
         now: Timestamp,
     ) -> Result<Commit, Refusal> {
         let (edit, target) = (&change.edit, self.state().target(change)?);
-        let claims = self.state().claim_orphans(change, &mut self.cluster.snapshot(), now)?;
+        let claims =
+            self.state().claim_orphans(change, &target, &mut self.cluster.snapshot(), now)?;
         let mut commit = Commit { at: now, ..Commit::default() };
         let was_driving = self.is_driving();
         if !closes_only(edit) {

@@ -9,6 +9,18 @@ use crate::moves::orphans::Claims;
 impl Controller {
     /// Gives the orphans of a confirmed plan their records, in the commit that confirms it.
     pub(super) fn record_claims(&mut self, claims: &Claims, who: &str, commit: &mut Commit) {
+        let mut ended = Vec::new();
+        for claim in claims.taken.iter().filter(|claim| claim.is_adoption()) {
+            let slot = &claim.orphan().slot;
+            if self.cluster.record(slot).is_some() {
+                claim.end_predecessors(&mut self.cluster, commit.at);
+                ended.push(slot.clone());
+            }
+        }
+        if !ended.is_empty() {
+            ended.sort();
+            self.write_changes(&ended, self.is_driving(), commit);
+        }
         let mut slots: Vec<LogicalNodeId> = Vec::new();
         for claim in &claims.taken {
             claim.apply(&mut self.cluster, commit.at);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use driver_protocol::{Change, Edit, Refusal, RefusalKind, refusal::refuse};
 use reconciler_core::{
+    desired::ClusterShape,
     effect::OwnedLease,
     id::{GroupId, ProviderName},
     observed::{ClusterState, LeaseId},
@@ -49,10 +50,23 @@ impl StateRef<'_> {
     pub(crate) fn claim_orphans(
         &self,
         change: &Change,
+        target: &ClusterShape,
         cluster: &mut ClusterState,
         now: Timestamp,
     ) -> Result<Claims, Refusal> {
         let mut claims = Claims::default();
+        if let Edit::File { shape, .. } = &change.edit
+            && shape.origin().options.adopts
+        {
+            let fence = self.operations.fence();
+            claims.taken = Claim::take_over(cluster, self.shape, target, fence, now);
+            for claim in &claims.taken {
+                let action =
+                    if claim.is_adoption() { OrphanAction::Adopt } else { OrphanAction::Destroy };
+                let text = note(action, claim.provider(), claim.orphan());
+                claims.notes.push((claim.orphan().slot.group.clone(), text));
+            }
+        }
         let Edit::Orphans { action, orphans: names } = &change.edit else {
             return Ok(claims);
         };

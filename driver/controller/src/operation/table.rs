@@ -200,6 +200,10 @@ impl Operations {
         self.open.remove(group)
     }
 
+    pub fn any_open(&self) -> bool {
+        !self.open.is_empty()
+    }
+
     /// The id of the operation that covers the steps of `group`.
     pub fn of(&self, group: &GroupId) -> Option<OperationId> {
         self.get(group).map(|open| open.id)

@@ -437,7 +437,7 @@ impl Planner {
         }
         cluster.leave_out_runs(state.shape, &target);
         let forgotten = hosts::forget(&mut cluster, &target, change, now);
-        let claims = state.claim_orphans(change, &mut cluster, now)?;
+        let claims = state.claim_orphans(change, &target, &mut cluster, now)?;
         let mut needs = image_needs(&cluster, state.shape, &target);
         // These return to a revision that has run before, even if none of its nodes is left.
         for need in &mut needs {

@@ -198,7 +198,7 @@ impl Elector {
     fn round(&self) -> Result<Round, EtcdError> {
         let mut membership = self.membership();
         let lacks_room = is_disk_full(self.cluster.paths().dir());
-        if !lacks_room && let Err(error) = self.cluster.catch_up() {
+        if !lacks_room && let Err(error) = self.catch_up() {
             // A leader may just have handed over to this driver, which must not keep the key.
             if !matches!(error, EtcdError::Unreachable(_)) {
                 membership
@@ -230,6 +230,13 @@ impl Elector {
             peer.member.readiness = None;
             peer.member
         })))
+    }
+
+    fn catch_up(&self) -> Result<(), EtcdError> {
+        if self.cluster.catch_up()? {
+            locked(&self.checker).iter_mut().for_each(Checker::follow_shape);
+        }
+        Ok(())
     }
 
     /// Publishes the result of the last check, unless etcd has it.

@@ -5,11 +5,12 @@ use std::{
     time::{Duration, Instant},
 };
 
+use checkpoint::read_journal;
 use driver_controller::options::Options;
-use reconciler_core::leadership::Obstacles;
+use reconciler_core::{id::Generation, leadership::Obstacles};
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
-use super::checks::{Findings, check};
+use super::checks::{Findings, check, missing_files};
 
 /// The interval between checks while nothing changes. Each one connects to every provider.
 const PERIOD: Duration = Duration::from_mins(1);
@@ -28,16 +29,37 @@ pub(super) struct Checker {
     running: Option<(Instant, Obstacles, oneshot::Receiver<Findings>)>,
     latest: Option<Checked>,
     is_due: bool,
+    /// The generation of the shape whose files were last looked for.
+    generation: Option<Generation>,
 }
 
 impl Checker {
     pub(super) const fn new(options: Options) -> Self {
-        Self { options, running: None, latest: None, is_due: false }
+        Self { options, running: None, latest: None, is_due: false, generation: None }
     }
 
     /// Makes the next poll start a check, unless one is running.
     pub(super) const fn hasten(&mut self) {
         self.is_due = self.running.is_none();
+    }
+
+    /// Call it when the copy of the journal has changed. If a new shape needs files that are missing,
+    /// the last result gets those obstacles at once, and another check starts, which fetches code.
+    pub(super) fn follow_shape(&mut self) {
+        let shape = read_journal(self.options.paths.dir()).and_then(|journal| journal.shape());
+        let Ok(Some(row)) = shape else { return };
+        if self.generation.replace(row.shape.generation) == Some(row.shape.generation) {
+            return;
+        }
+        let missing = missing_files(&self.options, &row.shape);
+        if missing.is_empty() {
+            return;
+        }
+        self.running = None;
+        self.is_due = true;
+        if let Some(latest) = &mut self.latest {
+            latest.obstacles.extend(missing.into_keys());
+        }
     }
 
     /// Ends the running check, and forgets the last result.

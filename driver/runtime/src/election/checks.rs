@@ -1,17 +1,23 @@
 //! Finds the parts of a leader's work that this machine could not do. It changes no node.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, fs::File, time::Duration};
 
-use driver_config::sections::provider::is_used;
+use driver_config::{delivered::SecretValues, sections::provider::is_used};
 use driver_controller::{backend::check_declared, options::Options};
 use executor_plugin::{Provider, secret::Missing};
+use executor_source::Store;
 use futures_util::future::join_all;
 use reconciler_core::{
-    desired::ClusterShape, effect::Listing, id::ProviderName, leadership::Obstacle,
+    desired::{ClusterShape, Tls},
+    effect::Listing,
+    id::ProviderName,
+    leadership::Obstacle,
     redact::Redacted,
 };
 
-use crate::{Applied, Offline, journal_writer::with_causes, start::build_providers};
+use crate::{
+    Applied, Offline, journal_writer::with_causes, start::build_providers, work::code::Code,
+};
 
 /// A provider that takes longer counts as unreachable.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
@@ -19,7 +25,7 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
 /// Each obstacle with its cause, which is only logged.
 pub(super) type Findings = BTreeMap<Obstacle, String>;
 
-/// Checks the journal, the providers and the secrets, as a new leader would use them.
+/// Checks the journal, the providers, the secrets and the code, as a new leader would use them.
 pub(super) async fn check(options: Options) -> Findings {
     try_check(options).await.unwrap_or_else(|why| [(Obstacle::Startup, why)].into())
 }
@@ -41,12 +47,15 @@ async fn try_check(mut options: Options) -> Result<Findings, String> {
     if let Some(refusal) = guards.refusal() {
         return Err(refusal.message);
     }
-    let (elsewhere, mut findings) = (guards.elsewhere(), missing_secrets(&options, shape));
+    let elsewhere = guards.elsewhere();
+    let mut findings = missing_secrets(&options, shape);
     providers.retain(|name, _| {
         !elsewhere.contains(name) && (holdings.uses(name) || is_used(name, shape))
     });
     let reached = providers.iter().map(|(name, it)| unreachable(&options, name, it.as_ref()));
     findings.extend(join_all(reached).await.into_iter().flatten());
+    code_of(&options).fetch(shape, &providers).await;
+    findings.extend(missing_files(&options, shape));
     for provider in elsewhere {
         let why = "only the driver of their machine can".to_owned();
         findings.insert(Obstacle::LocalNodes { provider }, why);
@@ -60,6 +69,38 @@ fn missing_secrets(options: &Options, shape: &ClusterShape) -> Findings {
         Some((Obstacle::Secret { group: it.group.clone() }, Missing::summary(&missing)))
     });
     missing.collect()
+}
+
+fn code_of(options: &Options) -> Code {
+    Code { store: Store::of(options.paths.dir()), base_dir: options.base_dir.clone() }
+}
+
+/// The code, sets of secrets and certificates of `shape` that this machine lacks. It connects to no
+/// provider, and blocks.
+pub(super) fn missing_files(options: &Options, shape: &ClusterShape) -> Findings {
+    let code = code_of(options);
+    let mut findings = Findings::new();
+    let lacks_set = |id| !matches!(SecretValues::set_in(&options.base_dir, id), Ok(Some(_)));
+    let lacks_secrets = shape.origin().releases.values.sets().any(lacks_set);
+    for group in shape.groups().filter(|group| group.count > 0) {
+        if code.lacks(&group.spec) {
+            let why = "`levelhead up` sends it".to_owned();
+            findings.insert(Obstacle::Code { group: group.group.clone() }, why);
+        }
+        if lacks_secrets && !group.spec.all_secrets().secret_env.is_empty() {
+            let why = "it lacks the values of the last deploy".to_owned();
+            findings.insert(Obstacle::Secret { group: group.group.clone() }, why);
+        }
+    }
+    for (name, service) in shape.services() {
+        let Some(Tls::Files { cert, key }) = service.http.as_ref().map(|http| &http.tls) else {
+            continue;
+        };
+        if let Some(error) = [cert, key].into_iter().find_map(|path| File::open(path).err()) {
+            findings.insert(Obstacle::Certificate { service: name.clone() }, error.to_string());
+        }
+    }
+    findings
 }
 
 /// The provider, or those of its hosts that do not answer.

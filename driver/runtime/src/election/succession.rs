@@ -113,8 +113,8 @@ impl Succession {
         let is_confirmed = |suspect: &Obstacle| {
             suspect.is_total() || checked.obstacles.iter().any(|found| found.covers(suspect))
         };
-        let secrets = checked.obstacles.iter().filter(|it| matches!(it, Obstacle::Secret { .. }));
-        let own = suspects.into_iter().filter(is_confirmed).chain(secrets.cloned()).collect();
+        let files = checked.obstacles.iter().filter(|obstacle| obstacle.is_missing_file());
+        let own = suspects.into_iter().filter(is_confirmed).chain(files.cloned()).collect();
         let checked_at = checked.began;
         self.report(&own)?;
         Ok(self.decide(&own, checked_at, &peers))

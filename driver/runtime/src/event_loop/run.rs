@@ -70,6 +70,8 @@ impl EventLoop {
         let mut watchers = self.spawn_watchers();
         let deliveries = self.start_deliveries();
         crate::work::conditions::register(&mut self.work);
+        crate::work::code::register(&mut self.work, &mut self.cx);
+        crate::work::journal_copies::register(&mut self.work, &self.cx);
         let ended = self.run().await;
         self.work.stop();
         if ended.is_ok() {

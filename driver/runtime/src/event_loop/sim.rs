@@ -1,12 +1,12 @@
 //! Access for the simulator, which steps the event loop itself and checks its state.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use driver_api::mailbox::message::{Message, StopReason};
 use driver_controller::{Controller, snapshot::published::Snapshot};
 use driver_gateway::{Authority, Storage};
 use executor_plugin::ResourceHandler;
-use reconciler_core::time::Timestamp;
+use reconciler_core::{id::RevisionDigest, observed::conditions::ConditionFact, time::Timestamp};
 use tokio::sync::mpsc;
 
 use super::state::EventLoop;
@@ -49,6 +49,11 @@ impl EventLoop {
 
     pub const fn controller(&self) -> &Controller {
         &self.cx.controller
+    }
+
+    /// Replaces the search for missing code, which needs files.
+    pub fn set_missing_code(&mut self, revisions: BTreeSet<RevisionDigest>) {
+        self.cx.controller.fold_condition(ConditionFact::MissingCode(revisions));
     }
 
     pub fn mailbox(&self) -> mpsc::UnboundedSender<Message> {

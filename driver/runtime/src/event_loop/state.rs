@@ -219,6 +219,7 @@ impl EventLoop {
         let has_new_status = driver_gateway::refresh(&mut self.cx);
         self.has_current_records |= self.first_round_over() && self.cx.facts.is_empty();
         self.cx.work.is_supervising = self.is_supervising();
+        crate::work::driver::forget_former_hosts(&mut self.cx);
         self.work.start_due(&mut self.cx);
         let has_news = std::mem::take(&mut self.cx.work.has_news);
         has_news || has_new_status || delayed_exit != self.work.delays_exit()

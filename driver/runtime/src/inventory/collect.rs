@@ -233,9 +233,10 @@ impl Inventory {
     ) -> bool {
         self.sites.add(cx, &provider);
         if !self.listings.first_round_over() {
-            for (slot, attempt) in
-                cx.controller.cluster().unconfirmed_by_listing(&provider, &listing)
-            {
+            let cluster = cx.controller.cluster();
+            let mut awaited = cluster.unconfirmed_by_listing(&provider, &listing);
+            awaited.extend(cluster.ambiguous_beside_orphans(&listing));
+            for (slot, attempt) in awaited {
                 self.listings.await_inspection(attempt);
                 self.inspect(cx, &slot, attempt);
             }

@@ -24,6 +24,7 @@ use super::{
     backups::Backups,
     chores::Chores,
     deadlines::Deadlines,
+    journal_copies::Copies,
     preparations::Preparations,
     standing_orders::{Given, StandingOrders},
     transfer::{self, Transport},
@@ -32,6 +33,7 @@ use super::{
 use crate::context::Context;
 
 /// The inputs of work that are not in the controller.
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct WorkState {
     pub(super) options: Arc<Options>,
     /// The driver's start.
@@ -55,6 +57,10 @@ pub(crate) struct WorkState {
     pub(super) move_end: Option<(Generation, MoveEnd)>,
     pub(crate) preparations: Preparations,
     pub(crate) gateways: Hub,
+    pub(super) copies: Copies,
+    /// True once the hosts were asked for the snapshots that the driver lacks.
+    pub(super) has_fetched_code: bool,
+    has_forgotten_hosts: bool,
 }
 
 impl WorkState {
@@ -90,7 +96,22 @@ impl WorkState {
             move_end: None,
             preparations: Preparations::default(),
             gateways,
+            copies: Copies::default(),
+            has_fetched_code: false,
+            has_forgotten_hosts: false,
         }
+    }
+}
+
+/// Once is enough, because a change of a provider's hosts restarts the driver.
+pub(crate) fn forget_former_hosts(cx: &mut Context) {
+    if cx.work.has_forgotten_hosts || !cx.work.is_supervising || !cx.controller.is_driving() {
+        return;
+    }
+    cx.work.has_forgotten_hosts = true;
+    let providers = cx.work.gateways.around.providers.values();
+    for sites in providers.filter_map(|provider| provider.sites()) {
+        sites.forget_former();
     }
 }
 
@@ -141,6 +162,10 @@ impl GatewayDriver for Context {
 
     fn observed(&self) -> &Arc<Gateways> {
         self.controller.cluster().gateways()
+    }
+
+    fn is_adopting(&self) -> bool {
+        self.controller.cluster().is_adopting(Self::now(self))
     }
 
     fn fold_gateway(&mut self, machine: &Machine, fact: GatewayFact) {

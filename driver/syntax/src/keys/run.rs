@@ -93,6 +93,8 @@ tables! {
     DRIVER("[driver]") {
         /// A host of an `ssh` provider, or `USER@HOST:PORT`. Default: this machine.
         host: Text,
+        /// The servers whose drivers take over if that one is lost. They need a `[store]` in etcd.
+        standby: List(&Text),
     }
 
     STORE("[store]") {

@@ -192,6 +192,19 @@ impl RemoteProvider {
         self.0.record.write(&Record { identity: session.identity.get().cloned(), confirmed: true })
     }
 
+    /// Drops the records of a provider's hosts other than `declared`, so that a new machine can have the
+    /// address of a former one. A lease that is left there still names its own directory.
+    pub fn forget_all_but(declared: &[&Self]) {
+        let Some(first) = declared.first() else { return };
+        let kept: BTreeSet<_> = declared.iter().map(|host| host.0.record.name.clone()).collect();
+        let removal = first.0.record.documents.submit(move |documents| {
+            let mut former = documents.list()?;
+            former.retain(|record| !kept.contains(&record.name));
+            former.iter().try_for_each(|record| documents.remove(&record.name))
+        });
+        removal.detach();
+    }
+
     /// True if the host responds, but is not the one that had the leases.
     pub fn has_changed(&self) -> bool {
         matches!(self.0.connector.current(), Some(Ok(_))) && self.unreachable().is_some()

@@ -4,6 +4,7 @@ mod archives;
 mod code;
 mod connector;
 mod host;
+mod journal_copy;
 mod operator;
 mod orders;
 mod provider;
@@ -13,3 +14,4 @@ mod streams;
 mod volumes;
 
 pub use host::{RemoteOptions, RemoteProvider};
+pub use operator::journal_id;

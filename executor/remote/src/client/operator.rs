@@ -15,16 +15,21 @@ use crate::wire::calls::Operator;
 const ORIGIN: &str = "origin";
 const PINNED: &str = "holder-id";
 
+/// The id of the journal that has the documents `root`. `None` before its first driver has started.
+pub fn journal_id(root: &Documents) -> Option<String> {
+    let id = [PINNED, ORIGIN].into_iter().find_map(|name| root.get(name).ok()?)?;
+    Some(String::from_utf8_lossy(&id).into_owned())
+}
+
 /// The operator of the journal that has the documents of a provider.
 pub(super) fn of(provider: &Documents) -> Operator {
     let root = Documents::of(provider.root());
-    let id = [PINNED, ORIGIN].into_iter().find_map(|name| root.get(name).ok()?);
     let user = env::var("USER").or_else(|_unset| env::var("LOGNAME"));
     let user = user.map(|name| name + "@").unwrap_or_default();
     let machine = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let dir = std::path::absolute(root.root()).unwrap_or_else(|_| root.root().to_owned());
     Operator {
-        journal: id.map(|id| String::from_utf8_lossy(&id).into_owned()),
+        journal: journal_id(&root),
         place: format!("{user}{}:{}", machine.trim(), dir.display()),
     }
 }

@@ -50,6 +50,11 @@ impl Link {
         Ok((self.ensure_binary().await?, self.root().await?))
     }
 
+    /// The absolute path of Levelhead's directory on the host.
+    pub async fn directory(&self) -> io::Result<String> {
+        Ok(self.root().await?)
+    }
+
     /// Runs a shell script of one line, which must succeed, and returns its output. A refused login
     /// has the kind `PermissionDenied`.
     pub async fn script(&self, script: &str, arguments: &[&str]) -> io::Result<String> {

@@ -8,7 +8,11 @@ use std::{
 
 use executor_plugin::{
     EffectContext, ExecCall, LogRequest, NodeRef, ProbeCall, ProviderOptions, SlotData,
-    StartRequest, agent_api::join_token::Ticket, secret::Shipped, volume::Volume,
+    StartRequest,
+    agent_api::join_token::Ticket,
+    journal_copy::{CopyInfo, CopyOutcome},
+    secret::Shipped,
+    volume::Volume,
 };
 use reconciler_core::{
     desired::{HookPoint, NodeSpec},
@@ -167,7 +171,7 @@ impl Effect {
         }
     }
 
-    /// The lease whose workload is told to stop by this effect, which ends its standing order.
+    /// The lease on which this effect stops the workload. That ends its standing order.
     pub fn stopped_lease(&self) -> Option<&LeaseId> {
         match self {
             Self::Stop(lease, ..) | Self::Destroy(lease) => Some(&lease.id),
@@ -238,6 +242,26 @@ pub enum Stream {
     Volume(Box<Volume>, Option<LogicalNodeId>, VolumeCall),
     /// Concerns a backup that the host keeps.
     Archive(PathBuf, ArchiveCall),
+    /// The host sends a [`CopyReply`]. If it wants the copy, it gets the ids of the snapshots that
+    /// follow, those snapshots, the keys and the backup.
+    JournalCopy(Box<CopyOffer>),
+    /// The host sends whether it has the snapshot with this id, and then the snapshot.
+    FetchSnapshot(String),
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct CopyOffer {
+    pub info: CopyInfo,
+    /// The driver's [`this_machine`].
+    pub machine: String,
+    pub snapshots: Vec<String>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub enum CopyReply {
+    /// With the snapshots that the host lacks.
+    Wanted(Vec<String>),
+    Declined(CopyOutcome),
 }
 
 #[derive(Clone, Copy, Serialize, Deserialize)]

@@ -35,6 +35,8 @@ pub struct Claim {
     side: AttemptSide,
     spec: LogicalNodeSpec,
     owned: OwnedLease,
+    /// True if it follows the attempts that its slot has, which are gone or unreachable.
+    is_successor: bool,
 }
 
 impl Claim {
@@ -53,12 +55,35 @@ impl Claim {
         let record = observed.record(&owned.slot).map(AsRef::as_ref);
         check_identity(owned, record, observed, fence)?;
         let present = record.filter(|record| !is_vacant(record));
-        let (side, mut group) = match action {
+        let (side, group) = match action {
             OrphanAction::Adopt => {
                 (AttemptSide::Present, adopter(provider, owned, present, shape)?)
             }
             OrphanAction::Destroy => remover(provider, owned, present, shape)?,
         };
+        Ok(Self::of_group(action, side, group, (provider, owned), record, shape))
+    }
+
+    /// Adopts `owned` with the spec of `group`, in place of the attempts that its slot has.
+    pub(super) fn of_successor(
+        group: RunNodeGroupSpec,
+        orphan: (&ProviderName, &OwnedLease),
+        record: Option<&NodeRecord>,
+        shape: &ClusterShape,
+    ) -> Self {
+        let claim =
+            Self::of_group(OrphanAction::Adopt, AttemptSide::Present, group, orphan, record, shape);
+        Self { is_successor: true, ..claim }
+    }
+
+    fn of_group(
+        action: OrphanAction,
+        side: AttemptSide,
+        mut group: RunNodeGroupSpec,
+        (provider, owned): (&ProviderName, &OwnedLease),
+        record: Option<&NodeRecord>,
+        shape: &ClusterShape,
+    ) -> Self {
         if group.spec.provider != *provider || shape.placement().places(&group.group, &group.spec) {
             let host = owned.lease.handle.get(ProviderMetadata::SITE).map(Into::into);
             group.spec = Arc::new(group.spec.at(&Location::new(provider.clone(), host)));
@@ -66,7 +91,8 @@ impl Claim {
         let attempt = identity::attempt(shape, owned);
         let born = record.map_or(shape.generation, |record| record.born);
         let spec = shape.stamp(&group, owned.slot.clone(), born, attempt.ordinal);
-        Ok(Self { action, side, spec: LogicalNodeSpec { attempt, ..spec }, owned: owned.clone() })
+        let spec = LogicalNodeSpec { attempt, ..spec };
+        Self { action, side, spec, owned: owned.clone(), is_successor: false }
     }
 
     /// The orphan.
@@ -84,8 +110,20 @@ impl Claim {
         &self.spec.spec.provider
     }
 
+    /// Ends the attempts that the orphan follows. A journal must see that before it gets the orphan.
+    #[doc(hidden)]
+    pub fn end_predecessors(&self, observed: &mut ClusterState, now: Timestamp) {
+        if self.is_successor {
+            observed.end_predecessors(&self.owned.slot, now);
+        }
+    }
+
     /// Gives the orphan its record in `observed`.
     pub fn apply(&self, observed: &mut ClusterState, now: Timestamp) {
+        if self.is_successor {
+            observed.end_predecessors(&self.owned.slot, now);
+            observed.expect_ready(&self.owned.slot, now);
+        }
         let attempt = (self.spec.clone(), self.owned.clone());
         match self.action {
             OrphanAction::Adopt => observed.adopt_orphan(attempt, now),
@@ -97,12 +135,16 @@ impl Claim {
     /// orphans for ordinary nodes.
     pub fn describe(claims: &[Self], plan: &mut LifecyclePlan, shape: &ClusterShape) {
         let mut added = alloc::vec::Vec::new();
-        for Self { action, side, owned, .. } in claims {
+        for Self { action, side, owned, spec, .. } in claims {
             let slot = &owned.slot;
             let change = |kind, why| Change { slot: slot.clone(), kind, ready: false, why };
             let is_present = *side == AttemptSide::Present;
-            let stops = |it: &Change| *action == OrphanAction::Adopt && it.kind == ChangeKind::Stop;
-            plan.changes.retain(|it| !is_present || it.slot != *slot || stops(it));
+            let is_outdated =
+                shape.wanted(slot).is_some_and(|group| group.revision != spec.revision);
+            let follows = |change: &Change| {
+                *action == OrphanAction::Adopt && (change.kind == ChangeKind::Stop || is_outdated)
+            };
+            plan.changes.retain(|it| !is_present || it.slot != *slot || follows(it));
             if *action == OrphanAction::Adopt {
                 added.push(change(ChangeKind::Create, "already exists and is adopted"));
                 continue;
@@ -124,7 +166,7 @@ fn is_vacant(record: &NodeRecord) -> bool {
         && record.second.is_none()
 }
 
-fn check_identity(
+pub(super) fn check_identity(
     owned: &OwnedLease,
     record: Option<&NodeRecord>,
     observed: &ClusterState,

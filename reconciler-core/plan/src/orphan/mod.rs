@@ -5,6 +5,7 @@
 
 mod claim;
 pub(crate) mod identity;
+mod successors;
 
 pub use claim::{Claim, OrphanAction};
 

@@ -51,6 +51,7 @@ impl Survey<'_> {
         if let Some(why) = &observed.conditions().journal_outage {
             self.add(ProblemKind::JournalUnwritable, "the journal", None, why.as_str());
         }
+        self.add_journal_backup();
         let machines = watched_machines(self.desired);
         let outages = if machines.len() > 1 { observed.outages() } else { BTreeMap::new() };
         for machine in &machines {
@@ -70,6 +71,15 @@ impl Survey<'_> {
             }
             self.add_gateway(machine, is_reachable);
             self.add_disks(machine, &subject);
+        }
+    }
+
+    fn add_journal_backup(&mut self) {
+        let subject = "the backup of the journal";
+        match &self.observed.conditions().journal_backup {
+            Some(Ok(())) => {}
+            Some(Err(why)) => self.add(ProblemKind::BackupFailed, subject, None, why.as_str()),
+            None => self.keep(ProblemKind::BackupFailed, subject),
         }
     }
 

@@ -61,6 +61,9 @@ pub enum Wait {
     /// The node is not stopped, because visitors have no other.
     #[doc(hidden)]
     Traffic(TrafficWait),
+    /// The node is not stopped, because the driver lacks the code of its successor.
+    #[doc(hidden)]
+    Code,
     /// The cost budget has no room for the node's lease.
     Money(MoneyWait),
     /// The run has used up its restart budget.
@@ -144,6 +147,8 @@ pub enum WaitCode {
     Job,
     /// A wait for a gateway, or for the group that takes over.
     Traffic,
+    /// A wait for code that the driver lacks.
+    Code,
     /// A code from a later version.
     #[serde(other)]
     Unknown,
@@ -161,6 +166,7 @@ impl Wait {
             Self::Money(_) => WaitCode::Money,
             Self::Job(_) => WaitCode::Job,
             Self::Traffic(_) => WaitCode::Traffic,
+            Self::Code => WaitCode::Code,
             Self::RestartBudget { .. } => WaitCode::RestartBudget,
             Self::SupplyCheck => WaitCode::SupplyCheck,
             Self::MaintenanceWindow { .. } => WaitCode::MaintenanceWindow,
@@ -178,6 +184,7 @@ impl Wait {
             | Self::Port { .. }
             | Self::Claim { .. }
             | Self::Resource { .. }
+            | Self::Code
             | Self::Money(_) => false,
         }
     }
@@ -217,6 +224,9 @@ impl fmt::Display for Wait {
             Self::Money(wait) => wait.fmt(f),
             Self::Job(wait) => wait.fmt(f),
             Self::Traffic(wait) => wait.fmt(f),
+            Self::Code => f.write_str(
+                "the code of its successor, which the driver lacks; `levelhead up` sends it",
+            ),
             Self::RestartBudget { attempts, window } => {
                 write!(f, "the restart budget of {attempts} per {window}")
             }
@@ -253,6 +263,7 @@ impl WaitCode {
             Self::Money => "money",
             Self::Job => "job",
             Self::Traffic => "traffic",
+            Self::Code => "code",
             Self::RestartBudget => "restart-budget",
             Self::SupplyCheck => "supply-check",
             Self::MaintenanceWindow => "maintenance-window",

@@ -80,7 +80,7 @@ pub struct ClusterState {
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
     pub(super) resources: ResourceTable,
     pub(super) gateways: Arc<super::gateways::Gateways>,
-    pub(super) conditions: Arc<super::conditions::Conditions>,
+    pub(crate) conditions: Arc<super::conditions::Conditions>,
     pub(super) due: TimerQueue,
     /// The slots that changed.
     pub(super) dirty: Marks,

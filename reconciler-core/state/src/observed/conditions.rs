@@ -1,12 +1,21 @@
-//! The conditions of a run's machines that decide nothing about a node. Each driver measures them again.
+//! The conditions of a run's machines. They are not journaled, so each driver measures them again.
 #![allow(missing_docs, reason = "internal")]
 
-use alloc::{collections::BTreeMap, string::String, sync::Arc, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    string::String,
+    sync::Arc,
+    vec::Vec,
+};
 
 use serde::{Deserialize, Serialize};
 
 use super::{ClusterState, gateways::Machine};
-use crate::redact::Redacted;
+use crate::{
+    id::{GroupId, LogicalNodeId, RevisionDigest},
+    redact::Redacted,
+    time::Timestamp,
+};
 
 /// A file system. A total of zero means that it has no such limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -27,6 +36,12 @@ pub struct Conditions {
     pub forwards: BTreeMap<Machine, bool>,
     /// The reason that the journal cannot be written.
     pub journal_outage: Option<Redacted>,
+    /// The result of the last try to back the journal up on other hosts.
+    pub journal_backup: Option<Result<(), Redacted>>,
+    /// The revisions whose code the driver cannot send to a host.
+    pub missing_code: BTreeSet<RevisionDigest>,
+    /// The slots that have adopted a running node, each with the end of its time to become ready.
+    pub(crate) adopted: BTreeMap<LogicalNodeId, Timestamp>,
 }
 
 #[derive(Clone, Debug)]
@@ -34,6 +49,8 @@ pub enum ConditionFact {
     Disks(Machine, Vec<Disk>),
     Forwards(Machine, bool),
     JournalOutage(Option<Redacted>),
+    JournalBackup(Result<(), Redacted>),
+    MissingCode(BTreeSet<RevisionDigest>),
 }
 
 #[doc(hidden)]
@@ -52,6 +69,18 @@ impl ClusterState {
                 conditions.forwards.insert(machine, forwards);
             }
             ConditionFact::JournalOutage(why) => conditions.journal_outage = why,
+            ConditionFact::JournalBackup(result) => conditions.journal_backup = Some(result),
+            ConditionFact::MissingCode(revisions) => {
+                if core::mem::replace(&mut conditions.missing_code, revisions)
+                    != conditions.missing_code
+                {
+                    let groups: Vec<GroupId> =
+                        self.groups().map(|(name, _)| name.clone()).collect();
+                    for group in &groups {
+                        self.mark_group(group, 0);
+                    }
+                }
+            }
         }
     }
 }

@@ -40,6 +40,12 @@ pub(crate) fn run(
             ("sqlite", journal.paths.journal().display().to_string(), format!("{edit}{start}"))
         }
     };
+    let is_on_server = tui_session::visit::current().is_some();
+    let next = if is_on_server {
+        format!("with `store.kind = \"{store}\"`, run `levelhead up`")
+    } else {
+        next
+    };
     if journal.global.json {
         print::json(&json!({"store": store, "journal": place}))?;
     } else {

@@ -81,6 +81,7 @@ impl Checkout {
             zone: tui_session::visit::Zone::of_this_machine(),
             server_name: crate::hosts::name_of(&self.providers, &server.target),
             files_root: server.greeting.files.to_string_lossy().into_owned(),
+            has_standbys: server.greeting.drivers.len() > 1,
             ..Visit::default()
         })
     }
@@ -119,6 +120,16 @@ impl Checkout {
             }
         }
         Ok(code)
+    }
+
+    /// Runs a prepared command of our own, whose result is only its exit code and its messages.
+    pub(super) fn execute_silently(&self, server: &Server) -> Outcome<u8> {
+        let visit = server.greeting.visit.to_string_lossy().into_owned();
+        let argv = [server.program.as_str(), VERB, "--visit", &visit];
+        let failed = cannot(format!("run a command on {}", server.target));
+        let mut ssh = self.block_on(server.link.attach(&argv, false))?.map_err(&failed)?;
+        let status = ssh.stdin(Stdio::null()).stdout(Stdio::null()).status().map_err(failed)?;
+        Ok(exit_code(status, None))
     }
 }
 

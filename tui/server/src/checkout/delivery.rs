@@ -69,11 +69,17 @@ pub(super) fn send(
     hosts::for_server(&mut file.startup.providers, &server.greeting.ssh)?;
     let base = std::path::absolute(context.base_dir()).map_err(cannot("find the file's folder"))?;
     let project = server.greeting.project.clone();
+    file.startup.move_store_files(&base, &project);
+    file.server = Some(server.target.to_string());
     let (shape, mut paths) = pem::moved(&file.shape, &base, &project);
     file.shape = shape;
+    file.named.clone_from(&paths);
     // If the checkout lacks one, the server keeps its copy.
     paths.retain(|path| base.join(path).is_file());
     paths.extend(resolved.driver.files.iter().map(PathBuf::from));
+    for path in &paths {
+        file.named.insert(within_project(path)?);
+    }
     let named = send_named(context, &paths, server)?;
     let mut references = code::secrets(code::specs(&file.shape));
     visit.node_secrets = &references - &resolved.driver.secrets;
@@ -174,13 +180,15 @@ fn send_release(
     let mut origin = shape.origin().clone();
     // The server finds a run by its name.
     origin.found_by_path = false;
+    // Its journal may be older than the nodes, after the loss of another server.
+    origin.options.adopts = true;
     if let Some(resolved) = &context.config.resolved {
         origin.options.release.values.env_files.clone_from(&resolved.driver.env_files);
     }
     Ok(Some(shape.with_origin(origin)))
 }
 
-fn send_image(server: &mut Server, store: &Store, image: &str) -> Outcome {
+pub(super) fn send_image(server: &mut Server, store: &Store, image: &str) -> Outcome {
     let request = Request::PutImage(image.to_owned());
     let action = format!("send the image {image}");
     let mut send = |upload: &mut ImageUpload<'_>| {

@@ -1,7 +1,8 @@
 //! Decides where a command runs, and takes it through the steps of a visit.
 
 use std::{
-    cell::OnceCell,
+    cell::{Cell, OnceCell, RefCell},
+    collections::BTreeMap,
     path::{Path, PathBuf},
 };
 
@@ -9,7 +10,10 @@ use checkpoint::local::paths::StatePaths;
 use driver_config::{ProviderRegistry, absolute_path, driver_host};
 use executor_plugin::{ProviderEnv, ProviderOptions, secret::Secrets};
 use executor_remote::link::{Link, SshOptions, Target};
-use reconciler_core::id::{RunName, Uuid};
+use reconciler_core::{
+    desired::ClusterShape,
+    id::{RunName, Uuid},
+};
 use tokio::runtime::Runtime;
 use tracing::debug;
 use tui_release::Intent;
@@ -22,11 +26,18 @@ use tui_session::{
     visit::{Visit, moved_path},
 };
 
-use super::{CommandLine, Deploy, Kind, delivery, keys::Fleet, locate::Location, server::Server};
+use super::{
+    CommandLine, Deploy, Kind, delivery,
+    keys::Fleet,
+    locate::{Found, Location},
+    recovery::uuid_path,
+    server::Server,
+    standbys::Standbys,
+};
 use crate::{
     error::{MoveError, Outcome, RunError},
     hosts::{self, Providers},
-    journal::{Standing, came_from_path, write_json},
+    journal::{self, Standing, came_from_path, read_json, write_json},
     messages::Request,
     wire::new_runtime,
 };
@@ -39,12 +50,19 @@ pub struct Checkout {
     pub(super) line: CommandLine,
     pub(super) run: RunName,
     /// The UUID that the file declares.
-    declared: Option<Uuid>,
+    pub(super) declared: Option<Uuid>,
     /// This machine's state directory. While the run is on a server, it is only a cache.
     pub(super) paths: StatePaths,
     /// `[driver] host` and the providers, without the overlays that the server remembers.
     pub(super) host: Option<String>,
+    pub(super) standby: Vec<String>,
     pub(super) providers: Providers,
+    /// True if the file has `host`, and the journal in etcd.
+    is_in_etcd: bool,
+    /// The servers that have failed to log in, each with the reason. They are not tried again.
+    pub(super) unreachable: RefCell<BTreeMap<Target, String>>,
+    /// Set if the command has ended because it retired the server that it had found.
+    pub(super) has_retired_server: Cell<bool>,
     runtime: OnceCell<Runtime>,
 }
 
@@ -105,7 +123,11 @@ impl Checkout {
             run,
             declared: config.inputs.uuid.is_none().then_some(uuid),
             paths,
+            is_in_etcd: found.is_in_etcd && found.host.is_some(),
             host: found.host,
+            standby: found.standby,
+            unreachable: RefCell::default(),
+            has_retired_server: Cell::new(false),
             providers: found.providers,
             runtime: OnceCell::new(),
         })
@@ -127,9 +149,45 @@ impl Checkout {
         Link::new(target, &SshOptions::of(options), &ProviderEnv { state_dir, base_dir, secrets })
     }
 
+    pub(super) fn why_unreachable(&self, target: &Target) -> Option<String> {
+        self.unreachable.borrow().get(target).cloned()
+    }
+
     /// Runs the command where the run is.
     pub fn forward(&self) -> Outcome<Forwarded> {
         let _log = log_filter().as_deref().map(logging::to_stderr);
+        if self.is_in_etcd {
+            return self.forward_to_leader();
+        }
+        match self.forward_once() {
+            Err(_superseded) if self.has_retired_server.get() => self.forward_once(),
+            forwarded => forwarded,
+        }
+    }
+
+    fn forward_to_leader(&self) -> Outcome<Forwarded> {
+        if Standing::of(&self.paths)?.is_home() {
+            // Only `up` takes a run to its servers, and only once its journal is in etcd.
+            if !journal::is_in_etcd(&self.paths) || !matches!(self.line.kind, Kind::Deploy { .. }) {
+                return Ok(Forwarded::Local);
+            }
+            let local = self.local_run()?;
+            if local.has_driver()? {
+                return Err(RunError::LocalDriverRuns.into());
+            }
+            journal::check_may_leave(&local)?;
+        }
+        if matches!(self.line.kind, Kind::Driver) {
+            return Err(RunError::LocalDriver.into());
+        }
+        let mut server = self.find_leader()?;
+        let Kind::Deploy { how, reset, message } = &self.line.kind else {
+            return self.run_on(&mut server);
+        };
+        self.deploy(Found::Run(Location::On(Box::new(server))), *how, *reset, message.as_deref())
+    }
+
+    fn forward_once(&self) -> Outcome<Forwarded> {
         let is_here = Standing::of(&self.paths)?.is_home();
         match (&self.line.kind, &self.host) {
             (Kind::Driver, _) if is_here => return Ok(Forwarded::Local),
@@ -143,15 +201,21 @@ impl Checkout {
             }
             _ => {}
         }
-        let found = match self.locate() {
+        let located = self.locate().and_then(|found| match (found, &self.line.kind) {
+            (found, Kind::Deploy { .. }) if self.host.is_some() && !is_here => Ok(found),
+            (Found::Lost(loss), Kind::Providers) if !loss.copies.is_empty() => Ok(Found::Nothing),
+            (Found::Lost(loss), _) => Err(loss.into_failure()),
+            (found @ (Found::Run(_) | Found::Nothing), _) => Ok(found),
+        });
+        let found = match located {
             // The run is still here, and its server may not even exist yet.
             Err(failure) if is_here && !matches!(self.line.kind, Kind::Deploy { .. }) => {
                 print::note(format!("warning: {}", failure.message));
-                Some(Location::Here)
+                Found::Run(Location::Here)
             }
             found => found?,
         };
-        if is_here && let Some(Location::On(server)) = &found {
+        if is_here && let Found::Run(Location::On(server)) = &found {
             let dir = self.paths.dir().display();
             let target = &server.target;
             print::note(format!("warning: using the run on {target}, and not the one in {dir}"));
@@ -160,11 +224,13 @@ impl Checkout {
             (Kind::Deploy { how, reset, message }, found, _) => {
                 self.deploy(found, *how, *reset, message.as_deref())
             }
-            (_, Some(Location::On(mut server)), _) => self.run_on(&mut server),
-            (Kind::Providers, None, Some(host)) => {
+            (_, Found::Run(Location::On(mut server)), _) => self.run_on(&mut server),
+            (Kind::Providers, Found::Nothing, Some(host)) => {
                 self.run_on(&mut self.connect(&self.providers, host)?)
             }
-            (_, Some(Location::Here) | None, _) => Ok(Forwarded::Local),
+            (_, Found::Run(Location::Here) | Found::Nothing | Found::Lost(_), _) => {
+                Ok(Forwarded::Local)
+            }
         }
     }
 
@@ -207,15 +273,21 @@ impl Checkout {
         }
         let mut visit = self.visit(server)?;
         let is_journal = matches!(kind, Kind::Journal | Kind::Restore);
-        if matches!(kind, Kind::Providers) || !(server.greeting.has_file || is_journal) {
+        let needs_file = matches!(kind, Kind::Providers | Kind::MoveJournal)
+            || (!server.greeting.has_file && (self.is_in_etcd || !is_journal));
+        if needs_file {
             let context = self.open(server, Purpose::Manage)?;
             let fleet = Fleet { checkout: self, providers: &context.loaded.providers, uuid };
-            return self.conclude(server, &fleet, |server| {
+            return self.conclude(server, &fleet, |server, standbys| {
                 Self::prepare(&context, server, visit, None, &fleet)?;
+                if matches!(kind, Kind::MoveJournal) {
+                    standbys.tell_all(server, &Request::Pause);
+                    server.tell(&Request::Pause)?;
+                }
                 self.execute(server)
             });
         }
-        let reaches_hosts = matches!(kind, Kind::Console | Kind::Other);
+        let reaches_hosts = matches!(kind, Kind::Console | Kind::Other | Kind::StartDrivers);
         let locked_out =
             if reaches_hosts { server.greeting.locked_out.clone() } else { Vec::new() };
         let is_needed = matches!(kind, Kind::Status) || reaches_hosts;
@@ -226,25 +298,44 @@ impl Checkout {
         let providers =
             context.as_ref().map_or(&self.providers, |context| &context.loaded.providers);
         let fleet = Fleet { checkout: self, providers, uuid };
-        self.conclude(server, &fleet, |server| {
+        self.conclude(server, &fleet, |server, standbys| {
             server.tell(&Request::Prepare(Box::new(visit)))?;
             fleet.authorise(server, &locked_out, false)?;
+            if matches!(kind, Kind::StopDrivers) && server.greeting.is_in_etcd {
+                standbys.tell_all(server, &Request::Stop);
+                server.tell(&Request::Stop)?;
+                print::note("stopped the drivers; the nodes keep running but are not supervised");
+                print::note(format!(
+                    "next: {}",
+                    self.global.hints(&self.file).command("driver -d")
+                ));
+                if self.global.json {
+                    print::json(&serde_json::json!({ "stopped": true }))?;
+                }
+                return Ok(0);
+            }
+            if matches!(kind, Kind::StartDrivers) && server.greeting.is_in_etcd {
+                server.tell(&Request::Start)?;
+                standbys.tell_all(server, &Request::Start);
+            }
             self.execute(server)
         })
     }
 
-    /// Sends the file, and lets the server reach its hosts.
-    fn prepare(
+    /// Sends the file, and lets the server reach its hosts. Returns the release, with `intent`.
+    pub(super) fn prepare(
         context: &Context,
         server: &mut Server,
         mut visit: Visit,
         intent: Option<Intent<'_>>,
         fleet: &Fleet<'_>,
-    ) -> Outcome {
+    ) -> Outcome<Option<ClusterShape>> {
         delivery::send(context, server, &mut visit, intent)?;
+        let release = visit.release.clone();
         server.tell(&Request::Prepare(Box::new(visit)))?;
         let targets = hosts::targets(fleet.providers);
-        fleet.authorise(server, &targets, !matches!(intent, Some(Intent::Plan)))
+        fleet.authorise(server, &targets, !matches!(intent, Some(Intent::Plan)))?;
+        Ok(release)
     }
 
     /// Runs `visit`, and ends it in order however that goes.
@@ -252,16 +343,25 @@ impl Checkout {
         &self,
         server: &mut Server,
         fleet: &Fleet<'_>,
-        visit: impl FnOnce(&mut Server) -> Outcome<u8>,
+        visit: impl FnOnce(&mut Server, &mut Standbys<'_>) -> Outcome<u8>,
     ) -> Outcome<Forwarded> {
-        let outcome = visit(server);
-        let finished = fleet.finish(server);
+        let mut standbys = Standbys::of(self, server);
+        let outcome = visit(server, &mut standbys);
+        let finished = standbys.retire_if_down(server).and_then(|()| fleet.finish(server));
+        let finished = finished.and_then(|ending| {
+            standbys.update(server, fleet, ending.is_committed).map(|()| ending)
+        });
         if let Err(failure) = &finished {
             debug!(error = failure.message, "cannot end the visit in order");
         }
         let code = outcome?;
+        let ending = finished?;
+        if ending.is_committed && self.is_in_etcd && journal::is_in_etcd(&self.paths) {
+            // This machine's copy of the journal is of no use any more.
+            write_json(&moved_path(&self.paths), &server.place())?;
+        }
         let local = Standing::of(&self.paths)?;
-        let is_there = finished? && !local.is_home();
+        let is_there = ending.has_run && !local.is_home();
         if is_there && local.has_run {
             self.clear(&mut Location::Here, fleet)?;
         }
@@ -269,24 +369,39 @@ impl Checkout {
         if is_there && local.moved_to != Some(server.place()) {
             write_json(&moved_path(&self.paths), &server.place())?;
         }
+        // This finds its nodes if the server and all copies of the journal are lost.
+        if is_there && read_json(&uuid_path(&self.paths))? != Some(fleet.uuid) {
+            write_json(&uuid_path(&self.paths), &fleet.uuid)?;
+        }
         Ok(Forwarded::Ended(code))
     }
 
     /// Plans or applies the file. `up` first takes the run to the place that the file names.
     fn deploy(
         &self,
-        found: Option<Location>,
+        found: Found,
         how: Deploy,
         reset: ResetFlags,
         message: Option<&str>,
     ) -> Outcome<Forwarded> {
-        if found.is_none() {
-            self.refuse_if_lost()?;
-        }
+        let mut frees_hosts = false;
         let mut from = match (found, &self.host) {
-            (Some(found), _) => found,
-            (None, Some(host)) => Location::On(Box::new(self.connect(&self.providers, host)?)),
-            (None, None) => return Ok(Forwarded::Local),
+            (Found::Run(found), _) => found,
+            (Found::Lost(loss), Some(host)) => {
+                let mut server = self.connect(&self.providers, host)?;
+                frees_hosts = !self.recover(&loss, &mut server, how)?;
+                if frees_hosts && how == Deploy::Plan {
+                    // The hosts show their nodes to no other journal before they are freed.
+                    return Err(RunError::RecoveryNotConfirmed.into());
+                }
+                Location::On(Box::new(server))
+            }
+            (Found::Lost(loss), None) => return Err(loss.into_failure()),
+            (Found::Nothing, host) => {
+                self.refuse_if_lost()?;
+                let Some(host) = host else { return Ok(Forwarded::Local) };
+                Location::On(Box::new(self.connect(&self.providers, host)?))
+            }
         };
         let purpose = Purpose::Apply(reset);
         let context = match &from {
@@ -317,12 +432,21 @@ impl Checkout {
             self.finish_move_here(&fleet)?;
             return Ok(Forwarded::Arrived);
         };
-        let visit = self.visit(server)?;
-        self.conclude(server, &fleet, |server| {
-            Self::prepare(&context, server, visit, Some(intent), &fleet)?;
+        self.conclude(server, &fleet, |server, standbys| {
+            if frees_hosts {
+                self.free_hosts(&context, server, &fleet)?;
+            }
+            if how != Deploy::Plan {
+                standbys.declare(&context, server)?;
+            }
+            let visit = self.visit(server)?;
+            let release = Self::prepare(&context, server, visit, Some(intent), &fleet)?;
             if matches!(how, Deploy::Ask { .. }) {
                 self.finish_move(server, &fleet)?;
                 server.tell(&Request::AllowUpgrade)?;
+            }
+            if how != Deploy::Plan {
+                standbys.prepare(server, release.as_ref())?;
             }
             self.execute(server)
         })
@@ -338,6 +462,9 @@ impl Checkout {
     fn destination(&self, context: &Context, from: &Location) -> Outcome<Option<Location>> {
         let providers = &context.loaded.providers;
         let host = context.config.resolved.as_ref().and_then(|file| file.driver.host.as_ref());
+        if host.is_some() && context.is_in_etcd() {
+            return Ok(None);
+        }
         let to = match (host, from) {
             (None, _) => Location::Here,
             (Some(host), Location::On(server)) if server.is_named(providers, host)? => {
@@ -345,7 +472,13 @@ impl Checkout {
             }
             (Some(host), _) => Location::On(Box::new(self.connect(providers, host)?)),
         };
-        Ok((to.id(self) != from.id(self)).then_some(to))
+        if to.id(self) == from.id(self) {
+            return Ok(None);
+        }
+        if matches!(from, Location::On(server) if server.greeting.is_in_etcd) {
+            return Err(MoveError::InEtcd.into());
+        }
+        Ok(Some(to))
     }
 
     fn move_and_deploy(
@@ -374,7 +507,7 @@ impl Checkout {
             return Ok(Forwarded::Arrived);
         };
         // The visit must be concluded after a failure too, so that the server loses its key.
-        self.conclude(server, fleet, |server| {
+        self.conclude(server, fleet, |server, _standbys| {
             moved?;
             self.finish_move(server, fleet)?;
             self.execute(server)

@@ -30,6 +30,8 @@ const REMOVE: &str = "umask 077; cd; test -f .ssh/authorized_keys || exit 0; \
     f=$(readlink -f .ssh/authorized_keys) && t=\"$f.levelhead\" && cp -p \"$f\" \"$t\" || exit 1; \
     awk -v c=\"$1\" -v k=\"$2\" -v own=\"$3\" '$NF == c && (index($0, k) > 0) == own {next} {print}' \
     \"$f\" >\"$t\" && { cmp -s \"$f\" \"$t\" || mv -f \"$t\" \"$f\"; }; s=$?; rm -f \"$t\"; exit $s";
+/// Removes the copy of the journal of the run `$2` from Levelhead's directory `$1`.
+const REMOVE_COPY: &str = "rm -rf -- \"$1/runs/$2/journal-copy\"";
 const RESTRICTIONS: &str = "no-agent-forwarding,no-X11-forwarding,no-pty";
 
 fn comment(run: Uuid) -> String {
@@ -42,6 +44,14 @@ enum Keys<'a> {
     Only(&'a str),
     Except(&'a str),
     All,
+}
+
+/// The state of a server at the end of a visit.
+#[derive(Clone, Copy)]
+pub(super) struct Ending {
+    pub(super) has_run: bool,
+    /// True if the visit has made its file that of the run.
+    pub(super) is_committed: bool,
 }
 
 /// The hosts of a run, as the person reaches them.
@@ -78,29 +88,51 @@ impl Fleet<'_> {
         if added.is_empty() {
             return Ok(());
         }
-        server.tell(&Request::Check(added.into_iter().map(|(target, _)| target).collect()))
+        let added: Vec<Target> = added.into_iter().map(|(target, _)| target).collect();
+        // A recovery elsewhere may be the reason that the key was missing.
+        if let Some(successor) = self.checkout.successor(server, &added, self.uuid)? {
+            self.remove(server.options(), &added, Keys::Only(&public_key))?;
+            return Err(self.checkout.refuse_superseded(server, &successor));
+        }
+        server.tell(&Request::Check(added))
     }
 
-    /// Ends a visit, and removes the keys that are no longer needed. Returns true if the server has
-    /// the run.
-    pub(super) fn finish(&self, server: &mut Server) -> Outcome<bool> {
-        let Finished { has_run, public_key, changes } = server.ask(&Request::Finish)?;
+    /// Ends a visit, and removes the keys and the copies of the journal that are no longer needed.
+    pub(super) fn finish(&self, server: &mut Server) -> Outcome<Ending> {
+        let Finished { has_run, is_committed, public_key, changes } =
+            server.ask(&Request::Finish)?;
+        let ending = Ending { has_run, is_committed };
         if public_key.is_empty() || (changes.revoke.is_empty() && changes.sweep.is_empty()) {
-            return Ok(has_run);
+            return Ok(ending);
         }
         // A host may be gone for good, and must not delay every later command, so there is one try.
         let revoked = if has_run { Keys::All } else { Keys::Only(&public_key) };
-        self.remove(server.options(), &changes.revoke, revoked)?;
+        let left = self.remove(server.options(), &changes.revoke, revoked)?;
+        if has_run {
+            self.remove_copies(server.options(), &left)?;
+        }
         let swept = self.remove(server.options(), &changes.sweep, Keys::Except(&public_key))?;
+        if !swept.is_empty() {
+            self.checkout.retire_predecessors(server, &swept, self.uuid)?;
+        }
         let done = KeyChanges { sweep: swept, ..changes };
         server.tell(&Request::Changed(done))?;
-        Ok(has_run)
+        Ok(ending)
+    }
+
+    fn remove_copies(&self, fallback: &ProviderOptions, targets: &[Target]) -> Outcome {
+        let remove = |link: Link| {
+            let run = self.uuid.to_string();
+            async move { link.script(REMOVE_COPY, &[&link.directory().await?, &run]).await }
+        };
+        self.each(fallback, targets, "a copy of the journal may stay on a host", remove).map(drop)
     }
 
     /// Removes the keys of all servers, for a run that has come to this machine.
     pub(super) fn revoke_all(&self) -> Outcome {
         let targets = hosts::targets(self.providers);
-        self.remove(&ProviderOptions::new(), &targets, Keys::All).map(drop)
+        let reached = self.remove(&ProviderOptions::new(), &targets, Keys::All)?;
+        self.remove_copies(&ProviderOptions::new(), &reached)
     }
 
     /// Returns the hosts on which that has succeeded.
@@ -140,6 +172,10 @@ impl Fleet<'_> {
             for target in targets.iter().cloned() {
                 let options = hosts::options_for(self.providers, &target);
                 let options = options.as_ref().unwrap_or(fallback);
+                if let Some(why) = self.checkout.why_unreachable(&target) {
+                    calls.spawn(async move { (target, Err(io::Error::other(why))) });
+                    continue;
+                }
                 let call = call(self.checkout.link(target.clone(), options));
                 calls.spawn(async move { (target, call.await) });
             }

@@ -41,7 +41,13 @@ pub enum Kind {
     Journal,
     /// Like `Journal`, and the server need not have the run.
     Restore,
+    /// It takes the journal to the store that the checkout's file names.
+    MoveJournal,
     Console,
+    /// It starts the drivers of all servers.
+    StartDrivers,
+    /// It stops them.
+    StopDrivers,
     /// It is a driver in the foreground.
     Driver,
     /// It may reach the hosts.

@@ -1,13 +1,13 @@
 //! Finds the machine that has the run's journal.
 //!
 //! That is usually the server which the file names. Otherwise the marks of earlier moves lead to
-//! it, or one of the providers' hosts has it.
+//! it, or one of the providers' hosts has it. If it is lost, they have copies.
 
-use executor_remote::link::Link;
+use executor_remote::link::Target;
 use tracing::debug;
-use tui_session::visit::moved_path;
+use tui_session::{output::exit::Exit, visit::moved_path};
 
-use super::{Checkout, Deploy, Kind, server::Server};
+use super::{Checkout, Deploy, Kind, probe::Traces, recovery::Loss, server::Server};
 use crate::{
     error::{Outcome, RunError},
     hosts::{self, Host, Providers},
@@ -15,14 +15,18 @@ use crate::{
     messages::Request,
 };
 
-/// Prints a line if the directory `$1` has a journal of the run `$2`, or a mark.
-const PROBE: &str = "cd; s=\"${1#\"~/\"}/drivers/$2/state\"; \
-    if test -e \"$s/journal.db\" || test -e \"$s/moved.json\"; then echo; echo levelhead-has-run; fi";
-
 /// A machine that has the run, or is to get it.
 pub(super) enum Location {
     Here,
     On(Box<Server>),
+}
+
+/// The result of a search for the run.
+pub(super) enum Found {
+    Run(Location),
+    /// The run has not been started.
+    Nothing,
+    Lost(Box<Loss>),
 }
 
 impl Location {
@@ -85,30 +89,56 @@ impl Checkout {
         }
     }
 
-    /// Returns `None` if the run has not been started.
-    pub(super) fn locate(&self) -> Outcome<Option<Location>> {
+    pub(super) fn locate(&self) -> Outcome<Found> {
         let mut seen = Vec::new();
+        // The failure to reach a server that has had the run.
+        let mut unreachable = None;
+        let mut follow = |start: Outcome<Location>| match start
+            .and_then(|start| self.follow(start, &mut seen))
+        {
+            Err(failure) if failure.exit == Exit::Unavailable && self.host.is_some() => {
+                unreachable.get_or_insert(failure);
+                Ok(None)
+            }
+            followed => followed,
+        };
         if let Some(host) = &self.host {
             let named = Location::On(Box::new(self.connect(&self.providers, host)?));
-            if let Some(found) = self.follow(named, &mut seen)? {
-                return Ok(Some(found));
+            if let Some(found) = follow(Ok(named))? {
+                return Ok(Found::Run(found));
             }
         }
-        let known = self.follow(Location::Here, &mut seen).map_err(|mut failure| {
+        let known = follow(Ok(Location::Here)).map_err(|mut failure| {
             let mark = moved_path(&self.paths);
             failure.details.push(format!("{} says where the run was last seen.", mark.display()));
             failure
         })?;
-        if known.is_some() {
-            return Ok(known);
+        if let Some(known) = known {
+            return Ok(Found::Run(known));
         }
-        for Host { target, options, .. } in self.hosts_with_the_run()? {
-            let server = Location::On(Box::new(Server::connect(self, target, options)?));
-            if let Some(found) = self.follow(server, &mut seen)? {
-                return Ok(Some(found));
+        let traces = self.probe(hosts::all(&self.providers))?;
+        for place in self.servers_of(&traces) {
+            if let Some(found) = follow(self.go_to(&place))? {
+                return Ok(Found::Run(found));
             }
         }
-        Ok(None)
+        Ok(match (traces.copies.is_empty(), unreachable) {
+            (true, None) => Found::Nothing,
+            (_, unreachable) => Found::Lost(Box::new(Loss { copies: traces.copies, unreachable })),
+        })
+    }
+
+    /// The servers that have had the run's driver, as far as `traces` show them.
+    pub(super) fn servers_of(&self, traces: &Traces) -> Vec<Place> {
+        let mut servers: Vec<Place> = traces.servers.iter().map(Host::place).collect();
+        let named = traces.copies.first().and_then(|copy| copy.info.server.as_ref());
+        if let Some(target) = named.and_then(|address| address.parse::<Target>().ok())
+            && traces.servers.iter().all(|host| host.target != target)
+        {
+            let options = hosts::options_for(&self.providers, &target).unwrap_or_default();
+            servers.push(Place::Server { target, options });
+        }
+        servers
     }
 
     /// Follows the marks from `start`. A run that has not arrived is still where it was to leave.
@@ -137,31 +167,5 @@ impl Checkout {
         // That may be the journal of an earlier move, which could not be cleared.
         let theirs = later.standing(self)?;
         Ok(Some(if has_run && !theirs.is_home() && theirs.fence < fence { start } else { later }))
-    }
-
-    /// The hosts that have had the run's driver. One that cannot be reached is left out; the hosts
-    /// still admit no second journal.
-    fn hosts_with_the_run(&self) -> Outcome<Vec<Host>> {
-        self.block_on(async {
-            let mut probes = tokio::task::JoinSet::new();
-            for host in hosts::all(&self.providers) {
-                let link = self.link(host.target.clone(), &host.options);
-                probes.spawn(probe(host, link, self.run.to_string()));
-            }
-            probes.join_all().await.into_iter().flatten().collect()
-        })
-    }
-}
-
-/// Returns `host` if it has a journal of `run`, or a mark.
-async fn probe(host: Host, link: Link, run: String) -> Option<Host> {
-    let root = host.options.get("remote_dir").and_then(serde_json::Value::as_str);
-    match link.script(PROBE, &[root.unwrap_or(".levelhead"), &run]).await {
-        Ok(output) if output.lines().any(|line| line == "levelhead-has-run") => Some(host),
-        Ok(_) => None,
-        Err(error) => {
-            debug!(%error, host = %host.target, "cannot ask a host for the run");
-            None
-        }
     }
 }

@@ -5,11 +5,15 @@ mod command;
 mod delivery;
 mod forward;
 mod keys;
+mod leader;
 mod line;
 mod locate;
 mod moving;
 mod pem;
+mod probe;
+mod recovery;
 mod server;
+mod standbys;
 
 pub(crate) use command::on_server;
 pub use forward::{Checkout, Forwarded};

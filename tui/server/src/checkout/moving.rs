@@ -19,8 +19,19 @@ use crate::{
     messages::{Parcel, Request},
 };
 
+/// False without a terminal.
+pub(super) fn is_confirmed_by_person(question: &str) -> Outcome<bool> {
+    let mut answer = String::new();
+    let (can_prompt, _) = visit::terminals();
+    if can_prompt {
+        print::note(format!("{question} Type yes:"));
+        io::stdin().lock().read_line(&mut answer).map_err(cannot("read the confirmation"))?;
+    }
+    Ok(answer.trim().eq_ignore_ascii_case("yes"))
+}
+
 impl Checkout {
-    fn local_run(&self) -> Outcome<Context> {
+    pub(super) fn local_run(&self) -> Outcome<Context> {
         let _shown_already = print::mute();
         Context::open(&self.global, &self.catalogue, &self.file)
     }
@@ -37,16 +48,7 @@ impl Checkout {
             Location::On(server) => server.tell(&Request::MayLeave)?,
         }
         self.describe_move(from, to)?;
-        if is_confirmed {
-            return Ok(());
-        }
-        let mut answer = String::new();
-        let (can_prompt, _) = visit::terminals();
-        if can_prompt {
-            print::note("Move it? Type yes:");
-            io::stdin().lock().read_line(&mut answer).map_err(cannot("read the confirmation"))?;
-        }
-        if answer.trim().eq_ignore_ascii_case("yes") {
+        if is_confirmed || is_confirmed_by_person("Move it?")? {
             return Ok(());
         }
         Err(MoveError::NotConfirmed.into())

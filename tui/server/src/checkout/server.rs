@@ -78,8 +78,13 @@ impl Server {
         mut options: ProviderOptions,
     ) -> Outcome<Self> {
         let link = checkout.link(target.clone(), &options);
-        let (program, root) =
-            checkout.block_on(link.install_program())?.map_err(ServerError::Login)?;
+        if let Some(why) = checkout.why_unreachable(&target) {
+            return Err(ServerError::Login(io::Error::other(why)).into());
+        }
+        let (program, root) = checkout.block_on(link.install_program())?.map_err(|error| {
+            checkout.unreachable.borrow_mut().insert(target.clone(), error.to_string());
+            ServerError::Login(error)
+        })?;
         let Session { ssh, stdout, stdin } =
             checkout.block_on(Session::start(&link, &program))?.map_err(ServerError::Login)?;
         let wire = Wire::connect(stdout, stdin, target.to_string())?;

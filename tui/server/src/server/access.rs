@@ -95,6 +95,15 @@ impl Access {
         self.save()
     }
 
+    /// Deletes the key, which a lost server has too. The next one replaces it on every host.
+    pub(super) fn drop_key(&mut self) -> Outcome {
+        for entry in &mut self.entries {
+            entry.is_swept = false;
+        }
+        self.save()?;
+        remove(&self.dir.join(KEY))
+    }
+
     fn save(&self) -> Outcome {
         let mut config = COMMON.to_owned();
         let mut keys = String::new();

@@ -5,6 +5,7 @@
 //! | `state/` | The state directory |
 //! | `project/` | The cluster file, the secrets, and the files that it names |
 //! | `ssh/` | The run's key, and the addresses and keys of its hosts |
+//! | `drivers.json` | With etcd, the servers that have a driver of the run |
 //! | `files/PERSON/` | The files of a command line, while it runs |
 //! | `visits/ID/` | What one command has brought. It is locked while the checkout is connected. |
 
@@ -44,6 +45,20 @@ impl Home {
 
     pub(super) fn state(&self) -> StatePaths {
         StatePaths::new(self.dir.join("state"))
+    }
+
+    /// The state directory of the command in `visit`. The plan of a recovery has one of its own.
+    pub(super) fn state_for(&self, visit: &Path) -> StatePaths {
+        let preview = Self::preview(visit);
+        if preview.dir().exists() { preview } else { self.state() }
+    }
+
+    pub(super) fn preview(visit: &Path) -> StatePaths {
+        StatePaths::new(visit.join("state"))
+    }
+
+    pub(super) fn drivers(&self) -> PathBuf {
+        self.dir.join("drivers.json")
     }
 
     pub(super) fn project(&self) -> PathBuf {

@@ -5,8 +5,10 @@ mod builds;
 mod home;
 mod images;
 mod project;
+mod recovery;
 mod secrets;
 mod serve;
+mod standby;
 mod visit;
 
 pub use serve::serve;

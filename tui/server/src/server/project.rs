@@ -79,16 +79,20 @@ pub(super) fn commit(dir: &Path, visit: &Visit) -> Outcome {
         merge(&dir.join(NAMED), &project)
     };
     write().map_err(cannot(format!("write to {}", project.display())))?;
-    // A failure leaves more than is needed.
     if live.is_some() {
-        let ids = code::snapshots(needed.iter().copied());
-        let store = Store::of(home.state().dir());
-        if let Err(error) = store.prune(|id| ids.iter().any(|needed| needed == id)) {
-            debug!(%error, "cannot remove old snapshots");
-        }
-        images::remove_others(&needed);
+        prune_code(&home, &needed);
     }
     Ok(())
+}
+
+/// Removes the snapshots and images that none of `needed` has. A failure leaves more than is needed.
+pub(super) fn prune_code(home: &Home, needed: &[&NodeSpec]) {
+    let ids = code::snapshots(needed.iter().copied());
+    let store = Store::of(home.state().dir());
+    if let Err(error) = store.prune(|id| ids.iter().any(|needed| needed == id)) {
+        debug!(%error, "cannot remove old snapshots");
+    }
+    images::remove_others(needed);
 }
 
 /// Gives the nodes on the server itself their `boot.files`, where they expect them.

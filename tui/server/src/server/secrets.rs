@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// Keeps the id of a set from revealing its values.
-const SALT: &str = "salt.json";
+pub(super) const SALT: &str = "salt.json";
 
 /// The values of the last deploy that succeeded.
 fn current(home: &Home) -> Outcome<SecretValues> {

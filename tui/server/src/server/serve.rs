@@ -10,7 +10,7 @@ use std::{
 };
 
 use checkpoint::sqlite::reader::is_locked;
-use driver_config::{ProviderRegistry, delivered::SecretValues};
+use driver_config::ProviderRegistry;
 use executor_plugin::{atomic_file::PRIVATE, volume::create_private_dir};
 use executor_remote::{
     link::{Route, Target},
@@ -23,6 +23,7 @@ use tokio::runtime::Runtime;
 use tracing::debug;
 use tui_session::{
     args::global::Global,
+    background::claim,
     context::Context,
     known_runs::{KnownRun, new_uuid},
     logging,
@@ -44,10 +45,10 @@ use crate::{
     code,
     error::{MoveError, Outcome, ServerError, cannot},
     hosts,
-    journal::{self, Place, Standing, read_json, write_json},
+    journal::{self, Lineage, Place, Standing, read_json, write_json},
     messages::{
         Finished, Greeting, Hello, KeyChanges, NamedFile, OutputFile, Parcel, Pinned, Request,
-        WantedFiles,
+        Role, WantedFiles,
     },
     wire::{Call, Wire, new_runtime},
 };
@@ -59,24 +60,26 @@ const POLL_PERIOD: Duration = Duration::from_millis(20);
 /// In a visit: the hosts that it needs the run's key for.
 const PINNED: &str = "hosts.json";
 /// In a visit: the journal of a move.
-const BACKUP: &str = "journal.db";
+pub(super) const BACKUP: &str = "journal.db";
 
-struct Server<'a> {
+pub(super) struct Server<'a> {
     global: Global,
     catalogue: &'a ProviderRegistry,
-    runtime: Runtime,
-    hello: Hello,
-    home: Home,
+    pub(super) runtime: Runtime,
+    pub(super) hello: Hello,
+    pub(super) home: Home,
     /// The directory of this visit.
-    dir: PathBuf,
-    visit: Option<Box<Visit>>,
+    pub(super) dir: PathBuf,
+    pub(super) visit: Option<Box<Visit>>,
     /// The files that the project has only for this visit's plan.
     lent: Vec<PathBuf>,
     /// The files of the command line.
     arguments: Vec<PathBuf>,
-    was_down: bool,
+    pub(super) was_down: bool,
     /// True while [`Self::settle`] is due.
     is_open: bool,
+    /// True if the driver is to be started again when the visit ends.
+    pub(super) is_paused: bool,
 }
 
 /// Serves the checkout that has started this process.
@@ -114,6 +117,7 @@ pub fn serve(global: &Global, catalogue: &ProviderRegistry) -> Outcome<Exit> {
         lent: Vec::new(),
         arguments: Vec::new(),
         is_open: false,
+        is_paused: false,
     };
     let greeted = server.answer(Request::Greet, &mut call);
     call.end(greeted);
@@ -132,6 +136,11 @@ impl Server<'_> {
         // A change that was accepted needs its driver, although nobody waits for it any more.
         if let Err(failure) = self.settle() {
             debug!(error = failure.message, "cannot start or retire the driver");
+        }
+        if self.is_paused
+            && let Err(failure) = self.start_driver()
+        {
+            print::note(format!("warning: the driver stays stopped: {}", failure.message));
         }
         let mut unneeded = self.arguments.clone();
         if !self.dir.join(COMMITTED).exists() && self.home.other_visits(&self.dir).is_empty() {
@@ -196,6 +205,33 @@ impl Server<'_> {
             }
             Request::Arrive(from) => self.arrive(&from, call),
             Request::Settled => journal::remove(&journal::came_from_path(&state)),
+            Request::GetLineage => call.send(&Lineage::of(&state)),
+            Request::GetCopy(run) => self.send_copy(run, call),
+            Request::Recover { is_preview } => self.recover(is_preview, call),
+            Request::Retire(successor) => self.retire(&successor),
+            Request::Pause => self.pause_driver(),
+            Request::Stop => self.stop_driver(),
+            Request::Start => self.start_driver(),
+            Request::Foresee => call.send(&self.foresee()?),
+            Request::PutSecrets(staged) => self.keep_secrets(&staged),
+            Request::SetDrivers(places) => write_json(&self.home.drivers(), &places),
+            Request::DropKey => {
+                let _lock = self.home.lock()?;
+                Access::read(self.home.ssh())?.drop_key()
+            }
+            Request::ListShared => call.send(&self.shared_files()?),
+            Request::GetShared(path) => self.send_shared(&path, call),
+            Request::StandBy(files) => self.stand_by(&files, call),
+        }
+    }
+
+    fn role(&self) -> Role {
+        if self.is_driven() {
+            Role::Leader
+        } else if claim::holder(&self.home.state()).is_some() {
+            Role::Standby
+        } else {
+            Role::Stopped
         }
     }
 
@@ -207,11 +243,12 @@ impl Server<'_> {
     }
 
     fn greeting(&self) -> Outcome<Greeting> {
-        let state = self.home.state();
+        let state = self.home.state_for(&self.dir);
         let file = self.home.delivered()?;
         let standing = Standing::of(&state)?;
         let live = KnownRun::read(state.dir()).map(|known| (*known.shape).clone());
-        let is_down = standing.is_home() && journal::is_down(&state);
+        let is_down = journal::is_down(&state);
+        let is_locked_out = is_down && standing.is_home();
         Ok(Greeting {
             id: journal::id(&self.home.dir),
             new_uuid: new_uuid(
@@ -220,7 +257,7 @@ impl Server<'_> {
                 Some(state.dir()),
             ),
             has_file: file.is_some(),
-            locked_out: if is_down { self.hosts_of_file()? } else { Vec::new() },
+            locked_out: if is_locked_out { self.hosts_of_file()? } else { Vec::new() },
             live: if standing.has_run { live.or(file.map(|file| file.shape)) } else { None },
             standing,
             visit: self.dir.clone(),
@@ -228,6 +265,10 @@ impl Server<'_> {
             files: self.home.files(&self.hello.person),
             ssh: self.home.ssh(),
             came_from: read_json(&journal::came_from_path(&state))?,
+            role: self.role(),
+            is_in_etcd: journal::is_in_etcd(&state),
+            is_down,
+            drivers: read_json(&self.home.drivers())?.unwrap_or_default(),
         })
     }
 
@@ -237,7 +278,7 @@ impl Server<'_> {
     }
 
     /// The run, as the last `up` has left it.
-    fn context(&self) -> Outcome<Context> {
+    pub(super) fn context(&self) -> Outcome<Context> {
         let mut context = Context::open(&self.global, self.catalogue, &self.home.file())?;
         context.hints = self.hello.typed.hints();
         Ok(context)
@@ -351,6 +392,7 @@ impl Server<'_> {
         if self.home.delivered()?.is_none() {
             return Ok(());
         }
+        self.follow_journal()?;
         if is_committed {
             let _lock = self.home.lock()?;
             secrets::settle(&self.home)?;
@@ -395,6 +437,7 @@ impl Server<'_> {
         let sweeps = is_active && standing.is_home() && self.dir.join(COMMITTED).exists();
         Ok(Finished {
             has_run: standing.is_home(),
+            is_committed: self.dir.join(COMMITTED).exists(),
             public_key: access.public_key(),
             changes: access.changes(&wanted, sweeps),
         })
@@ -432,8 +475,7 @@ impl Server<'_> {
         if Standing::of(&state)?.moved_to.is_none() {
             return Ok(());
         }
-        self.runtime.block_on(journal::clear(&state))?;
-        SecretValues::remove_from(&self.home.project()).map_err(cannot("remove the secrets"))
+        self.remove_run()
     }
 
     fn arrive(&mut self, from: &Place, call: &mut Call) -> Outcome {
@@ -460,12 +502,12 @@ impl Server<'_> {
     }
 }
 
-const fn mode_of(file: &NamedFile) -> u32 {
+pub(super) const fn mode_of(file: &NamedFile) -> u32 {
     if file.is_executable { 0o700 } else { PRIVATE }
 }
 
 /// True if `project` has `file` with the same content and mode.
-fn has_same(project: &Path, file: &NamedFile) -> bool {
+pub(super) fn has_same(project: &Path, file: &NamedFile) -> bool {
     let path = project.join(&file.path);
     let Ok(content) = fs::read(&path) else { return false };
     let Ok(metadata) = path.metadata() else { return false };

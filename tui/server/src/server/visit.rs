@@ -9,7 +9,7 @@ use std::{
     sync::OnceLock,
 };
 
-use checkpoint::local::make_dir;
+use checkpoint::local::{make_dir, paths::StatePaths};
 use driver_protocol::Edit;
 use rustix::process::{Pid, Signal, kill_process};
 use tracing::debug;
@@ -53,12 +53,13 @@ pub struct Entered {
     /// The command line to run.
     pub words: Vec<OsString>,
     home: Home,
+    state: StatePaths,
 }
 
 impl Entered {
     /// Points the parsed command line at the run on this server, and returns its cluster file.
     pub fn select_run(&self, global: &mut Global) -> PathBuf {
-        global.state_dir = Some(self.home.state().dir().to_owned());
+        global.state_dir = Some(self.state.dir().to_owned());
         global.inputs.overlay.clear();
         global.inputs.env_file.clear();
         global.driver.attach = None;
@@ -82,7 +83,7 @@ pub fn enter(dir: &Path) -> Outcome<Entered> {
         env::set_current_dir(home.project())
     };
     begin().map_err(cannot(format!("use {}", dir.display())))?;
-    Ok(Entered { words: visit.begin().words.clone(), home })
+    Ok(Entered { words: visit.begin().words.clone(), state: home.state_for(dir), home })
 }
 
 /// Signals the command of the visit in `dir`. Returns false if it does not run.

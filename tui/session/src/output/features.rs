@@ -219,9 +219,10 @@ pub fn driver_lines(drivers: &Drivers) -> Vec<String> {
 
 /// A standby, and whether it could take over.
 pub fn standby_line(member: &Member) -> String {
-    let is_total = member.readiness.iter().flat_map(|it| &it.obstacles).any(Obstacle::is_total);
+    let all = || member.readiness.iter().flat_map(|readiness| &readiness.obstacles);
     let remark = match obstacles(member) {
-        Some(list) if is_total => format!("; cannot take over: it {list}"),
+        Some(list) if all().any(Obstacle::is_total) => format!("; cannot take over: it {list}"),
+        Some(list) if all().any(Obstacle::is_missing_file) => format!("; is not ready: it {list}"),
         Some(list) => format!("; can take over in part: it {list}"),
         None if member.readiness.is_some() => "; can take over".to_owned(),
         None => "; not checked".to_owned(),

@@ -64,7 +64,7 @@ fn a_leader_with_a_full_disk_hands_over_and_stands_by() {
     rig.until_leader(&a);
     a.until_state("converged");
     b.start(&[]);
-    until_shown(&b, "can take over in part: it cannot read a secret of group `vm`");
+    until_shown(&b, "is not ready: it cannot read a secret of group `vm`");
 
     let filler = disk.fill();
     rig.until_leader(&b);

@@ -9,7 +9,11 @@ use reconciler_core::{
     standing_order::Order,
 };
 
-use crate::{permit::Permit, traits::provider::BoxFuture};
+use crate::{
+    journal_copy::{CopyOutcome, JournalCopy},
+    permit::Permit,
+    traits::provider::BoxFuture,
+};
 
 /// The sites of a provider, such as SSH hosts, each of which can be unreachable on its own.
 pub trait Sites: Send + Sync {
@@ -58,6 +62,27 @@ pub trait Sites: Send + Sync {
     #[doc(hidden)]
     fn forwards<'a>(&'a self, _site: &'a str) -> BoxFuture<'a, Option<bool>> {
         Box::pin(std::future::ready(Some(true)))
+    }
+
+    /// Forgets which machines the sites were that have left the applied file.
+    #[doc(hidden)]
+    fn forget_former(&self) {}
+
+    /// Replaces the copy of the journal that `site` keeps.
+    #[doc(hidden)]
+    fn keep_journal<'a>(
+        &'a self,
+        _permit: &'a Permit,
+        _site: &'a str,
+        _copy: &'a JournalCopy,
+    ) -> BoxFuture<'a, Result<CopyOutcome, Redacted>> {
+        Box::pin(std::future::ready(Err(Redacted::new("its provider keeps no journals"))))
+    }
+
+    /// Gets the snapshot `id` from a site that has it. Returns true if the driver has it now.
+    #[doc(hidden)]
+    fn fetch_snapshot<'a>(&'a self, _run: Uuid, _id: &'a str) -> BoxFuture<'a, bool> {
+        Box::pin(std::future::ready(false))
     }
 
     /// Tells `site` that this driver supervises the run. Returns false if it lacks the driver's orders.

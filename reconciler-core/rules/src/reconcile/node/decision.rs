@@ -262,12 +262,18 @@ impl<'a> GroupContext<'a> {
     }
 
     /// The reason that a node removed now would get no successor: an unmet dependency, a resource
-    /// that is not ready, or no room.
+    /// that is not ready, missing code, or no room.
     pub(crate) fn successor_blocked(&mut self) -> Option<Obstacle> {
         self.closed(true)
             .map(Obstacle::from)
             .or_else(|| self.missing_resource())
+            .or_else(|| self.missing_code())
             .or_else(|| self.crowded.then(|| self.no_room(0).into()))
+    }
+
+    fn missing_code(&self) -> Option<Obstacle> {
+        let missing = &self.observed.conditions().missing_code;
+        missing.contains(&self.desired?.revision).then(|| Wait::Code.into())
     }
 
     pub(crate) fn dependents(&mut self) -> &Arc<[GroupId]> {

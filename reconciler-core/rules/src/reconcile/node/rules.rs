@@ -318,7 +318,10 @@ fn begins_delete(
     if matches!(record.stage, NodeStage::Failed { .. }) {
         return Some(Decision::Move(Transition::BeginDelete(DeleteReason::Failed)));
     }
-    if let Some(turn) = replace::begin(record, wanted, group) {
+    // An update deletes an outdated node that is not ready at once, but this one may serve.
+    if !group.observed.is_being_adopted(&record.slot, now)
+        && let Some(turn) = replace::begin(record, wanted, group)
+    {
         return Some(turn);
     }
     if let Some(again) = runs_again(record, wanted, group) {

@@ -17,6 +17,18 @@ impl NodeSpec {
 }
 
 impl RunNodeGroupSpec {
+    /// A substitute for the spec of an adopted node whose `revision` the journal does not know. It is
+    /// outdated, so the normal update replaces the node.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn standing_in_for(&self, revision: &str) -> Self {
+        let mut group = self.clone();
+        let spec = Arc::make_mut(&mut group.spec);
+        spec.set_setting("adopted_revision", Some(revision.to_owned()));
+        group.revision = spec.revision();
+        group
+    }
+
     fn mark_redeploy(&mut self, mark: &str) {
         let spec = Arc::make_mut(&mut self.spec);
         spec.set_setting(NodeSpec::REDEPLOY, Some(mark.to_owned()));

@@ -112,6 +112,7 @@ pub enum UpdateWatch {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "the options are independent")]
 pub struct ApplyOptions {
     /// Keeps the live counts and stops whose declared values have not changed.
     pub merge: bool,
@@ -124,6 +125,10 @@ pub struct ApplyOptions {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub keeps_release: bool,
+    /// True if the plan takes over the run's own nodes that the journal does not know.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "compact_serde::is_default")]
+    pub adopts: bool,
     #[doc(hidden)]
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub release: ReleaseNote,
@@ -152,6 +157,7 @@ impl Origin {
             reset_inputs: false,
             moved_images: BTreeMap::new(),
             keeps_release: false,
+            adopts: false,
             release: ReleaseNote::NONE,
         },
     };

@@ -8,4 +8,5 @@ pub(crate) mod listing;
 pub(crate) mod listing_present;
 mod orphans;
 mod sites;
+mod successors;
 pub(crate) mod verify;

@@ -73,7 +73,10 @@ impl ClusterState {
     /// Makes an orphan the current attempt of its slot.
     #[doc(hidden)]
     pub fn adopt_orphan(&mut self, (spec, owned): (LogicalNodeSpec, OwnedLease), now: Timestamp) {
-        let record = self.record_of_orphan(spec, &owned, now);
+        let mut record = self.record_of_orphan(spec, &owned, now);
+        if let Some(known) = self.record(&owned.slot) {
+            record.left_behind.clone_from(&known.left_behind);
+        }
         self.put(record, now);
         let OwnedLease { slot, lease, endpoint, workload, .. } = owned;
         let _found = self.with_current(&slot, now, |f| common::found(f, lease, endpoint, workload));

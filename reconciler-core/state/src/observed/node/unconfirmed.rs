@@ -39,6 +39,25 @@ impl NodeRecord {
 }
 
 impl ClusterState {
+    /// The attempts with an unknown outcome whose slot has an orphan in `listing`. A journal that was
+    /// copied in the middle of a step has those, and the orphan can be adopted once they are known to be gone.
+    #[doc(hidden)]
+    pub fn ambiguous_beside_orphans(&self, listing: &Listing) -> Vec<(LogicalNodeId, AttemptId)> {
+        let (Listing::Complete(owned) | Listing::Partial(owned, _)) = listing else {
+            return Vec::new();
+        };
+        let mut found = Vec::new();
+        for lease in owned {
+            let Some(record) = self.record(&lease.slot) else { continue };
+            if record.attempts().all(|one| one.attempt.uuid != lease.attempt) {
+                let open = record.attempts().filter(|one| one.ambiguity.is_some());
+                let reachable = open.filter(|one| one.outage.is_none());
+                found.extend(reachable.map(|one| (one.slot.clone(), one.attempt)));
+            }
+        }
+        found
+    }
+
     /// The attempts at `provider` that `listing` does not confirm.
     ///
     /// These are attempts whose lease is missing, whose workload is not shown as running, or that

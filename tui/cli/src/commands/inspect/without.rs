@@ -58,7 +58,11 @@ pub(crate) fn run(context: &Context, host: &str) -> Outcome {
 
 fn lines(loss: &Loss, now: Timestamp) -> Vec<String> {
     let driver = if loss.loses_driver {
-        "is lost with its journal; nothing moves, restarts or notifies until you bring it to another server"
+        if tui_session::visit::current().is_some_and(|visit| visit.has_standbys) {
+            "is lost, and a standby takes over if etcd keeps its quorum"
+        } else {
+            "is lost; nothing moves or notifies until you change `[driver] host` and run `levelhead up`"
+        }
     } else {
         "keeps running"
     };

@@ -1,8 +1,11 @@
 //! `[driver] host`: the driver on one of the hosts, and checkouts that only talk to it.
 
 mod deploys;
+mod etcd_members;
 mod moves;
+mod recovery;
 mod service;
+mod standbys;
 mod standing_orders;
 pub(crate) mod support;
 mod team;

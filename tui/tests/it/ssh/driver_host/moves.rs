@@ -1,4 +1,4 @@
-//! Moves the driver, and recovers from the loss of its server.
+//! Moves the driver.
 
 use std::fs;
 
@@ -127,64 +127,4 @@ fn a_move_is_refused_for_local_nodes_and_an_interrupted_one_is_undone_or_finishe
     interrupt();
     ada.expect(0, "levelhead up --yes");
     assert_eq!((ada.driver_host(&rig), ada.nodes()), (Some(1), nodes));
-}
-
-#[test]
-fn a_backup_brings_the_run_of_a_lost_server_to_another() {
-    let Some(mut rig) = Rig::start(2) else { return };
-    let ada = Checkout::new(&rig, "ada");
-    let provider = rig.provider("own").replace(&format!("\"{}\", ", Rig::target(1)), "");
-    let file = |host| format!("driver.host = \"{}\"\n{provider}{WEB}", Rig::target(host));
-    ada.write_file(&file(1));
-    ada.expect(0, "levelhead up --yes && levelhead journal backup shop.db");
-    // Each start raises the fence of the host above that of the backup.
-    let again = "levelhead driver --stop && levelhead driver -d";
-    ada.expect(0, &format!("{again} && {again} && {again} && levelhead restart web-0 --yes"));
-    let kept = ada.nodes()["web-1"].clone();
-    rig.power_off(1);
-
-    ada.write_file(&file(2));
-    assert_has(
-        &ada.expect(69, "levelhead up --yes").err,
-        &["cannot reach root@10.77.0.11", "is lost"],
-    );
-    let preview = ada.expect(0, "levelhead journal restore shop.db").out;
-    ada.expect(0, preview.lines().find_map(|line| line.strip_prefix("next: ")).unwrap());
-    ada.expect(0, "levelhead up --yes && levelhead scale web=3 --yes");
-    assert_eq!((ada.driver_host(&rig), accepted(&rig, 2)), (Some(2), vec![vec![], vec![2]]));
-    assert_eq!((ada.nodes().len(), &ada.nodes()["web-1"]), (3, &kept));
-
-    ada.expect(0, "levelhead driver --stop");
-    fs::remove_dir_all(home(&rig, 2)).unwrap();
-    assert_has(
-        &ada.expect(66, "levelhead up --yes").err,
-        &["has no journal of it now", "moved.json"],
-    );
-}
-
-#[test]
-fn nodes_that_are_newer_than_the_backup_keep_their_services_while_the_lost_host_is_forgotten() {
-    let Some(mut rig) = Rig::start(2) else { return };
-    let ada = Checkout::new(&rig, "ada");
-    let api =
-        SERVICE.split_once("listen").unwrap().0.replace("boot.ports", "count = 2\nboot.ports");
-    let body =
-        format!("{WEB}boot.env.API = '{{service:api}}'\n{api}").replace("cat version", "echo $API");
-    ada.declare(&rig, Some(1), &body);
-    ada.expect(0, "levelhead up --yes && levelhead journal backup shop.db");
-    ada.write("app/version", "2");
-    let logs = ada.expect(0, "levelhead up --yes && levelhead logs web-1").out;
-    let address = logs.split_whitespace().next_back().unwrap();
-    rig.power_off(1);
-
-    ada.declare(&rig, Some(2), &body);
-    let preview = ada.expect(0, "levelhead journal restore shop.db").out;
-    ada.expect(0, preview.lines().find_map(|line| line.strip_prefix("next: ")).unwrap());
-    ada.expect(72, "levelhead up --yes");
-    until_true("the old address serves", || rig.get(Some(2), address).contains("api-1"));
-    ada.expect(0, &format!("levelhead host forget {} --yes", Rig::address(1)));
-    let provider = rig.provider("own").replace(&format!("\"{}\", ", Rig::target(1)), "");
-    ada.write_file(&format!("driver.host = \"{}\"\n{provider}{body}", Rig::target(2)));
-    ada.expect(0, "levelhead up --yes");
-    assert!(rig.get(Some(2), address).contains("api-"));
 }

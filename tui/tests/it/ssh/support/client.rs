@@ -13,7 +13,8 @@ import select, sys, urllib.request
 answers, errors = 0, []
 while not select.select([sys.stdin], [], [], 0.01)[0]:
     try:
-        assert urllib.request.urlopen(sys.argv[1], timeout=30).read().startswith(b"web-")
+        request = urllib.request.Request(sys.argv[1], headers={"Host": "shop.test"})
+        assert urllib.request.urlopen(request, timeout=30).read().startswith(b"web-")
         answers += 1
     except Exception as error:
         errors.append(repr(error))

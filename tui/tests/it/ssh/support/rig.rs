@@ -69,7 +69,6 @@ impl Rig {
         for (name, script) in STAND_INS {
             rig.set_program(name, script);
         }
-        let digest = binary_digest();
         for host in 1..=count {
             let (pid, address) = (rig.host(host).pid(), Self::address(host));
             rig.hub.sh(&format!(
@@ -77,14 +76,25 @@ impl Rig {
                  ip link set v{host} master br0 up"
             ));
             rig.host(host).sh(&format!("ip addr add {address}/24 dev eth0; ip link set eth0 up"));
-            let bin = rig.home(host).join(".levelhead/bin").join(&digest);
-            fs::create_dir_all(&bin).unwrap();
-            symlink(BINARY, bin.join("levelhead")).unwrap();
+            rig.create_home(host);
             rig.new_key(host);
             rig.start_sshd(host);
         }
         rig.trust_keys();
         Some(rig)
+    }
+
+    fn create_home(&self, host: usize) {
+        let bin = self.home(host).join(".levelhead/bin").join(binary_digest());
+        fs::create_dir_all(&bin).unwrap();
+        symlink(BINARY, bin.join("levelhead")).unwrap();
+    }
+
+    /// Kills every process of a host, and deletes its files.
+    pub(crate) fn destroy(&mut self, host: usize) {
+        self.power_off(host);
+        fs::remove_dir_all(self.home(host)).unwrap();
+        self.create_home(host);
     }
 
     /// Gives every login the shell script `name`, in place of any program of this machine.
@@ -114,6 +124,21 @@ impl Rig {
 
     pub(crate) fn home(&self, host: usize) -> PathBuf {
         self.dir().join(format!("home{host}"))
+    }
+
+    /// Lets the logins to all hosts see their homes at one path, as on real servers.
+    pub(crate) fn use_same_home_path(&self) {
+        fs::create_dir(self.dir().join("login")).unwrap();
+        for host in 1..=self.hosts.len() {
+            self.stop_sshd(host);
+            self.start_sshd(host);
+        }
+    }
+
+    /// The path at which the logins to `host` see their home.
+    fn home_of_logins(&self, host: usize) -> PathBuf {
+        let same = self.dir().join("login");
+        if same.exists() { same } else { self.home(host) }
     }
 
     /// The private key that every host accepts. The public one has `.pub` appended.
@@ -237,11 +262,13 @@ impl Rig {
     /// private directory, as an upload makes it, with a binary that any user may run.
     pub(crate) fn add_user(&self, host: usize) {
         let (dir, digest) = (self.dir().display(), binary_digest());
+        let home = self.home_of_logins(host);
         self.hub.sh(&format!(
             "cd {dir}; chmod 755 .; [ -e binary ] || ln {BINARY} binary || cp {BINARY} binary
              for top in home*/.levelhead; do chmod 700 $top; ln -f binary $top/bin/{digest}/levelhead; done
              find home{host} -type d -exec chown 4711 {{}} +
-             (cat /etc/passwd; echo 'deploy:*:4711:4711::{dir}/home{host}:/bin/sh') >passwd{host}"
+             (cat /etc/passwd; echo 'deploy:*:4711:4711::{home}:/bin/sh') >passwd{host}",
+            home = home.display()
         ));
         self.stop_sshd(host);
         self.start_sshd(host);
@@ -284,15 +311,18 @@ impl Rig {
 
     pub(crate) fn start_sshd(&self, host: usize) {
         let (dir, address) = (self.dir().display(), Self::address(host));
+        let home = self.home_of_logins(host);
         let listeners = || self.host(host).sh("ss -Hltn sport = :22");
         until_true("the previous sshd is gone", || listeners().is_empty());
         self.host(host).sh(&format!(
             "unshare --mount sh -ec '[ ! -e {dir}/passwd{host} ] || mount --bind {dir}/passwd{host} /etc/passwd
+             [ {home} = {dir}/home{host} ] || mount --bind {dir}/home{host} {home}
              exec \"$@\"' sh {SSHD} -f /dev/null -h {dir}/key{host} -E {dir}/sshd{host}.log -o PidFile=none \
              -o ListenAddress={address} -o StrictModes=no \
              -o 'AuthorizedKeysFile={dir}/id.pub {dir}/home{host}/.ssh/authorized_keys' \
              -o UsePAM=no -o PasswordAuthentication=no -o KbdInteractiveAuthentication=no \
-             -o 'SetEnv=HOME={dir}/home{host} PATH={dir}/bin:{PATH}'"
+             -o 'SetEnv=HOME={home} PATH={dir}/bin:{PATH}'",
+            home = home.display()
         ));
         until_true("sshd listens", || !listeners().is_empty());
     }

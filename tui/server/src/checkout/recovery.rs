@@ -1,0 +1,223 @@
+//! Brings the run of a lost server to the one that the file names.
+//!
+//! 1. The newest copy of the journal goes from a host to the new server, with a higher fence.
+//! 2. An ordinary deploy follows. Its plan adopts the nodes that the copy does not know.
+//! 3. Once that is confirmed, the hosts lose the old server's key, and refuse its fence.
+//!
+//! After an interruption, the new server either has no journal or the whole copy, so `up` can be
+//! repeated. An old server that returns is retired by the next `up` that reaches it.
+
+use std::{ffi::OsString, path::PathBuf};
+
+use checkpoint::local::paths::StatePaths;
+use driver_controller::system_clock;
+use executor_remote::link::Target;
+use reconciler_core::id::Uuid;
+use tracing::debug;
+use tui_session::{
+    context::Context,
+    output::{exit::Failure, print, style},
+};
+
+use super::{
+    Checkout, Deploy, Kind, keys::Fleet, locate::Location, moving::is_confirmed_by_person,
+    probe::FoundCopy, server::Server,
+};
+use crate::{
+    error::{MoveError, Outcome, RunError},
+    hosts::{self, Host},
+    journal::{Lineage, read_json},
+    messages::Request,
+};
+
+/// The traces of a run whose server cannot be reached, or has no journal any more.
+pub(super) struct Loss {
+    /// The newest comes first.
+    pub(super) copies: Vec<FoundCopy>,
+    /// The failure to reach the server.
+    pub(super) unreachable: Option<Failure>,
+}
+
+impl Loss {
+    /// The failure of a command that does not recover the run.
+    pub(super) fn into_failure(self) -> Failure {
+        let Some(copy) = self.copies.first() else {
+            return self.unreachable.unwrap_or_else(|| RunError::NoUsableCopy.into());
+        };
+        let mut failure = Failure::from(RunError::NotRecovered { host: copy.host.target.clone() });
+        failure.details.extend(self.unreachable.map(|cause| cause.message));
+        failure
+    }
+}
+
+/// The file in a checkout's state directory with the UUID that the run has on its server.
+pub(super) fn uuid_path(paths: &StatePaths) -> PathBuf {
+    paths.dir().join("uuid-on-server.json")
+}
+
+impl Checkout {
+    /// Says what a recovery does, has the person confirm it, and gives `server` the newest copy.
+    /// Returns false if there is none, so that the run continues with a new journal.
+    pub(super) fn recover(&self, loss: &Loss, server: &mut Server, how: Deploy) -> Outcome<bool> {
+        if loss.copies.is_empty() {
+            let known = self.declared.or(read_json::<Uuid>(&uuid_path(&self.paths))?);
+            server.greeting.new_uuid = known.ok_or(RunError::UnknownUuid)?;
+        }
+        self.describe_recovery(loss, &server.target);
+        match how {
+            Deploy::Plan | Deploy::Ask { is_confirmed: true } => {}
+            Deploy::Reviewed => return Err(MoveError::SavedPlan.into()),
+            Deploy::Ask { is_confirmed: false } => {
+                if !is_confirmed_by_person("Recover it?")? {
+                    return Err(RunError::RecoveryNotConfirmed.into());
+                }
+            }
+        }
+        for copy in &loss.copies {
+            match self.bring_copy(copy, server, how == Deploy::Plan) {
+                Ok(()) => return server.greet().map(|()| true),
+                Err(failure) => print::note(format!(
+                    "warning: cannot use the copy on {}: {}",
+                    copy.host.target, failure.message
+                )),
+            }
+        }
+        if loss.copies.is_empty() { Ok(false) } else { Err(RunError::NoUsableCopy.into()) }
+    }
+
+    fn describe_recovery(&self, loss: &Loss, to: &Target) {
+        if let Some(cause) = &loss.unreachable {
+            print::note(format!("warning: {}", cause.message));
+        }
+        let run = &self.run;
+        let Some(FoundCopy { host, info }) = loss.copies.first() else {
+            return print::note(format!(
+                "warning: no host has a copy of the journal, so `up` starts a new one for `{run}` on \
+                 {to}; it adopts the nodes that still run, and the history is lost. With a backup, \
+                 run `levelhead journal restore FILE` first"
+            ));
+        };
+        let age = style::length(system_clock()().since(info.made_at).get());
+        print::note(format!(
+            "note: `up` recovers `{run}` on {to} from the copy of its journal on {}, which has \
+             generation {} and was renewed {age} ago",
+            host.target, info.generation
+        ));
+        let old = info.server.as_deref().unwrap_or("the old server");
+        print::note(format!("note: the nodes keep running, and the driver of {old} is locked out"));
+    }
+
+    fn bring_copy(&self, copy: &FoundCopy, to: &mut Server, is_preview: bool) -> Outcome {
+        let Host { target, options, .. } = copy.host.clone();
+        let mut from = Server::connect(self, target, options)?;
+        let (keys, backup) = from.call(&Request::GetCopy(copy.info.uuid), |call| {
+            Ok((call.receive_content()?, call.receive_content()?))
+        })?;
+        to.call(&Request::Recover { is_preview }, |call| {
+            call.send_content(&keys)?;
+            call.send_content(&backup)
+        })
+    }
+
+    /// Ends the hold of the lost journal on the hosts, as `provider confirm --force` does.
+    pub(super) fn free_hosts(
+        &self,
+        context: &Context,
+        server: &mut Server,
+        fleet: &Fleet<'_>,
+    ) -> Outcome {
+        for name in hosts::ssh_providers(fleet.providers) {
+            let mut visit = self.visit(server)?;
+            let words = ["levelhead", "provider", "confirm", name.as_str(), "--force"];
+            visit.words = words.map(OsString::from).to_vec();
+            Self::prepare(context, server, visit, None, fleet)?;
+            // If that has failed, the plan says which hosts are still held.
+            let code = self.execute_silently(server)?;
+            debug!(code, provider = %name, "tried to free the hosts");
+        }
+        Ok(())
+    }
+
+    /// The other servers on `targets` that have a journal of the run which a driver may use.
+    fn rivals(&self, server: &Server, targets: &[Target], uuid: Uuid) -> Outcome<Vec<Server>> {
+        let mut hosts = hosts::all(&self.providers);
+        hosts.retain(|host| targets.contains(&host.target));
+        let mut rivals = Vec::new();
+        for place in self.servers_of(&self.probe(hosts)?) {
+            if place.is_server(&server.target) {
+                continue;
+            }
+            match self.go_to(&place) {
+                Ok(Location::On(other)) => {
+                    let greeting = &other.greeting;
+                    if greeting.id != server.greeting.id
+                        && greeting.standing.is_home()
+                        && !greeting.is_in_etcd
+                        && greeting.live.as_ref().is_some_and(|live| live.uuid == uuid)
+                    {
+                        rivals.push(*other);
+                    }
+                }
+                Ok(Location::Here) => {}
+                Err(failure) => debug!(error = failure.message, %place, "cannot ask an old server"),
+            }
+        }
+        Ok(rivals)
+    }
+
+    /// The server on which the run of `server` was recovered, if `targets` know of one.
+    pub(super) fn successor(
+        &self,
+        server: &mut Server,
+        targets: &[Target],
+        uuid: Uuid,
+    ) -> Outcome<Option<Server>> {
+        if !server.greeting.standing.is_home() || server.greeting.is_in_etcd {
+            return Ok(None);
+        }
+        for mut rival in self.rivals(server, targets, uuid)? {
+            let theirs: Lineage = rival.ask(&Request::GetLineage)?;
+            if theirs.supersedes(&server.ask(&Request::GetLineage)?) {
+                return Ok(Some(rival));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Refuses to go on with `server`, which has returned after the run was recovered on `successor`.
+    /// `up` retires it, and then starts again.
+    pub(super) fn refuse_superseded(&self, server: &mut Server, successor: &Server) -> Failure {
+        let error = RunError::Superseded {
+            server: server.target.clone(),
+            successor: successor.target.clone(),
+        };
+        if matches!(self.line.kind, Kind::Deploy { how: Deploy::Ask { .. }, .. }) {
+            if let Err(failure) = server.tell(&Request::Retire(successor.place())) {
+                return failure;
+            }
+            print::note(format!("note: {error}, and was set aside"));
+            self.has_retired_server.set(true);
+        }
+        error.into()
+    }
+
+    /// Stops the drivers of old servers among `targets`, which have returned with their journals.
+    pub(super) fn retire_predecessors(
+        &self,
+        server: &mut Server,
+        targets: &[Target],
+        uuid: Uuid,
+    ) -> Outcome {
+        for mut rival in self.rivals(server, targets, uuid)? {
+            let theirs: Lineage = rival.ask(&Request::GetLineage)?;
+            if !theirs.supersedes(&server.ask(&Request::GetLineage)?) {
+                rival.tell(&Request::Retire(server.place()))?;
+                print::note(format!(
+                    "note: {} has returned; its old driver is stopped, and its journal is set aside",
+                    rival.target
+                ));
+            }
+        }
+        Ok(())
+    }
+}
