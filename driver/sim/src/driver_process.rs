@@ -23,7 +23,7 @@ use super::{
     simulation::{ProcessState, RunStatus, SharedSim, Simulation},
     world::{
         attachments::SimHandler, images::SimCheck, operator::Operator, provider::sim_providers,
-        store::SimStore, work::Worker,
+        recovery, store::SimStore, work::Worker,
     },
 };
 
@@ -45,6 +45,9 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
     let driver = start_on(options(shared), |_, wake| Ok::<_, ()>(backends(shared, number, wake)));
     // Unreachable: building the simulated backends cannot fail.
     let Ok(driver) = driver else { return DriverProcess { number, inbox: unbounded_channel().0 } };
+    // A restore makes its fence that of the journal's last owner.
+    let restored = shared.with(|sim| sim.recovery.awaits_up.then(|| sim.disk.fence()));
+    let driver = if let Some(fence) = restored { driver.planning_under(fence) } else { driver };
     let published = driver.handle().published();
     let check = SimCheck { shared: shared.clone(), process: number };
     let (mut driver, inbox) = driver.with_preflight(Arc::new(check)).into_parts();
@@ -94,9 +97,10 @@ fn options(shared: &SharedSim) -> Options {
     let (file, in_file) = (shared.clone(), providers.clone());
     let load = move || {
         let (number, shape) = file.with(|sim| sim.file.clone());
+        let auto = file.with(|sim| !sim.recovery.awaits_up);
         let shape = shape.ok_or("the file cannot be read")?;
         let shape = reconciler_core::desired::ClusterShape::clone(&shape);
-        Ok(Content { shape, providers: in_file.clone(), digest: digest(number), auto: true })
+        Ok(Content { shape, providers: in_file.clone(), digest: digest(number), auto })
     };
     Options {
         paths: StatePaths::new(PathBuf::from("sim")),
@@ -110,7 +114,11 @@ fn options(shared: &SharedSim) -> Options {
         pace: Duration::ZERO,
         agents: None,
         follow: Some(ConfigWatch { path: PathBuf::from("sim.toml"), load: Arc::new(load) }),
-        begin: StartMode::Driving,
+        begin: if shared.with(|sim| sim.recovery.awaits_up) {
+            StartMode::Waiting
+        } else {
+            StartMode::Driving
+        },
         clock: shared.clock(),
     }
 }
@@ -143,6 +151,7 @@ async fn run_event_loop(
                 if shared.is_dead(number) {
                     return;
                 }
+                shared.with(|sim| recovery::report_code(sim, &mut driver));
                 if let Err(error) = driver.step(wake) {
                     return shared.with(|sim| sim.log(&format!("driver {number} failed: {error}")));
                 }

@@ -35,6 +35,7 @@ use super::{
         config::ConfigFile,
         gateways::Site,
         machines::Machines,
+        recovery::Recovery,
         resources::{Resource, Resources},
         signal::Signal,
         standing_orders::Keepers,
@@ -159,6 +160,7 @@ pub(crate) struct Simulation {
     pub(crate) certificates: Certificates,
     /// The durable content of the journal.
     pub(crate) disk: MemoryStore,
+    pub(crate) recovery: Recovery,
     /// When the current driver took over, in simulated milliseconds.
     pub(crate) taken_at: u64,
     pub(crate) processes: Vec<ProcessState>,
@@ -220,6 +222,7 @@ impl SharedSim {
             site: Site::default(),
             certificates: Certificates::default(),
             disk: MemoryStore::new(),
+            recovery: Recovery::default(),
             taken_at: 0,
             processes: Vec::new(),
             crash_at: None,

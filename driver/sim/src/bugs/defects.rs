@@ -78,6 +78,10 @@ pub enum Defect {
     OrdersNotWithdrawn,
     /// A new driver does not know which problems were reported.
     ProblemsForgotten,
+    /// `up` does not adopt the nodes that a copy of the journal lacks.
+    SurvivorsNotAdopted,
+    /// A driver does not know that it lacks code.
+    MissingCodeIgnored,
     /// A failed setup is reported as a success.
     SetupIgnored,
     /// A new driver has lost the results of releases.
@@ -164,6 +168,8 @@ impl Defect {
             Self::CopyFaked => "moves-keep-data",
             Self::OrdersNotWithdrawn => "standing-orders-current",
             Self::ProblemsForgotten => "problems-reported-once",
+            Self::SurvivorsNotAdopted => "recovery-keeps-nodes",
+            Self::MissingCodeIgnored => "stop-needs-code",
             Self::SetupIgnored => "setup-before-commit",
             Self::ResultsForgotten => "results-final",
             Self::SecretsPromoted => "secrets-belong",

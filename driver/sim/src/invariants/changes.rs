@@ -2,6 +2,7 @@
 
 use checkpoint::model::record::ShapeSource;
 use reconciler_core::{
+    backup,
     desired::{ClusterShape, GroupKind, Location, RunNodeGroupSpec, SiteMark},
     effect::CommandKind,
     observed::NodeRecord,
@@ -45,7 +46,10 @@ pub(crate) fn disrupts_in_window(sim: &Simulation, event: &Event<'_>) -> CheckRe
     let lives = sim.disk.records().filter_map(|record| healthy(sim, record.attempt.uuid));
     // The node of a one-off command goes when that has ended, at any time.
     let mut protected = lives.filter(|life| !is_open && !is_exempt && !life.spec.is_one_off());
-    let hit = protected.find(|life| disrupts(life, old, &row.shape));
+    // A backup with `stop` has a schedule of its own.
+    let is_backed_up =
+        |life: &Life| backup::stopped(&row.shape).any(|(_, slot)| *slot == life.slot);
+    let hit = protected.find(|life| disrupts(life, old, &row.shape) && !is_backed_up(life));
     hit.map_or(Ok(()), |life| Err(format!("a change disrupts {} outside the window", life.slot)))
 }
 

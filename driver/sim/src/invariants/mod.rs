@@ -19,8 +19,6 @@ pub(crate) mod registry;
 mod releases;
 mod room;
 pub(crate) mod schedules;
-mod standing_orders;
 pub(crate) mod traffic;
 pub(crate) mod truth;
-mod volume_moves;
 mod work;

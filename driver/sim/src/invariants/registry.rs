@@ -474,11 +474,12 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
         .chain([
             of_releases,
             &super::machines::INVARIANTS,
+            &super::outages::recovery::INVARIANTS,
             &super::work::INVARIANTS,
             &super::deploys::INVARIANTS,
-            &super::outages::INVARIANTS,
-            &super::volume_moves::INVARIANTS,
-            &super::standing_orders::INVARIANTS,
+            &super::outages::problems::INVARIANTS,
+            &super::outages::volume_moves::INVARIANTS,
+            &super::outages::standing_orders::INVARIANTS,
         ])
         .find_map(find)
     {

@@ -125,7 +125,9 @@ fn work_follows_journal(sim: &Simulation, event: &Event<'_>) -> CheckResult {
                 "an order is not in the journal".to_owned()
             })
         }
-        Effect::StandingOrders(orders) => super::standing_orders::follow_journal(sim, orders),
+        Effect::StandingOrders(orders) => {
+            super::outages::standing_orders::follow_journal(sim, orders)
+        }
         Effect::Setup => unless(shape()?.origin().releases.preparing.is_none(), || {
             "a setup has no release in the journal".to_owned()
         }),

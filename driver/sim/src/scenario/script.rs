@@ -115,6 +115,12 @@ pub enum Action {
     GatewayLost(String),
     /// Orders of certificates fail for this many milliseconds.
     AuthorityRefuses(u64),
+    /// A host gets a copy of the journal.
+    CopyJournal,
+    /// The driver's server is lost, and `up` recovers from the last copy.
+    LoseServer,
+    /// Whether drivers lack the code of all groups from now on.
+    CodeMissing(bool),
     /// The images of a revision fail their supply check.
     Revoke(u32),
     Approve(u32),

@@ -111,6 +111,9 @@ pub(crate) fn act(sim: &mut Simulation, action: &Action) {
         Action::AuthorityRefuses(length) => {
             sim.certificates.refusing_until = sim.now().saturating_add(*length);
         }
+        Action::CopyJournal => super::recovery::copy_journal(sim),
+        Action::LoseServer => super::recovery::lose_server(sim),
+        Action::CodeMissing(is_missing) => sim.recovery.lacks_code = *is_missing,
         Action::Revoke(revision) => drop(sim.resources.revoked.insert(image(*revision))),
         Action::Approve(revision) => drop(sim.resources.revoked.remove(&image(*revision))),
         Action::MachinesFail(call, length) => {

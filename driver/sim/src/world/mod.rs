@@ -12,6 +12,7 @@ pub(crate) mod machines;
 mod observation;
 pub(crate) mod operator;
 pub(crate) mod provider;
+pub(crate) mod recovery;
 pub(crate) mod resources;
 pub(crate) mod signal;
 pub(crate) mod standing_orders;

@@ -124,6 +124,7 @@ impl Operator {
         self.tries = 0;
         self.shared.with(|sim| {
             let command = sim.requests.pop_front();
+            sim.recovery.awaits_up = false;
             sim.log(&format!("{what}: {}", describe(command.as_ref())));
         });
     }
@@ -203,7 +204,7 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
         Command::Plain(input) | Command::Override(input) => edit(input, state)?,
         Command::OneOff(_) | Command::Interrupt => return None,
         Command::Up => {
-            let shape = Box::new(sim.file.1.as_deref()?.clone());
+            let shape = Box::new(super::recovery::as_sent(sim, sim.file.1.as_deref()?.clone()));
             Edit::File { shape, digest: fleet::digest(sim.file.0) }
         }
         Command::Drain(host) if sim.defect != Some(Defect::DrainIsCordon) => {

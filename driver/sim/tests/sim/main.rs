@@ -4,6 +4,7 @@ mod bugs;
 mod deploys;
 mod handover;
 mod outages;
+mod recovery;
 mod scripts;
 mod seeds;
 mod stories;

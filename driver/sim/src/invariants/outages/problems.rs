@@ -2,10 +2,10 @@
 
 use reconciler_core::{backup, problem::Problem};
 
-use super::registry::{CheckResult, Invariant, invariant, unless};
+use crate::invariants::registry::{CheckResult, Invariant, invariant, unless};
 use crate::{scenario::event::Event, simulation::Simulation, world::work::Effect};
 
-pub(super) const INVARIANTS: [Invariant; 3] = [
+pub(crate) const INVARIANTS: [Invariant; 3] = [
     invariant(
         "problems-reported-once",
         "durability",

@@ -1,12 +1,12 @@
 //! Invariants of a volume that moves between hosts.
 
-use super::{
+use crate::invariants::{
     placement::is_writer,
     registry::{CheckResult, Invariant, invariant, unless},
 };
 use crate::{scenario::event::Event, simulation::Simulation, world::work::Effect};
 
-pub(super) const INVARIANTS: [Invariant; 1] = [invariant(
+pub(crate) const INVARIANTS: [Invariant; 1] = [invariant(
     "moves-keep-data",
     "placement",
     "a volume is copied only without a writer, a writer runs only on a whole and current copy, and a move ends",

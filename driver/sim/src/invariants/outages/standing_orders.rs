@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use reconciler_core::{desired::GroupKind, standing_order::Order};
 
-use super::registry::{CheckResult, Invariant, invariant, unless};
+use crate::invariants::registry::{CheckResult, Invariant, invariant, unless};
 use crate::{scenario::event::Event, simulation::Simulation};
 
-pub(super) const INVARIANTS: [Invariant; 2] = [
+pub(crate) const INVARIANTS: [Invariant; 2] = [
     invariant(
         "standing-orders-current",
         "durability",
@@ -23,7 +23,7 @@ pub(super) const INVARIANTS: [Invariant; 2] = [
 ];
 
 /// Checks that each of `orders` is for a service, and that the journal has its start.
-pub(super) fn follow_journal(sim: &Simulation, orders: &[Order]) -> CheckResult {
+pub(crate) fn follow_journal(sim: &Simulation, orders: &[Order]) -> CheckResult {
     orders.iter().try_for_each(|order| {
         let slot = &order.request.slot;
         let record = sim.disk.record(slot).and_then(|slot| slot.of_attempt(order.request.attempt));

@@ -1,0 +1,50 @@
+//! Invariants of a driver that has an old copy of the journal, or lacks code.
+
+use reconciler_core::effect::CommandKind;
+
+use crate::invariants::registry::{CheckResult, Invariant, invariant, unless};
+use crate::{scenario::event::Event, simulation::Simulation, world::resources::lease_id};
+
+pub(crate) const INVARIANTS: [Invariant; 2] = [
+    invariant(
+        "recovery-keeps-nodes",
+        "durability",
+        "after the loss of the journal, the nodes that run as declared are adopted, and none is stopped",
+        recovery_keeps_nodes,
+    ),
+    invariant(
+        "stop-needs-code",
+        "availability",
+        "no node is stopped for a successor whose code is missing",
+        stop_needs_code,
+    ),
+];
+
+fn recovery_keeps_nodes(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if sim.recovery.file_at_loss != Some(sim.file.0) {
+        return Ok(());
+    }
+    let mut survivors = sim.recovery.survivors.iter();
+    if let Event::Entered(call) = event {
+        let is_ended =
+            matches!(call.kind, CommandKind::CancelBootstrap | CommandKind::DestroyLease);
+        let is_hit = is_ended && survivors.any(|attempt| *attempt == call.attempt.uuid);
+        return unless(is_hit, || format!("{} has survived, and is stopped", call.slot));
+    }
+    if !matches!(event, Event::Waits | Event::Settled { .. }) {
+        return Ok(());
+    }
+    let unknown = survivors.find(|id| sim.disk.records().all(|node| node.attempt.uuid != **id));
+    unknown.map_or(Ok(()), |attempt| Err(format!("{} is not adopted", lease_id(*attempt))))
+}
+
+fn stop_needs_code(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Entered(call) = event else { return Ok(()) };
+    if !sim.recovery.lacks_code || call.kind != CommandKind::CancelBootstrap {
+        return Ok(());
+    }
+    let is_wanted = sim.disk.shape().is_some_and(|row| row.shape.wanted(&call.slot).is_some());
+    unless(is_wanted && !sim.history.causes.contains(&call.attempt.uuid), || {
+        format!("{} is stopped, although no successor can start", call.slot)
+    })
+}

@@ -1,0 +1,95 @@
+//! The loss of the driver's server, after which a driver has an old copy of the journal, or lacks code.
+
+use std::collections::BTreeSet;
+
+use checkpoint::memory::MemoryStore;
+use driver_runtime::event_loop::EventLoop;
+use reconciler_core::{
+    desired::ClusterShape,
+    id::{RevisionDigest, Uuid},
+};
+
+use super::resources::Resource;
+use crate::{
+    bugs::defects::Defect, invariants::history::History, scenario::script::Command,
+    simulation::Simulation,
+};
+
+#[derive(Default)]
+pub(crate) struct Recovery {
+    /// Without one, the run continues with an empty journal.
+    copy: MemoryStore,
+    /// The number of releases that the copy has.
+    releases: usize,
+    /// True from the loss until `up` is answered. Drivers only observe meanwhile.
+    pub(crate) awaits_up: bool,
+    /// The version of the file at the loss, if there was one.
+    pub(crate) file_at_loss: Option<u64>,
+    /// The attempts that ran then, as the file declares them.
+    pub(crate) survivors: BTreeSet<Uuid>,
+    pub(crate) lacks_code: bool,
+}
+
+pub(crate) fn copy_journal(sim: &mut Simulation) {
+    sim.recovery.copy = sim.disk.restart().0;
+    sim.recovery.releases = sim.truth.releases.len();
+}
+
+/// Kills the driver, replaces the journal with its copy, and requests `up`.
+pub(crate) fn lose_server(sim: &mut Simulation) {
+    let Some(shape) = sim.file.1.clone() else { return };
+    (0..sim.processes.len()).for_each(|process| sim.kill(process));
+    let mut disk = sim.recovery.copy.restart().0;
+    while disk.fence() <= sim.disk.fence() {
+        disk = disk.restart().0;
+    }
+    sim.disk = disk;
+    sim.truth.releases.truncate(sim.recovery.releases);
+    let leases = || sim.resources.leases.values().filter(|lease| lease.runs());
+    let is_alone = |lease: &Resource| leases().filter(|one| one.slot == lease.slot).count() == 1;
+    let survivors = leases().filter(|lease| is_declared(lease, &shape) && is_alone(lease));
+    sim.recovery.survivors = survivors.map(|lease| lease.attempt).collect();
+    sim.recovery.file_at_loss = Some(sim.file.0);
+    sim.recovery.awaits_up = true;
+    forget_journal(&mut sim.history);
+    sim.requests.clear();
+    sim.command(Command::Up);
+}
+
+fn is_declared(lease: &Resource, shape: &ClusterShape) -> bool {
+    let Some((group, revision)) = shape.wanted(&lease.slot).zip(lease.revision) else {
+        return false;
+    };
+    !revision.is_other_than(group.revision)
+}
+
+/// Keeps only what the providers have seen.
+fn forget_journal(history: &mut History) {
+    let old = std::mem::take(history);
+    history.calls = old.calls;
+    history.causes = old.causes;
+    history.causes.extend(&old.destroyed);
+    history.destroyed = old.destroyed;
+    history.jumped = old.jumped;
+}
+
+/// The file as `up` applies it. On a server, it adopts the run's own nodes.
+pub(crate) fn as_sent(sim: &Simulation, shape: ClusterShape) -> ClusterShape {
+    if !sim.recovery.awaits_up || sim.defect == Some(Defect::SurvivorsNotAdopted) {
+        return shape;
+    }
+    let mut origin = shape.origin().clone();
+    origin.options.adopts = true;
+    shape.with_origin(origin)
+}
+
+/// Tells a driver which code it lacks, if that has changed.
+pub(crate) fn report_code(sim: &Simulation, driver: &mut EventLoop) {
+    let mut missing: BTreeSet<RevisionDigest> = BTreeSet::new();
+    if sim.recovery.lacks_code && sim.defect != Some(Defect::MissingCodeIgnored) {
+        missing.extend(driver.controller().shape().groups().map(|group| group.revision));
+    }
+    if missing != driver.controller().cluster().conditions().missing_code {
+        driver.set_missing_code(missing);
+    }
+}
