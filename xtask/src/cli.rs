@@ -119,6 +119,8 @@ pub(crate) enum Verb {
         #[arg(long, default_value_t = 100)]
         kills: u32,
     },
+    /// Destroy each of three servers in turn, and recover by the steps of the site tutorial
+    Drill,
     /// Kill, pause and partition three drivers and their etcd while the fleet changes
     Failovers {
         /// Number of faults

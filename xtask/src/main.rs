@@ -68,6 +68,7 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Replay { file } => long::sim(&shell, "--replay", &file),
         Verb::Sweep { points } => long::repeat(&shell, "sweep", "LEVELHEAD_SWEEP_POINTS", points),
         Verb::Failovers { faults, seed } => long::failovers(&shell, faults, seed),
+        Verb::Drill => long::drill(&shell),
         Verb::VastCli => long::vast_cli(&shell),
         Verb::Torch => long::torch(&shell),
         Verb::Kills { kills } => {

@@ -49,6 +49,12 @@ pub(crate) fn failovers(shell: &Shell, faults: u32, seed: Option<u64>) -> Result
     shell.run(&test.env("LEVELHEAD_FAULTS", faults).env("LEVELHEAD_FAULT_SEED", seed))
 }
 
+/// Runs the drills in which a site loses its servers.
+pub(crate) fn drill(shell: &Shell) -> Result<()> {
+    shell.run(&Cmd::new("xtask/tools.sh install"))?;
+    shell.run(&Cmd::new("cargo test -p tui --test it driver_host::drill:: -- --nocapture"))
+}
+
 /// Runs the tests of the Kubernetes provider, including the slow ones that nextest leaves out.
 pub(crate) fn kubernetes(shell: &Shell) -> Result<()> {
     shell.run(&Cmd::new("xtask/kubernetes/cluster.sh install"))?;
