@@ -22,7 +22,7 @@ const POLL_PERIOD: Duration = Duration::from_millis(250);
 
 impl Checkout {
     /// The place of a server that `[driver]` names.
-    pub(super) fn place_of(&self, providers: &hosts::Providers, name: &str) -> Outcome<Place> {
+    pub(super) fn place_of(providers: &hosts::Providers, name: &str) -> Outcome<Place> {
         let target = hosts::named(providers, name)?;
         let options = hosts::options_for(providers, &target).unwrap_or_default();
         Ok(Place::Server { target, options })
@@ -34,7 +34,7 @@ impl Checkout {
         let last = Standing::of(&self.paths)?.moved_to;
         let mut places: VecDeque<Place> = last.into_iter().collect();
         for name in self.host.iter().chain(&self.standby) {
-            places.push_back(self.place_of(&self.providers, name)?);
+            places.push_back(Self::place_of(&self.providers, name)?);
         }
         let mut servers: Vec<Server> = Vec::new();
         let mut failure = None;

@@ -53,7 +53,7 @@ impl<'a> Standbys<'a> {
         let mut places = Vec::new();
         if let Some(file) = context.config.resolved.as_ref().filter(|_| context.is_in_etcd()) {
             for name in file.driver.host.iter().chain(&file.driver.standby) {
-                places.push(self.checkout.place_of(&context.loaded.providers, name)?);
+                places.push(Checkout::place_of(&context.loaded.providers, name)?);
             }
         }
         self.connect(&places, leader);

@@ -16,7 +16,10 @@ use executor_plugin::{
     atomic_file::{self, if_found},
     volume::create_private_dir,
 };
-use reconciler_core::{desired::NodeSpec, id::RevisionDigest};
+use reconciler_core::{
+    desired::{ClusterShape, NodeSpec},
+    id::RevisionDigest,
+};
 use tui_session::{known_runs::KnownRun, visit::moved_path};
 use tui_systemd::standing;
 
@@ -89,7 +92,7 @@ impl Server<'_> {
             || visit.has_new_access
             || self.home.delivered()?.as_ref().map(startup) != visit.file.as_ref().map(startup)
             || visit.immediate_secrets(&kept).differing(&kept).next().is_some();
-        let origin = visit.release.as_ref().map(|release| release.origin());
+        let origin = visit.release.as_ref().map(ClusterShape::origin);
         let id = origin.and_then(|origin| origin.options.release.values.secrets.clone());
         let secrets = id.map(|id| StagedSecrets { id, values: visit.staged.clone() });
         Ok(Forecast { restarts_driver, secrets })

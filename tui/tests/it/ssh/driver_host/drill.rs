@@ -1,4 +1,4 @@
-//! A site with PostgreSQL loses each of its three servers in turn. `cargo xtask drill` runs this.
+//! A site with a database loses each of its three servers in turn. `cargo xtask drill` runs this.
 //!
 //! The commands of each recovery are those of the tutorial's numbered steps.
 
@@ -143,8 +143,8 @@ impl Site {
         let survivors: Vec<usize> = vec![lost % 3 + 1, (lost + 1) % 3 + 1];
         let earlier = self.sql("select count(*) from notes");
         until_true("rows arrive", || self.sql("select count(*) from notes") != earlier);
-        let last = self.sql("select max(id) from notes");
-        let count = format!("select count(*) from notes where id <= {last}");
+        let highest = self.sql("select max(id) from notes");
+        let count = format!("select count(*) from notes where id <= {highest}");
         let rows = self.sql(&count);
         self.await_backup();
         let mut nodes = self.checkout.nodes();
@@ -190,7 +190,10 @@ impl Site {
         for (slot, pids) in nodes.iter().filter(|(slot, _)| slot.starts_with("web")) {
             assert_eq!(&now[slot], pids, "{slot} has restarted");
         }
-        let answers: u32 = loads.into_iter().map(|load| load.finish()).sum();
+        let mut answers = 0;
+        for load in loads {
+            answers += load.finish();
+        }
         let seconds = begun.elapsed().as_secs();
         println!("server {lost}: {rows} rows kept, {answers} requests answered, {seconds} s");
     }
