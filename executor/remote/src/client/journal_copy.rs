@@ -23,7 +23,7 @@ use crate::wire::{
 };
 
 impl RemoteProvider {
-    /// See [`Sites::keep_journal`](executor_plugin::Sites::keep_journal).
+    /// Replaces the copy of the journal that this host keeps.
     pub async fn keep_journal(
         &self,
         permit: &Permit,
