@@ -57,7 +57,7 @@ pub async fn start_unit(context: &Context) -> Result<(), Failure> {
 /// Makes sure that a driver runs, and that it returns after a reboot if that is possible.
 pub async fn keep(context: &Context) -> Result<(), Failure> {
     let installed = Record::read(context)?.map(|it| Manager::of(&it.unit));
-    if installed.as_ref().is_some_and(|it| !it.is_absent()) && context.has_driver()? {
+    if installed.as_ref().is_some_and(|unit| !unit.is_absent()) && context.has_driver()? {
         return Ok(());
     }
     let why = match scope(context).await? {

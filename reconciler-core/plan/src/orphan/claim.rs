@@ -144,7 +144,7 @@ impl Claim {
             let follows = |change: &Change| {
                 *action == OrphanAction::Adopt && (change.kind == ChangeKind::Stop || is_outdated)
             };
-            plan.changes.retain(|it| !is_present || it.slot != *slot || follows(it));
+            plan.changes.retain(|planned| !is_present || planned.slot != *slot || follows(planned));
             if *action == OrphanAction::Adopt {
                 added.push(change(ChangeKind::Create, "already exists and is adopted"));
                 continue;

@@ -64,7 +64,8 @@ impl Target {
             return Err(Failure::new(Exit::Invalid, text).hint("levelhead volume list"));
         };
         if let Some(open) = known::live(context)?.shape().volume_moves.of(&known.volume.name) {
-            let (name, to) = (&known.volume.name, &open.to);
+            let name = &known.volume.name;
+            let to = &open.to;
             let wait = context.command(&format!("volume move {name} {to}"));
             let failure =
                 Failure::new(Exit::Refused, format!("volume `{name}` is moving to host {to}"));
