@@ -40,6 +40,9 @@ pub struct Delivered {
     /// The files that were sent with it, relative to its folder.
     #[serde(default)]
     pub named: BTreeSet<PathBuf>,
+    /// The number of servers in `driver.standby`.
+    #[serde(default)]
+    pub standbys: usize,
 }
 
 impl Delivered {
@@ -53,7 +56,8 @@ impl Delivered {
             |path: &PathBuf| (path.strip_prefix(folder).unwrap_or(path).to_owned(), path.exists());
         let files = file.files.iter().map(describe).collect();
         let digest = file.loaded.digest.clone();
-        Self { startup, shape, digest, files, server: None, named: BTreeSet::new() }
+        let standbys = file.driver.standby.len();
+        Self { startup, shape, digest, files, server: None, named: BTreeSet::new(), standbys }
     }
 
     /// An optional env file that `earlier` was made with and this one without, if nodes would lose

@@ -54,7 +54,7 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
     let worker = Worker { shared: shared.clone(), process: number };
     driver.set_transport(crate::world::training::transport(worker.clone()));
     driver.set_gateway_io(Arc::new(worker.clone()), Arc::new(worker.clone()));
-    driver.set_copier(worker.clone().copier());
+    driver.set_copier(worker.clone().copier(), worker.clone().sealer());
     driver.set_on_server(shared.with(|sim| sim.setup().is_some_and(|setup| setup.standing_orders)));
     driver.set_archiver(worker.archiver());
     driver.set_service_handler(Arc::new(SimHandler { shared: shared.clone(), process: number }));

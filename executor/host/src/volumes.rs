@@ -120,6 +120,13 @@ impl Drop for CancelOnDrop {
     }
 }
 
+fn check_fence(host: &Host, fence: Fence) -> io::Result<()> {
+    if host.directory.check(on_host(fence, host.hold.base()?)).is_err() {
+        return Err(io::Error::other("another driver has taken over"));
+    }
+    Ok(())
+}
+
 /// Runs a volume command. An item before an archive announces it.
 pub(super) async fn serve(
     host: &Host,
@@ -163,11 +170,13 @@ pub(super) async fn serve(
             }
         }
         VolumeCall::Receive(fence) => {
-            if host.directory.check(on_host(fence, host.hold.base()?)).is_err() {
-                return Err(io::Error::other("another driver has taken over").into());
-            }
+            check_fence(host, fence)?;
             host.begin_to_use(runner).await?;
             receive(store, volume, slot, receiver).await
+        }
+        VolumeCall::Seal { current, fence } => {
+            check_fence(host, fence)?;
+            reply(blocking(move || store.seal(&volume, &current)).await?.map_err(flat))
         }
         VolumeCall::Restore => {
             host.begin_to_use(runner).await?;

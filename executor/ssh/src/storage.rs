@@ -64,6 +64,10 @@ impl Storage {
     }
 }
 
+fn on_host(volume: &Volume, host: &str) -> Volume {
+    Volume::new(volume.run, volume.name.clone(), volume.spec.on_host(host))
+}
+
 impl RemoteVolumes for Storage {
     fn report(&self, volume: &Volume) -> Result<VolumeReport, VolumeError> {
         let mut report: VolumeReport =
@@ -112,9 +116,16 @@ impl RemoteVolumes for Storage {
     ) -> Result<Vec<NotKept>, VolumeError> {
         let source = self.host(volume.spec.site.as_deref())?;
         let target = self.host(Some(to))?;
+        let report = self.report(volume)?;
+        // The journal is from before this move, and the new host has the newer data.
+        if report.moved_to.as_deref() == Some(to) {
+            let moved = self.report(&on_host(volume, to))?;
+            if moved.exists && !moved.incomplete && moved.moved_to.is_none() {
+                return Ok(Vec::new());
+            }
+        }
         let mut slots = Vec::new();
         if volume.is_per_slot() {
-            let report = self.report(volume)?;
             // On the new host, such a slot would look new and start empty.
             if let Some(slot) = report.lost_slots.first() {
                 return Err(VolumeError::Missing(format!("{} is lost", volume.part(slot))));
@@ -130,6 +141,15 @@ impl RemoteVolumes for Storage {
             not_kept.extend(Handle::current().block_on(sending)?);
         }
         Ok(not_kept)
+    }
+
+    fn seal(&self, copy: &Volume, current: &str, fence: Fence) -> Result<(), VolumeError> {
+        // The journal may be from before a move back, which has made this copy the volume again.
+        if let Some(host) = self.report(&on_host(copy, current))?.moved_to {
+            return Err(VolumeError::Invalid(format!("{} has moved on to {host}", copy.whole())));
+        }
+        let call = VolumeCall::Seal { current: current.to_owned(), fence };
+        self.command((copy, None), call, None, None)
     }
 
     fn find_archive(&self, at: HostPath<'_>) -> Result<Option<ArchiveInfo>, VolumeError> {

@@ -6,7 +6,7 @@ use reconciler_core::{
     desired::ClusterShape,
     observed::{
         ClusterState,
-        conditions::{ConditionFact, Disk},
+        conditions::{ConditionFact, Disk, StandbyCount},
         gateways::Machine,
     },
     problem::{Change, Problem, Watch, present},
@@ -61,4 +61,23 @@ fn a_problem_that_flaps_begins_and_ends_once() {
         }
     }
     assert_eq!(changes, [(20, true), (60, false)]);
+}
+
+#[test]
+fn a_standby_is_missing_once_counts_in_a_row_have_lacked_it_for_half_a_minute() {
+    let shape = shape(&[("web", 1)]);
+    let mut state = ClusterState::default();
+    let mut problems_after = |seconds: &[u64], ready| {
+        for second in seconds {
+            let at = T0.after(reconciler_core::time::Millis::from_secs(*second));
+            state.fold_condition(ConditionFact::Standbys(StandbyCount { declared: 2, ready, at }));
+        }
+        present(&state, &shape, T0).iter().map(Problem::headline).collect::<Vec<_>>()
+    };
+    assert!(
+        problems_after(&[0, 100, 110, 120], 1).is_empty(),
+        "a deploy lay between the first two"
+    );
+    assert_eq!(problems_after(&[130], 1), ["the driver lacks a standby"]);
+    assert!(problems_after(&[135], 2).is_empty());
 }

@@ -23,6 +23,7 @@ use reconciler_core::{
 };
 
 use super::checker::Checker;
+use crate::standby::count::can_lead;
 
 /// The interval between decisions. Each reads one key, or all drivers if there is an obstacle.
 const PERIOD: Duration = Duration::from_millis(500);
@@ -154,8 +155,6 @@ impl Succession {
     fn requested(&self) -> Result<Option<Successor>, EtcdError> {
         let cluster = self.leadership.cluster();
         let Some(id) = cluster.requested_successor(self.leadership.id())? else { return Ok(None) };
-        let can_lead =
-            |peer: &Peer| !peer.obstacles().into_iter().flatten().any(Obstacle::is_total);
         let named = cluster.peers()?.standbys.into_iter().find(|peer| peer.id == id);
         match named.filter(can_lead) {
             Some(peer) => Ok(Some(announce(peer, 0, "on request"))),

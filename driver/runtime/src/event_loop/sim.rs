@@ -28,8 +28,9 @@ impl EventLoop {
         self.cx.work.archiver = archiver;
     }
 
-    /// Replaces the copying of volumes between hosts.
-    pub fn set_copier(&mut self, copier: crate::Copier) {
+    /// Replaces the copying of volumes between hosts, and the sealing of their old copies.
+    pub fn set_copier(&mut self, copier: crate::Copier, sealer: crate::Sealer) {
+        self.cx.work.sealer = sealer;
         self.cx.work.copier = copier;
     }
 

@@ -123,6 +123,9 @@ impl EventLoop {
     /// Makes the driver report its standbys, and wait for their proxies before it stops a node.
     pub(crate) fn lead(&mut self, cluster: &checkpoint::etcd::Cluster) {
         self.cluster = Some(cluster.clone());
+        if driver_config::delivered::Delivered::is_in(&self.cx.work.options.base_dir) {
+            self.cx.work.etcd = Some(cluster.clone());
+        }
         if let Some(services) = self.cx.dispatcher.services() {
             services.also_drain(crate::standby::drains::at_standbys(cluster));
         }

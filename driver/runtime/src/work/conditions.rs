@@ -14,7 +14,7 @@ use reconciler_core::{
 };
 use tokio::task::spawn_blocking;
 
-use crate::context::Context;
+use crate::{context::Context, standby::count::CountStandbys};
 
 const PERIOD: Duration = Duration::from_secs(10);
 const ANSWER_MAX: Duration = Duration::from_secs(20);
@@ -23,10 +23,11 @@ const FIRST_AFTER: Millis = Millis::from_secs(2);
 /// The check of a host that refuses takes a login.
 const FORWARDING_PERIOD: Duration = Duration::from_secs(30);
 
-/// The simulator has neither disks nor sshd, and does not call this.
+/// The simulator has no disks, sshd or standbys, and does not call this.
 pub(crate) fn register(runner: &mut Runner<Context>) {
     runner.register::<Disks>();
     runner.register::<Forwarding>();
+    runner.register::<CountStandbys>();
 }
 
 fn machines(cx: &Context) -> Vec<Machine> {

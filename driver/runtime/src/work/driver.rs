@@ -26,6 +26,7 @@ use super::{
     deadlines::Deadlines,
     journal_copies::Copies,
     preparations::Preparations,
+    seals::{self, Sealer, Seals},
     standing_orders::{Given, StandingOrders},
     transfer::{self, Transport},
     volume_moves::{self, Copier, VolumeMoves},
@@ -35,7 +36,7 @@ use crate::context::Context;
 /// The inputs of work that are not in the controller.
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct WorkState {
-    pub(super) options: Arc<Options>,
+    pub(crate) options: Arc<Options>,
     /// The driver's start.
     pub(super) since: Timestamp,
     /// True while the driver decides about nodes: it has observed them, and is not paused or stopping.
@@ -51,6 +52,7 @@ pub(crate) struct WorkState {
     pub(crate) transport: Transport,
     pub(crate) archiver: Archiver,
     pub(crate) copier: Copier,
+    pub(crate) sealer: Sealer,
     /// The move of a volume that this driver follows, and since when.
     pub(super) move_since: Option<(Generation, Timestamp)>,
     /// The result of a move's copy, until it can be journaled.
@@ -58,6 +60,8 @@ pub(crate) struct WorkState {
     pub(crate) preparations: Preparations,
     pub(crate) gateways: Hub,
     pub(super) copies: Copies,
+    /// The store of a leader on a server of `[driver]`.
+    pub(crate) etcd: Option<checkpoint::etcd::Cluster>,
     /// True once the hosts were asked for the snapshots that the driver lacks.
     pub(super) has_fetched_code: bool,
     has_forgotten_hosts: bool,
@@ -92,11 +96,13 @@ impl WorkState {
             transport: Arc::new(|permit, transfer| Box::pin(transfer::run(permit, transfer))),
             archiver: Arc::new(|permit, backup| Box::pin(archive::run(permit, backup))),
             copier: Arc::new(|permit, copy| Box::pin(volume_moves::copy(permit, copy))),
+            sealer: Arc::new(|permit, sealing| Box::pin(seals::seal(permit, sealing))),
             move_since: None,
             move_end: None,
             preparations: Preparations::default(),
             gateways,
             copies: Copies::default(),
+            etcd: None,
             has_fetched_code: false,
             has_forgotten_hosts: false,
         }
@@ -123,6 +129,7 @@ pub(crate) fn runner(cx: &Context) -> Runner<Context> {
     runner.register::<Chores>();
     runner.register::<Backups>();
     runner.register::<VolumeMoves>();
+    runner.register::<Seals>();
     runner.register::<Preparations>();
     runner.register::<StandingOrders>();
     driver_gateway::register(&mut runner);

@@ -12,6 +12,7 @@ mod destination;
 pub(crate) mod driver;
 pub(crate) mod journal_copies;
 pub(crate) mod preparations;
+pub(crate) mod seals;
 mod standing_orders;
 pub(crate) mod transfer;
 pub(crate) mod volume_moves;

@@ -112,6 +112,15 @@ fn work_follows_journal(sim: &Simulation, event: &Event<'_>) -> CheckResult {
                 "a move is not in the journal".to_owned()
             })
         }
+        Effect::Seal(seal) => {
+            let shape = shape()?;
+            // During a move, the shape declares the new host while the old one has the volume.
+            let open = shape.volume_moves.of(&seal.volume).map(|open| &open.from);
+            let host = open.or_else(|| shape.volume(&seal.volume)?.site.as_ref());
+            unless(host.is_some_and(|host| *host != seal.current), || {
+                format!("a seal names {}, but the journal has the volume on {host:?}", seal.current)
+            })
+        }
         Effect::Table(host) => {
             let is_recorded = sim.site.recorded.keys().any(|machine| is_host(machine, host));
             let is_declared = shape()?.run_settings().ingress.is_some();

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
-use driver_runtime::{BackupError, Copier, VolumeCopy};
+use driver_runtime::{BackupError, Copier, Sealer, Sealing, VolumeCopy};
 use executor_plugin::{
     permit::Permit,
     volume::{NotKept, VolumeError},
@@ -32,6 +32,22 @@ pub(crate) fn host_of_copy(record: &ResourceRecord) -> Option<&str> {
 impl Worker {
     pub(crate) fn copier(self) -> Copier {
         Arc::new(move |permit, copy| Box::pin(self.clone().copy(permit, copy)))
+    }
+
+    pub(crate) fn sealer(self) -> Sealer {
+        Arc::new(move |permit, sealing| Box::pin(self.clone().seal(permit, sealing)))
+    }
+
+    async fn seal(self, permit: Permit, Sealing { seal, .. }: Sealing) -> Result<(), BackupError> {
+        self.enter(&permit, Effect::Seal(&seal)).await;
+        let host = seal.copy.site.unwrap_or_default();
+        self.shared.with(|sim| {
+            if sim.resources.down.contains(&host) {
+                return Err(VolumeError::Io(io::Error::other("injected by the scenario")).into());
+            }
+            sim.log(&format!("driver {} seals the copy on {host}", self.process));
+            Ok(())
+        })
     }
 
     async fn copy(self, permit: Permit, copy: VolumeCopy) -> Result<Vec<NotKept>, BackupError> {

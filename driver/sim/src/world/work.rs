@@ -12,6 +12,7 @@ use reconciler_core::{
     effect::{EffectFailure, FailureClass},
     job::Chore,
     standing_order::Order,
+    volume_move::Seal,
 };
 
 use super::resources::refusal;
@@ -32,6 +33,7 @@ pub(crate) enum Effect<'a> {
     Limit(&'a NodeRef, MachineLimit),
     Backup(&'a BackupRun),
     Copy(&'a VolumeCopy),
+    Seal(&'a Seal),
     Setup,
     /// A change of the gateway on this host.
     Table(&'a str),

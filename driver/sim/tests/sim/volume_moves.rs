@@ -30,7 +30,13 @@ fn a_volume_moves_and_returns_over_its_old_copy() {
     let steps = json!([[60, move_to("b")], [120, {"command": "up"}], [150, move_to("a")]]);
     assert_trace(
         &steps,
-        &["from a to b", "to host b: done", "volume.data-old-1: removed", "from b to a"],
+        &[
+            "from a to b",
+            "to host b: done",
+            "seals the copy on a",
+            "volume.data-old-1: removed",
+            "from b to a",
+        ],
     );
     assert_found("copy-faked", with_writer(&steps));
 }

@@ -54,6 +54,7 @@ impl VolumeStore {
         if slot.is_none() {
             self.delete_locked(volume, false)?;
             state.set(Marker::Arriving, whole)?;
+            state.set(Marker::Received, whole)?;
         }
         let written = self.write_arriving(Part { volume, slot }, from);
         if written.is_err()

@@ -93,6 +93,7 @@ impl VolumeStore {
     ) -> Result<T, VolumeError> {
         let _command = self.state(volume).command(volume)?;
         self.undo_killed_restore(volume)?;
+        self.check_current(volume)?;
         let slots = self.selected(volume, slot)?;
         let parts = parts(volume, &slots);
         if parts.is_empty() {

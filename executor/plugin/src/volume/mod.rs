@@ -15,6 +15,7 @@ pub mod losses;
 mod received;
 mod remote;
 mod restore;
+mod seal;
 mod snapshots;
 mod state;
 mod store;

@@ -81,6 +81,9 @@ pub trait RemoteVolumes: Send + Sync + fmt::Debug {
         signals: &Signals,
     ) -> Result<Vec<NotKept>, VolumeError>;
 
+    /// Marks `copy` as an old copy of the volume on the host `current`, for the driver with `fence`.
+    fn seal(&self, copy: &Volume, current: &str, fence: Fence) -> Result<(), VolumeError>;
+
     fn find_archive(&self, at: HostPath<'_>) -> Result<Option<ArchiveInfo>, VolumeError>;
 
     fn fetch_archive(&self, at: HostPath<'_>, to: &File) -> Result<(), VolumeError>;

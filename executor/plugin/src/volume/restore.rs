@@ -113,6 +113,9 @@ impl VolumeStore {
         }
         targets.iter().try_for_each(|it| self.state(volume).set(Marker::Created, it.part))?;
         targets.iter().try_for_each(|it| self.state(volume).clear(Marker::Incomplete, it.part))?;
+        if volume.spec.copy_of.is_none() {
+            self.state(volume).clear(Marker::Sealed, volume.whole())?;
+        }
         self.forget_undo(volume)?;
         let from = SavedCopy::new(source.to_owned(), Some(archive.manifest.clone()));
         Ok(Restored { from, previous, slots, not_kept: losses.0 })

@@ -31,6 +31,10 @@ pub(super) enum Marker {
     Incomplete,
     /// A move has written it, and no driver has put it to use. Only such a volume may be replaced by a move.
     Arriving,
+    /// A move has brought it here, so a journal may take it for the old copy that it has replaced.
+    Received,
+    /// It is an old copy. The marker holds the name of the host that has the volume now.
+    Sealed,
 }
 
 impl Marker {
@@ -39,6 +43,8 @@ impl Marker {
             Self::Created => "created",
             Self::Incomplete => "incomplete",
             Self::Arriving => "arriving",
+            Self::Received => "received",
+            Self::Sealed => "sealed",
         }
     }
 }
@@ -97,6 +103,15 @@ impl State {
             return Ok(());
         }
         self.with(marker, part, "write", |name| self.markers.put(name, b""))
+    }
+
+    pub(super) fn text(&self, marker: Marker, part: Part<'_>) -> io::Result<Option<String>> {
+        let content = self.with(marker, part, "read", |name| self.markers.get(name))?;
+        Ok(content.map(|bytes| String::from_utf8_lossy(&bytes).into_owned()))
+    }
+
+    pub(super) fn set_text(&self, marker: Marker, part: Part<'_>, text: &str) -> io::Result<()> {
+        self.with(marker, part, "write", |name| self.markers.put(name, text.as_bytes()))
     }
 
     pub(super) fn clear(&self, marker: Marker, part: Part<'_>) -> io::Result<()> {

@@ -66,6 +66,10 @@ pub struct VolumeReport {
     pub lost_slots: Vec<LogicalNodeId>,
     /// The nodes and containers that mount it.
     pub users: Vec<VolumeUser>,
+    /// For the old copy of a volume that has moved, the host that has the volume now.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub moved_to: Option<String>,
 }
 
 impl VolumeStore {
@@ -141,6 +145,7 @@ impl VolumeStore {
             users: self.users_of(&parts)?,
             slots,
             lost_slots,
+            moved_to: self.moved_to(volume)?,
         })
     }
 
@@ -251,6 +256,7 @@ impl VolumeStore {
         let state = self.state(part.volume);
         let lock = state.pass(if writes { Gate::Writers } else { Gate::Readers }, part)?;
         self.undo_killed_restore_of(part)?;
+        self.check_current(part.volume)?;
         self.check_complete(part)?;
         if writes && let Some(why) = self.backend.objection(part.volume, None)? {
             return Err(VolumeError::Invalid(why));
@@ -290,6 +296,7 @@ impl VolumeStore {
             return Ok(());
         }
         let _command = self.state(volume).command(volume)?;
+        self.check_disposable(volume)?;
         self.delete_locked(volume, back_up)
     }
 
@@ -317,6 +324,8 @@ impl VolumeStore {
         if volume.is_per_slot() && self.backend.find(volume.whole())? == Found::Present {
             self.backend.delete(volume.whole())?;
         }
+        state.clear(Marker::Sealed, volume.whole())?;
+        state.clear(Marker::Received, volume.whole())?;
         for marker in [Marker::Created, Marker::Incomplete, Marker::Arriving] {
             state.clear(marker, volume.whole())?;
             for slot in state.slots_with(marker)? {

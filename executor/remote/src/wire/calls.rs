@@ -286,7 +286,7 @@ pub fn this_machine() -> io::Result<String> {
 /// The item among the input of a command that asks the host to end it.
 pub const STOP_COMMAND: &str = "Stop";
 
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub enum VolumeCall {
     Report,
     Users,
@@ -299,6 +299,11 @@ pub enum VolumeCall {
     Restore,
     /// The host receives a volume that moves to it, from the driver with this fence.
     Receive(Fence),
+    /// The host marks its data as an old copy of the volume on the host `current`.
+    Seal {
+        current: String,
+        fence: Fence,
+    },
 }
 
 /// Creates or removes a volume.

@@ -16,6 +16,7 @@ use crate::{
         conditions::Disk,
         gateways::{GatewayState, Health, Machine},
     },
+    time::Millis,
 };
 
 /// A disk is nearly full if less than this share of its bytes or files is free.
@@ -24,6 +25,8 @@ const FREE_PERCENT: u64 = 10;
 const RECOVERED_PERCENT: u64 = 12;
 /// A larger disk counts as this large, because a tenth of it is plenty.
 const BYTES_COUNTED: u64 = 50 << 30;
+/// `up` starts the standbys within this time after its deploy has ended.
+const STANDBY_START_MAX: Millis = Millis::from_secs(30);
 
 /// The driver's machine and the declared hosts.
 pub fn watched_machines(desired: &ClusterShape) -> Vec<Machine> {
@@ -52,6 +55,7 @@ impl Survey<'_> {
             self.add(ProblemKind::JournalUnwritable, "the journal", None, why.as_str());
         }
         self.add_journal_backup();
+        self.add_standbys();
         let machines = watched_machines(self.desired);
         let outages = if machines.len() > 1 { observed.outages() } else { BTreeMap::new() };
         for machine in &machines {
@@ -81,6 +85,23 @@ impl Survey<'_> {
             Some(Err(why)) => self.add(ProblemKind::BackupFailed, subject, None, why.as_str()),
             None => self.keep(ProblemKind::BackupFailed, subject),
         }
+    }
+
+    fn add_standbys(&mut self) {
+        let subject = "the driver";
+        let conditions = self.observed.conditions();
+        let Some(count) = conditions.standbys else {
+            return self.keep(ProblemKind::StandbyMissing, subject);
+        };
+        let Some(since) = conditions.lacks_standby_since else { return };
+        if count.at.since(since) < STANDBY_START_MAX {
+            return self.keep(ProblemKind::StandbyMissing, subject);
+        }
+        let message = format!(
+            "{} of {} can take over; `levelhead up -d` installs and starts them",
+            count.ready, count.declared
+        );
+        self.add(ProblemKind::StandbyMissing, subject, None, &message);
     }
 
     /// True for a host that was drained or forgotten, and that visitors do not use.

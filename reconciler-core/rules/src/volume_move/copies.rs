@@ -2,10 +2,10 @@
 //!
 //! Each has the record of a volume that is not declared, so it is listed and deleted like any kept volume.
 
-use alloc::{format, sync::Arc, vec::Vec};
+use alloc::{format, string::String, sync::Arc, vec::Vec};
 
 use crate::{
-    desired::{ClusterShape, Reclaim, ResourceSpec, VolumeMove, VolumeSpec},
+    desired::{ClusterShape, Location, Reclaim, ResourceSpec, VolumeMove, VolumeSpec},
     id::{ResourceId, ResourceName},
     observed::{ClusterState, ProviderMetadata},
     resource::{ResourceRecord, ResourceState},
@@ -66,4 +66,34 @@ pub fn reused_copies(observed: &ClusterState) -> Vec<ResourceId> {
     let reused =
         observed.resources().filter(|record| record.spec.as_volume().is_some_and(is_reused));
     reused.map(|record| record.id.clone()).collect()
+}
+
+/// The mark on an old copy that keeps a journal from before the move from starting nodes on it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Seal {
+    pub volume: ResourceName,
+    /// The place of the copy.
+    pub copy: VolumeSpec,
+    /// The host that has the volume.
+    pub current: String,
+}
+
+/// The seal of each old copy, by its record. A lost volume has none, because it may be restored over its copy.
+pub fn seals(observed: &ClusterState) -> Vec<(ResourceId, Seal)> {
+    let mut seals = Vec::new();
+    for record in observed.resources().filter(|record| !record.is_gone()) {
+        let Some(copy) = record.spec.as_volume() else { continue };
+        let Some(volume) = copy.copy_of.clone() else { continue };
+        let Some(live) = observed.resource(&ResourceId::volume(volume.clone())) else { continue };
+        let Some(spec) = live.spec.as_volume() else { continue };
+        let Some(current) = spec.site.clone() else { continue };
+        let is_elsewhere = spec.provider == copy.provider && spec.site != copy.site;
+        let is_cut_off = [copy, spec].iter().any(|place| {
+            observed.is_unreachable(&Location::new(place.provider.clone(), place.site.clone()))
+        });
+        if is_elsewhere && !live.is_gone() && !is_cut_off {
+            seals.push((record.id.clone(), Seal { volume, copy: copy.clone(), current }));
+        }
+    }
+    seals
 }

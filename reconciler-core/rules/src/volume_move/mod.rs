@@ -11,5 +11,5 @@ mod copies;
 mod progress;
 
 pub use begin::{MoveRefusal, MoveRequest, begin, disturbed};
-pub use copies::{copies_in_the_way, reused_copies};
+pub use copies::{Seal, copies_in_the_way, reused_copies, seals};
 pub use progress::{MoveFailure, Progress, WAIT_MAX, fail, finish, progress};

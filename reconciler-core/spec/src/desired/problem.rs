@@ -19,13 +19,14 @@ pub enum ProblemKind {
     JournalUnwritable,
     ScheduleStuck,
     BackupFailed,
+    StandbyMissing,
     /// A kind of a later version.
     #[serde(other)]
     Other,
 }
 
 impl ProblemKind {
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::HostUnreachable,
         Self::ServiceDown,
         Self::GatewayDown,
@@ -34,6 +35,7 @@ impl ProblemKind {
         Self::JournalUnwritable,
         Self::ScheduleStuck,
         Self::BackupFailed,
+        Self::StandbyMissing,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -46,6 +48,7 @@ impl ProblemKind {
             Self::JournalUnwritable => "journal-unwritable",
             Self::ScheduleStuck => "schedule-stuck",
             Self::BackupFailed => "backup-failed",
+            Self::StandbyMissing => "standby-missing",
             Self::Other => "other",
         }
     }
@@ -61,6 +64,7 @@ impl ProblemKind {
             Self::JournalUnwritable => "cannot be written",
             Self::ScheduleStuck => "is not running on schedule",
             Self::BackupFailed => "has failed",
+            Self::StandbyMissing => "lacks a standby",
             Self::Other => "has a problem",
         }
     }

@@ -14,8 +14,11 @@ use super::{ClusterState, gateways::Machine};
 use crate::{
     id::{GroupId, LogicalNodeId, RevisionDigest},
     redact::Redacted,
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
+
+/// A longer time between two counts of the standbys means that a deploy has interrupted them.
+const COUNT_GAP_MAX: Millis = Millis::from_secs(15);
 
 /// A file system. A total of zero means that it has no such limit.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +31,14 @@ pub struct Disk {
     pub free_files: u64,
 }
 
+/// The standbys that the file declares, and those that can take over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StandbyCount {
+    pub declared: usize,
+    pub ready: usize,
+    pub at: Timestamp,
+}
+
 /// A machine that is not listed has not been measured yet.
 #[derive(Clone, Debug, Default)]
 pub struct Conditions {
@@ -38,6 +49,9 @@ pub struct Conditions {
     pub journal_outage: Option<Redacted>,
     /// The result of the last try to back the journal up on other hosts.
     pub journal_backup: Option<Result<(), Redacted>>,
+    pub standbys: Option<StandbyCount>,
+    /// The first of the counts in a row that have found too few standbys.
+    pub lacks_standby_since: Option<Timestamp>,
     /// The revisions whose code the driver cannot send to a host.
     pub missing_code: BTreeSet<RevisionDigest>,
     /// The slots that have adopted a running node, each with the end of its time to become ready.
@@ -51,6 +65,7 @@ pub enum ConditionFact {
     JournalOutage(Option<Redacted>),
     JournalBackup(Result<(), Redacted>),
     MissingCode(BTreeSet<RevisionDigest>),
+    Standbys(StandbyCount),
 }
 
 #[doc(hidden)]
@@ -70,6 +85,17 @@ impl ClusterState {
             }
             ConditionFact::JournalOutage(why) => conditions.journal_outage = why,
             ConditionFact::JournalBackup(result) => conditions.journal_backup = Some(result),
+            ConditionFact::Standbys(count) => {
+                let follows_last = conditions
+                    .standbys
+                    .is_some_and(|last| count.at.since(last.at) <= COUNT_GAP_MAX);
+                let since = match conditions.lacks_standby_since {
+                    Some(since) if follows_last => since,
+                    Some(_) | None => count.at,
+                };
+                conditions.lacks_standby_since = (count.ready < count.declared).then_some(since);
+                conditions.standbys = Some(count);
+            }
             ConditionFact::MissingCode(revisions) => {
                 if core::mem::replace(&mut conditions.missing_code, revisions)
                     != conditions.missing_code

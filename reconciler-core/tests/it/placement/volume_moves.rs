@@ -108,6 +108,25 @@ fn all_nodes_are_gone_before_the_copy_and_start_only_after_it() {
 }
 
 #[test]
+fn old_copies_are_sealed_with_the_host_that_has_the_volume() {
+    let seals = |fleet: &Fleet| -> Vec<String> {
+        let seals = volume_move::seals(&fleet.state).into_iter();
+        let of_data = seals.filter(|(_, seal)| seal.volume == volume("data"));
+        of_data
+            .map(|(_, seal)| format!("{} -> {}", seal.copy.site.unwrap(), seal.current))
+            .collect()
+    };
+    let mut fleet = on_a(database());
+    fleet.change(begin(&fleet, "b", false).unwrap());
+    assert!(seals(&fleet).is_empty(), "the move may still fail");
+    finish(&mut fleet);
+    assert_eq!(seals(&fleet), ["a -> b"]);
+    fleet.change(begin(&fleet, "c", false).unwrap());
+    finish(&mut fleet);
+    assert_eq!(seals(&fleet), ["a -> c", "b -> c"]);
+}
+
+#[test]
 fn the_old_host_in_the_file_is_ignored_until_the_file_has_changed_it() {
     let mut fleet = on_a(database());
     fleet.change(begin(&fleet, "b", false).unwrap());

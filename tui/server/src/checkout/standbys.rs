@@ -51,7 +51,9 @@ impl<'a> Standbys<'a> {
     /// Adds those of the file, and checks that they can stand by for `leader`.
     pub(super) fn declare(&mut self, context: &Context, leader: &Server) -> Outcome {
         let mut places = Vec::new();
-        if let Some(file) = context.config.resolved.as_ref().filter(|_| context.is_in_etcd()) {
+        if context.is_in_etcd()
+            && let Some(file) = &context.config.resolved
+        {
             for name in file.driver.host.iter().chain(&file.driver.standby) {
                 places.push(Checkout::place_of(&context.loaded.providers, name)?);
             }

@@ -187,6 +187,36 @@ fn an_interruption_reaches_a_command_and_a_restore_on_the_host() {
 }
 
 #[test]
+fn a_journal_from_before_a_move_starts_no_node_on_the_old_copy() {
+    let Some(rig) = Rig::start(2) else { return };
+    let old = Rig::address(1);
+    let new = Rig::address(2);
+    let world = rig.world("");
+    let body = format!(
+        "{}[volume.data]\nhost = '{old}'\n[group.db]\nprovider = 'own'\n[group.db.boot]\n\
+         command = 'sleep 3600'\nvolumes = ['data']\nenv.DIR = '{{volume:data}}'\nsettle = '50ms'\n",
+        rig.provider("own")
+    );
+    write_v2(&world, &body);
+    world.expect(0, &["up", "--yes"]);
+    world.expect(0, &["journal", "backup", "journal.db"]);
+    let move_to_new = ["volume", "move", "data", &new, "--yes"];
+    world.expect(0, &move_to_new);
+    world.expect(0, &["exec", "db-0", "--", "sh", "-c", "echo newer >$DIR/row"]);
+    world.expect(0, &["down", "--yes"]);
+
+    let shown = world.json(&["journal", "restore", "journal.db"]);
+    let hash = shown["hash"].as_str().unwrap();
+    world.expect(0, &["journal", "restore", "journal.db", "--confirm", hash]);
+    let held = world.expect(72, &["up", "--yes"]);
+    assert!(held.err.contains(&format!("levelhead volume move data {new}")), "{held:?}");
+    world.expect(72, &move_to_new);
+    world.expect(0, &["release", "db-0", "--yes"]);
+    assert_eq!(world.expect(0, &["exec", "db-0", "--", "sh", "-c", "cat $DIR/row"]).out, "newer\n");
+    world.expect(0, &["down", "--volumes", "--yes"]);
+}
+
+#[test]
 fn a_backup_brings_the_volume_of_a_forgotten_host_back_under_its_name() {
     let Some(mut rig) = Rig::start(2) else { return };
     let (alive, dead) = (Rig::address(1), Rig::address(2));

@@ -9,7 +9,7 @@ use crate::{scenario::event::Event, simulation::Simulation, world::work::Effect}
 pub(crate) const INVARIANTS: [Invariant; 1] = [invariant(
     "moves-keep-data",
     "placement",
-    "a volume is copied only without a writer, a writer runs only on a whole and current copy, and a move ends",
+    "a volume is copied or sealed only without a writer, a writer runs only on a whole and current copy, and a move ends",
     moves_keep_data,
 )];
 
@@ -20,6 +20,12 @@ fn moves_keep_data(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         return writers
             .next()
             .map_or(Ok(()), |lease| Err(format!("{} runs during the copy", lease.slot)));
+    }
+    if let Event::Worked { effect: Effect::Seal(seal), .. } = event {
+        let mut on_copy = writers.filter(|lease| lease.host() == seal.copy.site.as_deref());
+        return on_copy
+            .next()
+            .map_or(Ok(()), |lease| Err(format!("the data of {} is sealed", lease.slot)));
     }
     if let Event::Settled { driver } = event {
         let open = &driver.controller().shape().volume_moves.open;

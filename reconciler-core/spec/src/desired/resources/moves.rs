@@ -62,7 +62,7 @@ impl ClusterShape {
     /// The move in progress, if `id` is one of its volumes.
     #[doc(hidden)]
     pub fn move_of(&self, id: &ResourceId) -> Option<&VolumeMove> {
-        self.volume_moves.of(&id.name).filter(|_| id.kind == ResourceKind::Volume)
+        if id.kind == ResourceKind::Volume { self.volume_moves.of(&id.name) } else { None }
     }
 
     /// The same generation, which declares the volume `name` on `host`.
