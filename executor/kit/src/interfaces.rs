@@ -2,7 +2,6 @@
 
 use std::{
     collections::BTreeMap,
-    fs,
     net::{IpAddr, Ipv4Addr, ToSocketAddrs as _, UdpSocket},
 };
 
@@ -12,41 +11,33 @@ pub const FIRST_ADDRESS_VAR: &str = "LEVELHEAD_FIRST_ADDRESS";
 /// NCCL takes the first interface.
 pub const INTERFACE_VARS: [&str; 2] = ["GLOO_SOCKET_IFNAME", "NCCL_SOCKET_IFNAME"];
 
-/// The interface, the network and the mask of each IPv4 route.
-fn routes(table: &str) -> impl Iterator<Item = (&str, u32, u32)> {
-    table.lines().filter_map(|line| {
-        let fields: Vec<_> = line.split_whitespace().collect();
-        let number = |at: usize| u32::from_str_radix(fields.get(at)?, 16).ok().map(u32::from_be);
-        Some((*fields.first()?, number(1)?, number(7)?))
+fn interfaces() -> Vec<if_addrs::Interface> {
+    if_addrs::get_if_addrs().unwrap_or_else(|error| {
+        tracing::warn!(%error, "cannot list the network interfaces");
+        Vec::new()
     })
 }
 
-fn table() -> String {
-    fs::read_to_string("/proc/net/route").unwrap_or_default()
-}
-
-fn towards(table: &str, address: Ipv4Addr) -> Option<&str> {
-    let fitting = routes(table).filter(|(_, network, mask)| address.to_bits() & mask == *network);
-    fitting.min_by_key(|(.., mask)| mask.count_zeros()).map(|(name, ..)| name)
-}
-
-/// This machine's address on `interface`.
-pub fn address_on(interface: &str) -> Option<IpAddr> {
-    let table = table();
-    let (_, network, _) = routes(&table).find(|(name, _, mask)| *name == interface && *mask > 0)?;
+/// The kernel picks the local address, so the routes of every table count, also those of a VPN.
+fn towards(address: IpAddr) -> Option<String> {
     // This only looks up the route. Nothing is sent.
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
-    socket.connect((Ipv4Addr::from_bits(network | 1), 9)).ok()?;
-    Some(socket.local_addr().ok()?.ip())
+    socket.connect((address, 9)).ok()?;
+    let local = socket.local_addr().ok()?.ip();
+    interfaces().into_iter().find(|interface| interface.ip() == local).map(|found| found.name)
+}
+
+/// This machine's IPv4 address on the interface `name`.
+pub fn address_on(name: &str) -> Option<IpAddr> {
+    let named = interfaces().into_iter().filter(|interface| interface.name == name);
+    named.map(|interface| interface.ip()).find(IpAddr::is_ipv4)
 }
 
 /// Names the interface that leads to the first node, unless `env` names one.
 pub fn add_to(env: &mut BTreeMap<String, String>) {
     let Some(first) = env.get(FIRST_ADDRESS_VAR) else { return };
-    let mut addresses = (first.as_str(), 0).to_socket_addrs().into_iter().flatten();
-    let address =
-        addresses.find_map(|it| if let IpAddr::V4(ip) = it.ip() { Some(ip) } else { None });
-    if let Some(name) = address.and_then(|address| towards(&table(), address).map(str::to_owned)) {
+    let addresses = (first.as_str(), 0).to_socket_addrs().into_iter().flatten();
+    if let Some(name) = addresses.map(|address| address.ip()).find(IpAddr::is_ipv4).and_then(towards) {
         for variable in INTERFACE_VARS {
             env.entry(variable.to_owned()).or_insert_with(|| name.clone());
         }
@@ -55,12 +46,12 @@ pub fn add_to(env: &mut BTreeMap<String, String>) {
 
 #[cfg(test)]
 mod tests {
+    use std::net::Ipv4Addr;
+
     #[test]
-    fn most_specific_route_decides() {
-        let table = "Iface Destination Gateway Flags RefCnt Use Metric Mask\n\
-                     eth1 00000000 010011AC 0003 0 0 0 00000000\n\
-                     eth0 0001000A 00000000 0001 0 0 0 00FFFFFF\n";
-        assert_eq!(super::towards(table, [10, 0, 1, 7].into()), Some("eth0"));
-        assert_eq!(super::towards(table, [10, 0, 2, 7].into()), Some("eth1"));
+    fn the_interface_is_the_one_with_the_local_address_of_the_route() {
+        // The main routing table has no route for loopback.
+        let name = super::towards(Ipv4Addr::LOCALHOST.into()).unwrap();
+        assert_eq!(super::address_on(&name), Some(Ipv4Addr::LOCALHOST.into()));
     }
 }

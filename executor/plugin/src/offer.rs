@@ -30,6 +30,9 @@ pub struct Offer {
     /// The days for which it can be rented.
     #[doc(hidden)]
     pub days: f64,
+    /// The highest version of CUDA that its driver supports.
+    #[doc(hidden)]
+    pub cuda: f64,
     /// The speed of downloads, in Mbit/s.
     #[doc(hidden)]
     pub bandwidth: f64,

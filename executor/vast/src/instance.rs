@@ -172,7 +172,12 @@ fn state(row: &Value) -> State {
     // tidy: reads the messages of Vast.ai
     let (status, message) = (text(&row["actual_status"]), text(&row["status_msg"]));
     let intents = ["cur_state", "next_state", "intended_status"];
-    if status == "stopped" || intents.iter().all(|field| text(&row[field]) == "stopped") {
+    // Its owner has asked for a start, which waits until its GPUs are free.
+    let is_queued = row["is_bid"] != true
+        && text(&row["cur_state"]) == "stopped"
+        && matches!(status, "exited" | "unknown" | "offline");
+    let is_meant = intents.iter().all(|field| text(&row[field]) == "stopped");
+    if status == "stopped" || is_meant || is_queued {
         return State::Stopped;
     }
     let has_failed =
@@ -265,6 +270,10 @@ mod tests {
             (json!({"actual_status": "created", "status_msg": "pulling"}), State::Booting),
             (json!({"actual_status": "running", "intended_status": "stopped"}), State::Running),
             (outbid, State::Stopped),
+            (
+                json!({"actual_status": "exited", "cur_state": "stopped", "intended_status": "running"}),
+                State::Stopped,
+            ),
             (json!({"actual_status": "offline"}), broken("its status is `offline`")),
             (
                 json!({"actual_status": "created", "status_msg": "OCI runtime"}),

@@ -8,12 +8,14 @@
 
 mod api;
 mod avoided;
+mod cuda;
 mod factory;
 mod instance;
 mod inventory;
 mod login;
 mod machines;
 mod market;
+mod no_login;
 mod options;
 mod overlay;
 mod plugin;

@@ -148,8 +148,8 @@ impl Machines {
     }
 
     /// Judges an instance whose address is being waited for. If it has failed to boot, its machine
-    /// is avoided from now on.
-    pub(super) fn watch_boot(&self, instance: &Instance) {
+    /// is avoided from now on. Fails if another machine would do no better.
+    pub(super) async fn watch_boot(&self, instance: &Instance) -> Result<(), ApiError> {
         let (limit, is_late) = (self.options.boot_timeout, self.is_past_boot(instance));
         let seconds = limit.as_secs_f32();
         let why = match &instance.state {
@@ -163,13 +163,14 @@ impl Machines {
                 let since =
                     self.note(instance.id, |it| *it.up_since.get_or_insert_with(Instant::now));
                 if since.elapsed() < limit.min(Duration::from_mins(1)) {
-                    return;
+                    return Ok(());
                 }
-                format!("it accepts no SSH login after {seconds} s")
+                return self.fail_login(instance).await;
             }
-            State::Booting | State::Running | State::NoImage => return,
+            State::Booting | State::Running | State::NoImage => return Ok(()),
         };
         self.fail_boot(instance, &why);
+        Ok(())
     }
 
     /// An instance's status message may quote its registry login.

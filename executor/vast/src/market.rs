@@ -61,6 +61,7 @@ impl Candidate {
             reliability: number("reliability2"),
             days: number("duration") / super::wanted::DAY,
             bandwidth: number("inet_down"),
+            cuda: number("cuda_max_good"),
             traffic_price: money(&row["inet_down_cost"])
                 .max(money(&row["inet_up_cost"]))
                 .unwrap_or_default(),

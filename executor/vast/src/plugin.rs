@@ -63,7 +63,7 @@ impl Machines {
             );
             return Err(ApiError::new(Kind::Invalid, self.cleaned(&text)));
         }
-        self.watch_boot(instance);
+        self.watch_boot(instance).await?;
         check()?;
         self.login.attach(&self.api, id).await?;
         Ok(instance.endpoint())

@@ -10,7 +10,7 @@ use executor_plugin::{
     BoxFuture, MachineLimit, NodeRef, RentedMachines, documents::Documents, permit::Permit,
 };
 use executor_remote::rented::watchdog;
-use reconciler_core::redact::Redacted;
+use reconciler_core::{effect::LeaseRevision, redact::Redacted};
 use serde_json::json;
 
 use super::{
@@ -23,6 +23,13 @@ use super::{
 /// How long a start may take. After that, somebody else probably has the instance's GPUs.
 const START_TIME_MAX: Duration = Duration::from_mins(1);
 const START_POLL: Duration = Duration::from_secs(1);
+/// Keeps the key `$k` usable. Vast.ai may write the file, also long after the start, with an owner or
+/// modes that sshd refuses.
+const REPAIR_KEY_FILE: &str = r#"f=~/.ssh/authorized_keys
+while :;do
+mkdir -p ~/.ssh;grep -qsF "$k" $f||printf '\n%s\n' "$k">>$f
+chown "$(id -u)" ~ ~/.ssh $f;chmod go-w ~ ~/.ssh $f;sleep 3
+done"#;
 
 type Outcome<'a, T> = BoxFuture<'a, Result<T, Redacted>>;
 
@@ -33,13 +40,16 @@ fn marker(id: u64) -> String {
 
 impl Machines {
     /// The script that an instance runs at each start. Only that script gets the instance's key.
-    pub(super) fn onstart(&self) -> String {
+    pub(super) fn onstart(&self, public_key: &str) -> String {
         let url = self.api.url().replace('\'', "%27");
         let end = format!(
             r#"m=PUT;[ $1 = stop ]||m=DELETE;curl -sm30 -X$m -H "Authorization: Bearer $CONTAINER_API_KEY" -H Content-Type:application/json -d '{{"state":"stopped"}}' '{url}'/api/v0/instances/$CONTAINER_ID/"#
         );
         let watch = watchdog::script(&end, self.options.stop_after);
-        format!("touch ~/.no_auto_tmux\n({watch}) >/dev/null 2>&1 &\n")
+        let key = public_key.replace('\'', "");
+        format!(
+            "touch ~/.no_auto_tmux\n(k='{key}'\n{REPAIR_KEY_FILE}) >/dev/null 2>&1 &\n({watch}) >/dev/null 2>&1 &\n"
+        )
     }
 
     /// The file whose time is that of the last contact with the instance of a job.
@@ -116,6 +126,9 @@ impl RentedMachines for Machines {
         limit: MachineLimit,
     ) -> Outcome<'a, Option<Duration>> {
         Box::pin(async move {
+            if node.endpoint.is_some() {
+                self.note_login(LeaseRevision::new(node.request.revision)).await;
+            }
             // The bootstrap delivers the limit. A cached listing may be from before a suspend.
             if let Some(id) = id_of(&node.lease).filter(|_| limit.is_job)
                 && let Ok(listed) = self.inventory.fresh(&self.api).await

@@ -43,7 +43,7 @@ impl Machines {
             return Ok(instance);
         }
         // Rent nothing that could not be reached.
-        self.login.public_key().await?;
+        let public_key = self.login.public_key().await?;
         let image_login = self.options.registries.login(&self.api, &wanted.image)?;
         let (fence, revision) = (ctx.fence, Some(LeaseRevision::new(request.revision)));
         let (ordinal, is_interruptible) = (Some(ctx.attempt.ordinal), wanted.is_interruptible);
@@ -52,7 +52,7 @@ impl Machines {
         let overlay = Box::pin(self.overlay_for(request, &mut wanted))
             .await
             .map_err(ApiError::before_sending)?;
-        let mut extras = json!({"onstart": self.onstart(), "image_login": image_login});
+        let mut extras = json!({"onstart": self.onstart(public_key), "image_login": image_login});
         if let Some((name, _)) = &overlay {
             extras["env"] = json!({format!("-n {name}"): "1"});
         }

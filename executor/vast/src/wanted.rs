@@ -5,7 +5,10 @@ use executor_plugin::{OptionProblem, ProviderOptions};
 use reconciler_core::{cost::Money, desired::NodeSpec};
 use serde_json::{Value, json};
 
-use super::api::{ApiError, Kind};
+use super::{
+    api::{ApiError, Kind},
+    cuda,
+};
 
 const KEYS: [&str; 13] = [
     "bid",
@@ -81,6 +84,7 @@ impl Wanted {
         let disk_gb = spec.shape.disk_gib.unwrap_or(DISK_DEFAULT);
         let mut query = query(spec, &mut reader, disk_gb);
         add_floors(&mut query, &mut reader);
+        add_cuda(&mut query, image.as_deref().unwrap_or_default());
         if spec.is_together() {
             query["cluster_id"] = json!({"neq": null});
         }
@@ -200,6 +204,16 @@ fn add_floors(query: &mut Value, reader: &mut OptionReader<'_>) {
     (query["inet_down_cost"], query["inet_up_cost"]) = (price.clone(), price);
 }
 
+/// On a driver that is too old, a job fails or trains on the CPU at the price of the GPU.
+fn add_cuda(query: &mut Value, image: &str) {
+    let version = query["cuda_max_good"]["gte"].as_f64().unwrap_or_else(|| cuda::needed_by(image));
+    query["cuda_max_good"] = json!({"gte": version});
+    // CUDA 13 has no code for GPUs before Turing, although their drivers may report it.
+    if version >= 13.0 && query.get("gpu_name").is_none() {
+        query["compute_cap"] = json!({"gte": 750});
+    }
+}
+
 /// Reads one name or a list of them.
 fn names(value: &Value, read: impl Fn(&str) -> Option<String>) -> Option<Value> {
     let all = value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
@@ -292,6 +306,7 @@ mod tests {
         assert_eq!((wanted.bid, &*wanted.image), (Some(Money::from_micros(200_000)), "gpu:2"));
         assert_eq!(wanted.query["type"], "bid");
         assert_eq!(wanted.query.get("verified"), None);
+        assert_eq!(wanted.query["cuda_max_good"], json!({"gte": 12.8}));
     }
 
     #[test]

@@ -8,6 +8,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod change;
+pub mod offers;
 pub mod plan;
 pub mod provider;
 pub mod status_text;

@@ -34,6 +34,9 @@ pub async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
         context.command(&format!("apply {}", plan_text::confirmation(&plan)))
     };
     show(context, &plan, &next)?;
+    if !offline {
+        Box::pin(crate::offers::warn_if_none(context, &plan)).await;
+    }
     if !(offline || plan.empty || context.global.json || context.is_driven().unwrap_or(true))
         && visit::terminals().1
     {

@@ -298,6 +298,9 @@ impl ContainerSpec<'_> {
     }
 }
 
+/// The `gpu_driver` of the Container Device Interface.
+pub(super) const CDI: &str = "cdi";
+
 fn resources(spec: &NodeSpec, gpu_driver: Option<&str>) -> HostConfig {
     /// Nano-CPUs per milli-CPU.
     const NANOS: i64 = 1_000_000;
@@ -305,7 +308,14 @@ fn resources(spec: &NodeSpec, gpu_driver: Option<&str>) -> HostConfig {
     let shape = &spec.shape;
     let gpus = |count: u32| {
         // For a count, the engine gives every container the same devices.
-        let ids: Vec<_> = spec.assigned_gpus().iter().map(u32::to_string).collect();
+        let mut ids: Vec<_> = spec.assigned_gpus().iter().map(u32::to_string).collect();
+        if gpu_driver == Some(CDI) {
+            // That driver takes only full names.
+            if ids.is_empty() {
+                ids = (0..count).map(|index| index.to_string()).collect();
+            }
+            ids = ids.iter().map(|id| format!("nvidia.com/gpu={id}")).collect();
+        }
         vec![DeviceRequest {
             driver: gpu_driver.map(ToOwned::to_owned),
             count: ids.is_empty().then_some(count.into()),

@@ -118,6 +118,14 @@ async fn prepare(
     if request.spec.shape.image.is_none() {
         return Err(Problem::Invalid("a node of this provider needs `shape.image`".to_owned()));
     }
+    if request.spec.shape.gpus.is_some()
+        && provider.options.gpu_driver.as_deref() != Some(super::create_request::CDI)
+        && provider.engine.is_podman().await?
+    {
+        let text = "Podman would start the container without its GPUs; create a CDI specification \
+                    with `nvidia-ctk cdi generate`, and set `gpu_driver = \"cdi\"` in the provider";
+        return Err(Problem::Invalid(text.to_owned()));
+    }
     let id = provider.images.locked(&provider.engine, request, ctx.deadline).await?;
     let claim = match data::claim(provider, ctx, request, &id).await {
         Err(Problem::Engine(error)) if error.is_absence() => return Err(refused(error, request)),

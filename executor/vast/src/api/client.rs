@@ -12,7 +12,7 @@ use executor_plugin::{
     secret::{Missing, Secret, Secrets},
 };
 use reconciler_core::desired::{BootSpec, SecretRef};
-use reqwest::{Client, Method, RequestBuilder, Url, redirect::Policy};
+use reqwest::{Client, Method, RequestBuilder, Response, Url, redirect::Policy};
 use serde_json::Value;
 use tokio::time::sleep_until;
 use tokio_rustls::rustls::crypto::ring;
@@ -40,6 +40,8 @@ pub(crate) enum Call {
     Destroy(u64),
     /// Stops or starts an instance.
     Switch(u64),
+    /// Asks for the address of an instance's log.
+    Log(u64),
     Overlays,
     CreateOverlay,
     DeleteOverlay,
@@ -57,6 +59,7 @@ impl Call {
             Self::Destroy(_) => 6,
             Self::Switch(_) => 7,
             Self::Overlays | Self::CreateOverlay | Self::DeleteOverlay => 8,
+            Self::Log(_) => 9,
         }
     }
 
@@ -69,6 +72,7 @@ impl Call {
             Self::Read(id) => (Method::GET, format!("v0/instances/{id}/")),
             Self::AttachKey(id) => (Method::POST, format!("v0/instances/{id}/ssh/")),
             Self::Switch(id) => (Method::PUT, format!("v0/instances/{id}/")),
+            Self::Log(id) => (Method::PUT, format!("v0/instances/request_logs/{id}/")),
             Self::Overlays => (Method::GET, "v0/overlay/".into()),
             Self::CreateOverlay => (Method::POST, "v0/overlay/".into()),
             Self::DeleteOverlay => (Method::DELETE, "v0/overlay/".into()),
@@ -83,7 +87,7 @@ pub(crate) struct Api {
     key: SecretRef,
     secrets: Secrets,
     client: OnceLock<Result<Client, String>>,
-    pacers: [Pacer; 9],
+    pacers: [Pacer; 10],
     /// The key in use, and the id of its account.
     login: tokio::sync::Mutex<Option<(Secret, String)>>,
     /// When each account last responded.
@@ -191,9 +195,43 @@ impl Api {
         result
     }
 
-    fn request(&self, call: Call, fields: &Value) -> Result<RequestBuilder, ApiError> {
+    /// Gets a file whose address a response has named, without the key. `None` if it is not there yet.
+    pub(crate) async fn download(&self, address: &str) -> Result<Option<String>, ApiError> {
+        let is_allowed = |url: &Url| url.scheme() == "https" || url.origin() == self.url.origin();
+        let url = Url::parse(address).ok().filter(is_allowed);
+        let url = url.ok_or_else(|| ApiError::new(Kind::Unsent, "Vast.ai named no usable address"))?;
+        let response = self.client()?.get(url).send().await.map_err(|error| self.broken(&error))?;
+        if !response.status().is_success() {
+            return Ok(None);
+        }
+        let bytes = self.body(response).await?;
+        Ok(Some(String::from_utf8_lossy(&bytes).into_owned()))
+    }
+
+    fn client(&self) -> Result<&Client, ApiError> {
         let client = self.client.get_or_init(|| client(&self.url).map_err(|error| cause(&error)));
-        let client = client.as_ref().map_err(|why| ApiError::new(Kind::Unsent, why))?;
+        client.as_ref().map_err(|why| ApiError::new(Kind::Unsent, why))
+    }
+
+    fn broken(&self, error: &reqwest::Error) -> ApiError {
+        let unsent = error.is_connect() || error.is_builder();
+        let text = format!("the request to {} failed: {}", self.url(), cause(error));
+        ApiError::new(if unsent { Kind::Unsent } else { Kind::Unclear }, text)
+    }
+
+    async fn body(&self, mut response: Response) -> Result<Vec<u8>, ApiError> {
+        let mut bytes = Vec::new();
+        while let Some(chunk) = response.chunk().await.map_err(|error| self.broken(&error))? {
+            bytes.extend_from_slice(&chunk);
+            if bytes.len() > RESPONSE_MAX {
+                return Err(ApiError::new(Kind::Unclear, "the response of Vast.ai is too large"));
+            }
+        }
+        Ok(bytes)
+    }
+
+    fn request(&self, call: Call, fields: &Value) -> Result<RequestBuilder, ApiError> {
+        let client = self.client()?;
         let (method, path) = call.route();
         let request = client.request(method.clone(), format!("{}/api/{path}", self.url()));
         if method != Method::GET {
@@ -205,26 +243,18 @@ impl Api {
     }
 
     async fn response(&self, call: Call, request: RequestBuilder) -> Result<Value, ApiError> {
-        let broken = |error: reqwest::Error| {
-            let unsent = error.is_connect() || error.is_builder();
-            let text = format!("the request to {} failed: {}", self.url(), cause(&error));
-            ApiError::new(if unsent { Kind::Unsent } else { Kind::Unclear }, text)
-        };
-        let (mut response, mut bytes) = (request.send().await.map_err(broken)?, Vec::new());
-        while let Some(chunk) = response.chunk().await.map_err(broken)? {
-            bytes.extend_from_slice(&chunk);
-            if bytes.len() > RESPONSE_MAX {
-                return Err(ApiError::new(Kind::Unclear, "the response of Vast.ai is too large"));
-            }
-        }
+        let response = request.send().await.map_err(|error| self.broken(&error))?;
+        let status = response.status();
+        let headers = response.headers().clone();
+        let bytes = self.body(response).await?;
         let body: Value = serde_json::from_slice(&bytes).unwrap_or_default();
         let is_expected = body.is_object() || (body.is_array() && matches!(call, Call::Overlays));
-        if response.status().is_success() && is_expected && body["success"] != false {
+        if status.is_success() && is_expected && body["success"] != false {
             return Ok(body);
         }
         let text = self.cleaned(&String::from_utf8_lossy(&bytes));
         let body = serde_json::from_str(&text).unwrap_or(body);
-        Err(ApiError::of(response.status(), response.headers(), &text, &body))
+        Err(ApiError::of(status, &headers, &text, &body))
     }
 }
 

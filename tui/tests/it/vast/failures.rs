@@ -174,3 +174,29 @@ fn driver_kills_leave_no_instance_duplicated_lost_or_leaked() {
         vast.live().iter().map(found).collect()
     });
 }
+
+#[test]
+fn an_image_that_gets_no_sshd_is_explained_and_held_after_two_machines() {
+    let Some(vast) = Vast::start() else { return };
+    let world = vast.world();
+    vast.write(&world, "boot_timeout = \"1s\"", &format!("vast.image = \"python:3.12\"\n{SLEEPS}"));
+    shows(&world, 72, "up --yes FILE", "E: Unable to locate package software-properties-common");
+    assert_eq!(vast.instances().len(), 2);
+    assert!(vast.live().is_empty());
+}
+
+#[test]
+fn an_old_driver_is_passed_over_and_a_refused_key_file_is_repaired() {
+    let Some(vast) = Vast::start() else { return };
+    let world = vast.world();
+    vast.write(&world, "", &format!("vast.cuda = 14\n{SLEEPS}"));
+    shows(&world, 0, "plan FILE", "no offer matches group `gpu`");
+
+    vast.write(&world, "", SLEEPS);
+    vast.order(&json!({
+        "offer_fields": {"0": {"cuda_max_good": 11.4}}, "machines": {"501": "key_modes"},
+    }));
+    world.expect(0, &UP);
+    assert_eq!(machines(&vast.instances()), [501]);
+    world.expect(0, &DOWN);
+}

@@ -11,21 +11,31 @@ import time
 
 
 class Machine:
-    def __init__(self, root, port, binary, onstart="", env=None, bridge=None):
-        """`binary` is None, or the path and digest of a Levelhead that the machine already has."""
+    def __init__(self, root, port, binary, onstart="", env=None, bridge=None, is_strict=False):
+        """`binary` is None, or the path and digest of a Levelhead that the machine already has.
+
+        With `is_strict`, sshd checks the modes of the key file, and the service gets them wrong.
+        """
         self.root, self.port, self.process = root, port, None
         self.onstart, self.env, self.bridge = onstart, env or {}, bridge
         self.number = port % 250 + 1
         self.address = f"10.90.{self.number}.2" if bridge else "127.0.0.1"
-        self.home = f"{root}/home"
+        self.is_strict = is_strict
+        # sshd checks every folder above the key file, and all may write to the temporary one.
+        self.home = f"/run/levelhead-mock-{os.getpid()}-{port}" if is_strict else f"{root}/home"
         os.makedirs(self.home)
+        os.makedirs(root, exist_ok=True)
+        self.keys = f"{self.home}/.ssh/authorized_keys" if is_strict else f"{self.root}/authorized_keys"
         if binary:
             os.makedirs(f"{self.home}/.levelhead/bin/{binary[1]}")
             os.symlink(binary[0], f"{self.home}/.levelhead/bin/{binary[1]}/levelhead")
 
     def authorize(self, key):
-        with open(f"{self.root}/authorized_keys", "a") as keys:
+        os.makedirs(os.path.dirname(self.keys), exist_ok=True)
+        with open(self.keys, "a") as keys:
             keys.write(key + "\n")
+        if self.is_strict:
+            os.chmod(self.keys, 0o666)
 
     def power_on(self):
         key = f"{self.root}/host_key"
@@ -33,8 +43,9 @@ class Machine:
             subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", key], check=True)
         os.makedirs("/run/sshd", exist_ok=True)
         options = [
-            f"ListenAddress={self.address}:{self.port}", f"AuthorizedKeysFile={self.root}/authorized_keys",
-            f"SetEnv=HOME={self.home}", "PidFile=none", "StrictModes=no", "UsePAM=no",
+            f"ListenAddress={self.address}:{self.port}", f"AuthorizedKeysFile={self.keys}",
+            f"SetEnv=HOME={self.home}", "PidFile=none", "UsePAM=no",
+            "StrictModes=yes" if self.is_strict else "StrictModes=no",
             "PasswordAuthentication=no", "KbdInteractiveAuthentication=no",
             "KexAlgorithms=curve25519-sha256",
         ]

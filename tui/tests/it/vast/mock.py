@@ -38,7 +38,7 @@ SETTINGS = {
     # The least seconds between two calls, by call.
     "gaps": {},
     "searches_left": 10**6,
-    # By machine id: oci, exited, offline, stuck, no_sshd, proxy_only, odd_state or outbidden.
+    # By machine id: oci, exited, offline, stuck, no_sshd, key_modes, proxy_only, odd_state or outbidden.
     "machines": {},
     # By private image, the `image_login` that can pull it.
     "logins": {},
@@ -48,6 +48,9 @@ SETTINGS = {
     # Replaces `faults` when the next create arrives.
     "faults_after_create": None,
 }
+# Debian 13 lacks one of the packages that the service installs together with sshd.
+DEBIAN_13 = r"python:[\d.]+(-slim)?(@.*)?|.*trixie.*"
+APT_FAILS = "Reading package lists...\nE: Unable to locate package software-properties-common\n"
 TOO_FREQUENT = "API requests too frequent"
 FAULTS = {
     "503": (503, "<html>Service Unavailable</html>"),
@@ -104,7 +107,7 @@ def offer(index, disk, is_bid):
         "gpu_ram": 81559 if large else 24564, "cpu_ram": 64300, "cpu_cores_effective": 16.0,
         "cpu_arch": "arm64" if platform.machine() == "aarch64" else "amd64",
         "disk_space": 400.0, "geolocation": "Texas, US" if index % 2 else "Bavaria, DE",
-        "reliability2": 0.999 - index % 5 / 100, "cuda_max_good": 12.6, "inet_down": 900.0,
+        "reliability2": 0.999 - index % 5 / 100, "cuda_max_good": 13.0, "compute_cap": 890, "inet_down": 900.0,
         "duration": 30 * 86400.0, "inet_down_cost": 0.002, "inet_up_cost": 0.004, "cluster_id": index // 6 + 1,
         "direct_port_count": 50, "verified": True, "external": False, "rentable": True,
         "rented": False, "min_bid": base / 2, "storage_total_cost": storage,
@@ -167,9 +170,11 @@ class Service:
     def act(self, instance, event):
         self.machines[instance["id"]].power_off()
         instance["state"] = {"resumed": "loading", "outbid": "stopped", "vanished": "destroyed"}.get(event, event)
-        instance["is_outbid"] = event == "outbid"
+        instance["is_outbid"], instance["is_queued"] = event == "outbid", False
         if event == "vanished":
-            shutil.rmtree(self.machines.pop(instance["id"]).root, ignore_errors=True)
+            machine = self.machines.pop(instance["id"])
+            for folder in (machine.home, machine.root):
+                shutil.rmtree(folder, ignore_errors=True)
 
     def boot_machines(self):
         while True:
@@ -184,20 +189,21 @@ class Service:
         if fault in ("oci", "exited", "offline", "stuck", "denied"):
             instance["state"] = fault
             return
-        if fault != "no_sshd":
+        if fault not in ("no_sshd", "no_apt"):
             self.machines[instance["id"]].power_on()
         instance["state"] = "running"
 
     def row(self, instance):
         state, fault, order = instance["state"], instance["fault"], instance["order"]
         intent = "stopped" if state == "stopped" else "running"
+        wish = "running" if instance.get("is_queued") else intent
         status = {"oci": "created", "denied": "loading", "stuck": "loading", "stopped": "exited"}.get(state, state)
         if state == "loading":
             status = " provisioning " if fault == "odd_state" else None
         port, is_direct = self.machines[instance["id"]].port, fault != "proxy_only"
         row = {
             "id": instance["id"], "machine_id": instance["machine"], "label": order.get("label"),
-            "actual_status": status, "cur_state": intent, "next_state": intent, "intended_status": intent,
+            "actual_status": status, "cur_state": intent, "next_state": intent, "intended_status": wish,
             "status_msg": "Error: OCI runtime create failed\n" if state == "oci" else None,
             "start_date": instance["created_at"], "dph_total": instance["price"],
             "is_bid": order.get("price") is not None, "image_uuid": order["image"],
@@ -215,8 +221,8 @@ class Service:
         """Returns the status, the body and perhaps headers, or None to close the connection."""
         routes = ((name, re.fullmatch(f"/api/{pattern}", path)) for verb, pattern, name in ROUTES if verb == method)
         call, found = next((route for route in routes if route[1]), (None, None))
-        if path == "/result":
-            return 200, "the container's output\n"
+        if path.startswith("/result/"):
+            return self.result(self.instances[int(path.rpartition("/")[2]) - 9000])
         if call is None:
             return FAULTS["bare_404"]
         account = self.settings["keys"].get(key)
@@ -281,11 +287,13 @@ class Service:
         overlay = next((it for it in self.overlays if it["name"] == name), None)
         if name and (overlay or {}).get("cluster_id") != found["cluster_id"]:
             return invalid("no such overlay in the cluster of this offer")
-        if len(order.get("onstart") or "") > 1024:
+        if len(order.get("onstart") or "") > 4048:
             return invalid("onstart is too long")
         fault, boots = self.settings["machines"].get(str(machine)), self.settings["boot"]
         if self.settings["logins"].get(order["image"]) not in (None, order.get("image_login")):
             fault = "denied"
+        if re.fullmatch(DEBIAN_13, order["image"]):
+            fault = "no_apt"
         has_lost = bid is not None and (bid < found["min_bid"] - 1e-6 or fault == "outbidden")
         instance = {
             "id": 9000 + len(self.instances), "account": account, "machine": machine, "order": order,
@@ -298,7 +306,8 @@ class Service:
         root = f"{self.directory}/{instance['id']}"
         env = {"CONTAINER_ID": str(instance["id"]), "CONTAINER_API_KEY": own_key(instance)}
         self.machines[instance["id"]] = Machine(
-            root, 20000 + index, self.binary, order.get("onstart") or "", env, overlay and overlay["bridge"])
+            root, 20000 + index, self.binary, order.get("onstart") or "", env, overlay and overlay["bridge"],
+            is_strict=fault == "key_modes")
         instance["home"] = self.machines[instance["id"]].home
         response = {"success": not has_lost, "new_contract": instance["id"], "instance_api_key": "never-show-this-key"}
         return (400, {**response, "msg": "bid too low"}) if has_lost else (200, response)
@@ -326,6 +335,8 @@ class Service:
             self.act(instance, "stopped")
         elif "state" in fields and can_start:
             self.act(instance, "resumed")
+        elif "state" in fields and not instance.get("is_outbid"):
+            instance["is_queued"] = instance["order"].get("price") is None
         return OK
 
     def members(self, overlay):
@@ -354,8 +365,14 @@ class Service:
         instance["order"]["price"] = fields["price"]
         return OK
 
-    def on_logs(self, _account, _fields, _instance):
-        return 200, {"success": True, "result_url": f"{self.url}/result"}
+    def on_logs(self, _account, _fields, instance):
+        instance["log_uploaded_at"] = time.time() + 0.2
+        return 200, {"success": True, "result_url": f"{self.url}/result/{instance['id']}"}
+
+    def result(self, instance):
+        if time.time() < instance["log_uploaded_at"]:
+            return 403, "AccessDenied"
+        return 200, APT_FAILS if instance["fault"] == "no_apt" else "the container's output\n"
 
     def on_attach(self, _account, fields, instance):
         if fields["ssh_key"] in instance["keys"]:

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use driver_protocol::Dollars;
-use executor_plugin::{ProviderEnv, offer::Offer};
+use executor_plugin::offer::Offer;
 use reconciler_core::cost::Money;
 use reconciler_core::desired::RunNodeGroupSpec;
 use serde_json::{Value, json};
@@ -17,12 +17,13 @@ use tui_session::{
     },
 };
 
-const HEADINGS: [&str; 14] = [
+const HEADINGS: [&str; 15] = [
     "OFFER",
     "MACHINE",
     "PRICE/H",
     "GPUS",
     "GPU MEM",
+    "CUDA",
     "CPUS",
     "MEMORY",
     "DISK",
@@ -66,6 +67,7 @@ pub(crate) async fn run(context: &Context, args: &Offers) -> Outcome {
             has("region")
                 .then_some("leave out `vast.region`, which takes countries such as \"DE\""),
             Some("raise `vast.max_price`"),
+            Some("lower `vast.cuda`, whose default is the version of the image"),
             Some("ask for fewer `gpus`, or less `memory` or `disk`"),
         ];
         advice.into_iter().flatten().for_each(|line| print::note(format!("  {line}")));
@@ -84,19 +86,11 @@ pub(crate) async fn run(context: &Context, args: &Offers) -> Outcome {
 /// Asks the first provider that has offers: one of the group's own, or one that it can migrate to.
 async fn search(context: &Context, group: &RunNodeGroupSpec) -> Result<Vec<Offer>, Failure> {
     let placement = &context.loaded.shape.run_settings().placement;
-    for name in placement
-        .providers_of(&group.group, &group.spec)
-        .iter()
-        .chain(context.loaded.providers.keys())
-    {
-        let Some(decl) = context.loaded.providers.get(name) else { continue };
-        let (state_dir, base_dir) = (context.paths.provider(name), context.base_dir());
-        let env =
-            ProviderEnv { state_dir, secrets: tui_session::visit::secrets(&base_dir), base_dir };
-        let factory = context.catalogue.get(&decl.kind);
-        if let Some(found) = factory.and_then(|it| it.offers(&decl.options, &env, &group.spec)) {
+    let own = placement.providers_of(&group.group, &group.spec);
+    for name in own.iter().chain(context.loaded.providers.keys()) {
+        if let Some(found) = tui_change::offers::search(context, name, &group.spec).await {
             let failed = |why| format!("cannot list the offers of provider `{name}`: {why}");
-            return found.await.map_err(|why| Failure::new(Exit::Unavailable, failed(why)));
+            return found.map_err(|why| Failure::new(Exit::Unavailable, failed(why)));
         }
     }
     let text = format!("no provider of group `{}` has machines for rent", group.group);
@@ -124,14 +118,14 @@ fn as_json(offer: &Offer) -> Value {
         "gpu": offer.gpu, "gpus": offer.gpus, "gpu_memory_gb": offer.gpu_memory_gb,
         "cpus": offer.cpus, "memory_gb": offer.memory_gb, "disk_gb": offer.disk_gb,
         "reliability": offer.reliability, "days": offer.days,
-        "bandwidth": offer.bandwidth,
+        "bandwidth": offer.bandwidth, "cuda": offer.cuda,
         "traffic_price": Dollars::from(offer.traffic_price),
         "cluster": offer.cluster,
         "region": offer.region, "avoided": offer.avoided,
     })
 }
 
-fn cells(offer: &Offer) -> [String; 14] {
+fn cells(offer: &Offer) -> [String; 15] {
     let size = |gb: f64| format!("{gb:.0} GB");
     [
         offer.id.clone(),
@@ -139,6 +133,7 @@ fn cells(offer: &Offer) -> [String; 14] {
         offer.price.to_string(),
         format!("{} x {}", offer.gpus, offer.gpu),
         size(offer.gpu_memory_gb),
+        format!("{:.1}", offer.cuda),
         format!("{:.0}", offer.cpus),
         size(offer.memory_gb),
         size(offer.disk_gb),
