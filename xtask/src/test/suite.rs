@@ -23,6 +23,10 @@ const NEED_TOOLS: [&str; 8] = [
     "current_engine",
 ];
 
+/// The tests start the binary tens of thousands of times. At a random address, each start of an
+/// unoptimized build first applies 600,000 relocations.
+const FIXED_ADDRESS: &str = "-C relocation-model=static";
+
 /// How the binaries under test are linked.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Linking {
@@ -84,7 +88,10 @@ pub(super) fn cargo(
     let cmd = Cmd::new(&format!("cargo {subcommand} {scope} --all-features"));
     Ok(match linking {
         Linking::Dynamic => cmd,
-        Linking::Static => cmd.args(["--target", &shell.host()?]).env("RUSTFLAGS", STATIC_FLAGS),
+        Linking::Static => {
+            let flags = format!("{STATIC_FLAGS} {FIXED_ADDRESS}");
+            cmd.args(["--target", &shell.host()?]).env("RUSTFLAGS", flags)
+        }
     })
 }
 
