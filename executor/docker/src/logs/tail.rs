@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use bollard::query_parameters::LogsOptions;
-use executor_plugin::secret::redact::log_tail::{TAIL_LINES, clean};
+use executor_plugin::secret::redact::log_tail::{TAIL_LINES_READ, clean};
 use futures_util::StreamExt as _;
 use reconciler_core::redact::Redacted;
 
@@ -21,7 +21,7 @@ pub(crate) async fn tail(provider: &DockerContext, id: &str) -> Redacted {
     let options = LogsOptions {
         stdout: true,
         stderr: true,
-        tail: (TAIL_LINES * 2).to_string(),
+        tail: TAIL_LINES_READ.to_string(),
         ..LogsOptions::default()
     };
     let name = id.to_owned();

@@ -9,10 +9,23 @@ const RESET: &str = "\u{1b}[0m";
 /// The longest parameters of a colour sequence that is kept.
 const PARAMETERS_MAX: usize = 96;
 
+/// A line with at least this many carriage returns in it is a progress bar. With fewer, all text is shown.
+pub(super) const REDRAWS_MIN: usize = 2;
+
+/// The latest state of a progress bar, or any other line without its line ending.
+pub(crate) fn last_drawing(line: &str) -> &str {
+    let line = line.trim_end_matches('\r');
+    if line.matches('\r').nth(REDRAWS_MIN - 1).is_none() {
+        return line;
+    }
+    // A bar that is cleared at its end is overwritten with spaces.
+    line.rsplit('\r').find(|drawing| !drawing.trim().is_empty()).unwrap_or_default()
+}
+
 /// `line` with only text, tabs and colour (SGR) sequences. A colour ends with the line.
 pub(super) fn coloured(line: &str) -> String {
     let (mut out, mut is_coloured) = (String::with_capacity(line.len()), false);
-    let mut rest = line.trim_end_matches('\r').chars();
+    let mut rest = last_drawing(line).chars();
     while let Some(c) = rest.next() {
         match c {
             ' '..='~' | '\t' => out.push(c),
@@ -82,6 +95,7 @@ mod tests {
             ("a^[2J^[?1049h^[>4;2m^[6nb", "ab"),
             ("a^]0;title\u{7}b^]8;;http://x^\\link^]52;c;no end", "ablink"),
             ("a^Pq#0^\\b^c^(0^7c^", "abc"),
+            ("\r1 of 3\r2 of 3\r3 of 3\r      \r", "3 of 3"),
             ("a\u{8}\u{0}\u{7f}\u{9b}\u{202e}b\rc\r", "ab c"),
             ("^[^[2Jé^é^[1é", "ééé"),
         ] {

@@ -14,7 +14,7 @@ use regex::Regex;
 
 use super::{
     batch::{Block, LogOrigin, LogRun},
-    escape::{coloured, without_colours},
+    escape::{REDRAWS_MIN, coloured, without_colours},
     suspects,
 };
 use crate::{
@@ -74,7 +74,10 @@ impl Filter {
                 bytes = self.without_values(&bytes, &mut writes);
             }
             self.complete_lines(bytes, writes, rules, out);
-            self.grown = (!self.partial.is_empty()).then(Instant::now);
+            // A progress bar never pauses, so it is shown once in each such time.
+            if self.grown.is_none() || memchr(b'\r', &self.partial).is_none() {
+                self.grown = (!self.partial.is_empty()).then(Instant::now);
+            }
         }
         if is_last {
             self.finish(rules, out);
@@ -170,8 +173,12 @@ impl Filter {
             self.complete_shown(&mut bytes, &mut writes, rules, out);
         }
         let Some(last) = memrchr(b'\n', &bytes) else {
-            bytes.truncate(LINE_MAX.saturating_sub(self.partial.len()));
-            return self.partial.append(&mut bytes);
+            self.partial.append(&mut bytes);
+            // Of a progress bar, only the last drawings are needed.
+            if let Some(start) = memchr::memrchr_iter(b'\r', &self.partial).nth(2 * REDRAWS_MIN) {
+                self.partial.drain(..start);
+            }
+            return self.partial.truncate(LINE_MAX);
         };
         let mut whole = std::mem::replace(&mut self.partial, bytes.split_off(last + 1));
         let shift = whole.len();

@@ -5,7 +5,7 @@
 //! runs on one blocking thread, and only as fast as the [`LogReader`] is read.
 
 mod batch;
-mod escape;
+pub(crate) mod escape;
 mod fallback;
 mod feed;
 mod files;

@@ -21,7 +21,7 @@ use reconciler_core::{desired::HookPoint, id::LogicalNodeId, redact::Redacted};
 use crate::lease::files::{LeaseDir, STREAMS, hook_log_name, parse_lease_name};
 
 /// The number of bytes to read from the end of a file.
-const TAIL_READ: u64 = 4 * 1024;
+const TAIL_READ: u64 = 32 * 1024;
 
 /// Every output file of a slot: the archived attempts, then its leases, each rotated file before
 /// its successor.

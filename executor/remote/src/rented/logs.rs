@@ -10,8 +10,9 @@ use tokio::sync::mpsc;
 
 use super::{machine::Machine, machines::Machines};
 
-/// The number of lines that are kept of each stream.
-const LINES: usize = 1_000;
+/// The number of lines that are kept of each stream, and the number that even a slow link has the time for.
+const LINES: usize = 100_000;
+const LINES_FIRST: usize = 1_000;
 
 fn path(machines: &Machines, slot: &LogicalNodeId) -> PathBuf {
     machines.env.state_dir.join(executor_plugin::output::OF_MACHINES).join(format!("{slot}.json"))
@@ -19,16 +20,26 @@ fn path(machines: &Machines, slot: &LogicalNodeId) -> PathBuf {
 
 /// Saves the last lines of a machine's output in place of those of the slot's previous machine.
 pub(super) async fn save(machines: &Machines, machine: &Machine) {
+    if save_last(machines, machine, LINES_FIRST).await >= LINES_FIRST {
+        save_last(machines, machine, LINES).await;
+    }
+}
+
+/// Returns the number of lines that it has saved.
+async fn save_last(machines: &Machines, machine: &Machine, lines: usize) -> usize {
     let (record, connection) = (&machine.record, &machine.connection);
     let request = LogRequest::new(record.run, record.slot.clone(), Vec::new());
-    let request = LogRequest { tail: Some(LINES), ..request };
+    let request = LogRequest { tail: Some(lines), ..request };
     let ((sink, mut received), mut chunks) = (mpsc::channel::<LogChunk>(16), Vec::new());
     let collect = async {
         while let Some(chunk) = received.recv().await {
             chunks.push(LogChunk { place: format!("{} (destroyed)", record.lease), ..chunk });
         }
     };
-    drop(tokio::join!(connection.provider.logs(&request, sink), collect));
+    let (sent, ()) = tokio::join!(connection.provider.logs(&request, sink), collect);
+    if sent.is_err() && lines > LINES_FIRST {
+        return 0;
+    }
     if chunks.iter().any(|chunk| !chunk.bytes.is_empty()) {
         let json = serde_json::to_vec(&chunks).unwrap_or_default();
         let path = path(machines, &record.slot);
@@ -38,6 +49,7 @@ pub(super) async fn save(machines: &Machines, machine: &Machine) {
             tracing::warn!(%error, slot = %record.slot, "cannot keep the output of a machine");
         }
     }
+    chunks.iter().map(|chunk| chunk.bytes.split(|byte| *byte == b'\n').count()).sum()
 }
 
 pub(super) fn remove(machines: &Machines, slot: &LogicalNodeId) {

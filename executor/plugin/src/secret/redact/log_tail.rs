@@ -2,8 +2,12 @@
 
 use reconciler_core::redact::{LINE_BREAK, Redacted};
 
+use crate::logs::escape::last_drawing;
+
 /// Maximum lines in a tail.
 pub const TAIL_LINES: usize = 20;
+/// The lines to read for a tail. A launcher may have printed many after the error.
+pub const TAIL_LINES_READ: usize = 400;
 /// Maximum bytes in a tail. It leaves room for a prefix about the exit status within the limit on
 /// free text, so that the last line is never truncated.
 const TAIL_BYTES: usize = reconciler_core::limits::TEXT_LEN_MAX - 128;
@@ -16,9 +20,12 @@ const TAIL_BYTES: usize = reconciler_core::limits::TEXT_LEN_MAX - 128;
 /// words if there is only one line.
 pub fn clean(text: &str, whole: bool) -> Redacted {
     let text = if whole { text } else { without_truncated_start(text) };
+    let mut lines: Vec<&str> = text.lines().map(last_drawing).collect();
+    lines.retain(|line| !line.trim().is_empty());
+    lines.truncate(super::traceback::end_of_cause(&lines));
     let mut kept: Vec<String> = Vec::new();
     let mut len = 0_usize;
-    for line in text.lines().rev().filter(|line| !line.trim().is_empty()).take(TAIL_LINES) {
+    for line in lines.iter().rev().take(TAIL_LINES) {
         let line = Redacted::new(line.trim_end());
         len = len.saturating_add(line.as_str().len()).saturating_add(LINE_BREAK.len() + 2);
         if len > TAIL_BYTES && !kept.is_empty() {

@@ -7,3 +7,4 @@ pub(crate) mod matcher;
 pub(crate) mod reports;
 pub(crate) mod scan;
 pub(crate) mod stream;
+mod traceback;
