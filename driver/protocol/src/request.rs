@@ -99,11 +99,23 @@ pub struct ExecRequest {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub new_node_within: Option<Millis>,
+    /// In place of a command, Levelhead passes connections on to this port of the node.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub forward_to: Option<u16>,
 }
 
 impl ExecRequest {
     /// A command without a terminal.
     pub const fn new(subject: String, command: Vec<String>, who: String) -> Self {
-        Self { subject, command, terminal: None, term: None, who, new_node_within: None }
+        Self {
+            subject,
+            command,
+            terminal: None,
+            term: None,
+            who,
+            new_node_within: None,
+            forward_to: None,
+        }
     }
 }

@@ -65,6 +65,7 @@ pub use start::{
 pub use work::{
     after::AfterError,
     archive::{Archived, Archiver, BackupError, BackupRun},
+    idle_gpus::GpuReader,
     seals::{Sealer, Sealing},
     transfer::{Transfer, TransferError, Transport},
     volume_moves::{Copier, VolumeCopy},

@@ -53,6 +53,7 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
     let (mut driver, inbox) = driver.with_preflight(Arc::new(check)).into_parts();
     let worker = Worker { shared: shared.clone(), process: number };
     driver.set_transport(crate::world::training::transport(worker.clone()));
+    driver.set_gpu_reader(crate::world::training::gpu_reader(worker.clone()));
     driver.set_gateway_io(Arc::new(worker.clone()), Arc::new(worker.clone()));
     driver.set_copier(worker.clone().copier(), worker.clone().sealer());
     driver.set_on_server(shared.with(|sim| sim.setup().is_some_and(|setup| setup.standing_orders)));

@@ -206,6 +206,11 @@ impl Host {
             }
             spec = spec.with_base_dir(self.files.path(&id).to_string_lossy().into_owned());
         }
+        if spec.job_data_dir().is_some()
+            && let Some(run) = self.directory.root().parent()
+        {
+            spec = spec.with_job_data_dir(run.to_string_lossy().into_owned());
+        }
         executor_kit::interfaces::add_to(&mut spec.boot.env);
         request.spec = Arc::new(spec);
         Ok(())

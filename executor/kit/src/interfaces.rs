@@ -37,7 +37,9 @@ pub fn address_on(name: &str) -> Option<IpAddr> {
 pub fn add_to(env: &mut BTreeMap<String, String>) {
     let Some(first) = env.get(FIRST_ADDRESS_VAR) else { return };
     let addresses = (first.as_str(), 0).to_socket_addrs().into_iter().flatten();
-    if let Some(name) = addresses.map(|address| address.ip()).find(IpAddr::is_ipv4).and_then(towards) {
+    if let Some(name) =
+        addresses.map(|address| address.ip()).find(IpAddr::is_ipv4).and_then(towards)
+    {
         for variable in INTERFACE_VARS {
             env.entry(variable.to_owned()).or_insert_with(|| name.clone());
         }

@@ -1,12 +1,13 @@
 //! The CUDA version that a machine must support, if the group does not say.
 
-/// For an image whose name has no version. Current builds of PyTorch and JAX need at least this.
+/// For an image whose name has no version. Current builds of the usual frameworks need at least this.
 const DEFAULT: f64 = 12.8;
 
 /// The version in the name of `image`, as in `nvidia/cuda:12.4.1-devel` or `torch:2.5-cu121`, or else the default.
 pub(super) fn needed_by(image: &str) -> f64 {
     let name = image.split('@').next().unwrap_or(image).to_ascii_lowercase();
-    let after = |word| name.match_indices(word).map(|(at, word): (_, &str)| &name[at + word.len()..]);
+    let after =
+        |word| name.match_indices(word).map(|(at, word): (_, &str)| &name[at + word.len()..]);
     let mut found = after("cuda").filter_map(dotted).chain(after("cu").filter_map(packed));
     found.find(|version| (9.0..30.0).contains(version)).unwrap_or(DEFAULT)
 }

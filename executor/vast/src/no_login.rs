@@ -105,7 +105,9 @@ fn excerpt(log: &str) -> String {
     let is_error = |line: &&str| {
         let line = line.to_ascii_lowercase();
         line.starts_with("e: ")
-            || ["error", "not found", "no such file", "refused"].iter().any(|word| line.contains(word))
+            || ["error", "not found", "no such file", "refused"]
+                .iter()
+                .any(|word| line.contains(word))
     };
     let mut lines: Vec<&str> = log.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
     lines.dedup();

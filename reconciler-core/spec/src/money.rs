@@ -28,6 +28,14 @@ impl Money {
         self.0
     }
 
+    /// What this price per hour adds up to in `time`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn over(self, time: crate::time::Millis) -> Self {
+        let micros = u128::from(self.0).saturating_mul(time.get().into()) / 3_600_000;
+        Self(u64::try_from(micros).unwrap_or(u64::MAX))
+    }
+
     /// Reads dollars, such as `2`, `0.35` or `$0.35`. Digits beyond the sixth are dropped.
     pub fn parse(text: &str) -> Option<Self> {
         let text = text.trim();

@@ -33,7 +33,7 @@ pub(crate) async fn warn_if_none(context: &Context, plan: &Plan) {
         let name = &group.group;
         let providers = context.loaded.shape.placement().providers_of(name, &group.spec);
         // With several providers, the nodes may go to another one.
-        let [provider] = &*providers else { continue };
+        let [provider] = providers else { continue };
         match search(context, provider, &group.spec).await {
             Some(Ok(offers)) if offers.iter().all(|offer| offer.avoided.is_some()) => {
                 print::note(format!(

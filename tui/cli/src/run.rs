@@ -22,6 +22,7 @@ use tui_session::{
 };
 use tui_text::command_hint::CommandHints;
 
+use super::commands::{fetch, inspect::port::Port};
 use super::{
     args::{
         commands::{Cli, RunVerb, StandaloneVerb, Verb},
@@ -269,7 +270,7 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
         RunVerb::Change(_) => true,
         RunVerb::Inspect(verb) => matches!(verb, InspectVerb::Console { .. }),
         RunVerb::Manage(verb) => !verb.logs_json() && !verb.shows_cost(),
-        RunVerb::Exec(_) | RunVerb::Cp(_) => false,
+        RunVerb::Exec(_) | RunVerb::Cp(_) | RunVerb::Fetch(_) => false,
     };
     let outcome = match verb {
         RunVerb::Change(ChangeVerb::Run { groups, change, one_off }) if one_off.is_given() => {
@@ -280,9 +281,20 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
                 .map(ExitCode::from)
         }
         RunVerb::Change(verb) => runtime.block_on(verb.run(target)).map(print::code),
+        RunVerb::Inspect(InspectVerb::Port(Port { name, number: Some(port), .. })) => {
+            let options = target.global.to_options(target.file);
+            exec::forward::run(&name, port, &options, target.global.json).map(ExitCode::from)
+        }
         RunVerb::Inspect(verb) => runtime.block_on(verb.run(target)).map(print::code),
         RunVerb::Cp(args) => {
             exec::copy::run(&args, &target.global.to_options(target.file)).map(ExitCode::from)
+        }
+        RunVerb::Fetch(args) => {
+            let options = target.global.to_options(target.file);
+            target
+                .lenient()
+                .and_then(|context| fetch::run(&context, &args, &options))
+                .map(ExitCode::from)
         }
         // It exits with its command's status.
         RunVerb::Exec(args) => runtime

@@ -253,6 +253,7 @@ impl ConfigFile {
         if let Purpose::Apply(flags) = self.purpose {
             origin.options.merge &= !flags.reset;
             origin.options.reset_inputs = flags.reset_inputs;
+            origin.options.resumes = flags.resume;
         }
         Some(shape.with_origin(origin))
     }
@@ -263,7 +264,11 @@ impl ConfigFile {
             Purpose::Apply(flags) => flags,
             Purpose::Manage => ResetFlags::default(),
         };
-        let flags = [(flags.reset, " --reset"), (flags.reset_inputs, " --reset-inputs")];
+        let flags = [
+            (flags.reset, " --reset"),
+            (flags.reset_inputs, " --reset-inputs"),
+            (flags.resume, " --resume"),
+        ];
         let flags = flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag));
         // A credential is recorded as a marker, which differs from its value in the environment.
         let is_plain = |(name, value): &(&String, &String)| {

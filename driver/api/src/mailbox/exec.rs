@@ -50,6 +50,11 @@ impl Handle {
         let is_shell = request.command.is_empty();
         let argv = if is_shell { SHELL.map(str::to_owned).to_vec() } else { request.command };
         let mut call = ExecCall::new(node, argv);
+        if let Some(port) = request.forward_to {
+            call.argv = vec!["on-node".to_owned(), "forward".to_owned(), port.to_string()];
+            call.is_own = true;
+            call.needs_network = true;
+        }
         (call.terminal, call.has_ended) = (request.terminal, has_ended(record));
         // An interactive shell ignores SIGTERM, so it keeps the short default.
         if !is_shell {
@@ -138,6 +143,9 @@ fn choose<'a>(snapshot: &'a Snapshot, subject: &str) -> Result<(&'a NodeRecord, 
 /// The text of the event. Secrets are redacted before quoting, which could change them.
 fn describe(request: &ExecRequest, group: &GroupId, secrets: &Secrets) -> String {
     let who: String = request.who.chars().take(WHO_MAX).collect();
+    if let Some(port) = request.forward_to {
+        return format!("{who} forwarded port {port}");
+    }
     if request.command.is_empty() {
         return format!("{who} opened a shell");
     }

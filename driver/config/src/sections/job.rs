@@ -1,4 +1,4 @@
-//! The keys `together`, `outputs` and `release_after` of a group.
+//! The keys `together`, `outputs`, `release_after` and `idle_limit` of a group.
 
 use std::path::{Component, Path};
 
@@ -20,6 +20,26 @@ use crate::{
 
 /// The most nodes of a group with `together`. Each waiting node looks at all the others.
 const TOGETHER_MAX: u32 = 1_024;
+const FILE_EXTENSIONS: [&str; 18] = [
+    "bin",
+    "csv",
+    "gguf",
+    "gz",
+    "h5",
+    "json",
+    "jsonl",
+    "keras",
+    "log",
+    "npy",
+    "npz",
+    "onnx",
+    "pkl",
+    "pt",
+    "pth",
+    "safetensors",
+    "tar",
+    "txt",
+];
 
 type Resources = Vec<(ResourceName, ResourceSpec)>;
 
@@ -31,13 +51,14 @@ pub(crate) fn read(
 ) {
     for parsed in groups {
         let group = parsed.section.clone();
-        for key in ["outputs", "release_after"]
+        for key in ["outputs", "release_after", "idle_limit"]
             .into_iter()
             .filter(|_| parsed.group.policy.kind != GroupKind::Job)
         {
             refuse(&group, key, "is only for jobs", "add `kind = \"job\"` to this group", out);
         }
         parsed.settings.job.release_after = group.lifetime("release_after", out).map(|it| it.value);
+        parsed.settings.job.idle_limit = group.period("idle_limit", out);
         parsed.settings.job.outputs = outputs(&group, out);
         if parsed.settings.job.outputs.is_some() {
             check_outputs(parsed, providers, registry, out);
@@ -60,16 +81,32 @@ fn refuse(table: &Section<'_>, key: &str, message: &str, hint: &str, out: &mut R
 }
 
 fn outputs(group: &Section<'_>, out: &mut Report) -> Option<Outputs> {
-    let (from, to, every) = if group.raw("outputs")?.get_ref().is_str() {
-        (group.text("outputs", out)?, None, None)
+    let mut outputs = Outputs {
+        from: String::new(),
+        to: "results".to_owned(),
+        every: None,
+        mirror: false,
+        shared: false,
+    };
+    let from = if group.raw("outputs")?.get_ref().is_str() {
+        group.text("outputs", out)?
     } else {
         let table = group.sub("outputs", &keys::OUTPUTS, out);
         table.require("from", "name a folder in {data}, as in `outputs = { from = \"out\" }`", out);
-        let every = table.period("every", out);
-        if every.is_some_and(|every| every < Millis::from_secs(1)) {
+        outputs.every = table.period("every", out);
+        if outputs.every.is_some_and(|every| every < Millis::from_secs(1)) {
             refuse(&table, "every", "is too short", "use at least \"1s\"", out);
         }
-        (table.text("from", out)?, table.text("to", out), every)
+        outputs.mirror = table.flag("mirror", out);
+        outputs.shared = table.flag("shared", out);
+        if outputs.shared && !group.flag("together", &mut Report::default()) {
+            let hint = "add `together = true` to this group; independent trials must not see each other's files";
+            refuse(&table, "shared", "needs `together`", hint, out);
+        }
+        if let Some(to) = table.text("to", out) {
+            to.value.clone_into(&mut outputs.to);
+        }
+        table.text("from", out)?
     };
     let written = Path::new(from.value);
     let parts = written.strip_prefix("{data}").unwrap_or(written).components();
@@ -78,9 +115,25 @@ fn outputs(group: &Section<'_>, out: &mut Report) -> Option<Outputs> {
     {
         let hint = "let the job write to {data}/out, and set `from = \"out\"`";
         out.push(Diagnostic::new(from.span, "the outputs must be in {data}").hint(hint));
+    } else if let Some(what) = no_folder(&path) {
+        let folder = path.ancestors().find(|folder| no_folder(folder).is_none());
+        let folder =
+            folder.filter(|folder| folder.file_name().is_some()).unwrap_or(Path::new("out"));
+        let folder = folder.display();
+        let hint = format!("let the job write to {{data}}/{folder}, and set `from = \"{folder}\"`");
+        let message = format!("`from` takes a folder, and this looks like {what}");
+        out.push(Diagnostic::new(from.span, message).hint(hint));
     }
-    let to = to.map_or("results", |to| to.value).to_owned();
-    Some(Outputs { from: path.to_string_lossy().into_owned(), to, every })
+    Some(Outputs { from: path.to_string_lossy().into_owned(), ..outputs })
+}
+
+/// The folder is created before the job starts. A pattern would then fetch nothing, and a file could not be written.
+fn no_folder(path: &Path) -> Option<&'static str> {
+    if path.to_string_lossy().contains(['*', '?']) {
+        return Some("a pattern");
+    }
+    let extension = path.extension()?;
+    FILE_EXTENSIONS.iter().any(|known| extension == *known).then_some("a file")
 }
 
 fn check_outputs(

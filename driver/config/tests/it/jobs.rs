@@ -24,6 +24,9 @@ fn invalid_keys_are_refused() {
         ("outputs = '~/out'", "must be in {data}"),
         ("outputs = { to = 'results' }", "name a folder"),
         ("outputs = { from = 'out', every = '10ms' }", "too short"),
+        ("outputs = 'out/*.pt'", "looks like a pattern"),
+        ("outputs = 'out/model.pt'", "looks like a file"),
+        ("outputs = { from = 'out', shared = true }", "needs `together`"),
         ("together = 'yes'", "true or false"),
         ("together = true\ncount = 1025", "at most 1024"),
     ] {

@@ -82,7 +82,7 @@ fn describe(record: &NodeRecord, decision: &JobDecision) -> Option<String> {
             )
         }
         JobChange::Release => "the job is done; releasing its machine".to_owned(),
-        JobChange::Fetched { files, bytes, before: Some(_) } => {
+        JobChange::Fetched { files, bytes, before: Some(_), .. } => {
             format!("fetched and verified its outputs: {files} file(s), {bytes} bytes")
         }
         JobChange::Started(_) => "started its stopped machine".to_owned(),
@@ -95,12 +95,14 @@ fn describe(record: &NodeRecord, decision: &JobDecision) -> Option<String> {
             "the outputs since its last fetch are lost".to_owned()
         }
         JobChange::Terms(_)
+        | JobChange::Join(_)
         | JobChange::Admit(_)
         | JobChange::Inherit(_)
         | JobChange::Prepared
         | JobChange::Fetched { before: None, .. }
         | JobChange::Stopped(false)
         | JobChange::Armed(_)
+        | JobChange::Idle(_)
         | JobChange::Retry => return None,
     })
 }

@@ -10,6 +10,7 @@ use driver_protocol::{Change, Edit, Refusal, RefusalCode, RefusalKind, refusal::
 use reconciler_core::{
     desired::{ClusterShape, DesiredRunState, RunNodeGroupSpec, ShapeError},
     id::{GroupId, LogicalNodeId, RevisionDigest},
+    job,
     redact::excerpt,
 };
 
@@ -85,6 +86,8 @@ impl StateRef<'_> {
         live.may_become(&target).map_err(|error| invalid(&error))?;
         let mut origin = target.origin().clone();
         origin.down = is_down_after(edit, live);
+        let resumes = matches!(edit, Edit::File { shape, .. } if shape.origin().options.resumes);
+        origin.job_runs = job::runs_after(self.cluster, live, &target, resumes);
         let is_same = live.same_content(&target)
             && live.volume_moves.open == target.volume_moves.open
             && (origin.down == live.origin().down || !depends_on_down(&target));

@@ -7,6 +7,7 @@ use reconciler_core::{
     desired::{ClusterShape, GroupKind},
     effect::CommandKind,
     id::GroupId,
+    job::{self, Start},
     observed::{ClusterState, NodeRecord},
     plan::LifecyclePlan,
 };
@@ -36,6 +37,7 @@ pub(super) fn add_notes(
     notes: &mut BTreeMap<GroupId, Vec<String>>,
     plan: &LifecyclePlan,
     cluster: &ClusterState,
+    live: &ClusterShape,
     target: &ClusterShape,
 ) {
     let mut found = BTreeSet::new();
@@ -70,6 +72,14 @@ pub(super) fn add_notes(
                 name,
                 format!("{{data}}/{} is fetched to {}/{name}-N.", outputs.from, outputs.to),
             ));
+            // An expired job has no nodes, but keeps its run.
+            let start = job::next_start(cluster, &live.without_expiry(), target, name);
+            if target.schedule(name).is_none() {
+                let folder = format!("{}/{name}-N", outputs.to);
+                found.extend(
+                    start.and_then(|start| start_note(start, &folder)).map(|note| (name, note)),
+                );
+            }
         }
         let Some(prices) = cluster.prices().providers.get(&group.spec.provider) else { continue };
         let price = prices
@@ -91,6 +101,32 @@ pub(super) fn add_notes(
     for (group, note) in found {
         notes.entry(group.clone()).or_default().push(note);
     }
+}
+
+/// `folder` has the results of the last run.
+fn start_note(start: Start, folder: &str) -> Option<String> {
+    let why = match start {
+        Start::First => return None,
+        Start::Resumes => {
+            return Some(format!(
+                "The job resumes from its last checkpoint in {folder}, if it has one."
+            ));
+        }
+        Start::NeverResumes => {
+            return Some(
+                "The job starts over, without its checkpoint. To resume, set `outputs.every`."
+                    .to_owned(),
+            );
+        }
+        Start::Repeated => {
+            return Some(format!("The job starts over. The old results are kept beside {folder}."));
+        }
+        Start::OtherWork => "its code, arguments or variables have changed",
+        Start::AfterRemoval => "it had no nodes",
+    };
+    Some(format!(
+        "The job starts over, without its checkpoint, because {why}. The old results are kept beside {folder}. To go on from the checkpoint, use `up --resume`."
+    ))
 }
 
 /// Refuses a plan that nobody has seen, if it destroys such results.

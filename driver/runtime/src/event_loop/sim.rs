@@ -23,6 +23,11 @@ impl EventLoop {
         self.cx.work.given_orders = is_on_server.then(std::collections::BTreeMap::new);
     }
 
+    /// Replaces the reading of the use of GPUs.
+    pub fn set_gpu_reader(&mut self, reader: crate::GpuReader) {
+        self.cx.work.gpu_reader = reader;
+    }
+
     /// Replaces the writing of backups.
     pub fn set_archiver(&mut self, archiver: crate::Archiver) {
         self.cx.work.archiver = archiver;

@@ -134,7 +134,7 @@ impl Work<Context> for Chores {
         let chore = assignment.chore;
         let transfer = match chore {
             Chore::Prepare | Chore::Fetch(_) => {
-                Some(Transfer::of(attempt.record(cx)?, &target, chore, &cx.work.options.base_dir)?)
+                Some(Transfer::of(cx, attempt.record(cx)?, &target, chore)?)
             }
             Chore::StartMachine | Chore::StopMachine => None,
         };

@@ -14,6 +14,7 @@ use executor_plugin::permit::Permit;
 use executor_proxy::service::Services;
 use reconciler_core::{
     id::{Generation, ResourceName},
+    job::IdleWatch,
     observed::gateways::{CertificateFact, GatewayFact, Gateways, Machine},
     time::Timestamp,
 };
@@ -24,6 +25,7 @@ use super::{
     backups::Backups,
     chores::Chores,
     deadlines::Deadlines,
+    idle_gpus::{self, GpuReader, IdleGpus},
     journal_copies::Copies,
     preparations::Preparations,
     seals::{self, Sealer, Seals},
@@ -53,6 +55,8 @@ pub(crate) struct WorkState {
     pub(crate) archiver: Archiver,
     pub(crate) copier: Copier,
     pub(crate) sealer: Sealer,
+    pub(crate) gpu_reader: GpuReader,
+    pub(super) idle_gpus: IdleWatch,
     /// The move of a volume that this driver follows, and since when.
     pub(super) move_since: Option<(Generation, Timestamp)>,
     /// The result of a move's copy, until it can be journaled.
@@ -97,6 +101,8 @@ impl WorkState {
             archiver: Arc::new(|permit, backup| Box::pin(archive::run(permit, backup))),
             copier: Arc::new(|permit, copy| Box::pin(volume_moves::copy(permit, copy))),
             sealer: Arc::new(|permit, sealing| Box::pin(seals::seal(permit, sealing))),
+            gpu_reader: Arc::new(idle_gpus::read),
+            idle_gpus: IdleWatch::default(),
             move_since: None,
             move_end: None,
             preparations: Preparations::default(),
@@ -127,6 +133,7 @@ pub(crate) fn runner(cx: &Context) -> Runner<Context> {
     let mut runner = Runner::new(Arc::new(move || drop(mailbox.send(Message::Work))));
     runner.register::<Deadlines>();
     runner.register::<Chores>();
+    runner.register::<IdleGpus>();
     runner.register::<Backups>();
     runner.register::<VolumeMoves>();
     runner.register::<Seals>();

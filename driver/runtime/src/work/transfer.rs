@@ -2,21 +2,26 @@
 
 use std::{
     io::{self, BufRead, Cursor, Read, Write},
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::Arc,
     time::Duration,
 };
 
 use driver_work::Task;
 use executor_plugin::{
-    AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, NodeRef, Provider,
+    AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, NodeRef, Provider, disk,
     permit::{Permit, Revoked},
+    secret::Secrets,
 };
-use executor_source::outputs::Home;
+use executor_source::outputs::{self, FetchOptions, Home, Moment, Received, Run};
 use reconciler_core::{
+    desired::NodeSpec,
     effect::ExitStatus,
-    job::{Chore, JobChange, Outputs},
+    id::Uuid,
+    job::{Chore, FetchWarning, JobChange, Outputs},
     observed::NodeRecord,
+    redact::Redacted,
+    time::Millis,
 };
 use tokio::{
     sync::{Notify, mpsc},
@@ -24,12 +29,22 @@ use tokio::{
     time::timeout,
 };
 
-use super::chores::Target;
+use super::{
+    chores::Target,
+    results::{self, LogFiles},
+};
+use crate::context::Context;
 
 /// The longest silence. A transfer that resumes first hashes what it has.
 const SILENCE_MAX: Duration = Duration::from_mins(15);
 /// The most bytes of one message to the node, and of its errors.
 const PIECE: usize = 64 * 1024;
+/// A checkpoint counts as written once it was left alone for a tenth of `every`, within these limits.
+const SETTLE_MIN_MS: u64 = 500;
+const SETTLE_MAX_MS: u64 = 10_000;
+/// A disk that has no room for this many copies of the outputs is about to fill.
+const STATES_IN_RESERVE: u64 = 4;
+const LOG_TIME_MAX: Duration = Duration::from_mins(5);
 
 /// Carries out a transfer. The simulator has its own.
 pub type Transport = Arc<dyn Fn(Permit, Transfer) -> Task<JobChange, TransferError> + Send + Sync>;
@@ -56,70 +71,163 @@ pub struct Transfer {
     pub chore: Chore,
     outputs: Outputs,
     to: PathBuf,
-    /// Names this run of the job.
-    job: String,
+    pub run: Run,
+    /// With `shared`, every slot of the group with its run.
+    ranks: Vec<(String, Run)>,
+    moment: Moment,
+    attempt: results::Attempt,
     provider: Arc<dyn Provider>,
+    secrets: Secrets,
+}
+
+fn run_of(record: &NodeRecord, uuid: Uuid) -> Run {
+    let run = record.job().and_then(|job| job.run);
+    let born = run.map_or(record.born, |run| run.born);
+    let first = run.map_or(record.revision, |run| run.first);
+    Run {
+        // Folders of results have this text since version 0.1.2.
+        id: format!("{uuid} {born} {first} {}", record.round),
+        code: first.to_string(),
+        attempt: record.attempt.uuid.to_string(),
+        resumes: record.resumes(),
+    }
 }
 
 impl Transfer {
     /// `None` if `record` has no outputs.
     pub(super) fn of(
+        cx: &Context,
         record: &NodeRecord,
         target: &Target,
         chore: Chore,
-        base_dir: &Path,
     ) -> Option<Self> {
         let outputs = record.outputs()?;
-        let mut node = target.node.clone();
-        let run = node.request.run;
-        let to = match (Path::new(&outputs.to).strip_prefix("~"), std::env::home_dir()) {
-            (Ok(rest), Some(home)) => home.join(rest),
-            _ => base_dir.join(&outputs.to),
+        let shape = cx.controller.shape();
+        let options = &cx.work.options;
+        let to = outputs::folder(&options.base_dir, &outputs.to);
+        let mut ranks = Vec::new();
+        if record.shares_outputs() {
+            let group = cx.controller.cluster().group(&record.slot.group)?;
+            let members = group.records().filter(|member| shape.wanted(&member.slot).is_some());
+            ranks.extend(
+                members.map(|member| (member.slot.to_string(), run_of(member, shape.uuid))),
+            );
+        }
+        let moment = match chore {
+            Chore::Fetch(Some(_)) if record.is_completed() => Moment::Completed,
+            Chore::Fetch(Some(_)) => Moment::Interrupted,
+            Chore::Fetch(None) | Chore::Prepare | Chore::StartMachine | Chore::StopMachine => {
+                Moment::Running
+            }
         };
-        // The transfer must not fail for an address or a secret that only the workload needs.
-        let boot = &mut Arc::make_mut(&mut node.request.spec).boot;
-        boot.secret_env.clear();
-        boot.env = [("LEVELHEAD_OUTPUTS".to_owned(), "{data}".to_owned())].into();
         Some(Self {
-            node,
+            node: target.node.clone(),
             chore,
             to,
             outputs: outputs.clone(),
-            job: format!("{run} {} {} {}", record.born, record.revision, record.round),
+            run: run_of(record, shape.uuid),
+            ranks,
+            moment,
+            attempt: results::Attempt::of(record, shape, &options.secrets, cx.now()),
             provider: Arc::clone(&target.provider),
+            secrets: options.secrets.clone(),
         })
     }
 
-    fn exchange(&self, from: &mut FromNode, to: &mut ToNode) -> io::Result<JobChange> {
-        let home = Home::open(&self.to, &self.node.request.slot.to_string(), self.job.clone())?;
+    /// The command for the node's end.
+    fn call(&self) -> ExecCall {
+        let mut argv = vec!["on-node".to_owned()];
+        let mut spec = NodeSpec::clone(&self.node.request.spec);
+        if let Chore::Fetch(before) = self.chore {
+            argv.push("send".to_owned());
+            if before.is_none() {
+                let every = self.outputs.every.map_or(0, Millis::get);
+                argv.push(format!("--settle={}", (every / 10).clamp(SETTLE_MIN_MS, SETTLE_MAX_MS)));
+            }
+        } else {
+            argv.push("receive".to_owned());
+            if self.run.resumes {
+                spec = spec.with_job_data_dir(String::new());
+            }
+        }
+        argv.extend(["--".to_owned(), self.outputs.from.clone()]);
+        // The transfer must not fail for an address or a secret that only the workload needs.
+        spec.boot.secret_env.clear();
+        spec.boot.env = [("LEVELHEAD_OUTPUTS".to_owned(), "{data}".to_owned())].into();
+        let mut node = self.node.clone();
+        node.request.spec = Arc::new(spec);
+        ExecCall { is_own: true, ..ExecCall::new(node, argv) }
+    }
+
+    /// A fetch also returns the place for the node's output.
+    fn exchange(
+        &self,
+        from: &mut FromNode,
+        to: &mut ToNode,
+    ) -> io::Result<(JobChange, Option<LogFiles>)> {
+        let slot = self.node.request.slot.to_string();
         let Chore::Fetch(before) = self.chore else {
-            return home
-                .put_back(self.outputs.every.is_some(), from, to)
-                .map(|()| JobChange::Prepared);
+            Home::put_back(&self.to, (&slot, &self.run), &self.ranks, from, to)?;
+            return Ok((JobChange::Prepared, None));
         };
-        let received = home.fetch(from, to)?;
+        let mut home = Home::open(&self.to, &slot, self.run.clone())?;
+        let options = FetchOptions { moment: self.moment, mirror: self.outputs.mirror };
+        let received = home.fetch(options, from, to)?;
         // Only the last fetch has to be complete.
         if before.is_some()
-            && let Some(file) = received.left_out.first()
+            && let Some(file) = &received.failed
         {
             return Err(io::Error::other(format!(
                 "{} changed during the transfer",
                 file.display()
             )));
         }
-        Ok(JobChange::Fetched { files: received.files, bytes: received.bytes, before })
+        let logs = self.attempt.write(&home.notes()?)?;
+        let Received { files, bytes, .. } = received;
+        Ok((
+            JobChange::Fetched { files, bytes, before, warning: self.warning(&received) },
+            Some(logs),
+        ))
+    }
+
+    fn warning(&self, received: &Received) -> Option<FetchWarning> {
+        if let Some(file) = &received.obstacle {
+            return Some(FetchWarning::NoWholeState(Redacted::new(&file.to_string_lossy())));
+        }
+        if self.outputs.mirror || received.surplus == 0 {
+            return None;
+        }
+        let free = disk::measure(std::slice::from_ref(&self.to)).first()?.free_bytes;
+        (free < received.bytes.saturating_mul(STATES_IN_RESERVE))
+            .then_some(FetchWarning::DiskFills { surplus: received.surplus, free })
     }
 }
 
 pub(super) async fn run(permit: Permit, transfer: Transfer) -> Result<JobChange, TransferError> {
     permit.check()?;
-    let verb: &[&str] = match transfer.chore {
-        Chore::Fetch(None) => &["on-node", "send", "--running", "--"],
-        Chore::Fetch(Some(_)) => &["on-node", "send", "--"],
-        Chore::Prepare | Chore::StartMachine | Chore::StopMachine => &["on-node", "receive", "--"],
-    };
-    let argv = verb.iter().map(|word| (*word).to_owned()).chain([transfer.outputs.from.clone()]);
-    let call = ExecCall { is_own: true, ..ExecCall::new(transfer.node.clone(), argv.collect()) };
+    let transfer = Arc::new(transfer);
+    let (change, logs) = exchange(Arc::clone(&transfer)).await?;
+    if let Some(logs) = logs
+        && (transfer.moment != Moment::Running || !logs.are_recent())
+    {
+        // The results are safe, so a machine must not be paid for because of its output.
+        let slot = &transfer.node.request.slot;
+        let copy = logs.copy(&*transfer.provider, &transfer.node, transfer.secrets.clone());
+        match timeout(LOG_TIME_MAX, copy).await {
+            Ok(Ok(())) => {}
+            Ok(Err(error)) => {
+                tracing::warn!(%slot, %error, "cannot copy the output to the results");
+            }
+            Err(_elapsed) => {
+                tracing::warn!(%slot, "copying the output to the results took too long");
+            }
+        }
+    }
+    Ok(change)
+}
+
+async fn exchange(transfer: Arc<Transfer>) -> Result<(JobChange, Option<LogFiles>), TransferError> {
+    let call = transfer.call();
     let (io, input, output) = ExecIo::channels();
     let provider = Arc::clone(&transfer.provider);
     let progress = Arc::new(Notify::new());

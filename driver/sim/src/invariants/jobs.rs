@@ -2,11 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use reconciler_core::{effect::CommandKind, id::Uuid};
+use driver_runtime::Transfer;
+use reconciler_core::{
+    effect::CommandKind,
+    id::{RevisionDigest, Uuid},
+    job::Chore,
+};
 
 use super::{
     history::Call,
-    registry::{CheckResult, unless},
+    registry::{CheckResult, Invariant, invariant, unless},
     truth::healthy,
 };
 use crate::{
@@ -15,7 +20,8 @@ use crate::{
     world::{
         config::RENTED,
         resources::{Origin, lease_id},
-        training::TRAIN,
+        training::{Gpus, TRAIN, is_shared},
+        work::Effect,
     },
 };
 
@@ -24,10 +30,62 @@ type Workload = (Uuid, Option<u64>);
 
 #[derive(Default)]
 pub(crate) struct Training {
+    pub(crate) gpus: Gpus,
     /// The attempts that have written since their outputs were last fetched.
     pub(crate) unfetched: BTreeSet<Uuid>,
     /// For a healthy workload and a rank, the workloads of that rank that have run beside it.
     met: BTreeMap<(Workload, u32), BTreeSet<Workload>>,
+    /// The revisions that have sent or got the checkpoints of each run.
+    runs: BTreeMap<String, BTreeSet<RevisionDigest>>,
+}
+
+impl Training {
+    pub(crate) fn note_run(&mut self, transfer: &Transfer) {
+        let revisions = self.runs.entry(transfer.run.id.clone()).or_default();
+        revisions.insert(transfer.node.request.revision);
+    }
+}
+
+pub(super) const INVARIANTS: [Invariant; 2] = [
+    invariant(
+        "own-checkpoints",
+        "jobs",
+        "a job never gets the checkpoint of other code",
+        own_checkpoints,
+    ),
+    invariant(
+        "ranks-share-files",
+        "jobs",
+        "with `shared`, no rank gets its files before all have stopped and were fetched from",
+        ranks_share_files,
+    ),
+];
+
+/// No scenario changes only the machine of the job, or asks to resume.
+fn own_checkpoints(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Worked { effect: Effect::Chore(..), .. } = event else { return Ok(()) };
+    let mixed = sim.truth.training.runs.iter().find(|(_, revisions)| revisions.len() > 1);
+    mixed.map_or(Ok(()), |(run, revisions)| {
+        Err(format!("run {run} has the revisions {revisions:?}"))
+    })
+}
+
+fn ranks_share_files(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Worked { effect: Effect::Chore(node, Chore::Prepare), .. } = event else {
+        return Ok(());
+    };
+    if !sim.setup().is_some_and(is_shared) || !node.request.spec.is_together() {
+        return Ok(());
+    }
+    let size = sim.disk.shape().and_then(|row| row.shape.wanted(&node.request.slot));
+    let mut ranks = sim.disk.records().filter(|record| {
+        record.slot.group == node.request.slot.group
+            && size.is_some_and(|group| record.slot.index < group.count)
+    });
+    let late = ranks.find(|record| record.has_unfetched_outputs());
+    late.map_or(Ok(()), |late| {
+        Err(format!("{} gets its files before {} was fetched from", node.request.slot, late.slot))
+    })
 }
 
 /// Records a start that was applied.

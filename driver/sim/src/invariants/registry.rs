@@ -479,6 +479,7 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
             &super::deploys::INVARIANTS,
             &super::outages::problems::INVARIANTS,
             &super::outages::volume_moves::INVARIANTS,
+            &super::jobs::INVARIANTS,
             &super::outages::standing_orders::INVARIANTS,
         ])
         .find_map(find)

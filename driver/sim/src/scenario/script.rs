@@ -46,6 +46,8 @@ pub struct Setup {
     pub autoscale: Option<(String, u32)>,
     /// The provider and the count of the job `train`, which starts together and has outputs.
     pub training: Option<(String, u32)>,
+    /// Its `idle_limit`, in seconds.
+    pub idle_limit: Option<u64>,
     /// In dollars. A rented lease costs 36 dollars an hour, or one dollar in 100 seconds.
     pub max_per_hour: Option<u64>,
     pub max_total: Option<u64>,
@@ -121,6 +123,8 @@ pub enum Action {
     LoseServer,
     /// Whether drivers lack the code of all groups from now on.
     CodeMissing(bool),
+    /// Whether the GPUs of the job `train` are idle from now on. With `None`, they work and give no readings.
+    GpusIdle(Option<bool>),
     /// The images of a revision fail their supply check.
     Revoke(u32),
     Approve(u32),

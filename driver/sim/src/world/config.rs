@@ -207,7 +207,7 @@ impl ConfigFile {
         }
         add(&autoscale::keys(setup, name, self.defect));
         if name == TRAIN {
-            add(&training::keys(self.defect));
+            add(&training::keys(setup, self.defect));
         }
         if setup.east.contains(name) {
             add("placement.require.zone = 'east'");

@@ -111,6 +111,7 @@ pub(crate) fn act(sim: &mut Simulation, action: &Action) {
         Action::AuthorityRefuses(length) => {
             sim.certificates.refusing_until = sim.now().saturating_add(*length);
         }
+        Action::GpusIdle(is_idle) => super::training::set_gpus(sim, *is_idle),
         Action::CopyJournal => super::recovery::copy_journal(sim),
         Action::LoseServer => super::recovery::lose_server(sim),
         Action::CodeMissing(is_missing) => sim.recovery.lacks_code = *is_missing,

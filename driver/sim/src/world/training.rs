@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use driver_runtime::{Transfer, TransferError, Transport};
+use driver_runtime::{GpuReader, Transfer, TransferError, Transport};
 use reconciler_core::{
     desired::GroupKind,
     job::{Chore, JobChange},
@@ -12,7 +12,11 @@ use super::machines::fails;
 use super::work::{Effect, Worker};
 use crate::{
     Defect,
-    scenario::{model::Group, rng::Rng, script::MachineCall},
+    scenario::{
+        model::Group,
+        rng::Rng,
+        script::{MachineCall, Setup},
+    },
     simulation::Simulation,
 };
 
@@ -23,15 +27,60 @@ pub(crate) fn group((provider, count): (String, u32)) -> Group {
     Group { name, count, provider, kind, surge: 0, after: None, probed: false }
 }
 
-pub(crate) fn keys(defect: Option<Defect>) -> String {
+/// A job of three nodes has `shared` outputs.
+pub(crate) fn is_shared(setup: &Setup) -> bool {
+    matches!(setup.training, Some((_, 3)))
+}
+
+pub(crate) fn keys(setup: &Setup, defect: Option<Defect>) -> String {
     let together = defect != Some(Defect::TogetherIgnored);
-    format!("together = {together}\noutputs = {{ from = 'out', every = '20s' }}")
+    let shared = together && is_shared(setup);
+    let idle =
+        setup.idle_limit.map(|seconds| format!("\nidle_limit = '{seconds}s'")).unwrap_or_default();
+    format!(
+        "together = {together}\noutputs = {{ from = 'out', every = '20s', shared = {shared} }}{idle}"
+    )
+}
+
+/// The use of the job's GPUs.
+#[derive(Clone, Copy, Default)]
+pub(crate) enum Gpus {
+    #[default]
+    Busy,
+    IdleSince(u64),
+    Unreadable,
+}
+
+pub(crate) fn set_gpus(sim: &mut Simulation, is_idle: Option<bool>) {
+    sim.truth.training.gpus = match is_idle {
+        Some(true) => Gpus::IdleSince(sim.now()),
+        Some(false) => Gpus::Busy,
+        None => Gpus::Unreadable,
+    };
+}
+
+/// An attempt has a cause to fail once its GPUs have really been idle for the limit.
+pub(crate) fn gpu_reader(worker: Worker) -> GpuReader {
+    Arc::new(move |_provider, node| {
+        worker.at_once(move |sim| match sim.truth.training.gpus {
+            Gpus::Busy => Some(90),
+            Gpus::Unreadable => None,
+            Gpus::IdleSince(since) => {
+                let limit = sim.setup().and_then(|setup| setup.idle_limit);
+                if limit.is_some_and(|seconds| sim.now() - since >= seconds * 1_000) {
+                    sim.history.causes.insert(node.request.attempt.uuid);
+                }
+                Some(0)
+            }
+        })
+    })
 }
 
 pub(crate) fn transport(worker: Worker) -> Transport {
     Arc::new(move |permit, transfer| {
         let worker = worker.clone();
         Box::pin(async move {
+            worker.shared.with(|sim| sim.truth.training.note_run(&transfer));
             worker.enter(&permit, Effect::Chore(&transfer.node, transfer.chore)).await;
             let shared = worker.shared;
             let mut rng =
@@ -64,5 +113,5 @@ fn finish(
     if (!lease.runs() || is_misled) && sim.defect != Some(Defect::FetchFaked) {
         sim.truth.training.unfetched.remove(&lease.attempt);
     }
-    Ok(JobChange::Fetched { files: 1, bytes: 1, before })
+    Ok(JobChange::Fetched { files: 1, bytes: 1, before, warning: None })
 }

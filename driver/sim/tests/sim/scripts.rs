@@ -164,6 +164,20 @@ fn defects_of_jobs_are_found() {
 }
 
 #[test]
+fn only_gpus_that_are_read_as_idle_for_the_whole_limit_fail_a_job() {
+    let idle = |is_idle: Value| json!({"gpus-idle": is_idle});
+    let setup = json!({"training": ["rented", 1], "idle-limit": 10});
+    let brief = json!([[20, idle(true.into())], [27, idle(false.into())], [30, idle(Value::Null)]]);
+    for (steps, fails) in
+        [(brief, false), (json!([[20, idle(true.into())], [40, idle(false.into())]]), true)]
+    {
+        let outcome = play(&script(&json!({}), &setup, &steps));
+        assert_eq!(outcome.broken, None, "{}", outcome.trace);
+        assert_eq!(outcome.trace.contains("idle_limit of"), fails, "{}", outcome.trace);
+    }
+}
+
+#[test]
 fn a_wait_for_a_limit_that_is_not_reached_does_not_converge() {
     let two = json!({"provider": "rented", "count": 2});
     let steps = json!([[20, {"vanish": "web-0"}]]);

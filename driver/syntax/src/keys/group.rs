@@ -43,6 +43,8 @@ tables! {
         overlap: Words(&["skip", "replace"]),
         /// How long the workload of a job may run before it fails, such as `1h`.
         time_limit: Period,
+        /// How long the GPUs of a job may be idle before its attempt fails.
+        idle_limit: Period,
         /// Whether the nodes start and stop as one, as for distributed training.
         together: SWITCH,
         /// The results of a job to fetch: a folder in `{data}`, or a table.
@@ -92,6 +94,10 @@ tables! {
         to: Text,
         /// The time between fetches while the job runs.
         every: Period,
+        /// Deletes the fetched files that the job has deleted, once a newer state is safe.
+        mirror: SWITCH,
+        /// With `together`, gives every rank the files of all ranks at each start.
+        shared: SWITCH,
     }
 
     SHAPE("`shape`", "[group.NAME.shape]") {

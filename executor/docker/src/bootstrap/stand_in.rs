@@ -50,7 +50,8 @@ async fn create(provider: &DockerContext, call: &ExecCall) -> Result<(String, St
     let (fence, ports, data) = (identity.fence, &identity.ports, identity.data.as_ref());
     let spec = ContainerSpec { provider, request, fence, ports, data, image: &image };
     let argv = ["on-node", "idle"].map(String::from);
-    let mut body = spec.helper(&HelperCommand { argv: &argv, hook: None, node: None })?;
+    let beside = call.needs_network.then_some(lease.id.as_str());
+    let mut body = spec.helper(&HelperCommand { argv: &argv, hook: None, node: beside })?;
     body.cmd = Some(argv.to_vec());
     agent::enter_levelhead(&spec, &mut body)?;
     let name = format!("levelhead-{}-exec-{}", request.slot, unique_name());

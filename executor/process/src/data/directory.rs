@@ -3,6 +3,9 @@
 //! Only its owner can enter the state directory, and often its parents too. The data of a node that
 //! runs as another user is therefore stored under [`SHARED`], and `data/<slot>` is a symbolic link
 //! to it.
+//!
+//! On a host, the provider's directory has the name of the host or the machine. Checkpoints often have
+//! full paths, so the data of a job with outputs is in [`OF_JOBS`] instead, with such a link too.
 
 use std::{
     fs::{self, DirBuilder, Permissions},
@@ -27,6 +30,8 @@ use crate::{
 
 /// The data of nodes that run as another user than the driver.
 const SHARED: &str = "/var/lib/levelhead-data";
+/// The folder in a run's directory on a host.
+const OF_JOBS: &str = "job-data";
 
 /// Returns the absolute path of a lease's data directory, which is created with mode 0700 if it is
 /// missing.
@@ -45,6 +50,12 @@ pub(crate) fn prepare(
         return fs::canonicalize(&path).map_err(Problem::io("follow the link", path));
     }
     if !runs_as_other_user(spec) {
+        if let Some(run) = spec.job_data_dir().filter(|run| !run.is_empty()) {
+            let target = Path::new(run).join(OF_JOBS).join(owner.slot.to_string());
+            if link_if_unused(&path, &target).map_err(Problem::io("create", &target))? {
+                return fs::canonicalize(&path).map_err(Problem::io("follow the link", path));
+            }
+        }
         return create(&path).map(|()| path.clone()).map_err(Problem::io("create", &path));
     }
     let target = shared_dir(state_dir, owner.run).join(name);
@@ -92,9 +103,29 @@ fn share(link: &Path, target: &Path) -> io::Result<()> {
     symlink(target, link)
 }
 
-/// The directory under [`SHARED`] that `path` links to. A link that the user made has none.
+/// Creates `target`, and a link to it. Returns false if either has data already.
+fn link_if_unused(link: &Path, target: &Path) -> io::Result<bool> {
+    remove_if_empty(link);
+    if link.exists() {
+        return Ok(false);
+    }
+    target.parent().map_or(Ok(()), create)?;
+    match DirBuilder::new().mode(0o700).create(target) {
+        // Two hosts of the file may be one machine.
+        Err(error) if error.kind() == ErrorKind::AlreadyExists => return Ok(false),
+        created => created?,
+    }
+    link.parent().map_or(Ok(()), create)?;
+    symlink(target, link).map(|()| true)
+}
+
+/// The directory under [`SHARED`] or [`OF_JOBS`] that `path` links to. A link that the user made has none.
 fn shared_target(path: &Path) -> Option<PathBuf> {
-    fs::read_link(path).ok().filter(|target| target.starts_with(SHARED))
+    let is_of_job = |target: &Path| {
+        let folder = target.parent().filter(|folder| folder.ends_with(OF_JOBS));
+        folder.and_then(Path::parent).is_some_and(|run| path.starts_with(run))
+    };
+    fs::read_link(path).ok().filter(|target| target.starts_with(SHARED) || is_of_job(target))
 }
 
 /// Where the files of the data directory `path` are.

@@ -1,108 +1,192 @@
 //! The end of a transfer that gets the files.
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     fs::{self, File, Permissions},
     io::{self, BufRead, BufReader, Write},
-    os::unix::fs::PermissionsExt as _,
+    os::unix::fs::{PermissionsExt as _, symlink},
     path::{Component, Path, PathBuf},
 };
 
 use blake3::Hasher;
 use executor_plugin::atomic_file::if_found;
 
-use super::wire::{self, CHUNK, Entry, Header, Trailer, Version, Wanted, at};
+use super::{
+    names,
+    wire::{self, CHUNK, Header, Item, Kind, Listing, Trailer, Version, Wanted, at},
+};
 
-/// The folder on a node for files that have not arrived whole.
-const PARTIAL: &str = ".levelhead-partial";
 /// The bytes after which the kernel is asked to begin writing, so that the last sync is short.
 const WRITE_BEHIND: u64 = 16 << 20;
 
-/// The sender's files, whether or not they had to be sent.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Received {
-    pub files: u64,
-    pub bytes: u64,
-    /// The files that were being written, or did not arrive intact.
-    pub left_out: Vec<PathBuf>,
-}
-
-/// Creates `dir`, and adds the files that it lacks. One that exists is at least as new.
-pub fn receive_missing(
-    dir: &Path,
-    from: &mut dyn BufRead,
-    to: &mut dyn Write,
-) -> io::Result<Received> {
-    let (list, partial) = (read_list(from)?, dir.join(PARTIAL));
-    let is_missing = |(path, _): &Entry| {
-        let mut found = Path::new(path).ancestors().map(|part| dir.join(part).symlink_metadata());
-        found.next().is_some_and(|own| own.is_err())
-            && found.flatten().all(|folder| folder.is_dir())
-    };
-    let (received, arrived) = download(&list, is_missing, &partial, from, to)?;
-    install(&arrived, &partial, dir, None).map(|()| received)
-}
-
-pub(super) fn read_list(from: &mut dyn BufRead) -> io::Result<Vec<Entry>> {
-    let list: Vec<Entry> = wire::read(from)?;
+pub(super) fn read_listing(from: &mut dyn BufRead) -> io::Result<Listing> {
+    let listing: Listing = wire::read(from)?;
+    let is_below = |path: &Path| path.components().all(|part| matches!(part, Component::Normal(_)));
     let mut seen = BTreeSet::new();
-    for path in list.iter().map(|(path, _)| Path::new(path)) {
-        let is_below = path.components().all(|part| matches!(part, Component::Normal(_)));
-        if !is_below || path.file_name().is_none() || !seen.insert(path) {
+    for item in &listing.items {
+        let path = item.path();
+        let leads_out = matches!(&item.kind, Kind::Link(target) if !is_below(target.as_ref()));
+        let is_own = path.file_name().is_none() || names::is_reserved(path);
+        if !is_below(path) || leads_out || is_own || !seen.insert(path) {
             return Err(at(path)(io::Error::other("this is not a path within the outputs")));
         }
     }
-    Ok(list)
+    Ok(listing)
 }
 
-/// The place of one version of a file until all have arrived.
-fn staged(partial: &Path, entry: &Entry) -> PathBuf {
-    partial.join(blake3::hash(&serde_json::to_vec(entry).unwrap_or_default()).to_string())
+/// The text of the link `item`. One within the outputs is relative, so that the folder can move.
+fn link_text(item: &Item) -> Option<PathBuf> {
+    match &item.kind {
+        Kind::Link(target) => {
+            let mut folder = item.path().parent()?;
+            let mut text = PathBuf::new();
+            while !Path::new(target).starts_with(folder) {
+                text.push("..");
+                folder = folder.parent()?;
+            }
+            text.extend(Path::new(target).strip_prefix(folder).ok()?);
+            Some(if text.as_os_str().is_empty() { ".".into() } else { text })
+        }
+        Kind::OutsideLink(target) => Some(target.into()),
+        Kind::File(_) | Kind::EmptyFolder => None,
+    }
 }
 
-/// Gets the wanted files into `partial`. Also returns those that are intact.
-pub(super) fn download(
-    list: &[Entry],
-    is_wanted: impl Fn(&Entry) -> bool,
-    partial: &Path,
-    from: &mut dyn BufRead,
-    to: &mut dyn Write,
-) -> io::Result<(Received, Vec<Entry>)> {
-    fs::create_dir_all(partial).map_err(at(partial))?;
-    let length = |entry| staged(partial, entry).metadata().map_or(0, |file| file.len());
-    let wanted = list.iter().enumerate().filter(|(_, entry)| is_wanted(entry));
-    let wanted: Vec<Wanted> = wanted.map(|(position, entry)| (position, length(entry))).collect();
-    wire::write(to, &wanted)?;
-    to.flush()?;
-    let bytes = list.iter().map(|(_, version)| version.size).fold(0, u64::saturating_add);
-    let mut received = Received { files: list.len() as u64, bytes, left_out: Vec::new() };
-    let mut arrived = Vec::new();
-    for (path, _) in wanted.iter().map(|(position, _)| &list[*position]) {
-        if let Some((version, offset)) = wire::read::<Header>(from)? {
-            let entry = (path.clone(), version);
-            if download_file(&staged(partial, &entry), version, offset, from)
-                .map_err(at(path.as_ref()))?
-            {
-                arrived.push(entry);
-                continue;
+/// True if `dir` has `item` in this version.
+pub(super) fn is_in(dir: &Path, item: &Item) -> bool {
+    let path = dir.join(item.path());
+    path.symlink_metadata().is_ok_and(|found| match item.kind {
+        Kind::File(version) => found.is_file() && Version::of(&found) == version,
+        Kind::EmptyFolder => found.is_dir(),
+        Kind::Link(_) | Kind::OutsideLink(_) => fs::read_link(&path).ok() == link_text(item),
+    })
+}
+
+/// The folder that has the files of a transfer until they take their places.
+pub(super) struct Staging(pub(super) PathBuf);
+
+impl Staging {
+    fn path_of(&self, item: &Item) -> PathBuf {
+        self.0.join(blake3::hash(item.name.as_encoded_bytes()).to_string())
+    }
+
+    /// Creates it, and removes what an earlier transfer has left of other files than `items`.
+    fn prepare<'a>(&self, items: impl Iterator<Item = &'a Item>) -> io::Result<()> {
+        fs::create_dir_all(&self.0)?;
+        let needed: BTreeSet<PathBuf> = items.map(|item| self.path_of(item)).collect();
+        for entry in fs::read_dir(&self.0)? {
+            let path = entry?.path();
+            if !needed.contains(&path) {
+                fs::remove_file(path)?;
             }
         }
-        received.left_out.push(path.into());
+        Ok(())
     }
-    Ok((received, arrived))
+
+    /// Gets the `wanted` items, which are keyed by their positions in the listing. Returns those that are
+    /// intact, in the version that has arrived. A log goes on from its copy in `dir`.
+    pub(super) fn download(
+        &self,
+        wanted: &BTreeMap<usize, &Item>,
+        dir: &Path,
+        from: &mut dyn BufRead,
+        to: &mut dyn Write,
+    ) -> io::Result<Vec<Item>> {
+        self.prepare(wanted.values().copied()).map_err(at(&self.0))?;
+        let mut files: Vec<_> =
+            wanted.iter().filter(|(_, item)| item.version().is_some()).collect();
+        files.sort_by_key(|(_, item)| item.size());
+        let mut requests = Vec::new();
+        let mut beginnings = BTreeMap::new();
+        for (position, item) in &files {
+            let beginning = self.beginning(item, dir).map_err(at(item.path()))?;
+            let hash =
+                beginning.as_ref().map(|hash| hash.finalize().to_string()).unwrap_or_default();
+            let offset = beginning.as_ref().map_or(0, Hasher::count);
+            requests.push(Wanted { position: **position, offset, hash });
+            beginnings.extend(beginning.map(|hash| (**position, hash)));
+        }
+        wire::write(to, &requests)?;
+        to.flush()?;
+        let others = wanted.values().filter(|item| item.version().is_none());
+        let mut arrived: Vec<Item> = others.copied().cloned().collect();
+        for (position, item) in files {
+            let Some(header) = wire::read::<Option<Header>>(from)? else { continue };
+            let hash = beginnings.remove(position).unwrap_or_default();
+            if download_file(&self.path_of(item), &header, hash, from).map_err(at(item.path()))? {
+                arrived.push(Item { kind: Kind::File(header.version), ..Item::clone(item) });
+            }
+        }
+        Ok(arrived)
+    }
+
+    /// The hash of the bytes of `item` that may be here already.
+    fn beginning(&self, item: &Item, dir: &Path) -> io::Result<Option<Hasher>> {
+        let staged = self.path_of(item);
+        let earlier = dir.join(item.path());
+        let has_grown = |found: fs::Metadata| found.is_file() && found.len() <= item.size();
+        if item.is_log && !staged.exists() && earlier.symlink_metadata().is_ok_and(has_grown) {
+            io::copy(&mut File::open(earlier)?, &mut File::create(&staged)?)?;
+        }
+        let Some(file) = if_found(File::open(staged))? else { return Ok(None) };
+        let length = file.metadata()?.len();
+        let mut hash = Hasher::new();
+        wire::copy(&mut BufReader::with_capacity(CHUNK, file), &mut io::sink(), length, &mut hash)?;
+        Ok(Some(hash))
+    }
+
+    /// The machine that sent the files may be destroyed next.
+    pub(super) fn sync(&self, arrived: &[Item]) -> io::Result<()> {
+        for item in arrived.iter().filter(|item| item.version().is_some()) {
+            File::open(self.path_of(item))?.sync_all()?;
+        }
+        File::open(&self.0)?.sync_all()
+    }
+
+    /// Moves the items to `dir`, and what they replace to `previous`. It can be repeated.
+    pub(super) fn install(
+        &self,
+        arrived: &[Item],
+        dir: &Path,
+        previous: Option<&Path>,
+    ) -> io::Result<()> {
+        let mut folders = BTreeSet::new();
+        for item in arrived {
+            let path = item.path();
+            let staged = self.path_of(item);
+            let is_done =
+                if item.version().is_some() { !staged.exists() } else { is_in(dir, item) };
+            if is_done {
+                continue;
+            }
+            make_room(dir, path, previous).map_err(at(path))?;
+            let placed = match link_text(item) {
+                Some(text) => symlink(text, dir.join(path)),
+                None if item.kind == Kind::EmptyFolder => fs::create_dir(dir.join(path)),
+                None => fs::rename(staged, dir.join(path)),
+            };
+            placed.map_err(at(path))?;
+            folders.extend(path.ancestors().skip(1).map(|folder| dir.join(folder)));
+        }
+        folders.iter().try_for_each(|folder| File::open(folder)?.sync_all())?;
+        // It stays while it has files for the next transfer.
+        drop(fs::remove_dir(&self.0));
+        Ok(())
+    }
 }
 
-/// Returns false, and keeps nothing, if the hash differs.
+/// Returns false, and keeps nothing, if the hash differs. `hash` is that of the bytes that `path` has.
 fn download_file(
     path: &Path,
-    version: Version,
-    offset: u64,
+    &Header { version, offset }: &Header,
+    mut hash: Hasher,
     from: &mut dyn BufRead,
 ) -> io::Result<bool> {
-    let mut file = File::options().create(true).read(true).append(true).open(path)?;
-    file.set_len(offset.min(file.metadata()?.len()))?;
-    let mut hash = Hasher::new();
-    wire::copy(&mut BufReader::with_capacity(CHUNK, &file), &mut io::sink(), offset, &mut hash)?;
+    let mut file = File::options().create(true).append(true).open(path)?;
+    if offset != hash.count() {
+        file.set_len(0)?;
+        hash.reset();
+    }
     let mut done = offset;
     while done < version.size {
         let length = WRITE_BEHIND.min(version.size - done);
@@ -120,29 +204,19 @@ fn download_file(
     file.set_modified(version.modified).map(|()| true)
 }
 
-/// Moves the files from `partial` to `dir`, and what they replace to `previous`. The machine that
-/// sent them may be destroyed next, so all is on disk afterwards.
-pub(super) fn install(
-    arrived: &[Entry],
-    partial: &Path,
-    dir: &Path,
-    previous: Option<&Path>,
-) -> io::Result<()> {
-    arrived.iter().try_for_each(|entry| File::open(staged(partial, entry))?.sync_all())?;
-    let mut folders = BTreeSet::new();
-    for entry in arrived {
-        let path = Path::new(&entry.0);
-        make_room(dir, path, previous).map_err(at(path))?;
-        fs::rename(staged(partial, entry), dir.join(path)).map_err(at(path))?;
-        folders.extend(path.ancestors().skip(1).map(|folder| dir.join(folder)));
+/// Removes the folders above `path` in `dir` that are empty.
+pub(super) fn remove_empty_parents(dir: &Path, path: &Path) {
+    let parents = path.ancestors().skip(1).filter(|folder| folder.file_name().is_some());
+    for folder in parents {
+        if fs::remove_dir(dir.join(folder)).is_err() {
+            break;
+        }
     }
-    folders.iter().try_for_each(|folder| File::open(folder)?.sync_all())?;
-    fs::remove_dir_all(partial)
 }
 
 /// Makes the folders of `path` below `dir`, without following a link, and clears its own place.
 /// What is in the way goes to `previous`, or else is removed.
-fn make_room(dir: &Path, path: &Path, previous: Option<&Path>) -> io::Result<()> {
+pub(super) fn make_room(dir: &Path, path: &Path, previous: Option<&Path>) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     let mut part = PathBuf::new();
     for name in path {

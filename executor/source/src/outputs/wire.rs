@@ -1,10 +1,12 @@
 //! The messages of a transfer. Each is a line of JSON, and the bytes of a file follow its header.
 
 use std::{
+    collections::BTreeMap,
     ffi::OsString,
     fs::Metadata,
     io::{self, BufRead, Read, Write},
     os::unix::fs::MetadataExt as _,
+    path::Path,
     time::SystemTime,
 };
 
@@ -13,18 +15,94 @@ pub(super) use executor_plugin::json_lines::write;
 use executor_plugin::json_lines::{self, ReadError};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
+use super::names::Numbered;
+
 /// The longest message. It has room for the list of about a million files.
 const MESSAGE_MAX: u64 = 512 << 20;
 pub(super) const CHUNK: usize = 256 * 1024;
 
-/// A file, by its path below the folder.
-pub(super) type Entry = (OsString, Version);
-/// The position of a file in the list, and the number of its bytes that the receiver has.
-pub(super) type Wanted = (usize, u64);
-/// The version that follows and its first byte. `None` if the file is gone or is being written.
-pub(super) type Header = Option<(Version, u64)>;
+/// The first message of a sender.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Listing {
+    pub(super) items: Vec<Item>,
+    /// The positions of the items that the workload is saving.
+    pub(super) unsettled: BTreeMap<usize, Unsettled>,
+    /// The time on the sender's machine.
+    pub(super) now: SystemTime,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Item {
+    /// Its path below the folder. It need not be UTF-8.
+    pub(super) name: OsString,
+    pub(super) kind: Kind,
+    /// True for a file that only grows, so that every beginning of it is valid.
+    #[serde(default)]
+    pub(super) is_log: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Kind {
+    File(Version),
+    EmptyFolder,
+    /// A link to this folder of the outputs.
+    Link(OsString),
+    /// A link to this folder of the node. The driver's machine only remembers it.
+    OutsideLink(OsString),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) enum Unsettled {
+    /// It is open for writing, or is beside such a file.
+    Open,
+    /// It is part of a checkpoint that is not complete.
+    Unfinished,
+}
+
+/// The request for one file.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Wanted {
+    /// Its position in the listing.
+    pub(super) position: usize,
+    /// The number of bytes that the receiver has, and their hash.
+    pub(super) offset: u64,
+    pub(super) hash: String,
+}
+
+/// Precedes the bytes of a file. It is `None` if the file is gone or is being written.
+#[derive(Serialize, Deserialize)]
+pub(super) struct Header {
+    pub(super) version: Version,
+    /// The first byte that follows.
+    pub(super) offset: u64,
+}
+
 /// The BLAKE3 hash of the whole file. `None` if the file has changed while it was read.
 pub(super) type Trailer = Option<String>;
+
+impl Item {
+    pub(super) fn new(path: impl Into<OsString>, kind: Kind) -> Self {
+        Self { name: path.into(), kind, is_log: false }
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        Path::new(&self.name)
+    }
+
+    pub(super) const fn version(&self) -> Option<Version> {
+        if let Kind::File(version) = self.kind { Some(version) } else { None }
+    }
+
+    pub(super) fn size(&self) -> u64 {
+        self.version().map_or(0, |version| version.size)
+    }
+
+    /// The folder of the checkpoint that it is a part of.
+    pub(super) fn checkpoint(&self) -> Option<Numbered> {
+        let path = self.path();
+        Numbered::around(if self.kind == Kind::EmptyFolder { path } else { path.parent()? })
+    }
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Version {
@@ -71,6 +149,6 @@ fn broken() -> io::Error {
 }
 
 /// Adds the path to an error.
-pub(super) fn at(path: &std::path::Path) -> impl Fn(io::Error) -> io::Error {
+pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }

@@ -199,7 +199,8 @@ impl Api {
     pub(crate) async fn download(&self, address: &str) -> Result<Option<String>, ApiError> {
         let is_allowed = |url: &Url| url.scheme() == "https" || url.origin() == self.url.origin();
         let url = Url::parse(address).ok().filter(is_allowed);
-        let url = url.ok_or_else(|| ApiError::new(Kind::Unsent, "Vast.ai named no usable address"))?;
+        let url =
+            url.ok_or_else(|| ApiError::new(Kind::Unsent, "Vast.ai named no usable address"))?;
         let response = self.client()?.get(url).send().await.map_err(|error| self.broken(&error))?;
         if !response.status().is_success() {
             return Ok(None);

@@ -18,7 +18,7 @@ const PARKED_PAUSE: Millis = Millis::from_secs(3_600);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Chore {
-    /// Makes the folder of the outputs, and with `every` puts the last checkpoint into it.
+    /// Makes the folder of the outputs, and puts the last checkpoint into it if the job resumes.
     Prepare,
     /// Fetches the outputs. For the last fetch, it has the node's next session.
     Fetch(Option<SessionId>),
@@ -55,8 +55,12 @@ pub fn chore(record: &NodeRecord, desired: &ClusterShape) -> Option<(Chore, Time
         let is_leaving = record.deletion.is_some() && record.has_unfetched_outputs();
         return (has_work || is_last || is_leaving).then_some((Chore::StartMachine, due));
     }
-    let is_first =
-        record.awaits_preparation() && record.is_live() && record.stage.endpoint().is_some();
+    // The ranks are admitted once all have been fetched from, so that each gets the same files.
+    let has_turn = !record.shares_outputs() || job.admitted.is_some();
+    let is_first = record.awaits_preparation()
+        && has_turn
+        && record.is_live()
+        && record.stage.endpoint().is_some();
     if (is_first || is_last)
         && is_stuck
         && !is_parked
@@ -70,10 +74,10 @@ pub fn chore(record: &NodeRecord, desired: &ClusterShape) -> Option<(Chore, Time
     if is_last {
         return (!record.is_open()).then_some((Chore::Fetch(Some(record.next_session)), due));
     }
-    let every = record
-        .outputs()?
-        .every
-        .filter(|_| record.is_live() && record.has_run() && !record.is_completed())?;
+    let every = record.outputs()?.every?;
+    if !record.is_live() || !record.has_unfetched_outputs() || record.is_completed() {
+        return None;
+    }
     let last = job.fetched.map(|fetched| fetched.at).max(job.prepared_at).unwrap_or_default();
     Some((Chore::Fetch(None), due.max(last.after(every))))
 }

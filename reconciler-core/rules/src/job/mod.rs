@@ -8,16 +8,20 @@
 #![allow(missing_docs, reason = "internal")]
 
 mod chores;
+mod idle;
 mod rules;
+mod runs;
 mod together;
 
 pub use self::{
     chores::{Chore, Deadline, after_failure, chore, deadline},
+    idle::{IdleWatch, reading_period},
     rules::{JobDecision, concerned, decide, next_due, release_time},
+    runs::{Start, next_start, runs_after},
 };
 pub use crate::{
-    desired::settings::job::{JobTerms, Outputs},
+    desired::settings::job::{JobRun, JobTerms, Outputs},
     fold::job::JobChange,
-    observed::node::job::{Fetched, JobFacts, Roster, Setback},
+    observed::node::job::{FetchWarning, Fetched, JobFacts, Roster, Setback},
     reconcile::node::job::JobWait,
 };

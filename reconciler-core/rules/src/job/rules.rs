@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::{JobChange, JobTerms, together};
+use super::{JobChange, JobRun, JobTerms, together};
 use crate::{
     cost::Gate,
     desired::ClusterShape,
@@ -43,6 +43,8 @@ pub fn decide(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -
     let terms =
         |record| Some(JobDecision::new(record, JobChange::Terms(new_terms(record, desired)?)));
     let mut decisions: Vec<_> = concerned(observed).filter_map(terms).collect();
+    let join = |record| Some(JobDecision::new(record, JobChange::Join(new_run(record, desired)?)));
+    decisions.extend(concerned(observed).filter_map(join));
     let is_done =
         |record: &&NodeRecord| release_time(record, observed, desired).is_some_and(|at| at <= now);
     decisions.extend(
@@ -72,6 +74,14 @@ fn new_terms(record: &NodeRecord, desired: &ClusterShape) -> Option<JobTerms> {
     // Another revision may write to another folder.
     let applies = wanted.revision == record.revision || ours.outputs.is_none();
     (applies && ours != theirs && !record.is_released()).then(|| theirs.clone())
+}
+
+/// An attempt that has been prepared or has run stays in the run that its files belong to.
+fn new_run(record: &NodeRecord, desired: &ClusterShape) -> Option<JobRun> {
+    let run = desired.origin().job_runs.get(&record.slot.group)?;
+    let is_fresh = record.job().is_none_or(|job| job.run.is_none() && job.prepared_at.is_none());
+    (run.current == record.revision && is_fresh && record.is_live() && !record.has_run())
+        .then_some(*run)
 }
 
 /// When the machine of a completed job is destroyed. `None` if it is kept, or gone already.

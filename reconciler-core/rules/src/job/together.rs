@@ -57,6 +57,9 @@ pub(super) fn decide(
         });
         return keeping_failures(observed, stranded, others);
     }
+    if unit.members().any(|record| record.shares_outputs() && record.has_unfetched_outputs()) {
+        return Vec::new();
+    }
     let admitted = each(JobChange::Admit(roster), None, &|_, job| job.admitted.is_none());
     if !admitted.is_empty() {
         return if unit.refusal(gate).is_none() { admitted } else { Vec::new() };

@@ -205,7 +205,10 @@ impl<'a> Candidates<'a> {
         usage: &mut Usage<'_>,
     ) -> Need<'r> {
         let mut homes = self.volumes.clone();
-        if homes.is_empty() {
+        // The results of such a job come home, and its checkpoint follows it.
+        let has_outputs =
+            self.shape.settings(&slot.group).is_some_and(|own| own.job.outputs.is_some());
+        if homes.is_empty() && !(has_outputs && self.spec.shape.gpus.is_some()) {
             homes.extend(data::of_slot(self.shape, slot, present).filter(|it| self.may_stay(it)));
         }
         let attempts = present.into_iter().flat_map(NodeRecord::attempts);
@@ -274,6 +277,16 @@ impl<'a> Candidates<'a> {
                 .then_with(|| load(*a, one).cmp(&load(*b, other)))
         });
         best.map(|(_, n, _)| n)
+    }
+
+    /// The best candidate, if a node with `need` would get its GPUs there at once.
+    pub(super) fn with_free_gpus(&self, need: &Need<'_>, usage: &Usage<'_>) -> Option<usize> {
+        let best = self.best(need, usage)?;
+        let candidate = self.all.get(best)?;
+        let is_free = self.rejection(candidate, need, usage).is_none()
+            && candidate.gpus.is_some()
+            && self.missing_gpus(candidate, need, usage) == 0;
+        is_free.then_some(best)
     }
 
     /// The number of GPUs that other nodes must give up before this one can start at `candidate`.

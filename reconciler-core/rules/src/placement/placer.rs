@@ -115,6 +115,22 @@ impl<'a> Placer<'a> {
         holders.assign((self.observed, self.shape), slot, spec)
     }
 
+    /// True if the attempt `record`, which waits for GPUs, can have them at another location. They are
+    /// then reserved for the rest of the pass.
+    pub(crate) fn reserve_gpus_elsewhere(
+        &self,
+        record: &NodeRecord,
+        declared: &Arc<NodeSpec>,
+    ) -> bool {
+        let slot = &record.slot;
+        self.with_candidates((&slot.group, record.revision, declared), |candidates, _, usage| {
+            let need = candidates.need(slot, Some(record), Some(record), usage);
+            let own = record.spec.location().and_then(|location| candidates.find(&location));
+            let free = candidates.with_free_gpus(&need, usage).filter(|free| Some(*free) != own);
+            free.and_then(|free| candidates.reserve(free, &need, usage)).is_some()
+        })
+    }
+
     /// Like [`Self::place`], but takes the location where the attempt `exists` already.
     fn place_at(
         &self,

@@ -6,6 +6,7 @@
 #![allow(missing_docs, reason = "internal")]
 
 mod machines;
+mod outputs;
 mod schedules;
 mod services;
 mod survey;

@@ -16,6 +16,7 @@ pub fn present(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) 
     survey.add_machines();
     survey.add_services();
     survey.add_schedules();
+    survey.add_outputs();
     survey.found.sort_by_key(|problem| problem.kind);
     survey.found
 }

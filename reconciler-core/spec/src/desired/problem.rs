@@ -20,13 +20,14 @@ pub enum ProblemKind {
     ScheduleStuck,
     BackupFailed,
     StandbyMissing,
+    OutputsAtRisk,
     /// A kind of a later version.
     #[serde(other)]
     Other,
 }
 
 impl ProblemKind {
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 10] = [
         Self::HostUnreachable,
         Self::ServiceDown,
         Self::GatewayDown,
@@ -36,6 +37,7 @@ impl ProblemKind {
         Self::ScheduleStuck,
         Self::BackupFailed,
         Self::StandbyMissing,
+        Self::OutputsAtRisk,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -49,6 +51,7 @@ impl ProblemKind {
             Self::ScheduleStuck => "schedule-stuck",
             Self::BackupFailed => "backup-failed",
             Self::StandbyMissing => "standby-missing",
+            Self::OutputsAtRisk => "outputs-at-risk",
             Self::Other => "other",
         }
     }
@@ -65,6 +68,7 @@ impl ProblemKind {
             Self::ScheduleStuck => "is not running on schedule",
             Self::BackupFailed => "has failed",
             Self::StandbyMissing => "lacks a standby",
+            Self::OutputsAtRisk => "may lose its progress",
             Self::Other => "has a problem",
         }
     }

@@ -1,21 +1,24 @@
 //! Folds the decisions about jobs, the results of their chores, and stopped machines.
 #![allow(missing_docs, reason = "internal")]
 
-use alloc::{collections::BTreeMap, vec::Vec};
+use alloc::{collections::BTreeMap, format, vec::Vec};
 
 use super::{
     Verdict, failure::classify, node_update::NodeUpdate, observation::listing::ListingContext,
     stages, transition::begin_delete,
 };
 use crate::{
-    desired::{GroupKind, settings::job::JobTerms},
+    desired::{
+        GroupKind,
+        settings::job::{JobRun, JobTerms},
+    },
     effect::{FailureClass, OwnedLease},
     id::{AttemptId, LogicalNodeId, SessionId},
     money::Money,
     observed::{
         AttemptSide, ClusterState, DeleteReason, FailureFacts, LeaseFacts, LeaseId, NodeRecord,
         NodeStage, ProviderMetadata, Remains,
-        node::job::{Fetched, Release, Roster, Setback, Stop},
+        node::job::{FetchWarning, Fetched, Release, Roster, Setback, Stop},
     },
     redact::Redacted,
     time::{Millis, Timestamp},
@@ -26,6 +29,8 @@ use crate::{
 pub enum JobChange {
     /// It takes its group's terms.
     Terms(JobTerms),
+    /// It belongs to this run.
+    Join(JobRun),
     /// It may get a lease.
     Admit(Roster),
     /// It may start, and shares this number of failures with its group.
@@ -44,6 +49,7 @@ pub enum JobChange {
         files: u64,
         bytes: u64,
         before: Option<SessionId>,
+        warning: Option<FetchWarning>,
     },
     /// Its machine runs again. It had stopped itself this long ago, if it did so.
     Started(Option<Millis>),
@@ -52,6 +58,8 @@ pub enum JobChange {
     /// Its machine knows that it is to destroy itself at this time, or never.
     Armed(Option<Timestamp>),
     Failed(Redacted),
+    /// Its GPUs have been idle for this limit.
+    Idle(Millis),
     /// Its machine does not exist any more.
     Gone,
     /// A person asks for another try.
@@ -82,6 +90,7 @@ impl ClusterState {
             let needs_lease = !matches!(
                 change,
                 JobChange::Terms(_)
+                    | JobChange::Join(_)
                     | JobChange::Admit(_)
                     | JobChange::Inherit(_)
                     | JobChange::Halt
@@ -176,6 +185,7 @@ impl ClusterState {
 fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
     let now = f.now;
     let session = f.record.next_session;
+    let shares_outputs = f.record.shares_outputs();
     let job = f.record.job_mut();
     match change {
         JobChange::Terms(terms) => {
@@ -184,7 +194,13 @@ fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
             }
             job.terms = terms.clone();
         }
-        JobChange::Admit(roster) => job.admitted = Some(roster.clone()),
+        JobChange::Join(run) => job.run = Some(*run),
+        JobChange::Admit(roster) => {
+            job.admitted = Some(roster.clone());
+            if shares_outputs {
+                job.prepared_at = None;
+            }
+        }
         JobChange::Launch(failures) => {
             job.launch = Some(session);
             f.record.raise_failures(*failures);
@@ -200,7 +216,8 @@ fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
         }
         JobChange::Release => job.release = Release::Due,
         JobChange::Prepared => (job.prepared_at, job.setback) = (Some(now), None),
-        &JobChange::Fetched { files, bytes, before } => {
+        &JobChange::Fetched { files, bytes, before, ref warning } => {
+            job.warning.clone_from(warning);
             job.fetched = Some(Fetched { at: now, files, bytes });
             (job.is_final_before, job.setback) = (before, None);
         }
@@ -218,6 +235,17 @@ fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
         JobChange::Failed(why) => {
             let tries = job.setback.as_ref().map_or(0, |it| it.tries).saturating_add(1);
             job.setback = Some(Setback { tries, at: now, why: why.clone() });
+        }
+        JobChange::Idle(limit) => {
+            if let Some(remains) = super::probe::remains(&f.record.stage) {
+                let message =
+                    Redacted::new(&format!("its GPUs were idle for its idle_limit of {limit}"));
+                classify::fail(
+                    f,
+                    FailureFacts { at: now, class: FailureClass::Workload, message },
+                    remains,
+                );
+            }
         }
         JobChange::Retry => job.setback = None,
         JobChange::Gone | JobChange::Discard => {

@@ -71,6 +71,11 @@ impl NodeUpdate<'_> {
             (self.record.stage.name(), leased && self.record.stage.lease().is_none());
         if emptied {
             self.record.job = self.record.job_without_lease();
+        } else if !leased
+            && self.record.stage.lease().is_some()
+            && let Some(job) = &mut self.record.job
+        {
+            job.leased_at = Some(self.now);
         }
         if from != to || emptied {
             self.record.since = self.now;

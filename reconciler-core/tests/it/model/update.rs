@@ -86,8 +86,10 @@ impl Update {
         let may_add = surge_max.saturating_sub(beside) as usize;
         let on_trial = count(view.records(), |r| !other(r) && is_on_trial(r));
         let taken = missing + on_trial + count(within(), |r| young(r) && !is_on_trial(r));
-        let free = if view.successor_blocker().is_some() { 0 } else { unavailable_max };
-        let (may_add, may_take) = view.cautious(may_add, free.saturating_sub(taken) as usize);
+        let is_job = spec.policy.kind == reconciler_core::desired::GroupKind::Job && surge_max == 0;
+        let free = if is_job { spec.count } else { unavailable_max.saturating_sub(taken) };
+        let free = if view.successor_blocker().is_some() { 0 } else { free };
+        let (may_add, may_take) = view.cautious(may_add, free as usize);
         let is_replaced =
             |r: &&NodeRecord| serves(r) && other(r) && second(r).is_none() && !is_untouchable(r);
         let named = |r: &&NodeRecord| view.occupied(r).is_none();

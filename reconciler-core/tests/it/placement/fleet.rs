@@ -267,9 +267,13 @@ impl Fleet {
 
     /// Ends the workload of a slot, if it has one.
     pub(super) fn crash(&mut self, text: &str) {
+        self.exit(text, 1);
+    }
+
+    pub(super) fn exit(&mut self, text: &str, code: i32) {
         let record = of(&self.state, text);
         let Some(workload) = record.stage.workload().cloned() else { return };
-        let (status, tail) = (ExitStatus::Code(1), Redacted::default());
+        let (status, tail) = (ExitStatus::Code(code), Redacted::default());
         self.fold(Fact::Exited {
             slot: slot(text),
             attempt: record.attempt,

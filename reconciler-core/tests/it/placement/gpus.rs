@@ -112,3 +112,15 @@ fn a_plan_finds_a_surge_without_a_spare_device() {
     assert!(stuck.is_surge && stuck.is_hopeless, "{stuck:?}");
     assert_eq!(stuck.what.as_str(), "GPUs on own/a (1 needed, 0 of 1 free; used by web-0)");
 }
+
+#[test]
+fn a_waiting_trial_takes_the_first_free_device_on_any_host() {
+    let trials = needing(1, "job", 4)
+        .with(|group| group.policy.kind = reconciler_core::desired::GroupKind::Job);
+    let mut fleet = up([found(&[0]), found(&[0])], &[trials]);
+    assert_eq!(layout(&fleet), "a0 b0 - -");
+    for slot in ["job-1", "job-3"] {
+        fleet.exit(slot, 0);
+    }
+    assert_eq!(layout(&fleet), "a0 b0 b0 b0");
+}

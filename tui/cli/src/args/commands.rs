@@ -116,6 +116,8 @@ pub(crate) enum RunVerb {
     Exec(crate::commands::exec::Exec),
     /// Copy files to or from a node.
     Cp(crate::commands::exec::copy::Cp),
+    /// Copy the results of jobs from the driver's server.
+    Fetch(crate::commands::fetch::Fetch),
     #[command(flatten)]
     Manage(ManageVerb),
 }

@@ -96,8 +96,11 @@ fn disambiguate(words: &mut Vec<OsString>, id: &str, path: &Path) -> PathBuf {
 fn kind(names: &[&str], args: &ArgMatches) -> Option<Kind> {
     let is_given = |id| args.try_contains_id(id).unwrap_or(false);
     let deploy = |how| {
-        let reset =
-            ResetFlags { reset: is_set(args, "reset"), reset_inputs: is_set(args, "reset_inputs") };
+        let reset = ResetFlags {
+            reset: is_set(args, "reset"),
+            reset_inputs: is_set(args, "reset_inputs"),
+            resume: is_set(args, "resume"),
+        };
         Kind::Deploy { how, reset, message: value::<String>(args, "message").cloned() }
     };
     Some(match names {
@@ -108,6 +111,8 @@ fn kind(names: &[&str], args: &ArgMatches) -> Option<Kind> {
         ]
         | ["support", "delete"] => return None,
         ["status"] if is_set(args, "all") => return None,
+        ["port"] if is_set(args, "forward") => return None,
+        ["fetch"] if !is_given("send") => return None,
         ["console"] if is_given("replay") => return None,
         ["journal", "verify"] if is_given("backup") => return None,
         ["driver"] if is_set(args, "launched") => return None,

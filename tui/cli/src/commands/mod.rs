@@ -5,6 +5,7 @@ pub(crate) mod daemon;
 pub(crate) mod default;
 pub(crate) mod deploy;
 pub(crate) mod exec;
+pub(crate) mod fetch;
 pub(crate) mod host;
 pub(crate) mod image;
 pub(crate) mod inspect;

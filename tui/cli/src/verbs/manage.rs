@@ -154,7 +154,7 @@ impl ManageVerb {
             }
             Self::Driver { mode, pace, .. } if mode.launched => {
                 // The plan that it waits for was made with exactly the inputs that it was given.
-                let reset = ResetFlags { reset: false, reset_inputs: true };
+                let reset = ResetFlags { reset_inputs: true, ..ResetFlags::default() };
                 let target = target.local("driver")?;
                 let context = if mode.awaits_first_plan() {
                     target.applying(reset)

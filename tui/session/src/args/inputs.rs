@@ -27,7 +27,7 @@ impl InputFlags {
     }
 }
 
-/// What a run forgets when its file is applied.
+/// What a run forgets or keeps when its file is applied.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub struct ResetFlags {
     /// Also undo `scale` and `stop` where the file has not changed.
@@ -36,4 +36,7 @@ pub struct ResetFlags {
     /// Do not reuse the overlays and env files of the last `up`.
     #[arg(long)]
     pub reset_inputs: bool,
+    /// Let jobs go on from their checkpoints, although their code, arguments or variables have changed.
+    #[arg(long)]
+    pub resume: bool,
 }

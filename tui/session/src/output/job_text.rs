@@ -10,7 +10,15 @@ pub fn lines(jobs: &[JobView]) -> Vec<String> {
     let first = in_use.filter_map(|job| Some((job.until?, &job.slot))).min();
     let ends = first
         .map(|(at, slot)| format!("{slot}: the offer of its machine ends on {}", style::time(at)));
-    jobs.iter().filter_map(line).chain(ends).collect()
+    let has_files = jobs.iter().any(|job| job.fetched.is_some_and(|fetched| fetched.files > 0));
+    let mut lines: Vec<String> = jobs.iter().filter_map(line).chain(ends).collect();
+    if has_files && let Some(visit) = crate::visit::current() {
+        let server = escape::line(&visit.server_name);
+        lines.push(format!(
+            "the results are on the server {server}; `levelhead fetch` copies them here"
+        ));
+    }
+    lines
 }
 
 /// True if a person should look.

@@ -9,5 +9,6 @@ mod moves;
 mod private_images;
 mod releases;
 mod restore;
+mod runs;
 mod support;
 mod training;

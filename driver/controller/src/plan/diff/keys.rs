@@ -253,11 +253,14 @@ impl Keys {
 
     fn timing(&mut self, settings: &GroupSettings) {
         self.set("time_limit", settings.time_limit.map(duration));
+        self.set("idle_limit", settings.job.idle_limit.map(duration));
         self.set("release_after", settings.job.release_after.map(duration));
         if let Some(outputs) = &settings.job.outputs {
             self.set("outputs.from", text(&outputs.from));
             self.set("outputs.to", text(&outputs.to));
             self.set("outputs.every", outputs.every.map(duration));
+            self.set("outputs.mirror", outputs.mirror.then(|| text("true")));
+            self.set("outputs.shared", outputs.shared.then(|| text("true")));
         }
         self.set("policy.update.canary", settings.canary.map(number));
         let Some(schedule) = &settings.schedule else { return };

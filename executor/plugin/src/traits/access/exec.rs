@@ -22,6 +22,7 @@ pub struct TerminalSize {
 
 /// A command to run with the environment, user and working directory of a node's workload.
 #[derive(Clone, Debug, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct ExecCall {
     /// The node.
     pub node: NodeRef,
@@ -38,6 +39,10 @@ pub struct ExecCall {
     #[doc(hidden)]
     #[serde(default)]
     pub is_own: bool,
+    /// True if such a command must reach the ports of the workload.
+    #[doc(hidden)]
+    #[serde(default)]
+    pub needs_network: bool,
     /// True if the node has completed or failed, so that no workload is expected to run.
     #[doc(hidden)]
     #[serde(default)]
@@ -61,6 +66,7 @@ impl ExecCall {
             env: Vec::new(),
             grace: default_grace(),
             is_own: false,
+            needs_network: false,
             has_ended: false,
             has_placeholders: false,
             non_exhaustive: (),

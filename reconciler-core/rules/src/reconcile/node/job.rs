@@ -116,6 +116,10 @@ pub(super) fn obstacle(
     let kind = match step {
         Decision::Command(command) => command.kind(),
         Decision::Hook(hook) if hook.point == HookPoint::PreStart => {
+            // The preparation would set aside what the hook writes to the outputs.
+            if record.awaits_preparation() {
+                return Some(Wait::Job(JobWait::Preparation(setback())).into());
+            }
             return missing_address(record, &hook.hook.argv, group).map(|it| Wait::Job(it).into());
         }
         Decision::Hook(_)

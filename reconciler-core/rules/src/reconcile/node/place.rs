@@ -4,7 +4,7 @@ use alloc::{boxed::Box, sync::Arc};
 
 use super::decision::{Decision, GroupContext, wait};
 use crate::{
-    desired::{LogicalNodeSpec, NodeSpec, RunNodeGroupSpec},
+    desired::{GroupKind, LogicalNodeSpec, NodeSpec, RunNodeGroupSpec},
     effect::NodeManagerCommand,
     fold::Transition,
     id::LogicalNodeId,
@@ -72,8 +72,22 @@ pub(super) fn with_gpus(step: Decision, record: &NodeRecord, group: &GroupContex
     match group.gpus.assign_gpus(&record.slot, &record.spec) {
         Ok(devices) if devices.is_empty() => step,
         Ok(devices) => assign(record, Arc::new(NodeSpec::clone(&record.spec).with_gpus(&devices))),
+        Err(_) if finds_gpus_elsewhere(record, group) => {
+            Decision::Move(Transition::BeginDelete(DeleteReason::Replaced))
+        }
         Err(what) => wait(Wait::Place(PlaceWait::NoFit(what)), None),
     }
+}
+
+/// A trial was placed before anybody knew which of the others would end first.
+fn finds_gpus_elsewhere(record: &NodeRecord, group: &GroupContext<'_>) -> bool {
+    let Some(placer) = group.placer else { return false };
+    let Some(wanted) = group.desired.filter(|wanted| wanted.revision == record.revision) else {
+        return false;
+    };
+    wanted.policy.kind == GroupKind::Job
+        && !record.spec.is_together()
+        && placer.reserve_gpus_elsewhere(record, &wanted.spec)
 }
 
 /// Gives `spec` to an attempt that has no lease yet.

@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 
 use super::caution::Caution;
 use crate::{
-    desired::{GroupSettings, RunNodeGroupSpec, UpdateMode},
+    desired::{GroupKind, GroupSettings, RunNodeGroupSpec, UpdateMode},
     hold::forbids_everything,
     observed::{Freeze, GroupState, NodeRecord, ProviderMetadata},
     reconcile::{dependencies::DependencyStatus, explain::reason::Rule},
@@ -105,10 +105,14 @@ impl Budget {
     ) {
         let mut may_add = self.surge_max.saturating_sub(self.surge);
         let mut may_take = self.unavailable_max.saturating_sub(self.unavailable);
-        if may_add == 0 && may_take == 0 {
+        if wanted.policy.kind == GroupKind::Job && self.surge_max == 0 {
+            // The nodes of a job serve nobody, and one that fails must not hold back the others.
+            may_take = wanted.count;
+        } else if may_add == 0 && may_take == 0 {
             return;
+        } else {
+            may_take = may_take.saturating_sub(unproven(state, wanted, now));
         }
-        may_take = may_take.saturating_sub(unproven(state, wanted, now));
         if self.successor_blocked {
             may_take = 0;
         }

@@ -1,4 +1,4 @@
-//! The keys `together`, `outputs` and `release_after`.
+//! The keys `together`, `outputs`, `release_after` and `idle_limit`.
 #![allow(missing_docs, reason = "internal")]
 
 use alloc::{borrow::ToOwned as _, string::String};
@@ -8,8 +8,11 @@ use serde::{Deserialize, Serialize};
 use crate::{
     canonical::Canon,
     desired::{NodeSpec, compact_serde::is_default},
+    id::{Generation, RevisionDigest},
     time::Millis,
 };
+
+const JOB_DATA_DIR: &str = "job_data_dir";
 
 /// What happens to the results and the machine of a job. A change replaces no node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,6 +23,9 @@ pub struct JobTerms {
     /// How long a rented machine is kept after its job has ended.
     #[serde(skip_serializing_if = "is_default")]
     pub release_after: Option<Millis>,
+    /// How long the GPUs of a job may be idle before its attempt fails.
+    #[serde(skip_serializing_if = "is_default")]
+    pub idle_limit: Option<Millis>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,15 +36,47 @@ pub struct Outputs {
     pub to: String,
     #[serde(default, skip_serializing_if = "is_default")]
     pub every: Option<Millis>,
+    /// True if the copy on the driver's machine follows the job's deletions.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub mirror: bool,
+    /// True if every rank starts with the files of all ranks.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub shared: bool,
+}
+
+/// One run of a job with outputs. Its attempts go on from each other's checkpoints, even across revisions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JobRun {
+    /// The generation and the revision with which it began. Together they identify it.
+    pub born: Generation,
+    pub first: RevisionDigest,
+    /// The revision that carries it on.
+    pub current: RevisionDigest,
+    /// True once `up --resume` has continued it.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub was_resumed: bool,
+}
+
+impl Outputs {
+    /// True if an attempt of `run` gets the last checkpoint. Other jobs may not expect to find one.
+    pub fn resumes(&self, run: Option<&JobRun>) -> bool {
+        self.every.is_some() || self.shared || run.is_some_and(|run| run.was_resumed)
+    }
 }
 
 impl JobTerms {
     pub(crate) fn canon(&self) -> Canon {
         let time = |time: Option<Millis>| time.map_or(Canon::Null, |it| Canon::num(it.get()));
-        let outputs = self.outputs.as_ref().map_or(Canon::Null, |Outputs { from, to, every }| {
-            Canon::list([Canon::text(from), Canon::text(to), time(*every)])
+        let outputs = self.outputs.as_ref().map_or(Canon::Null, |outputs| {
+            let Outputs { from, to, every, mirror, shared } = outputs;
+            let flags = [(mirror, "mirror"), (shared, "shared")];
+            let flags =
+                flags.into_iter().filter(|(is_set, _)| **is_set).map(|(_, name)| Canon::text(name));
+            Canon::list([Canon::text(from), Canon::text(to), time(*every)].into_iter().chain(flags))
         });
-        Canon::object([("outputs", outputs), ("release-after-ms", time(self.release_after))])
+        let idle_limit = self.idle_limit.map(|limit| ("idle-limit-ms", Canon::num(limit.get())));
+        let always = [("outputs", outputs), ("release-after-ms", time(self.release_after))];
+        Canon::object(always.into_iter().chain(idle_limit))
     }
 }
 
@@ -50,6 +88,42 @@ impl NodeSpec {
     /// True if the nodes of its group start and stop as one.
     pub fn is_together(&self) -> bool {
         self.setting(Self::TOGETHER).is_some()
+    }
+
+    /// True if `other` differs at most in the machine that it runs on.
+    pub fn does_same_work(&self, other: &Self) -> bool {
+        let work = |spec: &Self| {
+            let mut work = spec.clone();
+            work.provider = self.provider.clone();
+            work.shape.cpu_millis = None;
+            work.shape.memory_mib = None;
+            work.shape.disk_gib = None;
+            work.shape.gpus = None;
+            work.set_setting(Self::PROVIDER_GENERATION, None);
+            work.set_settings_in("networks", []);
+            // A provider's table may have the image.
+            let images = spec
+                .settings_in("for")
+                .filter(|(key, _)| key.split('.').next_back() == Some("image"));
+            work.set_settings_in(
+                "for",
+                images.map(|(key, value)| (key.to_owned(), value.to_owned())),
+            );
+            work
+        };
+        work(self) == work(other)
+    }
+
+    /// The folder on a host that has the data of jobs. It is empty until the host has filled it in.
+    pub fn job_data_dir(&self) -> Option<&str> {
+        self.setting(JOB_DATA_DIR)
+    }
+
+    /// Asks for a `{data}` that has the same path on every host. It is no part of a revision.
+    #[must_use]
+    pub fn with_job_data_dir(mut self, dir: String) -> Self {
+        self.set_setting(JOB_DATA_DIR, Some(dir));
+        self
     }
 
     #[must_use]

@@ -50,6 +50,9 @@ pub struct Origin {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub releases: Releases,
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub job_runs: BTreeMap<GroupId, super::job::JobRun>,
     /// The last requested generation, and the last of those after it that do not supersede it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) aside: Option<(Generation, Generation)>,
@@ -129,6 +132,10 @@ pub struct ApplyOptions {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub adopts: bool,
+    /// True if changed jobs go on from their checkpoints.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "compact_serde::is_default")]
+    pub resumes: bool,
     #[doc(hidden)]
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub release: ReleaseNote,
@@ -152,12 +159,14 @@ impl Origin {
         scalings: Vec::new(),
         defaults: BTreeMap::new(),
         releases: Releases::NONE,
+        job_runs: BTreeMap::new(),
         options: ApplyOptions {
             merge: false,
             reset_inputs: false,
             moved_images: BTreeMap::new(),
             keeps_release: false,
             adopts: false,
+            resumes: false,
             release: ReleaseNote::NONE,
         },
     };

@@ -21,6 +21,9 @@ pub(crate) fn fail(f: &mut NodeUpdate<'_>, failure: FailureFacts, remains: Remai
     let leased = f.record.stage.lease().is_some() || !matches!(remains, Remains::Nothing);
     crash_loop::note_failure(f, failure.class, leased);
     count(f, &failure, was_dormant);
+    if failure.class == FailureClass::Workload && !matches!(remains, Remains::Nothing) {
+        super::mistake::keep_after_last_crash(f);
+    }
     f.enter(NodeStage::Failed { failure, remains });
 }
 

@@ -7,7 +7,7 @@ use crate::{
     effect::FailureClass,
     fold::node_update::NodeUpdate,
     hold::HoldCode,
-    observed::{FailureFacts, NodeRecord, Remains},
+    observed::{FailureFacts, NodeRecord, ProviderMetadata, Remains},
     redact::Redacted,
     time::Millis,
 };
@@ -44,4 +44,13 @@ pub(crate) fn fail(
     }
     classify::fail_for_good(f, failure, remains);
     classify::hold(f, HoldCode::Refused, &text);
+}
+
+/// Keeps the machine of a job that has no attempt left, for as long as `release_after` says.
+pub(super) fn keep_after_last_crash(f: &mut NodeUpdate<'_>) {
+    let Some(time) = f.record.job().and_then(|job| job.terms.release_after) else { return };
+    let is_usable = f.record.has_machine() && !f.record.lease_has(ProviderMetadata::LOST);
+    if is_usable && f.record.is_live() && f.record.crash_loop().is_some() {
+        f.record.job_mut().kept_until = Some(f.now.after(time));
+    }
 }

@@ -7,7 +7,7 @@ use super::{deletion::DeleteReason, record::NodeRecord};
 use crate::{
     desired::{
         Location,
-        settings::job::{JobTerms, Outputs},
+        settings::job::{JobRun, JobTerms, Outputs},
     },
     effect::lease::ProviderMetadata,
     id::SessionId,
@@ -31,7 +31,14 @@ pub struct JobFacts {
     /// When the folder of the outputs was made, with any checkpoint in it.
     #[doc(hidden)]
     pub prepared_at: Option<Timestamp>,
+    /// Its run. Without one, the run is that of its own revision and slot.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub run: Option<JobRun>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub leased_at: Option<Timestamp>,
     pub fetched: Option<Fetched>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub warning: Option<FetchWarning>,
     /// The outputs need no fetch for as long as this is the next session.
     pub(crate) is_final_before: Option<SessionId>,
     pub setback: Option<Setback>,
@@ -63,6 +70,16 @@ pub struct Fetched {
     pub at: Timestamp,
     pub files: u64,
     pub bytes: u64,
+}
+
+/// A finding of the last fetch that a person should know about.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum FetchWarning {
+    /// Several fetches in a row have brought no whole state, because of this file.
+    NoWholeState(Redacted),
+    /// The files that the job has deleted are about to fill the driver's disk. Both are in bytes.
+    DiskFills { surplus: u64, free: u64 },
 }
 
 /// The chores that have failed in a row.
@@ -165,15 +182,29 @@ impl NodeRecord {
 
     /// True if it has ended, and only the last fetch of its outputs is missing.
     pub fn awaits_last_fetch(&self) -> bool {
-        self.has_unfetched_outputs()
-            && (self.is_completed() || (self.deletion.is_some() && !self.may_run()))
+        let has_ended = self.is_completed() || (self.deletion.is_some() && !self.may_run());
+        self.has_unfetched_outputs() && (has_ended || self.is_between_shared_starts())
+    }
+
+    /// True if every rank starts with the files of all ranks.
+    pub fn shares_outputs(&self) -> bool {
+        self.spec.is_together() && self.outputs().is_some_and(|outputs| outputs.shared)
+    }
+
+    /// Its files are then fetched, and replaced by those of all ranks.
+    fn is_between_shared_starts(&self) -> bool {
+        self.shares_outputs()
+            && !self.may_run()
+            && self.job().is_some_and(|job| job.launch.is_none())
     }
 
     #[doc(hidden)]
     pub fn awaits_preparation(&self) -> bool {
         let is_unprepared =
             |job: &JobFacts| job.terms.outputs.is_some() && job.prepared_at.is_none();
-        self.job().is_some_and(is_unprepared) && !self.has_run()
+        let may_start =
+            !self.has_run() || (self.is_between_shared_starts() && !self.is_completed());
+        self.job().is_some_and(is_unprepared) && may_start
     }
 
     /// The reason why its chores keep failing, if they do.
@@ -188,9 +219,15 @@ impl NodeRecord {
         self.is_machine_stopped() && self.lasting_setback().is_some()
     }
 
+    /// True if it gets the last checkpoint of its run.
+    pub fn resumes(&self) -> bool {
+        let run = self.job().and_then(|job| job.run.as_ref());
+        self.outputs().is_some_and(|outputs| outputs.resumes(run))
+    }
+
     /// True for a job that expects to be run again after an interruption.
     pub(crate) fn is_resumable(&self) -> bool {
-        self.spec.is_together() || self.outputs().is_some_and(|outputs| outputs.every.is_some())
+        self.spec.is_together() || self.resumes()
     }
 
     /// The failures in a row, without the creates that found no machine.

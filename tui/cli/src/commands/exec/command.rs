@@ -39,6 +39,9 @@ pub(crate) struct Exec {
     /// Accepted for `-it`. Input is always passed on.
     #[arg(short, long, hide = true)]
     interactive: bool,
+    /// For `port --forward`.
+    #[arg(long, hide = true, value_name = "PORT", conflicts_with = "command")]
+    forward_to: Option<u16>,
     #[command(flatten)]
     pub(crate) file: FileFlag,
 }
@@ -46,6 +49,7 @@ pub(crate) struct Exec {
 /// Returns the exit code of the command.
 pub(crate) async fn run(context: &Context, args: &Exec) -> Result<u8, Failure> {
     let mut request = ExecRequest::new(args.subject.clone(), args.command.clone(), who());
+    request.forward_to = args.forward_to;
     let turn = take_turn(context).await?;
     let session = Session::open(context, StartMode::Waiting, Duration::ZERO).await?;
     let turn = turn.filter(|_| session.is_own());

@@ -4,6 +4,7 @@
 mod all;
 mod command;
 pub(crate) mod copy;
+pub(crate) mod forward;
 pub(crate) mod on_node;
 mod one;
 pub(crate) mod one_off;

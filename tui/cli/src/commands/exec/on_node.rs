@@ -1,6 +1,6 @@
 //! `levelhead on-node`: the commands that a driver runs in a node.
 
-use std::{fs::File, io, os::fd::AsFd as _, path::PathBuf};
+use std::{fs::File, io, os::fd::AsFd as _, path::PathBuf, time::Duration};
 
 use executor_kit::{interfaces, template::DATA_VAR};
 use executor_source::outputs;
@@ -15,11 +15,11 @@ pub(crate) enum OnNode {
     Send {
         /// The folder.
         folder: String,
-        /// Leave out the files that are being written.
-        #[arg(long)]
-        running: bool,
+        /// For a workload that runs: how long it leaves a checkpoint alone once that is written.
+        #[arg(long, value_name = "MILLISECONDS")]
+        settle: Option<u64>,
     },
-    /// Receive the files that a folder of the node's data lacks.
+    /// Give a folder of the node's data the state that the job goes on from.
     Receive {
         /// The folder.
         folder: String,
@@ -28,6 +28,11 @@ pub(crate) enum OnNode {
     Address {
         /// The interface.
         interface: String,
+    },
+    /// Pass the connections of `port --forward` on.
+    Forward {
+        /// The port on this machine.
+        port: u16,
     },
     /// Keep a container running for other commands.
     Idle,
@@ -49,23 +54,19 @@ fn serve(verb: &OnNode) -> io::Result<()> {
     let (from, to) =
         (&mut io::stdin().lock(), &mut File::from(io::stdout().as_fd().try_clone_to_owned()?));
     match verb {
-        OnNode::Send { folder, running } => {
+        OnNode::Send { folder, settle } => {
             // A larger pipe needs fewer switches between the processes.
             rustix::pipe::fcntl_setpipe_size(&*to, 1 << 20).map(drop).unwrap_or_default();
-            outputs::send_all(&data()?.join(folder), *running, from, to)
+            outputs::send_all(&data()?.join(folder), settle.map(Duration::from_millis), from, to)
         }
-        OnNode::Receive { folder } => {
-            let damaged = outputs::receive_missing(&data()?.join(folder), from, to)?.left_out.pop();
-            damaged.map_or(Ok(()), |it| {
-                Err(io::Error::other(format!("{} did not arrive", it.display())))
-            })
-        }
+        OnNode::Receive { folder } => outputs::restore(&data()?, folder.as_ref(), from, to),
         OnNode::Address { interface } => {
             print::line(
                 interfaces::address_on(interface).map(|it| it.to_string()).unwrap_or_default(),
             );
             Ok(())
         }
+        OnNode::Forward { port } => super::forward::serve(*port, from, to.try_clone()?),
         OnNode::Idle => loop {
             std::thread::park();
         },

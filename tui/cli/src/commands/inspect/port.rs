@@ -1,4 +1,4 @@
-//! `levelhead port`: prints the address of a service.
+//! `levelhead port`: prints the address of a service. `exec::forward` has `--forward`.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -16,9 +16,15 @@ use tui_session::{
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Port {
-    /// The service, such as `web`.
-    #[arg(value_name = "SERVICE")]
-    name: String,
+    /// A service such as `web`, or with --forward a node such as `train-0`.
+    #[arg(value_name = "SERVICE|NODE")]
+    pub(crate) name: String,
+    /// A port on which a program in the node listens.
+    #[arg(value_name = "PORT", requires = "forward", value_parser = clap::value_parser!(u16).range(1..))]
+    pub(crate) number: Option<u16>,
+    /// Listen on this machine, and pass connections on to PORT until Ctrl-C.
+    #[arg(long, requires = "number")]
+    forward: bool,
     #[command(flatten)]
     pub(crate) file: FileFlag,
 }

@@ -104,3 +104,12 @@ fn groups_that_start_together_take_turns_on_the_devices() {
     world.write(&format!("{provider}{}{}", job("a", 2), job("b", 2)));
     world.expect(0, &["up", "--yes"]);
 }
+
+#[test]
+fn a_job_fails_once_its_gpu_has_been_idle_for_its_limit() {
+    let world = local("echo '0, 0, 1024'");
+    let keys = "kind = 'job'\nidle_limit = '2s'\npolicy.restart.attempts = 1\n";
+    write_v2(&world, &format!("[group.train]\n{keys}{SLEEPER}"));
+    let held = world.expect(72, UP);
+    assert!(held.err.contains("idle for its idle_limit of 2s"), "{held:?}");
+}

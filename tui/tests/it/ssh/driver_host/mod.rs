@@ -5,6 +5,7 @@ mod drill;
 mod etcd_members;
 mod moves;
 mod recovery;
+mod results;
 mod service;
 mod standbys;
 mod standing_orders;

@@ -1,0 +1,151 @@
+//! Lists a folder of outputs, and the files that processes have open for writing.
+
+use std::{
+    collections::BTreeMap,
+    fs::{self, Metadata},
+    io,
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+    time::{Duration, SystemTime},
+};
+
+use executor_plugin::atomic_file::if_found;
+
+use super::{
+    names,
+    wire::{Item, Kind, Version, at},
+};
+
+#[derive(Default)]
+pub(super) struct Scan {
+    /// Sorted by path.
+    pub(super) found: Vec<Found>,
+    /// When each folder last gained or lost an entry.
+    pub(super) folders: BTreeMap<PathBuf, SystemTime>,
+}
+
+pub(super) struct Found {
+    pub(super) item: Item,
+    pub(super) id: FileId,
+    /// Unlike the time of its version, a program cannot set this.
+    pub(super) changed_at: SystemTime,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct FileId {
+    device: u64,
+    inode: u64,
+}
+
+impl FileId {
+    pub(super) fn of(file: &Metadata) -> Self {
+        Self { device: file.dev(), inode: file.ino() }
+    }
+}
+
+fn changed_at(file: &Metadata) -> SystemTime {
+    let seconds = file.ctime().try_into().unwrap_or(0);
+    SystemTime::UNIX_EPOCH + Duration::new(seconds, file.ctime_nsec().try_into().unwrap_or(0))
+}
+
+impl Scan {
+    /// Leaves out special files, and links that lead nowhere. A link to a file counts as that file.
+    pub(super) fn of(dir: &Path) -> io::Result<Self> {
+        let mut scan = Self::default();
+        let Some(root) = if_found(fs::canonicalize(dir)).map_err(at(dir))? else { return Ok(scan) };
+        let mut folders = vec![PathBuf::new()];
+        while let Some(folder) = folders.pop() {
+            let full = root.join(&folder);
+            let Some(entries) = if_found(fs::read_dir(&full)).map_err(at(&full))? else { continue };
+            let mut is_empty = true;
+            for entry in entries {
+                let entry = entry?;
+                let path = folder.join(entry.file_name());
+                is_empty = false;
+                if names::is_reserved(&path) {
+                    continue;
+                }
+                if entry.file_type()?.is_dir() {
+                    folders.push(path);
+                } else {
+                    scan.add(&root, &path).map_err(at(&path))?;
+                }
+            }
+            let Some(facts) = if_found(full.metadata())? else { continue };
+            if is_empty && folder.file_name().is_some() {
+                scan.push(Item::new(&folder, Kind::EmptyFolder), &facts);
+            }
+            scan.folders.insert(folder, changed_at(&facts));
+        }
+        scan.found.sort_by(|one, other| one.item.path().cmp(other.item.path()));
+        Ok(scan)
+    }
+
+    /// Adds an entry that is no folder.
+    pub(super) fn add(&mut self, root: &Path, path: &Path) -> io::Result<()> {
+        let full = root.join(path);
+        let Some(facts) = if_found(full.metadata())? else { return Ok(()) };
+        if facts.is_file() {
+            self.push(Item::new(path, Kind::File(Version::of(&facts))), &facts);
+        } else if facts.is_dir() {
+            let Some(target) = if_found(fs::canonicalize(&full))? else { return Ok(()) };
+            let Some(link) = if_found(full.symlink_metadata())? else { return Ok(()) };
+            let kind = match target.strip_prefix(root) {
+                Ok(within) => Kind::Link(within.into()),
+                Err(_outside) => Kind::OutsideLink(target.into()),
+            };
+            self.push(Item::new(path, kind), &link);
+        }
+        Ok(())
+    }
+
+    fn push(&mut self, item: Item, facts: &Metadata) {
+        self.found.push(Found { item, id: FileId::of(facts), changed_at: changed_at(facts) });
+    }
+}
+
+/// The files that some process has open for writing.
+pub(super) struct Writers {
+    found_at: SystemTime,
+    /// With the entry in `/proc` of one descriptor.
+    files: BTreeMap<FileId, PathBuf>,
+}
+
+impl Writers {
+    /// The kernel dates files by a clock that lags by up to this much.
+    const LAG: Duration = Duration::from_millis(20);
+
+    pub(super) fn find() -> Self {
+        let list = |dir: PathBuf| fs::read_dir(dir).into_iter().flatten().flatten();
+        let found_at = SystemTime::now() - Self::LAG;
+        let links = list("/proc".into()).flat_map(|process| list(process.path().join("fd")));
+        let writing = links.filter(|link| link.metadata().is_ok_and(|own| own.mode() & 0o200 != 0));
+        let files = writing
+            .filter_map(|link| Some((FileId::of(&fs::metadata(link.path()).ok()?), link.path())));
+        Self { found_at, files: files.collect() }
+    }
+
+    pub(super) fn have(&self, file: FileId) -> bool {
+        self.files.contains_key(&file)
+    }
+
+    /// Like [`Self::have`], for a file that may have been opened since they were found.
+    pub(super) fn have_now(&mut self, file: &Metadata) -> bool {
+        if changed_at(file) >= self.found_at {
+            *self = Self::find();
+        }
+        self.have(FileId::of(file))
+    }
+
+    /// True if `file` was opened for appending.
+    pub(super) fn append_to(&self, file: FileId) -> bool {
+        let flags = || {
+            let link = self.files.get(&file)?;
+            let info = link.parent()?.with_file_name("fdinfo").join(link.file_name()?);
+            let text = fs::read_to_string(info).ok()?;
+            let flags = text.lines().find_map(|line| line.strip_prefix("flags:"))?;
+            u32::from_str_radix(flags.trim(), 8).ok()
+        };
+        flags().is_some_and(|flags| flags & rustix::fs::OFlags::APPEND.bits() != 0)
+    }
+}

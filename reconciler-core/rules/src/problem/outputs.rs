@@ -1,0 +1,27 @@
+//! The problems of jobs whose outputs do not come home safely.
+
+use alloc::{format, string::ToString as _};
+
+use super::{ProblemKind, survey::Survey};
+use crate::job::{self, FetchWarning};
+
+impl Survey<'_> {
+    pub(super) fn add_outputs(&mut self) {
+        for record in job::concerned(self.observed).filter(|record| record.has_unfetched_outputs())
+        {
+            let message = match record.job().and_then(|job| job.warning.as_ref()) {
+                Some(FetchWarning::NoWholeState(file)) => format!(
+                    "{file} changes faster than it can be fetched, so no newer checkpoint is safe; save less often, or under a new name each time"
+                ),
+                Some(FetchWarning::DiskFills { surplus, free }) => format!(
+                    "its results keep {} MiB that the job has deleted, and their disk has {} MiB free; set `outputs.mirror = true`, or delete old checkpoints",
+                    surplus >> 20,
+                    free >> 20
+                ),
+                None => continue,
+            };
+            let slot = &record.slot;
+            self.add(ProblemKind::OutputsAtRisk, &slot.to_string(), Some(&slot.group), &message);
+        }
+    }
+}
