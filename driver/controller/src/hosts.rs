@@ -6,6 +6,7 @@ use driver_protocol::{Change, Edit, HostAction, Refusal, RefusalKind, refusal::r
 use reconciler_core::{
     desired::{ClusterShape, SiteMark},
     id::{GroupId, LogicalNodeId, ProviderName, ResourceName},
+    job::JobChange,
     observed::{ClusterState, NodeRecord},
     placement::has_slot_data,
     time::Timestamp,
@@ -52,6 +53,39 @@ pub(crate) fn forget(
     named.flat_map(forget).collect()
 }
 
+/// Gives up the stopped machines that `change` names by their slots, and returns those.
+pub(crate) fn give_up(
+    cluster: &mut ClusterState,
+    change: &Change,
+    now: Timestamp,
+) -> Vec<LogicalNodeId> {
+    let Edit::Hosts { action: HostAction::Forget, hosts, .. } = &change.edit else {
+        return Vec::new();
+    };
+    let mut slots = Vec::new();
+    for name in hosts {
+        let Some(record) = on_stopped_machine(cluster, name) else { continue };
+        let slot = record.slot.clone();
+        let _applied = cluster.fold_job(&slot, record.attempt, &JobChange::GiveUp, now);
+        slots.push(slot);
+    }
+    slots
+}
+
+fn on_stopped_machine<'a>(cluster: &'a ClusterState, slot: &str) -> Option<&'a NodeRecord> {
+    let record = cluster.record(&slot.parse().ok()?)?;
+    record.is_machine_stopped().then_some(record)
+}
+
+pub(crate) fn note_given_up(notes: &mut BTreeMap<GroupId, Vec<String>>, slots: &[LogicalNodeId]) {
+    for slot in slots {
+        let note = format!(
+            "This destroys the stopped machine of {slot}, with all that was not fetched from it."
+        );
+        notes.entry(slot.group.clone()).or_default().push(note);
+    }
+}
+
 /// Warns in a plan about the nodes that [`forget`] drops.
 pub(crate) fn note_forgotten(notes: &mut BTreeMap<GroupId, Vec<String>>, slots: &[LogicalNodeId]) {
     for group in slots.iter().map(|slot| &slot.group).collect::<BTreeSet<_>>() {
@@ -81,7 +115,11 @@ impl StateRef<'_> {
         let is_named = |(provider, host): (&ProviderName, &str), name: &str| {
             name == host || name.split_once('/') == Some((provider.as_str(), host))
         };
-        let is_unknown = |name: &&String| !declared(self.shape).any(|host| is_named(host, name));
+        let is_unknown = |name: &&String| {
+            let is_machine =
+                action == HostAction::Forget && on_stopped_machine(self.cluster, name).is_some();
+            !is_machine && !declared(self.shape).any(|host| is_named(host, name))
+        };
         if let Some(name) = names.iter().find(is_unknown) {
             return Err(self.unknown_host(name));
         }
@@ -108,6 +146,12 @@ impl StateRef<'_> {
     }
 
     fn unknown_host(&self, name: &str) -> Refusal {
+        if name.parse().is_ok_and(|slot| self.cluster.record(&slot).is_some()) {
+            let message = format!(
+                "{name} is a node, and only one whose rented machine is stopped can be forgotten"
+            );
+            return refuse(RefusalKind::Invalid, message).with_hint("levelhead status".to_owned());
+        }
         let known: BTreeSet<&str> = declared(self.shape).map(|(_, host)| host).collect();
         let hint = if known.is_empty() {
             "declare it in a provider of kind `ssh`, and run `levelhead up`".to_owned()

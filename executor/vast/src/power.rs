@@ -97,7 +97,8 @@ impl Machines {
             }
         }
         let text = format!(
-            "instance {id} does not start: the account has no credit, or its GPUs are rented out; to go on without its disk, destroy it in the console of Vast.ai"
+            "instance {id} does not start: the account has no credit, or its GPUs are rented out; to go on without its disk, run `levelhead host forget {}`",
+            node.request.slot
         );
         Err(ApiError::new(Kind::Unsent, text))
     }

@@ -1,4 +1,4 @@
-//! The keys `together`, `outputs`, `release_after` and `idle_limit` of a group.
+//! The keys that only jobs have, such as `outputs`, and `together`.
 
 use std::path::{Component, Path};
 
@@ -20,6 +20,8 @@ use crate::{
 
 /// The most nodes of a group with `together`. Each waiting node looks at all the others.
 const TOGETHER_MAX: u32 = 1_024;
+/// The most trials of a job with `at_once`. A plan decides each waiting one in every round.
+const TRIALS_MAX: u32 = 1_024;
 const FILE_EXTENSIONS: [&str; 18] = [
     "bin",
     "csv",
@@ -51,7 +53,7 @@ pub(crate) fn read(
 ) {
     for parsed in groups {
         let group = parsed.section.clone();
-        for key in ["outputs", "release_after", "idle_limit"]
+        for key in ["outputs", "release_after", "idle_limit", "at_once"]
             .into_iter()
             .filter(|_| parsed.group.policy.kind != GroupKind::Job)
         {
@@ -64,6 +66,7 @@ pub(crate) fn read(
             check_outputs(parsed, providers, registry, out);
             one_attempt_at_a_time(parsed, "outputs", out);
         }
+        at_once(parsed, providers, registry, out);
         let Some(value) = group.raw("together") else { continue };
         // A variable gives text.
         match value.get_ref().as_bool().or_else(|| value.get_ref().as_str()?.parse().ok()) {
@@ -167,6 +170,48 @@ fn check_outputs(
             "cannot be fetched on provider `{name}`, which has no files once a job has ended"
         );
         refuse(group, "outputs", &message, "write the results to a volume, or upload them", out);
+    }
+}
+
+fn at_once(
+    parsed: &mut ParsedGroup<'_>,
+    providers: &Providers,
+    registry: &ProviderRegistry,
+    out: &mut Report,
+) {
+    let group = parsed.section.clone();
+    let Some(limit) = group.whole("at_once", 1..=u32::MAX, out) else { return };
+    parsed.settings.job.at_once = Some(limit.value);
+    one_attempt_at_a_time(parsed, "at_once", out);
+    if parsed.group.count > TRIALS_MAX {
+        refuse(
+            &group,
+            "count",
+            "is too high for `at_once`",
+            &format!("use at most {TRIALS_MAX}"),
+            out,
+        );
+    }
+    if group.flag("together", &mut Report::default()) {
+        let hint =
+            "remove one: `at_once` is for independent trials, and `together` for the ranks of one";
+        refuse(&group, "at_once", "cannot be combined with `together`", hint, out);
+    }
+    let rents = |name: &ProviderName| {
+        providers.valid.get(name).is_some_and(|provider| {
+            registry
+                .get(&provider.kind)
+                .is_some_and(|factory| factory.rents_machines(&provider.options))
+        })
+    };
+    let terms = &parsed.settings.job;
+    if terms.outputs.is_none()
+        && terms.release_after.is_none()
+        && parsed.rules.providers.iter().any(rents)
+    {
+        let message = "would wait for ever, because a finished trial keeps its rented machine";
+        let hint = "add `outputs`, or `release_after` if the trials upload their results";
+        refuse(&group, "at_once", message, hint, out);
     }
 }
 

@@ -27,6 +27,9 @@ fn invalid_keys_are_refused() {
         ("outputs = 'out/*.pt'", "looks like a pattern"),
         ("outputs = 'out/model.pt'", "looks like a file"),
         ("outputs = { from = 'out', shared = true }", "needs `together`"),
+        ("at_once = 0", "too small"),
+        ("at_once = 2\ncount = 1025", "at most 1024"),
+        ("at_once = 2\ntogether = true", "cannot be combined"),
         ("together = 'yes'", "true or false"),
         ("together = true\ncount = 1025", "at most 1024"),
     ] {

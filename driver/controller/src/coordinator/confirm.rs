@@ -191,6 +191,7 @@ impl Controller {
             self.fold(fact, now);
         }
         let mut touched = hosts::forget(&mut self.cluster, &target, change, now);
+        touched.extend(hosts::give_up(&mut self.cluster, change, now));
         let has_retries = !retries.is_empty();
         touched.extend(self.retry_failures(retries, &source.who, &mut commit));
         for (id, fact) in resources.facts() {

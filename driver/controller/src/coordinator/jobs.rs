@@ -91,7 +91,7 @@ fn describe(record: &NodeRecord, decision: &JobDecision) -> Option<String> {
             let last = record.job().and_then(|job| job.setback.as_ref());
             last.is_none_or(|last| last.why != *why).then(|| why.to_string())?
         }
-        JobChange::Gone | JobChange::Discard => {
+        JobChange::Gone | JobChange::Discard | JobChange::GiveUp => {
             "the outputs since its last fetch are lost".to_owned()
         }
         JobChange::Terms(_)

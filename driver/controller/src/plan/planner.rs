@@ -109,6 +109,7 @@ pub struct PlanJob {
     unchecked: BTreeSet<Unchecked>,
     /// The orphans that the plan gives records to.
     claims: Claims,
+    given_up: Vec<LogicalNodeId>,
     /// Where the nodes are after the plan, once that has been made.
     placed: OnceLock<reconciler_core::placement::Forecast>,
 }
@@ -309,6 +310,7 @@ impl PlanJob {
             self.forecast.get().and_then(|forecast| cost::view(forecast, spent, &self.target));
         self.images.add_notes(&mut view.notes);
         self.claims.add_notes(&mut view.notes);
+        hosts::note_given_up(&mut view.notes, &self.given_up);
         migrate::add_notes(&mut view.notes, &self.base, &self.target);
         run_notes::add(&mut view, self.decisions.get().map_or(&[], Vec::as_slice));
         for (group, note) in &self.restores {
@@ -330,6 +332,7 @@ impl PlanJob {
             self.forgotten.is_empty() && self.retries.is_empty() && self.new_secrets.is_none();
         // A recovery changes its operation even if no step follows.
         view.empty &= self.recovers.is_none() && self.resources.is_empty();
+        view.empty &= self.given_up.is_empty();
         view.empty &= self.base.budget() == self.target.budget();
         view.empty &= self.base.supply() == self.target.supply();
         view
@@ -437,6 +440,7 @@ impl Planner {
         }
         cluster.leave_out_runs(state.shape, &target);
         let forgotten = hosts::forget(&mut cluster, &target, change, now);
+        let given_up = hosts::give_up(&mut cluster, change, now);
         let claims = state.claim_orphans(change, &target, &mut cluster, now)?;
         let mut needs = image_needs(&cluster, state.shape, &target);
         // These return to a revision that has run before, even if none of its nodes is left.
@@ -469,6 +473,7 @@ impl Planner {
                 Vec::new()
             },
             claims,
+            given_up,
             forgotten,
             retries,
             new_secrets: options.and_then(|options| options.release.values.secrets.clone()),

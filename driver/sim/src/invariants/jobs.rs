@@ -46,7 +46,7 @@ impl Training {
     }
 }
 
-pub(super) const INVARIANTS: [Invariant; 2] = [
+pub(super) const INVARIANTS: [Invariant; 3] = [
     invariant(
         "own-checkpoints",
         "jobs",
@@ -58,6 +58,12 @@ pub(super) const INVARIANTS: [Invariant; 2] = [
         "jobs",
         "with `shared`, no rank gets its files before all have stopped and were fetched from",
         ranks_share_files,
+    ),
+    invariant(
+        "trials-take-turns",
+        "jobs",
+        "no trial starts, or rents a machine, while `at_once` others run or have one",
+        trials_take_turns,
     ),
 ];
 
@@ -88,6 +94,33 @@ fn ranks_share_files(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     })
 }
 
+fn trials_take_turns(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    let Some(at_once) = sim.setup().and_then(|setup| setup.at_once) else { return Ok(()) };
+    // The later of two records of one slot wins.
+    let records = sim.disk.records().chain(written.all.iter());
+    let trials = records.filter(|record| record.slot.group.as_str() == TRAIN);
+    let trials: BTreeMap<_, _> = trials.map(|record| (record.slot.index, record)).collect();
+    let running = trials.values().filter(|record| record.may_run()).count();
+    let rented = trials
+        .values()
+        .filter(|record| record.may_own() && record.spec.provider.as_str() == RENTED)
+        .count();
+    let intents = written.commit.intents.iter();
+    for intent in intents.filter(|intent| intent.slot.group.as_str() == TRAIN) {
+        let kind = intent.action.kind();
+        let is_over = (kind == CommandKind::StartBootstrap && running > at_once as usize)
+            || (kind == CommandKind::CreateLease && rented > at_once as usize);
+        if is_over {
+            return Err(format!(
+                "with {}, {running} trials run and {rented} are rented",
+                intent.slot
+            ));
+        }
+    }
+    Ok(())
+}
+
 /// Records a start that was applied.
 pub(super) fn started(sim: &mut Simulation, call: &Call) {
     let is_late = sim.now() > call.deadline || call.process + 1 < sim.processes.len();
@@ -107,6 +140,9 @@ pub(super) fn started(sim: &mut Simulation, call: &Call) {
 
 pub(super) fn starts_together(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Written(written) = event else { return Ok(()) };
+    if sim.setup().is_some_and(|setup| setup.at_once.is_some()) {
+        return Ok(());
+    }
     if let Some(((_, rank), _)) = sim.truth.training.met.iter().find(|(_, met)| met.len() > 1) {
         return Err(format!("{TRAIN}-{rank} has started again beside a peer that never stopped"));
     }

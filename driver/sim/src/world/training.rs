@@ -33,12 +33,13 @@ pub(crate) fn is_shared(setup: &Setup) -> bool {
 }
 
 pub(crate) fn keys(setup: &Setup, defect: Option<Defect>) -> String {
-    let together = defect != Some(Defect::TogetherIgnored);
+    let together = defect != Some(Defect::TogetherIgnored) && setup.at_once.is_none();
     let shared = together && is_shared(setup);
     let idle =
         setup.idle_limit.map(|seconds| format!("\nidle_limit = '{seconds}s'")).unwrap_or_default();
+    let turns = setup.at_once.map(|limit| format!("\nat_once = {limit}")).unwrap_or_default();
     format!(
-        "together = {together}\noutputs = {{ from = 'out', every = '20s', shared = {shared} }}{idle}"
+        "together = {together}\noutputs = {{ from = 'out', every = '20s', shared = {shared} }}{idle}{turns}"
     )
 }
 

@@ -164,6 +164,24 @@ fn defects_of_jobs_are_found() {
 }
 
 #[test]
+fn trials_take_turns_within_a_budget_for_two() {
+    let exit = |index: u32, code: u32| json!({"exit": [format!("train-{index}"), code]});
+    let steps = json!([
+        [30, exit(1, 0)],
+        [31, crash()],
+        [70, exit(0, 1)],
+        [110, exit(2, 0)],
+        [170, exit(3, 0)]
+    ]);
+    for provider in ["rented", "strict"] {
+        let setup = json!({"training": [provider, 5], "at-once": 2, "max-per-hour": 72});
+        let outcome = play(&script(&json!({}), &setup, &steps));
+        assert_eq!(outcome.broken, None, "{}", outcome.trace);
+        assert!(outcome.trace.contains("train-4"), "{}", outcome.trace);
+    }
+}
+
+#[test]
 fn only_gpus_that_are_read_as_idle_for_the_whole_limit_fail_a_job() {
     let idle = |is_idle: Value| json!({"gpus-idle": is_idle});
     let setup = json!({"training": ["rented", 1], "idle-limit": 10});

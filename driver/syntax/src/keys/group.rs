@@ -45,6 +45,8 @@ tables! {
         time_limit: Period,
         /// How long the GPUs of a job may be idle before its attempt fails.
         idle_limit: Period,
+        /// How many of a job's `count` trials may run at one time. Default: all.
+        at_once: POSITIVE,
         /// Whether the nodes start and stop as one, as for distributed training.
         together: SWITCH,
         /// The results of a job to fetch: a folder in `{data}`, or a table.

@@ -105,6 +105,13 @@ pub fn release_time(
     }
     // A group that has no outputs at all has probably written its results to another folder.
     let is_safe = || terms.outputs.is_some() && has_files(group);
+    // The machine would take the turn of a trial that has not run yet.
+    let is_waiting =
+        |trial: &NodeRecord| matches!(trial.stage, NodeStage::New) && !trial.is_stuck();
+    let may_block = terms.at_once.is_some() && terms.release_after.is_some();
+    if may_block && is_safe() && group.records().any(|trial| is_waiting(trial)) {
+        return Some(ended);
+    }
     terms.release_after.map(|time| ended.after(time)).or_else(|| is_safe().then_some(ended))
 }
 

@@ -66,6 +66,8 @@ pub enum JobChange {
     Retry,
     /// It goes on without its last outputs.
     Discard,
+    /// A person gives up its stopped machine, with the disk.
+    GiveUp,
 }
 
 impl ClusterState {
@@ -102,6 +104,15 @@ impl ClusterState {
             apply(f, change);
             Verdict::Applied
         })
+    }
+
+    /// For a dry run, which takes no step for it: the machine of a completed job is returned.
+    #[doc(hidden)]
+    pub fn predict_release(&mut self, slot: &LogicalNodeId, attempt: AttemptId, now: Timestamp) {
+        let _applied = self.with(slot, attempt, now, |f| {
+            f.record.job_mut().release = Release::Done;
+            Verdict::Applied
+        });
     }
 
     /// Notes the rented machines that are stopped, run again, or have destroyed themselves.
@@ -248,6 +259,17 @@ fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
             }
         }
         JobChange::Retry => job.setback = None,
+        JobChange::GiveUp => {
+            job.is_final_before = Some(session);
+            job.setback = None;
+            if let Some(lease) = f.record.stage.lease().cloned()
+                && f.record.is_live()
+            {
+                let why = "its stopped machine was given up";
+                f.preempt(why);
+                classify::fail(f, classify::lost(now, why), Remains::Lease { lease });
+            }
+        }
         JobChange::Gone | JobChange::Discard => {
             (job.is_final_before, job.setback) = (Some(session), None);
             if *change == JobChange::Gone && f.record.is_live() && !f.record.is_open() {

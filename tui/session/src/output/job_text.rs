@@ -29,7 +29,7 @@ fn is_problem(job: &JobView) -> bool {
 fn line(job: &JobView) -> Option<String> {
     let outputs = job.outputs.as_ref().map(|folder| match job.fetched {
         None => format!("nothing fetched to {folder} yet"),
-        Some(fetched) if fetched.files == 0 => "no files in its outputs".to_owned(),
+        Some(fetched) if fetched.files == 0 => format!("no file has arrived in {folder}"),
         Some(fetched) => {
             let noun = if fetched.files == 1 { "file" } else { "files" };
             format!("{} {noun} in {folder}, fetched {}", fetched.files, style::time(fetched.at))

@@ -22,7 +22,7 @@ fn another_machine_resumes_and_other_variables_start_over_unless_asked() {
     set_secret(&world, "token", "hush-hush");
     // The mock's machines have different homes.
     let script =
-        "cd {data}/out; echo $RATE >>rates; echo ${PWD#$HOME} >>paths; seq 3000; echo $TOKEN";
+        "cd {data}/out; echo $RATE >>rates; pwd | sed s,^$HOME,, >>paths; seq 3000; echo $TOKEN";
     let up = |rate: u32, disk: u32, flags: &str, note: &str| {
         let group = format!(
             "kind = 'job'\nboot.command = ['sh', '-c', '{script}']\nboot.env.RATE = '{rate}'\n\
@@ -106,4 +106,50 @@ fn a_port_is_forwarded_and_the_machine_stays_after_the_last_crash() {
     world.expect(0, &["exec", "gpu-0", "--", "true"]);
     assert_eq!((vast.instances().len(), vast.live().len()), (1, 1));
     world.expect(0, &["down", "--yes"]);
+}
+
+#[test]
+fn a_stopped_machine_that_cannot_start_is_given_up_and_its_job_resumes() {
+    let Some(vast) = Vast::start() else { return };
+    let mut world = vast.world();
+    let script = "cd {data}/out; test -e saved && exit; touch saved; exec sleep 600";
+    let group = format!(
+        "kind = 'job'\nboot.command = ['sh', '-c', '{script}']\noutputs = {{ from = 'out', every = '1s' }}"
+    );
+    vast.write(&world, "boot_timeout = '20s'", &group);
+    world.drive();
+    until_true("it has saved", || result(&world, "gpu-0/saved").exists());
+    shows(&world, 65, "host forget gpu-0 --yes", "whose rented machine is stopped");
+    vast.order(&json!({"act": [9000, "stopped"], "can_start": false}));
+    until_true("a start has failed", || world.run(&["status"]).out.contains("host forget gpu-0"));
+    shows(&world, 0, "host forget gpu-0 --yes", "destroys the stopped machine");
+    until_true("the job has ended", || vast.instances().len() == 2 && vast.live().is_empty());
+}
+
+#[test]
+fn trials_take_turns_on_as_many_machines_as_the_budget_has_room_for() {
+    let Some(vast) = Vast::start() else { return };
+    let world = vast.world();
+    let write = |keys: &str| {
+        let group = format!(
+            "kind = 'job'\ncount = 4\nboot.command = ['sh', '-c', 'touch {{data}}/done']\n{keys}\n\
+             [budget]\nmax_per_hour = 2"
+        );
+        vast.write(&world, "", &group);
+    };
+    write("at_once = 2");
+    shows(&world, 65, "plan", "would wait for ever");
+    write("outputs = '.'");
+    assert!(world.run(&["plan"]).err.contains("budget.max_per_hour is"));
+    write("outputs = '.'\nat_once = 2");
+    world.expect(0, &["up", "--yes"]);
+    assert!((0..4).all(|index| result(&world, &format!("gpu-{index}/done")).exists()));
+    let instances = vast.instances();
+    for instance in &instances {
+        let now = instance["created_at"].as_f64();
+        let is_billed = |other: &&Value| {
+            other["created_at"].as_f64() <= now && now < other["destroyed_at"].as_f64()
+        };
+        assert!(matches!(instances.iter().filter(is_billed).count(), 1 | 2), "{instances:?}");
+    }
 }

@@ -254,6 +254,7 @@ impl Keys {
     fn timing(&mut self, settings: &GroupSettings) {
         self.set("time_limit", settings.time_limit.map(duration));
         self.set("idle_limit", settings.job.idle_limit.map(duration));
+        self.set("at_once", settings.job.at_once.map(number));
         self.set("release_after", settings.job.release_after.map(duration));
         if let Some(outputs) = &settings.job.outputs {
             self.set("outputs.from", text(&outputs.from));

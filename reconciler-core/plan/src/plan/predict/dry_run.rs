@@ -276,6 +276,12 @@ impl<'a> DryRun<'a> {
             let (slot, attempt) = (record.slot.clone(), record.attempt);
             let (status, tail) = (ExitStatus::Code(0), Redacted::default());
             self.fold(Fact::Exited { slot, attempt, workload, status, tail }, now);
+            let settings = self.input.target.settings(&record.slot.group);
+            if settings.is_some_and(|settings| settings.job.at_once.is_some())
+                && self.state.prices().providers.contains_key(&record.spec.provider)
+            {
+                self.state.predict_release(&record.slot, attempt, now);
+            }
         }
         self.queue_changed();
         !done.is_empty()

@@ -5,7 +5,7 @@
 
 use super::{
     decision::{Decision, GroupContext},
-    exclusive,
+    exclusive, trials,
 };
 use crate::{
     desired::HookPoint,
@@ -34,6 +34,7 @@ pub(crate) fn obstacle(
                 .or_else(|| away_from_volume(record, group))
                 .or_else(|| occupied(record, group))
                 .or_else(|| exclusive::taken(record, group).map(Obstacle::from))
+                .or_else(|| trials::take_lease(group))
                 .or_else(|| take_room(side, group).map(Obstacle::from)),
             CommandKind::StartBootstrap => before_start(record, group),
             CommandKind::LookupEndpoint
@@ -55,6 +56,7 @@ fn before_start(record: &NodeRecord, group: &mut GroupContext<'_>) -> Option<Obs
         .unmet_dependencies(record)
         .or_else(|| away_from_volume(record, group))
         .or_else(|| exclusive::lent(record, group).map(Obstacle::from))
+        .or_else(|| trials::take_start(group))
 }
 
 /// Keeps an attempt off the old copy of a volume that has moved.

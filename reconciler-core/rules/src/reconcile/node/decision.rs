@@ -2,7 +2,7 @@
 
 use alloc::{boxed::Box, collections::BTreeMap, sync::Arc, vec::Vec};
 
-use super::{reappeared, serving_count, traffic::Traffic};
+use super::{reappeared, serving_count, traffic::Traffic, trials::Trials};
 use crate::{
     desired::{ClusterShape, RunNodeGroupSpec},
     effect::{ActionKind, HookRun, NodeManagerCommand},
@@ -90,6 +90,8 @@ pub(crate) struct GroupContext<'a> {
     pub(crate) moves: BTreeMap<u32, Decision>,
     /// The nodes that must go on serving, if any.
     pub(crate) traffic: Option<Box<Traffic>>,
+    /// The turns that are left, for a job with `at_once`.
+    pub(super) trials: Option<Box<Trials>>,
 }
 
 impl<'a> GroupContext<'a> {
@@ -156,6 +158,7 @@ impl<'a> GroupContext<'a> {
             gpus: placer,
             moves: BTreeMap::new(),
             traffic: Traffic::of(observed, desired, group),
+            trials: Trials::of(observed, desired, group).map(Box::new),
         };
         let updating = state.zip(spec).filter(|(state, spec)| state.outdated(spec.revision).0 > 0);
         if let Some((state, spec)) = updating.filter(|_| !context.is_scheduled) {

@@ -35,13 +35,22 @@ pub enum JobWait {
     Preparation(Option<Redacted>),
     Outputs(Option<Redacted>),
     Machine(Option<Redacted>),
+    /// Other trials have all the turns. If `is_timed`, a machine is returned at a known time.
+    Turn {
+        at_once: u32,
+        is_timed: bool,
+    },
 }
 
 impl JobWait {
     pub(crate) const fn ends_by_itself(&self) -> bool {
         matches!(
             self,
-            Self::Peer(None) | Self::Preparation(None) | Self::Outputs(None) | Self::Machine(None)
+            Self::Peer(None)
+                | Self::Preparation(None)
+                | Self::Outputs(None)
+                | Self::Machine(None)
+                | Self::Turn { is_timed: true, .. }
         )
     }
 }
@@ -53,6 +62,7 @@ impl fmt::Display for JobWait {
             Self::Peer(Some(slot)) => {
                 return write!(f, "{slot}, because the group starts together");
             }
+            Self::Turn { at_once, .. } => return write!(f, "its turn, with at_once = {at_once}"),
             Self::Peer(None) => ("the rest of its group", &None),
             Self::Preparation(why) => ("the folder of its outputs", why),
             Self::Outputs(why) => ("its outputs to be fetched", why),

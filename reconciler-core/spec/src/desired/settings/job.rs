@@ -1,4 +1,4 @@
-//! The keys `together`, `outputs`, `release_after` and `idle_limit`.
+//! The keys that only jobs have, such as `outputs`, and `together`.
 #![allow(missing_docs, reason = "internal")]
 
 use alloc::{borrow::ToOwned as _, string::String};
@@ -26,6 +26,9 @@ pub struct JobTerms {
     /// How long the GPUs of a job may be idle before its attempt fails.
     #[serde(skip_serializing_if = "is_default")]
     pub idle_limit: Option<Millis>,
+    /// The most trials that run, or have a rented machine, at one time.
+    #[serde(skip_serializing_if = "is_default")]
+    pub at_once: Option<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,8 +78,9 @@ impl JobTerms {
             Canon::list([Canon::text(from), Canon::text(to), time(*every)].into_iter().chain(flags))
         });
         let idle_limit = self.idle_limit.map(|limit| ("idle-limit-ms", Canon::num(limit.get())));
+        let at_once = self.at_once.map(|limit| ("at-once", Canon::num(u64::from(limit))));
         let always = [("outputs", outputs), ("release-after-ms", time(self.release_after))];
-        Canon::object(always.into_iter().chain(idle_limit))
+        Canon::object(always.into_iter().chain(idle_limit).chain(at_once))
     }
 }
 

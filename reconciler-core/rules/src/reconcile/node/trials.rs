@@ -1,0 +1,69 @@
+//! Lets the trials of a job with `at_once` take turns.
+//!
+//! Both leases and starts are limited. The first keeps down the bill, and the second is needed
+//! because a trial that is repeated starts again in the lease that it has.
+
+use super::{decision::GroupContext, job::JobWait};
+use crate::{
+    desired::ClusterShape,
+    id::GroupId,
+    job::release_time,
+    observed::{ClusterState, NodeRecord},
+    reconcile::wait::{Obstacle, Wait},
+};
+
+/// What is left of `at_once` in one pass.
+pub(crate) struct Trials {
+    leases: u32,
+    starts: u32,
+    wait: Obstacle,
+}
+
+impl Trials {
+    pub(super) fn of(
+        observed: &ClusterState,
+        shape: &ClusterShape,
+        name: &GroupId,
+    ) -> Option<Self> {
+        let at_once = shape.settings(name)?.job.at_once?;
+        let power = &shape.group(name)?.power;
+        let (mut leases, mut starts, mut is_timed) = (at_once, at_once, false);
+        let records = observed.group(name).into_iter().flat_map(|group| group.records());
+        for record in records.flat_map(|record| record.attempts()) {
+            let is_idle =
+                record.is_completed() || record.is_stuck() || power.is_off(record.slot.index);
+            if record.may_run() || (record.may_own() && (!is_idle || is_billed(record, observed))) {
+                leases = leases.saturating_sub(1);
+                is_timed |= release_time(record, observed, shape).is_some()
+                    || record.job().is_some_and(|job| job.kept_until.is_some());
+            }
+            if record.may_run() {
+                starts = starts.saturating_sub(1);
+            }
+        }
+        Some(Self { leases, starts, wait: Wait::Job(JobWait::Turn { at_once, is_timed }).into() })
+    }
+}
+
+/// A dry run returns no machine, so it would wait for ever.
+fn is_billed(record: &NodeRecord, observed: &ClusterState) -> bool {
+    !observed.is_dry_run() && observed.prices().providers.contains_key(&record.spec.provider)
+}
+
+/// Reserves a turn for a lease, or returns the wait for one.
+pub(super) fn take_lease(group: &mut GroupContext<'_>) -> Option<Obstacle> {
+    let trials = group.trials.as_mut()?;
+    take(&mut trials.leases, &trials.wait)
+}
+
+/// Reserves a turn for a start, or returns the wait for one.
+pub(super) fn take_start(group: &mut GroupContext<'_>) -> Option<Obstacle> {
+    let trials = group.trials.as_mut()?;
+    take(&mut trials.starts, &trials.wait)
+}
+
+fn take(turns: &mut u32, wait: &Obstacle) -> Option<Obstacle> {
+    let Some(left) = turns.checked_sub(1) else { return Some(wait.clone()) };
+    *turns = left;
+    None
+}
