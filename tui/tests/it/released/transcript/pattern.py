@@ -143,7 +143,8 @@ def compare(pattern: Json, found: Json, path: str = "", key: str = "") -> Iterat
     elif isinstance(pattern, dict) and not word and isinstance(found, dict):
         for name, inner in pattern.items():
             if name in found:
-                yield from compare(inner, found[name], f"{path}.{name}", name)
+                # The notes of a plan are listed by group. Some name a weekday.
+                yield from compare(inner, found[name], f"{path}.{name}", key if key == "notes" else name)
             else:
                 yield Difference(f"{path}.{name}", inner, "missing")
     elif isinstance(found, str) and (word == "$like" or (isinstance(pattern, str) and not word)):
