@@ -62,6 +62,10 @@ impl Index {
 
     pub(super) fn read(dir: &Path) -> Self {
         let mut index: Self = read(&dir.join(INDEX));
+        if index.code.is_empty() {
+            // Version 0.1.2 has stored it only as the third word of the id.
+            index.job.split(' ').nth(2).unwrap_or_default().clone_into(&mut index.code);
+        }
         if index.state.is_empty() && !index.files.is_empty() {
             let item =
                 |(path, version): &(OsString, Version)| Item::new(path, Kind::File(*version));

@@ -45,8 +45,8 @@ pub(crate) fn describe(mut words: Vec<OsString>, matches: &ArgMatches) -> Option
         }
     }
     let may_ask = value(args, "yes") == Some(&false) && !is_set(args, "dry_run");
-    let reads_input =
-        matches!(names[..], ["console" | "exec" | "run"]) || (may_ask && io::stdin().is_terminal());
+    let reads_input = matches!(names[..], ["console" | "exec" | "fetch" | "run"])
+        || (may_ask && io::stdin().is_terminal());
     Some(CommandLine { words, kind, files, reads_input })
 }
 

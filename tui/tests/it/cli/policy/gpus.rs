@@ -116,10 +116,12 @@ fn a_job_fails_once_its_gpu_has_been_idle_for_its_limit() {
 
 #[test]
 fn trials_take_turns_when_they_are_new_and_when_they_are_repeated() {
-    let world = World::new(
+    let world = World::new("");
+    let dir = world.dir().display().to_string();
+    world.write(&format!(
         "[group.a]\nkind = 'job'\ncount = 3\nat_once = 1\npolicy.restart.attempts = 1\n\
-         boot.command = ['sh', '-c', 'mkdir turn && sleep 0.2 && echo {index} >>order && rmdir turn']\n",
-    );
+         boot.command = ['sh', '-c', 'cd {dir} && mkdir turn && sleep 0.2 && echo {{index}} >>order && rmdir turn']\n",
+    ));
     world.expect(0, &["up", "--yes"]);
     world.expect(0, &["run", "a", "--yes"]);
     let order = std::fs::read_to_string(world.dir().join("order")).unwrap();

@@ -15,7 +15,7 @@ fn each_run_of_a_job_finds_no_old_outputs_and_is_fetched_to_its_own_folder() {
         ada.declare(&rig, Some(1), &job);
         assert_has(
             &ada.expect(0, "levelhead up --yes").err,
-            &["`levelhead fetch` copies them here"],
+            &["`levelhead fetch", "copies them here"],
         );
         assert_has(&ada.expect(0, "levelhead fetch").out, &["results/train-0: 1 file"]);
     }
