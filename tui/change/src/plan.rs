@@ -30,6 +30,8 @@ pub async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
         context.command("plan")
     } else if plan.outside_window.is_some() {
         context.command("maintenance status")
+    } else if tui_session::visit::current().is_some_and(|visit| visit.moves_driver) {
+        context.command("up -d")
     } else {
         context.command(&format!("apply {}", plan_text::confirmation(&plan)))
     };

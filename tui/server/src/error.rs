@@ -169,7 +169,7 @@ impl From<RunError> for Failure {
                 failure.hint("work there, or run `levelhead up` there with `[driver] host` set")
             }
             RunError::NotRecovered { .. } => {
-                failure.hint("set `[driver] host` to a server that is up, and run `levelhead up`")
+                failure.hint("run `levelhead up`, with `[driver] host` set to a server that is up")
             }
             RunError::Superseded { .. } => failure.hint(
                 "`levelhead up` retires the old journal; set `[driver] host` to the new server \

@@ -59,6 +59,8 @@ pub struct Visit {
     pub undeployed: Vec<Undeployed>,
     /// True if the run has other servers whose drivers stand by.
     pub has_standbys: bool,
+    /// True if the file names another server than the one that has the run. Only `up` changes that.
+    pub moves_driver: bool,
 }
 
 /// The arguments with which the person selected the run.

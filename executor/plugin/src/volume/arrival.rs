@@ -46,7 +46,8 @@ impl VolumeStore {
                 self.backend.find(whole)? != Found::Absent || !self.slots(volume)?.is_empty();
             if is_taken || slot.is_some() {
                 return Err(VolumeError::Invalid(format!(
-                    "{} exists already, and is no copy that the run knows of; move it away or delete it",
+                    "{} exists already, and is no copy that the run knows of; move it away. If this host was \
+                     lost, it may have data that no backup has",
                     self.backend.location(whole)
                 )));
             }

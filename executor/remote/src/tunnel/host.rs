@@ -32,6 +32,14 @@ const PAUSES: [Duration; 2] = [Duration::from_millis(250), Duration::from_secs(4
 const SUSPECT_AFTER: Duration = Duration::from_secs(2);
 const REFUSAL_LASTS: Duration = Duration::from_secs(10);
 
+static IS_PREVIEW: AtomicBool = AtomicBool::new(false);
+
+/// Keeps this process from opening or closing any tunnel, because it works on a throwaway copy of the
+/// journal. Its tunnels would outlive it, and hold the ports that the real driver needs.
+pub fn leave_tunnels_alone() {
+    IS_PREVIEW.store(true, Ordering::Relaxed);
+}
+
 /// Whether the host's sshd forwards connections to its ports.
 #[derive(Clone, Copy, Debug, Default)]
 enum Forwarding {
@@ -249,7 +257,8 @@ impl HostTunnels {
 
     /// Opens those tunnels of an attempt that are not open.
     pub(super) async fn open(&self, attempt: Uuid) -> Result<(), LinkError> {
-        if !self.store().get(attempt).is_some_and(|record| record.has_tunnels()) {
+        let has_tunnels = self.store().get(attempt).is_some_and(|record| record.has_tunnels());
+        if !has_tunnels || IS_PREVIEW.load(Ordering::Relaxed) {
             return Ok(());
         }
         // Before the lock, so that callers share the failure of one login.
@@ -336,7 +345,7 @@ impl HostTunnels {
 
     /// Closes the tunnels that only this attempt uses, and forgets it.
     pub(super) async fn close(&self, attempt: Uuid) -> Result<(), LinkError> {
-        if !self.store().nodes().contains_key(&attempt) {
+        if !self.store().nodes().contains_key(&attempt) || IS_PREVIEW.load(Ordering::Relaxed) {
             return Ok(());
         }
         let mut relays = self.relays.lock().await;

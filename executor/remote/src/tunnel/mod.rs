@@ -15,5 +15,6 @@ mod record;
 mod standby;
 mod store;
 
+pub use host::leave_tunnels_alone;
 pub(crate) use provider::CLOSE_DELAY;
 pub use provider::Tunnelled;

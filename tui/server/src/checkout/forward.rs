@@ -385,6 +385,7 @@ impl Checkout {
         message: Option<&str>,
     ) -> Outcome<Forwarded> {
         let mut frees_hosts = false;
+        let mut moves_driver = matches!(found, Found::Lost(_));
         let mut from = match (found, &self.host) {
             (Found::Run(found), _) => found,
             (Found::Lost(loss), Some(host)) => {
@@ -420,7 +421,10 @@ impl Checkout {
             (Some(to), Deploy::Ask { is_confirmed }) => {
                 return self.move_and_deploy(&context, from, to, is_confirmed, intent, &fleet);
             }
-            (Some(to), Deploy::Plan) => self.describe_move(&mut from, &to)?,
+            (Some(to), Deploy::Plan) => {
+                moves_driver = true;
+                self.describe_move(&mut from, &to)?;
+            }
             (Some(_), Deploy::Reviewed) => return Err(MoveError::SavedPlan.into()),
             (None, Deploy::Plan) => {}
             (None, Deploy::Ask { .. } | Deploy::Reviewed) => self.stay(&mut from)?,
@@ -439,7 +443,7 @@ impl Checkout {
             if how != Deploy::Plan {
                 standbys.declare(&context, server)?;
             }
-            let visit = self.visit(server)?;
+            let visit = Visit { moves_driver, ..self.visit(server)? };
             let release = Self::prepare(&context, server, visit, Some(intent), &fleet)?;
             if matches!(how, Deploy::Ask { .. }) {
                 self.finish_move(server, &fleet)?;

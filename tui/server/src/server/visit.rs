@@ -83,6 +83,9 @@ pub fn enter(dir: &Path) -> Outcome<Entered> {
         env::set_current_dir(home.project())
     };
     begin().map_err(cannot(format!("use {}", dir.display())))?;
+    if Home::preview(dir).dir().exists() {
+        executor_remote::tunnel::leave_tunnels_alone();
+    }
     Ok(Entered { words: visit.begin().words.clone(), state: home.state_for(dir), home })
 }
 

@@ -212,6 +212,7 @@ fn a_journal_from_before_a_move_starts_no_node_on_the_old_copy() {
     assert!(held.err.contains(&format!("levelhead volume move data {new}")), "{held:?}");
     world.expect(72, &move_to_new);
     world.expect(0, &["release", "db-0", "--yes"]);
+    world.expect(0, &["up", "--yes"]);
     assert_eq!(world.expect(0, &["exec", "db-0", "--", "sh", "-c", "cat $DIR/row"]).out, "newer\n");
     world.expect(0, &["down", "--volumes", "--yes"]);
 }

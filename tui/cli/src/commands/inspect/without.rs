@@ -5,6 +5,8 @@ use std::{collections::BTreeSet, time::Duration};
 use driver_controller::{StartMode, system_clock};
 use driver_runtime::Offline;
 use reconciler_core::{
+    desired::ClusterShape,
+    observed::ClusterState,
     placement::loss::{Effect, Fate, Loss, LostVolume, Server},
     time::Timestamp,
 };
@@ -49,14 +51,14 @@ pub(crate) fn run(context: &Context, host: &str) -> Outcome {
         return Ok(Exit::Done);
     }
     print::line(format!("If {host} dies:"));
-    for line in lines(&loss, now) {
+    for line in lines(&loss, (snapshot.cluster(), live), now) {
         print::line(format!("  {}", escape::line(&line)));
     }
     print::line("Nothing was changed.");
     Ok(Exit::Done)
 }
 
-fn lines(loss: &Loss, now: Timestamp) -> Vec<String> {
+fn lines(loss: &Loss, run: (&ClusterState, &ClusterShape), now: Timestamp) -> Vec<String> {
     let driver = if loss.loses_driver {
         if tui_session::visit::current().is_some_and(|visit| visit.has_standbys) {
             "is lost, and a standby takes over if etcd keeps its quorum"
@@ -77,7 +79,7 @@ fn lines(loss: &Loss, now: Timestamp) -> Vec<String> {
         lines.push(format!("node {}: {}", node.slot, fate(&node.fate)));
     }
     for lost in &loss.volumes {
-        lines.push(format!("volume {}: {}", lost.name, volume(lost, now)));
+        lines.push(format!("volume {}: {}", lost.name, volume(lost, run, now)));
         if lost.is_lost && lost.newest_backup.is_some() && !lost.is_backup_lost {
             lines.push(format!(
                 "  after `host forget`, `volume restore {} --latest --host HOST` brings it back",
@@ -125,12 +127,27 @@ fn fate(fate: &Fate) -> String {
     }
 }
 
-fn volume(volume: &LostVolume, now: Timestamp) -> String {
+fn volume(
+    volume: &LostVolume,
+    (cluster, shape): (&ClusterState, &ClusterShape),
+    now: Timestamp,
+) -> String {
     let state = if volume.is_lost { "is lost" } else { "stays" };
     let Some(newest) = &volume.newest_backup else {
+        if shape.run_settings().backups.contains_key(&volume.name) {
+            return format!("{state}, and its schedule has made no backup yet");
+        }
         return format!("{state}, and has no scheduled backup");
     };
     let age = style::length(now.since(newest.at).get());
-    let fate = if volume.is_backup_lost { "is lost" } else { "survives" };
+    let is_cut_off =
+        cluster.outages().keys().any(|(_, host)| newest.host.as_deref() == Some(*host));
+    let fate = if volume.is_backup_lost {
+        "is lost"
+    } else if is_cut_off {
+        "is on a host that is unreachable now"
+    } else {
+        "survives"
+    };
     format!("{state}; its newest backup {fate}: {}, {age} old", newest.archive)
 }

@@ -30,7 +30,8 @@ fn on_second_host(rig: &Rig, driver: usize) -> String {
 fn up_recovers_from_the_copy_on_a_host_and_retires_the_old_server_when_it_returns() {
     let Some(mut rig) = Rig::start(2) else { return };
     let ada = Checkout::new(&rig, "ada");
-    ada.declare(&rig, Some(1), WEB);
+    let web = format!("{WEB}boot.ports = ['http']\n");
+    ada.declare(&rig, Some(1), &web);
     ada.expect(0, "levelhead up --yes");
     ada.write("app/version", "2");
     ada.expect(0, "levelhead up --yes");
@@ -41,11 +42,19 @@ fn up_recovers_from_the_copy_on_a_host_and_retires_the_old_server_when_it_return
 
     // This checkout has never seen the first server.
     let bob = ada.copy_for("bob");
-    bob.declare(&rig, Some(2), WEB);
-    assert_has(&bob.expect(0, "levelhead plan").err, &["from the copy of its journal on"]);
+    bob.declare(&rig, Some(2), &web);
+    let plan = bob.expect(0, "levelhead plan");
+    assert_has(
+        &(plan.err + &plan.out),
+        &["from the copy of its journal on", "next: levelhead up -d"],
+    );
     bob.expect(71, "levelhead up");
     bob.expect(72, "levelhead up --yes");
     assert_eq!((bob.driver_host(&rig), &bob.nodes()["web-1"]), (Some(2), &kept));
+    // A tunnel that the plan had left open would take the node's port.
+    let restart = bob.expect(0, "levelhead restart web-1 --yes || test $? = 72");
+    assert!(!restart.err.contains("cannot listen"), "{restart:?}");
+    assert_eq!(bob.expect(0, "levelhead exec web-1 -- cat version").out, "2");
 
     rig.reboot(1);
     assert_has(&bob.expect(0, "levelhead up --yes").err, &["has returned"]);
