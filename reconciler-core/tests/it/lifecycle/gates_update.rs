@@ -94,7 +94,9 @@ fn changed_job_that_fails_is_held_and_keeps_its_gate_closed() {
         assert!(world.state.groups().all(|(_, group)| group.hold().is_none()));
         world.reshape(of("v1"));
         converges(&mut world);
-        assert!(!touched(&world, "web-0") && !touched(&world, "db-1"), "{:?}", world.log);
+        assert!(!touched(&world, "web-0"), "{:?}", world.log);
+        // Without a surge, the nodes of a job are independent trials.
+        assert_eq!(touched(&world, "db-1"), (count, surge) == (2, 0), "{:?}", world.log);
     }
 }
 
