@@ -24,6 +24,7 @@ pub mod offer;
 pub mod output;
 pub mod permit;
 pub mod placeholder;
+mod progress_bar;
 pub mod secret;
 mod traits;
 pub mod upload;

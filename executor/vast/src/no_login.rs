@@ -101,7 +101,6 @@ impl Machines {
 
 /// The first different errors of `log`, because the later ones follow from them, or else its last lines.
 fn excerpt(log: &str) -> String {
-    // tidy: reads the messages of apt-get and sshd
     let is_error = |line: &&str| {
         let line = line.to_ascii_lowercase();
         line.starts_with("e: ")

@@ -4,23 +4,12 @@ use std::borrow::Cow;
 
 use reconciler_core::redact::shows;
 
+use crate::progress_bar::last_drawing;
+
 const ESC: char = '\u{1b}';
 const RESET: &str = "\u{1b}[0m";
 /// The longest parameters of a colour sequence that is kept.
 const PARAMETERS_MAX: usize = 96;
-
-/// A line with at least this many carriage returns in it is a progress bar. With fewer, all text is shown.
-pub(super) const REDRAWS_MIN: usize = 2;
-
-/// The latest state of a progress bar, or any other line without its line ending.
-pub(crate) fn last_drawing(line: &str) -> &str {
-    let line = line.trim_end_matches('\r');
-    if line.matches('\r').nth(REDRAWS_MIN - 1).is_none() {
-        return line;
-    }
-    // A bar that is cleared at its end is overwritten with spaces.
-    line.rsplit('\r').find(|drawing| !drawing.trim().is_empty()).unwrap_or_default()
-}
 
 /// `line` with only text, tabs and colour (SGR) sequences. A colour ends with the line.
 pub(super) fn coloured(line: &str) -> String {

@@ -14,10 +14,11 @@ use regex::Regex;
 
 use super::{
     batch::{Block, LogOrigin, LogRun},
-    escape::{REDRAWS_MIN, coloured, without_colours},
+    escape::{coloured, without_colours},
     suspects,
 };
 use crate::{
+    progress_bar::REDRAWS_MIN,
     secret::{Needles, Secrets, redact::stream::Cleaner},
     traits::{ChunkStart, LogChunk},
 };

@@ -5,7 +5,7 @@
 //! runs on one blocking thread, and only as fast as the [`LogReader`] is read.
 
 mod batch;
-pub(crate) mod escape;
+mod escape;
 mod fallback;
 mod feed;
 mod files;

@@ -84,7 +84,7 @@ pub(super) struct Outcome<'a> {
 }
 
 impl Outcome<'_> {
-    /// The state that follows `last`, or else the path that stands in its way. `open_fetches` has the
+    /// The state that follows `last`, or else the path that prevents one. `open_fetches` has the
     /// number of fetches in a row at which each file was open.
     pub(super) fn state(
         &self,

@@ -2,7 +2,7 @@
 
 use reconciler_core::redact::{LINE_BREAK, Redacted};
 
-use crate::logs::escape::last_drawing;
+use crate::progress_bar::last_drawing;
 
 /// Maximum lines in a tail.
 pub const TAIL_LINES: usize = 20;

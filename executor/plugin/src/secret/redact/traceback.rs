@@ -16,7 +16,6 @@ const MESSAGE_LINES: usize = 2;
 
 /// The number of `lines` up to the end of the error that has ended the program, or else that of all.
 pub(super) fn end_of_cause(lines: &[&str]) -> usize {
-    // tidy: reads the messages of Python and PyTorch
     let has_any = |at: &usize, words: &[&str]| words.iter().any(|word| lines[*at].contains(word));
     let mut errors = exceptions(lines);
     let Some(last) = errors.last().copied() else { return lines.len() };
@@ -38,6 +37,7 @@ pub(super) fn end_of_cause(lines: &[&str]) -> usize {
 
 /// The positions of the lines that end a traceback. The lines of several ranks may be mixed.
 fn exceptions(lines: &[&str]) -> Vec<usize> {
+    // tidy: reads the tracebacks of Python
     let mut open = Vec::new();
     let mut found = Vec::new();
     for (at, line) in lines.iter().enumerate() {

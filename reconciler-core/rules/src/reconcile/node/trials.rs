@@ -7,7 +7,6 @@ use super::{decision::GroupContext, job::JobWait};
 use crate::{
     desired::ClusterShape,
     id::GroupId,
-    job::release_time,
     observed::{ClusterState, NodeRecord},
     reconcile::wait::{Obstacle, Wait},
 };
@@ -34,8 +33,7 @@ impl Trials {
                 record.is_completed() || record.is_stuck() || power.is_off(record.slot.index);
             if record.may_run() || (record.may_own() && (!is_idle || is_billed(record, observed))) {
                 leases = leases.saturating_sub(1);
-                is_timed |= release_time(record, observed, shape).is_some()
-                    || record.job().is_some_and(|job| job.kept_until.is_some());
+                is_timed |= is_returned_in_time(record);
             }
             if record.may_run() {
                 starts = starts.saturating_sub(1);
@@ -43,6 +41,14 @@ impl Trials {
         }
         Some(Self { leases, starts, wait: Wait::Job(JobWait::Turn { at_once, is_timed }).into() })
     }
+}
+
+/// False for a machine that still works, or that is kept until a person has looked at it.
+fn is_returned_in_time(record: &NodeRecord) -> bool {
+    let Some(job) = record.job() else { return false };
+    let has_results = job.fetched.is_some_and(|fetched| fetched.files > 0);
+    job.kept_until.is_some()
+        || (record.is_completed() && (has_results || job.terms.release_after.is_some()))
 }
 
 /// A dry run returns no machine, so it would wait for ever.

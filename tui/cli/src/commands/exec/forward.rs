@@ -23,7 +23,7 @@ use tui_session::output::{
 };
 
 /// The length in a frame that opens a connection. With the number 0, it says that the node is ready.
-const OPEN: u32 = u32::MAX;
+const NEW_CONNECTION: u32 = u32::MAX;
 const FRAME_MAX: usize = 64 * 1024;
 /// A connection that reads nothing for this long is closed, because it holds up the others.
 const WRITE_TIME_MAX: Duration = Duration::from_secs(30);
@@ -58,7 +58,7 @@ impl Tunnel {
         let socket = Arc::new(socket);
         locked(&self.sockets).insert(number, Arc::clone(&socket));
         if opens {
-            self.send(number, OPEN, &[])?;
+            self.send(number, NEW_CONNECTION, &[])?;
         }
         let tunnel = Arc::clone(self);
         let pass_on = move || {
@@ -84,7 +84,7 @@ impl Tunnel {
         let mut buffer = vec![0; FRAME_MAX];
         while let Ok(number) = read_number(&mut input) {
             let length = read_number(&mut input)?;
-            if length == OPEN {
+            if length == NEW_CONNECTION {
                 open(number)?;
                 continue;
             }
@@ -112,7 +112,7 @@ pub(super) fn serve(
     output: impl Write + Send + 'static,
 ) -> io::Result<()> {
     let tunnel = Tunnel::new(output);
-    tunnel.send(0, OPEN, &[])?;
+    tunnel.send(0, NEW_CONNECTION, &[])?;
     let addresses: [SocketAddr; 2] =
         [(Ipv4Addr::LOCALHOST, port).into(), (Ipv6Addr::LOCALHOST, port).into()];
     tunnel.receive(input, |number| {
