@@ -26,6 +26,7 @@ static CURRENT: OnceLock<Visit> = OnceLock::new();
 /// Everything that such a command knows from the checkout. It holds secrets, so it has no `Debug`.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Visit {
     pub words: Vec<OsString>,
     /// The person, as the journal records them.
