@@ -26,7 +26,9 @@ impl Trials {
     ) -> Option<Self> {
         let at_once = shape.settings(name)?.job.at_once?;
         let power = &shape.group(name)?.power;
-        let (mut leases, mut starts, mut is_timed) = (at_once, at_once, false);
+        let mut leases = at_once;
+        let mut starts = at_once;
+        let mut is_timed = false;
         let records = observed.group(name).into_iter().flat_map(|group| group.records());
         for record in records.flat_map(|record| record.attempts()) {
             let is_idle =
