@@ -90,7 +90,10 @@ pub(super) fn cargo(
         Linking::Dynamic => cmd,
         Linking::Static => {
             let flags = format!("{STATIC_FLAGS} {FIXED_ADDRESS}");
-            cmd.args(["--target", &shell.host()?]).env("RUSTFLAGS", flags)
+            // A doctest links the same libraries, and rustdoc does not read `RUSTFLAGS`.
+            cmd.args(["--target", &shell.host()?])
+                .env("RUSTFLAGS", &flags)
+                .env("RUSTDOCFLAGS", &flags)
         }
     })
 }
