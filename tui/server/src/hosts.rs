@@ -40,6 +40,16 @@ pub(crate) struct Host {
 }
 
 impl Host {
+    /// A server that no provider lists any more. Nothing waits long for it, since it is probably gone.
+    pub(crate) fn former(providers: &Providers, target: &Target) -> Self {
+        let mut options = options_for(providers, target).unwrap_or_default();
+        let settings = options.entry("ssh_options".to_owned()).or_insert(Value::Array(Vec::new()));
+        if let Some(settings) = settings.as_array_mut() {
+            settings.insert(0, "ConnectTimeout=2".into());
+        }
+        Self { name: target.host().to_owned(), target: target.clone(), options }
+    }
+
     pub(crate) fn place(&self) -> Place {
         Place::Server { target: self.target.clone(), options: self.options.clone() }
     }

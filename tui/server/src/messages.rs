@@ -7,6 +7,7 @@ use executor_remote::link::{Route, Target};
 use reconciler_core::{
     desired::ClusterShape,
     id::{RunName, Uuid},
+    time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
 use tui_session::visit::{Typed, Visit};
@@ -62,6 +63,23 @@ pub(crate) struct Greeting {
     pub(crate) is_down: bool,
     /// The servers that the last `up` has given a driver of a run in etcd, this one included.
     pub(crate) drivers: Vec<Place>,
+    pub(crate) lost: Vec<LostServer>,
+}
+
+/// A server that had the run before a recovery.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct LostServer {
+    pub(crate) target: Target,
+    pub(crate) since: Timestamp,
+}
+
+/// The end of a server that has returned after a recovery.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct Retirement {
+    /// The place that has the run now.
+    pub(crate) successor: Place,
+    /// The server's address, if it is no host of the run any more. It then removes its nodes itself.
+    pub(crate) unlisted_as: Option<Target>,
 }
 
 /// The driver on a server.
@@ -209,6 +227,10 @@ pub(crate) enum Request {
     Recover { is_preview: bool },
     /// Stops the driver for good, and removes its keys and secrets. The run is at this place now.
     Retire(Place),
+    /// The same for a lost server that has returned, which also removes the nodes that only it knows.
+    RetireReturned(Retirement),
+    /// Records the servers that the run was recovered from, and that may return.
+    SetLost(Vec<LostServer>),
     /// Stops the driver until the visit ends.
     Pause,
     /// Stops the driver.

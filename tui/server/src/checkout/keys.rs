@@ -102,6 +102,9 @@ impl Fleet<'_> {
         let Finished { has_run, is_committed, public_key, changes } =
             server.ask(&Request::Finish)?;
         let ending = Ending { has_run, is_committed };
+        if has_run && is_committed {
+            self.retire_former_servers(server)?;
+        }
         if public_key.is_empty() || (changes.revoke.is_empty() && changes.sweep.is_empty()) {
             return Ok(ending);
         }
@@ -113,11 +116,20 @@ impl Fleet<'_> {
         }
         let swept = self.remove(server.options(), &changes.sweep, Keys::Except(&public_key))?;
         if !swept.is_empty() {
-            self.checkout.retire_predecessors(server, &swept, self.uuid)?;
+            self.checkout.retire_predecessors(server, self.checkout.hosts_at(&swept), self)?;
         }
         let done = KeyChanges { sweep: swept, ..changes };
         server.tell(&Request::Changed(done))?;
         Ok(ending)
+    }
+
+    fn retire_former_servers(&self, server: &mut Server) -> Outcome {
+        let former = Checkout::former_servers(server, self.providers);
+        if former.is_empty() {
+            return Ok(());
+        }
+        let retired = self.checkout.retire_predecessors(server, former, self)?;
+        self.remove(server.options(), &retired, Keys::All).map(drop)
     }
 
     fn remove_copies(&self, fallback: &ProviderOptions, targets: &[Target]) -> Outcome {

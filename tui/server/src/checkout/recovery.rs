@@ -5,14 +5,15 @@
 //! 3. Once that is confirmed, the hosts lose the old server's key, and refuse its fence.
 //!
 //! After an interruption, the new server either has no journal or the whole copy, so `up` can be
-//! repeated. An old server that returns is retired by the next `up` that reaches it.
+//! repeated. An old server that returns is retired by the next `up` that reaches it, also if the file
+//! no longer lists it.
 
 use std::{ffi::OsString, path::PathBuf};
 
 use checkpoint::local::paths::StatePaths;
 use driver_controller::system_clock;
 use executor_remote::link::Target;
-use reconciler_core::id::Uuid;
+use reconciler_core::{id::Uuid, time::Millis};
 use tracing::debug;
 use tui_session::{
     context::Context,
@@ -25,10 +26,13 @@ use super::{
 };
 use crate::{
     error::{MoveError, Outcome, RunError},
-    hosts::{self, Host},
-    journal::{Lineage, read_json},
-    messages::Request,
+    hosts::{self, Host, Providers},
+    journal::{Lineage, Place, Standing, read_json},
+    messages::{LostServer, Request, Retirement},
 };
+
+/// How long each `up` looks for a lost server that the file no longer lists.
+const SEARCH_TIME: Millis = Millis::from_secs(30 * 24 * 3_600);
 
 /// The traces of a run whose server cannot be reached, or has no journal any more.
 pub(super) struct Loss {
@@ -73,6 +77,9 @@ impl Checkout {
                 }
             }
         }
+        if how != Deploy::Plan {
+            self.note_lost(loss, server)?;
+        }
         for copy in &loss.copies {
             match self.bring_copy(copy, server, how == Deploy::Plan) {
                 Ok(()) => return server.greet().map(|()| true),
@@ -83,6 +90,23 @@ impl Checkout {
             }
         }
         if loss.copies.is_empty() { Ok(false) } else { Err(RunError::NoUsableCopy.into()) }
+    }
+
+    /// Has `server` remember the one that it replaces.
+    fn note_lost(&self, loss: &Loss, server: &mut Server) -> Outcome {
+        let named = loss.copies.first().and_then(|copy| copy.info.server.as_ref()?.parse().ok());
+        let last_seen = match Standing::of(&self.paths)?.moved_to {
+            Some(Place::Server { target, .. }) => Some(target),
+            Some(Place::Machine { .. }) | None => None,
+        };
+        let Some(target) = named.or(last_seen).filter(|old| *old != server.target) else {
+            return Ok(());
+        };
+        let servers = &mut server.greeting.lost;
+        servers.retain(|known| known.target != target);
+        servers.push(LostServer { target, since: system_clock()() });
+        let request = Request::SetLost(servers.clone());
+        server.tell(&request)
     }
 
     fn describe_recovery(&self, loss: &Loss, to: &Target) {
@@ -105,6 +129,9 @@ impl Checkout {
         ));
         let old = info.server.as_deref().unwrap_or("the old server");
         print::note(format!("note: the nodes keep running, and the driver of {old} is locked out"));
+        print::note(format!(
+            "note: snapshots of volumes, and scheduled backups without a `host`, stay on {old}"
+        ));
     }
 
     fn bring_copy(&self, copy: &FoundCopy, to: &mut Server, is_preview: bool) -> Outcome {
@@ -138,10 +165,23 @@ impl Checkout {
         Ok(())
     }
 
-    /// The other servers on `targets` that have a journal of the run which a driver may use.
-    fn rivals(&self, server: &Server, targets: &[Target], uuid: Uuid) -> Outcome<Vec<Server>> {
+    pub(super) fn hosts_at(&self, targets: &[Target]) -> Vec<Host> {
         let mut hosts = hosts::all(&self.providers);
         hosts.retain(|host| targets.contains(&host.target));
+        hosts
+    }
+
+    /// The servers that `server` has replaced lately, and that `providers` no longer list.
+    pub(super) fn former_servers(server: &Server, providers: &Providers) -> Vec<Host> {
+        let listed = hosts::targets(providers);
+        let now = system_clock()();
+        let recent = server.greeting.lost.iter().filter(|lost| now.since(lost.since) < SEARCH_TIME);
+        let unlisted = recent.filter(|lost| !listed.contains(&lost.target));
+        unlisted.map(|lost| Host::former(providers, &lost.target)).collect()
+    }
+
+    /// The other servers among `hosts` that have a journal of the run which a driver may use.
+    fn rivals(&self, server: &Server, hosts: Vec<Host>, uuid: Uuid) -> Outcome<Vec<Server>> {
         let mut rivals = Vec::new();
         for place in self.servers_of(&self.probe(hosts)?) {
             if place.is_server(&server.target) {
@@ -175,7 +215,7 @@ impl Checkout {
         if !server.greeting.standing.is_home() || server.greeting.is_in_etcd {
             return Ok(None);
         }
-        for mut rival in self.rivals(server, targets, uuid)? {
+        for mut rival in self.rivals(server, self.hosts_at(targets), uuid)? {
             let theirs: Lineage = rival.ask(&Request::GetLineage)?;
             if theirs.supersedes(&server.ask(&Request::GetLineage)?) {
                 return Ok(Some(rival));
@@ -192,7 +232,8 @@ impl Checkout {
             successor: successor.target.clone(),
         };
         if matches!(self.line.kind, Kind::Deploy { how: Deploy::Ask { .. }, .. }) {
-            if let Err(failure) = server.tell(&Request::Retire(successor.place())) {
+            let retirement = Retirement { successor: successor.place(), unlisted_as: None };
+            if let Err(failure) = server.tell(&Request::RetireReturned(retirement)) {
                 return failure;
             }
             print::note(format!("note: {error}, and was set aside"));
@@ -201,23 +242,39 @@ impl Checkout {
         error.into()
     }
 
-    /// Stops the drivers of old servers among `targets`, which have returned with their journals.
+    /// Stops the drivers of old servers among `hosts`, which have returned with their journals.
+    /// Returns those that are no hosts of the run any more.
     pub(super) fn retire_predecessors(
         &self,
         server: &mut Server,
-        targets: &[Target],
-        uuid: Uuid,
-    ) -> Outcome {
-        for mut rival in self.rivals(server, targets, uuid)? {
+        hosts: Vec<Host>,
+        fleet: &Fleet<'_>,
+    ) -> Outcome<Vec<Target>> {
+        let listed = hosts::targets(fleet.providers);
+        let mut unlisted = Vec::new();
+        for mut rival in self.rivals(server, hosts, fleet.uuid)? {
             let theirs: Lineage = rival.ask(&Request::GetLineage)?;
-            if !theirs.supersedes(&server.ask(&Request::GetLineage)?) {
-                rival.tell(&Request::Retire(server.place()))?;
-                print::note(format!(
-                    "note: {} has returned; its old driver is stopped, and its journal is set aside",
-                    rival.target
-                ));
+            if theirs.supersedes(&server.ask(&Request::GetLineage)?) {
+                continue;
             }
+            let old = rival.target.clone();
+            let is_listed = listed.iter().any(|host| host.host() == old.host());
+            let unlisted_as = (!is_listed).then(|| old.clone());
+            unlisted.extend(unlisted_as.clone());
+            rival.tell(&Request::RetireReturned(Retirement {
+                successor: server.place(),
+                unlisted_as,
+            }))?;
+            server.greeting.lost.retain(|lost| lost.target != old);
+            server.tell(&Request::SetLost(server.greeting.lost.clone()))?;
+            let stopped = if is_listed { "old driver is" } else { "old driver and its nodes are" };
+            print::note(format!(
+                "note: {old} has returned; its {stopped} stopped, and its journal is set aside"
+            ));
+            print::note(format!(
+                "note: volumes on {old} are as it left them, and may be newer than their backups"
+            ));
         }
-        Ok(())
+        Ok(unlisted)
     }
 }

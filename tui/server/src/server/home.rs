@@ -6,6 +6,7 @@
 //! | `project/` | The cluster file, the secrets, and the files that it names |
 //! | `ssh/` | The run's key, and the addresses and keys of its hosts |
 //! | `drivers.json` | With etcd, the servers that have a driver of the run |
+//! | `lost.json` | The servers that the run was recovered from |
 //! | `files/PERSON/` | The files of a command line, while it runs |
 //! | `visits/ID/` | What one command has brought. It is locked while the checkout is connected. |
 
@@ -59,6 +60,10 @@ impl Home {
 
     pub(super) fn drivers(&self) -> PathBuf {
         self.dir.join("drivers.json")
+    }
+
+    pub(super) fn lost(&self) -> PathBuf {
+        self.dir.join("lost.json")
     }
 
     pub(super) fn project(&self) -> PathBuf {

@@ -4,6 +4,7 @@ mod access;
 mod builds;
 mod home;
 mod images;
+mod leftovers;
 mod project;
 mod recovery;
 mod secrets;

@@ -10,7 +10,10 @@ use executor_plugin::{
 };
 use reconciler_core::id::{Fence, Uuid};
 use tui_session::{
-    output::exit::{Exit, Failure, chain},
+    output::{
+        exit::{Exit, Failure, chain},
+        print,
+    },
     visit::{LOST_STARTS_MAX, moved_path},
 };
 use tui_systemd::standing;
@@ -23,6 +26,7 @@ use super::{
 use crate::{
     error::{MoveError, Outcome, cannot},
     journal::{self, Place, Standing, read_json, write_json},
+    messages::Retirement,
     wire::Call,
 };
 
@@ -60,11 +64,17 @@ impl Server<'_> {
     }
 
     /// Ends the driver of a server that the run has left without a move.
-    pub(super) fn retire(&mut self, successor: &Place) -> Outcome {
+    pub(super) fn retire(&mut self, successor: &Place, returned: Option<&Retirement>) -> Outcome {
         let _lock = self.home.lock()?;
         self.is_paused = false;
         if self.home.delivered()?.is_some() {
-            self.runtime.block_on(standing::retire(&self.context()?))?;
+            let context = self.context()?;
+            self.runtime.block_on(standing::retire(&context))?;
+            if let Some(returned) = returned
+                && let Err(failure) = self.remove_leftovers(&context, returned)
+            {
+                print::note(format!("warning: its nodes may still run: {}", failure.message));
+            }
         }
         write_json(&moved_path(&self.home.state()), successor)?;
         builds::forget(&self.home)?;

@@ -208,7 +208,9 @@ impl Server<'_> {
             Request::GetLineage => call.send(&Lineage::of(&state)),
             Request::GetCopy(run) => self.send_copy(run, call),
             Request::Recover { is_preview } => self.recover(is_preview, call),
-            Request::Retire(successor) => self.retire(&successor),
+            Request::Retire(successor) => self.retire(&successor, None),
+            Request::RetireReturned(returned) => self.retire(&returned.successor, Some(&returned)),
+            Request::SetLost(servers) => write_json(&self.home.lost(), &servers),
             Request::Pause => self.pause_driver(),
             Request::Stop => self.stop_driver(),
             Request::Start => self.start_driver(),
@@ -269,6 +271,7 @@ impl Server<'_> {
             is_in_etcd: journal::is_in_etcd(&state),
             is_down,
             drivers: read_json(&self.home.drivers())?.unwrap_or_default(),
+            lost: read_json(&self.home.lost())?.unwrap_or_default(),
         })
     }
 

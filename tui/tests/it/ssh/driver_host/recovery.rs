@@ -1,6 +1,6 @@
 //! Recovers from the loss of the driver's server.
 
-use std::{fs, os::unix::fs::PermissionsExt as _, path::PathBuf};
+use std::{collections::BTreeSet, fs, os::unix::fs::PermissionsExt as _, path::PathBuf};
 
 use super::support::{Checkout, WEB, accepted, assert_has};
 use crate::{ssh::support::Rig, support::world::until_true};
@@ -63,6 +63,33 @@ fn up_recovers_from_the_copy_on_a_host_and_retires_the_old_server_when_it_return
     assert_eq!(bob.expect(0, "levelhead exec web-0 -- cat version").out, "1");
     bob.expect(0, "levelhead down --yes");
     assert!(!copy_dir(&rig, &ada, 1).exists() && !copy_dir(&rig, &ada, 2).exists());
+}
+
+#[test]
+fn an_old_server_that_has_left_the_file_is_retired_with_its_nodes_when_it_returns() {
+    let Some(mut rig) = Rig::start(2) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    ada.declare(&rig, Some(1), WEB);
+    ada.expect(0, "levelhead up --yes");
+    let bob = ada.copy_for("bob");
+    rig.power_off(1);
+    bob.declare(&rig, Some(2), WEB);
+    bob.expect(72, "levelhead up --yes");
+    bob.expect(0, &format!("levelhead host forget {} --yes", Rig::address(1)));
+    bob.write_file(&on_second_host(&rig, 2));
+    bob.expect(0, "levelhead up --yes");
+
+    rig.reboot(1);
+    ada.expect(0, "levelhead driver -d");
+    let hosts = || {
+        let pids = bob.nodes().into_values().flatten();
+        pids.filter_map(|pid| rig.host_of(pid)).collect::<BTreeSet<_>>()
+    };
+    until_true("the old driver runs a node", || hosts().contains(&1));
+    assert_has(&bob.expect(0, "levelhead up --yes").err, &["its nodes are stopped"]);
+    assert_eq!((hosts(), accepted(&rig, 2)), ([2].into(), vec![vec![], vec![2]]));
+    assert_eq!(ada.driver_host(&rig), Some(2));
+    assert!(!bob.expect(0, "levelhead up --yes").err.contains("has returned"));
 }
 
 #[test]
