@@ -115,6 +115,12 @@ impl Notifications {
             let what = if let EventKind::Beside(_, what) = what { what } else { what };
             let (event, hold, message) = if let EventKind::Held(code, text) = what {
                 (NotifyEvent::Hold, Some(*code), text.as_str())
+            } else if let EventKind::Released(
+                code @ (HoldCode::MassUnhealthy | HoldCode::Implausible),
+            ) = what
+            {
+                // These end by themselves, so nobody else would know.
+                (NotifyEvent::Resolved, Some(*code), "the hold has ended")
             } else if matches!(what, EventKind::Stage { to: StageName::Failed, .. }) {
                 (NotifyEvent::JobFailed, None, std::mem::take(&mut failure))
             } else if matches!(what, EventKind::Completed) {
@@ -132,7 +138,7 @@ impl Notifications {
             };
             let is_job = record.is_some_and(|it| it.policy.kind == GroupKind::Job);
             // The end of a scheduled run has released its hold already.
-            if is_job && hold.is_some() && record.is_some_and(|it| it.hold.is_none()) {
+            if is_job && event == NotifyEvent::Hold && record.is_some_and(|it| it.hold.is_none()) {
                 continue;
             }
             // The person who runs a one-off command sees its failure.

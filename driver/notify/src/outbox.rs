@@ -4,7 +4,10 @@ use std::io;
 
 use driver_controller::notifications::Notification;
 use executor_plugin::documents::Documents;
-use reconciler_core::{desired::Notify, id::Fence};
+use reconciler_core::{
+    desired::{Notify, NotifyEvent},
+    id::Fence,
+};
 
 use crate::channel::Channel;
 
@@ -36,7 +39,10 @@ impl Outbox {
         settings: &Notify,
         fence: Fence,
     ) -> Vec<(String, Vec<u8>)> {
-        all.retain(|one| settings.reports(one.event));
+        all.retain(|one| {
+            settings.reports(one.event)
+                && (one.hold.is_none() || settings.reports(NotifyEvent::Hold))
+        });
         let mut documents = Vec::new();
         for chunk in all.chunks_mut(BATCH_MAX) {
             let name = format!("{:012}-{:012}.json", fence.get(), self.count);

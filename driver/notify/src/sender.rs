@@ -56,6 +56,7 @@ impl Sender {
         let describe = |one: &Notification| {
             let what = match one.event {
                 NotifyEvent::Hold => "is on hold",
+                NotifyEvent::Resolved if one.hold.is_some() => "is on hold",
                 NotifyEvent::Rollback => "is being rolled back",
                 NotifyEvent::JobFailed => "failed",
                 NotifyEvent::JobFinished => "finished",

@@ -35,6 +35,9 @@ pub struct ResourceView {
     /// A recent problem of a service's proxy, which only a status has, or the failure of a volume's last move.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warning: Option<String>,
+    /// True for a volume whose host cannot be reached. Its status is then the last one known.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unreachable: bool,
     /// For a service, its domains. Only a status has them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub domains: Vec<DomainView>,

@@ -1,8 +1,8 @@
 //! Has the controller report the run's problems, and keeps the heartbeat going.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
-use reconciler_core::problem::Watch;
+use reconciler_core::problem::{Watch, is_isolated};
 use tokio::time::Instant;
 
 use crate::context::Context;
@@ -25,7 +25,7 @@ impl Problems {
             return false;
         }
         self.surveyed_at = Some(Instant::now());
-        if !is_paused && !is_isolated(cx) {
+        if !is_paused && !is_isolated(cx.controller.cluster(), cx.controller.shape()) {
             cx.notifications.notifier.note_alive();
         }
         let Some(commit) = cx.controller.report_problems(&mut self.watch, cx.now()) else {
@@ -41,18 +41,4 @@ impl Problems {
     pub(crate) fn next_at(&self) -> Option<Instant> {
         self.watch.is_waiting().then(|| Instant::now() + PERIOD)
     }
-}
-
-/// True if the driver has lost several hosts, and reaches at most one, which is probably its own.
-/// That is the view from a lost server that returns. Its heartbeat would hide the death of its successor.
-fn is_isolated(cx: &Context) -> bool {
-    let pools = cx.controller.shape().placement().pools.values();
-    let hosts: BTreeSet<_> = pools.flat_map(|pool| pool.sites.keys()).collect();
-    if hosts.len() < 2 {
-        return false;
-    }
-    let outages = cx.controller.cluster().outages();
-    let lost: BTreeSet<_> = outages.keys().map(|(_, host)| *host).collect();
-    let reached = hosts.iter().filter(|host| !lost.contains(host.as_str())).count();
-    reached <= 1 && hosts.len() - reached >= 2
 }

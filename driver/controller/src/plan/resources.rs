@@ -106,14 +106,7 @@ fn view(
     let is_external = |spec: &ResourceSpec| spec.keys().contains_key("external");
     let why = match (change.kind, record) {
         (ResourceChangeKind::Update, _) if let Some(open) = target.move_of(&change.id) => {
-            if open.is_restored {
-                format!("its backup on host {} takes its place", open.to)
-            } else {
-                format!(
-                    "its nodes are down while it is copied to host {}; the old copy stays until it is pruned",
-                    open.to
-                )
-            }
+            moved(&change.id, &open.to, open.is_restored, target)
         }
         (ResourceChangeKind::Delete, Some(record)) => {
             let cause = match requested {
@@ -141,7 +134,9 @@ fn view(
             "external; it must exist already".to_owned()
         }
         (ResourceChangeKind::Create, Some(record)) if record.state == ResourceState::Lost => {
-            "no longer exists".to_owned()
+            let is_service = record.spec.as_service().is_some();
+            let why = "its proxy does not run on the driver's machine";
+            if is_service { why } else { "no longer exists" }.to_owned()
         }
         (ResourceChangeKind::Create, _) if matches!(declared, Some(ResourceSpec::Volume(volume)) if volume.adopt) => {
             "takes over Compose's volume with its data, if there is one".to_owned()
@@ -157,6 +152,22 @@ fn view(
         config_changes,
         non_exhaustive: (),
     }
+}
+
+/// Says how a volume gets to the host `to`.
+fn moved(id: &ResourceId, to: &str, is_restored: bool, target: &ClusterShape) -> String {
+    let how = if is_restored {
+        format!("its backup on host {to} takes its place")
+    } else {
+        format!(
+            "its nodes are down while it is copied to host {to}; the old copy stays until it is pruned"
+        )
+    };
+    let backup = target.run_settings().backups.get(&id.name);
+    if backup.is_some_and(|backup| backup.host.as_deref() == Some(to)) {
+        return format!("{how}; its backups go to that host too, so give them another `host`");
+    }
+    how
 }
 
 /// Says what happens to the data of a volume that is deleted.

@@ -87,6 +87,10 @@ impl Snapshot {
         let copy_of = record.spec.as_volume().and_then(|volume| volume.copy_of.as_ref());
         let failed_move = spec.as_volume().and(self.shape.volume_moves.failed.get(&record.id.name));
         let moving = self.shape.move_of(&record.id);
+        let silent_host = record.spec.as_volume().and_then(|volume| {
+            let host = volume.site.as_deref().filter(|_host| status == ResourceStatus::Ready)?;
+            self.cluster.outages().contains_key(&(&volume.provider, host)).then_some(host)
+        });
         ResourceView {
             id: record.id.clone(),
             status,
@@ -101,6 +105,7 @@ impl Snapshot {
                 ResourceStatus::Kept if let Some(volume) = copy_of => {
                     format!("a copy of volume `{volume}` that a move has left")
                 }
+                _ if let Some(host) = silent_host => format!("its host {host} is unreachable"),
                 ResourceStatus::Ready => summary(&spec, nodes),
                 ResourceStatus::Kept if declared.is_some() => "the run is down".to_owned(),
                 ResourceStatus::Kept => "no longer declared".to_owned(),
@@ -113,6 +118,7 @@ impl Snapshot {
             next: (status == ResourceStatus::Kept).then(delete).or(list),
             spec,
             warning: failed_move.map(|why| format!("was not moved: {why}")),
+            unreachable: silent_host.is_some(),
             domains: Vec::new(),
             non_exhaustive: (),
         }

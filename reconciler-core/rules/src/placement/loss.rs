@@ -98,6 +98,8 @@ pub struct LostVolume {
     pub is_lost: bool,
     pub newest_backup: Option<NewestBackup>,
     pub is_backup_lost: bool,
+    /// True if its schedule writes to this server.
+    pub is_backed_up_here: bool,
 }
 
 impl Server<'_> {
@@ -217,8 +219,18 @@ impl Server<'_> {
                 newest.host.as_ref().map_or(self.has_driver, |host| host == self.host)
                     || (is_lost && newest.is_beside_volume)
             });
-            if is_lost || is_backup_lost {
-                volumes.push(LostVolume { name, is_lost, newest_backup, is_backup_lost });
+            let is_backed_up_here =
+                desired.run_settings().backups.get(&name).is_some_and(|backup| {
+                    backup.host.as_ref().map_or(self.has_driver, |host| host == self.host)
+                });
+            if is_lost || is_backup_lost || is_backed_up_here {
+                volumes.push(LostVolume {
+                    name,
+                    is_lost,
+                    newest_backup,
+                    is_backup_lost,
+                    is_backed_up_here,
+                });
             }
         }
         volumes

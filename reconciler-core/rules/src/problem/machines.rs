@@ -1,7 +1,7 @@
 //! The problems of hosts, gateways and disks.
 
 use alloc::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     format,
     string::{String, ToString},
     vec,
@@ -48,6 +48,19 @@ pub fn is_site_down(observed: &ClusterState) -> bool {
     observed.gateways().ingress().next().is_some() && observed.gateways().ingress().all(is_down)
 }
 
+/// True if the driver has lost several hosts, and reaches at most one, which is probably its own.
+/// That is the view from a lost server that returns. Its heartbeat would hide the death of its successor.
+pub fn is_isolated(observed: &ClusterState, desired: &ClusterShape) -> bool {
+    let pools = desired.placement().pools.values();
+    let hosts: BTreeSet<&str> =
+        pools.flat_map(|pool| pool.sites.keys()).map(String::as_str).collect();
+    if hosts.len() < 2 {
+        return false;
+    }
+    let lost: BTreeSet<&str> = observed.outages().into_keys().map(|(_, host)| host).collect();
+    hosts.difference(&lost).count() <= 1 && hosts.intersection(&lost).count() >= 2
+}
+
 impl Survey<'_> {
     pub(super) fn add_machines(&mut self) {
         let observed = self.observed;
@@ -82,6 +95,12 @@ impl Survey<'_> {
         let subject = "the backup of the journal";
         match &self.observed.conditions().journal_backup {
             Some(Ok(())) => {}
+            Some(Err(why)) if is_isolated(self.observed, self.desired) => {
+                let message = format!(
+                    "if the run was recovered on another server, `levelhead up` retires this one; {why}"
+                );
+                self.add(ProblemKind::BackupFailed, subject, None, &message);
+            }
             Some(Err(why)) => self.add(ProblemKind::BackupFailed, subject, None, why.as_str()),
             None => self.keep(ProblemKind::BackupFailed, subject),
         }

@@ -12,7 +12,7 @@ mod services;
 mod survey;
 mod watch;
 
-pub use machines::{is_site_down, watched_machines};
+pub use machines::{is_isolated, is_site_down, watched_machines};
 pub use survey::present;
 pub use watch::{Change, Watch};
 

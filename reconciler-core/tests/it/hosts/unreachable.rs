@@ -2,12 +2,15 @@
 
 use reconciler_core::{
     desired::{ClusterShape, DesiredRunState, Policy, SiteMark},
+    observed::ClusterState,
+    problem::is_isolated,
     reconcile::{WaitCode, decide},
+    redact::Redacted,
     time::Millis,
 };
 
 use super::fleet::{Fleet, on_hosts};
-use crate::support::builders::{group, node_spec, powered, provider};
+use crate::support::builders::{T0, group, node_spec, powered, provider};
 
 const SPREAD: [&str; 3] = ["a:web-0", "b:web-1", "c:web-2"];
 
@@ -185,4 +188,16 @@ fn job_that_is_lost_with_its_host_has_used_an_attempt() {
     fleet.run(200);
     let failed: Vec<_> = fleet.records().iter().map(|record| record.failed_attempts()).collect();
     assert_eq!(failed, [Some(1), Some(0), Some(0)]);
+}
+
+#[test]
+fn a_driver_that_reaches_at_most_one_of_three_hosts_is_isolated() {
+    let shape = on_hosts(1, &Policy::default(), false);
+    for (lost, expected) in [("", false), ("a", false), ("ab", true), ("abc", true), ("ax", false)]
+    {
+        let mut state = ClusterState::default();
+        let sites = lost.chars().map(|host| (host.to_string(), Redacted::default())).collect();
+        state.fold_sites(&provider(), sites, T0);
+        assert_eq!(is_isolated(&state, &shape), expected, "{lost}");
+    }
 }

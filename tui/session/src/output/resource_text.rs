@@ -5,11 +5,12 @@ use reconciler_core::{id::ResourceKind, resource::ResourceStatus, time::Timestam
 
 /// The table of `status`. With `problems`, resources that are ready or kept are left out.
 pub fn table(resources: &[ResourceView], problems: bool) -> Vec<String> {
-    let is_fine =
-        |it: &ResourceView| matches!(it.status, ResourceStatus::Ready | ResourceStatus::Kept);
+    let is_fine = |view: &ResourceView| {
+        matches!(view.status, ResourceStatus::Ready | ResourceStatus::Kept) && !view.unreachable
+    };
     let row = |it: &ResourceView| {
         let location = it.location.as_deref().unwrap_or("-");
-        [&it.id.to_string(), it.status.as_str(), location, &it.reason].map(str::to_owned)
+        [&it.id.to_string(), condition(it), location, &it.reason].map(str::to_owned)
     };
     let mut shown: Vec<_> = resources.iter().filter(|it| !problems || !is_fine(it)).collect();
     if shown.is_empty() {
@@ -24,6 +25,18 @@ pub fn table(resources: &[ResourceView], problems: bool) -> Vec<String> {
         format!("{id:<ids$}  {status:<statuses$}  {place:<places$}  {reason}")
     };
     [String::new()].into_iter().chain(rows.iter().map(line)).collect()
+}
+
+/// The status, unless `ready` would suggest that the resource can be used.
+fn condition(view: &ResourceView) -> &'static str {
+    let lacks_nodes = view.nodes.is_some_and(|nodes| nodes.ready == 0 && nodes.want > 0);
+    if view.unreachable {
+        "unreachable"
+    } else if lacks_nodes && view.status == ResourceStatus::Ready {
+        "no nodes"
+    } else {
+        view.status.as_str()
+    }
 }
 
 /// The lines of `status` with warnings, and with how to delete a kept volume or clear a lost one.

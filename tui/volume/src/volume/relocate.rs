@@ -49,7 +49,7 @@ pub(super) async fn run(context: &Context, args: MoveArgs) -> Outcome {
 /// Fails unless the volume is on its new host: a run also converges after a move that was undone.
 pub(super) async fn conclude(
     context: &Context,
-    MoveRequest { volume, to, .. }: &MoveRequest,
+    MoveRequest { volume, to, is_restored, .. }: &MoveRequest,
     words: &str,
 ) -> Result<(), Failure> {
     let resources = context.resources().await?;
@@ -74,8 +74,8 @@ pub(super) async fn conclude(
             ));
         }
     }
-    if resources.iter().filter_map(|view| view.spec.as_volume()).any(|spec| spec.copy_of.is_some())
-    {
+    let mut volumes = resources.iter().filter_map(|view| view.spec.as_volume());
+    if !is_restored && volumes.any(|spec| spec.copy_of.as_ref() == Some(volume)) {
         print::note(format!(
             "the old copy is kept until you run `{}`",
             context.command("volume prune")

@@ -90,7 +90,11 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     let made = manifest.map(|manifest| style::time(manifest.created)).unwrap_or_default();
     print::line(format!("restored volume `{name}` to its state of {made}: {}", describe(manifest)));
     if let Some(previous) = &restored.previous {
-        print::line(format!("its earlier content is in snapshot `{}`", previous.name));
+        let what = relocation.as_ref().map_or_else(
+            || "its earlier content".to_owned(),
+            |request| format!("the old copy that host {} had", request.to),
+        );
+        print::line(format!("{what} is in snapshot `{}`", previous.name));
     }
     let record = known::volumes(context)?.remove(name).and_then(|known| known.record);
     if !context.is_driven()? && record.is_none_or(|record| record.state == ResourceState::Lost) {

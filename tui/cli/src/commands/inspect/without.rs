@@ -80,6 +80,9 @@ fn lines(loss: &Loss, run: (&ClusterState, &ClusterShape), now: Timestamp) -> Ve
     }
     for lost in &loss.volumes {
         lines.push(format!("volume {}: {}", lost.name, volume(lost, run, now)));
+        if lost.is_backed_up_here && !loss.loses_driver {
+            lines.push("  its next backups fail until you give them another `host`".to_owned());
+        }
         if lost.is_lost && lost.newest_backup.is_some() && !lost.is_backup_lost {
             lines.push(format!(
                 "  after `host forget`, `volume restore {} --latest --host HOST` brings it back",

@@ -86,6 +86,7 @@ fn the_plan_without_a_host_is_what_happens_when_it_loses_power() {
         |name: &str, more: &str| format!("[group.{name}]\nboot.command = 'sleep 600'\n{more}\n");
     let body = [
         rig.provider("own") + "replace_after = '1s'\n[volume.data]\nhost = '10.77.0.12'\n",
+        "backup = { schedule = '@yearly', host = '10.77.0.11' }\n".to_owned(),
         idle("db", "provider = 'own'\nboot.volumes = ['data']"),
         idle("worker", "provider = 'own'\ncount = 2"),
         app("web", 1, &on(2)) + DOMAIN + "[ingress]\nhosts = ['10.77.0.11']\n",
@@ -96,7 +97,9 @@ fn the_plan_without_a_host_is_what_happens_when_it_loses_power() {
     world.until_written();
     assert!(world.expect(65, &["plan", "--without", "x"]).err.contains("10.77.0.11, 10.77.0.12"));
     let other = world.expect(0, &["plan", "--without", "10.77.0.11"]).out;
-    assert!(other.contains("the ingress has no other host"), "{other}");
+    for text in ["the ingress has no other host", "no backup yet", "its next backups fail"] {
+        assert!(other.contains(text), "{other}");
+    }
     let loss = world.json(&["plan", "--without", "10.77.0.12"]);
     let nodes = loss["nodes"].as_array().unwrap();
     let fates: Vec<_> = nodes.iter().map(|node| &node["fate"]).collect();
@@ -120,4 +123,9 @@ fn the_plan_without_a_host_is_what_happens_when_it_loses_power() {
                     && found["ready"] == (lost["fate"] == "moves")
             })
     });
+    let status = world.run(&["status"]).out;
+    for (resource, condition) in [("volume.data", "unreachable"), ("service.web", "no nodes")] {
+        let has_row = |row: &str| row.starts_with(resource) && row.contains(condition);
+        assert!(status.lines().any(has_row), "{status}");
+    }
 }
