@@ -111,7 +111,7 @@ pub(crate) enum Verb {
         #[arg(long, default_value_t = 50)]
         rounds: u32,
     },
-    /// Train with the `torchrun` on PATH, on the mock of Vast.ai and on SSH hosts; needs root
+    /// Train with `torchrun`, Hugging Face's Trainer and Lightning, with preemptions; needs root
     Torch,
     /// Kill the driver during up, update and down on each remote provider; needs root
     Kills {

@@ -210,7 +210,9 @@ fn stepped(sim: &mut Simulation, number: usize, driver: &EventLoop) {
     let published = Snapshot { shape: shape.into(), ..published };
     let status = RunStatus::of(driver, published.state(), quiescent, sim.wall());
     let status = RunStatus { at: now, ..status };
-    if status.is_converged() && quiescent && sim.is_quiet(&status) {
+    let awaits_release =
+        || reconciler_core::job::next_due(&published.cluster, &published.shape).is_some();
+    if status.is_converged() && quiescent && sim.is_quiet(&status) && !awaits_release() {
         registry::check(sim, &Event::Settled { driver });
         (sim.over, sim.truth.last_settled) = (true, Some(driver.controller().shape().generation));
     }

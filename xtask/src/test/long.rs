@@ -83,13 +83,14 @@ pub(crate) fn vast_cli(shell: &Shell) -> Result<()> {
     shell.run(&Cmd::new("unshare --net python3 -B tui/tests/it/vast/official_cli.py"))
 }
 
-/// Runs the tests of training with `torchrun` in place of their stand-in.
+/// Runs the tests of real trainers, and those of training with `torchrun` in place of their stand-in.
 pub(crate) fn torch(shell: &Shell) -> Result<()> {
     let find = Cmd::new("sh -c").args(["command -v torchrun"]);
     anyhow::ensure!(
         shell.succeeds(&find),
-        "torchrun is not on PATH; install it with `pip install torch`"
+        "torchrun is not on PATH; install it with `pip install torch transformers accelerate lightning`"
     );
-    let tests = Cmd::new("cargo test -p tui --test it vast::training::job -- --test-threads=1");
+    let tests = Cmd::new("cargo test -p tui --test it -- --test-threads=1")
+        .args(["vast::training::job", "vast::trainers::"]);
     shell.run(&tests.env("LEVELHEAD_TORCHRUN", shell.read(&find)?.trim()))
 }

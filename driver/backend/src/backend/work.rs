@@ -79,6 +79,14 @@ impl RentedMachines for Guarded {
         })
     }
 
+    fn claim<'a>(&'a self, permit: &'a Permit, node: &'a NodeRef) -> Outcome<'a, ()> {
+        Box::pin(async move {
+            // This does not call the backend.
+            self.0.check_lease(Some(&node.lease))?;
+            self.own_machines()?.claim(permit, &own_node(node)).await
+        })
+    }
+
     fn peer_endpoint(&self, node: &NodeRef) -> Option<Endpoint> {
         self.0.provider.abilities().machines?.peer_endpoint(&own_node(node))
     }

@@ -63,6 +63,11 @@ impl Controller {
                 now,
             );
         }
+        if let JobChange::PassOn(heir) = &decision.change {
+            let text = format!("has the machine of {slot}");
+            self.recorder.record(Subject::Slot(heir.clone()), "job", &text, now, commit);
+            self.recorder.mark_unwritten(vec![heir.clone()]);
+        }
         self.recorder.mark_unwritten(vec![decision.slot]);
     }
 }
@@ -82,6 +87,8 @@ fn describe(record: &NodeRecord, decision: &JobDecision) -> Option<String> {
             )
         }
         JobChange::Release => "the job is done; releasing its machine".to_owned(),
+        JobChange::PassOn(heir) => format!("the job is done; its machine goes to {heir}"),
+        JobChange::Succeed(_) => "keeping its machine for the next run".to_owned(),
         JobChange::Fetched { files, bytes, before: Some(_), .. } => {
             format!("fetched and verified its outputs: {files} file(s), {bytes} bytes")
         }
@@ -98,6 +105,7 @@ fn describe(record: &NodeRecord, decision: &JobDecision) -> Option<String> {
         | JobChange::Join(_)
         | JobChange::Admit(_)
         | JobChange::Inherit(_)
+        | JobChange::Claimed
         | JobChange::Prepared
         | JobChange::Fetched { before: None, .. }
         | JobChange::Stopped(false)

@@ -81,6 +81,12 @@ pub(super) fn add_notes(
                 );
             }
         }
+        let mut records = cluster.group(name).into_iter().flat_map(|seen| seen.records());
+        if records.any(|record| job::may_keep_machine(record, target)) {
+            let note =
+                "A machine that still runs is kept in place of a new rental, with an empty {data}.";
+            found.insert((name, note.to_owned()));
+        }
         let Some(prices) = cluster.prices().providers.get(&group.spec.provider) else { continue };
         let price = prices
             .get(&group.revision)
@@ -88,6 +94,9 @@ pub(super) fn add_notes(
             .unwrap_or_default();
         let note = match terms.release_after {
             _ if target.schedule(name).is_some() => continue,
+            None if terms.outputs.is_some() && terms.at_once.is_some() => {
+                "A machine goes to the next trial once the outputs are safe, and is destroyed after the last.".to_owned()
+            }
             Some(time) => format!("Its machines are destroyed {time} after the job has ended."),
             None if terms.outputs.is_some() => {
                 "Its machines are destroyed once the outputs are safe.".to_owned()

@@ -1,5 +1,5 @@
-//! Does the chore that the core names for each node: a transfer of its outputs, or a start or stop of
-//! its machine.
+//! Does the chore that the core names for each node: a transfer of its outputs, or a claim, start or
+//! stop of its machine.
 
 use std::{fmt, sync::Arc, time::Duration};
 
@@ -136,7 +136,7 @@ impl Work<Context> for Chores {
             Chore::Prepare | Chore::Fetch(_) => {
                 Some(Transfer::of(cx, attempt.record(cx)?, &target, chore)?)
             }
-            Chore::StartMachine | Chore::StopMachine => None,
+            Chore::Claim | Chore::StartMachine | Chore::StopMachine => None,
         };
         let transport = Arc::clone(&cx.work.transport);
         Some(Box::pin(async move {
@@ -190,6 +190,10 @@ impl Work<Context> for Chores {
 impl Target {
     async fn switch(&self, permit: &Permit, chore: Chore) -> Result<JobChange, ChoreError> {
         let machines = self.provider.abilities().machines.ok_or(ChoreError::Unsupported)?;
+        if chore == Chore::Claim {
+            machines.claim(permit, &self.node).await.map_err(ChoreError::Provider)?;
+            return Ok(JobChange::Claimed);
+        }
         if chore == Chore::StopMachine {
             machines.stop(permit, &self.node).await.map_err(ChoreError::Provider)?;
             return Ok(JobChange::Stopped(true));

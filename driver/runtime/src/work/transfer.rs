@@ -116,9 +116,11 @@ impl Transfer {
         let moment = match chore {
             Chore::Fetch(Some(_)) if record.is_completed() => Moment::Completed,
             Chore::Fetch(Some(_)) => Moment::Interrupted,
-            Chore::Fetch(None) | Chore::Prepare | Chore::StartMachine | Chore::StopMachine => {
-                Moment::Running
-            }
+            Chore::Fetch(None)
+            | Chore::Prepare
+            | Chore::Claim
+            | Chore::StartMachine
+            | Chore::StopMachine => Moment::Running,
         };
         Some(Self {
             node: target.node.clone(),

@@ -10,11 +10,7 @@ use super::{
     commits::each,
     registry::{CheckResult, unless},
 };
-use crate::{
-    scenario::event::Event,
-    simulation::Simulation,
-    world::{config::CRON, resources::lease_id},
-};
+use crate::{scenario::event::Event, simulation::Simulation, world::config::CRON};
 
 /// Within one run of a job, each workload that fails or is lost is counted, and stays counted.
 pub(super) fn attempts_counted(sim: &Simulation, event: &Event<'_>) -> CheckResult {
@@ -51,7 +47,7 @@ fn is_same_run(before: &NodeRecord, after: &NodeRecord) -> bool {
 
 /// A job that completes in the pass that begins its removal is never journaled as completed.
 fn leaves_after_success(sim: &Simulation, record: &NodeRecord) -> bool {
-    let lease = sim.resources.leases.get(&lease_id(record.attempt.uuid));
+    let lease = sim.resources.of_attempt(record.attempt.uuid);
     record.deletion.is_some() && lease.is_some_and(|lease| lease.exit == Some(ExitStatus::Code(0)))
 }
 

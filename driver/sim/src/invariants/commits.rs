@@ -49,7 +49,10 @@ pub(crate) fn lease_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             let proven = sim.history.lacked.contains(&record.attempt.uuid);
             let there =
                 sim.resources.leases.get(lease).is_some_and(|resource| !sim.hides(resource));
-            (there && !proven && !kept(lease)).then_some(lease)
+            // A completed trial still names the machine that it has passed on.
+            let is_passed_on =
+                record.is_released() && sim.resources.id_of(record.attempt.uuid) != lease;
+            (there && !is_passed_on && !proven && !kept(lease)).then_some(lease)
         });
         lost.map_or(Ok(()), |lease| {
             Err(format!("{slot} lost track of {lease}, which still exists"))

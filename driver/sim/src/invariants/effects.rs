@@ -13,7 +13,7 @@ use super::{
 use crate::{
     scenario::{event::Event, fleet::PARALLELISM},
     simulation::Simulation,
-    world::resources::{Origin, lease_id},
+    world::resources::Origin,
 };
 
 /// Returns the journaled record of a call's attempt.
@@ -136,9 +136,9 @@ pub(crate) fn attempt_once(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     })
 }
 
-pub(crate) fn own_only(_scene: &Simulation, event: &Event<'_>) -> CheckResult {
+pub(crate) fn own_only(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Entered(call) = event else { return Ok(()) };
-    let own = lease_id(call.attempt.uuid);
+    let own = sim.resources.id_of(call.attempt.uuid);
     unless(call.lease.as_ref().is_some_and(|lease| *lease != own), || {
         format!(
             "{} of {} targets the foreign lease {:?}",
@@ -152,7 +152,7 @@ pub(crate) fn own_only(_scene: &Simulation, event: &Event<'_>) -> CheckResult {
 /// Returns the call if the event created a lease that its driver could know about.
 pub(super) fn created<'a>(sim: &Simulation, event: &Event<'a>) -> Option<&'a Call> {
     let Event::Applied { call, new: true } = event else { return None };
-    let resource = sim.resources.leases.get(&lease_id(call.attempt.uuid))?;
+    let resource = sim.resources.of_attempt(call.attempt.uuid)?;
     (resource.origin == Origin::Ours).then_some(*call)
 }
 

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use driver_runtime::Transfer;
 use reconciler_core::{
     effect::CommandKind,
-    id::{RevisionDigest, Uuid},
+    id::{LogicalNodeId, RevisionDigest, Uuid},
     job::Chore,
 };
 
@@ -19,7 +19,7 @@ use crate::{
     simulation::Simulation,
     world::{
         config::RENTED,
-        resources::{Origin, lease_id},
+        resources::Origin,
         training::{Gpus, TRAIN, is_shared},
         work::Effect,
     },
@@ -33,6 +33,8 @@ pub(crate) struct Training {
     pub(crate) gpus: Gpus,
     /// The attempts that have written since their outputs were last fetched.
     pub(crate) unfetched: BTreeSet<Uuid>,
+    /// The attempts that have passed their machine on.
+    pub(super) givers: Vec<(LogicalNodeId, Uuid)>,
     /// For a healthy workload and a rank, the workloads of that rank that have run beside it.
     met: BTreeMap<(Workload, u32), BTreeSet<Workload>>,
     /// The revisions that have sent or got the checkpoints of each run.
@@ -164,7 +166,7 @@ pub(super) fn outputs_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Entered(call) = event else { return Ok(()) };
     let attempt = &call.attempt.uuid;
     let is_unfetched = sim.truth.training.unfetched.contains(attempt)
-        && sim.resources.leases.contains_key(&lease_id(*attempt));
+        && sim.resources.of_attempt(*attempt).is_some();
     let is_excused = sim.history.lacked.contains(attempt)
         || sim.truth.lives.get(attempt).is_some_and(|it| it.was_misreported || it.was_left_behind);
     unless(call.kind == CommandKind::DestroyLease && is_unfetched && !is_excused, || {

@@ -11,7 +11,7 @@ use crate::{
     simulation::Simulation,
     world::{
         config::{HOURLY_DOLLARS, RENTED},
-        resources::{Origin, Resource, lease_id},
+        resources::{Origin, Resource},
         training::TRAIN,
     },
 };
@@ -82,7 +82,7 @@ fn given_up(
     } else if matches!(event, Event::Waits) {
         // Only a person gives up outputs that cannot be fetched. Their machine is stopped meanwhile.
         leases.find(|lease| {
-            let machine = sim.machines.by_lease.get(&lease_id(lease.attempt));
+            let machine = sim.machines.by_lease.get(&sim.resources.id_of(lease.attempt));
             let lacks_last_fetch = sim.truth.training.unfetched.contains(&lease.attempt)
                 || machine.is_some_and(|machine| machine.is_parked);
             !(lease.is_stopped && lacks_last_fetch)

@@ -7,6 +7,7 @@ pub(crate) mod changes;
 pub(crate) mod commits;
 mod deploys;
 pub(crate) mod effects;
+mod handovers;
 pub(crate) mod history;
 mod jobs;
 pub(crate) mod limits;

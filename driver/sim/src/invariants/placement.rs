@@ -15,13 +15,13 @@ use crate::{
     simulation::Simulation,
     world::{
         hosts::{HOSTS, OWN},
-        resources::{Origin, Resource, lease_id},
+        resources::{Origin, Resource},
     },
 };
 
 /// The lease that the event has created.
 fn new_lease<'a>(sim: &'a Simulation, event: &Event<'_>) -> Option<&'a Resource> {
-    sim.resources.leases.get(&lease_id(created(sim, event)?.attempt.uuid))
+    sim.resources.of_attempt(created(sim, event)?.attempt.uuid)
 }
 
 /// The group that `group` was made from, if it is a one-off group.

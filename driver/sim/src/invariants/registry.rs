@@ -480,6 +480,7 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
             &super::outages::problems::INVARIANTS,
             &super::outages::volume_moves::INVARIANTS,
             &super::jobs::INVARIANTS,
+            &super::handovers::INVARIANTS,
             &super::outages::standing_orders::INVARIANTS,
         ])
         .find_map(find)

@@ -24,7 +24,7 @@ use crate::{
     simulation::Simulation,
     world::{
         config::{CRON, RENTED},
-        resources::{Origin, Resource, lease_id},
+        resources::{Origin, Resource},
     },
 };
 
@@ -194,7 +194,7 @@ impl Truth {
 
 /// The life of an attempt whose workload runs, and that has given no reason to replace it.
 pub(crate) fn healthy(sim: &Simulation, attempt: Uuid) -> Option<&Life> {
-    let resource = sim.resources.leases.get(&lease_id(attempt)).filter(|it| it.runs())?;
+    let resource = sim.resources.of_attempt(attempt).filter(|it| it.runs())?;
     let is_sound = sim.truth.counts(resource) && !sim.history.causes.contains(&attempt);
     sim.truth.lives.get(&attempt).filter(|life| is_sound && life.has_run && !life.was_troubled)
 }
@@ -213,7 +213,7 @@ pub(crate) fn applied(sim: &mut Simulation, call: &Call, is_new: bool) {
         });
         super::jobs::started(sim, call);
     }
-    let lease = sim.resources.leases.get(&lease_id(call.attempt.uuid)).filter(|_| is_new);
+    let lease = sim.resources.of_attempt(call.attempt.uuid).filter(|_| is_new);
     let is_wanted = sim.disk.shape().is_some_and(|row| row.shape.wanted(&call.slot).is_some());
     if is_wanted && lease.is_some_and(|lease| lease.origin == Origin::Ours) {
         let now = sim.now();
@@ -296,6 +296,7 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
     if sim.config.is_none() {
         return;
     }
+    super::handovers::wrote(sim, written);
     if let Some(row) = &written.commit.shape {
         reshaped(sim, written, &row.shape);
         fired(sim, written, &row.shape);
@@ -321,7 +322,7 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
         }
         for one in record.attempts() {
             let NodeStage::Failed { failure, .. } = &one.stage else { continue };
-            let lease = sim.resources.leases.get(&lease_id(one.attempt.uuid));
+            let lease = sim.resources.of_attempt(one.attempt.uuid);
             let has_exited = lease.is_some_and(|lease| lease.exit.is_some());
             sim.truth.update(one.attempt.uuid, |life| {
                 life.was_seen |= has_exited && failure.class == FailureClass::Workload;

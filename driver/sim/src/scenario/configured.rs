@@ -171,6 +171,7 @@ fn train(setup: &mut Setup, inputs: &mut Vec<Timed>, rng: &mut Rng) {
         inputs.push(Timed { at: rng.below(LENGTH_MS), input });
     }
     setup.at_once = (count > 1 && rng.one_in(3)).then_some(small(count - 1));
+    setup.release_after = inputs.len().is_multiple_of(3).then_some(40);
 }
 
 /// Gives some scripts that rent machines that end themselves, long times without a driver, and

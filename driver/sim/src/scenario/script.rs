@@ -48,6 +48,8 @@ pub struct Setup {
     pub training: Option<(String, u32)>,
     /// Its `at_once`, which it has in place of `together`.
     pub at_once: Option<u32>,
+    /// Its `release_after`, in seconds.
+    pub release_after: Option<u64>,
     /// Its `idle_limit`, in seconds.
     pub idle_limit: Option<u64>,
     /// In dollars. A rented lease costs 36 dollars an hour, or one dollar in 100 seconds.

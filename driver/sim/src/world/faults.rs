@@ -11,7 +11,7 @@ use reconciler_core::{
 use super::{
     config::RENTED,
     images::image,
-    resources::{Origin, ProbeFault, Resource, lease_id},
+    resources::{Origin, ProbeFault, Resource},
 };
 use crate::{
     bugs::defects::Defect,
@@ -134,7 +134,7 @@ pub(crate) fn answer(
     skew: i64,
 ) -> ProbeAnswer {
     let attempt = call.request.attempt.uuid;
-    let resource = sim.resources.leases.get(&lease_id(attempt));
+    let resource = sim.resources.of_attempt(attempt);
     let runs = resource.is_some_and(|it| it.runs() && !sim.resources.is_down(it.host()));
     let (now, faults) = (sim.now(), &sim.resources.probe_faults);
     let fault = (!faults.is_empty()).then(|| faults.get(&call.request.slot.to_string())).flatten();

@@ -243,6 +243,13 @@ impl SimMachines {
 }
 
 impl RentedMachines for SimMachines {
+    fn claim<'a>(&'a self, permit: &'a Permit, node: &'a NodeRef) -> Outcome<'a, ()> {
+        let effect = Effect::Chore(node, Chore::Claim);
+        Box::pin(self.call(permit, effect, MachineCall::Start, node, |sim, id| {
+            sim.resources.labels.remove(id);
+        }))
+    }
+
     fn start<'a>(&'a self, permit: &'a Permit, node: &'a NodeRef) -> Outcome<'a, Option<Duration>> {
         let effect = Effect::Chore(node, Chore::StartMachine);
         Box::pin(self.call(permit, effect, MachineCall::Start, node, start))

@@ -6,10 +6,7 @@ use reconciler_core::{
     redact::Redacted,
 };
 
-use super::{
-    hosts::{OWN, unreachable},
-    resources::lease_id,
-};
+use super::hosts::{OWN, unreachable};
 use crate::{bugs::defects::Defect, scenario::model::ListingFault, simulation::Simulation};
 
 /// Inspects one attempt. It `is_hidden` if its host may be down.
@@ -25,7 +22,7 @@ pub(super) fn inspect_attempt(
     }
     let now = sim.now();
     sim.history.observed(attempt.uuid, now);
-    let id = lease_id(attempt.uuid);
+    let id = sim.resources.id_of(attempt.uuid);
     let resource = sim.resources.leases.get(&id).filter(|it| sim.resources.shows(it, now));
     resource.map_or(Inspection::Absent, |resource| Inspection::Present {
         lease: resource.facts(&id),
@@ -41,6 +38,18 @@ pub(super) fn listing(
     provider: &str,
     listing_fault: Option<ListingFault>,
 ) -> Listing {
+    let mut listing = by_owner(sim, provider, listing_fault);
+    if let Listing::Complete(shown) | Listing::Partial(shown, _) = &mut listing {
+        for lease in shown {
+            if let Some(label) = sim.resources.labels.get(lease.lease.id.as_str()) {
+                (lease.slot, lease.attempt) = label.clone();
+            }
+        }
+    }
+    listing
+}
+
+fn by_owner(sim: &mut Simulation, provider: &str, listing_fault: Option<ListingFault>) -> Listing {
     let now = sim.now();
     let here = sim.resources.leases.iter();
     let here = here.filter(|(_, resource)| {

@@ -106,6 +106,7 @@ impl SimProvider {
             Money::from_micros(HOURLY_DOLLARS * dollar).store_as_price(&mut facts);
             if self.machines.is_some() {
                 facts.insert(ProviderMetadata::STOPPABLE.into(), "true".into());
+                facts.insert(ProviderMetadata::REUSABLE.into(), "true".into());
             }
             if self.machines.is_some() || request.slot.group.as_str() == super::training::TRAIN {
                 facts.insert(ProviderMetadata::RESTARTS_IN_PLACE.into(), "2".into());
@@ -136,8 +137,15 @@ impl SimProvider {
                 return Err(refusal(FailureClass::Unavailable));
             }
             fenced(resources, context)?;
+            // A late effect on a node misses once that has left its machine. A destroy would not.
+            if let Target::Lease(lease) = target
+                && kind != CommandKind::DestroyLease
+                && resources.id_of(ctx.attempt.uuid) != lease.id.as_str()
+            {
+                return Err(refusal(FailureClass::NotFound));
+            }
             // These need a login. A failed stop is ambiguous, as on a real machine.
-            let lease = resources.leases.get(&lease_id(ctx.attempt.uuid));
+            let lease = resources.of_attempt(ctx.attempt.uuid);
             if lease.is_some_and(|lease| lease.is_stopped) {
                 match kind {
                     CommandKind::CancelBootstrap => return Err(doubt()),

@@ -104,6 +104,10 @@ impl Resource {
 pub(crate) struct Resources {
     /// By lease ID.
     pub(crate) leases: BTreeMap<String, Resource>,
+    /// The lease of each attempt that has got or given away a machine.
+    pub(crate) handed_over: BTreeMap<Uuid, String>,
+    /// The attempt under which the provider still lists a lease, until its new one has claimed it.
+    pub(crate) labels: BTreeMap<String, (LogicalNodeId, Uuid)>,
     /// The highest fence that each enforcing provider has seen.
     pub(crate) highest: BTreeMap<String, Fence>,
     /// The faults for the next effects of each kind.
@@ -123,6 +127,15 @@ pub(crate) struct Resources {
 }
 
 impl Resources {
+    /// The ID of the lease that `attempt` has, or would create.
+    pub(crate) fn id_of(&self, attempt: Uuid) -> String {
+        self.handed_over.get(&attempt).cloned().unwrap_or_else(|| lease_id(attempt))
+    }
+
+    pub(crate) fn of_attempt(&self, attempt: Uuid) -> Option<&Resource> {
+        self.leases.get(&self.id_of(attempt))
+    }
+
     /// Takes the next fault for an effect of `kind`.
     pub(crate) fn effect_fault(&mut self, kind: CommandKind) -> Option<EffectFault> {
         let at = self.effect_faults.iter().position(|(of, _)| *of == kind)?;

@@ -38,8 +38,10 @@ pub(crate) fn keys(setup: &Setup, defect: Option<Defect>) -> String {
     let idle =
         setup.idle_limit.map(|seconds| format!("\nidle_limit = '{seconds}s'")).unwrap_or_default();
     let turns = setup.at_once.map(|limit| format!("\nat_once = {limit}")).unwrap_or_default();
+    let kept = setup.release_after.map(|seconds| format!("\nrelease_after = '{seconds}s'"));
+    let kept = kept.unwrap_or_default();
     format!(
-        "together = {together}\noutputs = {{ from = 'out', every = '20s', shared = {shared} }}{idle}{turns}"
+        "together = {together}\noutputs = {{ from = 'out', every = '20s', shared = {shared} }}{idle}{turns}{kept}"
     )
 }
 

@@ -84,6 +84,37 @@ fn driver_outlasts_a_full_disk() {
     }
 }
 
+/// Few seeds pass a machine on by themselves. These get the keys for that, and trials that end.
+#[test]
+fn machines_pass_on_between_all_other_faults() {
+    let first = std::env::var("LEVELHEAD_FAULT_SEED").map_or(0, |seed| seed.parse().unwrap());
+    let rents = |script: &Script| {
+        let training = script.setup.as_ref().and_then(|setup| setup.training.as_ref());
+        training.is_some_and(|(provider, _)| provider == "rented")
+    };
+    let mut traces = String::new();
+    for mut script in (first..).map(Script::generate).filter(rents).take(8) {
+        let seed = script.scenario.seed;
+        let setup = script.setup.as_mut().unwrap();
+        setup.stop_after.get_or_insert(120);
+        setup.release_after = Some(100);
+        setup.at_once = (seed % 3 != 0).then_some(1);
+        let inputs = &mut script.scenario.inputs;
+        for turn in 0..6 {
+            let input = Input::Exit(format!("train-{}", turn % 3), 0);
+            inputs.push(Timed { at: 30_000 * (turn + 1), input });
+        }
+        inputs.push(Timed { at: 110_000, input: Input::Revise("train".to_owned(), 1) });
+        inputs.sort_by_key(|timed| timed.at);
+        let outcome = play(&script);
+        assert_eq!(outcome.broken, None, "seed {seed}:\n{}\n{}", script.write(), outcome.trace);
+        traces.push_str(&outcome.trace);
+    }
+    for text in ["its machine goes to", "keeping its machine"] {
+        assert!(traces.contains(text), "no seed from {first} has {text:?}");
+    }
+}
+
 /// Starts from `PROPTEST_RNG_SEED` if it is set, and otherwise from the current time.
 #[test]
 fn invariants_hold_for_fresh_seeds() {

@@ -27,7 +27,7 @@ use tokio::{sync::Notify, task::JoinSet, time::timeout};
 
 use super::{
     logs,
-    machine::{Machine, Notes, Record, without_setup},
+    machine::{Machine, Notes, Owner, Record, without_setup},
     machines::Machines,
     workloads::not_prepared,
 };
@@ -38,8 +38,6 @@ use crate::{
 
 /// How long a lookup waits for a login and an upload. Both continue for the next lookup.
 const LOOKUP_TIME_MAX: Duration = Duration::from_secs(15);
-/// A machine costs money, so its destruction waits no longer for anything that needs SSH.
-const FAREWELL_TIME_MAX: Duration = Duration::from_secs(5);
 /// How long a new machine may refuse logins before the reason is shown.
 const QUIET_BOOT: Duration = Duration::from_secs(45);
 
@@ -108,18 +106,24 @@ impl Leases {
         lease: &LeaseFacts,
         ssh: Option<&Endpoint>,
     ) -> Result<Option<Machine>, LinkError> {
-        // A machine that vanished unnoticed may have left its id to this one.
-        let earlier = self.machines.of_lease(&lease.id, None).map(|it| it.record.attempt.uuid);
-        if let Some(earlier) = earlier.filter(|earlier| *earlier != attempt.uuid) {
-            self.machines.remove(earlier).await;
+        let other = self.machines.of_lease(&lease.id, None);
+        if let Some(Machine { record, .. }) = other.filter(|other| other.record.attempt != attempt)
+        {
+            if record.inherited.is_some() && self.machines.request(attempt.uuid).is_none() {
+                // This attempt has passed the machine on.
+                return Ok(None);
+            }
+            // A machine that vanished unnoticed may have left its id to this one.
+            self.machines.remove(record.attempt.uuid).await;
         }
         let known = self.machines.get(attempt.uuid).filter(|it| it.record.lease == lease.id);
         let Some(ssh) = ssh else { return Ok(known) };
         let notes = known.as_ref().map(|it| it.record.notes.clone()).unwrap_or_default();
+        let inherited = known.as_ref().and_then(|known| known.record.inherited.clone());
         let (slot, node) = (slot.clone(), known.and_then(|it| it.record.node.clone()));
         let (target, lease) = (target(lease, ssh)?, lease.id.clone());
         self.machines
-            .save(Record { run, slot, attempt, lease, target, node, notes })
+            .save(Record { run, slot, attempt, lease, target, node, notes, inherited })
             .await
             .map(Some)
     }
@@ -129,7 +133,7 @@ impl Leases {
         ctx: &EffectContext,
         lease: &LeaseFacts,
     ) -> Result<Option<Endpoint>, EffectFailure> {
-        let ssh = self.renter.lookup_endpoint(ctx, lease).await?;
+        let ssh = self.renter.lookup_endpoint(&self.machines.for_renter(ctx, lease), lease).await?;
         let located = self.locate((ctx.run, &ctx.slot, ctx.attempt), lease, ssh.as_ref()).await;
         let machine = located.map_err(|error| error.failure())?.filter(|_| ssh.is_some());
         let Some(machine) = machine else { return Ok(None) };
@@ -172,6 +176,7 @@ impl Leases {
             let (endpoint, ..) = found(&self.machines, machine, machine.inspect().await).await;
             return endpoint.map(Some).ok_or_else(not_prepared);
         };
+        let machine = &self.machines.remove_former_node(ctx, machine).await?;
         let peer_address =
             if request.spec.is_together() { peer_address(machine, rented).await? } else { None };
         let provider = &machine.connection.provider;
@@ -212,6 +217,7 @@ impl Leases {
         let mut inspections = JoinSet::new();
         for (index, one) in owned.iter_mut().enumerate() {
             let ssh = one.endpoint.take();
+            self.machines.translate(one);
             self.machines.allow_restarts(&mut one.lease);
             if matches!(one.workload, WorkloadState::Exited { .. }) || is_stopped(&one.lease) {
                 continue;
@@ -285,9 +291,17 @@ impl ProviderPlugin for Leases {
         known: Option<&'a LeaseFacts>,
     ) -> BoxFuture<'a, Inspection> {
         Box::pin(async move {
-            let mut inspection = self.renter.inspect(run, slot, attempt, known).await;
+            let own = known.map_or_else(
+                || self.machines.get(attempt.uuid),
+                |lease| self.machines.of_attempt(attempt.uuid, lease),
+            );
+            let record = own.map(|machine| machine.record);
+            let asking = Owner { slot: slot.clone(), attempt };
+            let first = record.as_ref().map_or(asking, |record| record.rented_for());
+            let recorded = record.map_or(attempt, |record| record.attempt);
+            let mut inspection = self.renter.inspect(run, &first.slot, first.attempt, known).await;
             if inspection == Inspection::Absent && known.is_some() {
-                self.machines.remove(attempt.uuid).await;
+                self.machines.remove(recorded.uuid).await;
             }
             let Inspection::Present { lease, endpoint, workload, hook } = &mut inspection else {
                 return inspection;
@@ -297,7 +311,7 @@ impl ProviderPlugin for Leases {
             if matches!(workload, WorkloadState::Exited { .. }) || is_stopped(lease) {
                 return inspection;
             }
-            if self.machines.request(attempt.uuid).is_some() {
+            if recorded != attempt || self.machines.request(attempt.uuid).is_some() {
                 (*workload, *hook) = (WorkloadState::Absent, HookSight::Nothing);
                 return inspection;
             }
@@ -319,16 +333,20 @@ impl ProviderPlugin for Leases {
             self.renter.check_fence(ctx.fence)?;
             // The lease may be a duplicate of the attempt's own.
             let attempt = ctx.attempt.uuid;
-            let machine = self.machines.get(attempt);
+            let machine = self.machines.of_attempt(attempt, lease);
             if machine.as_ref().is_some_and(|it| it.record.lease != lease.id) {
                 return self.renter.destroy_lease(ctx, lease).await;
             }
             if let Some(machine) = &machine {
-                drop(timeout(FAREWELL_TIME_MAX, self.clear(ctx, machine)).await);
+                drop(timeout(logs::SAVE_TIME_MAX, self.clear(ctx, machine)).await);
                 machine.connection.provider.close_tunnels().await;
             }
-            self.renter.destroy_lease(ctx, lease).await?;
-            self.machines.remove(attempt).await;
+            let of_renter = self.machines.for_renter(ctx, lease);
+            self.renter.destroy_lease(&of_renter, lease).await?;
+            // Otherwise the inspection that confirms this needs the record, and removes it.
+            if of_renter.attempt == ctx.attempt {
+                self.machines.remove(attempt).await;
+            }
             locked(&self.booting).remove(&attempt);
             Ok(())
         })

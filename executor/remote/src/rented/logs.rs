@@ -1,6 +1,6 @@
 //! Reads the output of rented machines, and keeps the end of it when one is destroyed.
 
-use std::{fs, path::PathBuf};
+use std::{fs, path::PathBuf, time::Duration};
 
 use executor_plugin::{
     AccessError, LogChunk, LogRequest, LogSender, Provider as _, atomic_file::write_private,
@@ -13,6 +13,8 @@ use super::{machine::Machine, machines::Machines};
 /// The number of lines that are kept of each stream, and the number that even a slow link has the time for.
 const LINES: usize = 100_000;
 const LINES_FIRST: usize = 1_000;
+/// A machine costs money, so its destruction or its next node waits no longer for anything that needs SSH.
+pub(super) const SAVE_TIME_MAX: Duration = Duration::from_secs(5);
 
 fn path(machines: &Machines, slot: &LogicalNodeId) -> PathBuf {
     machines.env.state_dir.join(executor_plugin::output::OF_MACHINES).join(format!("{slot}.json"))

@@ -5,7 +5,7 @@ use std::{sync::Arc, time::Duration};
 use executor_plugin::{NodeRef, Provider as _, ProviderEnv};
 use reconciler_core::{
     effect::{Inspection, NodeRequest, WorkloadState},
-    id::{AttemptId, LogicalNodeId, Uuid},
+    id::{AttemptId, LogicalNodeId, RevisionDigest, Uuid},
     observed::{LeaseFacts, LeaseId, ProviderMetadata},
     redact::Redacted,
 };
@@ -36,6 +36,30 @@ pub(super) struct Record {
     pub(super) node: Option<LeaseFacts>,
     #[serde(flatten)]
     pub(super) notes: Notes,
+    /// Set if the machine was rented for another attempt.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) inherited: Option<Inherited>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Owner {
+    pub(super) slot: LogicalNodeId,
+    pub(super) attempt: AttemptId,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Inherited {
+    pub(super) rented_for: Owner,
+    /// The revision of the attempt that has it now.
+    pub(super) revision: RevisionDigest,
+    /// The node of an earlier attempt, until that is removed.
+    pub(super) former: Option<FormerNode>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct FormerNode {
+    pub(super) owner: Owner,
+    pub(super) node: LeaseFacts,
 }
 
 /// What was found out while the machine was set up.
@@ -60,6 +84,17 @@ pub(super) fn without_setup(mut request: NodeRequest) -> NodeRequest {
 }
 
 impl Record {
+    pub(super) fn owner(&self) -> Owner {
+        Owner { slot: self.slot.clone(), attempt: self.attempt }
+    }
+
+    /// The attempt by which the backend knows the machine.
+    pub(super) fn rented_for(&self) -> Owner {
+        self.inherited
+            .as_ref()
+            .map_or_else(|| self.owner(), |inherited| inherited.rented_for.clone())
+    }
+
     /// The record that was journaled with `workload`.
     pub(super) fn of(workload: &ProviderMetadata) -> Option<Self> {
         serde_json::from_str(workload.get(ENTRY)?).ok()
@@ -76,7 +111,7 @@ pub(super) struct Connection {
 impl Connection {
     pub(super) fn new(record: &Record, options: &SshOptions, env: &ProviderEnv) -> Self {
         // A backend may give a later machine the same id.
-        let key = format!("{} {}", record.lease, record.attempt.uuid);
+        let key = format!("{} {}", record.lease, record.rented_for().attempt.uuid);
         let link = Link::pinned(record.target.clone(), options, env, &key);
         let name = record.lease.as_str();
         let remote = RemoteProvider::new(link.clone(), name, env, RemoteOptions::default());

@@ -65,11 +65,13 @@ impl Machines {
         Machine { record: Arc::new(record), connection }
     }
 
-    /// Tells the driver to restart a crashed workload before it rents another machine.
+    /// Tells the driver to restart a crashed workload before it rents another machine, and that another
+    /// attempt can have this one.
     pub(super) fn allow_restarts(&self, lease: &mut LeaseFacts) {
         let restarts = self.options.restarts_in_place.to_string();
         let entry = (ProviderMetadata::RESTARTS_IN_PLACE, restarts.as_str());
-        lease.handle = metadata(lease.handle.iter().chain([entry]));
+        lease.handle =
+            metadata(lease.handle.iter().chain([entry, (ProviderMetadata::REUSABLE, "true")]));
     }
 
     pub(super) fn all(&self) -> Vec<Machine> {
@@ -122,6 +124,31 @@ impl Machines {
         };
         known.insert(attempt, machine.clone());
         machine
+    }
+
+    /// Gives the machine `before` to the attempt of `record` and `request`, in one write.
+    pub(super) async fn replace(
+        &self,
+        before: &Machine,
+        record: Record,
+        request: &NodeRequest,
+    ) -> Result<(), LinkError> {
+        let old = before.record.attempt.uuid;
+        let new = record.attempt.uuid;
+        let written = async {
+            let changes = [
+                (name(new, "record"), Some(serde_json::to_vec(&record)?)),
+                (name(new, "request"), Some(serde_json::to_vec(request)?)),
+                (name(old, "record"), None),
+                (name(old, "request"), None),
+            ];
+            self.documents.write_async(changes).await
+        };
+        written.await.map_err(|error| unwritable(&error))?;
+        let mut known = self.known();
+        known.remove(&old);
+        known.insert(new, Machine { record: Arc::new(record), ..before.clone() });
+        Ok(())
     }
 
     /// Stores the lease that a machine has given its node.

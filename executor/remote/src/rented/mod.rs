@@ -3,6 +3,7 @@
 //! The driver sees the machine's lease. On the machine, Levelhead has a lease of its own for the
 //! *node*, which is created as soon as sshd answers and has the workload's ports.
 
+mod handover;
 mod leases;
 mod logs;
 mod machine;

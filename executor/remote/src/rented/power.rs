@@ -1,4 +1,4 @@
-//! Starts and stops rented machines, and gives each the limit at which it ends itself.
+//! Claims, starts and stops rented machines, and gives each the limit at which it ends itself.
 
 use std::time::Duration;
 
@@ -96,7 +96,7 @@ impl RentedMachines for Leases {
             let attempt = node.request.attempt.uuid;
             // Until a login has worked, the address may still lead to the previous tenant. After it,
             // the machine must hear from the driver, or it would stop itself during a slow upload.
-            let machine = self.machines.get(attempt).filter(|it| {
+            let machine = self.machines.of_attempt(attempt, &node.lease).filter(|it| {
                 it.connection.link.has_answered() || !locked(&self.booting).contains_key(&attempt)
             });
             let machine = machine.ok_or_else(|| not_prepared().message)?;
@@ -111,6 +111,13 @@ impl RentedMachines for Leases {
             let is_watched =
                 machine.last_line(watchdog::LIMIT, &[&left, action, &script]).await? == "1";
             Ok(is_watched.then_some(period))
+        })
+    }
+
+    fn claim<'a>(&'a self, permit: &'a Permit, node: &'a NodeRef) -> Outcome<'a, ()> {
+        Box::pin(async move {
+            self.admit(permit)?;
+            self.machines.claim(node).await
         })
     }
 

@@ -44,6 +44,9 @@ impl Machines {
 
     pub(super) fn of_node(&self, node: &NodeRef) -> Option<(Machine, NodeRef)> {
         let machine = self.of_lease(&node.lease.id, node.workload.as_ref())?;
+        if machine.record.inherited.is_some() && machine.record.attempt != node.request.attempt {
+            return None;
+        }
         machine.node(node).map(|node| (machine, node))
     }
 }

@@ -22,6 +22,8 @@ pub enum Chore {
     Prepare,
     /// Fetches the outputs. For the last fetch, it has the node's next session.
     Fetch(Option<SessionId>),
+    /// Tells the provider that this attempt has the machine of an earlier one.
+    Claim,
     StartMachine,
     StopMachine,
 }
@@ -40,6 +42,9 @@ pub struct Deadline {
 /// The next chore of `record`, and the time from which it is due.
 pub fn chore(record: &NodeRecord, desired: &ClusterShape) -> Option<(Chore, Timestamp)> {
     let job = record.job().filter(|_| record.stage.lease().is_some() && !record.is_released())?;
+    if record.lease_has(ProviderMetadata::UNCLAIMED) {
+        return record.awaits_claim().then_some((Chore::Claim, Timestamp::ZERO));
+    }
     let (is_stuck, is_last) = (record.lasting_setback().is_some(), record.awaits_last_fetch());
     let is_parked = job.setback.as_ref().is_some_and(|setback| job.switched_at >= setback.at);
     let pause = match (is_stuck, is_parked && record.is_machine_stopped()) {

@@ -8,6 +8,7 @@
 #![allow(missing_docs, reason = "internal")]
 
 mod chores;
+mod handover;
 mod idle;
 mod rules;
 mod runs;
@@ -15,6 +16,7 @@ mod together;
 
 pub use self::{
     chores::{Chore, Deadline, after_failure, chore, deadline},
+    handover::may_keep_machine,
     idle::{IdleWatch, reading_period},
     rules::{JobDecision, concerned, decide, next_due, release_time},
     runs::{Start, next_start, runs_after},

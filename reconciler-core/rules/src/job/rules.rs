@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::{JobChange, JobRun, JobTerms, together};
+use super::{JobChange, JobRun, JobTerms, handover::Handovers, together};
 use crate::{
     cost::Gate,
     desired::ClusterShape,
@@ -45,11 +45,15 @@ pub fn decide(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -
     let mut decisions: Vec<_> = concerned(observed).filter_map(terms).collect();
     let join = |record| Some(JobDecision::new(record, JobChange::Join(new_run(record, desired)?)));
     decisions.extend(concerned(observed).filter_map(join));
-    let is_done =
-        |record: &&NodeRecord| release_time(record, observed, desired).is_some_and(|at| at <= now);
-    decisions.extend(
-        concerned(observed).filter(is_done).map(|it| JobDecision::new(it, JobChange::Release)),
-    );
+    let mut handovers = Handovers::new(observed, desired, now);
+    for record in concerned(observed) {
+        if release_time(record, observed, desired).is_some_and(|at| at <= now) {
+            let release = || JobDecision::new(record, JobChange::Release);
+            decisions.push(handovers.pass_on(record).unwrap_or_else(release));
+        } else {
+            decisions.extend(handovers.succeed(record));
+        }
+    }
     let mut gate = Gate::of(observed, desired);
     for wanted in desired.groups() {
         // The nodes of a failed update keep their revision, which may differ in `together`.

@@ -124,7 +124,7 @@ pub fn lacks(
 }
 
 /// Iterates over the unmet dependencies. Unless `desired_only`, nodes of any revision count.
-pub(super) fn unmet(
+pub(crate) fn unmet(
     observed: &ClusterState,
     desired: &ClusterShape,
     spec: &RunNodeGroupSpec,

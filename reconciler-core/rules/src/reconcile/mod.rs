@@ -2,7 +2,7 @@
 
 mod blocked;
 mod budget;
-mod dependencies;
+pub(crate) mod dependencies;
 mod explain;
 pub(crate) mod node;
 mod pass;

@@ -74,6 +74,12 @@ impl ProviderMetadata {
     /// Marks the lease of a machine that can be stopped and started again.
     #[doc(hidden)]
     pub const STOPPABLE: &str = "machine-stoppable";
+    /// Marks the lease of a machine that can pass from one attempt to another.
+    #[doc(hidden)]
+    pub const REUSABLE: &str = "machine-reusable";
+    /// Marks such a lease from its handover until its provider knows the new attempt.
+    #[doc(hidden)]
+    pub const UNCLAIMED: &str = "machine-unclaimed";
     /// The time at which the owner of a rented machine takes it back, in milliseconds since 1970.
     #[doc(hidden)]
     pub const ENDS_AT: &str = "machine-ends-at";
@@ -101,7 +107,15 @@ impl ProviderMetadata {
     #[doc(hidden)]
     #[must_use]
     pub fn with_files(&self) -> Self {
-        let entries = self.iter().chain([(Self::HAS_FILES, "true")]);
+        self.with_mark(Self::HAS_FILES, true)
+    }
+
+    /// The same metadata with or without the entry `name`, whose value does not matter.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_mark(&self, name: &str, is_set: bool) -> Self {
+        let others = self.iter().filter(|(known, _)| *known != name);
+        let entries = others.chain(is_set.then_some((name, "true")));
         Self::new(entries.map(|(name, fact)| (name.into(), fact.into())).collect())
     }
 

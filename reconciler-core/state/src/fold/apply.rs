@@ -18,6 +18,7 @@ use crate::{
     limits,
     observed::{
         AttemptSide, ClusterState, FailureFacts, NodeStage, Pending, Remains, SessionStage,
+        node::job::Release,
     },
     redact::Redacted,
     time::Timestamp,
@@ -147,6 +148,12 @@ pub(super) fn fold_dispatched(f: &mut NodeUpdate<'_>, pending: &Pending) -> Verd
         f.record.begun = f.record.begun.or(Some(pending.fence));
         crash_loop::begin_retry(f.record);
         f.enter(NodeStage::LeaseRequested);
+    }
+    if pending.command == CommandKind::DestroyLease
+        && let Some(job) = &mut f.record.job
+    {
+        // The destroy may take effect at any later time, so no other attempt may get this machine.
+        job.release = Release::Due;
     }
     f.record.pending = Some(pending.clone());
     Verdict::Applied

@@ -1,7 +1,7 @@
 //! Folds the decisions about jobs, the results of their chores, and stopped machines.
 #![allow(missing_docs, reason = "internal")]
 
-use alloc::{collections::BTreeMap, format, vec::Vec};
+use alloc::{boxed::Box, collections::BTreeMap, format, vec::Vec};
 
 use super::{
     Verdict, failure::classify, node_update::NodeUpdate, observation::listing::ListingContext,
@@ -9,7 +9,7 @@ use super::{
 };
 use crate::{
     desired::{
-        GroupKind,
+        GroupKind, LogicalNodeSpec,
         settings::job::{JobRun, JobTerms},
     },
     effect::{FailureClass, OwnedLease},
@@ -43,6 +43,12 @@ pub enum JobChange {
     Abandon,
     /// Its job is done, and its machine is destroyed.
     Release,
+    /// Its job is done, and this trial gets its machine.
+    PassOn(LogicalNodeId),
+    /// It ends, and this attempt of its slot gets its machine.
+    Succeed(Box<LogicalNodeSpec>),
+    /// Its provider knows that it has the machine of an earlier attempt.
+    Claimed,
     Prepared,
     /// Its outputs were fetched. `before` is its next session, if no workload ran meanwhile.
     Fetched {
@@ -79,6 +85,12 @@ impl ClusterState {
         change: &JobChange,
         now: Timestamp,
     ) -> Verdict {
+        if let JobChange::PassOn(heir) = change {
+            return self.pass_on(slot, attempt, heir, now);
+        }
+        if let JobChange::Succeed(next) = change {
+            return self.succeed(slot, attempt, LogicalNodeSpec::clone(next), now);
+        }
         let stop = self.record(slot).and_then(|it| it.of_attempt(attempt)?.job()?.stop);
         if let (JobChange::Started(Some(ago)), Some(Stop { noticed_at, prices, .. })) =
             (change, stop)
@@ -226,6 +238,13 @@ fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
             }
         }
         JobChange::Release => job.release = Release::Due,
+        // These change more than one attempt.
+        JobChange::PassOn(_) | JobChange::Succeed(_) => {}
+        JobChange::Claimed => {
+            if let Some(lease) = f.record.stage.lease_mut() {
+                lease.handle = lease.handle.with_mark(ProviderMetadata::UNCLAIMED, false);
+            }
+        }
         JobChange::Prepared => (job.prepared_at, job.setback) = (Some(now), None),
         &JobChange::Fetched { files, bytes, before, ref warning } => {
             job.warning.clone_from(warning);
@@ -246,6 +265,10 @@ fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
         JobChange::Failed(why) => {
             let tries = job.setback.as_ref().map_or(0, |it| it.tries).saturating_add(1);
             job.setback = Some(Setback { tries, at: now, why: why.clone() });
+            if f.record.lease_has(ProviderMetadata::UNCLAIMED) {
+                // A new machine is better than a bill for one that cannot be used.
+                let _begun = begin_delete(f, DeleteReason::Rerun);
+            }
         }
         JobChange::Idle(limit) => {
             if let Some(remains) = super::probe::remains(&f.record.stage) {

@@ -7,6 +7,7 @@ mod effect_result;
 mod exit;
 mod fact;
 mod failure;
+mod handover;
 mod hooks;
 pub mod job;
 mod node_update;

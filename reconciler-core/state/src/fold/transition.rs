@@ -159,7 +159,12 @@ impl ClusterState {
         own.map_or(Verdict::Applied, |(provider, own)| self.adopt(&slot, provider, own, now))
     }
 
-    fn restart(&mut self, slot: &LogicalNodeId, spec: LogicalNodeSpec, now: Timestamp) -> Verdict {
+    pub(super) fn restart(
+        &mut self,
+        slot: &LogicalNodeId,
+        spec: LogicalNodeSpec,
+        now: Timestamp,
+    ) -> Verdict {
         let Some(record) = self.record(slot) else { return Verdict::Stale };
         if !matches!(record.stage, NodeStage::Destroyed { .. }) {
             return Verdict::Illegal;

@@ -9,6 +9,8 @@ mod moves;
 mod private_images;
 mod releases;
 mod restore;
+mod reuse;
 mod runs;
 mod support;
+mod trainers;
 mod training;

@@ -125,31 +125,3 @@ fn a_stopped_machine_that_cannot_start_is_given_up_and_its_job_resumes() {
     shows(&world, 0, "host forget gpu-0 --yes", "destroys the stopped machine");
     until_true("the job has ended", || vast.instances().len() == 2 && vast.live().is_empty());
 }
-
-#[test]
-fn trials_take_turns_on_as_many_machines_as_the_budget_has_room_for() {
-    let Some(vast) = Vast::start() else { return };
-    let world = vast.world();
-    let write = |keys: &str| {
-        let group = format!(
-            "kind = 'job'\ncount = 4\nboot.command = ['sh', '-c', 'touch {{data}}/done']\n{keys}\n\
-             [budget]\nmax_per_hour = 2"
-        );
-        vast.write(&world, "", &group);
-    };
-    write("at_once = 2");
-    shows(&world, 65, "plan", "would wait for ever");
-    write("outputs = '.'");
-    assert!(world.run(&["plan"]).err.contains("budget.max_per_hour is"));
-    write("outputs = '.'\nat_once = 2");
-    world.expect(0, &["up", "--yes"]);
-    assert!((0..4).all(|index| result(&world, &format!("gpu-{index}/done")).exists()));
-    let instances = vast.instances();
-    for instance in &instances {
-        let now = instance["created_at"].as_f64();
-        let is_billed = |other: &&Value| {
-            other["created_at"].as_f64() <= now && now < other["destroyed_at"].as_f64()
-        };
-        assert!(matches!(instances.iter().filter(is_billed).count(), 1 | 2), "{instances:?}");
-    }
-}

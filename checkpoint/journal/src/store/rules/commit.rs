@@ -56,7 +56,10 @@ pub(crate) fn apply<R: CommitRows>(
         return Err(StoreError::PlanUsed(plan.hash).into());
     }
     operations::apply(rows, commit, controller, fence)?;
-    commit.records.iter().try_for_each(|write| ownership::record(rows, write))?;
+    for write in &commit.records {
+        ownership::inherit(rows, write, controller, fence)?;
+        ownership::record(rows, write)?;
+    }
     // After the records, which free capacity and determine whether a lease may be destroyed.
     commit.intents.iter().try_for_each(|intent| ownership::intend(rows, intent, controller, at))?;
     commit.groups.iter().try_for_each(|write| rows.put_group(write))?;

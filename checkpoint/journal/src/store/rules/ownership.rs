@@ -5,7 +5,7 @@
 
 use reconciler_core::{
     effect::{CommandKind, Intent},
-    id::{LogicalNodeId, ProviderName},
+    id::{Fence, LogicalNodeId, ProviderName},
     observed::NodeRecord,
     ownership::{ControllerId, Demand, Identity, Ownership, OwnershipError, is_unremarkable},
     time::Timestamp,
@@ -72,6 +72,30 @@ pub(crate) fn intend<P: OwnershipRows>(
         }
     }
     rows.put(&row, before.is_none())
+}
+
+/// Gives an attempt that has got the machine of another one its row, since it has no create.
+///
+/// A predecessor in the same slot loses its row here. One in another slot is recorded as released.
+pub(crate) fn inherit<P: OwnershipRows>(
+    rows: &mut P,
+    write: &RecordWrite,
+    controller: &ControllerId,
+    fence: Fence,
+) -> Result<(), P::Fault> {
+    let RecordWrite::Put(record) = write else { return Ok(()) };
+    if !record.job().is_some_and(|job| job.is_inherited) {
+        return Ok(());
+    }
+    let Some(own) = Ownership::found(record, controller, fence) else { return Ok(()) };
+    let known = rows.of_slot(&record.slot)?;
+    if known.iter().any(|row| row.identity.attempt == record.attempt) {
+        return Ok(());
+    }
+    for row in known.iter().filter(|row| record.of_attempt(row.identity.attempt).is_none()) {
+        rows.drop(&row.identity)?;
+    }
+    rows.put(&own, true)
 }
 
 /// Updates the ownership rows of a slot after its record was written.

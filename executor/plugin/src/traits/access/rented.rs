@@ -43,6 +43,17 @@ pub trait RentedMachines: Send + Sync {
         limit: MachineLimit,
     ) -> BoxFuture<'a, Result<Option<Duration>, Redacted>>;
 
+    /// Makes the machine of `node` that of its attempt, in place of the one that has had it. Only a
+    /// lease with the entry `REUSABLE` is passed on.
+    #[doc(hidden)]
+    fn claim<'a>(
+        &'a self,
+        _permit: &'a Permit,
+        _node: &'a NodeRef,
+    ) -> BoxFuture<'a, Result<(), Redacted>> {
+        Box::pin(async { Err(Redacted::new("its provider cannot reuse machines")) })
+    }
+
     /// The address and the ports at which the other nodes of a group with `together` reach `node`.
     fn peer_endpoint(&self, _node: &NodeRef) -> Option<Endpoint> {
         None

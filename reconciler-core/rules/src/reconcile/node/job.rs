@@ -35,6 +35,7 @@ pub enum JobWait {
     Preparation(Option<Redacted>),
     Outputs(Option<Redacted>),
     Machine(Option<Redacted>),
+    Claim,
     /// Other trials have all the turns. If `is_timed`, a machine is returned at a known time.
     Turn {
         at_once: u32,
@@ -50,6 +51,7 @@ impl JobWait {
                 | Self::Preparation(None)
                 | Self::Outputs(None)
                 | Self::Machine(None)
+                | Self::Claim
                 | Self::Turn { is_timed: true, .. }
         )
     }
@@ -64,6 +66,7 @@ impl fmt::Display for JobWait {
             }
             Self::Turn { at_once, .. } => return write!(f, "its turn, with at_once = {at_once}"),
             Self::Peer(None) => ("the rest of its group", &None),
+            Self::Claim => ("the machine of an earlier attempt", &None),
             Self::Preparation(why) => ("the folder of its outputs", why),
             Self::Outputs(why) => ("its outputs to be fetched", why),
             Self::Machine(why) => ("its stopped machine to start", why),
@@ -81,6 +84,9 @@ pub(super) fn decide(
     now: Timestamp,
 ) -> Option<Decision> {
     let job = record.job()?;
+    if record.awaits_claim() && !group.observed.is_dry_run() {
+        return Some(wait(Wait::Job(JobWait::Claim), None));
+    }
     if record.deletion.is_some() {
         let until = job.kept_until.filter(|until| *until > now && !record.may_run())?;
         let is_unchanged =

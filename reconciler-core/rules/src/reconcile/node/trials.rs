@@ -1,7 +1,8 @@
 //! Lets the trials of a job with `at_once` take turns.
 //!
 //! Both leases and starts are limited. The first keeps down the bill, and the second is needed
-//! because a trial that is repeated starts again in the lease that it has.
+//! because a trial that is repeated starts again in the lease that it has. A trial that gets the machine of
+//! another one takes over its turn.
 
 use super::{decision::GroupContext, job::JobWait};
 use crate::{

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     canonical::Canon,
-    desired::{NodeSpec, compact_serde::is_default},
+    desired::{DesiredNodeShape, NodeSpec, compact_serde::is_default},
     id::{Generation, RevisionDigest},
     time::Millis,
 };
@@ -116,6 +116,24 @@ impl NodeSpec {
             work
         };
         work(self) == work(other)
+    }
+
+    /// True if a machine that was rented for `other` is one that this spec would rent.
+    pub fn has_same_machine(&self, other: &Self) -> bool {
+        let resources = |spec: &Self| DesiredNodeShape {
+            labels: spec
+                .declared_labels()
+                .map(|(name, value)| (name.clone(), value.clone()))
+                .collect(),
+            ..spec.shape.clone()
+        };
+        let tables = ["for", "networks", "volumes"];
+        self.provider == other.provider
+            && resources(self) == resources(other)
+            && self.boot.ports == other.boot.ports
+            && self.is_together() == other.is_together()
+            && self.setting(Self::PROVIDER_GENERATION) == other.setting(Self::PROVIDER_GENERATION)
+            && tables.iter().all(|table| self.settings_in(table).eq(other.settings_in(table)))
     }
 
     /// The folder on a host that has the data of jobs. It is empty until the host has filled it in.

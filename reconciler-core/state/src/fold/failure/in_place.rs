@@ -65,7 +65,10 @@ fn may_restart(record: &NodeRecord) -> bool {
     // been requested, or be long past.
     let in_a_row = record.next_session.get().saturating_sub(2).min(recent_failures(record).into());
     // With `together`, a healthy node crashes whenever another one is lost.
-    let in_a_row = if record.spec.is_together() { 0 } else { in_a_row };
+    // With `release_after`, a person wants the same machine after a crash.
+    let keeps_machine = record.spec.is_together()
+        || record.job().is_some_and(|job| job.terms.release_after.is_some());
+    let in_a_row = if keeps_machine { 0 } else { in_a_row };
     record.is_live()
         && record.hold.is_none()
         && in_a_row < limit(record)

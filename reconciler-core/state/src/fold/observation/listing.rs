@@ -48,11 +48,12 @@ impl ClusterState {
         listing: Listing,
         now: Timestamp,
     ) -> Verdict {
-        let (owned, complete, trouble) = match listing {
+        let (mut owned, complete, trouble) = match listing {
             Listing::Unknown(why) => return self.record_incomplete(&round.provider, why, false),
             Listing::Partial(owned, why) => (owned, false, Some(why)),
             Listing::Complete(owned) => (owned, true, None),
         };
+        self.follow_handovers(&round.provider, &mut owned);
         let seen: BTreeSet<Uuid> =
             owned.iter().filter(|o| self.shows_attempt(o)).map(|o| o.attempt).collect();
         self.find_left_behind(round, &owned, now);

@@ -53,6 +53,9 @@ pub struct JobFacts {
     pub switched_at: Timestamp,
     /// When the machine destroys itself.
     pub destroys_at: Option<Timestamp>,
+    /// True if its machine was rented for another attempt.
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    pub is_inherited: bool,
 }
 
 /// The facts about a group that a container gets when it is created.
@@ -91,7 +94,7 @@ pub struct Setback {
     pub why: Redacted,
 }
 
-/// The return of the machine of a completed job.
+/// The return of the machine of a completed job. Any other job has `Due` once its destroy may have been sent.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 #[doc(hidden)]
@@ -145,6 +148,12 @@ impl NodeRecord {
     /// True while it has a machine of its own, on which Levelhead runs the workload.
     pub fn has_machine(&self) -> bool {
         self.lease_has(ProviderMetadata::RESTARTS_IN_PLACE) && !self.is_released()
+    }
+
+    /// True from a handover to this attempt until the provider knows of that.
+    pub fn awaits_claim(&self) -> bool {
+        self.job().is_some_and(|job| job.is_inherited && job.setback.is_none())
+            && self.lease_has(ProviderMetadata::UNCLAIMED)
     }
 
     #[doc(hidden)]
