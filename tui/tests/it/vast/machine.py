@@ -11,10 +11,11 @@ import time
 
 
 class Machine:
-    def __init__(self, root, port, binary, onstart="", env=None, bridge=None, is_strict=False):
+    def __init__(self, root, port, binary, onstart="", env=None, bridge=None, is_strict=False, home_at=None):
         """`binary` is None, or the path and digest of a Levelhead that the machine already has.
 
         With `is_strict`, sshd checks the modes of the key file, and the service gets them wrong.
+        `home_at` is the path at which the machine itself sees its home.
         """
         self.root, self.port, self.process = root, port, None
         self.onstart, self.env, self.bridge = onstart, env or {}, bridge
@@ -25,6 +26,8 @@ class Machine:
         self.home = f"/run/levelhead-mock-{os.getpid()}-{port}" if is_strict else f"{root}/home"
         os.makedirs(self.home)
         os.makedirs(root, exist_ok=True)
+        self.home_at = home_at or self.home
+        os.makedirs(self.home_at, exist_ok=True)
         self.keys = f"{self.home}/.ssh/authorized_keys" if is_strict else f"{self.root}/authorized_keys"
         if binary:
             os.makedirs(f"{self.home}/.levelhead/bin/{binary[1]}")
@@ -44,18 +47,20 @@ class Machine:
         os.makedirs("/run/sshd", exist_ok=True)
         options = [
             f"ListenAddress={self.address}:{self.port}", f"AuthorizedKeysFile={self.keys}",
-            f"SetEnv=HOME={self.home}", "PidFile=none", "UsePAM=no",
+            f"SetEnv=HOME={self.home_at}", "PidFile=none", "UsePAM=no",
             "StrictModes=yes" if self.is_strict else "StrictModes=no",
             "PasswordAuthentication=no", "KbdInteractiveAuthentication=no",
             "KexAlgorithms=curve25519-sha256",
         ]
         init = 'echo; read -r go; bash -c "$0" >/dev/null; exec "$@" >/dev/null'
+        if self.home_at != self.home:
+            init = f"mount --bind {self.home} {self.home_at}; {init}"
         self.process = subprocess.Popen(
             ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc", *(["--net"] if self.bridge else []),
              "sh", "-c", init, self.onstart,
              "/usr/sbin/sshd", "-D", "-f", "/dev/null", "-h", key, "-E", f"{self.root}/sshd.log"]
             + [word for option in options for word in ("-o", option)],
-            env={"PATH": os.environ["PATH"], "HOME": self.home, **self.env},
+            env={"PATH": os.environ["PATH"], "HOME": self.home_at, **self.env},
             stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         with self.process.stdin, self.process.stdout:
             self.process.stdout.readline()

@@ -29,6 +29,8 @@ SETTINGS = {
     "offer_fields": {},
     # True gives each machine of an overlay a network of its own, from which it cannot call this API.
     "own_networks": False,
+    # True shows each machine its home at one path, as the real ones have.
+    "same_homes": False,
     # False leaves stopped instances stopped, as without credit.
     "can_start": True,
     # Seconds to boot, taken in turn, and seconds before a new instance is listed.
@@ -307,7 +309,7 @@ class Service:
         env = {"CONTAINER_ID": str(instance["id"]), "CONTAINER_API_KEY": own_key(instance)}
         self.machines[instance["id"]] = Machine(
             root, 20000 + index, self.binary, order.get("onstart") or "", env, overlay and overlay["bridge"],
-            is_strict=fault == "key_modes")
+            is_strict=fault == "key_modes", home_at=self.settings["same_homes"] and f"{self.directory}/home")
         instance["home"] = self.machines[instance["id"]].home
         response = {"success": not has_lost, "new_contract": instance["id"], "instance_api_key": "never-show-this-key"}
         return (400, {**response, "msg": "bid too low"}) if has_lost else (200, response)

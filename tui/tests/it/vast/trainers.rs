@@ -76,7 +76,7 @@ fn resumes_exactly(command: &str, count: u32) {
         return skip::because("needs PyTorch; run `cargo xtask torch`");
     }
     let Some(vast) = Vast::start() else { return };
-    vast.order(&json!({"own_networks": count > 1}));
+    vast.order(&json!({"own_networks": count > 1, "same_homes": true}));
     let uninterrupted = submit(&vast, command, count);
     let expected = finish(&vast, &uninterrupted);
     assert_eq!(lines(&uninterrupted, "starts"), ["0"]);
