@@ -12,6 +12,6 @@ pub mod orphan;
 pub mod plan;
 pub mod run;
 
-use reconciler_rules::{cost, placement, reconcile, supply};
+use reconciler_rules::{cost, job, placement, reconcile, supply};
 use reconciler_spec::{canonical, desired, effect, hold, id, limits, redact, resource, time, util};
 use reconciler_state::{fold, observed};

@@ -12,7 +12,7 @@ use alloc::{
 pub use crate::desired::{BackupStop, NewestBackup};
 use crate::{
     desired::{ClusterShape, GroupKind, RunNodeGroupSpec, Scheduled},
-    id::{Fence, LogicalNodeId, ResourceName},
+    id::{Fence, LogicalNodeId, ProviderName, ResourceName},
     observed::{ClusterState, NodeRecord},
     release,
     time::{Millis, Timestamp},
@@ -53,6 +53,7 @@ pub fn next_switch(
         let run = stopping_run(desired, volume)?;
         // One node may write to two volumes, so their backups take turns.
         let waits = desired.timetable.stops.contains_key(volume)
+            || !has_destination(observed, desired, volume)
             || desired.volume_moves.of(volume).is_some()
             || stopped(desired).next().is_some()
             || release::busy(observed, desired).is_some()
@@ -69,6 +70,34 @@ pub fn next_switch(
             Some(BackupStop { run, fence, since: now, slots: slots.clone() }),
         ))
     })
+}
+
+/// The provider and the host that keep the backups of `volume`, unless the driver's machine does.
+fn destination<'a>(
+    desired: &'a ClusterShape,
+    volume: &ResourceName,
+) -> Option<(&'a ProviderName, &'a str)> {
+    let host = desired.run_settings().backups.get(volume)?.host.as_deref()?;
+    Some((&desired.volume(volume)?.provider, host))
+}
+
+/// False while that host is unreachable, or a new driver has not tried it yet.
+fn has_destination(observed: &ClusterState, desired: &ClusterShape, volume: &ResourceName) -> bool {
+    destination(desired, volume).is_none_or(|(provider, host)| {
+        observed.knows_sites_of(provider) && !observed.outages().contains_key(&(provider, host))
+    })
+}
+
+/// The unreachable host for which the open backup of `volume` fails before it has stopped any node.
+pub fn unreachable_destination<'a>(
+    observed: &ClusterState,
+    desired: &'a ClusterShape,
+    volume: &ResourceName,
+) -> Option<&'a str> {
+    stopping_run(desired, volume)?;
+    let (provider, host) = destination(desired, volume)?;
+    let is_down = observed.outages().contains_key(&(provider, host));
+    (is_down && !desired.timetable.stops.contains_key(volume)).then_some(host)
 }
 
 /// True if the open backup of `volume` waits neither for a move or a stop, nor for a node to run `before` in.

@@ -272,14 +272,21 @@ fn reason(view: &RunView, node: &NodeView) -> String {
 
 /// The time of the next retry of a node in a crash loop.
 fn next_retry(node: &NodeView) -> Option<reconciler_core::time::Timestamp> {
-    node.due.filter(|_| node.hold.is_some() && node.blocked_by == Some(HoldCode::CrashLoop))
+    let is_looping = node.hold.is_some() && node.blocked_by == Some(HoldCode::CrashLoop);
+    if is_looping && !NodeStatus::keeps_machine(node) { node.due } else { None }
 }
 
-/// Describes the next retry of a held node, if one is scheduled.
+/// Describes the next retry of a held node, or the time for which it keeps its machine.
 pub fn retry_line(view: &RunView, subject: &str) -> Option<String> {
     let mut held = view.nodes.iter().filter(|node| node.hold.is_some());
-    let at = next_retry(held.find(|node| node.slot.to_string() == subject)?)?;
-    let left = style::length(at.since(view.at).get());
+    let node = held.find(|node| node.slot.to_string() == subject)?;
+    let left = style::length(node.due?.since(view.at).get());
+    if NodeStatus::keeps_machine(node) {
+        return Some(format!(
+            "{subject} keeps its machine for {left}, for `exec` and the next run; a release rents another"
+        ));
+    }
+    next_retry(node)?;
     Some(format!("{subject} is retried in {left} if a driver is running; release it to retry now"))
 }
 

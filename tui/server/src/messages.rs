@@ -6,7 +6,7 @@ use driver_config::delivered::SecretValues;
 use executor_remote::link::{Route, Target};
 use reconciler_core::{
     desired::ClusterShape,
-    id::{RunName, Uuid},
+    id::{Fence, RunName, Uuid},
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
@@ -78,8 +78,18 @@ pub(crate) struct LostServer {
 pub(crate) struct Retirement {
     /// The place that has the run now.
     pub(crate) successor: Place,
-    /// The server's address, if it is no host of the run any more. It then removes its nodes itself.
-    pub(crate) unlisted_as: Option<Target>,
+    /// The server's own address.
+    pub(crate) own: Target,
+    /// False if it is no host of the run any more.
+    pub(crate) is_listed: bool,
+    pub(crate) known: KnownNodes,
+}
+
+/// The response to [`Request::ListNodes`]. A returned server removes its other nodes.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct KnownNodes {
+    pub(crate) fence: Fence,
+    pub(crate) attempts: Vec<Uuid>,
 }
 
 /// The driver on a server.
@@ -229,6 +239,8 @@ pub(crate) enum Request {
     Retire(Place),
     /// The same for a lost server that has returned, which also removes the nodes that only it knows.
     RetireReturned(Retirement),
+    /// Responds with the [`KnownNodes`] that the journal has on this host.
+    ListNodes(Target),
     /// Records the servers that the run was recovered from, and that may return.
     SetLost(Vec<LostServer>),
     /// Stops the driver until the visit ends.

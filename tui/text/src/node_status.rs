@@ -71,12 +71,22 @@ impl NodeStatus {
         }
     }
 
+    /// True for a held node that is not retried at its `due` time, but gives up its machine then.
+    pub fn keeps_machine(node: &NodeView) -> bool {
+        node.stage == StageName::Failed
+            && node.lease.is_some()
+            && node.due.is_some()
+            && node.blocked_by == Some(HoldCode::CrashLoop)
+    }
+
     fn with_a_driver(node: &NodeView) -> Self {
         if node.is_unreachable() {
             return Self::Unreachable;
         }
         match node.hold {
-            Some(HoldCode::CrashLoop) if is_blocked(node) => return Self::Held,
+            Some(HoldCode::CrashLoop) if is_blocked(node) || Self::keeps_machine(node) => {
+                return Self::Held;
+            }
             Some(HoldCode::CrashLoop) if !node.ready && !node.completed => return Self::Backoff,
             Some(HoldCode::CrashLoop) | None => {}
             Some(_) => return Self::Held,

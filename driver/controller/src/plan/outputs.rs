@@ -81,8 +81,11 @@ pub(super) fn add_notes(
                 );
             }
         }
-        let mut records = cluster.group(name).into_iter().flat_map(|seen| seen.records());
-        if records.any(|record| job::may_keep_machine(record, target)) {
+        let records = || cluster.group(name).into_iter().flat_map(|seen| seen.records());
+        if records().any(|record| job::keeps_result(record, target)) {
+            found.insert((name, "The trials that have completed do not run again.".to_owned()));
+        }
+        if records().any(|record| job::may_keep_machine(record, target)) {
             let note =
                 "A machine that still runs is kept in place of a new rental, with an empty {data}.";
             found.insert((name, note.to_owned()));

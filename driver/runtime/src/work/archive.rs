@@ -36,6 +36,8 @@ pub type Archiver = Arc<dyn Fn(Permit, BackupRun) -> Task<Archived, BackupError>
 
 #[derive(Debug, thiserror::Error)]
 pub enum BackupError {
+    #[error("its host {0} is unreachable, so no node was stopped")]
+    HostUnreachable(String),
     #[error("it is not declared")]
     Undeclared,
     #[error("the driver has no home directory")]

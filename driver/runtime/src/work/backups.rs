@@ -29,6 +29,15 @@ fn open_run(cx: &Context, volume: &ResourceName) -> Option<u32> {
     Some(firings(cx, volume)?.open()?.number)
 }
 
+fn may_copy(cx: &Context, volume: &ResourceName) -> bool {
+    let controller = &cx.controller;
+    backup::may_copy(controller.cluster(), controller.shape(), volume, controller.fence(), cx.now())
+}
+
+fn missing_host<'a>(cx: &'a Context, volume: &ResourceName) -> Option<&'a str> {
+    backup::unreachable_destination(cx.controller.cluster(), cx.controller.shape(), volume)
+}
+
 /// Stops and starts the nodes of the backups that have `stop`.
 pub(crate) fn switch_writers(cx: &mut Context) {
     while cx.work.is_supervising && !cx.journal.has_barrier() {
@@ -67,16 +76,9 @@ impl Work<Context> for Backups {
         if !cx.work.is_supervising {
             return Vec::new();
         }
-        let controller = &cx.controller;
-        let volumes = controller.shape().run_settings().backups.keys().filter(|volume| {
-            backup::may_copy(
-                controller.cluster(),
-                controller.shape(),
-                volume,
-                controller.fence(),
-                cx.now(),
-            )
-        });
+        let volumes = cx.controller.shape().run_settings().backups.keys();
+        let volumes =
+            volumes.filter(|volume| may_copy(cx, volume) || missing_host(cx, volume).is_some());
         volumes.filter_map(|volume| Some(Due::now(volume.clone(), open_run(cx, volume)?))).collect()
     }
 
@@ -86,6 +88,14 @@ impl Work<Context> for Backups {
         number: &u32,
         permit: Permit,
     ) -> Option<Task<Archived, BackupError>> {
+        if let Some(host) = missing_host(cx, volume) {
+            let error = BackupError::HostUnreachable(host.to_owned());
+            return Some(Box::pin(async { Err(error) }));
+        }
+        // That host may have returned since the backup was due, and the writers still run.
+        if !may_copy(cx, volume) {
+            return None;
+        }
         let shape = cx.controller.shape();
         let firings = firings(cx, volume)?;
         let started = firings.open()?.started.unwrap_or_default();

@@ -63,14 +63,16 @@ impl LinkError {
         } else if has("Host key verification failed") {
             let message = format!(
                 "the host key of {target} is not known; connect once with ssh and check its \
-                 fingerprint, or set trust_on_first_use = true"
+                 fingerprint, or set trust_on_first_use = true; with [driver] host, then run \
+                 `levelhead up`"
             );
             (LinkErrorKind::HostKey, message)
         } else if has("Permission denied (") || has("Too many authentication failures") {
             let advice = if has("UNPROTECTED PRIVATE KEY") {
                 "others can read your key file, so run chmod 600 on it"
             } else {
-                "check the user name, and load your key with ssh-add or set `identity_file`"
+                "check the user name, and load your key with ssh-add or set `identity_file`; with \
+                 [driver] host, run `levelhead up`"
             };
             (LinkErrorKind::Denied, format!("{target} refused the login; {advice}"))
         } else if has("command-line") || has("bad configuration") || has("config file") {

@@ -35,7 +35,7 @@ async fn save_last(machines: &Machines, machine: &Machine, lines: usize) -> usiz
     let ((sink, mut received), mut chunks) = (mpsc::channel::<LogChunk>(16), Vec::new());
     let collect = async {
         while let Some(chunk) = received.recv().await {
-            chunks.push(LogChunk { place: format!("{} (destroyed)", record.lease), ..chunk });
+            chunks.push(LogChunk { place: format!("{} (ended)", record.lease), ..chunk });
         }
     };
     let (sent, ()) = tokio::join!(connection.provider.logs(&request, sink), collect);

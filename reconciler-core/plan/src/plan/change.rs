@@ -4,6 +4,7 @@ use crate::{
     desired::{ClusterShape, ExpiryCause, RunNodeGroupSpec},
     effect::WorkloadState,
     id::{AttemptOrdinal, LogicalNodeId},
+    job::keeps_result,
     observed::{AttemptSide, ClusterState, Freeze, NodeRecord, NodeStage},
     placement::is_misplaced,
 };
@@ -84,6 +85,7 @@ pub(super) fn of_slot(
             (ChangeKind::Destroy, why_empty(slot, target))
         }
         (Some(_), None) => (ChangeKind::Destroy, "group scaled down"),
+        (Some(record), Some(_)) if keeps_result(record, target) => return None,
         (Some(record), Some(wanted)) => {
             let is_candidate =
                 |second: &NodeRecord| second.is_live() && second.revision == wanted.revision;

@@ -25,5 +25,5 @@ pub use crate::{
     desired::settings::job::{JobRun, JobTerms, Outputs},
     fold::job::JobChange,
     observed::node::job::{FetchWarning, Fetched, JobFacts, Roster, Setback},
-    reconcile::node::job::JobWait,
+    reconcile::node::{job::JobWait, trials::keeps_result},
 };

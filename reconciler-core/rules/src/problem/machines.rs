@@ -91,6 +91,16 @@ impl Survey<'_> {
         }
     }
 
+    /// `down` waits for an unreachable host that has a node, so that problem has not ended.
+    pub(super) fn keep_hosts_with_nodes(&mut self) {
+        let records = self.observed.groups().flat_map(|(_, group)| group.records());
+        for node in records.flat_map(|record| record.attempts()).filter(|node| node.is_cut_off()) {
+            let Some(host) = node.spec.site() else { continue };
+            let machine = Machine::Host(node.spec.provider.clone(), host.to_string());
+            self.keep(ProblemKind::HostUnreachable, &machine.to_string());
+        }
+    }
+
     fn add_journal_backup(&mut self) {
         let subject = "the backup of the journal";
         match &self.observed.conditions().journal_backup {

@@ -7,12 +7,13 @@ use crate::{
     desired::ClusterShape, id::GroupId, observed::ClusterState, redact::Redacted, time::Timestamp,
 };
 
-/// The problems of a run at `now`. A run that is down has none.
+/// The problems of a run at `now`. A run that is down gets no new one.
 pub fn present(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> Vec<Problem> {
-    if desired.origin().down || desired.is_blank() {
-        return Vec::new();
-    }
     let mut survey = Survey { observed, desired, now, found: Vec::new() };
+    if desired.origin().down || desired.is_blank() {
+        survey.keep_hosts_with_nodes();
+        return survey.found;
+    }
     survey.add_machines();
     survey.add_services();
     survey.add_schedules();

@@ -12,7 +12,7 @@ use crate::{
     id::{LogicalNodeId, ProviderName},
     observed::{
         AttemptSide, Backoff, ClusterState, DeleteReason, Deletion, LeaseId, NodeRecord, NodeStage,
-        StageName, SurgeAttempt,
+        StageName, SurgeAttempt, node::job::Release,
     },
     time::Timestamp,
 };
@@ -223,6 +223,16 @@ fn retune(f: &mut NodeUpdate<'_>, spec: LogicalNodeSpec, side: AttemptSide) -> V
         f.record.spec = spec.spec;
         return Verdict::Applied;
     }
+    if is_kept_result(f.record, &spec) {
+        // Its machine is not one that the new spec would rent.
+        if !f.record.is_released() {
+            f.record.job_mut().release = Release::Due;
+        }
+        f.record.spec = spec.spec;
+        f.record.revision = spec.revision;
+        f.record.policy = spec.policy;
+        return Verdict::Applied;
+    }
     probe::retuned(f, &spec.policy.probes, side);
     f.record.policy = spec.policy;
     if !f.record.may_run() {
@@ -238,6 +248,15 @@ fn retune(f: &mut NodeUpdate<'_>, spec: LogicalNodeSpec, side: AttemptSide) -> V
         f.record.round = spec.round;
     }
     Verdict::Applied
+}
+
+/// True if `spec` is another revision that does the work which the trial has completed.
+fn is_kept_result(record: &NodeRecord, spec: &LogicalNodeSpec) -> bool {
+    record.is_completed()
+        && record.revision != spec.revision
+        && record.job().is_some_and(|job| job.terms.at_once.is_some())
+        && (record.is_released() || record.has_machine())
+        && record.spec.does_same_work(&spec.spec)
 }
 
 fn start_candidate(f: &mut NodeUpdate<'_>, spec: LogicalNodeSpec) -> Verdict {

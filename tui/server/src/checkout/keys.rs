@@ -90,9 +90,9 @@ impl Fleet<'_> {
         }
         let added: Vec<Target> = added.into_iter().map(|(target, _)| target).collect();
         // A recovery elsewhere may be the reason that the key was missing.
-        if let Some(successor) = self.checkout.successor(server, &added, self.uuid)? {
+        if let Some(mut successor) = self.checkout.successor(server, &added, self.uuid)? {
             self.remove(server.options(), &added, Keys::Only(&public_key))?;
-            return Err(self.checkout.refuse_superseded(server, &successor));
+            return Err(self.checkout.refuse_superseded(server, &mut successor));
         }
         server.tell(&Request::Check(added))
     }

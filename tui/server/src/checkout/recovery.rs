@@ -59,6 +59,13 @@ pub(super) fn uuid_path(paths: &StatePaths) -> PathBuf {
     paths.dir().join("uuid-on-server.json")
 }
 
+fn retire(old: &mut Server, successor: &mut Server, is_listed: bool) -> Outcome {
+    let own = old.target.clone();
+    let known = successor.ask(&Request::ListNodes(own.clone()))?;
+    let retirement = Retirement { successor: successor.place(), own, is_listed, known };
+    old.tell(&Request::RetireReturned(retirement))
+}
+
 impl Checkout {
     /// Says what a recovery does, has the person confirm it, and gives `server` the newest copy.
     /// Returns false if there is none, so that the run continues with a new journal.
@@ -226,14 +233,13 @@ impl Checkout {
 
     /// Refuses to go on with `server`, which has returned after the run was recovered on `successor`.
     /// `up` retires it, and then starts again.
-    pub(super) fn refuse_superseded(&self, server: &mut Server, successor: &Server) -> Failure {
+    pub(super) fn refuse_superseded(&self, server: &mut Server, successor: &mut Server) -> Failure {
         let error = RunError::Superseded {
             server: server.target.clone(),
             successor: successor.target.clone(),
         };
         if matches!(self.line.kind, Kind::Deploy { how: Deploy::Ask { .. }, .. }) {
-            let retirement = Retirement { successor: successor.place(), unlisted_as: None };
-            if let Err(failure) = server.tell(&Request::RetireReturned(retirement)) {
+            if let Err(failure) = retire(server, successor, true) {
                 return failure;
             }
             print::note(format!("note: {error}, and was set aside"));
@@ -259,17 +265,14 @@ impl Checkout {
             }
             let old = rival.target.clone();
             let is_listed = listed.iter().any(|host| host.host() == old.host());
-            let unlisted_as = (!is_listed).then(|| old.clone());
-            unlisted.extend(unlisted_as.clone());
-            rival.tell(&Request::RetireReturned(Retirement {
-                successor: server.place(),
-                unlisted_as,
-            }))?;
+            retire(&mut rival, server, is_listed)?;
+            if !is_listed {
+                unlisted.push(old.clone());
+            }
             server.greeting.lost.retain(|lost| lost.target != old);
             server.tell(&Request::SetLost(server.greeting.lost.clone()))?;
-            let stopped = if is_listed { "old driver is" } else { "old driver and its nodes are" };
             print::note(format!(
-                "note: {old} has returned; its {stopped} stopped, and its journal is set aside"
+                "note: {old} has returned; its old driver and the nodes that only that knew are stopped"
             ));
             print::note(format!(
                 "note: volumes on {old} are as it left them, and may be newer than their backups"

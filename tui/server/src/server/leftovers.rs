@@ -4,10 +4,11 @@
 
 use std::time::{Duration, Instant};
 
-use checkpoint::read_journal;
+use checkpoint::{local::paths::StatePaths, model::recovered::Recovered, read_journal};
 use driver_controller::StartMode;
 use executor_gateway::protocol::{Member, Request};
 use executor_plugin::EffectContext;
+use executor_remote::link::Target;
 use reconciler_core::{
     effect::{CommandKind, idempotency_key},
     id::{Fence, OperationId, StepId, Uuid},
@@ -25,40 +26,60 @@ use super::serve::Server;
 use crate::{
     error::{Outcome, cannot},
     hosts,
-    messages::Retirement,
+    messages::{KnownNodes, Retirement},
 };
 
 /// The time for one node, beside its `stop_grace`.
 const REMOVAL_TIME_MAX: Duration = Duration::from_secs(30);
 
 impl Server<'_> {
+    pub(super) fn known_nodes(&self, host: &Target) -> Outcome<KnownNodes> {
+        let journal = read(&self.home.state())?;
+        let providers = self.home.delivered()?.map(|file| file.startup.providers);
+        let name = hosts::name_of(&providers.unwrap_or_default(), host);
+        let attempts = journal.records.iter().flat_map(NodeRecord::attempts);
+        let there = attempts.filter(|node| node.may_own() && node.spec.site() == Some(&name));
+        Ok(KnownNodes {
+            fence: journal.fence,
+            attempts: there.map(|node| node.attempt.uuid).collect(),
+        })
+    }
+
     /// Call it once the driver has stopped.
     pub(super) fn remove_leftovers(&self, context: &Context, retirement: &Retirement) -> Outcome {
-        let journal = read_journal(context.paths.dir()).and_then(|mut reader| reader.recovered());
-        let journal = journal.map_err(|error| Failure::new(Exit::Journal, chain(&error)))?;
+        let journal = read(&context.paths)?;
         let options = context.options(StartMode::Waiting, Duration::ZERO);
         let providers = options.all_providers();
         let local = options.machine_local();
-        let host = retirement.unlisted_as.as_ref().map(|own| hosts::name_of(&providers, own));
+        let host = hosts::name_of(&providers, &retirement.own);
         let run = context.loaded.shape.uuid;
-        let fence = journal.fence.next();
+        // The host may have seen the successor's fence already, and must go on accepting that.
+        let KnownNodes { fence, attempts } = &retirement.known;
         for node in journal.records.iter().flat_map(NodeRecord::attempts) {
-            let is_on_host = host.is_some() && node.spec.site() == host.as_deref();
-            if (is_on_host || local.contains(&node.spec.provider))
-                && let Err(failure) = self.runtime.block_on(remove(context, node, run, fence))
+            let is_here = node.spec.site() == Some(&host) || local.contains(&node.spec.provider);
+            if is_here
+                && !attempts.contains(&node.attempt.uuid)
+                && let Err(failure) = self.runtime.block_on(remove(context, node, run, *fence))
             {
                 print::note(format!("warning: {} may still run: {}", node.slot, failure.message));
             }
         }
-        let Some(host) = host else { return Ok(()) };
+        if retirement.is_listed {
+            return Ok(());
+        }
         for provider in hosts::ssh_providers(&providers) {
             let member = Member { run, name: format!("{provider}/{host}") };
-            let request = Request::Remove { member, fence: Some(fence) };
+            let request = Request::Remove { member, fence: Some(*fence) };
             let removed = self.runtime.block_on(executor_gateway::send(&self.hello.root, &request));
             removed.map_err(cannot("remove the run from the gateway"))?;
         }
         Ok(())
     }
+}
+
+fn read(paths: &StatePaths) -> Outcome<Recovered> {
+    let journal = read_journal(paths.dir()).and_then(|mut reader| reader.recovered());
+    journal.map_err(|error| Failure::new(Exit::Journal, chain(&error)))
 }
 
 async fn remove(context: &Context, node: &NodeRecord, run: Uuid, fence: Fence) -> Outcome {

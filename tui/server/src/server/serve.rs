@@ -210,6 +210,7 @@ impl Server<'_> {
             Request::Recover { is_preview } => self.recover(is_preview, call),
             Request::Retire(successor) => self.retire(&successor, None),
             Request::RetireReturned(returned) => self.retire(&returned.successor, Some(&returned)),
+            Request::ListNodes(host) => call.send(&self.known_nodes(&host)?),
             Request::SetLost(servers) => write_json(&self.home.lost(), &servers),
             Request::Pause => self.pause_driver(),
             Request::Stop => self.stop_driver(),

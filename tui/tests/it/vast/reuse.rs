@@ -62,6 +62,25 @@ fn six_trials_run_on_two_rentals() {
 }
 
 #[test]
+fn a_crashed_trial_blocks_no_other_and_a_new_price_repeats_no_completed_one() {
+    let Some(vast) = Vast::start() else { return };
+    let world = vast.world();
+    let script = "echo $2 >>$3/starts; echo $2 >$1/out/done; test $2 != 1 || test -e $3/fixed";
+    let keys = "count = 3\nat_once = 1\noutputs = 'out'\nrelease_after = '1h'\n\
+                policy.restart.attempts = 1\n";
+    vast.write(&world, "", &(job(&world, script) + keys));
+    world.expect(72, &["up", "--yes"]);
+    assert_eq!(read(&world, "starts"), "0\n1\n2\n");
+
+    fs::write(world.dir().join("fixed"), "").unwrap();
+    let file = fs::read_to_string(world.file()).unwrap();
+    world.write_raw(&file.replace("max_price = 1", "max_price = 1.5"));
+    shows(&world, 0, "up --yes", "2 unchanged");
+    assert_eq!((read(&world, "starts"), vast.live().len()), ("0\n1\n2\n1\n".to_owned(), 1));
+    world.expect(0, &["down", "--yes"]);
+}
+
+#[test]
 fn edits_and_crashes_stay_on_one_machine_until_the_job_needs_another() {
     let Some(vast) = Vast::start() else { return };
     let world = vast.world();
@@ -71,6 +90,7 @@ fn edits_and_crashes_stay_on_one_machine_until_the_job_needs_another() {
         shows(&world, code, "up --yes", wanted);
     };
     up("touch $1/left; echo no such layer; exit 3", "", 72, "no such layer");
+    shows(&world, 0, "status", "gpu-0 keeps its machine for");
     world.expect(0, &["exec", "gpu-0", "--", "sh", "-c", "test -e $LEVELHEAD_DATA/left"]);
     up("true", "boot.setup = 'false'", 72, "kept in place of a new rental");
     up("ls $1 >$1/out/seen", "", 0, "kept in place of a new rental");

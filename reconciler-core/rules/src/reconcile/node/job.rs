@@ -10,11 +10,13 @@ use super::{
     decision::{Decision, GroupContext, wait},
     run_state::{is_behind, stop},
     together::Unit,
+    trials,
 };
 use crate::{
     cost::Gate,
     desired::{HookPoint, RunNodeGroupSpec},
     effect::{CommandKind, NodeManagerCommand},
+    hold::HoldCode,
     id::LogicalNodeId,
     observed::NodeRecord,
     reconcile::{
@@ -92,6 +94,10 @@ pub(super) fn decide(
         let is_unchanged =
             |it: &RunNodeGroupSpec| it.revision == record.revision && !is_behind(record, it);
         let hold = record.hold.as_deref().filter(|_| wanted.is_some_and(is_unchanged))?;
+        // After a failed setup the machine stays, because the other trials would fail alike.
+        if hold.code == HoldCode::CrashLoop && trials::has_waiting(group) {
+            return None;
+        }
         return Some(wait(Rule::Held(hold.code, hold.text.clone()), Some(until)));
     }
     if record.is_releasing() && !record.has_unfetched_outputs() {

@@ -15,6 +15,6 @@ mod scheduled;
 pub(crate) mod serving_count;
 pub(crate) mod together;
 pub(crate) mod traffic;
-mod trials;
+pub(crate) mod trials;
 pub(crate) mod unreachable;
 pub(crate) mod withheld;

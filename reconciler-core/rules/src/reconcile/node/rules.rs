@@ -13,7 +13,7 @@ use super::{
     place, probes,
     run_state::{finishes_stop, is_behind, powered, runs_again},
     scheduled::{self, Need},
-    unreachable,
+    trials, unreachable,
 };
 use crate::{
     desired::{LogicalNodeSpec, RunNodeGroupSpec},
@@ -317,6 +317,9 @@ fn begins_delete(
     };
     if matches!(record.stage, NodeStage::Failed { .. }) {
         return Some(Decision::Move(Transition::BeginDelete(DeleteReason::Failed)));
+    }
+    if trials::keeps_result(record, group.shape) {
+        return Some(trials::revise(record, wanted, group.shape));
     }
     // An update deletes an outdated node that is not ready at once, but this one may serve.
     if !group.observed.is_being_adopted(&record.slot, now)

@@ -4,11 +4,18 @@
 //! because a trial that is repeated starts again in the lease that it has. A trial that gets the machine of
 //! another one takes over its turn.
 
-use super::{decision::GroupContext, job::JobWait};
+use alloc::boxed::Box;
+
+use super::{
+    decision::{Decision, GroupContext},
+    job::JobWait,
+    run_state::is_behind,
+};
 use crate::{
-    desired::ClusterShape,
+    desired::{ClusterShape, RunNodeGroupSpec},
+    fold::Transition,
     id::GroupId,
-    observed::{ClusterState, NodeRecord},
+    observed::{ClusterState, NodeRecord, NodeStage},
     reconcile::wait::{Obstacle, Wait},
 };
 
@@ -17,6 +24,8 @@ pub(crate) struct Trials {
     leases: u32,
     starts: u32,
     wait: Obstacle,
+    /// True if a trial has yet to get its first lease.
+    has_waiting: bool,
 }
 
 impl Trials {
@@ -30,6 +39,7 @@ impl Trials {
         let mut leases = at_once;
         let mut starts = at_once;
         let mut is_timed = false;
+        let mut has_waiting = false;
         let records = observed.group(name).into_iter().flat_map(|group| group.records());
         for record in records.flat_map(|record| record.attempts()) {
             let is_idle =
@@ -38,11 +48,13 @@ impl Trials {
                 leases = leases.saturating_sub(1);
                 is_timed |= is_returned_in_time(record);
             }
+            has_waiting |= matches!(record.stage, NodeStage::New) && record.is_live() && !is_idle;
             if record.may_run() {
                 starts = starts.saturating_sub(1);
             }
         }
-        Some(Self { leases, starts, wait: Wait::Job(JobWait::Turn { at_once, is_timed }).into() })
+        let wait = Wait::Job(JobWait::Turn { at_once, is_timed }).into();
+        Some(Self { leases, starts, wait, has_waiting })
     }
 }
 
@@ -57,6 +69,40 @@ fn is_returned_in_time(record: &NodeRecord) -> bool {
 /// A dry run returns no machine, so it would wait for ever.
 fn is_billed(record: &NodeRecord, observed: &ClusterState) -> bool {
     !observed.is_dry_run() && observed.prices().providers.contains_key(&record.spec.provider)
+}
+
+/// True if a machine that is kept after a crash would hold back another trial.
+pub(super) fn has_waiting(group: &GroupContext<'_>) -> bool {
+    group.trials.as_ref().is_some_and(|trials| trials.has_waiting)
+}
+
+/// True for a completed trial whose group has changed only its machine, so that its result stands.
+pub fn keeps_result(record: &NodeRecord, shape: &ClusterShape) -> bool {
+    let Some(job) = record.job().filter(|job| job.terms.at_once.is_some()) else { return false };
+    let (Some(wanted), Some(own), Some(run)) =
+        (shape.wanted(&record.slot), job.run, shape.origin().job_runs.get(&record.slot.group))
+    else {
+        return false;
+    };
+    let has_same_provider = record.has_machine() && record.spec.provider == wanted.spec.provider;
+    record.is_completed()
+        && record.revision != wanted.revision
+        && (own.born, own.first, wanted.revision) == (run.born, run.first, run.current)
+        && record.spec.does_same_work(&wanted.spec)
+        && !is_behind(record, wanted)
+        && !record.spec.is_placed()
+        && record.second.is_none()
+        && (record.is_released() || has_same_provider)
+}
+
+/// Gives such a trial the new revision, in place of a replacement.
+pub(super) fn revise(
+    record: &NodeRecord,
+    wanted: &RunNodeGroupSpec,
+    shape: &ClusterShape,
+) -> Decision {
+    let spec = shape.stamp(wanted, record.slot.clone(), record.born, record.attempt.ordinal);
+    Decision::Move(Transition::Retune(Box::new(spec)))
 }
 
 /// Reserves a turn for a lease, or returns the wait for one.

@@ -67,6 +67,15 @@ fn up_recovers_from_the_copy_on_a_host_and_retires_the_old_server_when_it_return
 
 #[test]
 fn an_old_server_that_has_left_the_file_is_retired_with_its_nodes_when_it_returns() {
+    return_after_a_recovery(false);
+}
+
+#[test]
+fn an_old_server_that_is_forgotten_is_retired_with_its_nodes_when_it_returns() {
+    return_after_a_recovery(true);
+}
+
+fn return_after_a_recovery(stays_listed: bool) {
     let Some(mut rig) = Rig::start(2) else { return };
     let ada = Checkout::new(&rig, "ada");
     ada.declare(&rig, Some(1), WEB);
@@ -76,8 +85,10 @@ fn an_old_server_that_has_left_the_file_is_retired_with_its_nodes_when_it_return
     bob.declare(&rig, Some(2), WEB);
     bob.expect(72, "levelhead up --yes");
     bob.expect(0, &format!("levelhead host forget {} --yes", Rig::address(1)));
-    bob.write_file(&on_second_host(&rig, 2));
-    bob.expect(0, "levelhead up --yes");
+    if !stays_listed {
+        bob.write_file(&on_second_host(&rig, 2));
+        bob.expect(0, "levelhead up --yes");
+    }
 
     rig.reboot(1);
     ada.expect(0, "levelhead driver -d");
@@ -86,8 +97,9 @@ fn an_old_server_that_has_left_the_file_is_retired_with_its_nodes_when_it_return
         pids.filter_map(|pid| rig.host_of(pid)).collect::<BTreeSet<_>>()
     };
     until_true("the old driver runs a node", || hosts().contains(&1));
-    assert_has(&bob.expect(0, "levelhead up --yes").err, &["its nodes are stopped"]);
-    assert_eq!((hosts(), accepted(&rig, 2)), ([2].into(), vec![vec![], vec![2]]));
+    assert_has(&bob.expect(0, "levelhead up --yes").err, &["has returned"]);
+    let keys = vec![if stays_listed { vec![2] } else { vec![] }, vec![2]];
+    assert_eq!((hosts(), accepted(&rig, 2)), ([2].into(), keys));
     assert_eq!(ada.driver_host(&rig), Some(2));
     assert!(!bob.expect(0, "levelhead up --yes").err.contains("has returned"));
 }

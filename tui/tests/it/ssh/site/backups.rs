@@ -96,3 +96,22 @@ fn a_volume_that_fills_most_of_its_disk_is_streamed_while_its_writer_is_stopped(
     });
     until_true("the writer runs", || world.status()["nodes"][0]["ready"] == true);
 }
+
+#[test]
+fn a_writer_is_not_stopped_for_a_backup_whose_host_is_unreachable() {
+    let Some(rig) = Rig::start(2) else { return };
+    let body = rig.provider("own")
+        + "[group.db]\nprovider = 'own'\nboot.command = 'sleep 600'\nboot.volumes = ['data']\n\
+           [volume.data]\nhost = '10.77.0.11'\n";
+    let mut world = world(&rig, &body);
+    world.expect(0, &["up", "--yes"]);
+    let before = world.pids();
+    rig.stop_sshd(2);
+    let backup = format!("backup = {{ schedule = '{OFTEN}', stop = true, host = '10.77.0.12' }}\n");
+    write(&world, &(body + &backup));
+    world.drive();
+    until_true("the backup fails", || {
+        world.status()["problems"].to_string().contains("no node was stopped")
+    });
+    assert_eq!(world.pids(), before);
+}
