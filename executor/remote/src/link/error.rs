@@ -130,9 +130,14 @@ mod tests {
                 "Host key verification failed.",
                 None,
                 FailureClass::Auth,
-                "trust_on_first_use = true",
+                "trust_on_first_use = true; with [driver] host, then run `levelhead up`",
             ),
-            ("me@box: Permission denied (publickey).", None, FailureClass::Auth, "`identity_file`"),
+            (
+                "me@box: Permission denied (publickey).",
+                None,
+                FailureClass::Auth,
+                "`identity_file`; with [driver] host, run `levelhead up`",
+            ),
             (
                 "UNPROTECTED PRIVATE KEY\nPermission denied (publickey).",
                 None,
