@@ -2,10 +2,10 @@
 # Installs the outside programs that tests run, into a directory of their own. No service starts.
 #
 #   tools.sh install     downloads them, unless they are there
-#   tools.sh path NAME   prints the path of etcd, etcd-current, etcdctl, promtool, cosign, uv, a
-#                        python that has opentelemetry-proto, python-schemas, which has validators for
-#                        JSON Schema and OpenAPI, or python-clouds, which has mypy, moto and
-#                        the clients of examples/providers, or docker-current, a root directory with
+#   tools.sh path NAME   prints the path of etcd, etcd-current, etcdctl, pebble-current, promtool,
+#                        cosign, uv, a python that has opentelemetry-proto, python-schemas, which has
+#                        validators for JSON Schema and OpenAPI, or python-clouds, which has mypy, moto
+#                        and the clients of examples/providers, or docker-current, a root directory with
 #                        that engine; it waits for an installation that is in progress
 set -euo pipefail
 tools=${LEVELHEAD_TOOLS:-/var/tmp/levelhead-tools}
@@ -34,7 +34,7 @@ install() {
     [ -x bin/uv ] || install_uv
     [ -x bin/python-clouds ] || install_clouds
     [ -x bin/python-schemas ] || install_schemas
-    [ -x bin/docker-current ] || install_current_servers
+    [ -x bin/pebble-current ] || install_current_servers
 }
 
 # Also fetches what the Django example requires, so that its test needs no network.
@@ -64,8 +64,8 @@ install_schemas() {
     chmod +x bin/python-schemas
 }
 
-# Takes etcd and Docker from Debian's unstable suite, with package lists of its own. Docker comes with
-# all its libraries, as a root directory.
+# Takes etcd, Pebble and Docker from Debian's unstable suite, with package lists of its own. Docker
+# comes with all its libraries, as a root directory.
 install_current_servers() {
     local dir=$tools/unstable keys=/usr/share/keyrings/debian-archive-keyring.gpg
     local apt=(apt-get -qq -o "Dir::Etc::SourceList=$dir/sources.list" -o Dir::Etc::SourceParts=-
@@ -75,8 +75,8 @@ install_current_servers() {
     cd "$dir"
     echo "deb [signed-by=$keys] http://deb.debian.org/debian unstable main" >sources.list
     "${apt[@]}" update
-    "${apt[@]}" download etcd-server
-    dpkg -x ./etcd-server_*.deb files
+    "${apt[@]}" download etcd-server pebble
+    for package in ./*.deb; do dpkg -x "$package" files; done
     "${apt[@]}" -o Dir::State::status=/dev/null install --download-only --no-install-recommends -y \
         docker.io docker-cli docker-buildx busybox-static >/dev/null
     for package in cache/archives/*.deb; do dpkg -x "$package" docker; done
@@ -85,6 +85,7 @@ install_current_servers() {
     rm -rf lists cache
     ln -sf "$dir/files/usr/bin/etcd" "$tools/bin/etcd-current"
     ln -sfn "$dir/docker" "$tools/bin/docker-current"
+    ln -sf "$dir/files/usr/bin/pebble" "$tools/bin/pebble-current"
 }
 
 case ${1:-} in

@@ -85,8 +85,8 @@ pub mod desired {
     pub use reconciler_rules::maintenance::{Opening, Schedule};
     #[doc(hidden)]
     pub use reconciler_spec::desired::{
-        Acme, Autoscale, Deed, HttpRoute, Ingress, Notify, NotifyEvent, Power, ScaleLimit, Scaling,
-        Tls, VolumeMove, Webhook,
+        Acme, Autoscale, Deed, HttpOptions, HttpRoute, Ingress, NativeIngress, Notify, NotifyEvent,
+        Percent, Power, ScaleLimit, Scaling, Tls, VolumeMove, Webhook,
     };
     pub use reconciler_spec::desired::{
         Amount, AppliedInputs, ApplyOptions, Backup, BackupFile, BootSpec, Budget, Claim,
@@ -172,7 +172,7 @@ pub mod observed {
     #[doc(hidden)]
     pub use reconciler_state::observed::{
         GpuSurvey, GpuSurveys, Handle, LoadReading, NoWayBack, Note, NoteKind, Respite, Second,
-        Side, Trial, conditions, gateways,
+        Side, Trial, answers, conditions, gateways,
     };
 }
 
@@ -205,8 +205,6 @@ pub mod reconcile {
     //! typed [`Wait`] for each node that waits for something outside itself. [`reconcile`] and
     //! [`reconcile_some`] return only the steps.
 
-    #[doc(hidden)]
-    pub use reconciler_rules::reconcile::serving_without_ssh;
     pub use reconciler_rules::reconcile::{
         Blocker, ConvergenceStatus, Decision, Explanation, HostNeed, HostWait, Known, Lack,
         MigrationObstacle, MoneyWait, Outlook, Outstanding, OutstandingResource, Parked, Parking,
@@ -216,6 +214,8 @@ pub mod reconcile {
         nodes_converged, outlook, ready_on, reconcile, reconcile_node, reconcile_some,
         resource_demand, resource_outlook, resource_steps, serving, standing,
     };
+    #[doc(hidden)]
+    pub use reconciler_rules::reconcile::{ErrorComparison, ErrorVerdict, serving_without_ssh};
     #[doc(hidden)]
     pub use reconciler_rules::reconcile::{Rung, Standing, held_dependency};
 }

@@ -35,7 +35,8 @@ pub(super) fn origin(
 fn watch(parsed: &ParsedGroup<'_>, version: FileVersion) -> UpdateWatch {
     let policy = &parsed.group.policy;
     let is_judged = policy.probes.declared().any(|(_, probe)| !probe.is_engine_health())
-        || parsed.table(&["policy", "update"]).raw("observation").is_some();
+        || parsed.table(&["policy", "update"]).raw("observation").is_some()
+        || parsed.settings.max_errors.is_some();
     match (version, policy.kind) {
         (FileVersion::V1, _) | (_, GroupKind::Job) => UpdateWatch::Ready,
         (FileVersion::V2, GroupKind::Service) if is_judged => UpdateWatch::Stable,

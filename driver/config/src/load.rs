@@ -331,7 +331,7 @@ fn has_private_key(loaded: &Loaded, registry: &ProviderRegistry) -> bool {
 fn orders_certificates(loaded: &Loaded) -> bool {
     let mut routes = loaded.shape.services().filter_map(|(_, service)| service.http.as_ref());
     routes.any(|http| {
-        http.tls == Tls::Automatic && !http.domains.iter().all(|name| HttpRoute::is_local(name))
+        http.tls == Tls::Automatic && !http.names().all(|name| HttpRoute::is_local(name))
     })
 }
 

@@ -12,12 +12,14 @@ use std::{
 
 use driver_work::Wake;
 use executor_gateway::protocol::{Entry, Pem, Report};
+use executor_plugin::secret::Secrets;
 use executor_proxy::{
     gateway_status::GatewayStatus,
     service::{Services, View},
 };
 use reconciler_core::{
-    id::Uuid,
+    desired::SecretRef,
+    id::{ResourceName, Uuid},
     observed::gateways::{CertificateFact, GatewayFact, Gateways},
     time::Timestamp,
 };
@@ -26,7 +28,8 @@ use tokio::sync::watch;
 use crate::{
     certificates::{Authority, Domain, declared_sources},
     driver::GatewayDriver,
-    layout::{Layout, Needs},
+    layout::{Layout, Needs, routed},
+    logins::KnownLogin,
     machine::{Machine, Providers, member_name},
     progress::{Answers, Challenges, Progress, Waiter},
     status,
@@ -41,6 +44,7 @@ pub struct Surroundings {
     pub run: Uuid,
     pub services: Services,
     pub providers: Providers,
+    pub secrets: Secrets,
     pub storage: Arc<dyn Storage>,
     pub authority: Arc<dyn Authority>,
     pub wake: Wake,
@@ -57,6 +61,7 @@ pub struct Hub {
     pub(crate) links: BTreeMap<Machine, Link>,
     /// The domains that have TLS.
     pub(crate) domains: BTreeMap<String, Domain>,
+    pub(crate) logins: BTreeMap<SecretRef, KnownLogin>,
     /// The start of the latest order of a certificate.
     pub(crate) order_began: Timestamp,
     pub(crate) machines: Loading<Arc<MachineList>>,
@@ -89,6 +94,8 @@ pub(crate) struct Link {
     pub(crate) table: Option<Arc<Table>>,
     /// `None` unless the last delivery has worked.
     pub(crate) report: Option<Report>,
+    /// The start of the last delivery.
+    pub(crate) asked_at: Timestamp,
     pub(crate) session: Session,
 }
 
@@ -144,6 +151,7 @@ impl Hub {
             layout: Arc::default(),
             links: BTreeMap::new(),
             domains: BTreeMap::new(),
+            logins: BTreeMap::new(),
             order_began: Timestamp::ZERO,
             machines: Loading::Pending,
             identity: Loading::Pending,
@@ -203,6 +211,13 @@ impl Hub {
 
     pub(crate) fn report(&self, machine: &Machine) -> Option<&Report> {
         self.links.get(machine)?.report.as_ref()
+    }
+
+    /// The services with `basic_auth`, each with its secret.
+    pub(crate) fn needed_logins(&self) -> impl Iterator<Item = (&ResourceName, &SecretRef)> {
+        let views = self.view.iter().filter(|_view| !self.layout.is_empty());
+        let routes = views.flat_map(|view| routed(&view.desired, &self.around.providers));
+        routes.filter_map(|(name, _, http)| Some((name, http.options.basic_auth.as_ref()?)))
     }
 
     pub(crate) fn challenges(&self) -> Challenges {
@@ -294,6 +309,13 @@ impl Hub {
                     ingress.certificates.insert(name.clone(), pem.clone());
                 }
             }
+            for (service, secret) in self.needed_logins() {
+                if let Some(options) = ingress.options.get_mut(service.as_str())
+                    && let Some(login) = &mut options.login
+                {
+                    login.digest = self.logins.get(secret).and_then(|known| known.digest);
+                }
+            }
         }
 
         let entry = Entry {
@@ -302,6 +324,7 @@ impl Hub {
             inlets: needs.inlets.values().cloned().collect(),
             falls_back: !blocked.is_empty(),
             tunnels: BTreeMap::new(),
+            lineups: needs.lineups.clone(),
             ingress,
             peers,
             pools,

@@ -8,16 +8,17 @@ use std::{
     net::{Ipv4Addr, SocketAddr},
 };
 
-use executor_gateway::protocol::{self, Rule};
+use executor_gateway::protocol::{self, Lineup, Login, Options, Rule};
 use executor_proxy::{
     parts::{Route, Table},
     service::{Services, View, listed_groups, port_of},
 };
 use reconciler_core::{
     desired::{ClusterShape, HttpRoute, ServiceSpec, Tls},
-    id::{GroupId, ResourceName},
+    id::{GroupId, ResourceName, Uuid},
     observed::NodeRecord,
     reconcile::serving_without_ssh,
+    time::Millis,
 };
 
 use crate::machine::{Machine, Providers, access, host_of, ingress_machines, member_name};
@@ -30,12 +31,13 @@ const RELAY_MS: u64 = 100;
 pub(crate) struct Needs {
     pub(crate) pools: BTreeMap<String, Table>,
     pub(crate) outlets: BTreeMap<SocketAddr, String>,
-    pub(crate) inlets: BTreeMap<(reconciler_core::id::Uuid, u16), Route>,
+    pub(crate) inlets: BTreeMap<(Uuid, u16), Route>,
     /// The hosts that it connects to, each with the services that have nodes there.
     pub(crate) peers: BTreeMap<Machine, BTreeSet<String>>,
     /// For a host of the ingress, by service.
     pub(crate) detours: BTreeMap<String, Detour>,
     pub(crate) ingress: Option<protocol::Ingress>,
+    pub(crate) lineups: BTreeMap<String, Lineup>,
 }
 
 /// The way from a host to a service through the driver's machine.
@@ -69,28 +71,49 @@ pub(crate) fn routed<'a>(
     })
 }
 
-/// The ingress of a run without certificates, if it has any domain.
+/// The ingress of a run without certificates and logins, if it has any domain.
 pub(crate) fn ingress_of(shape: &ClusterShape, providers: &Providers) -> Option<protocol::Ingress> {
     let settings = shape.run_settings().ingress.as_ref()?;
-    let rules = routed(shape, providers).flat_map(|(name, _, http)| {
-        http.domains.iter().map(move |domain| Rule {
-            domain: domain.clone(),
-            path: http.path.clone(),
-            service: name.to_string(),
-            has_tls: http.tls != Tls::Off,
-        })
-    });
-    let rules: Vec<_> = rules.collect();
-    if rules.is_empty() {
-        return None;
-    }
-    Some(protocol::Ingress {
+    let mut ingress = protocol::Ingress {
         http: settings.http,
         https: settings.https,
-        rules,
+        trusted_proxies: settings.trusted_proxies.clone(),
+        rules: Vec::new(),
+        protected_rules: Vec::new(),
+        options: BTreeMap::new(),
         certificates: BTreeMap::new(),
         challenges: BTreeMap::new(),
-    })
+    };
+    for (name, _, http) in routed(shape, providers) {
+        let options = options_of(http, shape.uuid);
+        let rules =
+            if options.login.is_some() { &mut ingress.protected_rules } else { &mut ingress.rules };
+        for domain in http.names() {
+            let is_redirected = http.options.redirect_from.contains(domain);
+            rules.push(Rule {
+                domain: domain.clone(),
+                path: http.path.clone(),
+                service: name.to_string(),
+                has_tls: http.tls != Tls::Off,
+                redirect_to: if is_redirected { http.main_domain().cloned() } else { None },
+            });
+        }
+        ingress.options.insert(name.to_string(), options);
+    }
+    (!ingress.options.is_empty()).then_some(ingress)
+}
+
+fn options_of(http: &HttpRoute, run: Uuid) -> Options {
+    let declared = &http.options;
+    Options {
+        login: declared.basic_auth.is_some().then_some(Login { salt: run, digest: None }),
+        sticky: declared.sticky,
+        strip_path: declared.strip_path,
+        buffer: declared.buffer,
+        max_body: declared.max_body,
+        response_timeout_ms: declared.response_timeout.map(Millis::get),
+        error_pages: declared.error_pages.clone(),
+    }
 }
 
 impl<'a> Layout<'a> {
@@ -141,6 +164,8 @@ impl<'a> Layout<'a> {
         for machine in ingress_machines(settings) {
             for (name, spec, _) in &all {
                 let Some(table) = self.table(name) else { continue };
+                let lineup = self.lineup(&spec.group);
+                self.needs(&machine).lineups.insert(name.to_string(), lineup);
                 if machine == Machine::Driver {
                     self.needs(&machine).pools.insert(name.to_string(), table);
                     continue;
@@ -156,6 +181,18 @@ impl<'a> Layout<'a> {
             }
             self.needs(&machine).ingress = Some(ingress.clone());
         }
+    }
+
+    fn lineup(&self, group: &GroupId) -> Lineup {
+        let mut lineup =
+            Lineup { update: self.view.observed.update_of(group), ..Lineup::default() };
+        for node in self.nodes(group).filter(|node| node.stage.is_ready()) {
+            lineup.revisions.insert(node.attempt.uuid, node.revision);
+            if node.is_stopping() {
+                lineup.stopping.insert(node.attempt.uuid);
+            }
+        }
+        lineup
     }
 
     /// The table of the service's own proxy, in a form that stays equal while its nodes do.

@@ -4,7 +4,7 @@
 //!
 //! - `layout` derives from the run's state what each machine's gateway must know.
 //! - `hub` turns that into one table for each machine, and `tables` delivers them.
-//! - `certificates` reads, orders and renews.
+//! - `certificates` reads, orders and renews, and `logins` reads the secrets of `basic_auth`.
 //! - `stored` loads and writes the state that outlives a driver, through `storage`.
 //! - `progress` lets starts and drains of nodes wait for the tables.
 //! - `status` sums up for `levelhead status`, and `requests` serves plans and `logs`.
@@ -17,6 +17,7 @@ mod certificates;
 mod driver;
 mod hub;
 mod layout;
+mod logins;
 mod machine;
 mod progress;
 mod requests;
@@ -29,10 +30,11 @@ mod witnesses;
 pub use witnesses::dial_directly;
 
 pub use certificates::{
-    Authority, Certificate, CertificateError, Failures, Issuers, StoredCertificate,
+    Advice, Authority, Certificate, CertificateError, Failures, Issuers, StoredCertificate,
 };
 pub use driver::{GatewayDriver, register};
 pub use hub::{Hub, Surroundings, refresh};
+pub use logins::{LoginError, read_login};
 pub use progress::{Challenges, SETTLE_MAX};
 pub use requests::{access_log, check, inspect};
 pub use storage::{Addresses, Disk, Storage};

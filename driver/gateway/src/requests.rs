@@ -13,8 +13,9 @@ use driver_protocol::{
 use executor_gateway::protocol::{Obstacle, Reply};
 use futures_util::future::join_all;
 use reconciler_core::{
-    desired::{ClusterShape, Tls},
+    desired::{ClusterShape, HttpOptions, NativeIngress, Tls},
     observed::gateways::GatewayFact,
+    time::Timestamp,
 };
 use tokio::time::timeout;
 
@@ -49,6 +50,7 @@ pub async fn check(
     base: &ClusterShape,
     target: &ClusterShape,
     providers: &Providers,
+    now: Timestamp,
 ) -> Result<(), Refusal> {
     if target.origin().down {
         return Ok(());
@@ -62,8 +64,9 @@ pub async fn check(
         if is_known {
             continue;
         }
-        for domain in &http.domains {
-            if let Err(why) = read_files(cert, key, domain).await {
+        for domain in http.names() {
+            let read = read_files(cert, key, domain).await;
+            if let Err(why) = read.and_then(|certificate| certificate.check_at(now)) {
                 let refusal = refuse(RefusalKind::Invalid, format!("service `{name}`: {why}"));
                 return Err(refusal
                     .with_hint("correct `tls`, or remove it to get an automatic certificate"));
@@ -105,17 +108,31 @@ pub async fn check(
     Err(refuse(RefusalKind::Forbidden, what).with_code(RefusalCode::PortInUse).with_hint(advice))
 }
 
-/// Refuses the files of a certificate for a service that its provider serves.
+/// Refuses the keys that only gateways have for a service that its provider serves, and the reverse.
 fn check_native(target: &ClusterShape, providers: &Providers) -> Result<(), Refusal> {
-    let mut with_files = target.services().filter(|(_, spec)| {
-        spec.http.as_ref().is_some_and(|http| matches!(http.tls, Tls::Files { .. }))
-    });
-    let found =
-        with_files.find(|(name, _)| routed(target, providers).all(|(other, ..)| other != *name));
-    let Some((name, _)) = found else { return Ok(()) };
-    let text = format!("service `{name}` is an Ingress, which reads its certificate from a Secret");
-    let hint = "remove `tls`, and create the Secret that docs/providers/kubernetes.md names";
-    Err(refuse(RefusalKind::Invalid, text).with_hint(hint))
+    for (name, spec) in target.services() {
+        let Some(http) = &spec.http else { continue };
+        let is_native = routed(target, providers).all(|(other, ..)| other != name);
+        let (text, hint) = if !is_native && *http.native != NativeIngress::default() {
+            ("is not on Kubernetes, so its `ingress` table has no effect", "remove the table")
+        } else if is_native && matches!(http.tls, Tls::Files { .. }) {
+            (
+                "is an Ingress, which reads its certificate from a Secret",
+                "remove `tls`, and create the Secret that docs/providers/kubernetes.md names",
+            )
+        } else if is_native && *http.options != HttpOptions::default() {
+            (
+                "is an Ingress, which of the keys for HTTP has only `domains`, `path` and `tls`",
+                "remove the others, and configure the controller with `ingress.annotations`",
+            )
+        } else {
+            continue;
+        };
+        return Err(
+            refuse(RefusalKind::Invalid, format!("service `{name}` {text}")).with_hint(hint)
+        );
+    }
+    Ok(())
 }
 
 /// The facts about the gateways of the ingress, for a run that has no driver. It asks none if `providers`

@@ -6,6 +6,7 @@ use executor_proxy::{
 };
 use reconciler_core::{
     certificate::{CertificateState, Issuer},
+    desired::HttpRoute,
     observed::gateways::{Gateways, Health},
     time::Timestamp,
 };
@@ -61,6 +62,16 @@ pub(crate) fn summarize(
     for (machine, needs) in hub.layout.iter() {
         add_warnings(hub, machine, needs, &mut status);
         let Some(report) = hub.report(machine) else { continue };
+        if let Some(connections) = report.shortage {
+            let text = format!(
+                "has a gateway on {machine} that ran out of file descriptors at {connections} \
+                 connections within the last five minutes, and closed idle ones; raise the hard \
+                 limit on open files there"
+            );
+            for service in needs.lineups.keys() {
+                status.warnings.insert(service.clone(), text.clone());
+            }
+        }
         for (service, counts) in &report.counts {
             let by_machine = status.counts.entry(service.clone()).or_default();
             by_machine.insert(member_name(machine), counts.clone());
@@ -69,17 +80,25 @@ pub(crate) fn summarize(
     if view.desired.origin().down {
         return status;
     }
+    for (service, secret) in hub.needed_logins() {
+        if let Some(why) = hub.logins.get(secret).and_then(|known| known.problem.as_ref()) {
+            let text = format!(
+                "cannot read its `basic_auth`: {why}; a gateway keeps the last login that it was \
+                 given, and lets nobody in without one"
+            );
+            status.warnings.insert(service.to_string(), text);
+        }
+    }
 
     // This stays for the domains that their provider serves.
     let served = DomainStatus { is_served: true, ..DomainStatus::default() };
     let routes = view.desired.services().filter_map(|(_, spec)| spec.http.as_ref());
-    for domain in routes.flat_map(|http| &http.domains) {
+    for domain in routes.flat_map(HttpRoute::names) {
         status.domains.insert(domain.clone(), served.clone());
     }
 
     let ingress = Ingress::of(observed);
-    for domain in routed(&view.desired, &hub.around.providers).flat_map(|(.., http)| &http.domains)
-    {
+    for domain in routed(&view.desired, &hub.around.providers).flat_map(|(.., http)| http.names()) {
         let before = before.domains.get(domain).cloned().unwrap_or_default();
         let was_served = before.is_served;
         let mut shown = match observed.certificate(domain) {

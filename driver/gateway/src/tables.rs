@@ -13,13 +13,17 @@ use executor_gateway::protocol::{Entry, Reply, Report};
 use executor_plugin::permit::Permit;
 use reconciler_core::{
     desired::ClusterShape,
-    id::Uuid,
-    observed::gateways::{GatewayFact, Health},
+    id::{GroupId, Uuid},
+    observed::{
+        answers::Reading,
+        gateways::{GatewayFact, Health},
+    },
+    redact::output_line,
 };
 
 use crate::{
     driver::GatewayDriver,
-    hub::{Link, Table},
+    hub::{Hub, Link, Table},
     machine::{CallError, Client, Machine},
     stored::{Loading, MachineList},
     witnesses::{Witnesses, address},
@@ -27,6 +31,8 @@ use crate::{
 
 /// How often a gateway is asked for its state, and how soon a failed delivery is repeated.
 const PERIOD: Duration = Duration::from_secs(2);
+/// The same while it counts the answers of an update, which waits for those.
+const UPDATE_PERIOD: Duration = Duration::from_millis(500);
 
 pub(crate) struct DeliverTables;
 
@@ -89,7 +95,8 @@ impl<D: GatewayDriver> Work<D> for DeliverTables {
         // An incomplete table would replace the complete one of the previous driver.
         let is_loading = hub.machines.is_pending()
             || (hub.identity.is_pending() && !hub.layout.is_empty())
-            || hub.domains.keys().any(|domain| observed.certificate(domain).is_none());
+            || hub.domains.keys().any(|domain| observed.certificate(domain).is_none())
+            || hub.needed_logins().any(|(_, secret)| !hub.logins.contains_key(secret));
         if is_loading || driver.is_adopting() {
             return Vec::new();
         }
@@ -103,11 +110,13 @@ impl<D: GatewayDriver> Work<D> for DeliverTables {
         _: &u64,
         permit: Permit,
     ) -> Option<Task<Outcome, DeliveryError>> {
+        let now = driver.now();
         let hub = driver.hub_mut();
         if let Loading::Failed(failure) = &hub.machines {
             return Some(Box::pin(ready(Err(DeliveryError::Machines(Arc::clone(failure))))));
         }
         let sequence = hub.next_sequence();
+        hub.links.get_mut(machine)?.asked_at = now;
         let link = hub.links.get(machine)?;
         let providers = hub.around.providers.clone();
         let delivery = Delivery {
@@ -165,8 +174,37 @@ impl<D: GatewayDriver> Work<D> for DeliverTables {
             tracing::warn!("cannot update the gateway on {machine}: {why}");
         }
         driver.fold_gateway(machine, fact);
-        PERIOD
+        let readings = readings(driver.hub(), machine);
+        let period = if readings.is_empty() { PERIOD } else { UPDATE_PERIOD };
+        for (group, reading) in readings {
+            driver.fold_answers(machine, &group, reading);
+        }
+        period
     }
+}
+
+/// The answers in the last report of `machine`, with the secrets in their paths hidden.
+fn readings(hub: &Hub, machine: &Machine) -> BTreeMap<GroupId, Reading> {
+    let mut readings = BTreeMap::new();
+    let (Some(view), Some(Link { report: Some(report), asked_at, .. })) =
+        (&hub.view, hub.links.get(machine))
+    else {
+        return readings;
+    };
+    let secrets = &hub.around.secrets;
+    for (name, service) in view.desired.services() {
+        let Some(mut answers) = report.answers.get(name.as_str()).cloned() else { continue };
+        let Some(update) = answers.update else { continue };
+        let paths = std::mem::take(&mut answers.failing_paths);
+        if !paths.is_empty() && secrets.withheld(&service.group).is_none() {
+            let hidden =
+                |(path, errors): (String, u32)| (output_line(&secrets.cleaned(&path)), errors);
+            answers.failing_paths = paths.into_iter().map(hidden).collect();
+        }
+        let empty = Reading { asked_at: *asked_at, update, services: Vec::new() };
+        readings.entry(service.group.clone()).or_insert(empty).services.push(answers);
+    }
+    readings
 }
 
 impl Applied {

@@ -25,6 +25,8 @@ pub(super) fn convert(source: &Source, directory: &Path, site: &Site) -> Importe
     group.set("boot.env", Value::fields([("PORT", Some(port))]));
     let probe = [("tcp", Some(Value::text("http"))), ("interval", Some(Value::text("1s")))];
     group.set("policy.probes.readiness", Value::fields(probe));
+    site.probe(&mut group);
+    site.judge(&mut group);
     let guessed = format!(
         "it exposes no TCP port, so the program must listen on {PORT_DEFAULT}; otherwise change \
          `boot.ports` and `PORT`"

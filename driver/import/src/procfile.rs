@@ -202,6 +202,10 @@ fn group(
     if name == WEB {
         let probe = [("tcp", Some(Value::text("http"))), ("interval", Some(Value::text("1s")))];
         table.set("policy.probes.readiness", Value::fields(probe));
+        if let Some(site) = site {
+            site.probe(&mut table);
+            site.judge(&mut table);
+        }
     } else if name == RELEASE {
         table.set("policy.restart.attempts", Value::Number(1));
     }

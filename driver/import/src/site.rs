@@ -113,12 +113,33 @@ impl Site {
         group.set("policy.update.observation", self.has_hosts().then(|| Value::text("5s")));
     }
 
+    /// Makes a new node show that it gives more than 5xx. A redirect, a login or a refused `Host` will
+    /// do. Readiness stays a matter of the port, so that a slow page takes no node out of service.
+    pub(super) fn probe(&self, group: &mut Table) {
+        let probe = Value::fields([
+            ("http", Some(Value::text("/"))),
+            ("statuses", Some(Value::text("200-499"))),
+            ("interval", Some(Value::text("1s"))),
+            ("failures", Some(Value::Number(100))),
+        ]);
+        group.set(
+            "policy.probes.startup",
+            (self.has_hosts() || self.has_domains()).then_some(probe),
+        );
+    }
+
+    /// Lets the errors that visitors get fail an update of the group behind the domains.
+    pub(super) fn judge(&self, group: &mut Table) {
+        group.set("policy.update.max_errors", self.has_domains().then(|| Value::text("5%")));
+    }
+
     /// The service `web` in front of `group`. It listens on `listen` if there is no domain.
     pub(super) fn service(&self, group: &str, listen: Option<&str>) -> Table {
         let mut service = Table::new("service", "web");
         service.set("group", (group != "web").then(|| Value::text(group)));
         service.set("listen", listen.filter(|_| !self.has_domains()).map(Value::text));
         service.set_list("domains", self.domains.iter().map(Value::text).collect());
+        service.set("buffer", self.has_domains().then_some(Value::Flag(true)));
         service
     }
 }

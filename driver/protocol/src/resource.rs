@@ -54,6 +54,12 @@ pub struct DomainView {
     pub url: String,
     /// True until the ingress serves it, or a problem is known.
     pub pending: bool,
+    /// True while a new certificate that a person has asked for is being ordered.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub renewing: bool,
+    /// The domain to which it is redirected, for a name of `redirect_from`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub redirects_to: Option<String>,
     /// The end of its certificate.
     pub valid_until: Option<reconciler_core::time::Timestamp>,
     /// Why it is not served, or why the last order of a certificate failed.

@@ -9,6 +9,7 @@ use reconciler_core::{
     id::{GroupId, LogicalNodeId},
     image::ImageLease,
     problem::Problem,
+    reconcile::ErrorComparison,
     supply::ImageVerdict,
     time::Timestamp,
 };
@@ -141,6 +142,9 @@ pub struct Features {
     /// The hosts whose gateways still serve, but with an old table.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub outdated_gateways: Vec<String>,
+    /// The errors of new and old nodes, for the open updates and for finished ones that made them worse.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub update_errors: Vec<ErrorComparison>,
     /// The size of the files that nodes wrote into releases which no node runs any more.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_behind_bytes: Option<u64>,

@@ -52,6 +52,7 @@ pub use client::{
     watcher::Watcher,
 };
 pub use driver_documents::Sharing;
+pub use driver_gateway::read_login;
 pub use election::{
     candidate::{Candidate, Duties, Role},
     succession::HandedOver,

@@ -16,6 +16,7 @@ use tokio::{
     net::{TcpListener, TcpStream, UnixStream},
     runtime::Handle,
     task::JoinHandle,
+    time::sleep,
 };
 
 use crate::{
@@ -115,7 +116,7 @@ impl Listeners {
             }
             let port = Port::new(current, is_tls, Arc::clone(&self.shared));
             match port.and_then(|port| {
-                self.open(address, move |it, from| Arc::clone(&port).serve(it, from))
+                self.open(address, true, move |it, from| Arc::clone(&port).serve(it, from))
             }) {
                 Ok(listener) => drop(self.web.insert(purpose, listener)),
                 Err(error) => drop(failed.insert(purpose, Obstacle::cannot_bind(address, &error))),
@@ -135,7 +136,7 @@ impl Listeners {
         self.peers = earlier.into_iter().chain(PEER_PORTS).find_map(|port| {
             let shared = Arc::clone(&self.shared);
             let serve = move |stream, _| inlet::serve(stream, Arc::clone(&shared));
-            self.open((PortSpec::EVERY_ADDRESS, port).into(), serve).ok()
+            self.open((PortSpec::EVERY_ADDRESS, port).into(), false, serve).ok()
         });
         if let Some(port) = self.peer_port() {
             drop(std::fs::write(FILE, port.to_string()));
@@ -145,6 +146,7 @@ impl Listeners {
     fn open<F: Future<Output = io::Result<()>> + Send + 'static>(
         &mut self,
         address: SocketAddr,
+        is_for_visitors: bool,
         serve: impl Fn(TcpStream, SocketAddr) -> F + Send + 'static,
     ) -> io::Result<Listener> {
         let _context = self.traffic.enter();
@@ -155,11 +157,21 @@ impl Listeners {
         let (listener, shared) = (Arc::clone(&socket), Arc::clone(&self.shared));
         let task = self.traffic.spawn(async move {
             loop {
-                let Ok((stream, from)) = listener.accept().await else {
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
-                    continue;
+                let (stream, from) = match listener.accept().await {
+                    Ok(accepted) => accepted,
+                    Err(error) => {
+                        shared.clients.note_error(&error);
+                        sleep(ACCEPT_PAUSE).await;
+                        continue;
+                    }
                 };
-                let (served, open) = (serve(stream, from), shared.connection());
+                // Another host that waited for its heartbeat would take this one for dead.
+                while is_for_visitors && shared.is_full() {
+                    shared.clients.make_room();
+                    sleep(ACCEPT_PAUSE).await;
+                }
+                let served = serve(stream, from);
+                let open = shared.connection();
                 tokio::spawn(async move { drop((served.await, open)) });
             }
         });

@@ -14,11 +14,14 @@ use executor_proxy::{
     gateway_status::Counts,
     parts::{Route, Table},
 };
-use reconciler_core::id::{Fence, Uuid};
+use reconciler_core::{
+    id::{Fence, PlanHash, RevisionDigest, Uuid},
+    observed::answers::{Answers, Update},
+};
 use serde::{Deserialize, Serialize};
 
 /// Raise it when fields are added. A gateway is never replaced by a build with a lower one.
-pub(crate) const LEVEL: u32 = 4;
+pub(crate) const LEVEL: u32 = 5;
 /// The control socket, in the gateway's directory.
 pub(crate) const SOCKET: &str = executor_proxy::daemon::SOCKET;
 /// The name that it has until its gateway has taken over.
@@ -55,6 +58,20 @@ pub struct Entry {
     /// For the ingress, the local address of the tunnel to each service.
     pub tunnels: BTreeMap<String, SocketAddr>,
     pub ingress: Option<Ingress>,
+    /// For the ingress, by service.
+    pub lineups: BTreeMap<String, Lineup>,
+}
+
+/// The revisions of a service's nodes.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Lineup {
+    /// The update for which their answers are counted.
+    pub update: Option<Update>,
+    /// By attempt.
+    pub revisions: BTreeMap<Uuid, RevisionDigest>,
+    /// The attempts that have left the table to be stopped.
+    pub stopping: BTreeSet<Uuid>,
 }
 
 /// The HTTP that a member serves.
@@ -67,6 +84,36 @@ pub struct Ingress {
     pub certificates: BTreeMap<String, Pem>,
     /// The answer to each token of an ACME challenge.
     pub challenges: BTreeMap<String, String>,
+    /// The rules of services with a login. A gateway that is too old to ask for it knows none of them.
+    #[serde(default)]
+    pub protected_rules: Vec<Rule>,
+    /// By service.
+    #[serde(default)]
+    pub options: BTreeMap<String, Options>,
+    /// Each as `IP/LENGTH`.
+    #[serde(default)]
+    pub trusted_proxies: Vec<String>,
+}
+
+/// The treatment of one service's requests. The fields are those of the service in the file.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Options {
+    pub login: Option<Login>,
+    pub sticky: bool,
+    pub strip_path: bool,
+    pub buffer: bool,
+    pub max_body: Option<u64>,
+    pub response_timeout_ms: Option<u64>,
+    pub error_pages: BTreeMap<String, String>,
+}
+
+/// The `USER:PASSWORD` of `basic_auth`, without its text.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Login {
+    pub salt: Uuid,
+    /// `None` if the driver cannot read the secret. The gateway then keeps the digest that it has.
+    pub digest: Option<PlanHash>,
 }
 
 /// Sends the requests for a domain and a path to a service.
@@ -76,6 +123,9 @@ pub struct Rule {
     pub path: String,
     pub service: String,
     pub has_tls: bool,
+    /// The domain to which they are redirected instead.
+    #[serde(default)]
+    pub redirect_to: Option<String>,
 }
 
 /// A chain of certificates with its private key.
@@ -159,6 +209,10 @@ pub struct Report {
     pub obstacle: Option<Obstacle>,
     /// By service.
     pub counts: BTreeMap<String, Counts>,
+    /// Those of each service that is being updated.
+    pub answers: BTreeMap<String, Answers>,
+    /// The number of connections at which the file descriptors have run out, if they did recently.
+    pub shortage: Option<usize>,
 }
 
 /// The reason that an ingress cannot be served.
@@ -185,18 +239,45 @@ pub struct Access {
     pub text: String,
 }
 
+impl Login {
+    pub fn digest_of(salt: Uuid, login: &[u8]) -> PlanHash {
+        PlanHash::of(&[&salt.as_bytes()[..], login].concat())
+    }
+}
+
 impl Ingress {
+    pub(crate) fn all_rules(&self) -> impl Iterator<Item = &Rule> {
+        self.rules.iter().chain(&self.protected_rules)
+    }
+
+    /// Takes the certificates and logins that it lacks from `earlier`. A driver that has lost one, or
+    /// waits for another, must not lock visitors out.
+    pub(crate) fn inherit(&mut self, earlier: &Self) {
+        for rule in self.rules.iter().chain(&self.protected_rules).filter(|rule| rule.has_tls) {
+            if let Some(pem) = earlier.certificates.get(&rule.domain) {
+                self.certificates.entry(rule.domain.clone()).or_insert_with(|| pem.clone());
+            }
+        }
+        for (service, options) in &mut self.options {
+            if let Some(login @ Login { digest: None, .. }) = &mut options.login
+                && let Some(Options { login: Some(known), .. }) = earlier.options.get(service)
+            {
+                login.clone_from(known);
+            }
+        }
+    }
+
     /// The addresses to listen on, each with whether it is for HTTPS.
     pub(crate) fn addresses(&self) -> impl Iterator<Item = (SocketAddr, bool)> + use<> {
-        let https = self.rules.iter().any(|rule| rule.has_tls).then_some((self.https, true));
+        let https = self.all_rules().any(|rule| rule.has_tls).then_some((self.https, true));
         [(self.http, false)].into_iter().chain(https)
     }
 
     /// A domain that both want on one port.
     pub(crate) fn clash<'a>(&'a self, other: &Self) -> Option<&'a str> {
         let is_shared = self.addresses().any(|ours| other.addresses().any(|theirs| ours == theirs));
-        let theirs: BTreeSet<_> = other.rules.iter().map(|rule| &rule.domain).collect();
-        let rule = self.rules.iter().find(|rule| is_shared && theirs.contains(&rule.domain))?;
+        let theirs: BTreeSet<_> = other.all_rules().map(|rule| &rule.domain).collect();
+        let rule = self.all_rules().find(|rule| is_shared && theirs.contains(&rule.domain))?;
         Some(&rule.domain)
     }
 }

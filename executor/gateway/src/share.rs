@@ -6,13 +6,17 @@ use executor_proxy::{
     gateway_status::Counts,
     parts::{Node, Pool, Route, Table, Way, log},
 };
-use reconciler_core::id::Uuid;
+use reconciler_core::{id::Uuid, observed::answers::Answers};
 use rustls::{ServerConfig, sign::CertifiedKey};
-use tokio::runtime::Handle;
+use tokio::{
+    runtime::Handle,
+    time::{Instant, sleep_until},
+};
 
 use crate::{
     http::{
         access::{AccessLog, Counters},
+        revisions::Revisions,
         upstream::Idle,
     },
     peer::Peer,
@@ -27,6 +31,7 @@ pub(crate) struct Service {
     /// The tunnel to the driver's machine, if the ingress has one.
     pub(crate) tunnel: Pool,
     pub(crate) counters: Counters,
+    pub(crate) revisions: Revisions,
     pub(crate) log: Arc<AccessLog>,
 }
 
@@ -38,13 +43,19 @@ pub(crate) struct Share {
     outlets: BTreeMap<SocketAddr, String>,
     falls_back: bool,
     pub(crate) certificates: BTreeMap<String, (Pem, Arc<CertifiedKey>)>,
-    log: Arc<AccessLog>,
+    pub(crate) log: Arc<AccessLog>,
 }
 
 impl Service {
     pub(crate) fn new(name: &str, log: Arc<AccessLog>) -> Self {
-        let (pool, tunnel) = (Pool::default(), Pool::default());
-        Self { name: name.to_owned(), pool, tunnel, counters: Counters::default(), log }
+        Self {
+            name: name.to_owned(),
+            pool: Pool::default(),
+            tunnel: Pool::default(),
+            counters: Counters::default(),
+            revisions: Revisions::default(),
+            log,
+        }
     }
 }
 
@@ -106,6 +117,8 @@ impl Share {
             let known = previous.and_then(|it| it.services.get(name)).cloned();
             let service =
                 known.unwrap_or_else(|| Arc::new(Service::new(name, Arc::clone(&access))));
+            let lineup = entry.lineups.get(name).cloned().unwrap_or_default();
+            service.revisions.follow(lineup, &service.pool, table);
             service
                 .pool
                 .replace_with(table, |via| Some(Arc::clone(peers.get(via)?) as Arc<dyn Way>));
@@ -162,6 +175,13 @@ impl Share {
         all.filter(|(_, counts)| *counts != Counts::default()).collect()
     }
 
+    pub(crate) fn answers(&self) -> BTreeMap<String, Answers> {
+        let services = self.services.iter();
+        services
+            .filter_map(|(name, service)| Some((name.clone(), service.revisions.answers()?)))
+            .collect()
+    }
+
     /// Leaves out the tunnels, because the proxies at their ends count those.
     pub(crate) fn take_load(&self, services: &[String]) -> u64 {
         services
@@ -171,8 +191,20 @@ impl Share {
             .sum()
     }
 
-    /// Waits for the connections to `attempt`, and returns the number of those still in use.
+    /// Waits for the connections to `attempt`, and for the assets of the pages that it has served.
+    /// Returns the number of connections that are still in use.
     pub(crate) async fn drained(&self, attempt: Uuid, limit: Duration) -> usize {
+        // The other half is left for the downloads of those assets.
+        let latest = Instant::now() + limit / 2;
+        let left = self.unused(attempt, limit).await;
+        let needs =
+            self.services.values().filter_map(|service| service.revisions.needed_until(attempt));
+        let Some(until) = needs.max() else { return left };
+        sleep_until(until.min(latest)).await;
+        self.unused(attempt, limit).await
+    }
+
+    async fn unused(&self, attempt: Uuid, limit: Duration) -> usize {
         let mut left = 0;
         for service in self.services.values() {
             left += service.pool.drained(Some(attempt), limit).await;

@@ -19,10 +19,10 @@ use serde::{Deserialize, Serialize};
 use tokio::{io::AsyncReadExt as _, net::UnixStream, runtime::Handle, sync::watch, time::timeout};
 
 use crate::{
-    http::routes::Routes,
+    http::{clients::Clients, routes::Routes},
     listeners::Listeners,
     outlet::inherit_outlets,
-    protocol::{Entry, Ingress, Member, Obstacle, Reply, Report, Rule},
+    protocol::{Entry, Ingress, Member, Obstacle, Reply, Report},
     share::Share,
 };
 
@@ -51,6 +51,7 @@ pub(crate) struct Shared {
     pub(crate) retired: watch::Sender<bool>,
     /// Each open connection has a clone.
     connections: Arc<()>,
+    pub(crate) clients: Clients,
 }
 
 pub(crate) struct State {
@@ -116,6 +117,11 @@ impl Stored {
 }
 
 impl Shared {
+    #[cfg(test)]
+    pub(crate) fn with_clients(clients: Clients) -> Self {
+        Self { clients, ..Self::default() }
+    }
+
     pub(crate) fn share(&self, member: &Member) -> Option<Arc<Share>> {
         locked(&self.shares).get(member).cloned()
     }
@@ -129,6 +135,11 @@ impl Shared {
     /// Keeps a replaced gateway running until the result is dropped.
     pub(crate) fn connection(&self) -> Arc<()> {
         Arc::clone(&self.connections)
+    }
+
+    /// True if one more connection might get no descriptor for its node.
+    pub(crate) fn is_full(&self) -> bool {
+        Arc::strong_count(&self.connections) > self.clients.capacity()
     }
 
     pub(crate) fn is_idle(&self) -> bool {
@@ -187,12 +198,7 @@ impl State {
         if let Some((old, new)) =
             known.and_then(|it| it.entry.ingress.as_ref()).zip(entry.ingress.as_mut())
         {
-            // A driver that has lost a certificate, or waits for another, must not end HTTPS.
-            for Rule { domain, .. } in new.rules.iter().filter(|rule| rule.has_tls) {
-                if let Some(pem) = old.certificates.get(domain) {
-                    new.certificates.entry(domain.clone()).or_insert_with(|| pem.clone());
-                }
-            }
+            new.inherit(old);
         }
         let inherited =
             known.map(|known| inherit_outlets(&known.entry, &known.inherited, &mut entry));
@@ -247,6 +253,8 @@ impl State {
             unreachable: share.unreachable(),
             obstacle: stored.claimed.as_ref().or(self.unbound.get(member)).cloned(),
             counts: share.counts(),
+            answers: share.answers(),
+            shortage: self.shared.clients.shortage(),
         })
     }
 
@@ -279,6 +287,7 @@ impl State {
 
     pub(crate) async fn tick(&mut self) {
         self.flush_logs();
+        self.shared.clients.sweep();
         if self.shared.is_retired() {
             // Its remaining connections need current tables, and only the new gateway receives those.
             return self.load().await;

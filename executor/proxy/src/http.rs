@@ -10,7 +10,7 @@ use httparse::{Header, ParserConfig, Status};
 /// The longest head, chunk size or block of trailers that is followed.
 const HEAD_MAX: usize = 64 * 1024;
 /// The most headers of a message that is followed.
-const HEADERS_MAX: usize = 128;
+const HEADERS_MAX: usize = 512;
 /// The most pipelined requests that are followed.
 const PIPELINE_MAX: usize = 1_024;
 
@@ -124,6 +124,23 @@ impl Framing {
         self.0.client_sent(bytes);
         self.0.unanswered.clear();
         self.0.mode != Mode::Opaque
+    }
+
+    /// The start of the request line, if the next byte belongs to one.
+    pub fn request_line(&self) -> Option<&[u8]> {
+        let Message { part, pending, .. } = &self.0.request;
+        let is_followed = matches!(self.0.mode, Mode::Unused | Mode::Http);
+        (is_followed && *part == Part::Head && !pending.contains(&b'\n')).then_some(pending)
+    }
+
+    /// True if a part of a head has arrived.
+    pub fn is_in_head(&self) -> bool {
+        self.0.request.part == Part::Head && !self.0.request.pending.is_empty()
+    }
+
+    /// True if the client is known to have sent its last request in full.
+    pub fn is_between_requests(&self) -> bool {
+        self.0.is_idle()
     }
 }
 

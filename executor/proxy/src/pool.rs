@@ -254,9 +254,15 @@ impl Pool {
         };
         let at = (first..count).chain(0..first).find(is_healthy).unwrap_or(first);
         nodes.next = at + 1;
-        let mut hold = Hold { node: Arc::clone(&nodes.serving[at]), is_active: false };
-        hold.set_active(true);
-        Some(hold)
+        Some(Hold::of(Arc::clone(&nodes.serving[at])))
+    }
+
+    /// Picks the node of `attempt` out of turn, if it is in the table and its host answers.
+    pub fn hold(&self, attempt: Uuid) -> Option<Hold> {
+        let mut nodes = locked(&self.0);
+        nodes.was_used = true;
+        let node = nodes.serving.iter().find(|node| node.route.attempt == attempt)?;
+        (!node.is_cut_off()).then(|| Hold::of(Arc::clone(node)))
     }
 }
 
@@ -342,6 +348,13 @@ impl Node {
 }
 
 impl Hold {
+    /// An active claim on `node`.
+    pub fn of(node: Arc<Node>) -> Self {
+        let mut hold = Self { node, is_active: false };
+        hold.set_active(true);
+        hold
+    }
+
     pub(super) fn set_active(&mut self, is_active: bool) {
         match (std::mem::replace(&mut self.is_active, is_active), is_active) {
             (false, true) => self.node.holds.fetch_add(1, Ordering::SeqCst),

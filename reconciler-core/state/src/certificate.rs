@@ -2,7 +2,10 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::{redact::Redacted, time::Timestamp};
+use crate::{
+    redact::Redacted,
+    time::{Millis, Timestamp},
+};
 
 /// The pause after each failed order, in minutes. The last one repeats. Let's Encrypt allows five
 /// failed validations of a name in an hour.
@@ -11,6 +14,10 @@ const PAUSES: [u64; 7] = [1, 4, 15, 45, 120, 240, 360];
 const WINDOW: u64 = 61 * 60_000;
 /// The user's own certificate is reported this long before it ends, in milliseconds.
 const WARN_BEFORE: u64 = 7 * 24 * 3_600_000;
+/// The longest `Retry-After` that is obeyed. Let's Encrypt counts its limits by the week.
+const DEFERRAL_MAX: Millis = Millis::from_secs(7 * 24 * 3_600);
+/// How far the clock of an issuer may be ahead.
+const CLOCK_SKEW: Millis = Millis::from_secs(60);
 
 /// The origin of a domain's certificates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +65,15 @@ pub struct Orders {
     /// A person has asked for the next one, so it skips the pause.
     #[serde(default)]
     is_requested: bool,
+    /// A person has asked to replace a certificate that is not due.
+    #[serde(default)]
+    is_early: bool,
+    /// The time of renewal by the authority's renewal information.
+    #[serde(default)]
+    advised: Option<Timestamp>,
+    /// The end of the authority's `Retry-After`, which no request skips.
+    #[serde(default)]
+    not_before: Option<Timestamp>,
 }
 
 impl CertificateState {
@@ -85,6 +101,9 @@ impl CertificateState {
             Ok(validity) => validity,
             Err(why) => return Self { orders, problem: Some(why), ..self.clone() },
         };
+        if !is_order && let Some(why) = validity.problem_at(now) {
+            return Self { problem: Some(Redacted::new(why)), ..self.clone() };
+        }
         let mut next = Self { validity: Some(validity), ..Self::new(self.issuer) };
         if is_order && validity.renewal() <= now {
             // It counts as a failure, or else the next order would follow at once.
@@ -96,6 +115,11 @@ impl CertificateState {
             next.problem = Some(Redacted::new(why));
         }
         next
+    }
+
+    /// Has the certificate replaced now, although it is not due.
+    pub fn renew_early(&mut self) {
+        self.orders.is_early = self.issuer != Issuer::User;
     }
 
     /// Skips the pause after an order that failed before a person asked for another.
@@ -112,6 +136,17 @@ impl CertificateState {
 }
 
 impl Validity {
+    /// The reason that clients would refuse the certificate now. It must then replace no other.
+    pub fn problem_at(self, now: Timestamp) -> Option<&'static str> {
+        if self.until <= now {
+            Some("the certificate has expired, and is not used")
+        } else if self.from > now.after(CLOCK_SKEW) {
+            Some("the certificate is not valid yet, and is not used")
+        } else {
+            None
+        }
+    }
+
     /// The time of renewal, when a third of the validity is left.
     pub const fn renewal(self) -> Timestamp {
         let length = self.until.as_millis().saturating_sub(self.from.as_millis());
@@ -131,7 +166,14 @@ impl Orders {
         };
         let [.., fourth] = self.earlier;
         let retry = after(self.last.filter(|_| !self.is_requested), pause);
-        let limits = [retry, after(fourth, WINDOW), current.map(Validity::renewal)];
+        let due = match current {
+            Some(validity) if !self.is_early => {
+                Some(validity.renewal().min(self.advised.unwrap_or(Timestamp::MAX)))
+            }
+            Some(_) | None => None,
+        };
+        let deferred = self.not_before.filter(|until| *until <= now.after(DEFERRAL_MAX));
+        let limits = [retry, after(fourth, WINDOW), due, deferred];
         limits.into_iter().flatten().fold(now, Ord::max)
     }
 
@@ -139,7 +181,30 @@ impl Orders {
     #[must_use]
     pub const fn and_one_at(self, now: Timestamp) -> Self {
         let ([second, third, _], count) = (self.earlier, self.count.saturating_add(1));
-        Self { count, last: Some(now), earlier: [self.last, second, third], is_requested: false }
+        Self {
+            count,
+            last: Some(now),
+            earlier: [self.last, second, third],
+            is_requested: false,
+            ..self
+        }
+    }
+
+    /// These orders after the authority has refused to take another before `until`.
+    #[must_use]
+    pub fn deferred(self, until: Timestamp, now: Timestamp) -> Self {
+        Self { not_before: Some(until.min(now.after(DEFERRAL_MAX))), ..self }
+    }
+
+    /// These orders after the authority has suggested to renew `at` a time.
+    #[must_use]
+    pub const fn advised(self, at: Timestamp) -> Self {
+        Self { advised: Some(at), ..self }
+    }
+
+    /// True if a person has asked to replace a certificate that is not due.
+    pub const fn is_early(self) -> bool {
+        self.is_early
     }
 
     /// These orders after a person has asked for another, having perhaps fixed the cause.
@@ -154,7 +219,7 @@ impl Orders {
 mod tests {
     use std::vec::Vec;
 
-    use super::{Orders, Validity};
+    use super::{CertificateState, Issuer, Orders, Validity};
     use crate::time::Timestamp;
 
     const HOUR: u64 = 3_600_000;
@@ -192,6 +257,18 @@ mod tests {
             assert!(orders.next(None, day(1)) > day(1));
         }
         assert!(orders.requested().next(None, day(1)).since(day(1)).get() > HOUR);
+    }
+
+    #[test]
+    fn own_certificate_that_is_not_valid_now_replaces_no_other() {
+        let good = Validity { from: day(10), until: day(100) };
+        let state = CertificateState::new(Issuer::User).after_attempt(day(20), Ok(good), day(20));
+        for (from, until) in [(1, 20), (21, 200)] {
+            let other = Validity { from: day(from), until: day(until) };
+            let next = state.after_attempt(day(20), Ok(other), day(20));
+            assert_eq!(next.validity, Some(good));
+            assert!(next.problem.is_some());
+        }
     }
 
     #[test]

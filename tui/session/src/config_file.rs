@@ -254,6 +254,7 @@ impl ConfigFile {
             origin.options.merge &= !flags.reset;
             origin.options.reset_inputs = flags.reset_inputs;
             origin.options.resumes = flags.resume;
+            origin.options.renews_certificates = flags.renew_certificates;
         }
         Some(shape.with_origin(origin))
     }
@@ -268,6 +269,7 @@ impl ConfigFile {
             (flags.reset, " --reset"),
             (flags.reset_inputs, " --reset-inputs"),
             (flags.resume, " --resume"),
+            (flags.renew_certificates, " --renew-certificates"),
         ];
         let flags = flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag));
         // A credential is recorded as a marker, which differs from its value in the environment.

@@ -9,7 +9,7 @@ use driver_protocol::{
     query::{Features, Query as _},
     refusal::refuse,
 };
-use reconciler_core::desired::{ClusterShape, NodeSpec};
+use reconciler_core::desired::{ClusterShape, HttpOptions, HttpRoute, NativeIngress, NodeSpec};
 use serde::Serialize;
 
 use super::{error::RequestError, http::Client, old_changes::UPGRADE_HINT};
@@ -91,6 +91,26 @@ fn first_recent_key(file: &ClusterShape) -> Option<&'static str> {
         }
     }
     let settings = file.run_settings();
+    let mut routes = file.services().filter_map(|(_, service)| service.http.as_ref());
+    if routes.any(|http| {
+        *http.options != HttpOptions::default()
+            || *http.native != NativeIngress::default()
+            || http.domains.iter().any(|domain| domain == HttpRoute::ANY)
+    }) {
+        return Some("the newer keys of a service with `domains`");
+    }
+    if settings.ingress.as_ref().is_some_and(|ingress| !ingress.trusted_proxies.is_empty()) {
+        return Some("`ingress.trusted_proxies`");
+    }
+    if file
+        .groups()
+        .any(|group| file.settings(&group.group).is_some_and(|own| own.max_errors.is_some()))
+    {
+        return Some("`policy.update.max_errors`");
+    }
+    if file.origin().options.renews_certificates {
+        return Some("`--renew-certificates`");
+    }
     if settings
         .backups
         .values()

@@ -110,6 +110,7 @@ fn features_of(
         deploying: snapshot.deploying(),
         abandoned_release: snapshot.abandoned_release(),
         outdated_gateways: snapshot.outdated_gateways(),
+        update_errors: snapshot.update_errors(),
         left_behind_bytes: snapshot.left_behind_bytes(),
         problems: problem::present(snapshot.cluster(), snapshot.shape(), now),
         is_site_down: problem::is_site_down(snapshot.cluster()),

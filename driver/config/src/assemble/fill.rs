@@ -287,7 +287,7 @@ impl Filler {
 fn is_reference(path: &[&str], text: &str) -> bool {
     match path {
         ["store", "password" | "encryption_key"] => text.starts_with(COMMAND),
-        ["notify", "url" | "heartbeat"] => true,
+        ["notify", "url" | "heartbeat"] | ["service", _, "basic_auth"] => true,
         _ => false,
     }
 }

@@ -119,6 +119,7 @@ fn read_group<'d>(
     gates.push(declared);
     schedule::read(&section, policy.kind, &mut settings, out);
     settings.canary = update::canary(&section, &policy, out);
+    settings.max_errors = update::max_errors(&section, &policy, out);
     if out.len() == before {
         rules.providers.iter().skip(1).for_each(|it| check_support(&section, it, providers, out));
     }

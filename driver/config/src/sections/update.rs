@@ -1,8 +1,9 @@
 //! The `policy.update` table of a group, and the checks that an update could complete.
 
 use reconciler_core::{
-    desired::{Amount, GroupKind, OnFailure, Policy, UpdateMode, UpdatePolicy},
+    desired::{Amount, GroupKind, OnFailure, Percent, Policy, UpdateMode, UpdatePolicy},
     limits,
+    time::Millis,
 };
 use toml::{Spanned, de::DeValue};
 
@@ -16,6 +17,8 @@ use crate::{
 };
 
 const AMOUNT_HINT: &str = "use a number of nodes, such as 1, or a percentage, such as \"25%\"";
+/// The default of `observation` with `max_errors`, which needs time to see requests.
+const JUDGED_OBSERVATION: Millis = Millis::from_secs(5);
 
 /// Returns the update policy, and `progress_deadline` with its location. `settle` is `None` if it
 /// was already reported as too long.
@@ -57,7 +60,12 @@ pub(crate) fn read(
     let deadline = Setting::new("progress_deadline", deadline.as_ref(), default.progress_deadline);
     deadline.reject_zero("every update would fail immediately", out);
     let observation = section.duration("observation", out);
-    let observation = Setting::new("observation", observation.as_ref(), default.observation);
+    let is_judged = section.raw("max_errors").is_some();
+    let usual = if is_judged { JUDGED_OBSERVATION } else { default.observation };
+    let observation = Setting::new("observation", observation.as_ref(), usual);
+    if is_judged {
+        observation.reject_zero("`max_errors` would see no request", out);
+    }
     if observation.value >= deadline.value && deadline.value.get() > 0 {
         let message = "`progress_deadline` must be longer than `observation`";
         report_conflict(&observation, &deadline, message, out);
@@ -106,6 +114,41 @@ pub(crate) fn canary(group: &Section<'_>, policy: &Policy, out: &mut Report) -> 
     };
     out.push(Diagnostic::new(nodes.span, message).hint(hint));
     None
+}
+
+/// Reads `policy.update.max_errors` of a group whose `policy` has been read.
+pub(crate) fn max_errors(
+    group: &Section<'_>,
+    policy: &Policy,
+    out: &mut Report,
+) -> Option<Percent> {
+    const HINT: &str = "use a percentage from \"0%\" to \"100%\", such as \"5%\" or \"0.5%\"";
+    let quiet = &mut Report::default();
+    let value =
+        group.sub_free("policy", "", quiet).sub_free("update", "", quiet).raw("max_errors")?;
+    let Some(text) = value.get_ref().as_str() else {
+        out.push(wrong_type(value, "a percentage").hint(HINT));
+        return None;
+    };
+    let (message, hint) = match hundredths(text) {
+        Some(_) if policy.kind == GroupKind::Job => {
+            ("`max_errors` is only for services".to_owned(), "remove it")
+        }
+        Some(share @ 0..=10_000) => return Some(Percent::from_hundredths(share)),
+        Some(_) | None => (format!("`max_errors` is not a valid percentage: {text:?}"), HINT),
+    };
+    out.push(Diagnostic::new(value.span(), message).hint(hint));
+    None
+}
+
+/// Reads a percentage with up to two decimals.
+fn hundredths(text: &str) -> Option<u32> {
+    let number = text.trim().strip_suffix('%')?.trim_end();
+    let (whole, decimals) = number.split_once('.').unwrap_or((number, ""));
+    if decimals.len() > 2 || (whole.is_empty() && decimals.is_empty()) {
+        return None;
+    }
+    format!("{whole}{decimals:0<2}").parse().ok()
 }
 
 fn mode(section: &Section<'_>, out: &mut Report) -> UpdateMode {

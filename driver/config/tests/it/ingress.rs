@@ -225,3 +225,63 @@ fn rendering_and_upgrading_a_file_keep_the_keys_and_plans_list_them() {
     assert_eq!(keys(&render(&source, &inputs, &registry()).unwrap()), listed);
     assert_eq!(keys(&upgrade(&source, &inputs, &registry()).unwrap().unwrap()), listed);
 }
+
+#[test]
+fn options_of_a_service_are_read() {
+    let pages = tempfile::tempdir().unwrap();
+    std::fs::write(pages.path().join("503.html"), "Back soon").unwrap();
+    std::fs::write(pages.path().join("logo.png"), [0xff]).unwrap();
+    let keys = format!(
+        "domains = ['*', 'a.test']\ntls = false\nredirect_from = 'WWW.a.test'\npath = '/api'\nstrip_path = true\n\
+         basic_auth = 'env:LOGIN'\nmax_body = '2MiB'\nresponse_timeout = '1m'\nerror_pages = {:?}",
+        pages.path().display().to_string()
+    );
+    let http = route(&keys);
+    assert_eq!(http.main_domain().unwrap(), "a.test");
+    assert_eq!(http.options.redirect_from, ["www.a.test"]);
+    assert_eq!(http.options.max_body, Some(2 << 20));
+    assert_eq!(http.options.error_pages, [("503".into(), "Back soon".into())].into());
+
+    std::fs::write(pages.path().join("502.html"), "a".repeat(200_000)).unwrap();
+    assert_one_problem(&format!("{WEB}{keys}"), "502.html\" is larger than 128 KiB");
+}
+
+#[test]
+fn each_mistake_in_the_options_gets_one_error() {
+    let rows = [
+        ("buffer = true", "`buffer` needs `domains`"),
+        ("domains = '*'", "set `tls = false`"),
+        ("domains = 'a.test'\nredirect_from = 'a.test'", "is both in `domains` and in"),
+        ("domains = '*'\ntls = false\nredirect_from = 'a.test'", "has no domain to lead to"),
+        ("domains = 'a.test'\nbasic_auth = 'ada:secret'", "must be a reference to a secret"),
+        ("domains = 'a.test'\nstrip_path = true", "`strip_path` needs `path`"),
+        ("domains = 'a.test'\nresponse_timeout = '0s'", "must be longer than 0s"),
+        ("domains = 'a.test'\nerror_pages = 'missing'", "there is no error page in \"missing\""),
+        ("domains = 'a.test'\n[ingress]\ntrusted_proxies = '10.0.0.0/33'", "is not an IP address"),
+        ("domains = 'a.test'\n[ingress]\nacme.email = 'ops@Example.com'", "refuses addresses at"),
+    ];
+    for (keys, words) in rows {
+        assert_one_problem(&format!("{WEB}{keys}"), words);
+    }
+}
+
+#[test]
+fn trusted_proxies_are_addresses_or_networks() {
+    let read = ingress("[ingress]\ntrusted_proxies = ['10.1.2.3/8', ' 192.0.2.1 ', 'fd00::1']");
+    assert_eq!(read.unwrap().trusted_proxies, ["10.0.0.0/8", "192.0.2.1/32", "fd00::1/128"]);
+}
+
+#[test]
+fn max_errors_is_a_percentage_and_needs_time_to_observe() {
+    let file = |keys: &str| format!("{WEB}domains = 'a.test'\n[group.web.policy.update]\n{keys}");
+    for (written, read) in [("5%", "5%"), (" 0.5 %", "0.5%"), (".25%", "0.25%"), ("100%", "100%")] {
+        let shape = checked_with_hosts(&file(&format!("max_errors = '{written}'"))).unwrap().shape;
+        let group = shape.groups().next().unwrap();
+        assert_eq!(shape.settings(&group.group).unwrap().max_errors.unwrap().to_string(), read);
+        assert_eq!(group.policy.update.observation.get(), 5_000);
+    }
+    for written in ["5", "0.05", "'5'", "'%'", "'-1%'", "'101%'", "'0.001%'"] {
+        assert_one_problem(&file(&format!("max_errors = {written}")), "use a percentage");
+    }
+    assert_one_problem(&file("max_errors = '5%'\nobservation = '0s'"), "would see no request");
+}

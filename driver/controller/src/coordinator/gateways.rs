@@ -3,7 +3,12 @@
 use checkpoint::store::Commit;
 use reconciler_core::{
     certificate::Issuer,
-    observed::gateways::{CertificateFact, GatewayFact, Machine},
+    id::GroupId,
+    observed::{
+        answers::Reading,
+        gateways::{CertificateFact, GatewayFact, Machine},
+    },
+    reconcile::{ErrorComparison, ErrorVerdict},
     time::Timestamp,
 };
 
@@ -14,13 +19,30 @@ impl Controller {
         self.cluster.fold_gateway(machine, fact);
     }
 
+    /// Returns true if the new nodes of `group` have become worse than the old ones, or are no longer.
+    pub fn fold_answers(&mut self, machine: &Machine, group: &GroupId, reading: Reading) -> bool {
+        let is_worse = |controller: &Self| {
+            let errors =
+                ErrorComparison::of(&controller.cluster, controller.desired.shape(), group);
+            errors.is_some_and(|errors| errors.verdict == ErrorVerdict::Worse)
+        };
+        let was_worse = is_worse(self);
+        self.cluster.fold_answers(machine, group, reading);
+        let has_changed = is_worse(self) != was_worse;
+        if has_changed {
+            self.cluster.mark_group(group, 0);
+        }
+        has_changed
+    }
+
     pub fn fold_certificate(&mut self, domain: &str, fact: CertificateFact, now: Timestamp) {
         self.cluster.fold_certificate(domain, fact, now);
     }
 
-    /// Repeats the failed orders of certificates, because a person has applied the file.
-    pub fn retry_orders(&mut self, now: Timestamp) {
-        self.cluster.fold_order_request(now);
+    /// Repeats the failed orders of certificates, because a person has applied the file. With
+    /// `renews`, the good ones are ordered again too.
+    pub fn retry_orders(&mut self, renews: bool, now: Timestamp) {
+        self.cluster.fold_order_request(renews, now);
     }
 
     /// Returns a commit that reports the new certificate of `domain`, or why there is none.

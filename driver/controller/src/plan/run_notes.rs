@@ -64,6 +64,14 @@ pub(super) fn add_timing(
                     .to_owned(),
             );
         }
+        let has_domains = || {
+            target.services().any(|(_, service)| service.group == *name && service.http.is_some())
+        };
+        let is_judged = target.settings(name).is_some_and(|settings| settings.max_errors.is_some());
+        if is_revised && !goes_back && !is_judged && has_domains() {
+            let text = "Warning: without `policy.update.max_errors`, failing requests do not roll this back.";
+            add_note(plan, name, text.to_owned());
+        }
         let Some(schedule) = target.schedule(name) else { continue };
         if old.is_none() || is_revised || base.schedule(name) != Some(schedule) {
             let next =

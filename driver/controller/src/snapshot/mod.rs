@@ -1,6 +1,7 @@
 //! The immutable snapshot that the event loop publishes, and the views built from it.
 
 pub mod cost;
+mod errors;
 pub(crate) mod explain;
 mod hosts;
 mod images;

@@ -54,7 +54,7 @@ impl Snapshot {
                 spec.http.as_ref().filter(|_| view.declared && !self.shape.origin().down)
             {
                 view.domains =
-                    http.domains.iter().map(|it| self.domain(it, http, &gateways)).collect();
+                    http.names().map(|name| self.domain(name, http, &gateways)).collect();
             }
         }
         views
@@ -71,7 +71,20 @@ impl Snapshot {
             gateways.domains.get(name).cloned().unwrap_or_default();
         let (url, pending) =
             (format!("{scheme}://{name}{port}{}", http.path), !is_served && problem.is_none());
-        DomainView { url, pending, valid_until, problem, retry_at, authority, non_exhaustive: () }
+        let renewing = http.tls == Tls::Automatic && self.cluster.gateways().is_renewing(name);
+        let is_redirected = http.options.redirect_from.iter().any(|other| other == name);
+        let redirects_to = if is_redirected { http.main_domain().cloned() } else { None };
+        DomainView {
+            url,
+            pending,
+            renewing,
+            redirects_to,
+            valid_until,
+            problem,
+            retry_at,
+            authority,
+            non_exhaustive: (),
+        }
     }
 
     fn resource(&self, record: &ResourceRecord) -> ResourceView {

@@ -3,6 +3,7 @@
 use std::{fs, io, path::PathBuf};
 
 use driver_work::Task;
+use executor_gateway::protocol::Pem;
 use executor_plugin::{atomic_file::if_found, documents::Documents, permit::Permit};
 use reconciler_core::{certificate::Orders, desired::Acme, id::PlanHash, time::Timestamp};
 use serde::{Deserialize, Serialize};
@@ -11,7 +12,8 @@ use super::{
     acme,
     error::CertificateError,
     local,
-    x509::{Certificate, own_files},
+    renewal::{self, Advice},
+    x509::{Certificate, own_files, renewal_id},
 };
 use crate::{
     progress::Challenges,
@@ -53,6 +55,9 @@ pub trait Authority: Send + Sync {
         acme: &Acme,
         challenges: Challenges,
     ) -> Task<Certificate, CertificateError>;
+
+    /// Asks when a certificate should be renewed. `None` if the authority does not say.
+    fn advice(&self, acme: &Acme, pem: &Pem) -> Task<Option<Advice>, CertificateError>;
 }
 
 /// The real authorities, with the keys in a run's state directory.
@@ -147,7 +152,10 @@ impl Authority for Issuers {
         let domain = domain.to_owned();
         let acme = acme.clone();
         Box::pin(async move {
-            let pem = acme::order(&issuers, &permit, &domain, &acme, &challenges).await?;
+            let stored = issuers.read_key(&key_name(&domain, &acme)).await;
+            let current = stored.and_then(|text| Certificate::from_text(&text, &domain));
+            let replaced = current.and_then(|current| renewal_id(&current.pem));
+            let pem = acme::order(&issuers, &permit, &domain, &acme, replaced, &challenges).await?;
             let certificate = Certificate::new(pem, &domain)?;
             let text = certificate.to_text().into_bytes();
             if let Err(error) = issuers.write_key(key_name(&domain, &acme), text).await {
@@ -155,6 +163,13 @@ impl Authority for Issuers {
             }
             Ok(certificate)
         })
+    }
+
+    fn advice(&self, acme: &Acme, pem: &Pem) -> Task<Option<Advice>, CertificateError> {
+        match renewal_id(pem) {
+            Some(id) => Box::pin(renewal::ask(acme.clone(), id)),
+            None => Box::pin(std::future::ready(Ok(None))),
+        }
     }
 }
 

@@ -1,6 +1,6 @@
 //! The reasons that a domain gets no certificate.
 
-use std::{error::Error, io, iter};
+use std::{error::Error, io, iter, time::Duration};
 
 use executor_plugin::permit::Revoked;
 
@@ -10,6 +10,19 @@ pub enum CertificateError {
     Authority(Box<instant_acme::Error>),
     #[error("{domain} must point to the ingress, and its port 80 must be open; {cause}")]
     NotValidated { domain: String, cause: Box<Self> },
+    /// The authority has answered with `Retry-After`.
+    #[error("{cause}")]
+    Deferred { cause: Box<Self>, pause: Duration },
+    #[error("{}", with_causes(.0))]
+    Http(#[from] reqwest::Error),
+    #[error(
+        "cannot load the certificates that this machine trusts ({}); install its package \
+         `ca-certificates`, or set `acme.ca`",
+        with_causes(.0)
+    )]
+    NoSystemRoots(#[source] reqwest::Error),
+    #[error("{0}")]
+    NotCurrent(&'static str),
     #[error("the authority refused the order")]
     Refused,
     #[error("the authority did not finish the order in time")]
@@ -60,6 +73,10 @@ fn describe(error: &instant_acme::Error) -> String {
         let detail = problem.detail.clone().unwrap_or_else(|| problem.to_string());
         return format!("the authority says: {detail}");
     }
-    let chain = iter::successors(Some(error as &dyn Error), |&error| error.source());
+    with_causes(error)
+}
+
+fn with_causes(error: &dyn Error) -> String {
+    let chain = iter::successors(Some(error), |&error| error.source());
     chain.map(ToString::to_string).collect::<Vec<_>>().join(": ")
 }

@@ -43,6 +43,17 @@ fn install(driver: &mut impl GatewayDriver, name: &str, certificate: Option<Cert
     before != domain.pem
 }
 
+/// `None` if clients would refuse it. The gateways then keep the one that they have.
+fn if_current(certificate: Option<Certificate>, now: Timestamp) -> Option<Certificate> {
+    certificate.filter(|certificate| certificate.check_at(now).is_ok())
+}
+
+/// The time before which the authority that gave `error` takes no order.
+fn deferral(error: &CertificateError, now: Timestamp) -> Option<Timestamp> {
+    let CertificateError::Deferred { pause, .. } = error else { return None };
+    Some(now.after(Millis::from_secs(pause.as_secs() + 1)))
+}
+
 fn validity_of(result: &Result<Certificate, impl ToString>) -> Result<Validity, Redacted> {
     match result {
         Ok(certificate) => Ok(certificate.validity),
@@ -97,6 +108,7 @@ impl<D: GatewayDriver> Work<D> for LoadCertificates {
     ) -> Duration {
         // After a failure the domain has no certificate. The order or reading that follows reports why.
         let StoredCertificate { certificate, failures } = result.unwrap_or_default();
+        let certificate = if_current(certificate, driver.now());
         let state = CertificateState {
             issuer: source.issuer(),
             validity: certificate.as_ref().map(|certificate| certificate.validity),
@@ -149,7 +161,8 @@ impl<D: GatewayDriver> Work<D> for ReadOwnFiles {
         let before = driver.observed().certificate(name).cloned();
         let fact = CertificateFact::Attempted { began: driver.now(), result: validity_of(&result) };
         driver.fold_certificate(name, fact);
-        let is_new = install(driver, name, result.ok());
+        let certificate = if_current(result.ok(), driver.now());
+        let is_new = install(driver, name, certificate);
         if is_new || driver.observed().certificate(name) != before.as_ref() {
             driver.report_certificate(name);
         }
@@ -212,6 +225,11 @@ impl<D: GatewayDriver> Work<D> for OrderCertificates {
             name,
             CertificateFact::Attempted { began, result: validity_of(&result) },
         );
+        if let Err(Failure::Failed(error)) = &result
+            && let Some(until) = deferral(error, driver.now())
+        {
+            driver.fold_certificate(name, CertificateFact::Deferred(until));
+        }
         install(driver, name, result.ok());
         driver.report_certificate(name);
         // The core has the pause, because it must outlast this driver.
@@ -234,7 +252,7 @@ struct Order {
 }
 
 impl Order {
-    async fn run(self, challenges: Challenges) -> Result<Certificate, CertificateError> {
+    async fn run(mut self, challenges: Challenges) -> Result<Certificate, CertificateError> {
         let started = Instant::now();
         // It is journaled as a failure first, so that a driver which keeps crashing also stays within
         // the authority's rate limits.
@@ -244,6 +262,9 @@ impl Order {
         let order = self.authority.order(&self.permit, &self.domain, &self.acme, challenges);
         let result = timeout(ORDER_MAX, order).await.unwrap_or(Err(CertificateError::TimedOut));
         let ended = self.began.after(Millis::from_secs(started.elapsed().as_secs()));
+        if let Some(until) = result.as_ref().err().and_then(|error| deferral(error, ended)) {
+            self.before.orders = self.before.orders.deferred(until, ended);
+        }
         if let Err(error) = self.record(validity_of(&result), ended).await {
             tracing::warn!(domain = self.domain, "cannot journal the result of an order: {error}");
         }

@@ -42,7 +42,7 @@ pub(crate) fn declared_sources(
     let acme = ingress.map(|ingress| ingress.acme.clone()).unwrap_or_default();
     let mut sources = BTreeMap::new();
     for (.., http) in routed(shape, providers) {
-        for domain in &http.domains {
+        for domain in http.names() {
             let source = match http.tls.clone() {
                 Tls::Off => continue,
                 Tls::Automatic if HttpRoute::is_local(domain) => Source::Local,

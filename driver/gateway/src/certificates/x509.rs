@@ -1,11 +1,24 @@
-//! Checks a certificate, and reads its validity.
+//! Checks a certificate, and reads its validity and its id.
+#![expect(clippy::redundant_closure_for_method_calls, reason = "a method has too few lifetimes")]
 
+use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD};
 use executor_gateway::{certified_key, protocol::Pem};
-use reconciler_core::{certificate::Validity, time::Timestamp};
+use reconciler_core::{certificate::Validity, desired::HttpRoute, time::Timestamp};
 use rustls::{client::verify_server_name, pki_types::ServerName, server::ParsedCertificate};
-use yasna::{ASN1Result, BERReader, BERReaderSeq, tags::TAG_UTCTIME};
+use yasna::{ASN1Result, BERReader, BERReaderSeq, Tag, tags::TAG_UTCTIME};
 
 use super::error::CertificateError;
+
+/// The object identifier of the extension that names the issuer's key.
+const AUTHORITY_KEY: [u64; 4] = [2, 5, 29, 35];
+
+/// The fields of a certificate that rustls does not give.
+struct Fields {
+    serial: Vec<u8>,
+    validity: Validity,
+    /// In DER.
+    extensions: Option<Vec<u8>>,
+}
 
 /// A certificate that fits its key and its domain.
 #[derive(Clone, PartialEq)]
@@ -18,12 +31,21 @@ impl Certificate {
     pub(super) fn new(pem: Pem, domain: &str) -> Result<Self, CertificateError> {
         let parsed = certified_key(&pem).map_err(CertificateError::Unusable)?;
         let leaf = parsed.end_entity_cert()?;
-        let name = ServerName::try_from(domain.replace('*', "any-name"))?;
-        ParsedCertificate::try_from(leaf)
-            .and_then(|leaf| verify_server_name(&leaf, &name))
-            .map_err(|source| CertificateError::OtherName { domain: domain.to_owned(), source })?;
-        let validity = validity(leaf).map_err(CertificateError::NoValidity)?;
+        if domain != HttpRoute::ANY {
+            let name = ServerName::try_from(domain.replace('*', "any-name"))?;
+            ParsedCertificate::try_from(leaf)
+                .and_then(|leaf| verify_server_name(&leaf, &name))
+                .map_err(|source| CertificateError::OtherName {
+                    domain: domain.to_owned(),
+                    source,
+                })?;
+        }
+        let validity = fields(leaf).map_err(CertificateError::NoValidity)?.validity;
         Ok(Self { pem, validity })
+    }
+
+    pub(crate) fn check_at(&self, now: Timestamp) -> Result<(), CertificateError> {
+        self.validity.problem_at(now).map_or(Ok(()), |why| Err(CertificateError::NotCurrent(why)))
     }
 
     /// The inverse of [`Self::to_text`].
@@ -65,30 +87,57 @@ fn time(reader: BERReader<'_, '_>) -> ASN1Result<Timestamp> {
     Ok(Timestamp::from_millis(u64::try_from(seconds).unwrap_or(0).saturating_mul(1_000)))
 }
 
-/// Reads a `Certificate` of RFC 5280, section 4.1. rustls checks it, but gives no dates.
-fn validity(der: &[u8]) -> ASN1Result<Validity> {
+/// Reads a `Certificate` of RFC 5280, section 4.1.
+fn fields(der: &[u8]) -> ASN1Result<Fields> {
     yasna::parse_der(der, |reader| {
         reader.read_sequence(|certificate| {
-            let validity = certificate.next().read_sequence(validity_of_signed_part)?;
+            let fields = certificate.next().read_sequence(signed_part)?;
             let _algorithm = certificate.next().read_der()?;
             let _signature = certificate.next().read_der()?;
-            Ok(validity)
+            Ok(fields)
         })
     })
 }
 
-fn validity_of_signed_part(fields: &mut BERReaderSeq<'_, '_>) -> ASN1Result<Validity> {
+fn signed_part(fields: &mut BERReaderSeq<'_, '_>) -> ASN1Result<Fields> {
     // rustls accepts only version 3, which always has this field.
     let _version = fields.next().read_der()?;
-    let _serial_number = fields.next().read_der()?;
+    let serial = fields.next().read_tagged_der()?.value().to_vec();
     let _algorithm = fields.next().read_der()?;
     let _issuer = fields.next().read_der()?;
     let validity = fields.next().read_sequence(|times| {
         Ok(Validity { from: time(times.next())?, until: time(times.next())? })
     })?;
-    // The parser demands that a sequence is read to its end.
-    while fields.read_optional(|field| field.read_der().map(drop))?.is_some() {}
-    Ok(validity)
+    let mut extensions = None;
+    while let Some(field) = fields.read_optional(|field| field.read_tagged_der())? {
+        if field.tag() == Tag::context(3) {
+            extensions = Some(field.value().to_vec());
+        }
+    }
+    Ok(Fields { serial, validity, extensions })
+}
+
+/// The value of the extension `wanted`.
+fn extension(all: &[u8], wanted: &[u64]) -> ASN1Result<Option<Vec<u8>>> {
+    let read_one = |extension: &mut BERReaderSeq<'_, '_>| {
+        let id = extension.next().read_oid()?;
+        let _is_critical = extension.read_optional(|flag| flag.read_bool())?;
+        Ok((id, extension.next().read_bytes()?))
+    };
+    let all =
+        yasna::parse_der(all, |list| list.collect_sequence_of(|one| one.read_sequence(read_one)))?;
+    Ok(all.into_iter().find(|(id, _)| id.components() == wanted).map(|(_, value)| value))
+}
+
+/// The name of a certificate in its authority's renewal information. `None` if it names no issuer's key.
+pub(super) fn renewal_id(pem: &Pem) -> Option<String> {
+    let Fields { serial, extensions, .. } = fields(certified_key(pem).ok()?.cert.first()?).ok()?;
+    let issuer = extension(&extensions?, &AUTHORITY_KEY).ok()??;
+    let parts =
+        yasna::parse_der(&issuer, |all| all.collect_sequence_of(|part| part.read_tagged_der()));
+    let key = parts.ok()?.into_iter().find(|part| part.tag() == Tag::context(0))?;
+    let [key, serial] = [key.value(), &serial].map(|bytes| BASE64_URL_SAFE_NO_PAD.encode(bytes));
+    Some(format!("{key}.{serial}"))
 }
 
 #[cfg(test)]
@@ -114,6 +163,19 @@ mod tests {
             (validity.from.as_millis(), validity.until.as_millis()),
             (1_577_836_800_000, 2_840_140_800_000)
         );
+    }
+
+    #[test]
+    fn renewal_id_has_the_issuers_key_and_the_serial_number_with_its_sign() {
+        let key = KeyPair::generate().unwrap();
+        let mut params = CertificateParams::new(["a.test".to_owned()]).unwrap();
+        params.serial_number = Some(0x8765_4321_u64.into());
+        params.key_identifier_method = rcgen::KeyIdMethod::PreSpecified(vec![0xfb, 0xff]);
+        params.use_authority_key_identifier_extension = true;
+        let named =
+            Pem { chain: params.self_signed(&key).unwrap().pem(), key: key.serialize_pem() };
+        assert_eq!(super::renewal_id(&named).unwrap(), "-_8.AIdlQyE");
+        assert_eq!(super::renewal_id(&pem("a.test")), None);
     }
 
     #[test]

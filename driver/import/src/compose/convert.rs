@@ -74,6 +74,11 @@ pub(crate) fn convert(
         container::boot(variables, service.node, &mut table)?;
         container::logging(variables, service.node, &mut table)?;
         dependencies.write_policy(variables, service, &mut table)?;
+        if let Some(site) = site
+            && web == Some(&service.group)
+        {
+            site.judge(&mut table);
+        }
         groups.push(table);
         groups.extend(services);
     }

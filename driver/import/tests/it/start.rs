@@ -22,6 +22,7 @@ fn each_kind_of_project_gets_a_valid_file_for_this_machine() {
     for file in [PROCFILE, DOCKERFILE, COMPOSE] {
         let project = project(&[DOCKERFILE, file, ("requirements.txt", "")]);
         project.check(&project.start(&[], &[]).unwrap());
+        project.check(&project.start(&[], &["shop.test"]).unwrap());
     }
 }
 
@@ -40,7 +41,9 @@ fn a_procfile_runs_from_its_source_on_every_host() {
             "extends = \"app\"\ncount = 2\npolicy.update.observation = \"5s\"",
             ".venv/bin/pip install -r requirements.txt",
             "extends = \"app\"\nboot.command = \"celery worker\"",
-            "[service.web]\ndomains = [\"shop.test\"]",
+            "[service.web]\ndomains = [\"shop.test\"]\nbuffer = true",
+            "startup = { http = \"/\", statuses = \"200-499\"",
+            "policy.update.max_errors = \"5%\"",
         ],
     );
 }

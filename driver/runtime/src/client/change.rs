@@ -91,7 +91,7 @@ impl Offline {
             job.add_warnings(provider.warnings(options.uuid).await.unwrap_or_default());
         }
         let (view, (base, target)) = (job.view()?, job.shapes_to_check());
-        driver_gateway::check(base, target, &providers).await?;
+        driver_gateway::check(base, target, &providers, (options.clock)()).await?;
         Ok(view)
     }
 

@@ -61,6 +61,7 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
         Err(refusal) => return drop(responder.send(Err(refusal))),
     };
     let access = cx.dispatcher.access();
+    let now = cx.now();
     let recent = controller.planner().recent().clone();
     let verify = plan_verifier(cx);
     let with_warnings = providers.providers_with_warnings(controller.cluster());
@@ -80,7 +81,7 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
         let planned = tokio::task::spawn_blocking(move || job.view().map(|view| (job, view)));
         let (job, view) = planned.await.map_err(interrupted)??;
         let (base, target) = job.shapes_to_check();
-        driver_gateway::check(base, target, &access.providers()).await?;
+        driver_gateway::check(base, target, &access.providers(), now).await?;
         recent.keep(&view);
         Ok(view)
     };
@@ -132,8 +133,8 @@ pub(crate) fn apply(
             if !commit.is_empty() {
                 cx.submit(commit);
             }
-            if let Edit::File { .. } = change.edit {
-                cx.controller.retry_orders(now);
+            if let Edit::File { shape, .. } = &change.edit {
+                cx.controller.retry_orders(shape.origin().options.renews_certificates, now);
             }
             return Some(change.edit);
         }

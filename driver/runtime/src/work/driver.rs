@@ -13,8 +13,10 @@ use driver_work::{Basis, Driver, Mark, Runner};
 use executor_plugin::permit::Permit;
 use executor_proxy::service::Services;
 use reconciler_core::{
+    id::GroupId,
     id::{Generation, ResourceName},
     job::IdleWatch,
+    observed::answers::Reading,
     observed::gateways::{CertificateFact, GatewayFact, Gateways, Machine},
     time::Timestamp,
 };
@@ -84,6 +86,7 @@ impl WorkState {
             run: options.uuid,
             services,
             providers,
+            secrets: options.secrets.clone(),
             storage: Arc::new(Disk { state_dir: state_dir.clone(), services_dir }),
             authority: Arc::new(Issuers { state_dir }),
             dial: driver_gateway::dial_directly,
@@ -192,6 +195,13 @@ impl GatewayDriver for Context {
         // Nodes may wait for this gateway.
         let has_waiters = !self.controller.worklist().is_empty() || before.is_stranded;
         if has_waiters && before.may_serve_old_table() && after != before {
+            self.facts.request_pass();
+        }
+    }
+
+    fn fold_answers(&mut self, machine: &Machine, group: &GroupId, reading: Reading) {
+        self.work.has_news = true;
+        if self.controller.fold_answers(machine, group, reading) {
             self.facts.request_pass();
         }
     }

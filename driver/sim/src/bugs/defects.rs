@@ -116,6 +116,14 @@ pub enum Defect {
     TrialSkipped,
     /// `canary` is not read.
     CanaryIgnored,
+    /// The gateways count no errors.
+    ErrorsUncounted,
+    /// They count the errors of an outage only for new nodes.
+    OutageMiscounted,
+    /// The `Retry-After` of the authority does not reach the driver.
+    DeferralDropped,
+    /// Nor does its renewal information.
+    AdviceDropped,
     /// A fixed port is read as `"auto"`.
     PortIgnored,
     /// A default surge is taken for one that the user asked for.
@@ -185,6 +193,10 @@ impl Defect {
             Self::KeptMixedUp => "rollback-restores",
             Self::MissedFiringDropped => "firing-not-missed",
             Self::TrialSkipped => "first-node-survives",
+            Self::ErrorsUncounted => "broken-release-stops",
+            Self::OutageMiscounted => "good-release-stays",
+            Self::DeferralDropped => "retry-after-obeyed",
+            Self::AdviceDropped => "revoked-is-ordered",
             Self::CanaryIgnored => "canary-pauses",
             Self::PortIgnored => "port-once-per-host",
             Self::FilesIgnored => "no-surge-over-data",

@@ -88,7 +88,7 @@ pub(crate) fn image_verified(sim: &Simulation, event: &Event<'_>) -> CheckResult
 
 /// Calls `check` for each healthy node whose removal a commit begins, although its slot is wanted at
 /// another revision.
-fn each_replaced(
+pub(super) fn each_replaced(
     sim: &Simulation,
     event: &Event<'_>,
     check: impl Fn(&Life, &RunNodeGroupSpec) -> CheckResult,

@@ -20,6 +20,7 @@ pub(crate) mod registry;
 mod releases;
 mod room;
 pub(crate) mod schedules;
+mod sites;
 pub(crate) mod traffic;
 pub(crate) mod truth;
 mod work;

@@ -479,6 +479,7 @@ pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
             &super::deploys::INVARIANTS,
             &super::outages::problems::INVARIANTS,
             &super::outages::volume_moves::INVARIANTS,
+            &super::sites::INVARIANTS,
             &super::jobs::INVARIANTS,
             &super::handovers::INVARIANTS,
             &super::outages::standing_orders::INVARIANTS,

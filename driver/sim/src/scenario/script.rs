@@ -66,6 +66,8 @@ pub struct Setup {
     pub supply: bool,
     /// A group on `own` that gateways serve under a domain, with a certificate.
     pub site: Option<String>,
+    /// The requests to the site. Its group then has `max_errors`.
+    pub visitors: Option<Visitors>,
     /// True if the volume of `writer` is backed up in the scenario's first minutes.
     pub backups: bool,
     /// True if those backups stop the writer.
@@ -85,6 +87,18 @@ pub struct Setup {
     /// Makes each lease of `rented` a machine that ends itself at its deadline, and stops after this
     /// many seconds without a workload and a driver.
     pub stop_after: Option<u64>,
+}
+
+/// Steady traffic, of which one request in a hundred fails.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, rename_all = "kebab-case", deny_unknown_fields)]
+pub struct Visitors {
+    /// The requests a second at each gateway.
+    pub per_second: u64,
+    /// The revision that fails all of them.
+    pub broken: Option<u32>,
+    /// Picks the requests that fail.
+    pub seed: u64,
 }
 
 impl Setup {
@@ -121,6 +135,12 @@ pub enum Action {
     GatewayLost(String),
     /// Orders of certificates fail for this many milliseconds.
     AuthorityRefuses(u64),
+    /// It refuses them for this long, and says so with `Retry-After`.
+    AuthorityDefers(u64),
+    /// It revokes the certificate, and says so in its renewal information.
+    AuthorityRevokes,
+    /// Every node of the site fails half of its requests for this many milliseconds.
+    Outage(u64),
     /// A host gets a copy of the journal.
     CopyJournal,
     /// The driver's server is lost, and `up` recovers from the last copy.

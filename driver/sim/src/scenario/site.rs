@@ -6,7 +6,7 @@ use super::{
     generate::LENGTH_MS,
     model::Group,
     rng::Rng,
-    script::{Action, Setup},
+    script::{Action, Setup, Visitors},
 };
 use crate::world::hosts::{HOSTS, OWN};
 
@@ -41,5 +41,16 @@ pub(super) fn add(
             Action::GatewayCutOff(host.to_owned(), rng.between(1_000, 80_000))
         };
         actions.push((rng.below(LENGTH_MS), action));
+    }
+    if rng.one_in(2) {
+        let broken = rng.one_in(2).then_some(1);
+        let per_second = *rng.pick(&[0, 1, 20]);
+        setup.visitors = Some(Visitors { per_second, broken, seed: rng.below(1_000_000) });
+    }
+    if rng.one_in(4) {
+        actions.push((0, Action::AuthorityDefers(rng.between(10_000, LENGTH_MS))));
+    }
+    if rng.one_in(4) {
+        actions.push((rng.below(LENGTH_MS), Action::AuthorityRevokes));
     }
 }

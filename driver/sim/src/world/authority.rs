@@ -1,7 +1,9 @@
 //! The certificate authority of the site, and the stored certificate.
 
+use std::time::Duration;
+
 use driver_gateway::{
-    Authority, Certificate, CertificateError, Challenges, Failures, StoredCertificate,
+    Advice, Authority, Certificate, CertificateError, Challenges, Failures, StoredCertificate,
 };
 use driver_work::Task;
 use executor_gateway::protocol::Pem;
@@ -19,9 +21,31 @@ pub(crate) struct Certificates {
     /// The times of the orders since the last certificate.
     pub(crate) orders: Vec<u64>,
     pub(crate) refusing_until: u64,
+    pub(crate) deferring_until: u64,
+    /// The end of a `Retry-After` whose order has its result in the journal.
+    pub(crate) deferred: Option<u64>,
+    /// The same until it has. A driver may die before that.
+    unrecorded_deferral: Option<u64>,
+    /// The chain of the revoked certificate.
+    pub(crate) revoked: Option<String>,
+    /// The last driver that was told of the revocation, and when it first was.
+    pub(crate) advised: Option<(usize, u64)>,
+}
+
+pub(crate) fn revoke(sim: &mut Simulation) {
+    let current = sim.certificates.stored.certificate.as_ref();
+    sim.certificates.revoked = current.map(|certificate| certificate.pem.chain.clone());
 }
 
 fn issue(sim: &mut Simulation, token: String) -> Result<Certificate, CertificateError> {
+    if let Some(left) = sim.certificates.deferring_until.checked_sub(sim.now()) {
+        sim.certificates.unrecorded_deferral = Some(sim.certificates.deferring_until);
+        if sim.defect == Some(Defect::DeferralDropped) {
+            return Err(CertificateError::Refused);
+        }
+        let cause = Box::new(CertificateError::Refused);
+        return Err(CertificateError::Deferred { cause, pause: Duration::from_millis(left) });
+    }
     if sim.now() < sim.certificates.refusing_until {
         return Err(CertificateError::Refused);
     }
@@ -51,7 +75,17 @@ impl Authority for Worker {
         _acme: &Acme,
         failures: Failures,
     ) -> Task<(), CertificateError> {
-        self.journal(permit, |sim| sim.certificates.stored.failures = failures)
+        self.journal(permit, |sim| {
+            let certificates = &mut sim.certificates;
+            // The record that precedes an order counts one more.
+            let is_result = failures.orders.count == certificates.stored.failures.orders.count;
+            if let Some(until) = certificates.unrecorded_deferral.take()
+                && is_result
+            {
+                certificates.deferred = Some(until);
+            }
+            certificates.stored.failures = failures;
+        })
     }
 
     fn order(
@@ -68,6 +102,7 @@ impl Authority for Worker {
             let token = worker.shared.with(|sim| {
                 sim.log(&format!("driver {} orders a certificate", worker.process));
                 sim.certificates.orders.push(sim.now());
+                sim.certificates.advised = None;
                 sim.now().to_string()
             });
             challenges.answer(&token, "answer").await;
@@ -79,6 +114,21 @@ impl Authority for Worker {
             worker.delay("authority", 5_000).await;
             permit.check()?;
             worker.shared.with(|sim| issue(sim, token))
+        })
+    }
+
+    fn advice(&self, _acme: &Acme, pem: &Pem) -> Task<Option<Advice>, CertificateError> {
+        let chain = pem.chain.clone();
+        let process = self.process;
+        self.at_once(move |sim| {
+            if sim.certificates.revoked != Some(chain) {
+                return None;
+            }
+            if sim.certificates.advised.is_none_or(|(earlier, _)| earlier != process) {
+                sim.certificates.advised = Some((process, sim.now()));
+            }
+            let advice = Advice { renew_at: sim.wall(), retry_after: None };
+            (sim.defect != Some(Defect::AdviceDropped)).then_some(advice)
         })
     }
 }

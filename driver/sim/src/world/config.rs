@@ -197,7 +197,9 @@ impl ConfigFile {
         if let Some((_, nodes)) = canary.filter(|(of, _)| of == name) {
             add(&format!("policy.update.canary = {nodes}"));
         }
-        if self.defect == Some(Defect::TrialSkipped) {
+        if setup.visitors.is_some() && setup.site.as_ref() == Some(name) {
+            add("policy.update.max_errors = '5%'");
+        } else if self.defect == Some(Defect::TrialSkipped) {
             add("policy.update.observation = '0s'");
         }
         if setup.overflow.contains(name) {

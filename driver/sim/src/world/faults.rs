@@ -111,6 +111,14 @@ pub(crate) fn act(sim: &mut Simulation, action: &Action) {
         Action::AuthorityRefuses(length) => {
             sim.certificates.refusing_until = sim.now().saturating_add(*length);
         }
+        Action::AuthorityDefers(length) => {
+            sim.certificates.deferring_until = sim.now().saturating_add(*length);
+        }
+        Action::AuthorityRevokes => super::authority::revoke(sim),
+        Action::Outage(length) => {
+            let now = sim.now();
+            sim.site.traffic.outages.push(now..now.saturating_add(*length));
+        }
         Action::GpusIdle(is_idle) => super::training::set_gpus(sim, *is_idle),
         Action::CopyJournal => super::recovery::copy_journal(sim),
         Action::LoseServer => super::recovery::lose_server(sim),

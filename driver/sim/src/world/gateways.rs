@@ -17,6 +17,7 @@ use reconciler_core::{
 
 use super::{
     hosts::unreachable,
+    visitors::{self, Traffic},
     work::{Effect, Worker},
 };
 use crate::{Defect, simulation::Simulation};
@@ -36,6 +37,7 @@ pub(crate) struct Site {
     pub(crate) troubled_until: BTreeMap<String, u64>,
     /// Since when every host that was asked has reached the gateway of this one.
     pub(crate) witnessed_since: BTreeMap<String, u64>,
+    pub(crate) traffic: Traffic,
     status: GatewayStatus,
 }
 
@@ -50,9 +52,12 @@ impl Gateway {
         self.entry.pools.values().flat_map(|pool| &pool.nodes).map(|route| route.attempt)
     }
 
-    fn report(&self) -> Reply {
+    fn report(&self, traffic: &Traffic, host: &str) -> Reply {
         let peer_port = (!self.entry.inlets.is_empty()).then_some(PEER_PORTS.start);
-        Reply::Report(Report { version: self.version, peer_port, ..Report::default() })
+        let visits = traffic.visits.get(host).filter(|visits| visits.answers.update.is_some());
+        let services = self.entry.lineups.keys().cloned();
+        let answers = services.zip(visits.map(|visits| visits.answers.clone())).collect();
+        Reply::Report(Report { version: self.version, peer_port, answers, ..Report::default() })
     }
 }
 
@@ -65,17 +70,19 @@ pub(crate) fn tables(group: &str) -> String {
 pub(crate) fn lose(sim: &mut Simulation, host: &str) {
     let now = sim.now();
     sim.site.gateways.remove(host);
+    sim.site.traffic.visits.remove(host);
     let until = sim.site.troubled_until.entry(host.to_owned()).or_default();
     *until = now.max(*until);
 }
 
 fn answer(sim: &mut Simulation, host: &str, request: Request) -> Reply {
+    visitors::visit(sim, host);
     let known = sim.site.gateways.get(host);
     match request {
         Request::Apply { version, mut entry, .. } => {
             if let Some(known) = known {
                 if known.version > version {
-                    return known.report();
+                    return known.report(&sim.site.traffic, host);
                 }
                 let is_stuck = matches!(sim.defect, Some(Defect::RoutesKept | Defect::DrainFaked));
                 if is_stuck && known.routes().next().is_some() {
@@ -88,7 +95,8 @@ fn answer(sim: &mut Simulation, host: &str, request: Request) -> Reply {
                 ingress.challenges.clear();
             }
             let gateway = Gateway { version, entry: *entry };
-            let report = gateway.report();
+            visitors::follow(sim, host, &gateway.entry);
+            let report = gateway.report(&sim.site.traffic, host);
             sim.log(&format!("the gateway on {host} has {} routes", gateway.routes().count()));
             sim.site.gateways.insert(host.to_owned(), gateway);
             sim.record_activity();
@@ -98,13 +106,15 @@ fn answer(sim: &mut Simulation, host: &str, request: Request) -> Reply {
             if let Some(known @ Gateway { version: (own_fence, _), .. }) = known
                 && fence.is_some_and(|fence| fence < *own_fence)
             {
-                return known.report();
+                return known.report(&sim.site.traffic, host);
             }
             sim.log(&format!("the gateway on {host} removes the run"));
             sim.site.gateways.remove(host);
             Reply::Done
         }
-        Request::Report(_) => known.map_or(Reply::Absent, Gateway::report),
+        Request::Report(_) => {
+            known.map_or(Reply::Absent, |known| known.report(&sim.site.traffic, host))
+        }
         Request::Drain { .. } => Reply::Drained(0),
         Request::Dial(address) => {
             let other = address.split(':').next().unwrap_or_default();
@@ -144,7 +154,11 @@ impl Gateways for Worker {
                 troubled.and_modify(|until| *until = now.min(*until));
                 sim.site.witnessed_since.remove(host);
                 let request = serde_json::from_str(&request).expect("the driver sends a request");
-                Ok(serde_json::to_string(&answer(sim, host, request)).expect("a reply is JSON"))
+                let reply = answer(sim, host, request);
+                if let Reply::Report(_) = reply {
+                    visitors::report(sim, host, self.process);
+                }
+                Ok(serde_json::to_string(&reply).expect("a reply is JSON"))
             })
         })
     }

@@ -18,5 +18,6 @@ pub(crate) mod signal;
 pub(crate) mod standing_orders;
 pub(crate) mod store;
 pub(crate) mod training;
+pub(crate) mod visitors;
 pub(crate) mod volume_moves;
 pub(crate) mod work;

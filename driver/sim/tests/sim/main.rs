@@ -7,6 +7,7 @@ mod outages;
 mod recovery;
 mod scripts;
 mod seeds;
+mod sites;
 mod stories;
 mod text;
 mod volume_moves;

@@ -79,7 +79,7 @@ const HINTS: &[(&str, &[&str], &str)] = &[
         "remove it: `domains` get HTTPS unless `tls = false`, and `tls = { cert, key }` takes your own certificate",
     ),
     (SERVICE, &["path_prefix", "prefix", "location"], "write `path = \"/api\"`"),
-    ("[ingress]", &["email"], "write `acme.email = \"ops@example.com\"`"),
+    ("[ingress]", &["email"], "write `acme.email = \"you@your-domain.com\"`"),
 ];
 
 /// Our way to say `key`, which the table with this header does not allow.

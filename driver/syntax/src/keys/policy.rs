@@ -64,6 +64,8 @@ tables! {
         on_failure: Words(&["rollback", "hold"]),
         /// The number of new nodes after which the update pauses.
         canary: NODES,
+        /// Fails the update if new nodes answer this many more requests with 5xx, such as `5%`.
+        max_errors: Text,
     }
 
     HOOKS("`policy.hooks`", "[group.NAME.policy.hooks]") {

@@ -1,7 +1,7 @@
 //! The keys of services, volumes and networks.
 
 use super::{
-    Type::{Command, Duration, Either, Flag, Several, Size, Table, Text, Whole, Words},
+    Type::{Command, Duration, Either, Flag, Map, Several, Size, Table, Text, Whole, Words},
     table::{PORT, SWITCH, TEXT_OR_NUMBER, tables},
 };
 
@@ -25,6 +25,31 @@ tables! {
         path: Text,
         /// False for plain HTTP, or your own certificate. Default: an automatic one.
         tls: Either(&[Flag, Table(&TLS)]),
+        /// Host names that are redirected to the first of `domains`.
+        redirect_from: Several(&Text),
+        /// A reference to a secret with the `USER:PASSWORD` that visitors must give.
+        basic_auth: Text,
+        /// Keeps each visitor on one node, with a cookie.
+        sticky: SWITCH,
+        /// Removes `path` from the requests that nodes get.
+        strip_path: SWITCH,
+        /// Takes a whole request before it occupies a node, and reads its response ahead.
+        buffer: SWITCH,
+        /// The largest body of a request, such as `100M`. Default: no limit.
+        max_body: Size,
+        /// How long a node may take to begin its response. Default: no limit.
+        response_timeout: Duration,
+        /// A folder with pages for the answers of the ingress, such as `503.html`.
+        error_pages: Text,
+        /// The settings of its Ingress on Kubernetes.
+        ingress: Table(&SERVICE_INGRESS),
+    }
+
+    SERVICE_INGRESS("`ingress` of a service", "[service.NAME.ingress]") {
+        /// The name of the ingress class. Default: that of the cluster.
+        class: Text,
+        /// Annotations, such as the issuer of its certificate.
+        annotations: Map(&Text),
     }
 
     TLS("`tls`", "[service.NAME.tls]") {
@@ -41,6 +66,8 @@ tables! {
         http: PORT,
         /// A port on every interface, or `IP:PORT`. Default: 443.
         https: PORT,
+        /// Addresses and networks of the balancers or CDN that may name the visitor.
+        trusted_proxies: Several(&Text),
         /// The authority that issues certificates.
         acme: Table(&ACME),
     }

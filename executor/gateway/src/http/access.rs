@@ -5,10 +5,12 @@
 
 use std::{
     collections::VecDeque,
+    fmt::Arguments,
     fs::{self, File},
     io::{self, BufRead as _, BufReader, Seek as _, SeekFrom, Write as _},
+    net::IpAddr,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex, atomic::Ordering},
+    sync::{Arc, Mutex},
     time::{Duration, Instant, SystemTime},
 };
 
@@ -20,7 +22,7 @@ use executor_proxy::{
 use hyper::{Method, Request, Response, Uri, Version, http::uri::Authority};
 use reconciler_core::id::Uuid;
 
-use super::{bodies::Download, connection::Client};
+use super::{bodies::Download, connection::Client, routes::Target};
 use crate::{protocol::Access, share::Service};
 
 const DIR: &str = "access";
@@ -34,6 +36,8 @@ const LINES_MAX: usize = 10_000;
 const PATH_MAX: usize = 512;
 /// The status of a request whose client left before the response, as in nginx.
 const CLIENT_LEFT: u16 = 499;
+/// Stands for a service, a host or a node that a request has none of.
+const UNKNOWN: &str = "-";
 
 #[derive(Default)]
 pub(crate) struct Counters(Mutex<Counts>);
@@ -47,8 +51,13 @@ pub(crate) struct AccessLog {
 /// A request. It is counted and logged when this is dropped.
 pub(super) struct Visit {
     client: Arc<Client>,
-    service: Arc<Service>,
-    line: (Method, Authority, Uri, Version),
+    /// The address of the visitor.
+    ip: IpAddr,
+    service: Option<Arc<Service>>,
+    method: Method,
+    host: Option<Authority>,
+    uri: Uri,
+    version: Version,
     began: Instant,
     /// The status, and the time until the response began.
     answer: Option<(u16, Duration)>,
@@ -75,19 +84,20 @@ impl Counters {
 impl Visit {
     pub(super) fn new<B>(
         client: &Arc<Client>,
-        service: &Arc<Service>,
+        ip: IpAddr,
+        target: Option<&Arc<Target>>,
         request: &Request<B>,
-        host: &Authority,
+        host: Option<&Authority>,
     ) -> Self {
+        client.activity.begin_request();
         Self {
             client: Arc::clone(client),
-            service: Arc::clone(service),
-            line: (
-                request.method().clone(),
-                host.clone(),
-                request.uri().clone(),
-                request.version(),
-            ),
+            ip,
+            service: target.map(|target| Arc::clone(&target.service)),
+            method: request.method().clone(),
+            host: host.cloned(),
+            uri: request.uri().clone(),
+            version: request.version(),
             began: Instant::now(),
             answer: None,
             node: None,
@@ -95,34 +105,50 @@ impl Visit {
         }
     }
 
+    pub(super) fn path(&self) -> &str {
+        self.uri.path()
+    }
+
     /// Lets the request end with the body of `response`.
     pub(super) fn of(mut self, mut response: Response<Download>) -> Response<Download> {
         self.answer = Some((response.status().as_u16(), self.began.elapsed()));
-        response.body_mut().visit = Some(self);
+        let version = self.version;
+        response.body_mut().set_visit(self, version);
         response
     }
 }
 
 impl Drop for Visit {
     fn drop(&mut self) {
-        self.client.was_used.store(true, Ordering::Relaxed);
+        self.client.activity.end_request();
         let (status, latency) = self.answer.unwrap_or_else(|| (CLIENT_LEFT, self.began.elapsed()));
-        self.service.counters.add(status, latency);
-        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_micros();
-        let (lines, last) = &mut *locked(&self.service.log.waiting);
-        if lines.len() >= WAITING_MAX {
-            return;
+        let Self { ip, method, version, bytes, .. } = &*self;
+        let host = self.host.as_ref().map_or(UNKNOWN, Authority::as_str);
+        let host = &host[..host.floor_char_boundary(PATH_MAX)];
+        let path = &self.path()[..self.path().floor_char_boundary(PATH_MAX)];
+        let node = self.node.as_ref().map_or(UNKNOWN, |node| &node.route.name);
+        let ms = latency.as_millis();
+        let text =
+            format_args!("{ip} {method} {host}{path} {version:?} {status} {bytes}B {ms}ms {node}");
+        match &self.service {
+            Some(service) => {
+                service.counters.add(status, latency);
+                service.log.add(&service.name, text);
+            }
+            None => log_without_service(&self.client, text),
         }
-        // A reader continues after a time, so no two lines have the same.
-        *last = u64::try_from(now).unwrap_or_default().max(*last + 1);
-        let (method, host, uri, version) = &self.line;
-        let path = &uri.path()[..uri.path().floor_char_boundary(PATH_MAX)];
-        let (service, ip, bytes) = (&self.service.name, self.client.ip, self.bytes);
-        let (node, ms) = (self.node.as_ref().map_or("-", |it| &it.route.name), latency.as_millis());
-        drop(writeln!(
-            lines,
-            "{last} {service} {ip} {method} {host}{path} {version:?} {status} {bytes}B {ms}ms {node}"
-        ));
+    }
+}
+
+/// Logs a request that could not be parsed.
+pub(super) fn log_unreadable(client: &Client, status: u16) {
+    log_without_service(client, format_args!("{} - -/ - {status} 0B 0ms -", client.ip));
+}
+
+/// Such a request may have been meant for any run on the port.
+fn log_without_service(client: &Client, text: Arguments<'_>) {
+    for log in &client.port.routes().logs {
+        log.add(UNKNOWN, text);
     }
 }
 
@@ -136,9 +162,24 @@ impl AccessLog {
         Self { run, waiting: Mutex::default() }
     }
 
+    fn add(&self, service: &str, text: Arguments<'_>) {
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_micros();
+        let (lines, last) = &mut *locked(&self.waiting);
+        if lines.len() >= WAITING_MAX {
+            return;
+        }
+        // A reader continues after a time, so no two lines have the same.
+        *last = u64::try_from(now).unwrap_or_default().max(*last + 1);
+        drop(writeln!(lines, "{last} {service} {text}"));
+    }
+
+    pub(super) fn take_waiting(&self) -> Vec<u8> {
+        std::mem::take(&mut locked(&self.waiting).0)
+    }
+
     /// Writes the waiting lines in the working directory. Errors are ignored.
     pub(crate) fn flush(&self) {
-        let lines = std::mem::take(&mut locked(&self.waiting).0);
+        let lines = self.take_waiting();
         if lines.is_empty() {
             return;
         }

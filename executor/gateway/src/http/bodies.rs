@@ -3,41 +3,146 @@
 use std::{
     io,
     pin::Pin,
+    sync::{Arc, Mutex, OnceLock},
     task::{Context, Poll, ready},
     time::Duration,
 };
 
 use bytes::Bytes;
-use hyper::body::{Body, Frame, Incoming, SizeHint};
-use tokio::time::{Sleep, sleep};
+use executor_plugin::mutex::locked;
+use hyper::{
+    Version,
+    body::{Body, Frame, Incoming, SizeHint},
+};
+use tokio::time::{Instant, Sleep, sleep};
 
-use super::{access::Visit, upstream::Lent};
+use super::{
+    access::Visit,
+    http2::{self, Awaited},
+    refusal::Refusal,
+    spool,
+    upstream::Lent,
+};
 
-/// How long a client may send nothing in the middle of a body.
-const PAUSE_MAX: Duration = Duration::from_mins(1);
+/// The largest part of a response that an HTTP/2 client must take within the limit on pauses.
+const PART_MAX: usize = 32 * 1024;
 
-type Next<E> = Poll<Option<Result<Frame<Bytes>, E>>>;
+pub(super) type Next = Poll<Option<io::Result<Frame<Bytes>>>>;
 
-/// The body of a request.
+/// The state of an upload, for the request that waits for its response.
 #[derive(Default)]
-pub(super) struct Upload {
-    body: Option<Incoming>,
-    /// True for a stream of gRPC, which may be silent for any time.
-    may_pause: bool,
+pub(super) struct Progress {
+    failure: OnceLock<Refusal>,
+    turn: Mutex<Turn>,
+}
+
+#[derive(Clone, Copy, Default)]
+enum Turn {
+    #[default]
+    NotBegun,
+    Client,
+    /// The node got the latest part at this time.
+    Node(Instant),
+}
+
+/// The body of a request as its client sends it, within the limits.
+pub(super) struct FromClient {
+    body: Incoming,
+    /// The bytes that may still follow.
+    left: u64,
+    pause_max: Option<Duration>,
     pause: Option<Pin<Box<Sleep>>>,
+    progress: Arc<Progress>,
 }
 
-/// The body of a response.
+/// The body of a request as its node gets it.
+pub(super) enum Upload {
+    Empty,
+    Streamed(Box<FromClient>),
+    Buffered(spool::Reader, Arc<Progress>),
+}
+
+/// The body of a node's response. It returns the connection when it ends.
+pub(super) struct FromNode(Option<(Incoming, Lent)>);
+
+enum Source {
+    Own,
+    Node(FromNode),
+    Buffered(spool::Reader),
+}
+
+/// The body of a response as its client gets it.
 pub(crate) struct Download {
-    own: Bytes,
-    of_node: Option<(Incoming, Lent)>,
+    /// Bytes that precede the rest of the source.
+    unsent: Bytes,
+    source: Source,
+    /// True for a stream of gRPC, whose reader may pause for any time.
+    may_pause: bool,
+    /// True if `http2` limits the pauses of the reader.
+    is_watched: bool,
     /// Goes to the access log when the body is dropped.
-    pub(super) visit: Option<Visit>,
+    visit: Option<Visit>,
 }
 
-impl Upload {
-    pub(super) const fn new(body: Incoming, may_pause: bool) -> Self {
-        Self { body: Some(body), may_pause, pause: None }
+impl Progress {
+    pub(super) fn failure(&self) -> Option<Refusal> {
+        self.failure.get().copied()
+    }
+
+    /// The time since which the request has been waiting for its node, if that is after the start.
+    pub(super) fn awaits_node_since(&self) -> Option<Instant> {
+        match *locked(&self.turn) {
+            Turn::NotBegun => None,
+            Turn::Client => Some(Instant::now()),
+            Turn::Node(since) => Some(since),
+        }
+    }
+
+    fn note(&self, next: Next) -> Next {
+        *locked(&self.turn) =
+            if next.is_ready() { Turn::Node(Instant::now()) } else { Turn::Client };
+        next
+    }
+}
+
+impl FromClient {
+    pub(super) fn new(
+        body: Incoming,
+        size_max: Option<u64>,
+        pause_max: Option<Duration>,
+        progress: Arc<Progress>,
+    ) -> Self {
+        Self { body, left: size_max.unwrap_or(u64::MAX), pause_max, pause: None, progress }
+    }
+
+    fn fail(&self, refusal: Refusal) -> Next {
+        self.progress.failure.get_or_init(|| refusal);
+        Poll::Ready(Some(Err(io::ErrorKind::ConnectionAborted.into())))
+    }
+}
+
+impl Body for FromClient {
+    type Data = Bytes;
+    type Error = io::Error;
+
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Next {
+        let frame = match Pin::new(&mut self.body).poll_frame(cx) {
+            Poll::Ready(Some(Ok(frame))) => frame,
+            Poll::Ready(Some(Err(_broken))) => return self.fail(Refusal::BodyBroken),
+            Poll::Ready(None) => return Poll::Ready(None),
+            Poll::Pending => {
+                let Some(limit) = self.pause_max else { return Poll::Pending };
+                ready!(self.pause.get_or_insert_with(|| Box::pin(sleep(limit))).as_mut().poll(cx));
+                return self.fail(Refusal::BodyStalled);
+            }
+        };
+        self.pause = None;
+        let length = frame.data_ref().map_or(0, Bytes::len) as u64;
+        let Some(left) = self.left.checked_sub(length) else {
+            return self.fail(Refusal::BodyTooLarge);
+        };
+        self.left = left;
+        Poll::Ready(Some(Ok(frame)))
     }
 }
 
@@ -45,74 +150,138 @@ impl Body for Upload {
     type Data = Bytes;
     type Error = io::Error;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Next<io::Error> {
-        let Some(body) = &mut self.body else { return Poll::Ready(None) };
-        if let Poll::Ready(frame) = Pin::new(body).poll_frame(cx) {
-            self.pause = None;
-            return Poll::Ready(frame.map(|frame| frame.map_err(io::Error::other)));
+    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Next {
+        match self.get_mut() {
+            Self::Empty => Poll::Ready(None),
+            Self::Streamed(body) => {
+                let next = Pin::new(&mut **body).poll_frame(cx);
+                body.progress.note(next)
+            }
+            Self::Buffered(reader, progress) => progress.note(reader.poll_next(cx)),
         }
-        if self.may_pause {
-            return Poll::Pending;
-        }
-        ready!(self.pause.get_or_insert_with(|| Box::pin(sleep(PAUSE_MAX))).as_mut().poll(cx));
-        Poll::Ready(Some(Err(io::ErrorKind::TimedOut.into())))
     }
 
     fn is_end_stream(&self) -> bool {
-        self.body.as_ref().is_none_or(Body::is_end_stream)
+        match self {
+            Self::Empty => true,
+            Self::Streamed(client) => client.body.is_end_stream(),
+            Self::Buffered(..) => false,
+        }
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.body.as_ref().map_or_else(|| SizeHint::with_exact(0), Body::size_hint)
+        match self {
+            Self::Empty => SizeHint::with_exact(0),
+            Self::Streamed(client) => client.body.size_hint(),
+            Self::Buffered(..) => SizeHint::default(),
+        }
     }
 }
 
-impl Download {
-    pub(super) fn own(text: String) -> Self {
-        Self { own: text.into(), of_node: None, visit: None }
-    }
-
-    pub(super) fn of_node(body: Incoming, lent: Lent) -> Self {
-        let mut download = Self { own: Bytes::new(), of_node: Some((body, lent)), visit: None };
-        download.release_if(Body::is_end_stream);
-        download
+impl FromNode {
+    pub(super) fn new(body: Incoming, lent: Lent) -> Self {
+        let mut from_node = Self(Some((body, lent)));
+        from_node.release_if(Body::is_end_stream);
+        from_node
     }
 
     fn release_if(&mut self, is_whole: impl FnOnce(&Incoming) -> bool) {
-        if let Some((_, lent)) = self.of_node.take_if(|(body, _)| is_whole(body)) {
+        if let Some((_, lent)) = self.0.take_if(|(body, _)| is_whole(body)) {
             lent.give_back();
         }
     }
 }
 
-impl Body for Download {
+impl Body for FromNode {
     type Data = Bytes;
-    type Error = hyper::Error;
+    type Error = io::Error;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Next<hyper::Error> {
-        let frame = match &mut self.of_node {
-            Some((body, _)) => ready!(Pin::new(body).poll_frame(cx)).transpose()?,
-            None => {
-                Some(std::mem::take(&mut self.own)).filter(|it| !it.is_empty()).map(Frame::data)
-            }
-        };
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Next {
+        let Some((body, _)) = &mut self.0 else { return Poll::Ready(None) };
+        let frame = ready!(Pin::new(body).poll_frame(cx)).transpose().map_err(io::Error::other)?;
         self.release_if(|body| frame.is_none() || body.is_end_stream());
-        if let Some((visit, data)) =
-            self.visit.as_mut().zip(frame.as_ref().and_then(Frame::data_ref))
-        {
+        Poll::Ready(frame.map(Ok))
+    }
+}
+
+impl Download {
+    const fn new(unsent: Bytes, source: Source, may_pause: bool) -> Self {
+        Self { unsent, source, may_pause, is_watched: false, visit: None }
+    }
+
+    pub(super) fn own(text: String) -> Self {
+        Self::new(text.into(), Source::Own, false)
+    }
+
+    pub(super) const fn of_node(body: FromNode, may_pause: bool) -> Self {
+        Self::new(Bytes::new(), Source::Node(body), may_pause)
+    }
+
+    pub(super) const fn buffered(reader: spool::Reader) -> Self {
+        Self::new(Bytes::new(), Source::Buffered(reader), false)
+    }
+
+    /// For `HEAD`. Over HTTP/2, hyper would send the text.
+    pub(super) fn leave_out_own_text(&mut self) {
+        self.unsent.clear();
+    }
+
+    pub(super) fn set_visit(&mut self, visit: Visit, version: Version) {
+        self.visit = Some(visit);
+        self.is_watched = version == Version::HTTP_2 && !self.may_pause;
+        if self.is_watched {
+            http2::note(Awaited::Client);
+        }
+    }
+
+    fn poll_next(&mut self, cx: &mut Context<'_>) -> Next {
+        if self.unsent.is_empty() {
+            let next = match &mut self.source {
+                Source::Own => None,
+                Source::Node(body) => ready!(Pin::new(body).poll_frame(cx)),
+                Source::Buffered(reader) => ready!(reader.poll_next(cx)),
+            };
+            let Some(frame) = next.transpose()? else { return Poll::Ready(None) };
+            match frame.into_data() {
+                Ok(data) => self.unsent = data,
+                Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
+            }
+        }
+        let data = if self.is_watched && self.unsent.len() > PART_MAX {
+            self.unsent.split_to(PART_MAX)
+        } else {
+            std::mem::take(&mut self.unsent)
+        };
+        if let Some(visit) = &mut self.visit {
             visit.bytes += data.len() as u64;
         }
-        Poll::Ready(frame.map(Ok))
+        Poll::Ready(Some(Ok(Frame::data(data))))
+    }
+}
+
+impl Body for Download {
+    type Data = Bytes;
+    type Error = io::Error;
+
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Next {
+        let next = self.poll_next(cx);
+        if self.is_watched {
+            http2::note(if next.is_ready() { Awaited::Client } else { Awaited::Node });
+        }
+        next
     }
 
     fn is_end_stream(&self) -> bool {
-        self.of_node.is_none() && self.own.is_empty()
+        self.unsent.is_empty() && matches!(self.source, Source::Own | Source::Node(FromNode(None)))
     }
 
     fn size_hint(&self) -> SizeHint {
-        match &self.of_node {
-            Some((body, _)) => body.size_hint(),
-            None => SizeHint::with_exact(self.own.len() as u64),
-        }
+        let rest = match &self.source {
+            Source::Own | Source::Node(FromNode(None)) => Some(0),
+            Source::Node(FromNode(Some((body, _)))) => body.size_hint().exact(),
+            Source::Buffered(_) => None,
+        };
+        let whole = rest.map(|rest| rest + self.unsent.len() as u64);
+        whole.map(SizeHint::with_exact).unwrap_or_default()
     }
 }

@@ -4,47 +4,44 @@ use std::{
     io,
     net::{IpAddr, SocketAddr},
     pin::{Pin, pin},
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicBool, Ordering},
-    },
-    task::{Context, Poll, ready},
+    sync::{Arc, Mutex, atomic::AtomicBool},
     time::Duration,
 };
 
 use executor_plugin::mutex::locked;
-use executor_proxy::parts::{Framing, Stream};
+use executor_proxy::parts::Stream;
 use hyper::{
     header::HeaderValue,
     server::conn::{http1, http2},
     service::service_fn,
 };
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use rustls::{
     server::{ClientHello, ResolvesServerCert},
     sign::CertifiedKey,
 };
-use tokio::{
-    io::{AsyncRead, AsyncWrite, ReadBuf},
-    net::TcpStream,
-    time::{sleep, timeout},
-};
+use tokio::{net::TcpStream, time::timeout};
 use tokio_rustls::TlsAcceptor;
 
-use super::{request, routes::Routes};
+use super::{
+    access,
+    clients::{Activity, HEADERS_MAX},
+    http1::Followed,
+    http2::WatchedStreams,
+    request,
+    routes::Routes,
+};
 use crate::{state::Shared, tls};
 
-/// The largest head of a request.
-const HEAD_MAX: u32 = 64 * 1024;
-/// How long a client may take for the handshake, or for its first byte.
+/// The largest head that is read. It is above the limit, so that a refusal can name the request.
+const READ_MAX: u32 = 128 * 1024;
+/// How long a client may take for the TLS handshake.
 const HANDSHAKE_MAX: Duration = Duration::from_secs(10);
-/// How often a connection is checked. One that had no request since the last check is closed, so a
-/// head must arrive within one to two periods.
-const IDLE_PERIOD: Duration = Duration::from_secs(30);
-/// How long a client may take none of the bytes that are sent to it, in milliseconds.
-const STALL_MAX: u32 = 60_000;
 /// The most concurrent requests on an HTTP/2 connection.
 const STREAMS_MAX: u32 = 256;
+/// The unread bytes of all uploads on an HTTP/2 connection. Each may have 1 MiB, and a few that their
+/// nodes do not read must leave room for the others.
+const CONNECTION_WINDOW: u32 = 32 << 20;
 
 /// One port of the ingress.
 pub(crate) struct Port {
@@ -53,16 +50,17 @@ pub(crate) struct Port {
     pub(super) shared: Arc<Shared>,
 }
 
-/// The other end of a connection. Each request in progress has a clone.
+/// The other end of a connection.
 pub(super) struct Client {
     pub(super) port: Arc<Port>,
     pub(super) ip: IpAddr,
     /// The same as a header.
     pub(super) address: HeaderValue,
+    pub(super) activity: Arc<Activity>,
     /// Set once it has sent a request that can be read in two ways.
-    pub(super) is_ambiguous: Arc<AtomicBool>,
-    /// Set by each request at its start and its end.
-    pub(super) was_used: AtomicBool,
+    pub(super) is_ambiguous: AtomicBool,
+    /// Set once it speaks another protocol, such as WebSocket.
+    pub(super) has_switched: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -70,7 +68,7 @@ struct Certificates(Arc<Mutex<Arc<Routes>>>);
 
 impl ResolvesServerCert for Certificates {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        locked(&self.0).certificate(hello.server_name()?.trim_end_matches('.'))
+        locked(&self.0).certificate(hello.server_name().unwrap_or_default().trim_end_matches('.'))
     }
 }
 
@@ -97,24 +95,28 @@ impl Port {
         stream: TcpStream,
         from: SocketAddr,
     ) -> io::Result<()> {
-        // tidy: reads the start of an HTTP/2 connection
-        rustix::net::sockopt::set_tcp_user_timeout(&stream, STALL_MAX)?;
-        let (stream, is_http2): (Box<dyn Stream>, _) = if let Some(tls) = &self.tls {
-            let stream = timeout(HANDSHAKE_MAX, Box::pin(tls.accept(stream))).await??;
-            let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
-            (Box::new(stream), is_http2)
-        } else {
-            let mut start = [0; 4];
-            timeout(HANDSHAKE_MAX, stream.peek(&mut start)).await??;
-            (Box::new(stream), &start == b"PRI ")
-        };
+        let clients = &self.shared.clients;
+        // The kernel then ends a connection whose client takes none of the bytes that are sent to it.
+        let stall_max = u32::try_from(clients.limits.pause.as_millis()).unwrap_or(u32::MAX);
+        rustix::net::sockopt::set_tcp_user_timeout(&stream, stall_max)?;
         let ip = from.ip().to_canonical();
+        let activity = clients.add();
+        // A balancer opens connections before it needs them.
+        if !self.routes().trusts(ip) {
+            activity.await_head();
+        }
+        let (stream, is_http2) = tokio::select! {
+            biased;
+            opened = self.open(stream) => opened?,
+            () = activity.close.notified() => return Ok(()),
+        };
         let client = Arc::new(Client {
             port: self,
             ip,
             address: ip.to_string().try_into().map_err(io::Error::other)?,
-            is_ambiguous: Arc::default(),
-            was_used: AtomicBool::new(false),
+            activity,
+            is_ambiguous: AtomicBool::new(false),
+            has_switched: AtomicBool::new(false),
         });
         if is_http2 {
             Box::pin(serve_http2(stream, &client)).await;
@@ -123,111 +125,74 @@ impl Port {
         }
         Ok(())
     }
-}
 
-/// Resolves after a whole period without a request.
-async fn until_idle(client: &Arc<Client>) {
-    loop {
-        sleep(IDLE_PERIOD).await;
-        if !client.was_used.swap(false, Ordering::Relaxed) && Arc::strong_count(client) == 1 {
-            return;
+    /// Returns the stream inside TLS, if the port has that, and whether it carries HTTP/2.
+    async fn open(&self, stream: TcpStream) -> io::Result<(Box<dyn Stream>, bool)> {
+        if let Some(tls) = &self.tls {
+            let stream = timeout(HANDSHAKE_MAX, Box::pin(tls.accept(stream))).await??;
+            let is_http2 = stream.get_ref().1.alpn_protocol() == Some(b"h2");
+            return Ok((Box::new(stream), is_http2));
         }
+        let mut start = [0; 4];
+        stream.peek(&mut start).await?;
+        // tidy: reads the start of an HTTP/2 connection
+        Ok((Box::new(stream), &start == b"PRI "))
     }
 }
 
-/// Runs `connection` until it ends or is idle. An idle one is asked to close first, because its last
+/// Runs `connection` until it ends or is told to. It is asked to close first, because its last
 /// response may still be on the way to a slow client.
 async fn drive<C: Future>(
     connection: C,
     stop: impl Future<Output = ()>,
-    client: &Arc<Client>,
+    client: &Client,
     close: fn(Pin<&mut C>),
-) {
+) -> Option<C::Output> {
     let mut connection = pin!(connection);
     tokio::select! {
         biased;
-        _ = &mut connection => return,
-        () = until_idle(client) => {}
+        result = &mut connection => return Some(result),
+        () = client.activity.close.notified() => {}
         () = stop => {}
     }
     close(connection.as_mut());
     tokio::select! {
-        _ = connection => {}
-        () = until_idle(client) => {}
+        result = connection => Some(result),
+        () = client.activity.close.notified() => None,
     }
 }
 
 async fn serve_http1(stream: Box<dyn Stream>, client: &Arc<Client>) {
-    let is_ambiguous = Arc::clone(&client.is_ambiguous);
-    let stream = Followed { stream, framing: Framing::default(), is_ambiguous };
+    let stream = Followed::new(stream, Arc::clone(client));
     let service = service_fn(|request| request::handle(Arc::clone(client), request));
     let mut builder = http1::Builder::new();
-    builder.max_buf_size(HEAD_MAX as usize).header_read_timeout(None).writev(false);
+    builder
+        .max_buf_size(READ_MAX as usize)
+        .max_headers(HEADERS_MAX)
+        .header_read_timeout(None)
+        .writev(false);
     let connection = builder.serve_connection(TokioIo::new(stream), service).with_upgrades();
     // In a replaced gateway the next response closes it. Closing it now could cut off a request.
-    drive(
-        connection,
-        std::future::pending(),
-        client,
-        hyper::server::conn::http1::UpgradeableConnection::graceful_shutdown,
-    )
-    .await;
+    let close = http1::UpgradeableConnection::graceful_shutdown;
+    let result = drive(connection, std::future::pending(), client, close).await;
+    if let Some(Err(error)) = result
+        && error.is_parse()
+    {
+        let status = if error.is_parse_too_large() { 431 } else { 400 };
+        access::log_unreadable(client, status);
+    }
 }
 
 async fn serve_http2(stream: Box<dyn Stream>, client: &Arc<Client>) {
+    let shared = &client.port.shared;
     let service = service_fn(|request| request::handle(Arc::clone(client), request));
-    let mut builder = http2::Builder::new(TokioExecutor::new());
+    let mut builder =
+        http2::Builder::new(WatchedStreams { pause_max: shared.clients.limits.pause });
     builder
         .timer(TokioTimer::new())
         .max_concurrent_streams(STREAMS_MAX)
-        .max_header_list_size(HEAD_MAX);
+        .initial_connection_window_size(CONNECTION_WINDOW)
+        .max_header_list_size(READ_MAX);
     let connection = builder.serve_connection(TokioIo::new(stream), service);
-    drive(
-        connection,
-        client.port.shared.until_retired(),
-        client,
-        hyper::server::conn::http2::Connection::graceful_shutdown,
-    )
-    .await;
-}
-
-/// Watches the requests of an HTTP/1 client. hyper picks one reading of a request with two lengths,
-/// but a proxy in front of this one may have picked the other.
-struct Followed {
-    stream: Box<dyn Stream>,
-    framing: Framing,
-    is_ambiguous: Arc<AtomicBool>,
-}
-
-impl AsyncRead for Followed {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let before = buf.filled().len();
-        ready!(Pin::new(&mut self.stream).poll_read(cx, buf))?;
-        if !self.framing.follow(&buf.filled()[before..]) {
-            self.is_ambiguous.store(true, Ordering::Relaxed);
-        }
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl AsyncWrite for Followed {
-    fn poll_write(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        buf: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.stream).poll_write(cx, buf)
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(cx)
-    }
+    drive(connection, shared.until_retired(), client, http2::Connection::graceful_shutdown).await;
 }

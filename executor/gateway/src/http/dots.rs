@@ -65,6 +65,19 @@ impl Dots {
     }
 }
 
+/// True if some server may read `path` as `start` or a path below it.
+pub(super) fn may_start_with(path: &str, start: &str) -> bool {
+    fn names(decoded: &[u8]) -> impl Iterator<Item = &[u8]> {
+        let segments = decoded.split(|byte| *byte == b'/');
+        let names =
+            segments.filter_map(|segment| segment.split(|byte| b";\0".contains(byte)).next());
+        names.map(<[u8]>::trim_ascii).filter(|name| !name.is_empty())
+    }
+    let path = decoded(path);
+    let mut found = names(&path);
+    names(&decoded(start)).all(|name| found.next() == Some(name))
+}
+
 /// The number of dots in `part`, if it has nothing else but blanks and parameters.
 fn dots_in(part: &[u8]) -> Option<usize> {
     let mut dots = 0;

@@ -6,6 +6,8 @@ use hyper::{
     http::uri::Authority,
 };
 
+use super::origin::{FORWARDED_FOR, FORWARDED_PROTO};
+
 /// The headers that concern one connection only.
 const PER_CONNECTION: [&str; 7] = [
     "connection",
@@ -17,10 +19,10 @@ const PER_CONNECTION: [&str; 7] = [
     "upgrade",
 ];
 
-/// The client of a request.
-pub(super) struct Origin<'a> {
-    pub(super) address: &'a HeaderValue,
-    pub(super) is_tls: bool,
+/// The origin of a request, as a node is told.
+pub(super) struct Visitor<'a> {
+    pub(super) address: HeaderValue,
+    pub(super) is_https: bool,
     /// The host, and the port if any, that it asked for.
     pub(super) authority: &'a Authority,
 }
@@ -78,7 +80,11 @@ pub(super) fn for_client(headers: &mut HeaderMap) {
     remove_if(headers, |_| false);
 }
 
-pub(super) fn for_node(headers: &mut HeaderMap, origin: &Origin<'_>, upgrade: Option<HeaderValue>) {
+pub(super) fn for_node(
+    headers: &mut HeaderMap,
+    visitor: Visitor<'_>,
+    upgrade: Option<HeaderValue>,
+) {
     let takes_trailers = has_token(headers, TE, "trailers");
     remove_if(headers, describes_client);
     // HTTP/2 splits the cookies, and HTTP/1 allows one line.
@@ -95,13 +101,13 @@ pub(super) fn for_node(headers: &mut HeaderMap, origin: &Origin<'_>, upgrade: Op
         headers.insert(CONNECTION, HeaderValue::from_static("upgrade"));
         headers.insert(UPGRADE, protocol);
     }
-    if let Ok(host) = HeaderValue::from_str(origin.authority.as_str()) {
+    if let Ok(host) = HeaderValue::from_str(visitor.authority.as_str()) {
         headers.insert(HOST, host.clone());
         headers.insert(const { HeaderName::from_static("x-forwarded-host") }, host);
     }
-    let scheme = HeaderValue::from_static(if origin.is_tls { "https" } else { "http" });
-    headers.insert(const { HeaderName::from_static("x-forwarded-proto") }, scheme);
-    headers.insert(const { HeaderName::from_static("x-forwarded-for") }, origin.address.clone());
+    let scheme = HeaderValue::from_static(if visitor.is_https { "https" } else { "http" });
+    headers.insert(FORWARDED_PROTO, scheme);
+    headers.insert(FORWARDED_FOR, visitor.address);
 }
 
 #[cfg(test)]
@@ -112,7 +118,7 @@ mod tests {
     };
     use proptest::{collection, prelude::*};
 
-    use super::{Origin, authority, for_node, upgrade};
+    use super::{Visitor, authority, for_node, upgrade};
 
     const NAMES: &str = "x[-_]forwarded[-_](for|proto|host|port|ssl)|x[-_]real[-_]ip|forwarded|\
                          connection|keep-alive|upgrade|transfer-encoding|host|cookie|accept|x-own";
@@ -128,7 +134,7 @@ mod tests {
                 headers.append(name.parse::<HeaderName>().unwrap(), value.parse().unwrap());
             }
             let (address, authority) = (HeaderValue::from_static("10.0.0.9"), "a.test:8443".parse().unwrap());
-            for_node(&mut headers, &Origin { address: &address, is_tls, authority: &authority }, None);
+            for_node(&mut headers, Visitor { address, is_https: is_tls, authority: &authority }, None);
 
             let values = |name: &str| -> Vec<_> {
                 sent.iter().filter(|it| it.0 == name).map(|it| it.1.as_str()).collect()

@@ -1,10 +1,32 @@
 //! The ingress: serves HTTP, and passes each request to a node of the service that has its domain.
+//!
+//! ```text
+//! connection ─▶ request ─▶ forward ─▶ upstream ─▶ a node
+//!                  └─────────┴─▶ refusal
+//! ```
+//!
+//! - `clients` has the limits, and closes idle connections. `http1` and `http2` have the parts that
+//!   only one protocol needs.
+//! - `routes`, `dots` and `origin` find the service and the visitor, and `headers` tells the node.
+//! - `bodies` passes bodies on, and `spool` holds them for `buffer`.
+//! - `revisions` counts the answers of old and new nodes, and finds an asset on the other ones.
+//! - `access` counts and logs requests.
 
 pub(crate) mod access;
 mod bodies;
+pub(crate) mod clients;
 pub(crate) mod connection;
 mod dots;
+mod forward;
 mod headers;
+mod http1;
+mod http2;
+mod origin;
+mod refusal;
 mod request;
+pub(crate) mod revisions;
 pub(crate) mod routes;
+mod spool;
+#[cfg(test)]
+mod tests;
 pub(crate) mod upstream;

@@ -1,4 +1,4 @@
-//! Answers one request: by itself, or with the response of a node.
+//! Decides whether a request is answered here, refused, or passed on.
 
 use std::{
     borrow::Cow,
@@ -6,134 +6,169 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
+use base64::{Engine as _, prelude::BASE64_STANDARD};
 use hyper::{
-    Method, Request, Response, StatusCode, Version,
-    body::Incoming,
-    header::{CONNECTION, CONTENT_TYPE, HeaderValue, LOCATION, RETRY_AFTER},
+    HeaderMap, Method, Request, Response, StatusCode, Version,
+    body::{Body as _, Incoming},
+    header::{AUTHORIZATION, CONNECTION, COOKIE, HeaderValue, LOCATION},
     http::uri::Authority,
-    upgrade::OnUpgrade,
 };
-use hyper_util::rt::TokioIo;
 
 use super::{
     access::Visit,
     bodies::Download,
+    clients::{HEAD_MAX, HEADERS_MAX},
     connection::Client,
-    headers::{self, Origin},
-    upstream::{self, Failure, Lent},
+    forward::forward,
+    headers,
+    origin::Origin,
+    refusal::{Refusal, own},
+    routes::{Routes, Target},
 };
+use crate::protocol::Login;
 
 const CHALLENGES: &str = "/.well-known/acme-challenge/";
-
-fn own(status: StatusCode, text: &str) -> Response<Download> {
-    let mut response = Response::new(Download::own(text.to_owned()));
-    *response.status_mut() = status;
-    response
-        .headers_mut()
-        .insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
-    response
-}
+/// The path that a balancer checks, under any host name or none.
+const HEALTH: &str = "/.levelhead/health";
 
 pub(super) async fn handle(
     client: Arc<Client>,
     request: Request<Incoming>,
 ) -> Result<Response<Download>, Infallible> {
-    client.was_used.store(true, Ordering::Relaxed);
-    let (version, is_ambiguous) = (request.version(), client.is_ambiguous.load(Ordering::Relaxed));
-    let authority = headers::authority(&request)
-        .filter(|_| !is_ambiguous && request.method() != Method::CONNECT);
-    let mut response = match &authority {
-        Some(authority) => route(&client, request, authority).await,
-        None => own(StatusCode::BAD_REQUEST, "The request has no clear host or length.\n"),
-    };
-    let closes = authority.is_none() || client.port.shared.is_retired();
+    client.activity.touch();
+    let version = request.version();
+    let is_head = request.method() == Method::HEAD;
+    let authority = headers::authority(&request);
+    let fault = fault_of(&client, &request, authority.as_ref());
+    let mut response = route(&client, request, authority, fault).await;
+    if is_head {
+        response.body_mut().leave_out_own_text();
+    }
+    let closes = fault.is_some() || client.port.shared.is_retired();
     if closes && version < Version::HTTP_2 && response.status() != StatusCode::SWITCHING_PROTOCOLS {
         response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
     }
     Ok(response)
 }
 
+/// A fault that no service would accept.
+fn fault_of<B>(client: &Client, request: &Request<B>, host: Option<&Authority>) -> Option<Refusal> {
+    let mut size = request.uri().path_and_query().map_or(0, |rest| rest.as_str().len());
+    let mut count = 0;
+    for (name, value) in request.headers() {
+        size += name.as_str().len() + value.len() + ": \r\n".len();
+        // HTTP/2 makes a header of each cookie.
+        count += usize::from(name != COOKIE);
+    }
+    if size > HEAD_MAX || count > HEADERS_MAX {
+        return Some(Refusal::HeadTooLarge);
+    }
+    let is_ambiguous = client.is_ambiguous.load(Ordering::Relaxed);
+    (is_ambiguous || host.is_none() || request.method() == Method::CONNECT)
+        .then_some(Refusal::Unclear)
+}
+
+/// The name in lower case, without a port, a final dot or brackets.
+fn host_name(authority: Option<&Authority>) -> Cow<'_, str> {
+    let name = authority.map_or("", Authority::host).trim_end_matches('.').trim_matches(['[', ']']);
+    if name.bytes().any(|byte| byte.is_ascii_uppercase()) {
+        return name.to_ascii_lowercase().into();
+    }
+    name.into()
+}
+
 async fn route(
     client: &Arc<Client>,
     mut request: Request<Incoming>,
-    authority: &Authority,
+    authority: Option<Authority>,
+    fault: Option<Refusal>,
 ) -> Response<Download> {
-    let (routes, is_tls, path) = (client.port.routes(), client.port.is_tls(), request.uri().path());
-    if let Some(answer) =
-        path.strip_prefix(CHALLENGES).and_then(|token| routes.challenges.get(token))
-    {
-        return own(StatusCode::OK, answer);
+    let routes = client.port.routes();
+    let path = request.uri().path();
+    if let Some(response) = own_path(&routes, path) {
+        return response;
     }
-    let mut host = Cow::from(authority.host().trim_end_matches('.').trim_matches(['[', ']']));
-    if host.bytes().any(|byte| byte.is_ascii_uppercase()) {
-        host.to_mut().make_ascii_lowercase();
-    }
-    let Some(target) = routes.find(&host, path).filter(|it| it.tls_port.is_some() || !is_tls)
-    else {
-        return own(StatusCode::NOT_FOUND, "No service has this domain and path.\n");
+    let is_tls = client.port.is_tls();
+    let host = host_name(authority.as_ref());
+    let target = routes.find(&host, path).filter(|target| target.tls_port.is_some() || !is_tls);
+    let trusted = target.map_or(&routes.trusted[..], |target| &target.trusted);
+    let origin = Origin::of(client.ip, is_tls, request.headers(), trusted);
+    let visit = Visit::new(client, origin.ip, target, &request, authority.as_ref());
+    let (Some(target), Some(authority)) = (target, &authority) else {
+        return visit.of(fault.unwrap_or(Refusal::NoService).response(None));
     };
-    let (service, tls_port) = (Arc::clone(&target.service), target.tls_port);
-    let may_leave = routes.may_leave(&host, path, target);
+    let fault =
+        fault.or_else(|| routes.may_leave(&host, path, target).then_some(Refusal::MayLeave));
+    if let Some(fault) = fault {
+        return visit.of(fault.response(Some(&target.options)));
+    }
+    if let Some(response) = redirect(target, &host, authority, origin, &request) {
+        return visit.of(response);
+    }
+    if let Err(refusal) = admit(target, &mut request) {
+        return visit.of(refusal.response(Some(&target.options)));
+    }
+    let target = Arc::clone(target);
     drop(routes);
-    let mut visit = Visit::new(client, &service, &request, authority);
-    if may_leave {
-        let text = "The path has a dot segment that may lead out of its service.\n";
-        return visit.of(own(StatusCode::BAD_REQUEST, text));
+    forward(client, &target, origin, authority, request, visit).await
+}
+
+fn own_path(routes: &Routes, path: &str) -> Option<Response<Download>> {
+    if path != HEALTH {
+        return Some(own(StatusCode::OK, routes.challenges.get(path.strip_prefix(CHALLENGES)?)?));
     }
-    if let Some(port) = tls_port.filter(|_| !is_tls) {
-        return visit.of(redirect(&host, port, &request));
-    }
-    let protocol = headers::upgrade(&request);
-    let switch = protocol.is_some().then(|| hyper::upgrade::on(&mut request));
-    headers::for_node(
-        request.headers_mut(),
-        &Origin { address: &client.address, is_tls, authority },
-        protocol,
-    );
-    let (mut response, lent) = match upstream::send(&service, request, authority).await {
-        Ok(answered) => answered,
-        Err(failure) => return visit.of(failed(failure)),
+    // A stopped group does not count, or a balancer would hide the maintenance page.
+    Some(if routes.is_cut_off() {
+        own(StatusCode::SERVICE_UNAVAILABLE, "This host reaches no node.\n")
+    } else {
+        own(StatusCode::OK, "ok\n")
+    })
+}
+
+/// The one redirect to the main domain and to HTTPS, if either is due. It keeps the method and the body.
+fn redirect<B>(
+    target: &Target,
+    host: &str,
+    authority: &Authority,
+    origin: Origin,
+    request: &Request<B>,
+) -> Option<Response<Download>> {
+    let (scheme, port) = match target.tls_port {
+        Some(_) if !origin.is_https && origin.is_proxied => ("https", None),
+        Some(port) if !origin.is_https => ("https", (port != 443).then_some(port)),
+        Some(_) | None if target.redirect_to.is_none() => return None,
+        Some(_) | None => (if origin.is_https { "https" } else { "http" }, authority.port_u16()),
     };
-    visit.node = Some(Arc::clone(&lent.hold.node));
-    *response.version_mut() = Version::HTTP_11;
-    if response.status() != StatusCode::SWITCHING_PROTOCOLS {
-        headers::for_client(response.headers_mut());
-        return visit.of(response.map(|body| Download::of_node(body, lent)));
-    }
-    let Some(switch) = switch else { return visit.of(failed(Failure::Broken)) };
-    let open = client.port.shared.connection();
-    let joined = join(switch, hyper::upgrade::on(&mut response), lent);
-    tokio::spawn(async move { drop((joined.await, open)) });
-    visit.of(response.map(|_| Download::own(String::new())))
-}
-
-/// Copies between a client and a node that have switched protocols. A drain waits for it.
-async fn join(client: OnUpgrade, node: OnUpgrade, _lent: Lent) -> Option<(u64, u64)> {
-    let (mut client, mut node) = (TokioIo::new(client.await.ok()?), TokioIo::new(node.await.ok()?));
-    tokio::io::copy_bidirectional(&mut client, &mut node).await.ok()
-}
-
-/// The status keeps the method and the body.
-fn redirect<B>(host: &str, port: u16, request: &Request<B>) -> Response<Download> {
-    let port = if port == 443 { String::new() } else { format!(":{port}") };
-    let rest = request.uri().path_and_query().map_or("/", |it| it.as_str());
-    let url = format!("https://{host}{port}{}", if rest.starts_with('/') { rest } else { "/" });
-    let mut response = own(StatusCode::PERMANENT_REDIRECT, "This site uses HTTPS.\n");
+    let host = target.redirect_to.as_deref().unwrap_or(host);
+    let port = port.map(|port| format!(":{port}")).unwrap_or_default();
+    let rest = request.uri().path_and_query().map_or("/", |rest| rest.as_str());
+    let url = format!("{scheme}://{host}{port}{}", if rest.starts_with('/') { rest } else { "/" });
+    let mut response = own(StatusCode::PERMANENT_REDIRECT, "This page has another address.\n");
     response.headers_mut().extend(HeaderValue::try_from(url).ok().map(|url| (LOCATION, url)));
-    response
+    Some(response)
 }
 
-fn failed(failure: Failure) -> Response<Download> {
-    match failure {
-        Failure::NoNode => {
-            let mut response =
-                own(StatusCode::SERVICE_UNAVAILABLE, "The service has no ready node.\n");
-            response.headers_mut().insert(RETRY_AFTER, HeaderValue::from_static("5"));
-            response
-        }
-        Failure::Broken => own(StatusCode::BAD_GATEWAY, "The service gave no valid response.\n"),
-        Failure::Upload => {
-            own(StatusCode::BAD_REQUEST, "The body of the request did not arrive.\n")
-        }
+fn admit(target: &Target, request: &mut Request<Incoming>) -> Result<(), Refusal> {
+    if let Some(login) = &target.options.login {
+        check_login(login, request.headers_mut())?;
     }
+    let announced = request.body().size_hint().lower();
+    if target.options.max_body.is_some_and(|limit| announced > limit) {
+        return Err(Refusal::BodyTooLarge);
+    }
+    Ok(())
+}
+
+/// Removes the header, because a node would take it for a wrong login of its own.
+fn check_login(login: &Login, headers: &mut HeaderMap) -> Result<(), Refusal> {
+    let expected = login.digest.ok_or(Refusal::LoginUnknown)?;
+    let header = headers.remove(AUTHORIZATION).ok_or(Refusal::NoLogin)?;
+    let words = header.to_str().unwrap_or_default().split_once(' ');
+    let (scheme, encoded) = words.ok_or(Refusal::NoLogin)?;
+    let given = BASE64_STANDARD.decode(encoded.trim()).unwrap_or_default();
+    // The time of comparing two digests says nothing about the password.
+    if scheme.eq_ignore_ascii_case("basic") && Login::digest_of(login.salt, &given) == expected {
+        return Ok(());
+    }
+    Err(Refusal::NoLogin)
 }

@@ -1,29 +1,44 @@
 //! Finds the service and the certificate for a host name.
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
+use ipnet::IpNet;
+use reconciler_core::desired::HttpRoute;
 use rustls::sign::CertifiedKey;
 
-use super::dots::Dots;
+use super::{
+    access::AccessLog,
+    dots::{self, Dots},
+    origin::is_trusted,
+};
 use crate::{
-    protocol::Ingress,
+    protocol::{Ingress, Options},
     share::{Service, Share},
 };
 
 pub(super) struct Target {
-    path: String,
+    pub(super) path: String,
     pub(super) service: Arc<Service>,
     /// The port for HTTPS, if the domain has a certificate or is to get one.
     pub(super) tls_port: Option<u16>,
+    pub(super) redirect_to: Option<String>,
+    pub(super) options: Arc<Options>,
+    /// The proxies that its run believes.
+    pub(super) trusted: Arc<[IpNet]>,
 }
 
 /// The domains of one port, of all runs.
 #[derive(Default)]
 pub(crate) struct Routes {
     /// The longest path comes first.
-    targets: BTreeMap<String, Vec<Target>>,
+    targets: BTreeMap<String, Vec<Arc<Target>>>,
     certificates: BTreeMap<String, Arc<CertifiedKey>>,
+    /// For a balancer that asks for no name, or for one of its own.
+    default_certificate: Option<Arc<CertifiedKey>>,
     pub(super) challenges: BTreeMap<String, String>,
+    /// The proxies that any run believes.
+    pub(super) trusted: Vec<IpNet>,
+    pub(super) logs: Vec<Arc<AccessLog>>,
 }
 
 impl std::fmt::Debug for Routes {
@@ -32,34 +47,65 @@ impl std::fmt::Debug for Routes {
     }
 }
 
-/// The value of `host`, or else that of the wildcard for its first label.
+/// The value of `host`, or else that of the wildcard for its first label, or else that for any name.
 fn of_host<'a, T>(all: &'a BTreeMap<String, T>, host: &str) -> Option<&'a T> {
-    all.get(host).or_else(|| {
+    let of_wildcard = || {
         let (_, rest) = host.split_once('.').filter(|(first, _)| !first.is_empty())?;
         all.get(&format!("*.{rest}"))
-    })
+    };
+    all.get(host).or_else(of_wildcard).or_else(|| all.get(HttpRoute::ANY))
 }
 
 impl Routes {
     pub(crate) fn add(&mut self, ingress: &Ingress, share: &Share) {
-        for rule in &ingress.rules {
+        let trusted: Arc<[IpNet]> =
+            ingress.trusted_proxies.iter().filter_map(|network| network.parse().ok()).collect();
+        let options: BTreeMap<_, _> = ingress
+            .options
+            .iter()
+            .map(|(name, options)| (name, Arc::new(options.clone())))
+            .collect();
+        for rule in ingress.all_rules() {
             let Some(service) = share.services.get(&rule.service).cloned() else { continue };
-            let tls_port = rule.has_tls.then_some(ingress.https.port());
-            self.insert(&rule.domain, Target { path: rule.path.clone(), service, tls_port });
+            let target = Target {
+                path: rule.path.clone(),
+                service,
+                tls_port: rule.has_tls.then_some(ingress.https.port()),
+                redirect_to: rule.redirect_to.clone(),
+                options: options.get(&rule.service).cloned().unwrap_or_default(),
+                trusted: Arc::clone(&trusted),
+            };
+            self.insert(&rule.domain, target);
         }
-        self.certificates
-            .extend(share.certificates.iter().map(|(name, it)| (name.clone(), Arc::clone(&it.1))));
+        for (name, (_, certificate)) in &share.certificates {
+            self.certificates.insert(name.clone(), Arc::clone(certificate));
+            if !trusted.is_empty() {
+                self.default_certificate.get_or_insert_with(|| Arc::clone(certificate));
+            }
+        }
         self.challenges.extend(ingress.challenges.clone());
+        self.trusted.extend(trusted.iter());
+        self.logs.push(Arc::clone(&share.log));
+    }
+
+    pub(super) fn trusts(&self, ip: IpAddr) -> bool {
+        is_trusted(ip, &self.trusted)
+    }
+
+    /// True if the nodes of every service are on hosts that do not answer.
+    pub(super) fn is_cut_off(&self) -> bool {
+        let mut services = self.targets.values().flatten().map(|target| &target.service);
+        services.all(|service| service.pool.is_cut_off() && service.tunnel.is_empty())
     }
 
     fn insert(&mut self, domain: &str, target: Target) {
         let targets = self.targets.entry(domain.to_owned()).or_default();
-        targets.push(target);
+        targets.push(Arc::new(target));
         targets.sort_by_key(|it| std::cmp::Reverse(it.path.len()));
     }
 
     /// `host` is in lower case and has no port. A path matches by whole segments.
-    pub(super) fn find(&self, host: &str, path: &str) -> Option<&Target> {
+    pub(super) fn find(&self, host: &str, path: &str) -> Option<&Arc<Target>> {
         of_host(&self.targets, host)?.iter().find(|target| {
             let rest = path.strip_prefix(&target.path);
             target.path.is_empty()
@@ -70,9 +116,16 @@ impl Routes {
     /// True if a node may resolve `path`, for which `target` was found, to a path that is not its
     /// service's.
     pub(super) fn may_leave(&self, host: &str, path: &str, target: &Target) -> bool {
-        let has_inner_service = of_host(&self.targets, host).into_iter().flatten().any(|other| {
-            other.path.strip_prefix(&target.path).is_some_and(|rest| rest.starts_with('/'))
-        });
+        let mut has_inner_service = false;
+        for other in of_host(&self.targets, host).into_iter().flatten() {
+            if other.path.strip_prefix(&target.path).is_some_and(|rest| rest.starts_with('/')) {
+                has_inner_service = true;
+                // The same nodes often serve both, and would take `//admin` for `/admin`.
+                if other.options.login.is_some() && dots::may_start_with(path, &other.path) {
+                    return true;
+                }
+            }
+        }
         if target.path.is_empty() && !has_inner_service {
             return false;
         }
@@ -84,7 +137,7 @@ impl Routes {
     }
 
     pub(super) fn certificate(&self, host: &str) -> Option<Arc<CertifiedKey>> {
-        of_host(&self.certificates, host).cloned()
+        of_host(&self.certificates, host).or(self.default_certificate.as_ref()).cloned()
     }
 }
 
@@ -103,7 +156,17 @@ mod tests {
             (Routes::default(), Arc::new(AccessLog::new(Uuid::from_bytes([0; 16]))));
         for (domain, path) in rules {
             let service = Arc::new(Service::new(&format!("{domain}{path}"), Arc::clone(&log)));
-            routes.insert(&domain, Target { path, service, tls_port: None });
+            routes.insert(
+                &domain,
+                Target {
+                    path,
+                    service,
+                    tls_port: None,
+                    redirect_to: None,
+                    options: Arc::default(),
+                    trusted: Arc::default(),
+                },
+            );
         }
         routes
     }
@@ -133,17 +196,19 @@ mod tests {
     proptest! {
         #[test]
         fn request_goes_to_the_longest_path_of_the_most_exact_domain(
-            rules in collection::btree_set(("(\\*|a|b)\\.(x|a\\.x)", collection::vec("a|ab", 0..3)), 0..12),
+            rules in collection::btree_set(("\\*|(\\*|a|b)\\.(x|a\\.x)", collection::vec("a|ab", 0..3)), 0..12),
             host in "(a\\.|b\\.|\\.){0,3}x",
             path in collection::vec("a|ab|", 0..4),
         ) {
             let labels: Vec<_> = host.split('.').collect();
-            let has_exact = rules.iter().any(|(domain, _)| *domain == host);
-            let has_host = |domain: &str| {
+            let covers = |domain: &str| {
                 let wanted: Vec<_> = domain.split('.').collect();
-                let is_covered = wanted[0] == "*" && !labels[0].is_empty() && wanted[1..] == labels[1..];
-                if has_exact { domain == host } else { is_covered }
+                wanted[0] == "*" && wanted.len() > 1 && !labels[0].is_empty() && wanted[1..] == labels[1..]
             };
+            let domains = || rules.iter().map(|(domain, _)| domain.as_str());
+            let exact = domains().find(|domain| *domain == host);
+            let nearest = exact.or(domains().find(|domain| covers(domain))).unwrap_or("*");
+            let has_host = |domain: &str| domain == nearest;
             let matching = rules.iter().filter(|(domain, start)| has_host(domain) && path.starts_with(start));
             let best = matching.max_by_key(|(_, start)| start.len());
             let table = routes(rules.iter().map(|(domain, path)| (domain.clone(), joined(path))));

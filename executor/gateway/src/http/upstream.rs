@@ -1,23 +1,31 @@
 //! Sends a request to a node, over an idle connection if there is one.
+//!
+//! A connection carries one request at a time, also for gRPC. On a shared one, a few streams that their
+//! clients do not read would use up the window or the node's limit on streams.
 
 use std::{
     io,
+    pin::pin,
     sync::{Arc, Mutex},
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use executor_plugin::mutex::locked;
 use executor_proxy::parts::{Hold, Node};
 use hyper::{
-    Request, Response, Uri, Version,
+    Request, Response,
     body::{Body as _, Incoming},
     client::conn::{TrySendError, http1, http2},
-    header::{CONTENT_LENGTH, CONTENT_TYPE, HOST, HeaderValue, TRANSFER_ENCODING},
-    http::uri::{Authority, Scheme},
 };
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use reconciler_core::id::Uuid;
+use tokio::time::{Instant, timeout, timeout_at};
 
-use super::bodies::Upload;
+use super::{
+    bodies::{Progress, Upload},
+    clients::{Clients, HEADERS_MAX},
+    refusal::Refusal,
+};
 use crate::share::Service;
 
 /// How long a request waits while no node is ready.
@@ -30,17 +38,19 @@ const RESENDS_MAX: u8 = 2;
 /// How often it is repeated on connections that were closed before it was written.
 const UNSENT_MAX: u8 = 8;
 
-/// The open connections to a node that carry no request.
+/// The open connections to a node that carry no request. The most recent one is last.
 #[derive(Default)]
-pub(crate) struct Idle {
-    /// The most recent one is last.
-    http1: Mutex<Vec<(http1::SendRequest<Upload>, Instant)>>,
-    http2: Mutex<Option<http2::SendRequest<Upload>>>,
-}
+pub(crate) struct Idle(Mutex<Vec<(Sender, Instant)>>);
 
 enum Sender {
     Http1(http1::SendRequest<Upload>),
     Http2(http2::SendRequest<Upload>),
+}
+
+struct Connection {
+    sender: Sender,
+    /// True if it has carried a request before, so that the node may just be closing it.
+    is_reused: bool,
 }
 
 /// A connection that carries a response. A drain waits until this is dropped.
@@ -49,53 +59,75 @@ pub(super) struct Lent {
     sender: Sender,
 }
 
-#[derive(Clone, Copy)]
-pub(super) enum Failure {
-    NoNode,
-    Broken,
-    /// The client did not finish its body.
-    Upload,
+/// The way in which one request is sent.
+pub(super) struct Call<'a> {
+    pub(super) service: &'a Service,
+    pub(super) clients: &'a Clients,
+    pub(super) is_grpc: bool,
+    /// The attempt that gets it, if that is in the table and accepts a connection.
+    pub(super) preferred: Option<Uuid>,
+    /// How long a node may take to begin its response. The time of the upload does not count.
+    pub(super) timeout: Option<Duration>,
+    /// Set if the request has a body.
+    pub(super) progress: Option<Arc<Progress>>,
+}
+
+pub(super) struct Answer {
+    pub(super) response: Response<Incoming>,
+    pub(super) lent: Lent,
+    /// The request, if it may be sent again.
+    pub(super) copy: Option<Request<Upload>>,
+    /// True if a node gave it out of turn, because the others lack the file.
+    pub(super) is_stand_in: bool,
+}
+
+type Sent = Result<Response<Incoming>, TrySendError<Request<Upload>>>;
+
+impl Sender {
+    fn is_closed(&self) -> bool {
+        match self {
+            Self::Http1(sender) => sender.is_closed(),
+            Self::Http2(sender) => sender.is_closed(),
+        }
+    }
+
+    fn is_ready_for(&self, is_grpc: bool) -> bool {
+        match self {
+            Self::Http1(sender) => !is_grpc && sender.is_ready(),
+            Self::Http2(sender) => is_grpc && !sender.is_closed(),
+        }
+    }
+
+    async fn send(&mut self, request: Request<Upload>) -> Sent {
+        match self {
+            Self::Http1(sender) => sender.try_send_request(request).await,
+            Self::Http2(sender) => sender.try_send_request(request).await,
+        }
+    }
 }
 
 impl Idle {
     pub(crate) fn expire(&self) {
-        locked(&self.http1)
-            .retain(|(sender, since)| since.elapsed() < IDLE_MAX && !sender.is_closed());
+        locked(&self.0).retain(|(sender, since)| since.elapsed() < IDLE_MAX && !sender.is_closed());
     }
 
     fn take(&self, is_grpc: bool) -> Option<Sender> {
-        if is_grpc {
-            return locked(&self.http2)
-                .clone()
-                .filter(|sender| !sender.is_closed())
-                .map(Sender::Http2);
-        }
-        let mut idle = locked(&self.http1);
-        let ready = idle.iter().rposition(|(sender, _)| sender.is_ready())?;
-        Some(Sender::Http1(idle.remove(ready).0))
+        let mut idle = locked(&self.0);
+        let ready = idle.iter().rposition(|(sender, _)| sender.is_ready_for(is_grpc))?;
+        Some(idle.remove(ready).0)
     }
 }
 
 impl Lent {
     /// Keeps the connection for another request, after the whole response was read.
     pub(super) fn give_back(self) {
-        if let (Sender::Http1(sender), Some(idle)) = (self.sender, self.hold.node.kept::<Idle>())
+        if let Some(idle) = self.hold.node.kept::<Idle>()
             && !self.hold.node.is_retired()
-            && !sender.is_closed()
+            && !self.sender.is_closed()
         {
-            locked(&idle.http1).push((sender, Instant::now()));
+            locked(&idle.0).push((self.sender, Instant::now()));
         }
     }
-}
-
-async fn connection(node: Arc<Node>, is_grpc: bool) -> io::Result<Sender> {
-    if !node.is_cut_off()
-        && let Some(idle) = node.kept::<Idle>()
-        && let Some(sender) = idle.take(is_grpc)
-    {
-        return Ok(sender);
-    }
-    Box::pin(connect(&node, is_grpc)).await
 }
 
 async fn connect(node: &Node, is_grpc: bool) -> io::Result<Sender> {
@@ -112,15 +144,14 @@ async fn connect(node: &Node, is_grpc: bool) -> io::Result<Sender> {
         let (sender, connection) =
             http2::handshake(TokioExecutor::new(), stream).await.map_err(io::Error::other)?;
         tokio::spawn(until(connection, lost));
-        if let Some(idle) = node.kept::<Idle>() {
-            *locked(&idle.http2) = Some(sender.clone());
-        }
         return Ok(Sender::Http2(sender));
     }
     let mut builder = http1::Builder::new();
     builder
         .writev(false)
         .title_case_headers(true)
+        .max_headers(HEADERS_MAX)
+        .allow_obsolete_multiline_headers_in_responses(true)
         .allow_spaces_after_header_name_in_responses(true);
     let (sender, connection) = builder.handshake(stream).await.map_err(io::Error::other)?;
     tokio::spawn(until(connection.with_upgrades(), lost));
@@ -135,38 +166,12 @@ async fn until(connection: impl Future, lost: impl Future) {
     }
 }
 
-/// Gives a request the form that a node expects: HTTP/2 for gRPC, and HTTP/1.1 for all else.
-fn prepare(request: Request<Incoming>, authority: &Authority) -> (Request<Upload>, bool) {
-    let (mut head, body) = request.into_parts();
-    let kind = head
-        .headers
-        .get(CONTENT_TYPE)
-        .and_then(|value| value.as_bytes().strip_prefix(b"application/grpc"));
-    let is_grpc =
-        head.version == Version::HTTP_2 && kind.is_some_and(|rest| !rest.starts_with(b"-web"));
-    let mut uri = hyper::http::uri::Parts::default();
-    uri.path_and_query = head.uri.path_and_query().cloned();
-    if is_grpc {
-        uri.scheme = Some(Scheme::HTTP);
-        uri.authority = Some(authority.clone());
-        head.headers.remove(HOST);
-    } else {
-        head.version = Version::HTTP_11;
-        if !body.is_end_stream() && !head.headers.contains_key(CONTENT_LENGTH) {
-            head.headers.insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
-        }
-    }
-    head.uri = Uri::from_parts(uri).unwrap_or_default();
-    head.extensions.clear();
-    (Request::from_parts(head, Upload::new(body, is_grpc)), is_grpc)
-}
-
 /// A copy of a request that changes nothing on the server and has no body.
-fn repeatable(request: &Request<Upload>) -> Option<Request<Upload>> {
+pub(super) fn repeatable(request: &Request<Upload>) -> Option<Request<Upload>> {
     if !request.method().is_safe() || !request.body().is_end_stream() {
         return None;
     }
-    let mut copy = Request::new(Upload::default());
+    let mut copy = Request::new(Upload::Empty);
     *copy.method_mut() = request.method().clone();
     *copy.uri_mut() = request.uri().clone();
     *copy.version_mut() = request.version();
@@ -174,51 +179,106 @@ fn repeatable(request: &Request<Upload>) -> Option<Request<Upload>> {
     Some(copy)
 }
 
-pub(super) async fn send(
-    service: &Service,
-    request: Request<Incoming>,
-    authority: &Authority,
-) -> Result<(Response<Incoming>, Lent), Failure> {
-    let (mut request, is_grpc) = prepare(request, authority);
-    let mut resends = 0;
-    let mut unsent = 0;
-    loop {
-        let Service { pool, tunnel, .. } = service;
-        let pool = if !tunnel.is_empty() && (pool.is_empty() || pool.is_cut_off()) {
-            tunnel
-        } else {
-            pool
-        };
-        let found = pool.try_nodes(WAIT_MAX, |node| connection(node, is_grpc)).await;
-        let (mut sender, hold) = found.ok_or(Failure::NoNode)?;
-        let copy = if resends < RESENDS_MAX { repeatable(&request) } else { None };
-        let sent: Result<_, TrySendError<_>> = match &mut sender {
-            Sender::Http1(sender) => sender.try_send_request(request).await,
-            Sender::Http2(sender) => sender.try_send_request(request).await,
-        };
-        let mut error = match sent {
-            Ok(response) => return Ok((response, Lent { hold, sender })),
-            Err(error) => error,
-        };
-        if let Some(whole) = error.take_message()
-            && unsent < UNSENT_MAX
+impl Call<'_> {
+    async fn connection(&self, node: Arc<Node>) -> io::Result<Connection> {
+        if !node.is_cut_off()
+            && let Some(idle) = node.kept::<Idle>()
+            && let Some(sender) = idle.take(self.is_grpc)
         {
-            request = whole;
-            unsent += 1;
-            continue;
+            return Ok(Connection { sender, is_reused: true });
         }
-        let error = error.into_error();
-        // hyper also blames its user for a connection that was dropped because its host is lost.
-        if error.is_user() && copy.is_none() && !hold.node.is_cut_off() {
-            return Err(Failure::Upload);
+        let connected = Box::pin(connect(&node, self.is_grpc)).await;
+        let sender = connected.inspect_err(|error| self.clients.note_error(error))?;
+        Ok(Connection { sender, is_reused: false })
+    }
+
+    async fn pick(&self, preferred: Option<Uuid>) -> Option<(Connection, Hold)> {
+        let Service { pool, tunnel, .. } = self.service;
+        if let Some(hold) = preferred.and_then(|attempt| pool.hold(attempt))
+            && let Ok(connection) = self.connection(Arc::clone(&hold.node)).await
+        {
+            return Some((connection, hold));
         }
-        // Its other idle connections are most likely broken too.
-        if let Some(idle) = hold.node.kept::<Idle>() {
-            locked(&idle.http1).clear();
+        let needs_tunnel = !tunnel.is_empty() && (pool.is_empty() || pool.is_cut_off());
+        let pool = if needs_tunnel { tunnel } else { pool };
+        pool.try_nodes(WAIT_MAX, |node| self.connection(node)).await
+    }
+
+    /// `None` if the node has taken too long.
+    async fn exchange(&self, sender: &mut Sender, request: Request<Upload>) -> Option<Sent> {
+        let mut sent = pin!(sender.send(request));
+        let Some(limit) = self.timeout else { return Some(sent.await) };
+        let mut deadline = Instant::now() + limit;
+        while deadline > Instant::now() {
+            if let Ok(sent) = timeout_at(deadline, &mut sent).await {
+                return Some(sent);
+            }
+            deadline = self.progress.as_ref()?.awaits_node_since()? + limit;
         }
-        hold.node.note_refusal(&io::Error::other(error));
-        let Some(copy) = copy else { return Err(Failure::Broken) };
-        request = copy;
-        resends += 1;
+        None
+    }
+
+    /// Sends `request` to the next node, and counts the result under `path`.
+    pub(super) async fn send(
+        &self,
+        mut request: Request<Upload>,
+        path: &str,
+    ) -> Result<Answer, Refusal> {
+        let mut preferred = self.preferred;
+        let mut resends = 0;
+        let mut unsent = 0;
+        loop {
+            let (Connection { mut sender, is_reused }, hold) =
+                self.pick(preferred).await.ok_or(Refusal::NoNode)?;
+            let count = |is_error| self.service.revisions.count(&hold.node, path, is_error);
+            let copy = repeatable(&request);
+            let mut error = match self.exchange(&mut sender, request).await {
+                Some(Ok(response)) => {
+                    count(response.status().is_server_error());
+                    let lent = Lent { hold, sender };
+                    return Ok(Answer { response, lent, copy, is_stand_in: false });
+                }
+                Some(Err(error)) => error,
+                None => {
+                    count(true);
+                    return Err(Refusal::NodeTooSlow);
+                }
+            };
+            if let Some(whole) = error.take_message()
+                && unsent < UNSENT_MAX
+            {
+                request = whole;
+                unsent += 1;
+                continue;
+            }
+            if let Some(refusal) = self.progress.as_deref().and_then(Progress::failure) {
+                return Err(refusal);
+            }
+            // Its other idle connections are most likely broken too.
+            if let Some(idle) = hold.node.kept::<Idle>() {
+                locked(&idle.0).clear();
+            }
+            hold.node.note_refusal(&io::Error::other(error.into_error()));
+            // A resend must not hide a release that drops every connection.
+            if !hold.node.is_cut_off() && (!is_reused || copy.is_none()) {
+                count(true);
+            }
+            if !is_reused {
+                preferred = None;
+            }
+            request = match copy {
+                Some(copy) if resends < RESENDS_MAX => copy,
+                Some(_) | None => return Err(Refusal::NodeBroken),
+            };
+            resends += 1;
+        }
+    }
+
+    /// Sends `request` to one node. A failure does not matter, since the caller has another answer.
+    pub(super) async fn send_to(&self, hold: Hold, request: Request<Upload>) -> Option<Answer> {
+        let mut sender = connect(&hold.node, self.is_grpc).await.ok()?;
+        let limit = self.timeout.map_or(WAIT_MAX, |limit| limit.min(WAIT_MAX));
+        let response = timeout(limit, sender.send(request)).await.ok()?.ok()?;
+        Some(Answer { response, lent: Lent { hold, sender }, copy: None, is_stand_in: true })
     }
 }

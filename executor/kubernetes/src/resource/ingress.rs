@@ -19,19 +19,25 @@ use crate::{
 
 /// The entry of a service's metadata that says that it has an Ingress. A role without the permission
 /// for those is enough for the other services.
-pub(super) const ENTRY: &str = "ingress";
+const ENTRY: &str = "ingress";
+/// The entry with the names of the file's annotations, so that one which leaves the file is removed.
+const ANNOTATIONS: &str = "ingress-annotations";
+/// Likewise for its class.
+const CLASS: &str = "ingress-class";
 
 fn route_of(call: &ResourceCall) -> Option<&HttpRoute> {
     call.record.spec.as_service()?.http.as_ref()
 }
 
-/// Makes the Ingress of the Service `name` match the call. True if there is one now.
+/// Makes the Ingress of the Service `name` match the call. Returns its entries for the metadata.
 pub(super) async fn ensure(
     cluster: &Cluster,
     call: &ResourceCall,
     name: &str,
-) -> Result<bool, EffectFailure> {
-    let Some(http) = route_of(call) else { return remove(cluster, call).await.map(|()| false) };
+) -> Result<Vec<(String, String)>, EffectFailure> {
+    let Some(http) = route_of(call) else {
+        return remove(cluster, call).await.map(|()| Vec::new());
+    };
     let secret = format!("{name}-tls");
     let (tls, ordered) = match http.tls {
         Tls::Off => (Value::Null, Value::Null),
@@ -46,15 +52,41 @@ pub(super) async fn ensure(
     let backend = json!({"service": {"name": name, "port": {"name": "service"}}});
     let path = if http.path.is_empty() { "/" } else { &http.path };
     let paths = json!([{"path": path, "pathType": "Prefix", "backend": backend}]);
-    let rules: Vec<_> =
-        http.domains.iter().map(|host| json!({"host": host, "http": {"paths": paths}})).collect();
-    let spec = json!({"rules": rules, "tls": tls});
-    let ingress = Owned::new(cluster, INGRESSES, call).ensure(name, &spec).await?;
+    let rule = |host: &String| {
+        if host == HttpRoute::ANY {
+            return json!({"http": {"paths": paths}});
+        }
+        json!({"host": host, "http": {"paths": paths}})
+    };
+    let rules: Vec<_> = http.domains.iter().map(rule).collect();
+    let mut spec = json!({"rules": rules, "tls": tls});
+    let mut entries = vec![(ENTRY.to_owned(), "true".to_owned())];
+    // The cluster fills in its default class, which must stay.
+    if let Some(class) = &http.native.class {
+        spec["ingressClassName"] = class.as_str().into();
+        entries.push((CLASS.to_owned(), class.clone()));
+    } else if call.record.handle.get(CLASS).is_some() {
+        spec["ingressClassName"] = Value::Null;
+    }
+    let own = &http.native.annotations;
+    let owned = Owned::new(cluster, INGRESSES, call);
+    let ingress = owned.ensure_annotated(name, &json!(own), &spec).await?;
+
     // cert-manager orders a certificate for an Ingress with this annotation.
-    let change =
-        json!({"metadata": {"annotations": {"kubernetes.io/tls-acme": ordered}}, "spec": spec});
+    let mut annotations = json!({"kubernetes.io/tls-acme": ordered});
+    for earlier in call.record.handle.get(ANNOTATIONS).unwrap_or_default().split_whitespace() {
+        annotations[earlier] = annotations.get(earlier).cloned().unwrap_or_default();
+    }
+    for (name, value) in own {
+        annotations[name] = value.as_str().into();
+    }
+    let change = json!({"metadata": {"annotations": annotations}, "spec": spec});
     cluster.api.patch(INGRESSES, "", &ingress.metadata, change).await?;
-    Ok(true)
+    if !own.is_empty() {
+        let names: Vec<_> = own.keys().map(String::as_str).collect();
+        entries.push((ANNOTATIONS.to_owned(), names.join(" ")));
+    }
+    Ok(entries)
 }
 
 /// False if the Service `name` should have an Ingress and has none, so that both are ensured again.

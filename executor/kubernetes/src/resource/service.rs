@@ -55,11 +55,9 @@ impl ResourceHandler for Services {
                 .parse()
                 .map_err(|_none| invalid("the Service has no address"))?;
             let handle = handle(&name, SocketAddr::new(ip, port).to_string());
-            let routed =
-                ingress::ensure(&self.0, call, &name).await?.then_some((ingress::ENTRY, "true"));
-            let entries =
-                handle.iter().chain(routed).map(|(key, it)| (key.to_owned(), it.to_owned()));
-            Ok(ProviderMetadata::new(entries.collect()))
+            let routed = ingress::ensure(&self.0, call, &name).await?;
+            let entries = handle.iter().map(|(key, value)| (key.to_owned(), value.to_owned()));
+            Ok(ProviderMetadata::new(entries.chain(routed).collect()))
         })
     }
 

@@ -30,6 +30,9 @@ pub fn in_shape(shape: &ClusterShape) -> Vec<String> {
             }
         }
     }
+    for http in shape.services().filter_map(|(_, service)| service.http.as_ref()) {
+        found.extend(http.options.basic_auth.iter().flat_map(in_reference));
+    }
     let run = shape.run_settings();
     found.extend(run.backups.values().flat_map(|backup| in_command(&backup.after)));
     found.extend(run.backups.values().flat_map(|backup| in_command(&backup.before)));

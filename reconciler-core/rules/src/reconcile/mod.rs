@@ -31,6 +31,8 @@ pub use resources::{
     routing::{connection_wait, serving, serving_without_ssh},
 };
 pub use rollout::caution::{completes_canary, is_unproven};
+#[doc(hidden)]
+pub use rollout::errors::{ErrorComparison, ErrorVerdict};
 pub use rollout::migration::{MigrationObstacle, check_migration, is_migrated};
 pub use rollout::progress::next_update_change;
 pub use shutdown::Shutdown;

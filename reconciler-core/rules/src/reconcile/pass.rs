@@ -134,7 +134,7 @@ impl ReconcilePlan {
         if group.withheld == Some(Withheld::All) {
             return;
         }
-        if let Some(ends) = group.caution.trial_ends()
+        if let Some(ends) = group.caution.wakes_at()
             && let Some((state, wanted)) = group.observed.group(&group.name).zip(group.desired)
         {
             self.requeue(Some(ends), now);

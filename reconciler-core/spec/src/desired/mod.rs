@@ -40,7 +40,7 @@ pub use placement::{
 pub use policy::{GroupKind, Policy, RestartPolicy, Timeouts};
 pub use probe::{LivenessBudget, Probe, ProbeCheck, ProbeKind, Probes};
 #[doc(hidden)]
-pub use resources::ingress::{Acme, HttpRoute, Ingress, Tls};
+pub use resources::ingress::{Acme, HttpOptions, HttpRoute, Ingress, NativeIngress, Tls};
 #[doc(hidden)]
 pub use resources::moves::{VolumeMove, VolumeMoves};
 pub use resources::{
@@ -87,6 +87,8 @@ pub use settings::{
 };
 pub use shape::ClusterShape;
 pub use shape_error::ShapeError;
+#[doc(hidden)]
+pub use update::Percent;
 pub use update::{Amount, OnFailure, UpdateMode, UpdatePolicy};
 
 #[doc(hidden)]

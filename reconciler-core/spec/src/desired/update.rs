@@ -1,5 +1,7 @@
 //! The update policy: how a group's nodes are replaced when its revision changes.
 
+use core::fmt;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{canonical::Canon, limits, time::Millis};
@@ -25,6 +27,28 @@ pub enum Amount {
     Nodes(u32),
     /// A percentage of the group's count.
     Percent(u32),
+}
+
+/// A share from 0% to 100%. It is stored in hundredths of a percent.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Percent(u32);
+
+impl Percent {
+    /// For example, 50 is 0.5%.
+    pub const fn from_hundredths(hundredths: u32) -> Self {
+        Self(hundredths)
+    }
+
+    /// The share as a number from 0 to 1.
+    pub fn fraction(self) -> f64 {
+        f64::from(self.0) / 10_000.0
+    }
+}
+
+impl fmt::Display for Percent {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}%", f64::from(self.0) / 100.0)
+    }
 }
 
 /// The response to a failed update.

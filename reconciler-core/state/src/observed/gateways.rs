@@ -11,14 +11,17 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::ClusterState;
+use super::{ClusterState, answers::Reading};
 use crate::{
     certificate::{CertificateState, Issuer, Validity},
     desired::NodeSpec,
-    id::{ProviderName, Uuid},
+    id::{GroupId, ProviderName, Uuid},
     redact::Redacted,
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
+
+/// The time after an order in which the authority is not asked about its new certificate.
+const INQUIRY_PAUSE: Millis = Millis::from_secs(3_600);
 
 /// A machine that can have a gateway.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -85,6 +88,10 @@ pub enum CertificateFact {
     Loaded(CertificateState),
     /// An order, or a reading of the user's own files, has ended.
     Attempted { began: Timestamp, result: Result<Validity, Redacted> },
+    /// The authority takes no order before this time.
+    Deferred(Timestamp),
+    /// The authority wants the certificate with this validity to be renewed at a time.
+    Advised { validity: Validity, at: Timestamp },
     /// The domain is not declared with that issuer any more.
     Dropped,
 }
@@ -96,6 +103,12 @@ pub struct Gateways {
     certificates: BTreeMap<String, CertificateState>,
     /// When a person last applied the file. An order that failed before then is repeated.
     requested_at: Option<Timestamp>,
+    /// True if that person also asked for new certificates.
+    is_renewal_requested: bool,
+    /// The end of this driver's last order for each domain.
+    ordered_at: BTreeMap<String, Timestamp>,
+    /// The last counts of each group's latest update.
+    readings: BTreeMap<GroupId, BTreeMap<Machine, Arc<Reading>>>,
 }
 
 impl GatewayState {
@@ -128,6 +141,36 @@ impl Gateways {
 
     pub fn certificate(&self, domain: &str) -> Option<&CertificateState> {
         self.certificates.get(domain)
+    }
+
+    pub const fn requested_at(&self) -> Option<Timestamp> {
+        self.requested_at
+    }
+
+    /// The earliest time at which to ask the authority when to renew the certificate of `domain`.
+    ///
+    /// One that wants every certificate renewed at once must not cause a loop of orders.
+    pub fn first_inquiry(&self, domain: &str) -> Timestamp {
+        match self.ordered_at.get(domain) {
+            Some(at) if self.requested_at <= Some(*at) => at.after(INQUIRY_PAUSE),
+            Some(_) | None => Timestamp::ZERO,
+        }
+    }
+
+    /// True from a person's request for a new certificate until the first result.
+    pub fn is_renewing(&self, domain: &str) -> bool {
+        match self.certificates.get(domain) {
+            Some(certificate) => certificate.orders.is_early() && certificate.problem.is_none(),
+            None => self.is_renewal_requested && self.ingress().next().is_some(),
+        }
+    }
+
+    pub fn readings<'a>(
+        &'a self,
+        group: &GroupId,
+    ) -> impl Iterator<Item = (&'a Machine, &'a Reading)> + Clone + use<'a> {
+        let readings = self.readings.get(group).into_iter().flatten();
+        readings.map(|(machine, reading)| (machine, reading.as_ref()))
     }
 
     /// The domains whose certificates can be ordered, each with the time of its next order.
@@ -182,10 +225,24 @@ impl ClusterState {
         }
     }
 
+    pub fn fold_answers(&mut self, machine: &Machine, group: &GroupId, reading: Reading) {
+        // A late reading of an earlier update must not displace those of this one.
+        if self.update_of(group) != Some(reading.update) {
+            return;
+        }
+        let readings = Arc::make_mut(&mut self.gateways).readings.entry(group.clone()).or_default();
+        readings.retain(|_, known| known.update == reading.update);
+        readings.insert(machine.clone(), Arc::new(reading));
+    }
+
     pub fn fold_certificate(&mut self, domain: &str, fact: CertificateFact, now: Timestamp) {
-        let Gateways { certificates, requested_at, .. } = Arc::make_mut(&mut self.gateways);
+        let Gateways { certificates, requested_at, is_renewal_requested, ordered_at, .. } =
+            Arc::make_mut(&mut self.gateways);
         match fact {
             CertificateFact::Loaded(mut certificate) => {
+                if *is_renewal_requested {
+                    certificate.renew_early();
+                }
                 if let Some(requested_at) = *requested_at {
                     certificate.hasten(requested_at, now);
                 }
@@ -194,19 +251,38 @@ impl ClusterState {
             CertificateFact::Attempted { began, result } => {
                 if let Some(certificate) = certificates.get_mut(domain) {
                     *certificate = certificate.after_attempt(began, result, now);
+                    ordered_at.insert(domain.into(), now);
+                }
+            }
+            CertificateFact::Deferred(until) => {
+                if let Some(certificate) = certificates.get_mut(domain) {
+                    certificate.orders = certificate.orders.deferred(until, now);
+                }
+            }
+            CertificateFact::Advised { validity, at } => {
+                if let Some(certificate) = certificates.get_mut(domain)
+                    && certificate.validity == Some(validity)
+                {
+                    certificate.orders = certificate.orders.advised(at);
                 }
             }
             CertificateFact::Dropped => {
                 certificates.remove(domain);
+                ordered_at.remove(domain);
             }
         }
     }
 
-    /// Lets the failed orders be repeated as soon as the authority's limits allow.
-    pub fn fold_order_request(&mut self, now: Timestamp) {
+    /// Lets the failed orders be repeated as soon as the authority's limits allow. With `renews`, good
+    /// certificates are ordered again too.
+    pub fn fold_order_request(&mut self, renews: bool, now: Timestamp) {
         let gateways = Arc::make_mut(&mut self.gateways);
         gateways.requested_at = Some(now);
+        gateways.is_renewal_requested = renews;
         for certificate in gateways.certificates.values_mut() {
+            if renews {
+                certificate.renew_early();
+            }
             certificate.hasten(now, now);
         }
     }
@@ -260,6 +336,39 @@ mod tests {
     }
 
     #[test]
+    fn good_certificate_is_ordered_again_on_advice_or_on_request() {
+        let later = |millis| Timestamp::from_millis(NOW.as_millis().saturating_add(millis));
+        let validity = Validity { from: NOW, until: later(9_000_000) };
+        let issued = || CertificateFact::Attempted { began: NOW, result: Ok(validity) };
+        let mut state = with_domain();
+        deliver(&mut state, None);
+        state.fold_certificate("a.test", issued(), NOW);
+        state.fold_order_request(false, NOW);
+        assert_eq!(next_order(&state), Some(later(6_000_000)));
+
+        let other = Validity { from: Timestamp::ZERO, ..validity };
+        state.fold_certificate(
+            "a.test",
+            CertificateFact::Advised { validity: other, at: NOW },
+            NOW,
+        );
+        assert_eq!(next_order(&state), Some(later(6_000_000)));
+        state.fold_certificate("a.test", CertificateFact::Advised { validity, at: later(5) }, NOW);
+        assert_eq!(next_order(&state), Some(later(5)));
+
+        state.fold_order_request(true, NOW);
+        assert_eq!(next_order(&state), Some(NOW));
+        assert!(state.gateways().is_renewing("a.test"));
+        state.fold_certificate("a.test", issued(), NOW);
+        assert_eq!(next_order(&state), Some(later(6_000_000)));
+        assert!(!state.gateways().is_renewing("a.test"));
+
+        state.fold_certificate("a.test", CertificateFact::Deferred(later(70)), NOW);
+        state.fold_order_request(true, NOW);
+        assert_eq!(next_order(&state), Some(later(70)));
+    }
+
+    #[test]
     fn failed_order_pauses_until_a_person_asks_again() {
         let mut state = with_domain();
         deliver(&mut state, None);
@@ -267,7 +376,7 @@ mod tests {
         let result = Err(Redacted::new("refused"));
         state.fold_certificate("a.test", CertificateFact::Attempted { began, result }, NOW);
         assert!(next_order(&state) > Some(NOW));
-        state.fold_order_request(NOW);
+        state.fold_order_request(false, NOW);
         assert_eq!(next_order(&state), Some(NOW));
         assert_eq!(state.gateways().certificate("a.test").unwrap().problem, None);
     }

@@ -1,6 +1,8 @@
 //! Observed state: a record for each slot, and the groups and providers that they belong to.
 
 mod access;
+#[doc(hidden)]
+pub mod answers;
 mod clamp_times;
 mod clock;
 mod cluster;

@@ -1,6 +1,7 @@
 //! Looks up, restores and times the updates in progress.
 
 use super::{
+    answers::Update,
     cluster::ClusterState,
     group::GroupState,
     index::shared::Shared,
@@ -18,6 +19,13 @@ impl ClusterState {
     #[inline]
     pub fn rollout(&self, group: &GroupId) -> Option<&Rollout> {
         self.rollouts.get(group)
+    }
+
+    /// The update of a group whose answers are compared. A rollback is none.
+    #[doc(hidden)]
+    pub fn update_of(&self, group: &GroupId) -> Option<Update> {
+        let rollout = self.rollout(group).filter(|rollout| !rollout.reverts)?;
+        Some(Update { target: rollout.target, since: rollout.since })
     }
 
     /// Why the group's update to `target` is not replacing nodes, if it is not.

@@ -34,6 +34,7 @@ pub async fn run_request(
     how: &ConfirmFlags,
 ) -> Outcome {
     let (context, words) = (request.context, &request.words(words));
+    super::gateways::check_logins(context, &edit)?;
     if how.dry_run {
         let found = request.planned(&edit).await?;
         let next = context.command(&format!("{words} {}", plan_text::confirmation(&found)));

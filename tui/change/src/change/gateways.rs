@@ -1,28 +1,73 @@
-//! Checks that visitors can reach the nodes of a deploy that has converged.
+//! Checks that visitors can reach the nodes of a deploy, and shows the errors that they got.
 
 use std::time::Duration;
 
 use driver_protocol::{Edit, query};
 use driver_runtime::DriverClient;
-use reconciler_core::problem::ProblemKind;
+use reconciler_core::{
+    desired::{SecretRef, ServiceSpec},
+    problem::ProblemKind,
+};
 use tokio::time::{Instant, sleep};
-use tui_session::output::{
-    exit::{Exit, Failure},
-    features::problem_line,
-    print,
+use tui_session::{
+    context::Context,
+    output::{
+        exit::{Exit, Failure},
+        features::{errors_line, problem_line},
+        print,
+    },
 };
 
 /// The driver asks each gateway again within this time, and so notices a port that was just freed.
 const RECOVERY_MAX: Duration = Duration::from_secs(5);
 const POLL_PERIOD: Duration = Duration::from_millis(250);
 
+const fn is_deploy(edit: &Edit) -> bool {
+    matches!(edit, Edit::File { .. } | Edit::Restore { .. } | Edit::Rollback { .. })
+}
+
+fn login(service: &ServiceSpec) -> Option<&SecretRef> {
+    service.http.as_ref()?.options.basic_auth.as_ref()
+}
+
+/// Refuses a file with a new `basic_auth` that cannot be read, which would lock every visitor out.
+pub(super) fn check_logins(context: &Context, edit: &Edit) -> Result<(), Failure> {
+    let Edit::File { shape, .. } = edit else { return Ok(()) };
+    if context.remote.is_some() {
+        return Ok(());
+    }
+    let live = context.config.applied().filter(|live| !live.origin().down);
+    for (name, service) in shape.services() {
+        let Some(reference) = login(service) else { continue };
+        // A running driver may have the only copy of a known one.
+        if live
+            .is_some_and(|live| live.services().any(|(_, known)| login(known) == Some(reference)))
+        {
+            continue;
+        }
+        let secrets = tui_session::visit::secrets(&context.base_dir());
+        if let Err(why) = driver_runtime::read_login(&secrets, reference) {
+            let text = format!("cannot read `basic_auth` of service `{name}`: {why}");
+            return Err(Failure::new(Exit::Invalid, text).hint("set that secret to USER:PASSWORD"));
+        }
+    }
+    Ok(())
+}
+
+/// Prints the comparison of a paused update, or of a finished one that fails more requests.
+pub(super) async fn show_errors(link: &DriverClient, edit: &Edit) {
+    if (is_deploy(edit) || matches!(edit, Edit::RollingRestart { .. }))
+        && let Ok(features) = link.query(query::Features).await
+    {
+        features.update_errors.iter().map(errors_line).for_each(print::note);
+    }
+}
+
 pub(super) async fn check(link: &DriverClient, edit: &Edit) -> Result<(), Failure> {
-    let is_deploy =
-        matches!(edit, Edit::File { .. } | Edit::Restore { .. } | Edit::Rollback { .. });
     let began = Instant::now();
     // The change has finished even if the driver exits before it answers.
     while let Ok(features) = link.query(query::Features).await {
-        let is_down = is_deploy && features.is_site_down;
+        let is_down = is_deploy(edit) && features.is_site_down;
         if is_down && began.elapsed() < RECOVERY_MAX {
             sleep(POLL_PERIOD).await;
             continue;

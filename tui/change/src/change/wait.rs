@@ -130,6 +130,9 @@ async fn conclude(
     if has_services && view.state == RunState::Converged {
         super::gateways::check(&session.link, edit).await?;
     }
+    if has_services {
+        super::gateways::show_errors(&session.link, edit).await;
+    }
     show_jobs(context, &session.link, view).await;
     summary(context, session, edit, view, &context.hints.resources(resources))
 }
@@ -159,7 +162,10 @@ async fn final_resources(
         && let Ok(status) = session.link.query(driver_protocol::query::Status).await
     {
         resources = status.resources;
-        let pending = resources.iter().flat_map(|it| &it.domains).find(|it| it.pending);
+        let pending = resources
+            .iter()
+            .flat_map(|it| &it.domains)
+            .find(|domain| domain.pending || domain.renewing);
         let Some(pending) = pending.filter(|_| Instant::now() < until) else { break };
         if began.elapsed() > REFRESH && !std::mem::replace(&mut has_said, true) {
             print::note(format!("waiting for {}", pending.url));

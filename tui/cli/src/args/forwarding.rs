@@ -100,6 +100,7 @@ fn kind(names: &[&str], args: &ArgMatches) -> Option<Kind> {
             reset: is_set(args, "reset"),
             reset_inputs: is_set(args, "reset_inputs"),
             resume: is_set(args, "resume"),
+            renew_certificates: is_set(args, "renew_certificates"),
         };
         Kind::Deploy { how, reset, message: value::<String>(args, "message").cloned() }
     };

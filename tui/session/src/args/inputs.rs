@@ -29,6 +29,7 @@ impl InputFlags {
 
 /// What a run forgets or keeps when its file is applied.
 #[derive(Clone, Copy, Debug, Default, Args)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub struct ResetFlags {
     /// Also undo `scale` and `stop` where the file has not changed.
     #[arg(long)]
@@ -39,4 +40,7 @@ pub struct ResetFlags {
     /// Let jobs go on from their checkpoints, although their code, arguments or variables have changed.
     #[arg(long)]
     pub resume: bool,
+    /// Replace the automatic certificates and their keys now.
+    #[arg(long)]
+    pub renew_certificates: bool,
 }

@@ -11,6 +11,7 @@ use reconciler_core::{
     image::ImageLease,
     leadership::Obstacle,
     problem::{Problem, ProblemKind},
+    reconcile::{ErrorComparison, ErrorVerdict},
     supply::ImageVerdict,
 };
 use tui_console::model::external::Brief;
@@ -40,6 +41,7 @@ pub fn lines(features: &Features) -> impl Iterator<Item = String> + use<> {
     let mut lines: Vec<_> = features.schedules.iter().flat_map(schedule).collect();
     lines.extend(super::job_text::lines(&features.jobs));
     lines.extend(release_lines(features));
+    lines.extend(features.update_errors.iter().map(errors_line));
     // The run's view has the unreachable hosts too, with the time.
     let problems =
         features.problems.iter().filter(|problem| problem.kind != ProblemKind::HostUnreachable);
@@ -49,6 +51,17 @@ pub fn lines(features: &Features) -> impl Iterator<Item = String> + use<> {
 
 pub fn problem_line(problem: &Problem) -> String {
     format!("problem: {}", escape::line(&problem.to_string()))
+}
+
+pub fn errors_line(errors: &ErrorComparison) -> String {
+    let group = &errors.group;
+    let text = escape::line(&errors.to_string()).to_string();
+    if errors.verdict == ErrorVerdict::Worse && errors.max_errors.is_none() {
+        return format!(
+            "warning: in the update of {group}, {text}; `policy.update.max_errors` would roll such a release back"
+        );
+    }
+    format!("update of {group}: {text}")
 }
 
 fn release_lines(features: &Features) -> Vec<String> {

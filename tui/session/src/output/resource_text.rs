@@ -61,6 +61,8 @@ fn domain_line(service: &ResourceView, domain: &DomainView) -> String {
         at.unwrap_or_default().strftime("%F %R UTC").to_string()
     };
     let mut notes = Vec::from_iter(domain.pending.then(|| "not served yet".to_owned()));
+    notes.extend(domain.redirects_to.as_ref().map(|main| format!("redirects to {main}")));
+    notes.extend(domain.renewing.then(|| "being renewed".to_owned()));
     notes.extend(domain.valid_until.map(|until| format!("certificate until {}", time(until))));
     notes.extend(domain.authority.as_ref().map(|path| format!("signed by {path}")));
     notes.extend(domain.retry_at.map(|at| format!("next order at {}", time(at))));

@@ -49,6 +49,9 @@ impl Variables {
         for (_, url) in notify.into_iter().flat_map(Notify::secrets) {
             found.add_secret(url);
         }
+        for http in file.loaded.shape.services().filter_map(|(_, service)| service.http.as_ref()) {
+            http.options.basic_auth.iter().for_each(|login| found.add_secret(login));
+        }
         let password = file.store.login.iter().map(|(_, password)| password);
         password.chain(&file.store.encryption_key).for_each(|it| found.add_secret(it));
         for (key, value) in file.loaded.providers.values().flat_map(|decl| &decl.options) {

@@ -94,18 +94,24 @@ fn domains_are_an_ingress(cluster: &Cluster, world: &World) {
         let paths = json!([{"path": path, "pathType": "Prefix", "backend": backend}]);
         json!({"host": host, "http": {"paths": paths}})
     };
-    let made = apply("domains = ['a.test', 'b.test']").unwrap();
+    let own = "ingress = { class = 'edge', annotations = { 'cert-manager.io/issuer' = 'shop' } }";
+    let made = apply(&format!("domains = ['a.test', 'b.test']\n{own}")).unwrap();
     let tls = json!([{"hosts": ["a.test", "b.test"], "secretName": "it-web-tls"}]);
     assert_eq!(
         made["spec"],
-        json!({"rules": [rule("a.test", "/"), rule("b.test", "/")], "tls": tls})
+        json!({"rules": [rule("a.test", "/"), rule("b.test", "/")], "tls": tls, "ingressClassName": "edge"})
     );
     assert_eq!(made["metadata"]["annotations"]["kubernetes.io/tls-acme"], "true");
+    assert_eq!(made["metadata"]["annotations"]["cert-manager.io/issuer"], "shop");
 
     let changed = apply("domains = ['c.test']\npath = '/api'\ntls = false").unwrap();
     assert_eq!(changed["spec"], json!({"rules": [rule("c.test", "/api")]}));
     assert_eq!(changed["metadata"]["uid"], made["metadata"]["uid"]);
-    assert!(changed["metadata"]["annotations"]["kubernetes.io/tls-acme"].is_null());
+    assert!(changed["metadata"]["annotations"].is_null(), "{changed}");
+
+    write(world, &file("domains = ['c.test']\nsticky = true"));
+    let refused = world.run(&["plan"]);
+    assert!(refused.err.contains("`ingress.annotations`"), "{refused:?}");
 
     assert_eq!(apply(""), None);
     assert!(apply("domains = ['d.test']").is_some());

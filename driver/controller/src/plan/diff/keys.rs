@@ -264,6 +264,10 @@ impl Keys {
             self.set("outputs.shared", outputs.shared.then(|| text("true")));
         }
         self.set("policy.update.canary", settings.canary.map(number));
+        self.set(
+            "policy.update.max_errors",
+            settings.max_errors.map(|limit| text(&limit.to_string())),
+        );
         let Some(schedule) = &settings.schedule else { return };
         self.set("schedule", text(schedule.pattern()));
         let zone = schedule.cron.as_ref().map_or(Cron::UTC, |cron| &cron.timezone);

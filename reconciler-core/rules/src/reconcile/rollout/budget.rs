@@ -111,7 +111,8 @@ impl Budget {
         } else if may_add == 0 && may_take == 0 {
             return;
         } else {
-            may_take = may_take.saturating_sub(unproven(state, wanted, now));
+            may_take =
+                may_take.saturating_sub(unproven(state, wanted, caution.observed_until(now)));
         }
         if self.successor_blocked {
             may_take = 0;

@@ -3,10 +3,11 @@
 //! The *trial* lasts until one new node has survived five seconds, and no other node is stopped
 //! during it. A *canary* pauses the update after a number of new nodes. A plan shows the whole
 //! update, so a dry run has neither. Nor has the rollback of an open update. A rollback to an
-//! earlier release has the trial, but does not pause.
+//! earlier release has the trial, but does not pause. `errors` judges the answers of the new nodes.
 
 use alloc::{format, string::String, vec::Vec};
 
+use super::errors::Judgement;
 use crate::{
     desired::{ClusterShape, GroupKind, ProbeKind, RunNodeGroupSpec, UpdateWatch},
     effect::FailureClass,
@@ -18,6 +19,8 @@ use crate::{
 
 /// How long the first new node must survive.
 const TRIAL: Millis = Millis::from_secs(5);
+/// How often an observation that only waits for the counts of errors is checked.
+const RECHECK: Millis = Millis::new(250);
 
 /// The limits on a group's update in one pass.
 #[derive(Clone, Copy, Debug, Default)]
@@ -25,6 +28,9 @@ pub(crate) struct Caution {
     trial: Option<Trial>,
     /// The number of new nodes at which the update has yet to pause.
     canary: Option<u32>,
+    errors: Option<Judgement>,
+    /// Set while a node has been ready for its observation time, and its errors are still open.
+    recheck_at: Option<Timestamp>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -47,7 +53,20 @@ impl Caution {
         let goes_back = || desired.origin().releases.rolled_back_from(name).is_some();
         let canary = desired.settings(name).and_then(|it| it.canary).filter(|_| !goes_back());
         let trial = has_trial(observed, desired, wanted).then(|| trial(state, wanted, now));
+        let errors = Judgement::of(observed, desired, wanted, now);
+        let mut recheck_at = None;
+        if let Some(Judgement::ClearedUntil(cleared)) = errors {
+            let ready = new_attempts(state, wanted).filter(|one| is_tried(one));
+            let mut since = ready.filter_map(NodeRecord::ready_since);
+            let is_open = |since: Timestamp| {
+                let end = since.after(wanted.policy.update.observation);
+                cleared < end && end <= now
+            };
+            recheck_at = since.any(is_open).then(|| now.after(RECHECK));
+        }
         Self {
+            errors,
+            recheck_at,
             trial: trial.flatten(),
             canary: canary.filter(|nodes| known.is_none_or(|known| known.done < *nodes)),
         }
@@ -61,6 +80,25 @@ impl Caution {
     /// When the trial ends, if a new node is ready.
     pub(crate) fn trial_ends(self) -> Option<Timestamp> {
         self.trial?.ends
+    }
+
+    /// When the new nodes must be decided again, although no timer of their records ends.
+    pub(crate) fn wakes_at(self) -> Option<Timestamp> {
+        self.trial_ends().or(self.recheck_at)
+    }
+
+    /// The time by which the observation of a new node must have ended for the update to move on.
+    pub(crate) const fn observed_until(self, now: Timestamp) -> Timestamp {
+        match self.errors {
+            None => now,
+            Some(Judgement::ClearedUntil(cleared)) => cleared,
+            Some(Judgement::Fail) => Timestamp::ZERO,
+        }
+    }
+
+    /// True if the new nodes fail too many requests.
+    pub(super) const fn has_too_many_errors(self) -> bool {
+        matches!(self.errors, Some(Judgement::Fail))
     }
 
     /// Lowers the numbers of candidates that may start and of ready nodes that may stop.
@@ -157,7 +195,7 @@ fn begun(state: &GroupState, wanted: &RunNodeGroupSpec, with_unplaced: bool) -> 
     u32::try_from(slots.filter(has_begun).count()).unwrap_or(u32::MAX)
 }
 
-/// The slots to decide again when the trial ends. No timer of their records covers that.
+/// The slots to decide again at [`Caution::wakes_at`].
 pub(crate) fn on_trial(state: &GroupState, wanted: &RunNodeGroupSpec) -> Vec<LogicalNodeId> {
     let ready = new_attempts(state, wanted).filter(|one| is_tried(one));
     ready.map(|one| one.slot.clone()).collect()

@@ -3,6 +3,7 @@
 pub(crate) mod budget;
 pub(crate) mod caution;
 pub(crate) mod deadline;
+pub(crate) mod errors;
 pub(crate) mod migration;
 pub(crate) mod moves;
 pub(crate) mod progress;

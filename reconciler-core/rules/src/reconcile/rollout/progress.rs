@@ -1,8 +1,12 @@
 //! Decides when an update starts, progresses, fails and completes.
 
-use alloc::{boxed::Box, format, string::String};
+use alloc::{
+    boxed::Box,
+    format,
+    string::{String, ToString as _},
+};
 
-use super::{budget::unproven, caution::early_crash};
+use super::{budget::unproven, caution::early_crash, errors::ErrorComparison};
 use crate::{
     desired::{ClusterShape, GroupKind, OnFailure, RunNodeGroupSpec},
     fold::RolloutChange,
@@ -52,12 +56,19 @@ pub(crate) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<Rollout
     if let Some(prior) = new_rollback_target(known, state) {
         return Some(RolloutChange::Served(Box::new(prior)));
     }
+    if group.caution.has_too_many_errors()
+        && let Some(errors) = ErrorComparison::of(group.observed, group.shape, &group.name)
+    {
+        return failed(known, state, wanted, Some(errors.to_string()), now);
+    }
     let ready = state.proven_at(target);
     // A slot whose name an orphan has waits for an operator, and does not delay the update.
     let reached = ready.saturating_add(state.occupied());
     // The update marks the revision as new, so it must last while dependencies block that revision.
     let through = reached >= serving(wanted) && !group.dependency_status.blocks_new_revision();
-    let is_proven = || !group.caution.is_in_trial() && is_proven(known, state, wanted, now);
+    let observed_until = group.caution.observed_until(now);
+    let is_proven =
+        || !group.caution.is_in_trial() && is_proven(known, state, wanted, observed_until);
     if outdated == 0 && state.seconds() == 0 && through && is_proven() {
         return Some(RolloutChange::End);
     }
@@ -116,14 +127,15 @@ fn serving(wanted: &RunNodeGroupSpec) -> u32 {
     }
 }
 
+/// `symptom` describes a crash of a new node, or its errors.
 fn failed(
     known: &Rollout,
     state: &GroupState,
     wanted: &RunNodeGroupSpec,
-    crash: Option<String>,
+    symptom: Option<String>,
     now: Timestamp,
 ) -> Option<RolloutChange> {
-    let judged = known.deadline.is_some() || known.respite.left.is_some() || crash.is_some();
+    let judged = known.deadline.is_some() || known.respite.left.is_some() || symptom.is_some();
     // A job only follows its retry policy: a rollback would rerun the old job unasked.
     let retried = wanted.policy.kind == GroupKind::Job && !known.reverts;
     if !judged || retried || state.hold().is_some() {
@@ -133,8 +145,10 @@ fn failed(
     let failing = known.failing.as_ref().filter(|_| late || should_roll_back(known, state));
     let why = if let Some(Failing { slot, why }) = failing {
         format!("{slot}: {why}")
-    } else if let Some(crash) = crash.filter(|_| should_roll_back(known, state)) {
-        crash
+    } else if let Some(symptom) = symptom
+        && should_roll_back(known, state)
+    {
+        symptom
     } else if state.stuck(known.target) > 0 {
         String::from("a node of the new revision is held")
     } else if late && state.liveness_pending_at(known.target) > 0 {

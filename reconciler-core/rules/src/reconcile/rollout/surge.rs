@@ -155,6 +155,9 @@ fn promotes(
     if let Some(until) = group.caution.trial_ends().max(Some(proven)).filter(|at| *at > now) {
         return Some(wait(Rule::Observing, Some(until)));
     }
+    if proven > group.caution.observed_until(now) {
+        return Some(wait(Rule::Observing, group.caution.wakes_at()));
+    }
     let fresh = |at: &Timestamp| *at >= proven && now.since(*at) <= limits::FRESH_LOOK;
     if second.seen.as_ref().is_some_and(fresh) {
         return Some(Decision::Move(Transition::Promote));

@@ -1,6 +1,8 @@
 //! HTTP routing: the domains of a service, and the machines that listen for them.
 
 use alloc::{
+    boxed::Box,
+    collections::BTreeMap,
     format,
     string::{String, ToString},
     vec::Vec,
@@ -9,17 +11,58 @@ use core::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::desired::{Location, PortSpec};
+use crate::{
+    desired::{Location, PortSpec, SecretRef, compact_serde::is_default},
+    time::Millis,
+};
 
 /// The requests that a service gets from the ingress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HttpRoute {
-    /// Host names in lower case. A first label `*` stands for any one label.
+    /// Host names in lower case. A first label `*` stands for any one label, and `*` alone for any name.
     pub domains: Vec<String>,
     /// The path that requests start with, without a final slash. Empty for all paths.
     pub path: String,
     /// The source of the certificate.
     pub tls: Tls,
+    /// The treatment of its requests by the gateways.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub options: Box<HttpOptions>,
+    /// The settings for a provider that serves the domains itself.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub native: Box<NativeIngress>,
+}
+
+/// The keys of a service that only gateways implement.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct HttpOptions {
+    /// Host names that are redirected to the first exact one of the service.
+    pub redirect_from: Vec<String>,
+    /// The `USER:PASSWORD` that visitors must give.
+    pub basic_auth: Option<SecretRef>,
+    /// Keeps a visitor on one node, with a cookie.
+    pub sticky: bool,
+    /// Removes the service's path from the start of a request's.
+    pub strip_path: bool,
+    /// Keeps slow visitors from occupying a node.
+    pub buffer: bool,
+    /// The largest body of a request, in bytes.
+    pub max_body: Option<u64>,
+    /// How long a node may take to begin its response.
+    pub response_timeout: Option<Millis>,
+    /// The HTML for the gateways' own answers, by the three digits of their status.
+    pub error_pages: BTreeMap<String, String>,
+}
+
+/// The `ingress` table of a service on Kubernetes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NativeIngress {
+    /// The name of the class of the Ingress.
+    pub class: Option<String>,
+    /// Its annotations.
+    pub annotations: BTreeMap<String, String>,
 }
 
 /// The source of a domain's certificate.
@@ -51,6 +94,9 @@ pub struct Ingress {
     pub https: SocketAddr,
     /// The certificate authority.
     pub acme: Acme,
+    /// The networks whose `X-Forwarded-For` and `X-Forwarded-Proto` are believed, as `IP/LENGTH`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub trusted_proxies: Vec<String>,
 }
 
 /// An account at a certificate authority.
@@ -66,6 +112,19 @@ pub struct Acme {
 }
 
 impl HttpRoute {
+    /// The domain that takes every name which no service has.
+    pub const ANY: &str = "*";
+
+    /// Its domains, and then those that are redirected.
+    pub fn names(&self) -> impl Iterator<Item = &String> + Clone {
+        self.domains.iter().chain(&self.options.redirect_from)
+    }
+
+    /// The domain that `redirect_from` leads to.
+    pub fn main_domain(&self) -> Option<&String> {
+        self.domains.iter().find(|domain| !domain.starts_with('*'))
+    }
+
     /// True for a name that only leads to the machine on which it is looked up.
     pub fn is_local(domain: &str) -> bool {
         domain.rsplit('.').next() == Some("localhost")
@@ -85,13 +144,20 @@ impl Tls {
 impl Default for Ingress {
     fn default() -> Self {
         let on = |port| SocketAddr::new(PortSpec::EVERY_ADDRESS, port);
-        Self { hosts: Vec::new(), http: on(80), https: on(443), acme: Acme::default() }
+        Self {
+            hosts: Vec::new(),
+            http: on(80),
+            https: on(443),
+            acme: Acme::default(),
+            trusted_proxies: Vec::new(),
+        }
     }
 }
 
 impl Ingress {
     pub(crate) fn keys(&self) -> impl Iterator<Item = (String, String)> {
-        let Self { hosts, http, https, acme: Acme { email, directory, ca } } = self;
+        let Self { hosts, http, https, acme: Acme { email, directory, ca }, trusted_proxies } =
+            self;
         let hosts: Vec<_> = hosts.iter().map(ToString::to_string).collect();
         let text = |value: &Option<String>| value.as_ref().map(|text| format!("{text:?}"));
         let address = |address: &SocketAddr| match address.ip() {
@@ -105,6 +171,10 @@ impl Ingress {
             ("acme.email", text(email)),
             ("acme.directory", text(directory)),
             ("acme.ca", text(ca)),
+            (
+                "trusted_proxies",
+                (!trusted_proxies.is_empty()).then(|| format!("{trusted_proxies:?}")),
+            ),
         ];
         keys.into_iter().filter_map(|(key, value)| Some((format!("ingress.{key}"), value?)))
     }

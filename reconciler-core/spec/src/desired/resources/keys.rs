@@ -1,11 +1,16 @@
 //! The settings of a resource under their keys in the config file.
 
-use alloc::{collections::BTreeMap, format, string::String};
+use alloc::{collections::BTreeMap, format, string::String, vec::Vec};
 
 use super::{
-    dns::DnsSpec, network::NetworkSpec, service::ServiceSpec, spec::ResourceSpec,
+    dns::DnsSpec,
+    ingress::{HttpOptions, HttpRoute},
+    network::NetworkSpec,
+    service::ServiceSpec,
+    spec::ResourceSpec,
     volume::VolumeSpec,
 };
+use crate::{id::PlanHash, redact::Redacted};
 
 impl ResourceSpec {
     /// Every setting that has a value, as TOML. Plans hash these and show how they change.
@@ -60,7 +65,9 @@ impl ResourceSpec {
             }
             Self::Service(service) => &service_keys(service),
         };
-        keys.iter().filter_map(|(key, value)| Some((*key, value.clone()?))).collect()
+        let http = self.as_service().and_then(|service| service.http.as_ref());
+        let all = keys.iter().cloned().chain(http.into_iter().flat_map(http_keys));
+        all.filter_map(|(key, value)| Some((key, value?))).collect()
     }
 }
 
@@ -78,6 +85,50 @@ fn service_keys(service: &ServiceSpec) -> [(&'static str, Option<String>); 9] {
         ("path", http.filter(|it| !it.path.is_empty()).map(|it| text(&it.path))),
         ("tls", http.and_then(|it| it.tls.shown())),
     ]
+}
+
+fn http_keys(http: &HttpRoute) -> [(&'static str, Option<String>); 10] {
+    let HttpOptions {
+        redirect_from,
+        basic_auth,
+        sticky,
+        strip_path,
+        buffer,
+        max_body,
+        response_timeout,
+        error_pages,
+    } = &*http.options;
+    let page = |(status, html): (&String, &String)| {
+        format!("{status}.html {}", PlanHash::of(html.as_bytes()).short())
+    };
+    let pages: Vec<_> = error_pages.iter().map(page).collect();
+    let annotation = |(name, value): (&String, &String)| format!("{name:?} = {value:?}");
+    let annotations: Vec<_> = http.native.annotations.iter().map(annotation).collect();
+    // The command of a `cmd:` may have a credential of its own.
+    let login = basic_auth.as_ref().map(|reference| Redacted::new(&format!("{reference}")));
+    [
+        ("redirect_from", (!redirect_from.is_empty()).then(|| format!("{redirect_from:?}"))),
+        ("basic_auth", login.map(|reference| text(&reference))),
+        ("sticky", sticky.then(|| "true".into())),
+        ("strip_path", strip_path.then(|| "true".into())),
+        ("buffer", buffer.then(|| "true".into())),
+        ("max_body", max_body.map(size)),
+        ("response_timeout", response_timeout.map(|limit| text(&duration(limit.get())))),
+        ("error_pages", (!pages.is_empty()).then(|| format!("{pages:?}"))),
+        ("ingress.class", http.native.class.as_ref().map(|class| text(class))),
+        (
+            "ingress.annotations",
+            (!annotations.is_empty()).then(|| format!("{{ {} }}", annotations.join(", "))),
+        ),
+    ]
+}
+
+fn size(bytes: u64) -> String {
+    if bytes.is_multiple_of(1 << 20) {
+        format!("\"{} MiB\"", bytes >> 20)
+    } else {
+        format!("{bytes}")
+    }
 }
 
 fn text(value: &dyn core::fmt::Display) -> String {

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     canonical::Canon,
-    desired::{JobSchedule, ProbeKind, RunNodeGroupSpec, compact_serde::is_default},
+    desired::{JobSchedule, Percent, ProbeKind, RunNodeGroupSpec, compact_serde::is_default},
     id::{GroupId, RevisionDigest},
     time::Millis,
 };
@@ -50,6 +50,10 @@ pub struct GroupSettings {
     /// The number of new nodes after which an update pauses.
     #[serde(skip_serializing_if = "is_default")]
     pub canary: Option<u32>,
+    /// By how much the share of failed requests may be higher on new nodes than on old ones.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub max_errors: Option<Percent>,
 }
 
 /// Options of an HTTP or TCP probe. A TCP probe uses only `host`.
@@ -109,6 +113,7 @@ impl GroupSettings {
             self.schedule.as_ref().map(|schedule| ("schedule", schedule.canon())),
             self.time_limit.map(|limit| ("time-limit-ms", Canon::num(limit.get()))),
             self.canary.map(|nodes| ("canary", Canon::num(nodes.into()))),
+            self.max_errors.map(|limit| ("max-errors", Canon::text(&format!("{limit}")))),
         ];
         Canon::object(probes.chain(limit).chain(surge).chain(optional.into_iter().flatten()))
     }

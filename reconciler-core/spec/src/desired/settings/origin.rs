@@ -136,6 +136,10 @@ pub struct ApplyOptions {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub resumes: bool,
+    /// True if every automatic certificate is ordered again.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "compact_serde::is_default")]
+    pub renews_certificates: bool,
     #[doc(hidden)]
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub release: ReleaseNote,
@@ -167,6 +171,7 @@ impl Origin {
             keeps_release: false,
             adopts: false,
             resumes: false,
+            renews_certificates: false,
             release: ReleaseNote::NONE,
         },
     };

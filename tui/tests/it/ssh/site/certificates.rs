@@ -56,3 +56,25 @@ fn failed_order_names_its_cause_and_backs_off_and_a_certificate_is_kept() {
     until_true("the domain is served", || domain(&world)["pending"] == false);
     assert_eq!((authority.serial(&rig, &hosts[0]), orders()), (serial, ordered));
 }
+
+#[test]
+fn certificate_is_renewed_on_request_and_on_the_authoritys_advice() {
+    let Some(rig) = Rig::start(0) else { return };
+    let Some(authority) = Authority::start_current(&rig) else { return };
+    let service = "[service.web]\ndomains = ['shop.test']\n[ingress]\n";
+    let mut world = world(&rig, &format!("{}{service}{}", app("web", 1, ""), authority.key()));
+    let serial = || authority.serial(&rig, "127.0.0.1");
+    world.expect(0, &["up", "--yes"]);
+    let first = serial();
+    world.expect(0, &["up", "--yes", "--renew-certificates"]);
+    let second = serial();
+    assert_ne!(second, first);
+
+    world.drive();
+    world.expect(0, &["up", "--yes"]);
+    assert_eq!(serial(), second);
+    authority.demand_renewal(&rig, "127.0.0.1");
+    world.expect(0, &["up", "--yes"]);
+    until_true("the certificate is replaced", || serial() != second);
+    assert_eq!(authority.get(&rig, "127.0.0.1"), "web-0 hello");
+}

@@ -8,3 +8,4 @@ mod outages;
 mod peers;
 mod routing;
 mod support;
+mod visitors;

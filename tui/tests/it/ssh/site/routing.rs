@@ -150,13 +150,8 @@ fn streams_pass_and_unclear_requests_are_refused() {
     ] {
         talk(&rig, &[&format!("POST / HTTP/1.1\n{unclear}\n\n0\n\n|HTTP/1.1 400")]);
     }
-    talk(
-        &rig,
-        &[&format!(
-            "GET / HTTP/1.1\nHost: a.test\nX-Long: {}|HTTP/1.1 431",
-            "a".repeat(65_536 - 38)
-        )],
-    );
+    let long = "a".repeat(65_536);
+    talk(&rig, &[&format!("GET / HTTP/1.1\nHost: a.test\nX-Long: {long}\n\n|HTTP/1.1 431")]);
 }
 
 #[test]

@@ -87,7 +87,19 @@ pub(super) struct Authority {
 impl Authority {
     /// `seconds` is the validity of its certificates.
     pub(super) fn start(rig: &Rig, place: Option<usize>, seconds: u32) -> Option<Self> {
-        if !Path::new("/usr/bin/pebble").exists() {
+        Self::start_from(Path::new("/usr/bin/pebble"), rig, place, seconds)
+    }
+
+    /// A newer Pebble, which has renewal information.
+    pub(super) fn start_current(rig: &Rig) -> Option<Self> {
+        let tools = concat!(env!("CARGO_MANIFEST_DIR"), "/../xtask/tools.sh");
+        let found = Command::new(tools).args(["path", "pebble-current"]).output().unwrap();
+        let program = PathBuf::from(String::from_utf8(found.stdout).unwrap().trim());
+        Self::start_from(&program, rig, None, 90 * 86_400)
+    }
+
+    fn start_from(program: &Path, rig: &Rig, place: Option<usize>, seconds: u32) -> Option<Self> {
+        if !program.exists() || !Path::new("/usr/bin/pebble-challtestsrv").exists() {
             crate::skip::missing("pebble");
             return None;
         }
@@ -96,9 +108,11 @@ impl Authority {
             "listenAddress": format!("{address}:14000"), "managementListenAddress": "127.0.0.1:15000",
             "certificate": "api.pem", "privateKey": "api.key", "httpPort": 80, "tlsPort": 443,
             "certificateValidityPeriod": seconds,
+            "profiles": {"default": {"description": "", "validityPeriod": seconds}},
         }});
         fs::write(rig.dir().join("pebble.json"), settings.to_string()).unwrap();
         let new = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2";
+        let program = program.display();
         // An order fails after three refused nonces in a row, which one test in thousands would meet.
         sh(rig, place, &format!(
             "{new} -subj /CN=test -keyout ca.key -out ca.pem
@@ -107,7 +121,7 @@ impl Authority {
              pebble-challtestsrv -dns01 127.0.0.1:8053 -management 127.0.0.1:8055 -http01 '' -https01 '' \
                  -tlsalpn01 '' -defaultIPv4 10.77.0.1 -defaultIPv6 '' >dns.log 2>&1 &
              PEBBLE_VA_NOSLEEP=1 PEBBLE_WFE_NONCEREJECT=0 PEBBLE_AUTHZREUSE=0 \
-                 pebble -config pebble.json -dnsserver 127.0.0.1:8053 >pebble.log 2>&1 &"
+                 {program} -config pebble.json -dnsserver 127.0.0.1:8053 >pebble.log 2>&1 &"
         ));
         let fetch =
             "curl -sf --cacert ca.pem -o root.pem https://127.0.0.1:15000/roots/0 && echo up";
@@ -149,6 +163,20 @@ impl Authority {
         let serial = sh(rig, self.place, &show);
         assert!(serial.starts_with("serial="), "{serial}");
         serial
+    }
+
+    /// Makes the renewal information say that the certificate at `address` is overdue.
+    pub(super) fn demand_renewal(&self, rig: &Rig, address: &str) {
+        let show = format!(
+            "openssl s_client -connect {address}:443 -servername shop.test 2>/dev/null | openssl x509"
+        );
+        let window = json!({"suggestedWindow": {"start": "2020-01-01T00:00:00Z", "end": "2020-01-02T00:00:00Z"}});
+        let body =
+            json!({"Certificate": sh(rig, self.place, &show), "ARIResponse": window.to_string()});
+        fs::write(self.dir.join("renewal.json"), body.to_string()).unwrap();
+        let set =
+            "curl -sSf --cacert ca.pem -d @renewal.json https://127.0.0.1:15000/set-renewal-info/";
+        assert_eq!(sh(rig, self.place, set), "");
     }
 
     pub(super) fn load(&self, rig: &Rig, addresses: &[String]) -> Load {

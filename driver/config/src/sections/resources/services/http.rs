@@ -7,7 +7,7 @@ use reconciler_core::{
     id::ResourceName,
 };
 
-use super::table::span_of;
+use super::{options, table::span_of};
 use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::reader::{At, Section, wrong_type},
@@ -16,6 +16,8 @@ use crate::{
 
 /// The most domains of a service. Each gets a certificate of its own.
 const DOMAINS_MAX: usize = 100;
+const NEED_DOMAINS: &str = "path tls redirect_from basic_auth sticky strip_path buffer max_body \
+    response_timeout error_pages ingress";
 
 pub(super) fn read(section: &Section<'_>, dir: &Path, spec: &mut ServiceSpec, out: &mut Report) {
     if let Some(value) = section.raw("proxy_protocol") {
@@ -28,15 +30,22 @@ pub(super) fn read(section: &Section<'_>, dir: &Path, spec: &mut ServiceSpec, ou
         out.push(Diagnostic::new(span_of(section, key), message).hint(hint));
     };
     if section.raw("domains").is_none() {
-        for key in ["path", "tls"].into_iter().filter(|key| section.raw(key).is_some()) {
+        for key in NEED_DOMAINS.split(' ').filter(|key| section.raw(key).is_some()) {
             refuse(key, format!("`{key}` needs `domains`"), "add `domains = [\"example.com\"]`");
         }
         return;
     }
     let tls = tls(section, dir, out);
-    let domains = domains(section, &tls, out);
+    let names = domains(section, "domains", &tls, out);
     let path = path(section, out);
-    spec.http = (!domains.is_empty()).then_some(HttpRoute { domains, path, tls });
+    let mut options = Box::new(options::read(section, &path, dir, out));
+    options.redirect_from = domains(section, "redirect_from", &tls, out);
+    let native = Box::new(options::native(section, out));
+    if !names.is_empty() {
+        let http = HttpRoute { domains: names, path, tls, options, native };
+        check_redirects(section, &http, out);
+        spec.http = Some(http);
+    }
     if spec.proxy_protocol && spec.http.is_some() {
         let message = "a service with `domains` sends no PROXY header";
         let hint = "remove `proxy_protocol`; the header X-Forwarded-For names the client";
@@ -52,8 +61,22 @@ pub(super) fn words<'d>(section: &Section<'d>, key: &str, out: &mut Report) -> V
     }
 }
 
-fn domains(section: &Section<'_>, tls: &Tls, out: &mut Report) -> Vec<String> {
-    let written = words(section, "domains", out);
+fn check_redirects(section: &Section<'_>, http: &HttpRoute, out: &mut Report) {
+    let redirected = &http.options.redirect_from;
+    let (message, hint) = if let Some(both) =
+        redirected.iter().find(|name| http.domains.contains(name))
+    {
+        (format!("{both} is both in `domains` and in `redirect_from`"), "remove it from one")
+    } else if !redirected.is_empty() && http.main_domain().is_none() {
+        ("`redirect_from` has no domain to lead to".to_owned(), "add one without `*` to `domains`")
+    } else {
+        return;
+    };
+    out.push(Diagnostic::new(span_of(section, "redirect_from"), message).hint(hint));
+}
+
+fn domains(section: &Section<'_>, key: &str, tls: &Tls, out: &mut Report) -> Vec<String> {
+    let written = words(section, key, out);
     if let Some(extra) = written.get(DOMAINS_MAX) {
         let hint = format!("a service can have {DOMAINS_MAX}; add another one for the same group");
         out.push(Diagnostic::new(extra.span.clone(), "too many domains").hint(hint));
@@ -80,7 +103,10 @@ fn problem_of(domain: &str, tls: &Tls) -> Option<(&'static str, &'static str)> {
             && !label.ends_with('-')
             && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
     };
-    if !domain.is_ascii() {
+    if domain == HttpRoute::ANY {
+        let hint = "set `tls = false`, or bring a certificate with `tls = { cert, key }`";
+        (*tls == Tls::Automatic).then_some(("is any name, and gets no automatic certificate", hint))
+    } else if !domain.is_ascii() {
         Some(("is not in ASCII", "write its Punycode form, which starts with `xn--`"))
     } else if domain.len() > 253 || !name.split('.').all(is_label) {
         Some(("is not a domain name", "write only the name, as in \"shop.example.com\""))
@@ -143,7 +169,8 @@ pub(super) fn check_against(
 ) {
     let Some(ours) = &spec.http else { return };
     for (name, theirs) in earlier.iter().filter_map(|(name, it)| Some((name, it.http.as_ref()?))) {
-        let Some(domain) = ours.domains.iter().find(|it| theirs.domains.contains(it)) else {
+        let Some(domain) = ours.names().find(|name| theirs.names().any(|other| other == *name))
+        else {
             continue;
         };
         let (message, hint) = if ours.path == theirs.path {

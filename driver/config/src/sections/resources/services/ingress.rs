@@ -1,7 +1,10 @@
 //! Reads the `[ingress]` table.
 
+use std::net::IpAddr;
+
+use ipnet::IpNet;
 use reconciler_core::{
-    desired::{Acme, Ingress, Location, ResourceSpec},
+    desired::{Acme, HttpRoute, Ingress, Location, ResourceSpec, Tls},
     id::ResourceName,
 };
 
@@ -36,7 +39,14 @@ pub(crate) fn read(
         http,
         https,
         acme: acme(declared, &table, out),
+        trusted_proxies: trusted_proxies(&table, out),
     };
+    let mut routes = services().filter_map(|(_, service)| service.http.as_ref());
+    if routes.any(|http| {
+        http.tls == Tls::Automatic && !http.names().all(|name| HttpRoute::is_local(name))
+    }) {
+        check_contact(&ingress.acme, &table, out);
+    }
     for (key, address) in [("http", http), ("https", https)] {
         let on_driver = services().filter(|_| ingress.hosts.is_empty());
         let mut clashing = on_driver.filter(|(_, service)| overlap(service.listen, address));
@@ -95,6 +105,41 @@ fn hosts(declared: &Declarations<'_, '_>, table: &Section<'_>, out: &mut Report)
     all
 }
 
+fn trusted_proxies(table: &Section<'_>, out: &mut Report) -> Vec<String> {
+    let mut all = Vec::new();
+    for entry in words(table, "trusted_proxies", out) {
+        let text = entry.value.trim();
+        let single = || text.parse::<IpAddr>().map(|ip| IpNet::from(ip.to_canonical()));
+        let Ok(network) = text.parse::<IpNet>().or_else(|_no_length| single()) else {
+            let message = format!("{text:?} is not an IP address or a network");
+            let hint = "write one in each entry, such as \"10.0.0.5\" or \"10.0.0.0/8\"";
+            out.push(Diagnostic::new(entry.span, message).hint(hint));
+            continue;
+        };
+        if network.prefix_len() == 0 {
+            let message = format!("with {text:?}, any client can claim any address");
+            let hint = "list only the proxies, unless a firewall keeps all others away";
+            out.warn(Diagnostic::new(entry.span, message).hint(hint));
+        }
+        all.push(network.trunc().to_string());
+    }
+    all
+}
+
+/// Let's Encrypt makes no account for an address of the domains that are reserved for examples.
+fn check_contact(acme: &Acme, table: &Section<'_>, out: &mut Report) {
+    let Some((_, domain)) = acme.email.as_ref().and_then(|email| email.split_once('@')) else {
+        return;
+    };
+    let reserved = ["example.com", "example.net", "example.org"];
+    if acme.directory.is_none() && reserved.contains(&domain.to_ascii_lowercase().as_str()) {
+        let table = table.sub_free("acme", "", &mut Report::default());
+        let message = format!("Let's Encrypt refuses addresses at {domain}");
+        let hint = "write your own address, or remove `email`";
+        out.push(Diagnostic::new(span_of(&table, "email"), message).hint(hint));
+    }
+}
+
 fn acme(declared: &Declarations<'_, '_>, table: &Section<'_>, out: &mut Report) -> Acme {
     let table = table.sub("acme", &keys::ACME, out);
     let mut checked = |key: &str, is_valid: fn(&str) -> bool, example: &str| {
@@ -111,7 +156,7 @@ fn acme(declared: &Declarations<'_, '_>, table: &Section<'_>, out: &mut Report) 
             let is_part = |part: &str| !part.is_empty() && !part.contains(['@', ':', ',', '<']);
             text.split_once('@').is_some_and(|(user, host)| is_part(user) && is_part(host))
         },
-        "ops@example.com",
+        "you@your-domain.com",
     );
     let staging = "https://acme-staging-v02.api.letsencrypt.org/directory";
     let directory = checked(

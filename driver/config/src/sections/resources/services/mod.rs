@@ -2,6 +2,7 @@
 
 mod http;
 pub(crate) mod ingress;
+mod options;
 mod references;
 pub(super) mod surge;
 mod table;

@@ -56,6 +56,9 @@ pub(crate) fn read<'d>(
         http::check_against(&section, &spec, &services, out);
         services.push((name, spec));
     }
+    for group in &*groups {
+        check_max_errors(group, &services, out);
+    }
     references::resolve(file, &services, groups, out);
     if file.version == FileVersion::V2 {
         for group in groups {
@@ -64,6 +67,25 @@ pub(crate) fn read<'d>(
         }
     }
     services.into_iter().map(|(name, spec)| (name, ResourceSpec::Service(spec))).collect()
+}
+
+/// Only the ingress counts errors.
+fn check_max_errors(
+    group: &ParsedGroup<'_>,
+    services: &[(ResourceName, ServiceSpec)],
+    out: &mut Report,
+) {
+    let name = &group.group.group;
+    if group.settings.max_errors.is_some()
+        && !services.iter().any(|(_, service)| service.group == *name && service.http.is_some())
+    {
+        let span = span_of(&group.table(&["policy", "update"]), "max_errors");
+        let message =
+            format!("`max_errors` has no effect, because no service of `{name}` has `domains`");
+        out.warn(
+            Diagnostic::new(span, message).hint("give its service `domains`, or remove the key"),
+        );
+    }
 }
 
 fn read_service(

@@ -1,0 +1,158 @@
+//! Asks an ACME authority when a certificate should be renewed (RFC 9773). That is how it announces a
+//! revocation.
+
+use std::time::Duration;
+
+use driver_work::{Basis, Due, Failure, Task, Work};
+use executor_plugin::permit::Permit;
+use reconciler_core::{
+    certificate::Validity, desired::Acme, id::PlanHash, observed::gateways::CertificateFact,
+    time::Timestamp,
+};
+use serde::Deserialize;
+
+use super::{
+    acme::{client, directory_url, retry_after},
+    error::CertificateError,
+    source::Source,
+};
+use crate::{driver::GatewayDriver, storage::blocking};
+
+/// The pause if the authority names none, or does not answer.
+const PERIOD: Duration = Duration::from_hours(6);
+const PERIOD_MIN: Duration = Duration::from_mins(1);
+const PERIOD_MAX: Duration = Duration::from_hours(24);
+
+/// The renewal information of one certificate.
+pub struct Advice {
+    pub renew_at: Timestamp,
+    /// When to ask again.
+    pub retry_after: Option<Duration>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Directory {
+    renewal_info: Option<String>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct RenewalInfo {
+    suggested_window: Window,
+}
+
+#[derive(Deserialize)]
+struct Window {
+    start: String,
+    end: String,
+}
+
+impl Window {
+    /// A time within it. Certificates get different ones, and each gets the same from every driver.
+    fn time_for(&self, id: &str) -> Option<Timestamp> {
+        let millis =
+            |text: &str| u64::try_from(text.parse::<jiff::Timestamp>().ok()?.as_millisecond()).ok();
+        let start = millis(&self.start)?;
+        let length = millis(&self.end)?.checked_sub(start)?;
+        let chance = u64::from_str_radix(&PlanHash::of(id.as_bytes()).short(), 16).ok()?;
+        Some(Timestamp::from_millis(start + chance.checked_rem(length)?))
+    }
+}
+
+/// `None` if the authority has no such information. `id` is that of [`super::x509`].
+pub(super) async fn ask(acme: Acme, id: String) -> Result<Option<Advice>, CertificateError> {
+    let url = directory_url(&acme);
+    let client = blocking(move || client(&acme)).await?;
+    let directory: Directory = client.get(url).send().await?.error_for_status()?.json().await?;
+    let Some(base) = directory.renewal_info else { return Ok(None) };
+    let url = format!("{}/{id}", base.trim_end_matches('/'));
+    let response = client.get(url).send().await?.error_for_status()?;
+    let retry_after = retry_after(response.headers());
+    let info: RenewalInfo = response.json().await?;
+    Ok(info.suggested_window.time_for(&id).map(|renew_at| Advice { renew_at, retry_after }))
+}
+
+pub(crate) struct AskForRenewal;
+
+/// The reason to ask at once, whenever it changes.
+#[derive(Clone, PartialEq)]
+pub(crate) struct Occasion {
+    validity: Validity,
+    /// When a person last applied the file.
+    requested_at: Option<Timestamp>,
+}
+
+impl<D: GatewayDriver> Work<D> for AskForRenewal {
+    type Key = String;
+    type Item = Occasion;
+    type Output = Option<Advice>;
+    type Error = CertificateError;
+
+    const NAME: &'static str = "ask for renewal";
+    const BASIS: Basis = Basis::Shape;
+    const RUNNING_MAX: usize = 2;
+    const TIME_MAX: Option<Duration> = Some(Duration::from_mins(2));
+
+    fn due(driver: &D) -> Vec<Due<String, Occasion>> {
+        let observed = driver.observed();
+        let requested_at = observed.requested_at();
+        let mut due = Vec::new();
+        for (name, domain) in &driver.hub().domains {
+            if let Source::Acme(_) = domain.source
+                && let Some(validity) = observed.certificate(name).and_then(|state| state.validity)
+            {
+                let at = observed.first_inquiry(name);
+                due.push(Due { key: name.clone(), item: Occasion { validity, requested_at }, at });
+            }
+        }
+        due
+    }
+
+    fn start(
+        driver: &mut D,
+        name: &String,
+        _: &Occasion,
+        _: Permit,
+    ) -> Option<Task<Option<Advice>, CertificateError>> {
+        let domain = driver.hub().domains.get(name)?;
+        let Source::Acme(acme) = &domain.source else { return None };
+        Some(driver.hub().around.authority.advice(acme, domain.pem.as_ref()?))
+    }
+
+    fn fold(
+        driver: &mut D,
+        name: &String,
+        occasion: &Occasion,
+        result: Result<Option<Advice>, Failure<CertificateError>>,
+    ) -> Duration {
+        match result {
+            Ok(Some(Advice { renew_at, retry_after })) => {
+                let fact = CertificateFact::Advised { validity: occasion.validity, at: renew_at };
+                driver.fold_certificate(name, fact);
+                retry_after.unwrap_or(PERIOD).clamp(PERIOD_MIN, PERIOD_MAX)
+            }
+            Ok(None) => PERIOD,
+            Err(error) => {
+                tracing::warn!(domain = name, "cannot get the renewal information: {error}");
+                PERIOD
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Window;
+
+    #[test]
+    fn time_lies_within_the_window_and_an_empty_window_gives_none() {
+        let window = |start: &str, end: &str| Window { start: start.into(), end: end.into() };
+        let hour = window("1970-01-01T01:00:00Z", "1970-01-01T03:00:00.000+01:00");
+        let [first, second] = ["a.b", "a.c"].map(|id| hour.time_for(id).unwrap().as_millis());
+        assert!([first, second].iter().all(|at| (3_600_000..7_200_000).contains(at)));
+        assert_ne!(first, second);
+        assert_eq!(window(&hour.end, &hour.start).time_for("a.b"), None);
+        assert_eq!(window(&hour.end, &hour.end).time_for("a.b"), None);
+    }
+}

@@ -1,0 +1,239 @@
+//! Passes an admitted request on, with the options of its service.
+
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use hyper::{
+    HeaderMap, Method, Request, Response, StatusCode, Uri, Version,
+    body::{Body as _, Incoming},
+    header::{
+        CONTENT_LENGTH, CONTENT_TYPE, COOKIE, EXPECT, HOST, HeaderName, HeaderValue, SET_COOKIE,
+        TRANSFER_ENCODING,
+    },
+    http::uri::{self, Authority, PathAndQuery, Scheme},
+    upgrade::OnUpgrade,
+};
+use hyper_util::rt::TokioIo;
+use reconciler_core::id::Uuid;
+
+use super::{
+    access::Visit,
+    bodies::{Download, FromClient, FromNode, Progress, Upload},
+    connection::Client,
+    headers,
+    origin::Origin,
+    refusal::Refusal,
+    revisions,
+    routes::Target,
+    spool,
+    upstream::{Answer, Call, Lent},
+};
+
+const FORWARDED_PREFIX: HeaderName = HeaderName::from_static("x-forwarded-prefix");
+/// The start of the name of the cookie of `sticky`. The name of the service follows.
+const STICKY: &str = "levelhead-";
+/// A response up to this size fits into the buffers of the sockets, and needs no `buffer`.
+const SMALL_MAX: u64 = 64 * 1024;
+
+fn has_type(headers: &HeaderMap, start: &[u8]) -> bool {
+    headers.get(CONTENT_TYPE).is_some_and(|value| value.as_bytes().starts_with(start))
+}
+
+pub(super) async fn forward(
+    client: &Arc<Client>,
+    target: &Target,
+    origin: Origin,
+    authority: &Authority,
+    mut request: Request<Incoming>,
+    mut visit: Visit,
+) -> Response<Download> {
+    let Target { options, service, .. } = target;
+    let protocol = headers::upgrade(&request);
+    let switch = protocol.is_some().then(|| hyper::upgrade::on(&mut request));
+    let address = if origin.ip == client.ip {
+        client.address.clone()
+    } else {
+        origin.ip.to_string().try_into().unwrap_or_else(|_never| client.address.clone())
+    };
+    let visitor = headers::Visitor { address, is_https: origin.is_https, authority };
+    headers::for_node(request.headers_mut(), visitor, protocol);
+    let is_grpc = request.version() == Version::HTTP_2
+        && has_type(request.headers(), b"application/grpc")
+        && !has_type(request.headers(), b"application/grpc-web");
+    let call = Call {
+        service,
+        clients: &client.port.shared.clients,
+        is_grpc,
+        preferred: if options.sticky {
+            sticky_node(request.headers(), &service.name)
+        } else {
+            None
+        },
+        timeout: options.response_timeout_ms.map(Duration::from_millis),
+        progress: (!request.body().is_end_stream()).then(Arc::default),
+    };
+    let answer = match prepare(request, target, authority, &call).await {
+        Ok(request) => revisions::send(&call, request, visit.path()).await,
+        Err(refusal) => Err(refusal),
+    };
+    let Answer { mut response, lent, is_stand_in, .. } = match answer {
+        Ok(answer) => answer,
+        Err(refusal) => return visit.of(refusal.response(Some(options))),
+    };
+    let attempt = lent.hold.node.route.attempt;
+    visit.node = Some(Arc::clone(&lent.hold.node));
+    *response.version_mut() = Version::HTTP_11;
+    // The tunnel is no node of its own.
+    let is_direct = || service.pool.nodes().iter().any(|node| node.route.attempt == attempt);
+    if options.sticky && !is_stand_in && call.preferred != Some(attempt) && is_direct() {
+        stick(response.headers_mut(), &service.name, attempt, origin);
+    }
+    if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+        return visit.of(pass_back(response, lent, options.buffer, &call));
+    }
+    let Some(switch) = switch else { return visit.of(Refusal::NodeBroken.response(Some(options))) };
+    client.has_switched.store(true, Ordering::Relaxed);
+    // The connection is in use for the rest of its life.
+    client.activity.begin_request();
+    let open = client.port.shared.connection();
+    let joined = join(switch, hyper::upgrade::on(&mut response), lent);
+    tokio::spawn(async move { drop((joined.await, open)) });
+    visit.of(response.map(|_| Download::own(String::new())))
+}
+
+/// Gives a request the form that a node expects: HTTP/2 for gRPC, and HTTP/1.1 for all else.
+async fn prepare(
+    request: Request<Incoming>,
+    target: &Target,
+    authority: &Authority,
+    call: &Call<'_>,
+) -> Result<Request<Upload>, Refusal> {
+    let (mut head, body) = request.into_parts();
+    let mut uri = uri::Parts::default();
+    uri.path_and_query = head.uri.path_and_query().cloned();
+    if target.options.strip_path {
+        uri.path_and_query = uri.path_and_query.and_then(|whole| stripped(&whole, &target.path));
+        let prefix = HeaderValue::from_str(&target.path).ok();
+        head.headers.extend(prefix.map(|prefix| (FORWARDED_PREFIX, prefix)));
+    }
+    if call.is_grpc {
+        uri.scheme = Some(Scheme::HTTP);
+        uri.authority = Some(authority.clone());
+        head.headers.remove(HOST);
+    } else {
+        head.version = Version::HTTP_11;
+    }
+    head.uri = Uri::from_parts(uri).unwrap_or_default();
+    head.extensions.clear();
+    let Some(progress) = &call.progress else {
+        // HTTP/2 needs no length for an empty body, but some servers insist on one.
+        if matches!(head.method, Method::POST | Method::PUT | Method::PATCH) {
+            head.headers.entry(CONTENT_LENGTH).or_insert(0.into());
+        }
+        return Ok(Request::from_parts(head, Upload::Empty));
+    };
+    // A stream of gRPC may be silent for any time.
+    let pause_max = (!call.is_grpc).then_some(call.clients.limits.pause);
+    let body = FromClient::new(body, target.options.max_body, pause_max, Arc::clone(progress));
+    let is_stream = call.is_grpc || has_type(&head.headers, b"application/connect+");
+    let body = if target.options.buffer && !is_stream {
+        head.headers.remove(EXPECT);
+        Box::pin(buffered(body, &mut head.headers, call, progress)).await?
+    } else {
+        Upload::Streamed(Box::new(body))
+    };
+    if !call.is_grpc && !head.headers.contains_key(CONTENT_LENGTH) {
+        head.headers.insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
+    }
+    Ok(Request::from_parts(head, body))
+}
+
+/// Takes the whole body. If it does not fit, the rest is streamed.
+async fn buffered(
+    mut body: FromClient,
+    headers: &mut HeaderMap,
+    call: &Call<'_>,
+    progress: &Arc<Progress>,
+) -> Result<Upload, Refusal> {
+    let (mut writer, reader) = spool::new(call.clients);
+    match writer.fill(&mut body).await {
+        Ok(None) => drop(headers.insert(CONTENT_LENGTH, writer.length().into())),
+        Ok(unstored @ Some(_)) => drop(tokio::spawn(writer.finish(body, unstored))),
+        Err(_noted) => return Err(progress.failure().unwrap_or(Refusal::BodyBroken)),
+    }
+    Ok(Upload::Buffered(reader, Arc::clone(progress)))
+}
+
+/// `whole` without the path of its service, with which it starts.
+fn stripped(whole: &PathAndQuery, path: &str) -> Option<PathAndQuery> {
+    let rest = whole.as_str().strip_prefix(path)?;
+    format!("/{}", rest.strip_prefix('/').unwrap_or(rest)).try_into().ok()
+}
+
+fn sticky_node(headers: &HeaderMap, service: &str) -> Option<Uuid> {
+    let cookies = headers.get(COOKIE)?.as_bytes().split(|byte| *byte == b';');
+    cookies.filter_map(|cookie| str::from_utf8(cookie.trim_ascii()).ok()).find_map(|cookie| {
+        cookie.strip_prefix(STICKY)?.strip_prefix(service)?.strip_prefix('=')?.parse().ok()
+    })
+}
+
+fn stick(headers: &mut HeaderMap, service: &str, attempt: Uuid, origin: Origin) {
+    // The cookie grants nothing, so the scripts of other sites may send it too.
+    let scope = if origin.is_https { "SameSite=None; Secure" } else { "SameSite=Lax" };
+    let cookie = format!("{STICKY}{service}={attempt}; Path=/; HttpOnly; {scope}");
+    if let Ok(cookie) = cookie.try_into() {
+        headers.append(SET_COOKIE, cookie);
+    }
+}
+
+/// With `buffers`, a large response is read ahead of the client, so that a slow one occupies no node.
+fn pass_back(
+    mut response: Response<Incoming>,
+    lent: Lent,
+    buffers: bool,
+    call: &Call<'_>,
+) -> Response<Download> {
+    headers::for_client(response.headers_mut());
+    if response.status() == StatusCode::NO_CONTENT {
+        // Clients of HTTP/2 refuse it.
+        response.headers_mut().remove(CONTENT_LENGTH);
+    }
+    let is_small = response.body().size_hint().upper().is_some_and(|size| size <= SMALL_MAX);
+    let is_stream = call.is_grpc || has_type(response.headers(), b"text/event-stream");
+    response.map(|body| {
+        let body = FromNode::new(body, lent);
+        if !buffers || is_small || is_stream {
+            return Download::of_node(body, call.is_grpc);
+        }
+        let (writer, reader) = spool::new(call.clients);
+        tokio::spawn(writer.finish(body, None));
+        Download::buffered(reader)
+    })
+}
+
+/// Copies between a client and a node that have switched protocols. A drain waits for it.
+async fn join(client: OnUpgrade, node: OnUpgrade, _lent: Lent) -> Option<(u64, u64)> {
+    let mut client = TokioIo::new(client.await.ok()?);
+    let mut node = TokioIo::new(node.await.ok()?);
+    tokio::io::copy_bidirectional(&mut client, &mut node).await.ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn stripped_path_starts_at_the_root_and_keeps_the_rest(
+            rest in "(/(api|a|%2f|\\.)?){0,3}",
+            query in "(\\?[a-z/?=]{0,6})?",
+        ) {
+            let whole = format!("/api{rest}{query}").try_into().unwrap();
+            let path = if rest.is_empty() { "/" } else { &rest };
+            let stripped = super::stripped(&whole, "/api").unwrap();
+            prop_assert_eq!(stripped.as_str(), format!("{path}{query}"));
+        }
+    }
+}

@@ -1,0 +1,7 @@
+//! Tests of the ingress over real sockets, with short limits.
+
+mod answers;
+mod options;
+mod revisions;
+mod slow;
+mod support;

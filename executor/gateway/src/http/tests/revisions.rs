@@ -1,0 +1,77 @@
+//! A service during an update.
+
+use reconciler_core::{
+    observed::answers::{Period, Tally, Update},
+    time::Timestamp,
+};
+
+use super::support::{Node, Site, entry, get, revision};
+use crate::protocol::{Entry, Lineup, Options};
+
+/// An update to the revision of node 2. Each node has the revision of its number.
+fn updating(serving: &[&Node], stopping: &[&Node]) -> Entry {
+    let mut entry = entry(serving, Options::default());
+    let attempts = serving.iter().chain(stopping).map(|node| node.route.attempt);
+    let lineup = Lineup {
+        update: Some(Update { target: revision(2), since: Timestamp::ZERO }),
+        revisions: attempts.map(|attempt| (attempt, revision(attempt.as_bytes()[0]))).collect(),
+        stopping: stopping.iter().map(|node| node.route.attempt).collect(),
+    };
+    entry.lineups.insert("web".to_owned(), lineup);
+    entry
+}
+
+#[tokio::test]
+async fn asset_is_found_on_the_other_revision_until_its_last_node_has_stopped() {
+    let (old, new) = (Node::start(1).await, Node::start(2).await);
+    let mut site = Site::start(&updating(&[&old, &new], &[])).await;
+    for name in ["web-1", "web-1", "web-2", "web-2"] {
+        assert_eq!(site.ask(get(&format!("a.test/{name}.css"))).await.status, 200);
+    }
+    for _ in 0..2 {
+        let script = get("a.test/web-1.js").header("sec-fetch-dest", "script");
+        assert_eq!(site.ask(script).await.header("x-node"), "web-1");
+    }
+    assert_eq!(site.ask(get("a.test/none.css")).await.status, 404);
+    let post = || get("a.test/web-1.css").method("POST");
+    assert_ne!(site.ask(post()).await.status, site.ask(post()).await.status);
+
+    site.apply(&updating(&[&new], &[&old]));
+    let needed_until =
+        |site: &Site| site.share.services["web"].revisions.needed_until(old.route.attempt);
+    assert!(needed_until(&site).is_some());
+    assert_eq!(site.ask(get("a.test/web-1.css")).await.status, 200);
+    assert_eq!(site.ask(get("a.test/")).await.header("x-node"), "web-2");
+
+    site.apply(&updating(&[&new], &[]));
+    assert_eq!(needed_until(&site), None);
+    assert_eq!(site.ask(get("a.test/web-1.css")).await.status, 404);
+}
+
+#[tokio::test]
+async fn only_node_still_gives_assets_but_no_pages_while_it_is_replaced() {
+    let old = Node::start(1).await;
+    let mut site = Site::start(&updating(&[&old], &[])).await;
+    site.apply(&updating(&[], &[&old]));
+    assert_eq!(site.ask(get("a.test/web-1.css")).await.status, 200);
+    assert_eq!(site.ask(get("a.test/")).await.status, 503);
+}
+
+#[tokio::test]
+async fn answers_are_counted_by_revision_and_by_table() {
+    let (old, new) = (Node::start(1).await, Node::start(2).await);
+    let mut site = Site::start(&updating(&[&old, &new], &[])).await;
+    for _ in 0..6 {
+        site.ask(get("a.test/fails-on/web-2?token=1")).await;
+    }
+    site.apply(&updating(&[&new], &[&old]));
+    site.ask(get("a.test/")).await;
+    let answers = &site.share.answers()["web"];
+    let tally = |errors, requests| Tally { requests, errors };
+    let periods = [
+        Period { new: tally(3, 3), old: tally(0, 3) },
+        Period { new: tally(0, 1), old: tally(0, 0) },
+    ];
+    assert_eq!(answers.periods, periods);
+    assert_eq!(answers.failing_paths, [("/fails-on/web-2".to_owned(), 3)].into());
+}

@@ -1,0 +1,169 @@
+//! A site as its visitors see it: during updates, with the keys of a service, and under load.
+
+use std::{
+    fs,
+    process::{Child, Stdio},
+};
+
+use super::support::{app, command, domain, gateways, sh, world, write};
+use crate::{ssh::support::Rig, support::world::until_true};
+
+/// Answers a page with the name of its style sheet, which no other release has. `/cart` fails if
+/// `BROKEN` is set.
+const SHOP: &str = r#"
+import os, sys
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+SHEET = "/%s.css" % os.environ["RELEASE"]
+class Handler(BaseHTTPRequestHandler):
+    def do_GET(self):
+        is_missing = self.path.endswith(".css") and self.path != SHEET
+        self.send_response(404 if is_missing else 500 if self.path == "/cart" and os.environ["BROKEN"] else 200)
+        self.end_headers()
+        self.wfile.write(SHEET.encode())
+ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Handler).serve_forever()
+"#;
+
+/// Loads pages until its input ends, and prints each style sheet that was missing.
+const VISITOR: &str = r#"
+import http.client, select, sys
+def get(path):
+    connection = http.client.HTTPConnection("127.0.0.1", timeout=60)
+    connection.request("GET", path, headers={"Host": "a.test"})
+    response = connection.getresponse()
+    return response.status, response.read().decode()
+while not select.select([sys.stdin], [], [], 0.02)[0]:
+    status, sheet = get("/cart")
+    if get(sheet)[0] != 200 or get(sheet)[0] != 200:
+        print(status, sheet)
+"#;
+
+fn shop(release: u32, broken: &str, update: &str) -> String {
+    format!(
+        "[group.web]\ncount = 2\nboot.command = 'python3 shop.py {{port}}'\n\
+         boot.env = {{ RELEASE = '{release}', BROKEN = '{broken}' }}\n\
+         policy.probes.readiness = {{ tcp = 'main', interval = '500ms', failures = 30 }}\n\
+         policy.update = {{ observation = '2s', {update} }}\n\
+         [service.web]\ndomains = ['a.test']\ntls = false\n"
+    )
+}
+
+fn visitor(rig: &Rig) -> Child {
+    let mut python = command(rig, None, "python3");
+    python.args(["-c", VISITOR]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap()
+}
+
+#[test]
+fn errors_judge_a_release_and_no_page_loses_its_style_sheet() {
+    let Some(rig) = Rig::start(0) else { return };
+    let mut world = world(&rig, &shop(1, "", "max_errors = '5%'"));
+    fs::write(world.dir().join("shop.py"), SHOP).unwrap();
+    world.expect(0, &["up", "--yes"]);
+    let visitor = visitor(&rig);
+    let served = || sh(&rig, None, "curl -sS -H 'Host: a.test' 127.0.0.1");
+
+    write(&world, &shop(2, "yes", "max_errors = '5%'"));
+    let up = world.expect(72, &["up", "--yes"]).err;
+    for words in ["new nodes failed", "max_errors is 5%", "failing paths: /cart ("] {
+        assert!(up.contains(words), "{up}");
+    }
+    assert_eq!([served(), served()], ["/1.css"; 2]);
+
+    write(&world, &shop(3, "", "max_errors = '5%', canary = 1"));
+    let up = world.expect(72, &["up", "--yes"]).err;
+    assert!(up.contains("update of web: new nodes failed 0 of "), "{up}");
+    world.expect(0, &["update", "web", "--resume", "--yes"]);
+
+    write(&world, &shop(4, "yes", "canary = 1"));
+    let up = world.expect(72, &["up", "--yes"]);
+    assert!((up.out + &up.err).contains("without `policy.update.max_errors`"));
+    world.drive();
+    let warning = "warning: in the update of web, new nodes failed";
+    until_true("the canary is compared", || world.run(&["status"]).out.contains(warning));
+    world.stop_drivers();
+    world.expect(0, &["update", "web", "--resume", "--yes"]);
+
+    let visited = visitor.wait_with_output().unwrap();
+    assert!(visited.status.success() && visited.stdout.is_empty(), "{visited:?}");
+}
+
+#[test]
+fn keys_of_a_service_reach_the_gateway() {
+    let Some(rig) = Rig::start(0) else { return };
+    let service = "[service.web]\ndomains = ['shop.localhost']\nredirect_from = 'www.shop.localhost'\n\
+                   basic_auth = 'file:login'\nerror_pages = 'errors'\nsticky = true\nbuffer = true\nmax_body = 5\n\
+                   [ingress]\ntrusted_proxies = '127.0.0.5'\n";
+    let world = world(&rig, &format!("{}{service}", app("web", 2, "")));
+    fs::create_dir(world.dir().join("errors")).unwrap();
+    fs::write(world.dir().join("errors/503.html"), "Back soon").unwrap();
+    fs::write(world.dir().join("login"), "made-up-password\n").unwrap();
+    let refused = world.run(&["up", "--yes"]);
+    assert!(refused.code != 0 && refused.err.contains("is not USER:PASSWORD"), "{refused:?}");
+    fs::write(world.dir().join("login"), "ada:made-up-password\n").unwrap();
+    let up = world.expect(0, &["up", "--yes"]).err;
+    assert!(
+        up.contains("https://www.shop.localhost (redirects to shop.localhost, certificate"),
+        "{up}"
+    );
+
+    let curl = "curl -4sS -m 30 --cacert .levelhead/gateway/localhost-ca.pem";
+    let code = |rest: &str| {
+        sh(&rig, None, &format!("{curl} -o page -w '%{{http_code}} %{{redirect_url}}' {rest}"))
+    };
+    let get = |rest: &str| sh(&rig, None, &format!("{curl} -u ada:made-up-password {rest}"));
+    assert_eq!(code("https://www.shop.localhost/a"), "308 https://shop.localhost/a");
+    assert_eq!(code("https://shop.localhost/"), "401");
+    assert_eq!(code("-u ada:made-up-password -d 123456 https://shop.localhost/"), "413");
+    let sticky = "-b jar -c jar https://shop.localhost/";
+    assert_eq!(get(sticky), get(sticky));
+    let proxied =
+        "--interface 127.0.0.5 -H 'X-Forwarded-Proto: https' -H 'X-Forwarded-For: 203.0.113.7'";
+    let seen = get(&format!("{proxied} http://shop.localhost/headers"));
+    assert!(seen.contains(r#""x-forwarded-for": ["203.0.113.7"]"#), "{seen}");
+    assert_eq!(sh(&rig, None, "curl -4ksS https://127.0.0.1/.levelhead/health"), "ok");
+    assert_eq!(sh(&rig, None, "grep -rl made-up-password .levelhead"), "");
+
+    // A command that cannot read the secret locks nobody out.
+    fs::remove_file(world.dir().join("login")).unwrap();
+    world.expect(0, &["stop", "web", "--yes"]);
+    until_true("the maintenance page is shown", || get("https://shop.localhost/") == "Back soon");
+}
+
+#[test]
+fn expired_certificate_replaces_no_good_one_and_a_lack_of_descriptors_is_reported() {
+    let Some(rig) = Rig::start(0) else { return };
+    let service =
+        "[service.web]\ndomains = ['a.test']\ntls = { cert = 'site.pem', key = 'site.pem' }\n";
+    let mut world = world(&rig, &format!("{}{service}", app("web", 1, "")));
+    let [good, expired] = [2999, 2020].map(|year| {
+        let key = rcgen::KeyPair::generate().unwrap();
+        let mut params = rcgen::CertificateParams::new(["a.test".into()]).unwrap();
+        params.not_after = rcgen::date_time_ymd(year, 1, 1);
+        params.self_signed(&key).unwrap().pem() + &key.serialize_pem()
+    });
+    let site = world.dir().join("site.pem");
+    fs::write(&site, &expired).unwrap();
+    assert!(world.run(&["up", "--yes"]).err.contains("the certificate has expired"));
+    fs::write(&site, &good).unwrap();
+    fs::write(rig.dir().join("good.pem"), &good).unwrap();
+    world.expect(0, &["up", "--yes"]);
+    let get = || {
+        sh(
+            &rig,
+            None,
+            "curl -sS -m 60 --cacert good.pem --resolve a.test:443:127.0.0.1 https://a.test/",
+        )
+    };
+
+    fs::write(&site, &expired).unwrap();
+    world.drive();
+    until_true("the file is reported", || domain(&world)["problem"].is_string());
+    assert_eq!(get(), "web-0 hello");
+
+    sh(&rig, None, &format!("prlimit --nofile=64:64 --pid {}", gateways(&rig, None)[0]));
+    let hold = "import socket, sys\nheld = [socket.create_connection(('127.0.0.1', 80)) for _ in range(80)]\nsys.stdin.read()";
+    let mut idle =
+        command(&rig, None, "python3").args(["-c", hold]).stdin(Stdio::piped()).spawn().unwrap();
+    until_true("the lack is reported", || world.run(&["status"]).out.contains("file descriptors"));
+    assert_eq!(get(), "web-0 hello");
+    idle.wait().unwrap();
+}
