@@ -192,7 +192,7 @@ impl Hub {
     }
 
     /// Makes the next [`refresh`] build the tables and the status again.
-    pub(crate) const fn mark_stale(&mut self) {
+    pub const fn mark_stale(&mut self) {
         self.is_stale = true;
     }
 

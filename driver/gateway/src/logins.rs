@@ -5,7 +5,7 @@ use std::{io, time::Duration};
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_gateway::protocol::Login;
 use executor_plugin::{permit::Permit, secret::Secrets};
-use reconciler_core::{desired::SecretRef, id::PlanHash};
+use reconciler_core::{desired::SecretRef, id::PlanHash, time::Timestamp};
 
 use crate::{driver::GatewayDriver, storage::blocking, stored::READ_MAX};
 
@@ -13,11 +13,20 @@ use crate::{driver::GatewayDriver, storage::blocking, stored::READ_MAX};
 const PERIOD: Duration = Duration::from_secs(5);
 
 /// The last reading of one secret.
-#[derive(Clone, Default, PartialEq)]
+#[derive(Default)]
 pub(crate) struct KnownLogin {
     /// That of the last value that could be read.
     pub(crate) digest: Option<PlanHash>,
     pub(crate) problem: Option<String>,
+    /// The last `up` before the reading.
+    pub(crate) requested_at: Option<Timestamp>,
+}
+
+/// A secret to read. Each `up` has it read again at once.
+#[derive(PartialEq)]
+pub(crate) struct Wanted {
+    reference: SecretRef,
+    requested_at: Option<Timestamp>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -43,7 +52,7 @@ pub(crate) struct ReadLogins;
 
 impl<D: GatewayDriver> Work<D> for ReadLogins {
     type Key = String;
-    type Item = SecretRef;
+    type Item = Wanted;
     type Output = PlanHash;
     type Error = LoginError;
 
@@ -52,20 +61,25 @@ impl<D: GatewayDriver> Work<D> for ReadLogins {
     const RUNNING_MAX: usize = 8;
     const TIME_MAX: Option<Duration> = Some(READ_MAX);
 
-    fn due(driver: &D) -> Vec<Due<String, SecretRef>> {
-        let needed = driver.hub().needed_logins();
-        needed.map(|(service, secret)| Due::now(service.to_string(), secret.clone())).collect()
+    fn due(driver: &D) -> Vec<Due<String, Wanted>> {
+        let requested_at = driver.observed().requested_at();
+        let mut due = Vec::new();
+        for (service, secret) in driver.hub().needed_logins() {
+            let wanted = Wanted { reference: secret.clone(), requested_at };
+            due.push(Due::now(service.to_string(), wanted));
+        }
+        due
     }
 
     fn start(
         driver: &mut D,
         _: &String,
-        reference: &SecretRef,
+        wanted: &Wanted,
         _: Permit,
     ) -> Option<Task<PlanHash, LoginError>> {
         let secrets = driver.hub().around.secrets.clone();
         let salt = driver.hub().around.run;
-        let reference = reference.clone();
+        let reference = wanted.reference.clone();
         Some(blocking(move || {
             Ok(Login::digest_of(salt, read_login(&secrets, &reference)?.as_bytes()))
         }))
@@ -74,14 +88,18 @@ impl<D: GatewayDriver> Work<D> for ReadLogins {
     fn fold(
         driver: &mut D,
         _: &String,
-        reference: &SecretRef,
+        wanted: &Wanted,
         result: Result<PlanHash, Failure<LoginError>>,
     ) -> Duration {
         let hub = driver.hub_mut();
         hub.mark_stale();
-        let known = hub.logins.entry(reference.clone()).or_default();
+        let known = hub.logins.entry(wanted.reference.clone()).or_default();
+        known.requested_at = wanted.requested_at;
         match result {
-            Ok(digest) => *known = KnownLogin { digest: Some(digest), problem: None },
+            Ok(digest) => {
+                known.digest = Some(digest);
+                known.problem = None;
+            }
             Err(failure) => known.problem = Some(failure.to_string()),
         }
         PERIOD

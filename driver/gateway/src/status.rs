@@ -98,6 +98,10 @@ pub(crate) fn summarize(
     }
 
     let ingress = Ingress::of(observed);
+    // `up` must not return while the gateways still take the password that it has changed.
+    let awaits_login = hub.needed_logins().any(|(_, secret)| {
+        hub.logins.get(secret).is_none_or(|known| known.requested_at != observed.requested_at())
+    });
     for domain in routed(&view.desired, &hub.around.providers).flat_map(|(.., http)| http.names()) {
         let before = before.domains.get(domain).cloned().unwrap_or_default();
         let was_served = before.is_served;
@@ -112,6 +116,7 @@ pub(crate) fn summarize(
         };
         // A domain that is served stays so while a change of its nodes is on the way.
         shown.is_served &= if ingress.is_changing { was_served } else { ingress.is_serving };
+        shown.is_served &= !awaits_login;
         if ingress.first_problem.is_some() {
             shown.problem.clone_from(&ingress.first_problem);
         }

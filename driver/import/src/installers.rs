@@ -88,7 +88,8 @@ impl Installers {
         } else {
             return;
         }
-        let mut folders = fs::read_dir(&self.dir).into_iter().flatten().flatten();
+        // The working directory is an empty path, which cannot be listed.
+        let mut folders = fs::read_dir(self.dir.join(".")).into_iter().flatten().flatten();
         let has_static_files = folders.any(|folder| {
             self.mentions(Path::new(&folder.file_name()).join("settings.py"), &["STATIC_ROOT"])
         });

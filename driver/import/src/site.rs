@@ -116,8 +116,14 @@ impl Site {
     /// Makes a new node show that it gives more than 5xx. A redirect, a login or a refused `Host` will
     /// do. Readiness stays a matter of the port, so that a slow page takes no node out of service.
     pub(super) fn probe(&self, group: &mut Table) {
+        // With these, it gets as far as a visitor does, past checks of the host and the scheme.
+        let headers = self.domains.first().map(|domain| {
+            let scheme = Some(Value::text("https"));
+            Value::fields([("Host", Some(Value::text(domain))), ("X-Forwarded-Proto", scheme)])
+        });
         let probe = Value::fields([
             ("http", Some(Value::text("/"))),
+            ("headers", headers),
             ("statuses", Some(Value::text("200-499"))),
             ("interval", Some(Value::text("1s"))),
             ("failures", Some(Value::Number(100))),

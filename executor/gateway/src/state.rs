@@ -287,7 +287,7 @@ impl State {
 
     pub(crate) async fn tick(&mut self) {
         self.flush_logs();
-        self.shared.clients.sweep();
+        self.shared.clients.sweep(self.shared.is_retired());
         if self.shared.is_retired() {
             // Its remaining connections need current tables, and only the new gateway receives those.
             return self.load().await;

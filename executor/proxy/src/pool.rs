@@ -3,6 +3,7 @@
 use std::{
     any::Any,
     collections::BTreeMap,
+    hash::{BuildHasher as _, RandomState},
     io,
     sync::{
         Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak,
@@ -64,11 +65,13 @@ pub struct Hold {
 }
 
 #[derive(Default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 struct Nodes {
     serving: Vec<Arc<Node>>,
     /// Nodes that left the table and may still have connections.
     retired: Vec<Weak<Node>>,
     next: usize,
+    is_random: bool,
     wait: Duration,
     proxy_protocol: bool,
     idle_timeout: Option<Duration>,
@@ -119,6 +122,12 @@ impl Pool {
         if has_changed {
             log(format_args!("nodes in the table: {}", table.nodes.len()));
         }
+    }
+
+    /// Picks nodes at random instead of in turn. In turn, a client that repeats a sequence of requests
+    /// may always get the same node for the same path.
+    pub fn set_random(&self, is_random: bool) {
+        locked(&self.0).is_random = is_random;
     }
 
     /// The idle timeout, and whether a connection waits for a descriptor.
@@ -246,6 +255,9 @@ impl Pool {
     fn pick(&self) -> Option<Hold> {
         let mut nodes = locked(&self.0);
         let count = nodes.serving.len();
+        if nodes.is_random {
+            nodes.next = usize::try_from(RandomState::new().hash_one(()) >> 32).unwrap_or_default();
+        }
         let first = nodes.next.checked_rem(count)?;
         let is_healthy = |at: &usize| {
             let node = &nodes.serving[*at];

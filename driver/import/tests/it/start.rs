@@ -42,7 +42,8 @@ fn a_procfile_runs_from_its_source_on_every_host() {
             ".venv/bin/pip install -r requirements.txt",
             "extends = \"app\"\nboot.command = \"celery worker\"",
             "[service.web]\ndomains = [\"shop.test\"]\nbuffer = true",
-            "startup = { http = \"/\", statuses = \"200-499\"",
+            "Host = \"shop.test\"",
+            "statuses = \"200-499\"",
             "policy.update.max_errors = \"5%\"",
         ],
     );

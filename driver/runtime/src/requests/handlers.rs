@@ -135,6 +135,7 @@ pub(crate) fn apply(
             }
             if let Edit::File { shape, .. } = &change.edit {
                 cx.controller.retry_orders(shape.origin().options.renews_certificates, now);
+                cx.work.gateways.mark_stale();
             }
             return Some(change.edit);
         }

@@ -1,8 +1,6 @@
 //! Invariants of a site: the judgement of its updates by their errors, and the orders that its
 //! certificate authority asks for or defers.
 
-use reconciler_core::reconcile::{ErrorComparison, ErrorVerdict};
-
 use super::{
     changes::each_replaced,
     registry::{CheckResult, Invariant, invariant, unless},
@@ -34,7 +32,7 @@ pub(super) const INVARIANTS: [Invariant; 4] = [
     invariant(
         "revoked-is-ordered",
         "liveness",
-        "a driver that is told of a revocation orders a new certificate",
+        "a driver that learns of a revocation orders a new certificate",
         revoked_is_ordered,
     ),
 ];
@@ -60,18 +58,18 @@ fn broken_release_stops(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 }
 
 fn good_release_stays(sim: &Simulation, event: &Event<'_>) -> CheckResult {
-    let Event::Stepped { driver, .. } = event else { return Ok(()) };
-    let Some(visitors) = sim.setup().and_then(|setup| setup.visitors) else { return Ok(()) };
-    let controller = driver.controller();
-    for wanted in controller.shape().groups().filter(|group| !visitors.is_broken(&group.spec)) {
-        let errors = ErrorComparison::of(controller.cluster(), controller.shape(), &wanted.group);
-        if let Some(errors) = errors {
-            unless(errors.verdict == ErrorVerdict::Worse, || {
-                format!("{}: {errors}", wanted.group)
-            })?;
-        }
-    }
-    Ok(())
+    let (Event::Written(written), Some(setup)) = (event, sim.setup()) else { return Ok(()) };
+    let (Some(visitors), Some(before)) = (setup.visitors, written.shape) else { return Ok(()) };
+    // The shape of the commit may be that of the rollback.
+    let mut served =
+        before.groups().filter(|group| setup.site.as_deref() == Some(group.group.as_str()));
+    let is_good = served.all(|group| !visitors.is_broken(&group.spec));
+    // tidy: reads the event as an operator would
+    let failure =
+        written.commit.events.iter().find(|event| {
+            event.kind == "update" && event.text.as_str().contains("and max_errors is")
+        });
+    unless(is_good && failure.is_some(), || format!("a good release has failed: {failure:?}"))
 }
 
 fn retry_after_obeyed(sim: &Simulation, event: &Event<'_>) -> CheckResult {

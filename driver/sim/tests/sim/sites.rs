@@ -24,11 +24,7 @@ fn broken_release_is_rolled_back_with_or_without_surge_and_across_drivers() {
         let outcome =
             play(&site(count, surge, &visitors, &json!([revise(20), [crash_at, crash()]])));
         assert_eq!(outcome.broken, None, "{}", outcome.trace);
-        assert!(
-            outcome.trace.contains("failing paths: / ("),
-            "{count}, {surge}: {}",
-            outcome.trace
-        );
+        assert!(outcome.trace.contains("failing paths: /;"), "{count}, {surge}: {}", outcome.trace);
         assert!(outcome.trace.contains("automatic rollback"), "{}", outcome.trace);
     }
 }

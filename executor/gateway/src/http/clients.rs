@@ -1,7 +1,7 @@
 //! The connections of visitors, and the limits on them.
 //!
 //! A connection has no timer. One sweep closes those that are idle for too long, and the longest-idle
-//! ones also give way when the file descriptors run out.
+//! ones are also closed when the file descriptors run out.
 
 use std::{
     io,
@@ -26,7 +26,7 @@ pub(super) const HEAD_MAX: usize = 64 * 1024;
 pub(super) const HEADERS_MAX: usize = 500;
 /// Descriptors that are kept free for listeners, the control socket and files.
 const SPARE_FILES: u64 = 32;
-/// A connection that was used within this many milliseconds does not give way to another.
+/// A connection that was used within this many milliseconds is not closed to make room.
 const RECENT_MS: u64 = 500;
 /// How long a shortage of descriptors is reported.
 const REPORTED_FOR: Duration = Duration::from_mins(5);
@@ -131,15 +131,16 @@ impl Clients {
         (now, open.filter(|activity| activity.requests.load(Relaxed) == 0).collect())
     }
 
-    /// Closes the connections that are past a limit. Call it several times a second.
-    pub(crate) fn sweep(&self) {
+    /// Closes the connections that are past a limit. Call it several times a second. A gateway that is
+    /// replaced keeps idle ones only briefly, so that it can exit.
+    pub(crate) fn sweep(&self, is_replaced: bool) {
         self.capacity.store(capacity(), Relaxed);
         let (now, idle) = self.idle();
         let pause = millis(self.limits.pause);
         for activity in idle {
             // The end of its last response may still be on the way to a slow client.
-            let limit =
-                if activity.is_closing.load(Relaxed) { pause } else { millis(self.limits.idle) };
+            let is_ending = is_replaced || activity.is_closing.load(Relaxed);
+            let limit = if is_ending { pause } else { millis(self.limits.idle) };
             if now.saturating_sub(activity.used_at.load(Relaxed)) > limit
                 || now.saturating_sub(activity.awaited_since.load(Relaxed)) > pause
             {

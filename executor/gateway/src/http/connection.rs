@@ -28,6 +28,7 @@ use super::{
     clients::{Activity, HEADERS_MAX},
     http1::Followed,
     http2::WatchedStreams,
+    http2_urls::EncodedUrls,
     request,
     routes::Routes,
 };
@@ -140,7 +141,7 @@ impl Port {
     }
 }
 
-/// Runs `connection` until it ends or is told to. It is asked to close first, because its last
+/// Runs `connection` until it ends or must close. It is asked to close first, because its last
 /// response may still be on the way to a slow client.
 async fn drive<C: Future>(
     connection: C,
@@ -193,6 +194,6 @@ async fn serve_http2(stream: Box<dyn Stream>, client: &Arc<Client>) {
         .max_concurrent_streams(STREAMS_MAX)
         .initial_connection_window_size(CONNECTION_WINDOW)
         .max_header_list_size(READ_MAX);
-    let connection = builder.serve_connection(TokioIo::new(stream), service);
+    let connection = builder.serve_connection(TokioIo::new(EncodedUrls::new(stream)), service);
     drive(connection, shared.until_retired(), client, http2::Connection::graceful_shutdown).await;
 }

@@ -75,7 +75,7 @@ pub(super) async fn forward(
         progress: (!request.body().is_end_stream()).then(Arc::default),
     };
     let answer = match prepare(request, target, authority, &call).await {
-        Ok(request) => revisions::send(&call, request, visit.path()).await,
+        Ok(request) => revisions::send(&call, request, &mut visit).await,
         Err(refusal) => Err(refusal),
     };
     let Answer { mut response, lent, is_stand_in, .. } = match answer {
@@ -83,7 +83,9 @@ pub(super) async fn forward(
         Err(refusal) => return visit.of(refusal.response(Some(options))),
     };
     let attempt = lent.hold.node.route.attempt;
-    visit.node = Some(Arc::clone(&lent.hold.node));
+    if is_stand_in {
+        visit.node = Some(Arc::clone(&lent.hold.node));
+    }
     *response.version_mut() = Version::HTTP_11;
     // The tunnel is no node of its own.
     let is_direct = || service.pool.nodes().iter().any(|node| node.route.attempt == attempt);

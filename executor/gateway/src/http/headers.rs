@@ -19,7 +19,7 @@ const PER_CONNECTION: [&str; 7] = [
     "upgrade",
 ];
 
-/// The origin of a request, as a node is told.
+/// The origin of a request, as a node gets it.
 pub(super) struct Visitor<'a> {
     pub(super) address: HeaderValue,
     pub(super) is_https: bool,

@@ -37,7 +37,7 @@ pub(super) struct Followed {
 
 /// `bytes` with the refused characters of their first line encoded, or `None` if it has none. `earlier`
 /// is the part of that request line which came before.
-fn encoded(earlier: &[u8], bytes: &[u8]) -> Option<Vec<u8>> {
+pub(super) fn encoded(earlier: &[u8], bytes: &[u8]) -> Option<Vec<u8>> {
     let (line, rest) =
         bytes.split_at(bytes.iter().position(|byte| *byte == b'\n').unwrap_or(bytes.len()));
     if !line.iter().any(|byte| matches!(byte, b'"' | b'<' | b'>' | b'`' | 0x80..)) {

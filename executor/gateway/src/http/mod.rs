@@ -5,8 +5,8 @@
 //!                  └─────────┴─▶ refusal
 //! ```
 //!
-//! - `clients` has the limits, and closes idle connections. `http1` and `http2` have the parts that
-//!   only one protocol needs.
+//! - `clients` has the limits, and closes idle connections. `http1`, `http2` and `http2_urls` have the
+//!   parts that only one protocol needs.
 //! - `routes`, `dots` and `origin` find the service and the visitor, and `headers` tells the node.
 //! - `bodies` passes bodies on, and `spool` holds them for `buffer`.
 //! - `revisions` counts the answers of old and new nodes, and finds an asset on the other ones.
@@ -21,6 +21,7 @@ mod forward;
 mod headers;
 mod http1;
 mod http2;
+mod http2_urls;
 mod origin;
 mod refusal;
 mod request;

@@ -23,6 +23,7 @@ use reconciler_core::{
 use tokio::time::Instant;
 
 use super::{
+    access::Visit,
     bodies::Upload,
     refusal::Refusal,
     upstream::{Answer, Call, repeatable},
@@ -60,6 +61,7 @@ impl State {
 impl Revisions {
     /// Call it before `pool` gets `table`.
     pub(crate) fn follow(&self, lineup: Lineup, pool: &Pool, table: &Table) {
+        pool.set_random(lineup.update.is_some());
         let before = pool.nodes();
         let state = &mut *locked(&self.0);
         let is_listed =
@@ -155,19 +157,19 @@ fn is_missing(request: &Request<Upload>, answer: &Answer) -> bool {
         || (dest.is_some_and(|dest| wants_asset(dest.as_bytes())) && is_page())
 }
 
-/// Sends `request`, which the visitor made for `path`, to a node that has it.
+/// Sends `request` to a node that has what it asks for.
 pub(super) async fn send(
     call: &Call<'_>,
     request: Request<Upload>,
-    path: &str,
+    visit: &mut Visit,
 ) -> Result<Answer, Refusal> {
     if call.service.revisions.is_between_nodes()
-        && is_asset(path)
+        && is_asset(visit.path())
         && let Some(found) = Box::pin(ask_stand_ins(call, &request, None)).await
     {
         return Ok(found);
     }
-    let answer = call.send(request, path).await?;
+    let answer = call.send(request, visit).await?;
     if let Some(copy) = answer.copy.as_ref().filter(|copy| is_missing(copy, &answer))
         && let Some(found) = Box::pin(ask_stand_ins(call, copy, Some(&answer.lent.hold.node))).await
     {

@@ -22,6 +22,7 @@ use reconciler_core::id::Uuid;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{
+    access::Visit,
     bodies::{Progress, Upload},
     clients::{Clients, HEADERS_MAX},
     refusal::Refusal,
@@ -218,11 +219,11 @@ impl Call<'_> {
         None
     }
 
-    /// Sends `request` to the next node, and counts the result under `path`.
+    /// Sends `request` to the next node, and counts the result.
     pub(super) async fn send(
         &self,
         mut request: Request<Upload>,
-        path: &str,
+        visit: &mut Visit,
     ) -> Result<Answer, Refusal> {
         let mut preferred = self.preferred;
         let mut resends = 0;
@@ -230,7 +231,8 @@ impl Call<'_> {
         loop {
             let (Connection { mut sender, is_reused }, hold) =
                 self.pick(preferred).await.ok_or(Refusal::NoNode)?;
-            let count = |is_error| self.service.revisions.count(&hold.node, path, is_error);
+            visit.node = Some(Arc::clone(&hold.node));
+            let count = |is_error| self.service.revisions.count(&hold.node, visit.path(), is_error);
             let copy = repeatable(&request);
             let mut error = match self.exchange(&mut sender, request).await {
                 Some(Ok(response)) => {

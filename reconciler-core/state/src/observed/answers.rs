@@ -18,7 +18,7 @@ use crate::{id::RevisionDigest, time::Timestamp};
 const PERIOD_REQUESTS: u32 = 1_000;
 /// The number of periods that are kept, so that old successes cannot hide new errors.
 const PERIODS_MAX: usize = 30;
-/// The number of failing paths that are told apart.
+/// The number of failing paths that are counted separately.
 const PATHS_MAX: usize = 32;
 
 /// Identifies one update. A second try of a revision is not judged by the errors of the first.

@@ -1,11 +1,15 @@
 //! A service during an update.
 
+use std::sync::atomic::Ordering;
+
 use reconciler_core::{
     observed::answers::{Period, Tally, Update},
     time::Timestamp,
 };
 
-use super::support::{Node, Site, entry, get, revision};
+use tokio::time::timeout;
+
+use super::support::{DEADLINE, Node, Site, entry, get, revision};
 use crate::protocol::{Entry, Lineup, Options};
 
 /// An update to the revision of node 2. Each node has the revision of its number.
@@ -25,16 +29,17 @@ fn updating(serving: &[&Node], stopping: &[&Node]) -> Entry {
 async fn asset_is_found_on_the_other_revision_until_its_last_node_has_stopped() {
     let (old, new) = (Node::start(1).await, Node::start(2).await);
     let mut site = Site::start(&updating(&[&old, &new], &[])).await;
-    for name in ["web-1", "web-1", "web-2", "web-2"] {
+    for name in ["web-1", "web-2"].repeat(20) {
         assert_eq!(site.ask(get(&format!("a.test/{name}.css"))).await.status, 200);
     }
-    for _ in 0..2 {
+    for _ in 0..20 {
         let script = get("a.test/web-1.js").header("sec-fetch-dest", "script");
         assert_eq!(site.ask(script).await.header("x-node"), "web-1");
     }
     assert_eq!(site.ask(get("a.test/none.css")).await.status, 404);
+    // A request that may change something is not repeated.
     let post = || get("a.test/web-1.css").method("POST");
-    assert_ne!(site.ask(post()).await.status, site.ask(post()).await.status);
+    timeout(DEADLINE, async { while site.ask(post()).await.status != 404 {} }).await.unwrap();
 
     site.apply(&updating(&[&new], &[&old]));
     let needed_until =
@@ -61,17 +66,22 @@ async fn only_node_still_gives_assets_but_no_pages_while_it_is_replaced() {
 async fn answers_are_counted_by_revision_and_by_table() {
     let (old, new) = (Node::start(1).await, Node::start(2).await);
     let mut site = Site::start(&updating(&[&old, &new], &[])).await;
-    for _ in 0..6 {
-        site.ask(get("a.test/fails-on/web-2?token=1")).await;
+    let mut failed = 0;
+    // In turn, the same node would get every request for the first path.
+    for _ in 0..40 {
+        failed += u32::from(site.ask(get("a.test/fails-on/web-2?token=1")).await.status == 500);
+        site.ask(get("a.test/")).await;
     }
+    assert!((1..40).contains(&failed), "{failed}");
+    let to_new = new.begun.load(Ordering::SeqCst).try_into().unwrap();
     site.apply(&updating(&[&new], &[&old]));
     site.ask(get("a.test/")).await;
     let answers = &site.share.answers()["web"];
     let tally = |errors, requests| Tally { requests, errors };
     let periods = [
-        Period { new: tally(3, 3), old: tally(0, 3) },
+        Period { new: tally(failed, to_new), old: tally(0, 80 - to_new) },
         Period { new: tally(0, 1), old: tally(0, 0) },
     ];
     assert_eq!(answers.periods, periods);
-    assert_eq!(answers.failing_paths, [("/fails-on/web-2".to_owned(), 3)].into());
+    assert_eq!(answers.failing_paths, [("/fails-on/web-2".to_owned(), failed)].into());
 }

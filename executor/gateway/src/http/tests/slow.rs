@@ -127,7 +127,7 @@ async fn slow_head_is_closed_while_an_idle_connection_stays_up_to_its_own_limit(
 }
 
 #[tokio::test]
-async fn idle_connection_gives_way_when_descriptors_run_out_and_a_busy_one_does_not() {
+async fn idle_connection_is_closed_when_descriptors_run_out_and_a_busy_one_is_not() {
     let site = Site::start(&entry(&[&Node::start(1).await], Options::default())).await;
     let switch =
         b"GET / HTTP/1.1\r\nHost: a.test\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n";

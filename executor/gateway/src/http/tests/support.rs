@@ -255,7 +255,7 @@ impl Site {
         let shared = Arc::clone(&site.shared);
         tokio::spawn(async move {
             loop {
-                shared.clients.sweep();
+                shared.clients.sweep(false);
                 sleep(Duration::from_millis(20)).await;
             }
         });

@@ -33,6 +33,8 @@ const ERRORS_MIN: u32 = 5;
 const SIGNIFICANCE: f64 = 12.0;
 /// How much longer than `observation` a node is watched while it is suspect, or counts are missing.
 const EXTENSION_MAX: Millis = Millis::from_secs(30);
+/// An overlap with fewer requests to new nodes does not rule out a warning.
+const THIN_OVERLAP: u32 = 20;
 const PATHS_SHOWN: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -116,19 +118,22 @@ impl ErrorComparison {
         max_errors: Option<Percent>,
     ) -> Self {
         let has_overlapped = answers.clone().any(|service| service.has_overlapped);
-        let mut evidence = Evidence::default();
+        let mut side_by_side = Evidence::default();
+        let mut in_sequence = Evidence::default();
         let mut paths: BTreeMap<&String, u32> = BTreeMap::new();
         for service in answers {
-            if has_overlapped {
-                service.periods.iter().for_each(|period| evidence.add(*period));
-            } else {
-                evidence.add_in_sequence(service);
-            }
+            service.periods.iter().for_each(|period| side_by_side.add(*period));
+            in_sequence.add_in_sequence(service);
             for (path, errors) in &service.failing_paths {
                 let sum = paths.entry(path).or_default();
                 *sum = sum.saturating_add(*errors);
             }
         }
+        // Without `max_errors` an update does not wait for requests, and a warning needs less proof.
+        let warns = max_errors.is_none()
+            && side_by_side.new.requests < THIN_OVERLAP
+            && in_sequence.verdict(WARN_ABOVE) == ErrorVerdict::Worse;
+        let evidence = if has_overlapped && !warns { side_by_side } else { in_sequence };
         let mut paths: Vec<_> = paths.into_iter().collect();
         paths.sort_by_key(|(_, errors)| Reverse(*errors));
         paths.truncate(PATHS_SHOWN);
@@ -170,8 +175,8 @@ impl fmt::Display for ErrorComparison {
             write!(f, ", and max_errors is {limit}")?;
         }
         let mut separator = "; failing paths: ";
-        for (path, errors) in &self.failing_paths {
-            write!(f, "{separator}{path} ({errors})")?;
+        for (path, _) in &self.failing_paths {
+            write!(f, "{separator}{path}")?;
             separator = ", ";
         }
         Ok(())
@@ -255,6 +260,10 @@ mod tests {
 
     /// Each period is the errors and requests of new nodes, and then those of old ones.
     fn compared(periods: &[[u32; 4]]) -> ErrorComparison {
+        compared_with(Some(Percent::from_hundredths(500)), periods)
+    }
+
+    fn compared_with(limit: Option<Percent>, periods: &[[u32; 4]]) -> ErrorComparison {
         let update = Some(Update { target: revision("1"), since: Timestamp::ZERO });
         let mut answers = Answers::default();
         for [new_errors, new, old_errors, old] in periods.iter().copied() {
@@ -267,8 +276,7 @@ mod tests {
                 }
             }
         }
-        let limit = Percent::from_hundredths(500);
-        ErrorComparison::new(&"web".parse().unwrap(), [&answers].into_iter(), Some(limit))
+        ErrorComparison::new(&"web".parse().unwrap(), [&answers].into_iter(), limit)
     }
 
     #[test]
@@ -300,11 +308,18 @@ mod tests {
     }
 
     #[test]
+    fn errors_after_a_brief_overlap_are_enough_for_a_warning_but_not_for_a_rollback() {
+        let periods = [[0, 0, 0, 500], [0, 1, 0, 1], [12, 48, 0, 0]];
+        assert_eq!(compared_with(None, &periods).verdict, ErrorVerdict::Worse);
+        assert_eq!(compared(&periods).verdict, ErrorVerdict::Fine);
+    }
+
+    #[test]
     fn text_has_the_numbers_and_the_paths() {
         assert_eq!(
             compared(&[[9, 10, 1, 40]]).to_string(),
             "new nodes failed 9 of 10 requests (90.0%), old nodes 1 of 40 (2.5%), and max_errors is \
-             5%; failing paths: /cart (9)"
+             5%; failing paths: /cart"
         );
     }
 }

@@ -43,3 +43,15 @@ fn every_file_that_init_writes_for_servers_is_valid() {
         }
     }
 }
+
+#[test]
+fn django_project_in_the_working_directory_gets_its_static_files_collected() {
+    let world = World::new("");
+    fs::remove_file(world.file()).unwrap();
+    fs::create_dir(world.dir().join("notes")).unwrap();
+    let settings = ("notes/settings.py", "STATIC_ROOT = 'static'\n");
+    let files = [("Procfile", PROCFILE), ("manage.py", ""), ("requirements.txt", ""), settings];
+    write_files(&world, &files);
+    world.expect(0, &["init", "--project"]);
+    assert_has(&fs::read_to_string(world.file()).unwrap(), &["manage.py collectstatic"]);
+}

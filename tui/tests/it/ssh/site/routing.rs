@@ -57,6 +57,10 @@ fn requests_are_routed_by_domain_and_path_and_are_logged() {
     for version in ["--http1.1", "--http2"] {
         let both = get(&format!("{version} https://shop.localhost/ https://shop.localhost/apix"));
         assert!(both.contains("web-0") && both.contains("web-1"), "one connection: {both}");
+        let signs: String = ('!'..='~').filter(|sign| !"#'".contains(*sign)).collect();
+        let unencoded =
+            get(&format!("{version} -g 'https://shop.localhost/?{signs}{}'", "a".repeat(200)));
+        assert!(unencoded.ends_with("hello"), "{unencoded}");
     }
     assert_eq!(
         get("-w ' %{http_version}' https://shop.localhost/api/x?token=canary"),

@@ -2,6 +2,7 @@
 
 use std::{
     fs,
+    os::unix::fs::PermissionsExt as _,
     process::{Child, Stdio},
 };
 
@@ -63,7 +64,7 @@ fn errors_judge_a_release_and_no_page_loses_its_style_sheet() {
 
     write(&world, &shop(2, "yes", "max_errors = '5%'"));
     let up = world.expect(72, &["up", "--yes"]).err;
-    for words in ["new nodes failed", "max_errors is 5%", "failing paths: /cart ("] {
+    for words in ["new nodes failed", "max_errors is 5%", "failing paths: /cart"] {
         assert!(up.contains(words), "{up}");
     }
     assert_eq!([served(), served()], ["/1.css"; 2]);
@@ -90,12 +91,13 @@ fn errors_judge_a_release_and_no_page_loses_its_style_sheet() {
 fn keys_of_a_service_reach_the_gateway() {
     let Some(rig) = Rig::start(0) else { return };
     let service = "[service.web]\ndomains = ['shop.localhost']\nredirect_from = 'www.shop.localhost'\n\
-                   basic_auth = 'file:login'\nerror_pages = 'errors'\nsticky = true\nbuffer = true\nmax_body = 5\n\
+                   basic_auth = 'file:login'\nerror_pages = 'errors'\nsticky = true\nbuffer = true\nmax_body = '5B'\n\
                    [ingress]\ntrusted_proxies = '127.0.0.5'\n";
-    let world = world(&rig, &format!("{}{service}", app("web", 2, "")));
+    let mut world = world(&rig, &format!("{}{service}", app("web", 2, "")));
     fs::create_dir(world.dir().join("errors")).unwrap();
     fs::write(world.dir().join("errors/503.html"), "Back soon").unwrap();
     fs::write(world.dir().join("login"), "made-up-password\n").unwrap();
+    fs::set_permissions(world.dir().join("login"), fs::Permissions::from_mode(0o600)).unwrap();
     let refused = world.run(&["up", "--yes"]);
     assert!(refused.code != 0 && refused.err.contains("is not USER:PASSWORD"), "{refused:?}");
     fs::write(world.dir().join("login"), "ada:made-up-password\n").unwrap();
@@ -121,6 +123,14 @@ fn keys_of_a_service_reach_the_gateway() {
     assert!(seen.contains(r#""x-forwarded-for": ["203.0.113.7"]"#), "{seen}");
     assert_eq!(sh(&rig, None, "curl -4ksS https://127.0.0.1/.levelhead/health"), "ok");
     assert_eq!(sh(&rig, None, "grep -rl made-up-password .levelhead"), "");
+
+    world.drive();
+    fs::write(world.dir().join("login"), "ada:other\n").unwrap();
+    world.expect(0, &["up", "--yes"]);
+    assert_eq!(code("-u ada:other https://shop.localhost/"), "200");
+    fs::write(world.dir().join("login"), "ada:made-up-password\n").unwrap();
+    world.expect(0, &["up", "--yes"]);
+    world.stop_drivers();
 
     // A command that cannot read the secret locks nobody out.
     fs::remove_file(world.dir().join("login")).unwrap();
