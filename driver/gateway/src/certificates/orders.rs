@@ -51,7 +51,8 @@ fn if_current(certificate: Option<Certificate>, now: Timestamp) -> Option<Certif
 /// The time before which the authority that gave `error` takes no order.
 fn deferral(error: &CertificateError, now: Timestamp) -> Option<Timestamp> {
     let CertificateError::Deferred { pause, .. } = error else { return None };
-    Some(now.after(Millis::from_secs(pause.as_secs() + 1)))
+    // Both the pause and the length of the order are counted in whole seconds.
+    Some(now.after(Millis::from_secs(pause.as_secs() + 3)))
 }
 
 fn validity_of(result: &Result<Certificate, impl ToString>) -> Result<Validity, Redacted> {

@@ -15,6 +15,7 @@ use crate::{
         ClusterState, DeleteReason, NodeRecord,
         gateways::{GatewayState, Machine},
     },
+    placement::is_misplaced,
     reconcile::Wait,
 };
 
@@ -129,7 +130,7 @@ fn last_node(
     let attempts = observed.group(group)?.records().flat_map(|record| record.attempts());
     let mut ready = attempts.filter(|node| node.is_ready() && !node.is_stopping());
     let node = if may_have_any {
-        ready.find(|node| node.revision != wanted.revision)
+        ready.find(|node| node.revision != wanted.revision || is_misplaced(shape, wanted, node))
     } else {
         let known = ready.filter(|node| gateway.routes.contains(&node.attempt.uuid));
         known.min_by_key(|node| node.revision != wanted.revision || node.slot.index >= wanted.count)
