@@ -62,10 +62,11 @@ pub(crate) fn read(
     let observation = section.duration("observation", out);
     let is_judged = section.raw("max_errors").is_some();
     let usual = if is_judged { JUDGED_OBSERVATION } else { default.observation };
-    let observation = Setting::new("observation", observation.as_ref(), usual);
-    if is_judged {
-        observation.reject_zero("`max_errors` would see no request", out);
+    if is_judged && let Some(At { value: Millis::ZERO, span }) = &observation {
+        let message = "`max_errors` sees hardly any request if `observation` is zero";
+        out.warn(Diagnostic::new(span.clone(), message).hint("remove `observation` for 5s"));
     }
+    let observation = Setting::new("observation", observation.as_ref(), usual);
     if observation.value >= deadline.value && deadline.value.get() > 0 {
         let message = "`progress_deadline` must be longer than `observation`";
         report_conflict(&observation, &deadline, message, out);

@@ -283,5 +283,5 @@ fn max_errors_is_a_percentage_and_needs_time_to_observe() {
     for written in ["5", "0.05", "'5'", "'%'", "'-1%'", "'101%'", "'0.001%'"] {
         assert_one_problem(&file(&format!("max_errors = {written}")), "use a percentage");
     }
-    assert_one_problem(&file("max_errors = '5%'\nobservation = '0s'"), "would see no request");
+    assert!(checked_with_hosts(&file("max_errors = '5%'\nobservation = '0s'")).is_ok());
 }
