@@ -103,6 +103,10 @@ pub struct ExecRequest {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub forward_to: Option<u16>,
+    /// In place of a command, the streams are those of the workload's own terminal.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub attach: bool,
 }
 
 impl ExecRequest {
@@ -116,6 +120,7 @@ impl ExecRequest {
             who,
             new_node_within: None,
             forward_to: None,
+            attach: false,
         }
     }
 }

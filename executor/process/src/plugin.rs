@@ -21,7 +21,7 @@ use reconciler_core::{
 use tokio::sync::{Notify, oneshot};
 
 use super::{
-    bootstrap::{exec, hook, probe, session, stop, watch::watch},
+    bootstrap::{attach, exec, hook, probe, session, stop, watch::watch},
     context::ProcessContext,
     error::Problem,
     lease::{inspect, lifecycle},
@@ -360,6 +360,9 @@ impl Exec for ProcessPlugin {
         call: &'a ExecCall,
         io: ExecIo,
     ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
+        if call.attaches {
+            return Box::pin(attach::run(&self.provider, call, io));
+        }
         Box::pin(exec::run(&self.provider, call, io))
     }
 }

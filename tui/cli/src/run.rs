@@ -270,7 +270,7 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
         RunVerb::Change(_) => true,
         RunVerb::Inspect(verb) => matches!(verb, InspectVerb::Console { .. }),
         RunVerb::Manage(verb) => !verb.logs_json() && !verb.shows_cost(),
-        RunVerb::Exec(_) | RunVerb::Cp(_) | RunVerb::Fetch(_) => false,
+        RunVerb::Exec(_) | RunVerb::Attach(_) | RunVerb::Cp(_) | RunVerb::Fetch(_) => false,
     };
     let outcome = match verb {
         RunVerb::Change(ChangeVerb::Run { groups, change, one_off }) if one_off.is_given() => {
@@ -296,6 +296,9 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
                 .and_then(|context| fetch::run(&context, &args, &options))
                 .map(ExitCode::from)
         }
+        RunVerb::Attach(args) => runtime
+            .block_on(async { exec::attach::run(&target.lenient()?, &args).await })
+            .map(ExitCode::from),
         // It exits with its command's status.
         RunVerb::Exec(args) => runtime
             .block_on(async { exec::run(&target.lenient()?, &args).await })
@@ -311,9 +314,12 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
 }
 
 /// One thread is enough for a driver: its tasks are short, and blocking work has its own threads.
-/// The console needs a second one to draw.
+/// The console needs a second one to draw, and `dev` to print while it builds.
 fn runtime(verb: &RunVerb) -> std::io::Result<tokio::runtime::Runtime> {
-    let mut builder = if matches!(verb, RunVerb::Inspect(InspectVerb::Console { .. })) {
+    let mut builder = if matches!(
+        verb,
+        RunVerb::Inspect(InspectVerb::Console { .. }) | RunVerb::Change(ChangeVerb::Dev(_))
+    ) {
         tokio::runtime::Builder::new_multi_thread()
     } else {
         tokio::runtime::Builder::new_current_thread()

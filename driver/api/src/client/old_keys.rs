@@ -30,6 +30,7 @@ const RESOURCES: [(&str, &str); 4] = [
     ("service", "kind drain group listen port"),
     ("volume", "kind access external for_containers min_free_mib name provider reclaim site"),
 ];
+const PROCESS_TERMINAL: &str = "`boot.tty` for processes";
 /// The fields that the file calls otherwise.
 const KEYS: [(&str, &str); 5] = [
     ("adopt", "compose_project"),
@@ -40,6 +41,16 @@ const KEYS: [(&str, &str); 5] = [
 ];
 
 impl Client {
+    /// Fails if the driver is from before `attach`, which it would report as malformed JSON.
+    pub(crate) async fn require_attach(&self) -> Result<(), RequestError> {
+        let driver = self.query(driver_protocol::query::Run).await?.driver.clone();
+        if driver.is_none_or(|driver| driver.version != FIRST_VERSION) {
+            return Ok(());
+        }
+        let message = "the running driver is an earlier release, and cannot attach";
+        Err(refuse(RefusalKind::Forbidden, message).with_hint(UPGRADE_HINT).into())
+    }
+
     /// Fails if `change` has a key that the driver would ignore.
     pub(super) async fn refuse_unknown_keys(&self, change: &Change) -> Result<(), RequestError> {
         let Edit::File { shape, .. } = &change.edit else { return Ok(()) };
@@ -82,6 +93,9 @@ fn first_new_key(file: &ClusterShape) -> Option<String> {
 /// Names a key of `file` that release 0.1.2 does not have.
 fn first_recent_key(file: &ClusterShape) -> Option<&'static str> {
     for group in file.groups() {
+        if is_process_with_terminal(&group.spec) {
+            return Some(PROCESS_TERMINAL);
+        }
         let Some(source) = group.spec.source() else { continue };
         if source.install.is_some() || !source.setup_env.is_empty() {
             return Some("`boot.install` and `boot.setup_env`");
@@ -128,7 +142,14 @@ fn first_recent_key(file: &ClusterShape) -> Option<&'static str> {
     settings.atomic.then_some("`deploy.atomic`")
 }
 
+fn is_process_with_terminal(spec: &NodeSpec) -> bool {
+    spec.has_terminal() && spec.shape.image.is_none()
+}
+
 fn new_node_key(spec: &NodeSpec) -> Option<String> {
+    if is_process_with_terminal(spec) {
+        return Some(PROCESS_TERMINAL.to_owned());
+    }
     if spec.all_secrets().secret_env.values().any(|it| it.command().is_some()) {
         return Some("a `cmd:` secret".to_owned());
     }

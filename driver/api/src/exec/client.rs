@@ -56,9 +56,16 @@ impl Client {
     pub async fn exec(&self, call: &ExecRequest) -> Result<ExecSession, CallError> {
         let leader = Box::pin(self.find_leader()).await?;
         let opened = timeout(SILENCE_MAX, leader.upgrade(call)).await;
+        if call.attach && matches!(opened, Ok(Err(_))) {
+            Box::pin(leader.require_attach()).await?;
+        }
         let (slot, stream) = opened.map_err(|_late| timed_out(leader.target()))??;
         let (io, input, output) = ExecIo::channels();
-        let text = format!("lost the connection to the driver, which ends the command in {slot}");
+        let text = if call.attach {
+            format!("lost the connection to the driver, which detaches from {slot}")
+        } else {
+            format!("lost the connection to the driver, which ends the command in {slot}")
+        };
         let hint = Some("`levelhead status` shows whether a driver is running".to_owned());
         let lost = Refusal { hint, ..refuse(RefusalKind::Unavailable, text) };
         let stop = io.stop.clone();

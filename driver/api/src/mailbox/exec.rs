@@ -30,6 +30,9 @@ impl Handle {
         request: ExecRequest,
         io: ExecIo,
     ) -> Result<(LogicalNodeId, Running), Refusal> {
+        if request.attach {
+            return self.attach(request, io).await;
+        }
         if let Some(limit) = request.new_node_within {
             return self.exec_in_new_node(request, limit, io).await;
         }
@@ -102,14 +105,17 @@ impl Handle {
 }
 
 /// True if the node has completed or failed. Its lease may still have its files.
-fn has_ended(record: &NodeRecord) -> bool {
+pub(super) fn has_ended(record: &NodeRecord) -> bool {
     let has_failed =
         record.hold.is_some() || record.backoff.failures > 0 || record.awaits_last_fetch();
     record.is_completed() || (has_failed && !record.may_run())
 }
 
 /// The attempt of the slot or group `subject` to run in. A ready one is preferred.
-fn choose<'a>(snapshot: &'a Snapshot, subject: &str) -> Result<(&'a NodeRecord, NodeRef), Refusal> {
+pub(super) fn choose<'a>(
+    snapshot: &'a Snapshot,
+    subject: &str,
+) -> Result<(&'a NodeRecord, NodeRef), Refusal> {
     let cluster = snapshot.cluster();
     let group = subject.parse::<GroupId>().ok();
     let group = group.filter(|it| snapshot.shape().group(it).is_some());

@@ -1,6 +1,7 @@
 //! Messages to the event loop, and the handle that sends them.
 
 pub mod agent;
+pub mod attach;
 pub mod drivers;
 pub(crate) mod exec;
 pub mod handle;

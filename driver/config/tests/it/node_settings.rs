@@ -62,3 +62,10 @@ fn invalid_setting_is_refused_at_its_line() {
         assert_eq!(found.iter().map(|problem| problem.line).collect::<Vec<_>>(), [9], "{row}");
     }
 }
+
+#[test]
+fn a_process_can_have_a_terminal() {
+    assert!(spec("tty = true").has_terminal());
+    assert_ne!(spec("tty = true").revision(), spec("").revision());
+    assert_eq!(spec("tty = false").revision(), spec("").revision());
+}

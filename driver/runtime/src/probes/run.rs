@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use driver_api::mailbox::attach::is_attached;
 use driver_controller::operation::rollback::Check;
 use executor_dispatch::Probing;
 use reconciler_core::{
@@ -11,6 +12,7 @@ use reconciler_core::{
     fold::Fact,
     id::{AttemptId, LogicalNodeId, SessionId, Uuid},
     observed::{AttemptSide, ClusterState, NodeRecord, ProbeAnswer},
+    redact::Redacted,
     time::{Millis, Timestamp},
 };
 use tokio::time::Instant;
@@ -115,6 +117,7 @@ impl Probes {
         answer: ProbeAnswer,
     ) {
         let target = ProbeTarget { slot, attempt, kind };
+        let answer = unless_attached(cx, &target, answer);
         let trusted = self.schedule.handle_answer(&target, session, &probe);
         if kind == ProbeKind::Readiness && answer != ProbeAnswer::Passed {
             self.retry_early(cx, &target);
@@ -133,6 +136,22 @@ impl Probes {
             cx.facts.push(Fact::Probed { slot: check.slot, attempt, session, kind, probe, answer });
         }
     }
+}
+
+/// A program at a breakpoint fails its probes, which says nothing about its health. Readiness still
+/// counts, because it only takes traffic away.
+fn unless_attached(cx: &Context, target: &ProbeTarget, answer: ProbeAnswer) -> ProbeAnswer {
+    if target.kind == ProbeKind::Readiness || !matches!(answer, ProbeAnswer::Failed(_)) {
+        return answer;
+    }
+    let record = cx.controller.cluster().record(&target.slot);
+    let record = record.and_then(|record| record.of_attempt(target.attempt));
+    if record.is_some_and(|record| record.spec.has_terminal())
+        && is_attached(&cx.paths, &target.slot)
+    {
+        return ProbeAnswer::Unknown(Redacted::new("somebody is attached to its terminal"));
+    }
+    answer
 }
 
 /// The options of a probe, if it has any or names its port by number.

@@ -53,6 +53,8 @@ tables! {
         outputs: Either(&[Text, Table(&OUTPUTS)]),
         /// How long a job keeps its rented machine after it has ended.
         release_after: Period,
+        /// The files whose edits `levelhead dev` loads, as patterns such as `**/*.py`.
+        watch: Several(&Text),
         /// The image and resources of each node.
         shape: Table(&SHAPE),
         /// The command and its environment.
@@ -136,6 +138,8 @@ tables! {
         secrets: Map(&Text),
         /// The repository to push the image to, without a tag.
         push: Text,
+        /// The name by which the Dockerfiles of other groups use the image.
+        tag: Text,
     }
 
     BOOT("`boot`", "[group.NAME.boot]") {
@@ -207,7 +211,7 @@ tables! {
         read_only: SWITCH,
         /// Runs the engine's init as the container's PID 1.
         init: SWITCH,
-        /// Gives the container a terminal.
+        /// Gives the workload a terminal. `levelhead attach` connects to that of a process.
         tty: SWITCH,
         /// Entries of the container's `/etc/hosts`, each as `NAME:ADDRESS`.
         extra_hosts: Several(&Text),

@@ -50,6 +50,18 @@ pub fn without_colours(text: &str) -> Cow<'_, str> {
     Cow::Owned(first.into_iter().chain(others).collect())
 }
 
+/// Removes every escape sequence from raw output.
+pub fn without_escapes(text: &str) -> String {
+    let mut parts = text.split(ESC);
+    let first = parts.next();
+    let others = parts.map(|part| {
+        // A string without its terminator must not hide the lines after it.
+        let line = part.lines().next().unwrap_or_default();
+        part.split_at(sequence_len(line)).1
+    });
+    first.into_iter().chain(others).collect()
+}
+
 fn colour(sequence: &str) -> Option<&str> {
     let parameters = sequence.strip_prefix('[')?.strip_suffix('m')?;
     let is_valid = parameters.bytes().all(|byte| matches!(byte, b'0'..=b';'));

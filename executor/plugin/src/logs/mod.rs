@@ -16,7 +16,7 @@ mod source;
 mod suspects;
 
 pub use batch::{LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogRun};
-pub use escape::without_colours;
+pub use escape::{without_colours, without_escapes};
 pub use fallback::{from_factory, from_tail};
 pub use files::slot::{SlotFiles, identity, send_files};
 pub use filter::filter_once;

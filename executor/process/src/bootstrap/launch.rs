@@ -25,6 +25,9 @@ pub(crate) struct Launch {
     pub(crate) logs: Vec<String>,
     /// True if standard input blocks instead of being at end of file.
     pub(crate) open_stdin: bool,
+    /// True if its three streams are a terminal, whose output goes to the first log.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) terminal: bool,
     pub(crate) user: Option<Credentials>,
     #[serde(default)]
     pub(crate) quotas: Vec<Quota>,

@@ -1,5 +1,6 @@
 //! Starts and stops workloads, and runs their hooks and probes.
 
+pub(crate) mod attach;
 pub(crate) mod command;
 pub(crate) mod exec;
 pub(crate) mod hook;

@@ -46,6 +46,8 @@ use crate::{
 const INHERITED: [&str; 5] = ["PATH", "HOME", "LANG", "TZ", "TMPDIR"];
 /// The variables that hold the name of the node's user.
 const USER_VARS: [&str; 2] = ["USER", "LOGNAME"];
+/// The defaults for a workload with a terminal. A pager would wait for a key that nobody presses.
+const TERMINAL_VARS: [(&str, &str); 2] = [("TERM", "xterm-256color"), ("PAGER", "cat")];
 /// The search path if the driver has no `PATH`.
 const PATH_DEFAULT: &str = "/usr/local/bin:/usr/bin:/bin";
 
@@ -166,6 +168,12 @@ impl<'a> Preparation<'a> {
         let logs = STREAMS.map(str::to_owned).to_vec();
         let quotas = Quota::find(&spec.shape).map_err(Problem::Invalid)?;
         match spec.join {
+            JoinMode::None | JoinMode::Probe if spec.has_terminal() => {
+                let mut defaults = TERMINAL_VARS.to_vec();
+                defaults.retain(|(name, _)| !self.env.contains_key(*name));
+                let launch = self.launch(&spec.boot.command, logs, &defaults)?;
+                Ok(Launch { terminal: true, quotas, ..launch })
+            }
             JoinMode::None | JoinMode::Probe => {
                 let launch = self.launch(&spec.boot.command, logs, &[])?;
                 Ok(Launch { open_stdin: spec.settings().open_stdin, quotas, ..launch })
@@ -271,6 +279,7 @@ impl<'a> Preparation<'a> {
             workdir: c_string(self.workdir.as_os_str().as_bytes(), "the workdir")?,
             logs,
             open_stdin: false,
+            terminal: false,
             user: self.user.clone(),
             quotas: Vec::new(),
             streams: None,

@@ -277,7 +277,10 @@ pub(crate) fn find_unrecorded(
     let members =
         Tree::new(&provider.process_table, dir, attempt, Some(Role::Workload)).members()?;
     let leader = members.iter().find(|it| it.pid.as_raw_nonzero().get() == it.stat.session);
-    Ok(leader.map(|member| identify(member.pid)).transpose()?)
+    // A workload with a terminal leads no session, so only the shim's record can name it.
+    let recorded = dir.unconfirmed().map(|started| started.process.pid);
+    let named = members.iter().find(|member| Some(member.pid.as_raw_nonzero().get()) == recorded);
+    Ok(named.or(leader).map(|member| identify(member.pid)).transpose()?)
 }
 
 /// True if an interrupted start got as far as its workload, which creates the log files.

@@ -24,7 +24,7 @@ use tokio::{
 use crate::os::user::Credentials;
 
 /// The most bytes in one piece of output.
-const PIECE: usize = 64 * 1_024;
+pub(super) const PIECE: usize = 64 * 1_024;
 /// How long a stream of a command that has exited may stay silent. A process that escaped the kill
 /// could keep it open forever.
 const LINGER: Duration = Duration::from_millis(500);
@@ -51,12 +51,7 @@ impl Streams {
             let child = ChildEnds([input.0.into(), output.1.into(), errors.1.into()]);
             return Ok((Self { stdin, stdout, stderr }, child));
         };
-        let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
-        let master = openpt(flags)?;
-        grantpt(&master)?;
-        unlockpt(&master)?;
-        tcsetwinsize(&master, winsize(size))?;
-        let peer = ioctl_tiocgptpeer(&master, flags)?;
+        let (master, peer) = open_terminal(size)?;
         let child = ChildEnds([peer.try_clone()?, peer.try_clone()?, peer]);
         Ok((Self { stdin: master.try_clone()?, stdout: master, stderr: None }, child))
     }
@@ -99,7 +94,18 @@ pub(crate) fn adopt(paths: &[PathBuf; 3], user: Option<&Credentials>) -> io::Res
     Ok(())
 }
 
-const fn winsize(size: TerminalSize) -> Winsize {
+/// Opens a pseudo-terminal. Returns its master, and the end for a program.
+pub(crate) fn open_terminal(size: TerminalSize) -> io::Result<(OwnedFd, OwnedFd)> {
+    let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
+    let master = openpt(flags)?;
+    grantpt(&master)?;
+    unlockpt(&master)?;
+    tcsetwinsize(&master, winsize(size))?;
+    let peer = ioctl_tiocgptpeer(&master, flags)?;
+    Ok((master, peer))
+}
+
+pub(super) const fn winsize(size: TerminalSize) -> Winsize {
     Winsize { ws_row: size.rows, ws_col: size.columns, ws_xpixel: 0, ws_ypixel: 0 }
 }
 

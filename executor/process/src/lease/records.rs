@@ -69,6 +69,9 @@ pub(crate) struct ShimFacts {
     pub(crate) cgroups_in: Option<PathBuf>,
     /// The socket of its shim. Earlier versions had only the shared one, and did not record it.
     pub(crate) socket: Option<PathBuf>,
+    /// True if it has a terminal in place of the pipes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) terminal: bool,
 }
 
 impl StopSettings {

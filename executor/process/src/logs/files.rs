@@ -10,6 +10,7 @@ use std::{
 };
 
 use executor_plugin::{
+    logs::without_escapes,
     output::{Archive, SETUP_LOG, begins_within_a_line, older},
     secret::{
         Needles, Secrets,
@@ -106,6 +107,10 @@ fn last_part(path: &Path, needles: &Needles) -> io::Result<(String, bool)> {
         needles.redact_remainder(&mut text);
     }
     let mut text = needles.cleaned(&text);
+    if text.contains('\u{1b}') {
+        // Highlighting can put a change of colour inside a secret.
+        text = needles.cleaned(&without_escapes(&text));
+    }
     let surplus = u64::try_from(text.len()).unwrap_or(u64::MAX).saturating_sub(TAIL_READ);
     let mut cut = usize::try_from(surplus).unwrap_or(0);
     while !text.is_char_boundary(cut) {

@@ -21,6 +21,11 @@ pub(super) fn own() -> PathBuf {
     id.map_or_else(|| SHARED.into(), |id| Path::new(OF_UNITS).join(id))
 }
 
+/// The socket of the shim that starts nodes with a terminal while the one at `own` is too old for that.
+pub(super) fn substitute(own: &Path) -> PathBuf {
+    Path::new(OF_UNITS).join(own.file_name().unwrap_or_default()).with_extension("tty")
+}
+
 /// The sockets that the shims of the provider in `dir` may have.
 pub(super) fn all(dir: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     let entries = fs::read_dir(dir.join(OF_UNITS)).into_iter().flatten().flatten();

@@ -38,7 +38,7 @@ use serde_json::{Map, Value};
 
 use super::{
     address,
-    protocol::{NAME, Record, Reply, Request, Start, Step, send},
+    protocol::{NAME, Record, Reply, Request, Start, Step, WITH_TERMINALS, send},
 };
 use crate::{
     bootstrap::launch::{Launch, Limits},
@@ -49,7 +49,7 @@ use crate::{
 
 /// How long the shim may take to answer. It is exceeded only if the shim is stopped or the disk
 /// hangs.
-const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
+pub(super) const REPLY_TIMEOUT: Duration = Duration::from_secs(20);
 /// A connection fails if it reaches a shim that is just exiting, so it is tried this many times.
 const TRIES: u32 = 8;
 /// The pause before a shim that could not be replaced is tried again.
@@ -63,6 +63,8 @@ const KEEP_OPEN: Duration = Duration::from_millis(50);
 pub(crate) struct Shim {
     /// The one that starts processes.
     own: Arc<Link>,
+    /// The one that starts workloads with a terminal, if an earlier release started `own`.
+    substitute: OnceLock<Arc<Link>>,
     /// Those that earlier drivers may have left.
     earlier: OnceLock<Vec<Arc<Link>>>,
     monitors_earlier: Once,
@@ -93,6 +95,8 @@ struct Connection {
     reader: BufReader<UnixStream>,
     line: Vec<u8>,
     timeout: Option<Duration>,
+    /// The version of the shim.
+    version: u32,
 }
 
 /// When a request starts a shim.
@@ -107,7 +111,14 @@ impl Shim {
     pub(crate) fn new(dir: PathBuf, log_max_bytes: u64) -> Arc<Self> {
         let limits = Limits::read(fd_limit::raise_limit());
         let (own, earlier) = (Link::new(dir, address::own()), OnceLock::new());
-        Arc::new(Self { own, earlier, monitors_earlier: Once::new(), limits, log_max_bytes })
+        Arc::new(Self {
+            own,
+            substitute: OnceLock::new(),
+            earlier,
+            monitors_earlier: Once::new(),
+            limits,
+            log_max_bytes,
+        })
     }
 
     fn earlier(&self) -> &[Arc<Link>] {
@@ -128,8 +139,9 @@ impl Shim {
     ) -> Result<Process, Problem> {
         let record = Record::Workload { fields, ports: owner.ports.values().copied().collect() };
         let tag = Tag::new(&dir.mark(), owner.attempt, Role::Workload);
-        let spawned = self.start(dir, tag, launch, record)?;
-        self.own.keep(spawned.connection);
+        let link = if launch.terminal { self.with_terminals(dir)? } else { &self.own };
+        let spawned = self.start(link, dir, tag, launch, record)?;
+        link.keep(spawned.connection);
         self.monitor();
         Ok(spawned.process)
     }
@@ -145,7 +157,7 @@ impl Shim {
         is_hook: bool,
     ) -> Result<Spawned, Problem> {
         let record = if is_hook { Record::Hook } else { Record::Nothing };
-        self.start(dir, Tag::new(&dir.mark(), attempt, role), launch, record)
+        self.start(&self.own, dir, Tag::new(&dir.mark(), attempt, role), launch, record)
     }
 
     /// Starts a person's command. Many may run at once, so each has its own tag and cgroup.
@@ -156,11 +168,23 @@ impl Shim {
         launch: Launch,
     ) -> Result<Spawned, Problem> {
         let tag = Tag::new(unique_name().as_bytes(), attempt, Role::EXEC);
-        self.start(dir, tag, launch, Record::Nothing)
+        self.start(&self.own, dir, tag, launch, Record::Nothing)
+    }
+
+    /// A shim that has terminals. An older one would ignore the field, and give the workload pipes.
+    fn with_terminals(&self, dir: &LeaseDir) -> Result<&Arc<Link>, Problem> {
+        let sent = self.own.send(&Request::Sync { lease: dir.name().to_owned() }, Need::Never);
+        let running = sent.map_err(Problem::io("reach levelhead-shim in", &self.own.dir))?;
+        if running.is_none_or(|connection| connection.version >= WITH_TERMINALS) {
+            return Ok(&self.own);
+        }
+        let socket = address::substitute(&self.own.socket);
+        Ok(self.substitute.get_or_init(|| Link::new(self.own.dir.clone(), socket)))
     }
 
     fn start(
         &self,
+        link: &Link,
         dir: &LeaseDir,
         tag: Tag,
         launch: Launch,
@@ -173,8 +197,7 @@ impl Shim {
         let (limits, log_max_bytes) = (self.limits.clone(), self.log_max_bytes);
         let request =
             Request::Start(Box::new(Start { lease, tag, launch, limits, log_max_bytes, record }));
-        let sent =
-            self.own.send(&request, Need::Always).and_then(|sent| Ok(sent.ok_or(Errno::NOENT)?));
+        let sent = link.send(&request, Need::Always).and_then(|sent| Ok(sent.ok_or(Errno::NOENT)?));
         let mut connection = sent.map_err(Problem::io("start levelhead-shim in", &self.own.dir))?;
         match connection.receive(REPLY_TIMEOUT).map_err(Problem::ShimLost)? {
             Reply::Started(process) => Ok(Spawned { process, connection }),
@@ -200,13 +223,15 @@ impl Shim {
 
     /// Waits until every start and exit that has happened on a lease is recorded.
     pub(crate) fn sync(&self, dir: &LeaseDir) -> Result<(), Problem> {
-        self.earlier().iter().chain([&self.own]).try_for_each(|link| link.sync(dir))
+        let mut links = self.earlier().iter().chain([&self.own]).chain(self.substitute.get());
+        links.try_for_each(|link| link.sync(dir))
     }
 
     /// From now on, replaces a shim that is killed or already was. Does not wait for one.
     pub(crate) fn monitor(&self) {
         self.monitors_earlier.call_once(|| self.earlier().iter().for_each(Link::monitor));
         self.own.monitor();
+        self.substitute.get().into_iter().for_each(Link::monitor);
     }
 }
 
@@ -290,9 +315,14 @@ impl Link {
             socket.set_write_timeout(Some(REPLY_TIMEOUT))?;
             let sent = send(&socket, request);
             let reader = BufReader::with_capacity(512, socket);
-            let mut connection = Connection { reader, line: Vec::new(), timeout: None };
+            let mut connection = Connection { reader, line: Vec::new(), timeout: None, version: 0 };
             match sent.and_then(|()| connection.receive(REPLY_TIMEOUT)) {
-                Ok(_hello) => return Ok(Some(connection)),
+                Ok(hello) => {
+                    if let Reply::Hello { version } = hello {
+                        connection.version = version;
+                    }
+                    return Ok(Some(connection));
+                }
                 Err(error) if tries == TRIES || error.kind() == io::ErrorKind::TimedOut => {
                     return Err(error);
                 }
@@ -372,7 +402,7 @@ impl Spawned {
 
 impl Connection {
     fn receive(&mut self, timeout: Duration) -> io::Result<Reply> {
-        let Self { reader, line, timeout: set } = self;
+        let Self { reader, line, timeout: set, .. } = self;
         if set.replace(timeout) != Some(timeout) {
             reader.get_ref().set_read_timeout(Some(timeout.max(Duration::from_millis(1))))?;
         }

@@ -7,11 +7,16 @@
 //! driver (`client`) starts another one that reconnects to their output (`recover`). It makes no
 //! decisions and never signals a workload that was started successfully.
 //!
+//! A workload with `boot.tty` has a `terminal` and a session `leader` in place of pipes, and a person
+//! reaches it through an `attachment`.
+//!
 //! A provider has more than one shim while nodes from an earlier start of a systemd unit run
 //! (`address`).
 
 mod address;
+mod attachment;
 mod client;
+mod leader;
 mod protocol;
 mod reap;
 mod recover;
@@ -19,6 +24,8 @@ mod server;
 mod spawn;
 mod start;
 mod stream;
+mod terminal;
 
+pub(super) use attachment::{Attachment, RECENT_MAX};
 pub(super) use client::{Shim, Spawned};
 pub(super) use server::serve;

@@ -18,7 +18,9 @@ use crate::{
 
 /// The shim's name in process listings.
 pub(super) const NAME: &str = "levelhead-shim";
-pub(super) const VERSION: u32 = 1;
+pub(super) const VERSION: u32 = 2;
+/// The first version that has terminals.
+pub(super) const WITH_TERMINALS: u32 = 2;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) enum Request {
@@ -28,6 +30,9 @@ pub(crate) enum Request {
     Sync { lease: String },
     /// Never answered: the connection closes when the shim exits, and does not keep it alive.
     Monitor,
+    /// Turns the connection into an [`Attachment`](super::Attachment) to the terminal of a workload.
+    /// It is closed if there is none.
+    Attach { pid: i32 },
 }
 
 #[derive(Serialize, Deserialize)]

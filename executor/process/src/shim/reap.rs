@@ -14,6 +14,7 @@ use super::{
     protocol::Reply,
     server::Server,
     start::{Child, Kind},
+    terminal::Terminal,
 };
 use crate::{
     lease::files::{Ended, STREAMS},
@@ -44,6 +45,7 @@ impl Server {
         for (child, status) in ended {
             self.conclude(child, status, orphans.as_deref());
         }
+        self.terminals.values_mut().for_each(Terminal::release_if_vacant);
         self.is_sweeping = orphans.is_some_and(|orphans| self.kill_orphans_of_commands(&orphans));
         self.remove_stale_cgroups();
     }
@@ -53,12 +55,16 @@ impl Server {
     fn orphans(&self) -> Option<Vec<Orphan>> {
         let all = children(process::getpid())?.into_iter();
         let orphans = all.filter(|pid| !self.children.contains_key(&pid.as_raw_nonzero().get()));
-        Some(orphans.map(|pid| (pid, Tag::of(pid))).collect())
+        let is_leader = |pid: Pid| self.terminals.values().any(|terminal| terminal.is_led_by(pid));
+        Some(orphans.filter(|pid| !is_leader(*pid)).map(|pid| (pid, Tag::of(pid))).collect())
     }
 
     fn conclude(&mut self, child: Child, status: ExitStatus, orphans: Option<&[Orphan]>) {
         for stream in child.streams.iter().filter_map(|id| self.streams.get(id)) {
             stream.drain(&mut self.buffer);
+        }
+        if let Some(terminal) = child.streams.first().and_then(|id| self.terminals.get_mut(id)) {
+            terminal.conclude(&mut self.buffer);
         }
         if status == ExitStatus::Signal(libc::SIGKILL) {
             note_out_of_memory(&child);

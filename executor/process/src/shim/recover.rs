@@ -4,10 +4,12 @@
 
 use std::{
     fs,
+    io::Write as _,
     path::{Path, PathBuf},
 };
 
 use executor_os::{descendants::descendants, identity::stat, ports::hold_for_node};
+use executor_plugin::output::open_log;
 use rustix::process::Pid;
 
 use super::{address, server::Server, stream::Stream};
@@ -36,6 +38,10 @@ impl Server {
         if facts.socket.as_deref().unwrap_or(Path::new(address::SHARED)) != self.socket {
             return None;
         }
+        if facts.terminal {
+            note_lost_terminal(&dir);
+            return None;
+        }
         // Its own shim is alive if this is a copy of the state directory. A second reader would
         // steal output.
         let parent = Pid::from_raw(stat(main).ok()??.parent)?;
@@ -55,6 +61,14 @@ impl Server {
         }
         Some(())
     }
+}
+
+/// A terminal ends with its shim. This explains the silence of a workload that survived the SIGHUP.
+fn note_lost_terminal(dir: &LeaseDir) {
+    let [stdout, _] = STREAMS;
+    let note =
+        "levelhead: the terminal was lost with levelhead-shim; restart this node to see its output";
+    drop(open_log(&dir.file(stdout)).and_then(|mut log| writeln!(log, "{note}")));
 }
 
 /// The entry in `/proc` of a descriptor by which `pid` holds the pipe `inode`.

@@ -33,6 +33,7 @@ use super::{
     protocol::{NAME, Reply, Request, VERSION, send},
     start::Child,
     stream::Stream,
+    terminal::Terminal,
 };
 use crate::{bootstrap::launch::Limits, tree::Cgroup};
 
@@ -75,7 +76,8 @@ pub(crate) struct Server {
     /// The children that have not executed their program yet, by the id of their error pipe.
     pub(super) starting: BTreeMap<Id, i32>,
     pub(super) streams: BTreeMap<Id, Stream>,
-    /// Port reservations, which last as long as the stream with the same id.
+    pub(super) terminals: BTreeMap<Id, Terminal>,
+    /// Port reservations, which last as long as the stream or terminal with the same id.
     pub(super) ports: BTreeMap<Id, Vec<OwnedFd>>,
     /// Cgroups that outlived their main process.
     pub(super) stale_cgroups: Vec<Cgroup>,
@@ -129,6 +131,7 @@ impl Server {
             children: BTreeMap::new(),
             starting: BTreeMap::new(),
             streams: BTreeMap::new(),
+            terminals: BTreeMap::new(),
             ports: BTreeMap::new(),
             stale_cgroups: Vec::new(),
             is_sweeping: false,
@@ -155,6 +158,7 @@ impl Server {
                     LISTENER => self.accept(listener),
                     SIGCHLD => must_reap = rustix::io::read(sigchld, &mut [0; 128]).is_ok(),
                     id if self.streams.contains_key(&id) => self.copy(id),
+                    id if self.terminals.contains_key(&id) => self.copy_terminal(id),
                     id if self.starting.contains_key(&id) => self.finish_start(id),
                     id => self.read(id),
                 }
@@ -174,6 +178,7 @@ impl Server {
             | process::WaitIdOptions::NOWAIT;
         self.children.is_empty()
             && self.streams.is_empty()
+            && self.terminals.is_empty()
             && self.clients.values().all(|client| client.monitors)
             && matches!(process::waitid(process::WaitId::All, options), Err(Errno::CHILD))
     }
@@ -199,6 +204,30 @@ impl Server {
         if is_over && let Some(stream) = self.streams.remove(&id) {
             self.ports.remove(&id);
             self.close(stream);
+        }
+    }
+
+    fn copy_terminal(&mut self, id: Id) {
+        let is_open =
+            self.terminals.get_mut(&id).is_some_and(|terminal| terminal.copy(&mut self.buffer));
+        if !is_open && let Some(terminal) = self.terminals.remove(&id) {
+            self.ports.remove(&id);
+            self.close(terminal);
+        }
+    }
+
+    /// Makes a client a viewer of the terminal of `pid`. Its socket then wakes that terminal whenever
+    /// it has room again or is closed.
+    fn attach(&mut self, client: Id, pid: i32) {
+        let Some(Client { socket, .. }) = self.clients.remove(&client) else { return };
+        let flags = epoll::EventFlags::OUT | epoll::EventFlags::ET;
+        if let Some(id) = self.children.get(&pid).and_then(|child| child.streams.first())
+            && let Some(terminal) = self.terminals.get_mut(id)
+            && epoll::modify(&self.epoll, &socket, epoll::EventData::new_u64(*id), flags).is_ok()
+        {
+            terminal.add_viewer(socket);
+        } else {
+            self.close(socket);
         }
     }
 
@@ -241,6 +270,7 @@ impl Server {
             Ok(Request::Start(start)) => self.start(id, &start),
             Ok(Request::Sync { lease }) => client.syncs = Some(lease),
             Ok(Request::Monitor) => client.monitors = true,
+            Ok(Request::Attach { pid }) => self.attach(id, pid),
             Err(_) => self.disconnect(id),
         }
     }

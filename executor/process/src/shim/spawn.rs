@@ -15,10 +15,11 @@ use executor_os::sys::{self, Program, SingleThread};
 use rustix::{
     fs::{Mode, OFlags},
     process::{self, Pid},
-    stdio,
+    stdio, termios,
 };
 
 use super::{
+    leader::{self, Leader},
     protocol::{Reply, Start, Step},
     server::Server,
 };
@@ -28,8 +29,8 @@ use crate::{bootstrap::streams, tree::Cgroup};
 pub(super) enum Progress {
     /// It has executed its program, or failed with this reply.
     Over(Option<Reply>),
-    /// Its error pipe will tell.
-    Pending(PipeReader),
+    /// Its error pipe will tell. A child with a terminal has a leader.
+    Pending(PipeReader, Option<Leader>),
 }
 
 /// All that a child needs, so that it does not have to allocate.
@@ -82,14 +83,18 @@ impl<'a> Spawn<'a> {
         let launch = &self.start.launch;
         let is_plain =
             launch.user.is_none() && launch.quotas.is_empty() && launch.streams.is_none();
-        if SingleThread::HAS_VFORK && is_plain {
+        if SingleThread::HAS_VFORK && is_plain && !launch.terminal {
             let mut failure = None;
             let pid = shim.thread.vfork(cgroup, &mut || failure = self.execute(shim).err())?;
             return Ok((pid, Progress::Over(failure)));
         }
         let (errors, mut report) = io::pipe()?;
-        if let Some(pid) = shim.thread.fork(cgroup)? {
-            return Ok((pid, Progress::Pending(errors)));
+        if launch.terminal {
+            if let Some((pid, leader)) = leader::fork(shim, cgroup)? {
+                return Ok((pid, Progress::Pending(errors, Some(leader))));
+            }
+        } else if let Some(pid) = shim.thread.fork(cgroup)? {
+            return Ok((pid, Progress::Pending(errors, None)));
         }
         let Err(failure) = self.execute(shim);
         drop(report.write_all(&serde_json::to_vec(&failure).unwrap_or_default()));
@@ -114,7 +119,12 @@ impl<'a> Spawn<'a> {
         let Start { tag, launch, limits, .. } = self.start;
         self.legacy_cgroups.iter().try_for_each(Cgroup::enter)?;
         tag.apply();
-        process::setsid()?;
+        if launch.terminal {
+            process::setpgid(None, None)?;
+            termios::tcsetpgrp(stdio::stdin(), process::getpid())?;
+        } else {
+            process::setsid()?;
+        }
         // The log files show that a start came this far, even if nothing else was recorded.
         let flags =
             OFlags::WRONLY | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;

@@ -20,6 +20,7 @@ use super::{
     server::{Id, Server},
     spawn::{Progress, Spawn},
     stream::{Stream, pipe},
+    terminal::Terminal,
 };
 use crate::{
     lease::files::{LeaseDir, ShimFacts},
@@ -86,22 +87,31 @@ impl Server {
 
     fn try_start(&mut self, client: Id, start: &Start) -> io::Result<()> {
         let stdin = start.launch.open_stdin.then(pipe).transpose()?.map(|(_, both)| both);
-        let (streams, outputs, pipes) = self.open_logs(start)?;
+        let (streams, mut outputs, pipes) = self.open_logs(start)?;
+        let terminal = start.launch.terminal;
+        let stdin = if terminal { outputs.first() } else { stdin.as_ref() };
         let legacy_cgroups = self.create_legacy_cgroups(start)?;
         let unified = start.launch.quotas.iter().find(|quota| quota.is_unified);
-        let spawn =
-            Spawn::new(start, [stdin.as_ref(), outputs.first(), outputs.last()], &legacy_cgroups);
+        let spawn = Spawn::new(start, [stdin, outputs.first(), outputs.last()], &legacy_cgroups);
         let ((pid, progress), cgroup) = self.spawn(start, &spawn, unified)?;
         let recorded = identify(pid).map_err(io::Error::from).and_then(|process| {
             let cgroups_in = cgroup.as_ref().and(self.cgroups_in.clone());
             let cgroups_in = unified.map(|quota| quota.parent.clone()).or(cgroups_in);
             let (log_max_bytes, socket) = (start.log_max_bytes, Some(self.socket.clone()));
-            let facts = ShimFacts { pipes, log_max_bytes, cgroups_in, socket };
+            let facts = ShimFacts { pipes, log_max_bytes, cgroups_in, socket, terminal };
             write_record(start, &process, &facts)?;
             Ok(match progress {
                 Progress::Over(failure) => (process, None, failure),
-                Progress::Pending(errors) => {
-                    (process, Some((self.register(&errors)?, errors)), None)
+                Progress::Pending(errors, leader) => {
+                    let id = self.register(&errors)?;
+                    if let Some(leader) = leader
+                        && let Some(peer) = outputs.pop()
+                        && let Some(terminal) =
+                            streams.first().and_then(|id| self.terminals.get_mut(id))
+                    {
+                        terminal.occupy(pid, leader, peer);
+                    }
+                    (process, Some((id, errors)), None)
                 }
             })
         });
@@ -143,8 +153,15 @@ impl Server {
         Ok(())
     }
 
-    /// Makes a pipe for each log. Returns their streams, the child's ends, and their inodes.
+    /// Makes a pipe for each log, or one terminal. Returns their ids, the child's ends, and the
+    /// inodes of the pipes.
     fn open_logs(&mut self, start: &Start) -> io::Result<(Vec<Id>, Vec<File>, Vec<u64>)> {
+        if start.launch.terminal {
+            let (terminal, peer) = Terminal::open(start)?;
+            let id = self.register(&terminal)?;
+            self.terminals.insert(id, terminal);
+            return Ok((vec![id], vec![peer], Vec::new()));
+        }
         let (mut streams, mut outputs, mut pipes) = (Vec::new(), Vec::new(), Vec::new());
         for name in &start.launch.logs {
             let (read, write) = pipe()?;

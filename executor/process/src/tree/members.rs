@@ -118,12 +118,14 @@ impl<'a> Tree<'a> {
                 None => others.push(entry),
             }
         }
+        // A main process with a terminal leads only its process group.
+        let is_led_by = |stat: &Stat, id: i32| stat.session == id || stat.group == id;
         let session = self.session.filter(|&(id, is_recent)| {
             let is_reused = others.iter().any(|entry| entry.pid.as_raw_nonzero().get() == id);
-            !is_reused && (is_recent || members.iter().any(|member| member.stat.session == id))
+            !is_reused && (is_recent || members.iter().any(|member| is_led_by(&member.stat, id)))
         });
         let in_session =
-            |entry: &mut &Entry| session.is_some_and(|(id, _)| entry.stat.session == id);
+            |entry: &mut &Entry| session.is_some_and(|(id, _)| is_led_by(&entry.stat, id));
         let member = |entry: &Entry, role| Member { pid: entry.pid, stat: entry.stat, role };
         let role = self.only.unwrap_or_default();
         members.extend(others.extract_if(.., in_session).map(|entry| member(entry, role)));

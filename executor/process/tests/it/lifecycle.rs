@@ -80,7 +80,7 @@ async fn immediate_exit_gives_status_and_redacted_output() {
     sandbox.up(&node).await;
     let (status, tail) = sandbox.exited(&node).await;
     assert_eq!(status, ExitStatus::Code(3));
-    assert_eq!(tail, "↵ api_token=[redacted] [31mred ↵ no such host");
+    assert_eq!(tail, "↵ api_token=[redacted] red ↵ no such host");
 }
 
 #[tokio::test]

@@ -36,7 +36,7 @@ pub(super) fn fold_exit(
     }
     let lease = lease.clone();
     f.preempt("the workload exited before the step finished");
-    ended(f, lease, status, classify::exit_text(status, tail));
+    ended(f, lease, status, classify::exit_text(f.record, status, tail));
     Verdict::Applied
 }
 

@@ -322,3 +322,24 @@ fn plan_continues_past_the_end_of_a_job() {
         assert_eq!(stopped.blocked.len(), 4, "{name:?}");
     }
 }
+
+#[test]
+fn only_a_service_that_quits_early_with_closed_input_is_told_about_stdin() {
+    for (open_stdin, name, code, is_told) in [
+        (false, StageName::BootstrapRunning, 0, true),
+        (false, StageName::BootstrapRunning, 1, false),
+        (false, StageName::Dormant, 0, false),
+        (true, StageName::BootstrapRunning, 0, false),
+    ] {
+        let mut settings = NodeSettings::default();
+        settings.open_stdin = open_stdin;
+        let spec = node_spec("v1").with_settings(&settings);
+        let task = RunNodeGroupSpec::new(group("task"), 1, spec, Policy::default());
+        let shape =
+            ClusterShape::new(job().run, job().uuid, job().generation, [task]).expect("a shape");
+        let mut state = state([in_stage(&shape, SLOT, stage(name))]);
+        assert_eq!(exit(&mut state, ExitStatus::Code(code), at(5)), Verdict::Applied);
+        let record = format!("{:?}", of(&state, SLOT));
+        assert_eq!(record.contains("set boot.stdin"), is_told, "{record}");
+    }
+}

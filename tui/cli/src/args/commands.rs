@@ -114,6 +114,8 @@ pub(crate) enum RunVerb {
     Inspect(InspectVerb),
     /// Run a command or open a shell in a node.
     Exec(crate::commands::exec::Exec),
+    /// Connect to the terminal of a node, such as for a debugger.
+    Attach(crate::commands::exec::attach::Attach),
     /// Copy files to or from a node.
     Cp(crate::commands::exec::copy::Cp),
     /// Copy the results of jobs from the driver's server.

@@ -45,7 +45,7 @@ pub(crate) fn describe(mut words: Vec<OsString>, matches: &ArgMatches) -> Option
         }
     }
     let may_ask = value(args, "yes") == Some(&false) && !is_set(args, "dry_run");
-    let reads_input = matches!(names[..], ["console" | "exec" | "fetch" | "run"])
+    let reads_input = matches!(names[..], ["attach" | "console" | "exec" | "fetch" | "run"])
         || (may_ask && io::stdin().is_terminal());
     Some(CommandLine { words, kind, files, reads_input })
 }
@@ -106,7 +106,7 @@ fn kind(names: &[&str], args: &ArgMatches) -> Option<Kind> {
     };
     Some(match names {
         [
-            "agent" | "completions" | "config" | "cp" | "file" | "import" | "init" | "man"
+            "agent" | "completions" | "config" | "cp" | "dev" | "file" | "import" | "init" | "man"
             | "validate" | "version",
             ..,
         ]
@@ -131,6 +131,7 @@ fn kind(names: &[&str], args: &ArgMatches) -> Option<Kind> {
         ["journal", "move"] => Kind::MoveJournal,
         ["journal", ..] => Kind::Journal,
         ["status"] => Kind::Status,
+        ["restart"] => Kind::Restart,
         ["export"] => Kind::Export,
         ["console"] => Kind::Console,
         [] | ["events" | "explain" | "history" | "metrics" | "names" | "port" | "trace"] => {

@@ -1,11 +1,13 @@
 //! Nodes on real sshd hosts, each in a network namespace of its own.
 
+mod attach;
 mod clouds;
 #[cfg(feature = "docker")]
 pub(crate) mod containers;
 mod django;
 mod driver_host;
 mod hosts;
+mod laptop;
 mod login;
 mod provider;
 mod releases;

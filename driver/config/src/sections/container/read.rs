@@ -12,11 +12,15 @@ use super::{
 use crate::{
     diagnostics::diagnostic::Report,
     parse::{reader::Section, version::FileVersion},
-    sections::{keys, parsed_group::ParsedGroup, provider::Providers},
+    sections::{
+        keys,
+        parsed_group::ParsedGroup,
+        provider::{BUILT_IN, Providers},
+    },
 };
 
 /// The keys of `boot` that need a container.
-const BOOT_KEYS: [&str; 23] = [
+const BOOT_KEYS: [&str; 22] = [
     "mounts",
     "networks",
     "entrypoint",
@@ -32,7 +36,6 @@ const BOOT_KEYS: [&str; 23] = [
     "secret_files",
     "read_only",
     "init",
-    "tty",
     "extra_hosts",
     "dns",
     "security_opt",
@@ -88,6 +91,7 @@ pub(crate) fn apply(
         let Some(decl) = providers.valid.get(&group.group.spec.provider) else { continue };
         if !providers.is_container(&group.group.spec) {
             refuse(group, &decl.kind, providers.runs_containers(&group.group.spec.provider), out);
+            read_process_terminal(group, providers, out);
             continue;
         }
         let others = group.rules.providers.iter().filter(|name| !providers.runs_containers(name));
@@ -95,12 +99,51 @@ pub(crate) fn apply(
             .filter_map(|name| providers.valid.get(name))
             .for_each(|it| refuse(group, &it.kind, false, out));
         let settings = read(group, version, &decl.options, out);
+        if settings.tty {
+            check_terminal(group, providers, out);
+        }
         group.edit_spec(|spec| spec.with_container(&settings));
         let policy = &group.group.policy;
         let is_checked = settings.healthcheck.is_some_and(|check| !check.is_off());
         if is_checked && policy.kind == GroupKind::Service && policy.probes.readiness.is_none() {
             group.policy_mut().probes.readiness = Some(Arc::new(Probe::engine_health()));
         }
+    }
+}
+
+/// Reads `tty`, the one container setting that a process can have too.
+fn read_process_terminal(group: &mut ParsedGroup<'_>, providers: &Providers, out: &mut Report) {
+    if values::flag(&group.table(&["boot"]), "tty", out) != Some(true) {
+        return;
+    }
+    check_terminal(group, providers, out);
+    let mut settings = group.group.spec.container();
+    settings.tty = true;
+    group.edit_spec(|spec| spec.with_container(&settings));
+}
+
+/// Reports a `tty` that some node of the group would not get.
+fn check_terminal(group: &ParsedGroup<'_>, providers: &Providers, out: &mut Report) {
+    let boot = group.table(&["boot"]);
+    let Some(value) = boot.raw("tty") else { return };
+    let spec = &group.group.spec;
+    let unable = [&spec.provider].into_iter().chain(&group.rules.providers).find_map(|name| {
+        let kind = &providers.valid.get(name)?.kind;
+        let has_shim = kind == BUILT_IN || providers.runs_on_hosts(name);
+        let is_able = providers.runs_containers(name) || (has_shim && spec.shape.image.is_none());
+        (!is_able).then_some(kind)
+    });
+    if let Some(kind) = unable {
+        let message = format!("this `{kind}` provider cannot give a node a terminal");
+        report(
+            value.span(),
+            &message,
+            "remove `tty`; `stdin = \"open\"` keeps the input open",
+            out,
+        );
+    } else if spec.join == JoinMode::Agent && !providers.is_container(spec) {
+        let message = "a process that runs under an agent cannot have a terminal";
+        report(value.span(), message, "remove `tty` or `join = \"agent\"`", out);
     }
 }
 

@@ -51,6 +51,11 @@ pub struct ExecCall {
     #[doc(hidden)]
     #[serde(default)]
     pub has_placeholders: bool,
+    /// True to connect to the terminal of a process with `boot.tty`, in place of a command. The
+    /// end of the input then detaches, with an unknown status.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub attaches: bool,
     #[doc(hidden)]
     #[serde(skip)]
     pub non_exhaustive: (),
@@ -69,6 +74,7 @@ impl ExecCall {
             needs_network: false,
             has_ended: false,
             has_placeholders: false,
+            attaches: false,
             non_exhaustive: (),
         }
     }

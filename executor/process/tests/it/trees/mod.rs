@@ -5,3 +5,4 @@ mod ports;
 mod settings;
 mod shim;
 mod support;
+mod terminal;

@@ -60,6 +60,12 @@ impl NodeSpec {
         policy.kind == GroupKind::Job || self.setting(Self::COMPLETES).is_some()
     }
 
+    /// True if the workload has a terminal. Processes and containers store that in the same way.
+    #[doc(hidden)]
+    pub fn has_terminal(&self) -> bool {
+        self.setting("tty").is_some()
+    }
+
     /// The settings that are stored in this spec.
     pub fn settings(&self) -> NodeSettings {
         let get = |key: &str| self.setting(key);

@@ -10,7 +10,7 @@ use crate::{
     fold::{EventKind, node_update::NodeUpdate},
     hold::{Hold, HoldCode},
     limits,
-    observed::{FailureFacts, NodeStage, Remains, Retry, delay},
+    observed::{FailureFacts, NodeRecord, NodeStage, Remains, Retry, delay},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -176,8 +176,26 @@ pub(crate) fn describe_exit(status: &ExitStatus) -> String {
 }
 
 /// The failure message for the exit of a workload.
-pub(crate) fn exit_text(status: &ExitStatus, tail: &Redacted) -> Redacted {
-    with_output(&format!("the workload {}", describe_exit(status)), tail)
+pub(crate) fn exit_text(record: &NodeRecord, status: &ExitStatus, tail: &Redacted) -> Redacted {
+    let hint = input_hint(record, status, tail).unwrap_or_default();
+    with_output(&format!("the workload {}{hint}", describe_exit(status)), tail)
+}
+
+/// Advice for a workload that may have exited because its input is closed, as asset watchers and
+/// debuggers do. It is short, because a long tail leaves little room in a message.
+fn input_hint(record: &NodeRecord, status: &ExitStatus, tail: &Redacted) -> Option<&'static str> {
+    if record.spec.has_terminal() || record.spec.settings().open_stdin {
+        return None;
+    }
+    // tidy: reads the tracebacks of Python
+    if tail.as_str().contains("BdbQuit") {
+        return Some(" (a debugger needs boot.tty = true)");
+    }
+    let was_stable = matches!(record.stage, NodeStage::Dormant { .. });
+    let quit_early = *status == ExitStatus::Code(0) && !was_stable;
+    let may_need_input = quit_early || tail.as_str().contains("EOF when reading a line");
+    (may_need_input && !record.may_complete())
+        .then_some(" (if it reads input, set boot.stdin = \"open\")")
 }
 
 /// Appends the last lines of output, if there are any, to the message `what`.

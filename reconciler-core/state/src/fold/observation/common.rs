@@ -49,7 +49,7 @@ pub(crate) fn present(
     let runs = f.record.stage.has_workload() && !failed && f.record.deletion.is_none();
     let end = match workload {
         WorkloadState::Exited { status, tail } => {
-            let message = classify::exit_text(&status, &tail);
+            let message = classify::exit_text(f.record, &status, &tail);
             Some((status, message))
         }
         WorkloadState::Absent => {

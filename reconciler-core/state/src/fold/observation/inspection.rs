@@ -175,7 +175,7 @@ fn resolve(f: &mut NodeUpdate<'_>, open: &Ambiguity, command: CommandKind, seen:
             // The exit may belong to an earlier session of this attempt, so the status is unknown.
             let again = f.record.next_session > SessionId::new(1);
             let status = if again { ExitStatus::Unknown } else { status };
-            let message = classify::exit_text(&status, &tail);
+            let message = classify::exit_text(f.record, &status, &tail);
             exit::ended_at_start(f, lease, &status, message);
         }
         (

@@ -2,6 +2,7 @@
 //! `levelhead run GROUP -- COMMAND` does so in a new node.
 
 mod all;
+pub(crate) mod attach;
 mod command;
 pub(crate) mod copy;
 pub(crate) mod forward;

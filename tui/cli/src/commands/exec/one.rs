@@ -118,7 +118,7 @@ pub(super) fn interruption() -> Result<impl Future<Output = u8>, Failure> {
     })
 }
 
-fn listen(kind: SignalKind) -> Result<tokio::signal::unix::Signal, Failure> {
+pub(super) fn listen(kind: SignalKind) -> Result<tokio::signal::unix::Signal, Failure> {
     signal(kind).map_err(|error| Failure::internal("cannot listen for signals", &error))
 }
 
@@ -146,7 +146,7 @@ async fn write_output(
     Ok(())
 }
 
-async fn write(to: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
+pub(super) async fn write(to: &mut (impl AsyncWrite + Unpin), bytes: &[u8]) -> io::Result<()> {
     to.write_all(bytes).await?;
     to.flush().await
 }

@@ -20,6 +20,7 @@ use tui_session::{
 
 use super::{
     args::Logs,
+    buffering::Silence,
     printer::{Label, Printer},
 };
 use crate::commands::repair::provider;
@@ -55,10 +56,12 @@ async fn show(context: &Context, args: &Logs) -> Outcome {
     read.grep = read.grep.filter(|_| around.is_none());
     let mut stream = open(context, read, |slot| printer.make_room(slot)).await?;
     let (mut has_lines, mut problem) = (false, None);
+    let mut silence = Silence::new(context, &query);
     while !print::is_stdout_closed()
-        && let Some(batch) = stream.next().await
+        && let Some(batch) = silence.during(stream.next()).await
     {
         let mut batch = around.iter_mut().fold(batch?, |batch, around| around.select(&batch));
+        silence.note(&batch);
         has_lines |= !batch.runs().is_empty();
         if !batch.notices().is_empty() {
             let (mut notes, mut is_over) = (Vec::new(), false);
@@ -91,6 +94,7 @@ async fn show(context: &Context, args: &Logs) -> Outcome {
     }
     if !query.follow {
         conclude(context, single.as_ref(), query, has_lines).await;
+        silence.explain();
     }
     Ok(Exit::Done)
 }

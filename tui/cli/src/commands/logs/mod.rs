@@ -2,9 +2,10 @@
 
 mod access;
 pub(crate) mod args;
+mod buffering;
 pub(crate) mod command;
 mod follow;
 mod printer;
 mod surroundings;
 
-pub(crate) use follow::{copy_from_now, follow_all};
+pub(crate) use follow::{copy_from_now, follow, follow_all};

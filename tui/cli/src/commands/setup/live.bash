@@ -22,7 +22,7 @@ _levelhead_live() {
         recovery/*/ | ownership/handoff/) what=operations ;;
         scale/* | run/* | rm/* | update/* | resume/* | rollback/*) what=groups ;;
         stop/* | start/* | restart/* | explain/* | status/* | ps/* | top/* | events/*) what=subjects ;;
-        logs/) what=nodes ;;
+        logs/ | attach/) what=nodes ;;
         release/) what=holds ;;
     esac
     if [[ -z $what || $word == -* ]] || ((at > COMP_CWORD)); then return 0; fi

@@ -19,7 +19,7 @@ _levelhead_live() {
         recovery/*/ | ownership/handoff/) what=operations ;;
         scale/* | run/* | rm/* | update/* | resume/* | rollback/*) what=groups ;;
         stop/* | start/* | restart/* | explain/* | status/* | ps/* | top/* | events/*) what=subjects ;;
-        logs/) what=nodes ;;
+        logs/ | attach/) what=nodes ;;
         release/) what=holds ;;
     esac
     if [[ -n $what && $PREFIX != -* ]] && ((at == CURRENT)); then

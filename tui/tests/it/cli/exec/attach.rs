@@ -1,0 +1,113 @@
+//! `levelhead attach`, and the advice for nodes without a terminal.
+
+use std::{
+    fs::{self, File},
+    io::{Read as _, Write as _},
+    process::Child,
+};
+
+use rustix::{
+    process::Signal,
+    pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt},
+    termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize},
+};
+
+use crate::support::world::{World, code, ended, group, send, until_true};
+
+pub(crate) const PROMPTING: &str = r#"
+[group.web]
+count = 1
+[group.web.boot]
+command = ["sh", "-c", "while printf 'ask> '; read -r line; do eval \"$line\"; done"]
+workdir = "."
+settle = "50ms"
+tty = true
+[group.web.policy.probes.liveness]
+exec = ["sh", "-c", "test ! -e paused || ! echo >> paused"]
+interval = "100ms"
+failures = 2
+"#;
+
+/// `levelhead attach web` in a terminal of its own.
+struct Attached {
+    master: File,
+    child: Child,
+}
+
+impl Attached {
+    fn to(world: &World) -> Self {
+        let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
+        let master = File::from(openpt(flags).unwrap());
+        unlockpt(&master).unwrap();
+        rustix::io::ioctl_fionbio(&master, true).unwrap();
+        let peer = || ioctl_tiocgptpeer(&master, flags).unwrap();
+        let mut command = world.command(&["attach", "web"]);
+        let child = command.stdin(peer()).stdout(peer()).stderr(peer()).spawn().unwrap();
+        let attached = Self { master, child };
+        attached.answers("", "ask> ");
+        attached
+    }
+
+    fn answers(&self, keys: &str, wanted: &str) {
+        (&self.master).write_all(keys.as_bytes()).unwrap();
+        let mut screen = Vec::new();
+        until_true(wanted, || {
+            drop((&self.master).read_to_end(&mut screen));
+            String::from_utf8_lossy(&screen).contains(wanted)
+        });
+    }
+
+    fn ends_cleanly(mut self) {
+        assert_eq!(code(ended(&mut self.child)), 0);
+        assert!(tcgetattr(&self.master).unwrap().local_modes.contains(LocalModes::ICANON));
+    }
+}
+
+#[test]
+fn keys_and_sizes_reach_the_node_until_a_detach_or_its_exit() {
+    check_keys_and_sizes(&mut World::new(PROMPTING));
+}
+
+/// Needs the group of [`PROMPTING`].
+pub(crate) fn check_keys_and_sizes(world: &mut World) {
+    world.expect(0, &["up", "--yes"]);
+    world.drive();
+    let first = Attached::to(world);
+    let second = Attached::to(world);
+    first.answers("while sleep 0.05; do stty size; done\r", "24 80");
+    let size = Winsize { ws_row: 33, ws_col: 99, ws_xpixel: 0, ws_ypixel: 0 };
+    tcsetwinsize(&first.master, size).unwrap();
+    send(&first.child, Signal::WINCH);
+    second.answers("", "33 99");
+    first.answers("\x1d", "Detached from web-0");
+    first.ends_cleanly();
+    second.answers("\x03", "web-0 was ended by signal 2");
+    second.ends_cleanly();
+}
+
+#[test]
+fn a_failing_probe_spares_a_node_until_its_attacher_is_killed() {
+    let mut world = World::new(PROMPTING);
+    world.expect(0, &["up", "--yes"]);
+    let before = world.pids();
+    let mut attached = Attached::to(&world);
+    let failures = world.dir().join("paused");
+    fs::write(&failures, "").unwrap();
+    world.drive();
+    until_true("the probe has failed often", || fs::read(&failures).unwrap().len() > 5);
+    attached.answers("echo $((6 * 7))th\r", "42th");
+    send(&attached.child, Signal::KILL);
+    ended(&mut attached.child);
+    let process = format!("/proc/{}", before["web-0"]);
+    until_true("the node is stopped", || !fs::exists(&process).unwrap());
+}
+
+#[test]
+fn attach_and_empty_logs_name_the_key_for_a_terminal() {
+    let world = World::new(&group("web", 1, r#"["sleep", "3600"]"#));
+    world.expect(0, &["up", "--yes"]);
+    for (code, verb) in [(65, "attach"), (0, "logs")] {
+        let done = world.expect(code, &[verb, "web"]);
+        assert!(done.err.contains("boot.tty = true"), "{done:?}");
+    }
+}
