@@ -89,12 +89,56 @@ pub struct GroupChange {
     pub current: bool,
 }
 
+/// A group that runs from the working copy, whose code changed after one of its nodes started.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Edited {
+    pub group: GroupId,
+    /// True if a restart runs a job again.
+    pub job: bool,
+    /// The file that changed last, relative to the folder of the cluster file.
+    pub latest: String,
+    /// The number of changed files that were found.
+    pub files: usize,
+}
+
+impl Edited {
+    /// Names the files, as in `app.py and 2 more`.
+    pub fn summary(&self) -> String {
+        match self.files.saturating_sub(1) {
+            0 => self.latest.clone(),
+            more => format!("{} and {more} more", self.latest),
+        }
+    }
+}
+
+/// The edits that are on disk, but are not running yet.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PendingEdits {
+    /// `up` loads these.
+    pub undeployed: Vec<Undeployed>,
+    /// `restart` loads these.
+    pub edited: Vec<Edited>,
+}
+
 /// A group for which `up` would deploy something that no driver deploys by itself.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Undeployed {
     pub group: GroupId,
     pub cause: UndeployedCause,
     pub files: Option<FileCounts>,
+}
+
+impl Undeployed {
+    /// Says what differs from the release.
+    pub fn summary(&self) -> String {
+        match (self.cause, self.files) {
+            (UndeployedCause::Source, Some(files)) => files.to_string(),
+            (UndeployedCause::Source, None) => "boot.source".to_owned(),
+            (UndeployedCause::Files, _) => "boot.files".to_owned(),
+            (UndeployedCause::Build, _) => "the build context".to_owned(),
+            (UndeployedCause::Rollback, _) => "the file has what was rolled back".to_owned(),
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -197,6 +197,9 @@ pub struct NodeView {
     pub attempt: u64,
     /// When it entered the stage.
     pub since: Timestamp,
+    /// When its running workload was started, at the latest.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub running_since: Option<Timestamp>,
     /// The effect in flight, if any.
     pub pending: Option<ActionKind>,
     /// The number of consecutive failures.

@@ -51,6 +51,10 @@ pub struct Status {
     /// The groups whose working copy differs from their release. Only a command line knows them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub undeployed: Vec<crate::history::Undeployed>,
+    /// The groups that run from the working copy and have not loaded an edit. Only a command line
+    /// knows them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub edited: Vec<crate::history::Edited>,
 }
 
 impl Status {
@@ -71,6 +75,7 @@ impl Status {
             etcd_denies: Denials::default(),
             stale: BTreeSet::new(),
             undeployed: Vec::new(),
+            edited: Vec::new(),
         }
     }
 

@@ -68,6 +68,7 @@ pub fn show(context: &Context, status: &Status, layout: Layout) {
     remarks(context, view)
         .into_iter()
         .chain(tui_release::undeployed_lines(context, &status.undeployed))
+        .chain(tui_release::edited_lines(context, &status.edited))
         .chain(resource_text::remarks(resources))
         .for_each(print::message);
     status

@@ -3,17 +3,21 @@
 //! Only a person's command calls [`file_edit`]. It takes the snapshots and builds the images, and
 //! sends the driver their ids.
 //!
-//! May depend on: `driver-config`, `driver-protocol`, `executor-plugin`, `executor-source`,
-//! `reconciler-core`, `tui-session`, `tui-text`.
+//! May depend on: `driver-config`, `driver-protocol`, `driver-runtime`, `executor-os`,
+//! `executor-plugin`, `executor-source`, `reconciler-core`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod build;
+mod edited;
 mod folder;
 mod git;
 pub mod history;
+mod idle;
 mod ship;
 mod undeployed;
 mod working_copy;
 
+pub use edited::{edited, edited_lines};
+pub use idle::first_node_edit;
 pub use ship::{Intent, file_edit};
-pub use undeployed::{undeployed, undeployed_lines};
+pub use undeployed::{source_remarks, undeployed, undeployed_lines};

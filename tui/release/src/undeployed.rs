@@ -1,6 +1,6 @@
-//! Finds what `up` would deploy from the working copy, for `status`.
+//! Finds what `up` would deploy from the working copy.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use driver_protocol::history::{Undeployed, UndeployedCause as Cause};
 use executor_source::Mode;
@@ -32,6 +32,7 @@ pub fn undeployed(context: &Context) -> Vec<Undeployed> {
             }
         }
         if let Some(build) = context.config.resolved.as_ref()?.builds.get(name)
+            && (build.tag.is_some() || file.count > 0 || live.needs_image(name))
             && let Some(built) =
                 running.shape.image.as_ref().and_then(|it| releases.contexts.get(it))
         {
@@ -55,18 +56,24 @@ pub fn undeployed(context: &Context) -> Vec<Undeployed> {
 /// One line for all groups with the same difference.
 pub fn undeployed_lines(context: &Context, all: &[Undeployed]) -> Vec<String> {
     let mut groups: BTreeMap<String, Vec<&str>> = BTreeMap::new();
-    for Undeployed { group, cause, files } in all {
-        let detail = match cause {
-            Cause::Source => files.map_or_else(|| "boot.source".to_owned(), |it| it.to_string()),
-            Cause::Files => "boot.files".to_owned(),
-            Cause::Build => "the build context".to_owned(),
-            Cause::Rollback => "the file has what was rolled back".to_owned(),
-        };
-        groups.entry(detail).or_default().push(group.as_str());
+    for edit in all {
+        groups.entry(edit.summary()).or_default().push(edit.group.as_str());
     }
     let line = |(detail, groups): (String, Vec<&str>)| {
         let (groups, up) = (groups.join(", "), context.command("up -d"));
         format!("{groups}: the working copy differs from the release ({detail}); `{up}` deploys it")
     };
     groups.into_iter().map(line).collect()
+}
+
+/// The remarks that a deploy prints about its folders, for a screen that hides that output.
+pub fn source_remarks(context: &Context) -> Vec<String> {
+    let copy = WorkingCopy::of(context);
+    let sources = context.loaded.shape.groups().filter_map(|group| group.spec.source());
+    let dirs: BTreeSet<_> = sources.map(|source| source.dir).collect();
+    let remarks = |dir: &String| match copy.folder(dir) {
+        Ok(folder) => folder.remarks(dir),
+        Err(error) => vec![format!("warning: cannot read source `{dir}`: {error}")],
+    };
+    dirs.iter().flat_map(remarks).collect()
 }

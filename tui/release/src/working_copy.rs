@@ -16,7 +16,7 @@ pub(crate) struct WorkingCopy {
     pub(crate) store: Store,
     /// The state directory, backups, the files of secrets, and the inputs of the config file. A new `count`
     /// is no new code.
-    excluded: Vec<PathBuf>,
+    pub(crate) excluded: Vec<PathBuf>,
 }
 
 impl WorkingCopy {

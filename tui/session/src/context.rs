@@ -185,6 +185,29 @@ impl Context {
         Ok(context)
     }
 
+    /// The same run, with its file and its live shape as they are now. It prints nothing.
+    pub fn reloaded(&self) -> Result<Self, Failure> {
+        let mut config = ConfigFile::locate(&self.global, &self.file, Purpose::Manage);
+        let loaded = config.load(&self.file, &self.catalogue)?.loaded.clone();
+        if loaded.shape.uuid != self.loaded.shape.uuid {
+            let text = format!("{} now declares another run", self.file.display());
+            return Err(Failure::new(Exit::Invalid, text));
+        }
+        Ok(Self {
+            global: self.global.clone(),
+            catalogue: self.catalogue.clone(),
+            file: self.file.clone(),
+            loaded,
+            config: Box::new(config),
+            paths: self.paths.clone(),
+            hints: self.hints.clone(),
+            remote: self.remote.clone(),
+            launcher: None,
+            sampler: Arc::clone(&self.sampler),
+            secret_values: self.secret_values.clone(),
+        })
+    }
+
     /// The complete command line for `words`, a verb with its arguments.
     pub fn command(&self, words: &str) -> String {
         self.hints.command(words)
@@ -446,7 +469,12 @@ fn read(
     if let Some(sent) = &config.resolved {
         return Ok(sent.loaded.clone());
     }
-    if file.exists() {
+    if file.exists() || driver_config::stand_in::is_used(file) {
+        if let Err(error) = driver_config::stand_in::retire(file) {
+            print::note(format!(
+                "warning: cannot remove the file that `dev` had converted: {error}"
+            ));
+        }
         return config.load_current(global, file, catalogue);
     }
     if global.driver.attach.is_some() {

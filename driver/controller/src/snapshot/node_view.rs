@@ -59,6 +59,7 @@ pub(crate) fn absent(snapshot: &Snapshot, slot: &LogicalNodeId, ribbon: String) 
         hold: None,
         attempt: 0,
         since: snapshot.at,
+        running_since: None,
         pending: None,
         failures: 0,
         due: None,
@@ -138,6 +139,7 @@ fn node(
         hold: record.hold.as_ref().map(|hold| hold.code),
         attempt: record.attempt.ordinal.get(),
         since: record.since,
+        running_since: record.running_since(),
         pending: record.pending.as_ref().map(|pending| pending.command),
         failures: record.backoff.failures,
         due: reason

@@ -5,7 +5,7 @@
 
 use serde::{Deserialize, Deserializer};
 
-use reconciler_core::{hold::HoldCode, reconcile::WaitCode};
+use reconciler_core::{hold::HoldCode, reconcile::WaitCode, time::Timestamp};
 
 use crate::{FileProblemKind, OutstandingKind, UnreachableHost, legacy::run as legacy, released};
 
@@ -78,6 +78,7 @@ impl From<released::NodeView> for crate::NodeView {
             wait: legacy::wait(&view.reason),
             blocked_by: legacy::blocked_by(&view.reason),
             unsupervised: false,
+            running_since: None,
             slot: view.slot,
             stage: view.stage,
             reached: view.reached,
@@ -321,6 +322,7 @@ struct AnyNode {
     blocked_by: Option<HoldCode>,
     #[serde(default)]
     unsupervised: bool,
+    running_since: Option<Timestamp>,
     location: Option<String>,
     #[serde(flatten)]
     released: released::NodeView,
@@ -328,10 +330,12 @@ struct AnyNode {
 
 impl<'de> Deserialize<'de> for crate::NodeView {
     fn deserialize<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
-        let AnyNode { wait, blocked_by, unsupervised, location, released } =
+        let AnyNode { wait, blocked_by, unsupervised, running_since, location, released } =
             AnyNode::deserialize(json)?;
         Ok(match wait {
-            Some(wait) => Self { wait, blocked_by, unsupervised, location, ..released.into() },
+            Some(wait) => {
+                Self { running_since, wait, blocked_by, unsupervised, location, ..released.into() }
+            }
             None => released.into(),
         })
     }

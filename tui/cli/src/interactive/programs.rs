@@ -1,6 +1,6 @@
 //! Runs the console's programs: a shell or an editor on its terminal, or the reading of a report.
 
-use std::{io, path::Path, process::ExitStatus};
+use std::{io, path::Path, process::ExitStatus, sync::Arc};
 
 use driver_config::Source;
 use driver_protocol::Edit;
@@ -21,18 +21,26 @@ use tui_session::{
     output::{exit::Failure, print},
 };
 
-use super::{file_copy::FileCopy, line_diff, local_access::LocalAccess, reports};
+use super::{edits, file_copy::FileCopy, line_diff, local_access::LocalAccess, reports};
 use crate::commands::{exec, inspect::trace};
 
 /// Runs the console's programs one at a time. Dropping the future ends the current one.
 pub(crate) async fn serve(
-    context: &Context,
+    context: &Arc<Context>,
     link: &DriverClient,
     mut launches: mpsc::UnboundedReceiver<Launch>,
 ) {
     while let Some((program, result)) = launches.recv().await {
         let finished = match program {
             Program::Shell(name) => Finished::Message(shell(context, link, &name).await),
+            Program::Attach(name) => Finished::Message(attach(context, &name).await),
+            Program::FindEdits => match edits::find(context).await {
+                Ok(found) => Finished::Found(found),
+                Err(failure) => Finished::Message(failure.message),
+            },
+            Program::Ship => edits::ship(context)
+                .await
+                .unwrap_or_else(|failure| Finished::Message(failure.message)),
             Program::Trace(which) => match trace::read(context, which.as_deref()).await {
                 Ok(trace) => Finished::Trace(Box::new(trace)),
                 Err(failure) => Finished::Message(failure.message),
@@ -58,6 +66,23 @@ async fn shell(context: &Context, link: &DriverClient, name: &str) -> String {
         Err(Failure { message, hint: Some(hint), .. }) => {
             format!("{message}; {}", context.hints.text(&hint))
         }
+    }
+}
+
+async fn attach(context: &Context, name: &str) -> String {
+    let mut command = Command::new("/proc/self/exe");
+    command
+        .arg0("levelhead")
+        .arg("attach")
+        .args(context.global.to_options(&context.file))
+        .args(["--", name]);
+    match async { Foreground(command.spawn()?).0.wait().await }.await {
+        Ok(status) if status.success() => format!("detached from {name}"),
+        Ok(status) => {
+            edits::wait_for_enter().await;
+            format!("`attach {name}` failed ({status})")
+        }
+        Err(error) => format!("cannot run `attach {name}`: {error}"),
     }
 }
 
@@ -114,17 +139,17 @@ fn invalid(failure: Failure, copy: &FileCopy) -> Finished {
 async fn run_editor(editor: &str, path: &Path) -> io::Result<ExitStatus> {
     let mut command = Command::new("sh");
     command.arg("-c").arg(format!("exec {editor} \"$1\"")).arg("sh").arg(path);
-    Editor(command.spawn()?).0.wait().await
+    Foreground(command.spawn()?).0.wait().await
 }
 
-/// An editor that gets SIGTERM if the console exits first, so that it can save its recovery file.
-struct Editor(Child);
+/// A program that gets SIGTERM if the console exits first, so that it can save its work.
+struct Foreground(Child);
 
-impl Drop for Editor {
+impl Drop for Foreground {
     fn drop(&mut self) {
         let pid = self.0.id().and_then(|pid| Pid::from_raw(pid.try_into().ok()?));
         if let Some(Err(error)) = pid.map(|pid| kill_process(pid, Signal::TERM)) {
-            tracing::warn!(%error, "cannot stop the editor");
+            tracing::warn!(%error, "cannot stop the console's program");
         }
     }
 }

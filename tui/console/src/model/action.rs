@@ -4,6 +4,8 @@
 use driver_protocol::{Change, Edit, released};
 use reconciler_core::id::GroupId;
 
+use super::external::is_deploy;
+
 /// The actions of `:update`.
 pub(crate) const UPDATE_ACTIONS: [&str; 3] = ["pause", "resume", "rollback"];
 
@@ -70,6 +72,7 @@ pub(crate) fn describe(edit: &Edit) -> Option<String> {
         | Edit::Orphans { .. }
         | Edit::MoveVolume(_)
         | Edit::Migrate { .. } => None,
+        Edit::File { .. } if is_deploy(edit) => Some("up".to_owned()),
         Edit::File { .. } => Some("the file".to_owned()),
         Edit::Down => Some("down".to_owned()),
         Edit::Stop { subjects } => Some(format!("stop {}", subjects.join(" "))),

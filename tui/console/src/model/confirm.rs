@@ -145,7 +145,8 @@ impl Prompt {
     /// Creates the prompt for `plan`, which was made for `edit`.
     pub(crate) fn new(plan: Box<Plan>, edit: Edit, run: &RunName) -> Self {
         // An edited file must be saved even if it changes no node.
-        let only_saves = plan.empty && matches!(edit, Edit::File { .. });
+        let only_saves =
+            plan.empty && matches!(edit, Edit::File { .. }) && !super::external::is_deploy(&edit);
         let confirmation =
             if only_saves { Confirmation::Press } else { Confirmation::of(&plan, run) };
         Self {

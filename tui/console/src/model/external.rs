@@ -1,6 +1,6 @@
 //! Work that the console hands to the command line, such as a shell or a report, and its results.
 
-use driver_protocol::{Edit, TraceView};
+use driver_protocol::{Edit, TraceView, history::PendingEdits};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -8,6 +8,12 @@ use serde::{Deserialize, Serialize};
 pub enum Program {
     /// A shell in this node, or in one node of this group.
     Shell(String),
+    /// `levelhead attach` for this node or group.
+    Attach(String),
+    /// Finds the edits to load. The console keeps the terminal.
+    FindEdits,
+    /// Takes the snapshots and builds the images of a deploy.
+    Ship,
     /// The user's editor, on a copy of the cluster file. Unless `fresh` is set, it continues an
     /// edit that was not applied.
     Editor { fresh: bool },
@@ -69,6 +75,15 @@ pub enum Finished {
     Fact(super::facts::Fact),
     /// The optional features, as earlier recordings have them.
     Features(Vec<Brief>),
+    /// The edits to load.
+    Found(PendingEdits),
+    /// The working copy is ready to be deployed.
+    Shipped {
+        #[serde(skip)]
+        edit: Option<Box<Edit>>,
+        /// The lines that `up` prints before its plan.
+        remarks: Vec<String>,
+    },
     /// The edited file has these errors.
     Invalid(#[serde(skip)] Vec<String>),
     /// The edited file is valid.
@@ -79,4 +94,10 @@ pub enum Finished {
         #[serde(skip)]
         diff: Vec<String>,
     },
+}
+
+/// True if `edit` deploys the working copy. Any other edit of the file comes from the editor's copy.
+#[doc(hidden)]
+pub fn is_deploy(edit: &Edit) -> bool {
+    matches!(edit, Edit::File { shape, .. } if shape.origin().options.release.known_release.is_some())
 }

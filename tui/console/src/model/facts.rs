@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, path::Path};
 
 use driver_protocol::{
     DomainView, NodeView, RunState,
-    history::HistoryEntry,
+    history::{HistoryEntry, PendingEdits},
     status::{JobView, MachineState, ScheduleView},
 };
 use reconciler_core::{
@@ -30,6 +30,7 @@ pub enum Fact {
     Schedules(Vec<ScheduleView>),
     Domains(Vec<DomainView>),
     Jobs(Vec<JobView>),
+    Edits(PendingEdits),
     /// The other optional features.
     Features(Vec<Brief>),
     Workloads {
@@ -89,6 +90,7 @@ pub(crate) struct Facts {
     pub(crate) releases: Vec<HistoryEntry>,
     pub(crate) schedules: Vec<ScheduleView>,
     pub(crate) domains: Vec<DomainView>,
+    pub(crate) edits: PendingEdits,
     pub(crate) features: Vec<Brief>,
     pub(crate) jobs: BTreeMap<LogicalNodeId, JobView>,
     pub(crate) totals: BTreeMap<GroupId, JobTotals>,
@@ -121,6 +123,7 @@ impl Facts {
 /// The subject of a row in the strip above the footer.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Topic {
+    Edits,
     Release,
     Jobs,
     Outputs,
@@ -138,6 +141,7 @@ impl Model {
         match fact {
             Fact::Releases(releases) => facts.releases = releases.into_iter().rev().collect(),
             Fact::Schedules(schedules) => facts.schedules = schedules,
+            Fact::Edits(edits) => facts.edits = edits,
             Fact::Domains(domains) => facts.domains = domains,
             Fact::Features(features) => facts.features = features,
             Fact::Workloads { nodes, ranked } => (facts.workloads, facts.ranked) = (nodes, ranked),
@@ -169,6 +173,7 @@ impl Model {
     pub(crate) fn topics(&self) -> impl Iterator<Item = Topic> {
         let facts = &self.facts;
         let first = [
+            (Topic::Edits, !facts.edits.edited.is_empty() || !facts.edits.undeployed.is_empty()),
             (Topic::Release, facts.releases.len() > 1),
             (Topic::Jobs, !facts.totals.is_empty() || !facts.ranked.is_empty()),
             (Topic::Outputs, facts.totals.values().any(|job| job.folder.is_some())),

@@ -94,16 +94,15 @@ impl Filter {
 
     /// True if `node` matches at time `now`.
     pub fn matches(&self, node: &released::NodeView, now: Timestamp) -> bool {
-        self.accepts(&node.clone().into(), now)
+        self.accepts(&node.clone().into(), now.since(node.since))
     }
 
-    pub(crate) fn accepts(&self, node: &NodeView, now: Timestamp) -> bool {
-        self.terms.iter().all(|term| term.test.matches(node, now) != term.negated)
+    pub(crate) fn accepts(&self, node: &NodeView, age: Millis) -> bool {
+        self.terms.iter().all(|term| term.test.matches(node, age) != term.negated)
     }
 
-    /// The time until an age term changes its result for `node`.
-    pub(crate) fn until_changes(&self, node: &NodeView, now: Timestamp) -> Option<Millis> {
-        let age = now.since(node.since);
+    /// The time until an age term changes its result for a node of this `age`.
+    pub(crate) fn until_changes(&self, age: Millis) -> Option<Millis> {
         let changes = self.terms.iter().filter_map(|term| match &term.test {
             // An age exactly equal to the limit is neither older nor younger.
             Test::Older(than) | Test::Younger(than) => {
@@ -127,7 +126,7 @@ impl Filter {
 }
 
 impl Test {
-    fn matches(&self, node: &NodeView, now: Timestamp) -> bool {
+    fn matches(&self, node: &NodeView, age: Millis) -> bool {
         match self {
             Self::Text(text) => {
                 any_field(node, |field| field.to_lowercase().contains(text.as_str()))
@@ -137,8 +136,8 @@ impl Test {
             Self::Stage(text) => has_stage(node, text),
             Self::Group(text) => node.slot.group.as_str().contains(text.as_str()),
             Self::Hold(held) => node.hold.is_some() == *held,
-            Self::Older(than) => now.since(node.since) > *than,
-            Self::Younger(than) => now.since(node.since) < *than,
+            Self::Older(than) => age > *than,
+            Self::Younger(than) => age < *than,
         }
     }
 }

@@ -90,6 +90,7 @@ fn node_as_of(node: &NodeView, age: usize) -> Option<NodeView> {
         hold: node.hold.filter(|_| letter == '?'),
         attempt: node.attempt,
         since: node.since,
+        running_since: None,
         pending: None,
         failures: 0,
         due: None,

@@ -1,6 +1,7 @@
 //! State of the console.
 
 pub(crate) mod action;
+pub(crate) mod ages;
 pub(crate) mod confirm;
 pub(crate) mod cursor;
 pub(crate) mod draft;

@@ -13,6 +13,7 @@ use reconciler_core::{
 };
 
 use super::{
+    ages::Ages,
     filter::{self, Filter},
     sort::Order,
     usage::Usage,
@@ -74,6 +75,7 @@ pub(crate) struct Criteria<'a> {
     pub(crate) folded: &'a BTreeSet<GroupId>,
     pub(crate) order: Order,
     pub(crate) usage: &'a Usage,
+    pub(crate) ages: &'a Ages,
     /// Show only group headings.
     pub(crate) headings: bool,
     /// Leave out the heading of a group of one node.
@@ -84,7 +86,16 @@ pub(crate) struct Criteria<'a> {
 
 impl Criteria<'_> {
     fn matches(&self, node: &NodeView) -> bool {
-        (!self.problems || filter::has_problem(node)) && self.filter.accepts(node, self.now)
+        (!self.problems || filter::has_problem(node)) && self.filter.accepts(node, self.age(node))
+    }
+
+    fn age(&self, node: &NodeView) -> Millis {
+        // Most filters need no age, so spare a large fleet the lookups.
+        if self.filter.counts_ages() {
+            self.now.since(self.ages.start_of(node))
+        } else {
+            Millis::ZERO
+        }
     }
 
     fn hides(&self, group: &GroupId) -> bool {
@@ -129,7 +140,7 @@ impl Rows {
         let nodes = view.nodes.iter().enumerate();
         let mut chosen: Vec<(usize, &NodeView)> =
             nodes.filter(|(_, node)| criteria.matches(node)).collect();
-        criteria.order.sort(&mut chosen, criteria.usage);
+        criteria.order.sort(&mut chosen, criteria.usage, criteria.ages);
         let list: Vec<Row> = chosen.into_iter().map(|(at, _)| Row::Node(at)).collect();
         Self { matching: list.len(), list, lone: BTreeSet::new() }
     }
@@ -158,7 +169,7 @@ impl Rows {
         if !criteria.filter.counts_ages() {
             return None;
         }
-        view.nodes.iter().filter_map(|node| criteria.filter.until_changes(node, criteria.now)).min()
+        view.nodes.iter().filter_map(|node| criteria.filter.until_changes(criteria.age(node))).min()
     }
 
     pub(crate) fn len(&self) -> usize {

@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 
 use driver_protocol::NodeView;
 
-use super::usage::Usage;
+use super::{ages::Ages, usage::Usage};
 use crate::style::{badge::Badge, stage};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -91,11 +91,11 @@ impl Order {
     }
 
     /// Sorts nodes that are in the order of their slots, which breaks ties.
-    pub(crate) fn sort(self, nodes: &mut [(usize, &NodeView)], usage: &Usage) {
+    pub(crate) fn sort(self, nodes: &mut [(usize, &NodeView)], usage: &Usage, ages: &Ages) {
         match self.key {
             SortKey::Slot => {}
             SortKey::Stage => nodes.sort_by_key(|(_, it)| it.stage),
-            SortKey::Age => nodes.sort_by_key(|(_, it)| Reverse(it.since)),
+            SortKey::Age => nodes.sort_by_cached_key(|(_, node)| Reverse(ages.start_of(node))),
             SortKey::Trouble => nodes.sort_by_key(|(_, it)| Reverse(trouble(it))),
             SortKey::Cpu => nodes.sort_by_cached_key(|(_, it)| Reverse(usage.of(it).cpu)),
             SortKey::Memory => nodes.sort_by_cached_key(|(_, it)| Reverse(usage.of(it).memory)),

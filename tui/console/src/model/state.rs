@@ -12,6 +12,7 @@ use reconciler_core::{
 
 pub use super::rows::RowId;
 use super::{
+    ages::Ages,
     cursor::Cursor,
     draft::Draft,
     external::Program,
@@ -69,6 +70,9 @@ pub struct Model {
     pub(crate) link: Link,
     pub(crate) live: Option<Arc<RunView>>,
     pub(crate) shown: Option<Arc<RunView>>,
+    pub(crate) live_ages: Arc<Ages>,
+    /// Those of the displayed snapshot.
+    pub(crate) ages: Arc<Ages>,
     /// The displayed volumes, networks and services.
     pub(crate) resources: Vec<ResourceView>,
     pub(crate) facts: Facts,
@@ -86,6 +90,8 @@ pub struct Model {
     pub(crate) overview: bool,
     /// A group of one node has no heading. False only in a recording of an earlier release.
     pub(crate) lone_rows: bool,
+    /// A compact screen has the logs below the fleet. False only in such a recording, too.
+    pub(crate) stacks_logs: bool,
     /// Show the full text of the selected event.
     pub(crate) wraps: bool,
     /// Show times in UTC instead of local time.
@@ -117,6 +123,8 @@ pub struct Model {
     pub(crate) override_reason: Option<String>,
     /// The changed lines of the cluster file, while an edit of it has not been applied.
     pub(crate) file_diff: Option<Vec<String>>,
+    /// The remarks on the code of the last deploy that was planned.
+    pub(crate) deploy_remarks: Vec<String>,
     /// A program for the event loop to run.
     pub(crate) program: Option<Program>,
     pub(crate) logs: LogPane,
@@ -140,6 +148,8 @@ impl Model {
             link: Link::Connecting,
             live: None,
             shown: None,
+            live_ages: Arc::default(),
+            ages: Arc::default(),
             resources: Vec::new(),
             facts: Facts::default(),
             usage: Usage::default(),
@@ -151,6 +161,7 @@ impl Model {
             order: Order::default(),
             overview: false,
             lone_rows: true,
+            stacks_logs: true,
             wraps: false,
             utc: false,
             mouse: false,
@@ -173,6 +184,7 @@ impl Model {
             last_edit: None,
             override_reason: None,
             file_diff: None,
+            deploy_remarks: Vec::new(),
             program: None,
             logs: LogPane::default(),
             popup: None,
@@ -260,7 +272,12 @@ impl Model {
             (false, _) => Logs::Absent,
         };
         let rows = u16::try_from(self.topics().count()).unwrap_or_default();
-        Layout::of(screen).with_resources(rows).with_logs(logs, self.events_until().is_none())
+        let layout =
+            Layout::of(screen).with_resources(rows).with_logs(logs, self.events_until().is_none());
+        if self.overview || !self.stacks_logs {
+            return layout;
+        }
+        layout.with_fleet(u16::try_from(self.rows.len()).unwrap_or(u16::MAX))
     }
 
     /// Displays the leader and the standbys.
@@ -308,6 +325,10 @@ impl Model {
     /// Looks up a group in the latest snapshot, even while the view is paused.
     pub(crate) fn live_group(&self, id: &GroupId) -> Option<&GroupView> {
         self.live.as_ref()?.groups.iter().find(|group| group.group == *id)
+    }
+
+    pub(crate) fn is_job(&self, group: &GroupId) -> bool {
+        self.live_group(group).is_some_and(|group| group.completed.is_some())
     }
 
     /// Looks up a node in the displayed snapshot.
@@ -368,6 +389,7 @@ impl Model {
             folded: &self.folded,
             order: self.order,
             usage: &self.usage,
+            ages: &self.ages,
             headings: self.overview,
             lone_rows: self.lone_rows && !self.overview,
             now,

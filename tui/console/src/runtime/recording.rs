@@ -45,6 +45,9 @@ enum Line {
         /// True if a group of one node had one row. The recorded keys move over the same rows.
         #[serde(default)]
         lone_rows: bool,
+        /// True if a compact screen had the logs below the fleet, which shortens a page.
+        #[serde(default)]
+        stacks_logs: bool,
     },
     /// The end of a shell or an editor.
     Finished {
@@ -119,6 +122,7 @@ impl Recorder {
             keys,
             tools,
             lone_rows: true,
+            stacks_logs: true,
         })?;
         Ok(recorder)
     }
@@ -218,6 +222,7 @@ impl Player {
             keys,
             tools,
             lone_rows,
+            stacks_logs,
             ..
         }) = lines.first()
         else {
@@ -227,8 +232,11 @@ impl Player {
         let keys = if *tools { keys } else { keys.without_tools() };
         // These options affect how keys are handled, so they must match the recording.
         let options = Options { embedded: *embedded, read_only: *read_only, keys, ..options };
-        let model =
-            Model { lone_rows: *lone_rows, ..Model::new(options.clone(), screen.0, screen.1) };
+        let model = Model {
+            lone_rows: *lone_rows,
+            stacks_logs: *stacks_logs,
+            ..Model::new(options.clone(), screen.0, screen.1)
+        };
         Ok(Self { lines, options, screen, at: 1, cut, last: None, model })
     }
 
@@ -310,7 +318,11 @@ impl Player {
             self.at = 1;
             self.last = None;
             let fresh = Model::new(self.options.clone(), self.screen.0, self.screen.1);
-            self.model = Model { lone_rows: self.model.lone_rows, ..fresh };
+            self.model = Model {
+                lone_rows: self.model.lone_rows,
+                stacks_logs: self.model.stacks_logs,
+                ..fresh
+            };
         }
         while self.at < to && self.forward() {}
     }

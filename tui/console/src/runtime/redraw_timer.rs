@@ -80,7 +80,7 @@ fn of_fleet(model: &Model) -> Option<Millis> {
     let now = model.now.wall;
     nodes
         .flat_map(|node| {
-            let age = ages.then(|| clock::until_age_changes(node.since, now));
+            let age = ages.then(|| clock::until_age_changes(model.ages.start_of(node), now));
             let due = stage::Shown::of(node).retry_at();
             let rest =
                 model.rests_from(node).filter(|from| *from > now).map(|from| from.since(now));

@@ -24,6 +24,7 @@ use crate::{
     model::{
         Model,
         external::{Finished, Program},
+        facts::Fact,
         logs::source::Status,
     },
     options::Options,
@@ -170,7 +171,7 @@ impl Console {
 
     /// Lends the terminal to `program`. An embedded driver keeps running meanwhile.
     async fn run_program(&mut self, program: Program) -> Result<Option<Farewell>, ConsoleError> {
-        if matches!(program, Program::Trace(_) | Program::Report(_)) {
+        if matches!(program, Program::Trace(_) | Program::Report(_) | Program::FindEdits) {
             self.tools.start(program);
             return Ok(None);
         }
@@ -228,6 +229,9 @@ impl Console {
         match woken {
             Woken::Time => {}
             Woken::Tool(Received::Logs(delivery)) => self.model.show_logs(delivery),
+            // Most searches find nothing new, which needs neither a frame nor a line of the recording.
+            Woken::Tool(Received::Finished(Finished::Fact(Fact::Edits(edits))))
+                if edits == self.model.facts.edits => {}
             Woken::Tool(Received::Finished(result)) => {
                 let exit = self.fold(Msg::Tick(self.clock.now()))?;
                 return if exit.is_some() { Ok(exit) } else { self.finish(result) };

@@ -51,7 +51,7 @@ pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
         return in_shell(model, "status", "");
     }
     let is_unsupported = match command.name {
-        "logs" => !has_tools,
+        "attach" | "logs" => !has_tools,
         "history" => !has_tools || !rest.is_empty(),
         _ => false,
     };
@@ -123,6 +123,7 @@ fn run_with_args(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
                 logs::open(model);
             }
         }
+        "attach" => tools::launch(model, Program::Attach(rest.to_owned())),
         "shell" => tools::launch(model, Program::Shell(rest.to_owned())),
         "edit" if rest == "fresh" => tools::launch(model, Program::Editor { fresh: true }),
         "release" => return release::inspect(model, rest.to_owned()),

@@ -26,6 +26,7 @@ pub(super) fn focus(model: &mut Model, pane: Pane) {
 /// Displays a live or reconstructed snapshot.
 pub(super) fn show(model: &mut Model, view: Option<Arc<RunView>>) {
     model.shown = view;
+    model.ages = Arc::clone(&model.live_ages);
     model.rebuild_rows();
 }
 

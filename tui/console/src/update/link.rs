@@ -7,6 +7,7 @@ use driver_protocol::{Refusal, RefusalCode, RefusalKind, RunView};
 use super::{
     change::{recover, release},
     explain,
+    focus::show,
 };
 use crate::{
     model::{
@@ -40,11 +41,12 @@ pub(super) fn snapshot(model: &mut Model, view: Arc<RunView>) {
     if let Some(group) = gone.first() {
         model.flash(format!("group {group} was removed; its draft was discarded"));
     }
+    let same_run = if other_run { None } else { model.live.as_deref() };
+    model.live_ages = Arc::new(model.live_ages.next(same_run, &view));
     model.live = Some(view);
     let frozen = model.paused || model.past.is_some();
     if !frozen || model.shown.is_none() {
-        model.shown.clone_from(&model.live);
-        model.rebuild_rows();
+        show(model, model.live.clone());
     }
 }
 

@@ -64,11 +64,11 @@ const CHANGE: Section = (
     "Act (changes show a plan first)",
     &[
         ("r X A", "restart, stop, start"),
-        ("B", "roll back the last deploy"),
+        ("D B", "load edits, roll back"),
         ("+ -", "scale the draft"),
         ("p", "plan and apply the draft"),
         ("E", "edit the file in $EDITOR"),
-        ("!", "shell in the node"),
+        ("i !", "attach, shell in the node"),
     ],
 );
 const LOGS: Section = (
@@ -128,13 +128,15 @@ fn everyday(model: &Model, width: usize) -> Vec<Line> {
 }
 
 const STATUSES: &[(&str, &str)] = &[
-    ("Pending", "waiting for a lease or a dependency"),
+    ("Pending", "waiting for its machine or a dependency"),
     ("Starting", "the workload is starting"),
     ("Running", "running and ready"),
     ("NotReady", "running, but the readiness probe does not pass"),
     ("Completed", "the job exited successfully"),
     ("Stopped", "stopped on request"),
     ("Backoff", "failed, and will be retried automatically"),
+    ("Failed", "failed, and is not retried"),
+    ("Unreachable", "its host cannot be reached"),
     ("Held", "needs an operator (see pane 5)"),
     ("Terminating", "being stopped or deleted"),
 ];
@@ -142,7 +144,7 @@ const STATUSES: &[(&str, &str)] = &[
 const FILTERS: &[(&str, &str)] = &[
     ("TEXT re:REGEX", "search names, statuses, reasons and errors"),
     ("status:held", "by status; also group:web stage:boot hold:yes"),
-    ("age>5m age<30s", "by time in the current stage"),
+    ("age>5m age<30s", "by time since the node started"),
     ("!TERM", "exclude matches"),
 ];
 

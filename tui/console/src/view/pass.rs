@@ -31,7 +31,7 @@ pub(super) fn content(model: &Model, pass: PassNumber, width: usize) -> Content 
     let moves = history::moves(view, age);
     body.push(Line::default());
     body.push(Line::of(Role::Strong, format!("Stage changes: {}", moves.len())));
-    body.extend(moves.iter().take(MOVES_MAX).map(moved));
+    body.extend(moves.iter().take(MOVES_MAX).map(|change| moved(model, change)));
     let events: Vec<&EventView> = view.events.iter().filter(|event| event.pass == pass).collect();
     body.push(Line::default());
     body.push(Line::of(Role::Strong, format!("Events: {}", events.len())));
@@ -62,10 +62,9 @@ fn head(model: &Model, view: &RunView, age: usize) -> Vec<Line> {
     vec![Line::of(Role::Plain, when), Line::of(Role::Plain, counts)]
 }
 
-fn moved(moved: &StageChange) -> Line {
+fn moved(model: &Model, moved: &StageChange) -> Line {
     let StageChange { slot, before, after } = moved;
-    // In a surge, a ready successor takes over the slot of a stable node.
-    let legal = stage::legal(*before, *after) || (*before, *after) == ('d', 'H');
+    let legal = stage::is_one_step(*before, *after, model.is_job(&slot.group));
     let role = if legal { Role::Plain } else { Role::Bad };
     let note = if legal { "" } else { "  more than one step" };
     Line::of(Role::Strong, format!("  {slot}")).and(

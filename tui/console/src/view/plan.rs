@@ -11,6 +11,7 @@ use crate::{
     model::{
         Model, action,
         confirm::{Button, Confirmation, Prompt},
+        external::is_deploy,
     },
     style::{ansi::Styled, layout::Tier, palette::Role, text},
 };
@@ -32,7 +33,11 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
     let unchecked = plan.unchecked_notes().flat_map(|note| text::wrap(&note, width));
     body.extend(unchecked.map(|line| Line::of(Role::Strong, line)));
     body.extend(plan.resources.iter().flat_map(|it| resource(theme, it, width)));
-    if matches!(prompt.edit(), Edit::File { .. }) {
+    if is_deploy(prompt.edit()) {
+        let remarks =
+            model.deploy_remarks.iter().flat_map(|remark| text::wrap(&theme.clean(remark), width));
+        body.extend(remarks.map(|line| Line::of(Role::Draft, line)));
+    } else if matches!(prompt.edit(), Edit::File { .. }) {
         body.extend(file_diff(model, width));
     }
     let mut room = CHANGES_MAX;
@@ -291,7 +296,7 @@ fn disruption(plan: &Plan, ready: usize) -> String {
     } else if plan.replace > 0 {
         "new nodes take their place"
     } else {
-        "leases are kept"
+        "data is kept"
     };
     let text = format!("{}; {end}.", parts.join(", "));
     let mut chars = text.chars();

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use driver_protocol::{ChangeKind, Edit, RunState, released::RunView};
-use ratatui::style::Modifier;
+use ratatui::style::{Color, Modifier};
 use reconciler_core::{observed::StageName, time::Timestamp};
 use serde_json::{Value, json};
 use tui_console::{
@@ -90,7 +90,7 @@ fn advance(console: &mut Console, seconds: u64) -> bool {
 }
 
 #[test]
-fn eight_groups_fit_beside_their_releases_jobs_schedules_and_domains() {
+fn groups_are_shown_beside_their_releases_jobs_schedules_and_domains() {
     for (name, keys) in [("site", ""), ("releases", "Hj"), ("jobs", "O")] {
         for (width, height) in [(120, 36), (80, 24), (40, 10)] {
             let mut console = with_facts(options(), width, height);
@@ -195,5 +195,38 @@ fn the_takeover_by_a_replacement_is_not_marked_as_a_skipped_step() {
             cells.filter(|cell| cell.modifier.contains(Modifier::UNDERLINED)).count(),
             marked
         );
+    }
+}
+
+#[test]
+fn the_steps_of_a_successful_job_are_not_red() {
+    for (completed, is_red) in [(Some(1), false), (None, true)] {
+        let mut view = site();
+        view.groups[1].completed = completed;
+        view.nodes[1].completed = true;
+        view.nodes[1].since = ago(0);
+        view.nodes[1].ribbon = "BXdNLdXd".to_owned();
+        let coloured = Options { color: tui_console::options::Color::Sixteen, ..options() };
+        let screen = Console::with(coloured, 80, 24, view).screen(80, 24);
+        let mut row = (0..80).map(|column| &screen.backend().buffer()[(column, 6)]);
+        assert_eq!(row.any(|cell| cell.fg == Color::Red), is_red, "{}", screen.backend());
+    }
+}
+
+#[test]
+fn the_age_keeps_counting_through_the_stages_until_a_restart() {
+    let mut console = Console::with(options(), 120, 36, site());
+    for (stage, since, age) in [
+        (StageName::New, 50, " 50s "),
+        (StageName::BootstrapRunning, 40, " 50s "),
+        (StageName::HandedOff, 30, " 50s "),
+        (StageName::Dormant, 20, " 50s "),
+        (StageName::BootstrapRunning, 10, " 10s "),
+    ] {
+        let mut view = site();
+        view.nodes[0].stage = stage;
+        view.nodes[0].since = ago(since);
+        console.msg(Msg::Snapshot(Arc::new(view)));
+        assert!(text(&console).contains(age), "{stage:?}: {}", text(&console));
     }
 }

@@ -42,7 +42,7 @@ fn screen_without_ages_is_never_stale() {
 
 #[test]
 fn countdown_is_redrawn_every_second() {
-    let mut console = Console::new(80, 24);
+    let mut console = Console::new(80, 29);
     assert!(console.model.take_dirty());
     let painted = (1..=12).filter(|second| tick(&mut console, second * 1_000)).count();
     assert!(painted >= 11, "{painted}");

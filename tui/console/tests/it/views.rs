@@ -110,7 +110,7 @@ fn command_leads_to_a_plan_and_keeps_the_draft() {
     console.msg(Msg::Reply(Reply::Plan(*id, Ok(stops.into()))));
     let shown = text(&console);
     assert!(shown.contains("Apply plan?  stop cpu-batch-0"), "{shown}");
-    assert!(shown.contains("Stops 1; leases are kept."), "{shown}");
+    assert!(shown.contains("Stops 1; data is kept."), "{shown}");
     assert!(shown.contains("Press y to apply."), "{shown}");
     assert!(console.key(Key::Char('a')).is_empty(), "stopping a node requires `y`");
     let again = console.key(Key::Char('r'));

@@ -50,6 +50,7 @@ pub static COMMANDS: LazyLock<Vec<Command>> = LazyLock::new(|| {
 
 const OWN: &[Command] = &[
     plain("all", Show(View::Log(Log::All))),
+    with("attach", SUBJECT, Some(Edit(Verb::Attach))),
     plain("attempts", Show(View::Log(Log::Previous))),
     plain("back", Show(View::Backward)),
     plain("copy", Show(View::Copy)),
@@ -72,6 +73,7 @@ const OWN: &[Command] = &[
     with("info", "", None),
     plain("jobs", Show(View::Jobs)),
     plain("json", Show(View::Log(Log::Json))),
+    plain("load", Edit(Verb::Load)),
     with("logs", SUBJECT, Some(Show(View::Log(Log::Focus)))),
     plain("match", Show(View::NextMatch)),
     plain("mouse", Show(View::Mouse)),

@@ -128,6 +128,10 @@ pub enum Verb {
     Start,
     /// Opens a shell in the selection.
     Shell,
+    /// Connects to the terminal of the selection.
+    Attach,
+    /// Shows the plan that loads the edits of the working copy.
+    Load,
     /// Opens the cluster file in an editor.
     File,
     /// Shows the plan that undoes the last deploy.

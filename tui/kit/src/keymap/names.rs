@@ -103,6 +103,8 @@ const fn of_verb(verb: Verb) -> &'static str {
         Verb::Restart => "restart",
         Verb::Stop => "stop",
         Verb::Start => "start",
+        Verb::Attach => "attach",
+        Verb::Load => "load",
         Verb::Shell => "shell",
         Verb::File => "edit",
         Verb::Rollback => "rollback",

@@ -20,6 +20,8 @@ const fn edit(verb: Verb) -> Intent {
 pub(super) static TOOLS: &[Binding] = &[
     bind(S::Tools, &[Char('L')], "L", log(Log::Focus), "go to the logs, and back", "logs"),
     bind(S::Tools, &[Char('E')], "E", edit(Verb::File), "edit the file and see its plan", "edit"),
+    bind(S::Nodes, &[Char('D')], "D", edit(Verb::Load), "load edits that are not running yet", ""),
+    bind(S::Nodes, &[Char('i')], "i", edit(Verb::Attach), "attach to the node", "attach"),
     bind(S::Nodes, &[Char('!')], "!", edit(Verb::Shell), "open a shell in the node", "shell"),
     bind(S::Nodes, &[Char('r')], "r", edit(Verb::Restart), "restart the node or group", "restart"),
     bind(S::Nodes, &[Char('X')], "X", edit(Verb::Stop), "stop the node or group", "stop"),

@@ -59,7 +59,7 @@ impl Pane {
 pub enum Tier {
     /// Four panes at once.
     Full,
-    /// One pane in a frame, with tabs.
+    /// One pane in a frame, with tabs. The fleet may have the logs below it.
     Compact,
     /// One pane without a frame.
     Minimal,
@@ -92,6 +92,8 @@ pub struct Layout {
     logs: Logs,
     /// True if the logs take the place of the events too.
     is_quiet: bool,
+    /// The height of the fleet, if the compact tier has the logs below it.
+    stacked: Option<u16>,
 }
 
 const GROUPS_WIDTH: u16 = 28;
@@ -100,6 +102,12 @@ const PASSES_WIDTH: u16 = 38;
 const STRIP_ROWS: u16 = 5;
 /// Fits a list of eight.
 const BODY_KEPT: u16 = 11;
+/// The least height of a compact screen that has the logs below the fleet.
+const STACKED_FROM: u16 = 22;
+/// The least height of each of those two panes, with its border.
+const STACKED_PANE: u16 = 5;
+/// The rows of the fleet beside its list: the border, the headings and the legend.
+const FLEET_FRAME: u16 = 4;
 const FULL: (u16, u16) = (110, 30);
 const COMPACT: (u16, u16) = (60, 16);
 /// The smallest screen that shows a pane.
@@ -130,6 +138,7 @@ impl Layout {
             footer,
             logs: Logs::Absent,
             is_quiet: false,
+            stacked: None,
         }
     }
 
@@ -144,6 +153,19 @@ impl Layout {
         Self { logs, body, tabs: Rect::default(), resources: Rect::default(), ..self }
     }
 
+    /// The same layout with the logs below a fleet of `rows`, if a compact screen has room. They get
+    /// the space that the fleet does not need, and at least a third.
+    #[must_use]
+    pub fn with_fleet(self, rows: u16) -> Self {
+        let has_room = self.tier == Tier::Compact && self.footer.bottom() >= STACKED_FROM;
+        if !has_room || self.logs == Logs::Absent {
+            return self;
+        }
+        let most = self.body.height.saturating_sub(self.body.height.div_ceil(3).max(STACKED_PANE));
+        let height = rows.saturating_add(FLEET_FRAME).max(STACKED_PANE).min(most);
+        Self { stacked: Some(height), ..self }
+    }
+
     /// True if the logs hide every other pane.
     fn logs_fill_body(&self) -> bool {
         self.logs == Logs::FullScreen || (self.logs == Logs::Focused && self.tier != Tier::Full)
@@ -153,6 +175,9 @@ impl Layout {
     pub fn logs(&self, focus: Pane) -> Option<Rect> {
         if self.logs_fill_body() {
             return (self.tier != Tier::TooSmall).then_some(self.body);
+        }
+        if let (Pane::Fleet, Some(height)) = (focus, self.stacked) {
+            return Some(split(self.body, height).1);
         }
         (self.tier == Tier::Full && self.tiles_logs(focus)).then(|| self.tiles(focus)[2])
     }
@@ -184,6 +209,9 @@ impl Layout {
 
     /// The area of a pane, even if the logs cover it.
     fn place(&self, pane: Pane, focus: Pane) -> Option<Rect> {
+        if let (Pane::Fleet, Pane::Fleet, Some(height)) = (pane, focus, self.stacked) {
+            return Some(split(self.body, height).0);
+        }
         match self.tier {
             Tier::Full => self.tile(pane, focus),
             Tier::Compact | Tier::Minimal => (pane == focus).then_some(self.body),

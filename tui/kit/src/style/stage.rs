@@ -180,6 +180,19 @@ pub fn legal(from: char, to: char) -> bool {
     next(from).is_some_and(|letters| from == to || letters.contains(to))
 }
 
+/// Like [`legal`], for the slot as a whole.
+///
+/// A ready replacement takes over from a stable node. A job may finish before its start is reported,
+/// and rests as `d` from the removal of one attempt to the next.
+#[doc(hidden)]
+pub fn is_one_step(from: char, to: char, is_job: bool) -> bool {
+    match (from, to) {
+        ('d', 'H') => true,
+        ('L' | 'E' | 'X', 'd') | ('d', 'N' | '.') => is_job,
+        _ => legal(from, to),
+    }
+}
+
 /// The other letters that may follow `letter`, or `None` if it is not a ribbon letter.
 const fn next(letter: char) -> Option<&'static str> {
     match letter {
@@ -200,6 +213,16 @@ const fn next(letter: char) -> Option<&'static str> {
 /// The last `width` letters of a ribbon, padded on the left with `.`. The flag is true for letters
 /// that are part of an illegal transition.
 pub fn ribbon(letters: &str, width: usize) -> Vec<(char, bool)> {
+    checked_ribbon(letters, width, legal)
+}
+
+/// Like [`ribbon`], with another rule for the transitions.
+#[doc(hidden)]
+pub fn checked_ribbon(
+    letters: &str,
+    width: usize,
+    legal: impl Fn(char, char) -> bool,
+) -> Vec<(char, bool)> {
     let all: Vec<char> = letters.chars().collect();
     let cut = all.len().saturating_sub(width);
     let tail = all.get(cut..).unwrap_or_default();

@@ -287,12 +287,13 @@ impl Checkout {
                 self.execute(server)
             });
         }
-        let reaches_hosts = matches!(kind, Kind::Console | Kind::Other | Kind::StartDrivers);
+        let reaches_hosts =
+            matches!(kind, Kind::Console | Kind::Restart | Kind::Other | Kind::StartDrivers);
         let locked_out =
             if reaches_hosts { server.greeting.locked_out.clone() } else { Vec::new() };
         let is_needed = matches!(kind, Kind::Status) || reaches_hosts;
         let context = if is_needed { self.open_if_valid(server) } else { None };
-        if matches!(kind, Kind::Status) {
+        if matches!(kind, Kind::Status | Kind::Restart) {
             visit.undeployed = context.as_ref().map(tui_release::undeployed).unwrap_or_default();
         }
         let providers =

@@ -69,8 +69,10 @@ impl Checkout {
 
     /// Returns the position of the new leader. A command that reads does not wait.
     fn await_takeover(&self, servers: &mut [Server]) -> Outcome<Option<usize>> {
-        let needs_leader =
-            matches!(self.line.kind, Kind::Deploy { .. } | Kind::Console | Kind::Other);
+        let needs_leader = matches!(
+            self.line.kind,
+            Kind::Deploy { .. } | Kind::Console | Kind::Restart | Kind::Other
+        );
         if !needs_leader || servers.iter().all(|server| server.greeting.role != Role::Standby) {
             return Ok(None);
         }

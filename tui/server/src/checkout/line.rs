@@ -52,6 +52,8 @@ pub enum Kind {
     Driver,
     /// It may reach the hosts.
     Other,
+    /// Like `Other`, and it compares the working copy with the release.
+    Restart,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,6 +1,7 @@
 //! The console in a real terminal.
 
 pub(crate) mod disruptions;
+mod edits;
 mod fake_driver;
 mod features;
 #[expect(dead_code, reason = "the console's own tests use the rest")]

@@ -12,6 +12,7 @@ use tui_session::{
     },
 };
 
+use super::old_code::note_for_restart;
 use crate::{args::habits::COMMAND_AFTER_DASHES, change::entry, commands::inspect::status};
 
 /// The groups and nodes that `stop`, `start` and `restart` act on.
@@ -86,11 +87,7 @@ pub(crate) async fn run(context: &Context, action: Action, change: &ChangeFlags)
             // Restarting a job runs it again, which should never happen in passing.
             let serves = |group: &GroupView| group.completed.is_none() && group.off < group.want;
             let subjects = subjects.resolve(context, "restart", serves).await?;
-            if rolling {
-                (words("restart --rolling", &subjects), Edit::RollingRestart { subjects })
-            } else {
-                (words("restart", &subjects), Edit::Restart { subjects })
-            }
+            return restart(context, &subjects, rolling, change).await;
         }
         Action::Run(groups) => {
             let is_known = |group| context.loaded.shape.group(group).is_some();
@@ -109,6 +106,30 @@ pub(crate) async fn run(context: &Context, action: Action, change: &ChangeFlags)
         }
     };
     entry::run(context, edit, &words, &change.how, &change.flags).await
+}
+
+async fn restart(
+    context: &Context,
+    names: &[String],
+    rolling: bool,
+    change: &ChangeFlags,
+) -> Outcome {
+    let subjects = names.to_vec();
+    let (words, edit) = if rolling {
+        (words("restart --rolling", names), Edit::RollingRestart { subjects })
+    } else {
+        (words("restart", names), Edit::Restart { subjects })
+    };
+    // A dry run ends with the command that confirms it.
+    if change.how.dry_run {
+        note_for_restart(context, names, false);
+    }
+    let outcome = entry::run(context, edit, &words, &change.how, &change.flags).await;
+    // A restart may fail just because the fix is not deployed, so a failure gets the note too.
+    if !change.how.dry_run {
+        note_for_restart(context, names, matches!(outcome, Ok(Exit::Done)) && !change.flags.detach);
+    }
+    outcome
 }
 
 fn words(verb: &str, names: &[impl ToString]) -> String {

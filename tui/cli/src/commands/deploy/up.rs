@@ -93,7 +93,14 @@ async fn apply(
     let flags = &ApplyFlags { detach: flags.detach || logs, ..flags.clone() };
     let intent = if how.dry_run { Intent::Plan } else { Intent::Deploy { message } };
     let edit = tui_release::file_edit(context, intent)?;
+    // A dry run ends with the command that confirms it.
+    if how.dry_run {
+        super::old_code::note_for_up(context, false);
+    }
     let applied = entry::run(context, edit.clone(), &words.concat(), how, flags).await?;
+    if !how.dry_run {
+        super::old_code::note_for_up(context, applied == Exit::Done && !flags.detach);
+    }
     if applied == Exit::Done && !how.dry_run && !flags.detach {
         Box::pin(super::secrets::note_old_secrets(context)).await;
     }

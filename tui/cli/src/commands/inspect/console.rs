@@ -20,7 +20,7 @@ use tokio::sync::{Notify, mpsc, watch};
 use tui_console::{
     Confirmed, ConsoleError,
     keymap::Keymap,
-    model::external::Finished,
+    model::external::{Finished, is_deploy},
     options::{Color, Options, ascii_from_locale},
     runtime::{
         connection::{Ask, Connection, DriverLink, Reply, Request},
@@ -42,10 +42,10 @@ use tui_text::command_hint::CommandHints;
 
 use super::watch as watch_lines;
 use crate::interactive::{
-    accessible, fact_feed, feed, local_access::LocalAccess, log_feed, programs,
+    accessible, edits, fact_feed, feed, local_access::LocalAccess, log_feed, programs,
 };
 
-pub(crate) async fn run(context: &Context, flags: &ConsoleFlags) -> Outcome {
+pub(crate) async fn run(context: &Arc<Context>, flags: &ConsoleFlags) -> Outcome {
     let read_only = flags.read_only || (context.remote.is_some() && !flags.write);
     if flags.accessible || is_set(std::env::var_os("ACCESSIBLE")) {
         return run_accessible(context, flags, read_only).await;
@@ -209,7 +209,7 @@ fn when(global: &Global) -> Color {
 }
 
 async fn shown(
-    context: &Context,
+    context: &Arc<Context>,
     link: DriverClient,
     options: Options,
     record: Option<File>,
@@ -226,6 +226,7 @@ async fn shown(
     let (tools, ToolServer { request, delivery, launches, messages, confirmed, edits, interest }) =
         Tools::new();
     let mut logs = tokio::spawn(log_feed::feed(link.clone(), request, delivery));
+    let search = Box::pin(edits::feed(context, interest.clone(), messages.clone()));
     let mut features =
         tokio::spawn(fact_feed::feed(link.clone(), interest, resources.clone(), messages.clone()));
     let local = LocalAccess::of(context);
@@ -245,6 +246,7 @@ async fn shown(
         ended = Box::pin(console) => ended,
         // It ends only after the console has.
         () = Box::pin(programs::serve(context, &link, launches)) => Ok(()),
+        never = search => match never {},
     };
     features.abort();
     logs.abort();
@@ -342,6 +344,9 @@ async fn apply(
         let accepted = link.confirm(change, consent, source).await;
         accepted.map(|accepted| accepted.generation).map_err(refusal)
     };
+    if is_deploy(&change.edit) {
+        return accept(change).await;
+    }
     let Edit::File { digest, .. } = &change.edit else { return accept(change).await };
     let copy = local.file_copy()?;
     let text = copy

@@ -81,7 +81,8 @@ fn completed(context: &Context, status: Status) -> Status {
     let resources = context.hints.resources(status.resources);
     let (view, undeployed) =
         (with_local_context(context, status.view), tui_release::undeployed(context));
-    Status { view, resources, cost, undeployed, ..status }
+    let edited = tui_release::edited(context);
+    Status { view, resources, cost, undeployed, edited, ..status }
 }
 
 /// Fails if `selection` has a name that neither the run nor its file knows.
@@ -107,6 +108,7 @@ fn show(context: &Context, args: &StatusArgs, mut status: Status) -> Result<(), 
     });
     status.locations.retain(|slot, _| selection.has(slot));
     status.undeployed.retain(|it| selection.is_all() || selection.touches(&it.group));
+    status.edited.retain(|edit| selection.is_all() || selection.touches(&edit.group));
     status.stale.retain(|slot| selection.has(&slot.to_string()));
     if context.global.json {
         return print::json(&status);

@@ -1,5 +1,6 @@
 //! Handles commands that change the run.
 
+mod load;
 pub(crate) mod plan;
 pub(crate) mod recover;
 pub(crate) mod release;

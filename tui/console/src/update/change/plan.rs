@@ -9,6 +9,7 @@ use crate::{
     model::{
         Model, action,
         confirm::{Button, Confirmation, Confirmed, Press, Prompt, Rejection},
+        external::{Program, is_deploy},
         popup::{Pending, PlanStage, Popup},
     },
     style::layout::Tier,
@@ -65,7 +66,9 @@ pub(crate) fn applied(model: &mut Model, id: u64, answer: Result<Generation, Ref
     if answer.is_ok() {
         model.draft.applied(&pending.edit);
         model.override_reason = None;
-        model.file_diff.take_if(|_| matches!(pending.edit, Edit::File { .. }));
+        if matches!(pending.edit, Edit::File { .. }) && !is_deploy(&pending.edit) {
+            model.file_diff = None;
+        }
     }
     let awaited = match model.plan_stage() {
         Some(PlanStage::Waiting { id: own, .. } | PlanStage::Unknown { id: own, .. }) => *own == id,
@@ -211,6 +214,12 @@ fn replan(model: &mut Model) -> Vec<Cmd> {
         return Vec::new();
     }
     match model.last_edit.clone() {
+        // The code or the latest release may have changed meanwhile.
+        Some(edit) if is_deploy(&edit) => {
+            model.popup = None;
+            model.program = Some(Program::Ship);
+            Vec::new()
+        }
         // An edit from a command is planned again unchanged; otherwise the current draft is used.
         Some(edit) if action::describe(&edit).is_some() => request_for(model, edit),
         Some(_) | None => request(model),

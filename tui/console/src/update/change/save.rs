@@ -46,7 +46,11 @@ fn lines(model: &Model, view: &RunView) -> String {
                 let word = Badge::of(node, model.past.is_some()).name;
                 format!("{}  {word}  {}  {}", node.slot, node.ribbon, node.reason)
             };
-            view.nodes.iter().filter(|node| model.filter.accepts(node, now)).map(row).collect()
+            view.nodes
+                .iter()
+                .filter(|node| model.filter.accepts(node, now.since(model.ages.start_of(node))))
+                .map(row)
+                .collect()
         }
         Pane::Passes => {
             let row = |pass: &PassView| {

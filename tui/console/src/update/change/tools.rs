@@ -2,7 +2,10 @@
 
 use driver_protocol::Edit;
 
-use super::plan::{self, may_edit};
+use super::{
+    load,
+    plan::{self, may_edit},
+};
 use crate::{
     message::Cmd,
     model::{
@@ -30,9 +33,9 @@ pub(crate) fn plan_for_selection(model: &mut Model, edit: fn(Vec<String>) -> Edi
     }
 }
 
-pub(crate) fn shell(model: &mut Model) {
+pub(crate) fn launch_for_selection(model: &mut Model, program: fn(String) -> Program) {
     if let Some(name) = selected(model) {
-        launch(model, Program::Shell(name));
+        launch(model, program(name));
     }
 }
 
@@ -59,6 +62,11 @@ pub(crate) fn finished(model: &mut Model, result: Finished) -> Vec<Cmd> {
         }
         Finished::Fact(fact) => model.show_fact(fact),
         Finished::Features(features) => model.show_fact(Fact::Features(features)),
+        Finished::Found(edits) => return load::found(model, edits),
+        Finished::Shipped { edit, remarks } => {
+            model.deploy_remarks = remarks;
+            return plan::request_for(model, edit.map_or(Edit::None, |edit| *edit));
+        }
         Finished::Invalid(errors) => {
             model.file_diff = Some(Vec::new());
             model.popup = Some(Popup::Invalid { errors, top: 0 });

@@ -55,7 +55,9 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
             return tools::plan_for_selection(model, |subjects| Edit::Start { subjects });
         }
         Intent::Edit(Verb::Rollback) => return command::request(model, "rollback", ""),
-        Intent::Edit(Verb::Shell) => tools::shell(model),
+        Intent::Edit(Verb::Shell) => tools::launch_for_selection(model, Program::Shell),
+        Intent::Edit(Verb::Attach) => tools::launch_for_selection(model, Program::Attach),
+        Intent::Edit(Verb::Load) => tools::launch(model, Program::FindEdits),
         Intent::Edit(Verb::File) => tools::launch(model, Program::Editor { fresh: false }),
         Intent::Edit(verb) => edit(model, verb),
         Intent::Response(Response::Back) => back(model),
@@ -279,6 +281,8 @@ fn edit(model: &mut Model, verb: Verb) {
         | Verb::Start
         | Verb::Rollback
         | Verb::Shell
+        | Verb::Attach
+        | Verb::Load
         | Verb::File => {}
     }
 }

@@ -17,7 +17,8 @@ use crate::{
         columns::{CPU, Columns, MEMORY, STATUS, TRACK, USAGE},
         layout::{Pane, Tier},
         palette::Role,
-        stage, text,
+        stage::{self, Place},
+        text,
     },
     view::paint::{Line, Pen, Theme},
 };
@@ -109,7 +110,7 @@ fn heading(pen: &mut Pen<'_>, columns: Columns, past: bool, (any_moves, any_rest
     let moving = [("PROGRESS", TRACK), ("HISTORY", columns.ribbon)];
     if past {
         titles(pen, &moving);
-        return pen.put(Role::Strong, "INFO");
+        return pen.put(Role::Strong, "REASON");
     }
     if columns.restarts > 0 {
         let name = if columns.restarts >= "RESTARTS".len() { "RESTARTS" } else { "RST" };
@@ -120,9 +121,9 @@ fn heading(pen: &mut Pen<'_>, columns: Columns, past: bool, (any_moves, any_rest
     }
     if any_moves && !any_rests {
         titles(pen, &moving);
-        titles(pen, &[(if columns.info > 0 { "ADDRESS" } else { "INFO" }, columns.note())]);
+        titles(pen, &[(if columns.info > 0 { "ENDPOINT" } else { "INFO" }, columns.note())]);
     } else {
-        let first = if any_moves { "ADDRESS/STAGE" } else { "ADDRESS" };
+        let first = if any_moves { "ENDPOINT/STAGE" } else { "ENDPOINT" };
         let release = if columns.release >= "RELEASE".len() { "RELEASE" } else { "REL" };
         titles(
             pen,
@@ -133,7 +134,7 @@ fn heading(pen: &mut Pen<'_>, columns: Columns, past: bool, (any_moves, any_rest
         usage_heading(pen, columns.gpus);
     }
     if columns.info > 0 {
-        pen.put(Role::Strong, "INFO");
+        pen.put(Role::Strong, "REASON");
     }
 }
 
@@ -244,7 +245,8 @@ fn node_row(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns,
         pen.number(role, &count, columns.restarts);
     }
     if columns.age > 0 {
-        pen.number(Role::Faint, &clock::length(model.now.wall.since(node.since)), columns.age);
+        let age = model.now.wall.since(model.ages.start_of(node));
+        pen.number(Role::Faint, &clock::length(age), columns.age);
     }
     shared_and_usage(pen, model, node, columns, role, is_lone);
 }
@@ -260,7 +262,7 @@ fn shared_and_usage(
 ) {
     let (role, reading) =
         (if replacement(node).is_some() { Role::Busy } else { role }, model.usage.of(node));
-    // Without an INFO column, a node that is not serving has its reason in place of the address.
+    // Without a REASON column, a node that is not serving has its reason in place of the address.
     let serves = NodeStatus::of(node) == NodeStatus::Running
         && node.hold.is_none()
         && replacement(node).is_none();
@@ -299,9 +301,18 @@ fn progress(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns,
         }
         None => stage::Shown::of(node),
     };
-    pen.cell(role, &model.glyphs().track(shown.track()), TRACK);
+    let is_job = model.is_job(&node.slot.group);
+    // The node of a job is removed after its run, which is no failure.
+    let has_ended =
+        node.completed || (is_job && node.deleting && node.reached == StageName::Dormant);
+    let track = if has_ended && node.hold.is_none() && node.second.is_none() {
+        [Place::Done; 5]
+    } else {
+        shown.track()
+    };
+    pen.cell(role, &model.glyphs().track(track), TRACK);
     if columns.ribbon > 0 {
-        ribbon(pen, node, columns.ribbon);
+        ribbon(pen, node, columns.ribbon, is_job);
     }
 }
 
@@ -346,12 +357,9 @@ fn fit_address(address: &str, width: usize) -> String {
     format!("{}:{port}", text::fit(host, width.saturating_sub(port.len() + 1)))
 }
 
-fn ribbon(pen: &mut Pen<'_>, node: &NodeView, width: usize) {
-    // A stable slot is running again once its replacement takes over, which is one step.
-    let checked = stage::ribbon(&node.ribbon.replace('d', "H"), width);
-    let recent = node.ribbon.chars().skip(node.ribbon.len().saturating_sub(width));
-    let letters = std::iter::repeat_n('.', width.saturating_sub(node.ribbon.len())).chain(recent);
-    for (letter, (_, illegal)) in letters.zip(checked) {
+fn ribbon(pen: &mut Pen<'_>, node: &NodeView, width: usize, is_job: bool) {
+    let is_one_step = |from, to| stage::is_one_step(from, to, is_job);
+    for (letter, illegal) in stage::checked_ribbon(&node.ribbon, width, is_one_step) {
         let (role, mut bytes) = (legend::role(letter), [0; 4]);
         let letter: &str = letter.encode_utf8(&mut bytes);
         if illegal {
@@ -369,13 +377,13 @@ fn moved(node: &NodeView) -> bool {
     matches!((letters.next(), letters.next()), (Some(last), Some(before)) if last != before)
 }
 
-/// The INFO column: the step in flight, the retry countdown, the hold or the reason.
+/// The REASON column: the retry countdown, the hold, or the reason that `status` gives.
 fn info(model: &Model, node: &NodeView) -> String {
     if let Some(second) = replacement(node).filter(|_| node.hold.is_none()) {
-        return format!("replacement {}", stage::word(second.stage));
+        return format!("replacement: {}", second.reason);
     }
-    if let Some(command) = node.pending {
-        return format!("* {}", command.as_str());
+    if node.pending.is_some() {
+        return node.reason.clone();
     }
     if let Some(left) =
         stage::Shown::of(node).retry_at().and_then(|due| clock::left(due, model.now.wall))

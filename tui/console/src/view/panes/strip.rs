@@ -1,7 +1,7 @@
-//! The strip above the footer: one row each for the release, jobs, outputs, schedules, domains,
-//! each kind of resource, and optional features.
+//! The strip above the footer: one row each for edits, the release, jobs, outputs, schedules,
+//! domains, each kind of resource, and optional features.
 
-use driver_protocol::{DomainView, ResourceView, status::ScheduleView};
+use driver_protocol::{DomainView, ResourceView, history::PendingEdits, status::ScheduleView};
 use ratatui::{buffer::Buffer, layout::Rect};
 use reconciler_core::{
     desired::{RunOutcome, Scheduled},
@@ -37,6 +37,7 @@ pub(crate) fn draw(model: &Model, buf: &mut Buffer, area: Rect) {
     for (at, (topic, entries)) in rows.into_iter().enumerate() {
         let Some(mut pen) = Pen::new(buf, Theme::of(model), area, at) else { break };
         let label = match topic {
+            Topic::Edits => "edits",
             Topic::Release => "release",
             Topic::Jobs => "jobs",
             Topic::Outputs => "outputs",
@@ -47,6 +48,16 @@ pub(crate) fn draw(model: &Model, buf: &mut Buffer, area: Rect) {
             Topic::Features => ":info",
         };
         pen.cell(Role::Strong, &format!(" {label}"), LABEL_WIDTH);
+        if matches!(topic, Topic::Edits) {
+            pen.put(Role::Draft, "not running yet");
+            if !model.options.read_only {
+                pen.put(
+                    Role::Strong,
+                    &format!(", {} loads", model.options.keys.label_of_tool("D")),
+                );
+            }
+            pen.put(Role::Plain, ": ");
+        }
         row(&mut pen, entries);
         let key = matches!(topic, Topic::Jobs)
             .then(|| format!("press {} for details", model.options.keys.label_of_tool("O")));
@@ -59,6 +70,7 @@ pub(crate) fn draw(model: &Model, buf: &mut Buffer, area: Rect) {
 fn entries(model: &Model, topic: Topic, width: usize) -> Vec<Entry> {
     let (facts, now) = (&model.facts, model.now.wall);
     match topic {
+        Topic::Edits => edits(&facts.edits),
         Topic::Release => releases::latest(model, width).into_iter().collect(),
         Topic::Jobs => jobs::summaries(model),
         Topic::Outputs => jobs::outputs(model, width),
@@ -70,6 +82,16 @@ fn entries(model: &Model, topic: Topic, width: usize) -> Vec<Entry> {
         }
         Topic::Features => facts.features.iter().map(feature).collect(),
     }
+}
+
+/// Each counts as a problem, so that a short strip keeps the row.
+fn edits(pending: &PendingEdits) -> Vec<Entry> {
+    let edited = pending.edited.iter().map(|edit| (&edit.group, edit.summary()));
+    let undeployed = pending.undeployed.iter().map(|edit| (&edit.group, edit.summary()));
+    let entries = edited.chain(undeployed).map(|(group, summary)| {
+        (true, Line::of(Role::Plain, group.as_str()).and(Role::Faint, format!(" ({summary})")))
+    });
+    entries.collect()
 }
 
 fn feature(brief: &Brief) -> Entry {

@@ -1,0 +1,8 @@
+//! Finds the local processes that run from the working copy and have not loaded an edit.
+
+mod code;
+mod groups;
+mod program;
+mod walk;
+
+pub use groups::{edited, edited_lines};
