@@ -1,5 +1,7 @@
 //! Turns maintenance windows into times, with the system's time zone database.
 
+use std::{fs, path::Path};
+
 use jiff::{
     Span,
     civil::{Date, Time},
@@ -73,12 +75,36 @@ impl<'a> Calendar<'a> {
     }
 }
 
-/// Reads the name of a time zone, and returns its usual spelling.
+/// The name of this machine's time zone, if it has one.
+pub(crate) fn local_zone() -> Option<String> {
+    let is_set = std::env::var_os("TZ").is_some();
+    if !is_set && !Path::new("/etc/localtime").exists() {
+        return Some("UTC".to_owned());
+    }
+    if let Some(name) = TimeZone::try_system().ok()?.iana_name() {
+        return Some(name.to_owned());
+    }
+    if is_set {
+        return None;
+    }
+    // `/etc/localtime` is a copy, and not a link that has the name.
+    let name = fs::read_to_string("/etc/timezone").ok()?;
+    Calendar::zone(name.trim())?.iana_name().map(str::to_owned)
+}
+
+/// Reads the name of a time zone, and returns its usual spelling. `local` becomes the name of this
+/// machine's zone, so that a driver on another machine keeps the same times.
 pub(crate) fn timezone(name: &str) -> Result<String, BadQuantity> {
+    if name.eq_ignore_ascii_case("local") {
+        return local_zone().ok_or_else(|| BadQuantity {
+            message: "cannot find the name of this machine's time zone".to_owned(),
+            hint: "write an IANA name such as \"Europe/Berlin\", here or in TZ".to_owned(),
+        });
+    }
     let zone = Calendar::zone(name).ok_or_else(|| BadQuantity {
         message: format!("unknown time zone `{name}`"),
-        hint: "use an IANA name such as \"Europe/Berlin\" or \"UTC\"; all but \"UTC\" need the \
-               `tzdata` package"
+        hint: "use an IANA name such as \"Europe/Berlin\", \"local\" or \"UTC\"; all but \"UTC\" \
+               need the `tzdata` package"
             .to_owned(),
     })?;
     Ok(zone.iana_name().unwrap_or(name).to_owned())

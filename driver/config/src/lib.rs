@@ -10,6 +10,7 @@
 
 mod applied;
 mod assemble;
+mod base_images;
 pub mod calendar;
 mod compare;
 mod convert;
@@ -37,9 +38,11 @@ mod writeback;
 use driver_syntax::diagnostics;
 
 pub use applied::{absolute_path, keeping_release};
+pub use base_images::BaseImages;
 pub use compare::{differs, file_revisions, revised, revisions};
 pub use convert::{
     render::render,
+    stand_in,
     upgrade::{UpgradeError, upgrade},
 };
 pub use diagnostics::{
@@ -64,9 +67,10 @@ pub use sections::{
     agent::AgentListenConfig,
     build::Build,
     provider::ProviderDecl,
+    resources::services::ascii_domain,
     store::{StoreConfig, StoreKind},
 };
-pub use starter::starter;
+pub use starter::{local_starter, starter};
 pub use startup::Startup;
 pub use validate::provider_support::ProviderSupport;
 pub use writeback::{WriteBackError, with_counts, with_counts_for};

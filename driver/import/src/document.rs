@@ -119,6 +119,13 @@ impl Table {
         self.lines.extend(value.iter().flat_map(|value| value.lines(path)));
     }
 
+    /// Sets a table with one line for each entry. An inline table could not be added to by a line.
+    pub(super) fn set_each(&mut self, path: &str, entries: Vec<(String, Value)>) {
+        for (name, value) in entries {
+            self.set(&format!("{path}.{}", key(&name)), value);
+        }
+    }
+
     /// Sets a dotted key to a list, unless that is empty.
     pub(super) fn set_list(&mut self, path: &str, items: Vec<Value>) {
         self.set(path, (!items.is_empty()).then_some(Value::List(items)));

@@ -11,11 +11,12 @@ use super::{
     compose, dockerfile,
     outcome::{ImportError, Imported, Note, Rank, Result},
     procfile,
-    site::Site,
+    site::Target,
     variables::Variables,
 };
 
 const DOCKERFILE: &str = "Dockerfile";
+const PROCFILE_DEV: &str = "Procfile.dev";
 /// The usual names, in order of preference.
 const USUAL: [&str; 6] = [
     "compose.yaml",
@@ -23,7 +24,7 @@ const USUAL: [&str; 6] = [
     "docker-compose.yaml",
     "docker-compose.yml",
     "Procfile",
-    "Procfile.dev",
+    PROCFILE_DEV,
 ];
 
 /// Returns the file with a usual name in `directory`, followed by the override file that Compose
@@ -66,34 +67,59 @@ fn override_of(file: &Path) -> Option<PathBuf> {
 ///
 /// Fails if a file cannot be read, is not valid, or exceeds a limit.
 pub fn import(files: &[PathBuf], profiles: &[String], inputs: &Inputs) -> Result<Imported> {
-    convert(files, profiles, inputs, None)
+    import_for(files, profiles, inputs, Target::default())
 }
 
-/// The file that describes the project in `directory`, if there is one.
+/// The file that describes how the project in `directory` runs on a laptop, if there is one.
 pub fn find_project(directory: &Path) -> Option<PathBuf> {
-    let imported = find_files(directory).ok().and_then(|files| files.into_iter().next());
-    imported.or_else(|| Some(directory.join(DOCKERFILE)).filter(|path| path.is_file()))
+    project_files(directory, true).into_iter().next()
 }
 
-/// Writes a file that deploys the project in `directory` to `site`.
-pub fn start(directory: &Path, site: &Site, inputs: &Inputs) -> Result<Imported> {
-    if let Ok(files) = find_files(directory) {
-        return convert(&files, &[], inputs, Some(site));
+/// `Procfile.dev` is the first choice for a working copy, and the last for a deploy.
+fn project_files(directory: &Path, is_local: bool) -> Vec<PathBuf> {
+    let existing = |name| Some(directory.join(name)).filter(|path| path.is_file());
+    let dev = existing(PROCFILE_DEV);
+    if is_local && dev.is_some() {
+        return Vec::from_iter(dev);
     }
-    let file = find_project(directory).ok_or_else(|| {
+    match find_files(directory) {
+        Ok(files) if files != dev.as_slice() => files,
+        Ok(_) | Err(_) => Vec::from_iter(existing(DOCKERFILE).or(dev)),
+    }
+}
+
+/// Writes a file for the project in `directory`.
+pub fn start(directory: &Path, target: Target<'_>, inputs: &Inputs) -> Result<Imported> {
+    let files = project_files(directory, target.site.is_none());
+    let first = files.first().ok_or_else(|| {
         ImportError::hinted(
             "found no Compose file, Procfile or Dockerfile to start from",
             "add a Procfile with a line such as `web: python3 app.py $PORT`",
         )
     })?;
-    Ok(dockerfile::convert(&source::read(&file)?, directory, site))
+    if first.ends_with(DOCKERFILE) {
+        return Ok(dockerfile::convert(&source::read(first)?, directory, target));
+    }
+    let mut imported = import_for(&files, &[], inputs, target)?;
+    if !first.ends_with(PROCFILE_DEV) {
+        return Ok(imported);
+    }
+    if target.site.is_some() {
+        let message = "there is no Procfile, so these development commands are deployed; check each `boot.command`";
+        imported.notes.insert(0, Note::general(first, message).ranked(Rank::Action));
+    } else if let Some(unread) = find_files(directory)?.first().filter(|file| is_yaml(file)) {
+        let message = "not used, because Procfile.dev comes first; `levelhead import` converts it";
+        imported.notes.push(Note::general(unread, message));
+    }
+    Ok(imported)
 }
 
-fn convert(
+/// Like [`import`], for `target`.
+pub fn import_for(
     files: &[PathBuf],
     profiles: &[String],
     inputs: &Inputs,
-    site: Option<&Site>,
+    target: Target<'_>,
 ) -> Result<Imported> {
     let sources: Vec<Source> =
         files.iter().map(|file| Ok(source::read(file)?)).collect::<Result<_>>()?;
@@ -101,14 +127,14 @@ fn convert(
     let directory = first.path.parent().unwrap_or(Path::new(""));
     let variables = Variables::read(directory, inputs)?;
     let mut imported = match sources.iter().find(|source| is_procfile(source)) {
-        Some(source) if sources.len() == 1 => procfile::convert(source, directory, site)?,
+        Some(source) if sources.len() == 1 => procfile::convert(source, directory, target)?,
         Some(source) => {
             let path = source.path.display();
             return Err(ImportError::general(format!(
                 "{path} is a Procfile, which cannot be merged"
             )));
         }
-        None => compose::convert(&sources, directory, profiles, &variables, site)?,
+        None => compose::convert(&sources, directory, profiles, &variables, target)?,
     };
     if let Some(unread) = override_of(&first.path).filter(|_| sources.len() == 1) {
         let message = "not imported; to merge it, name it after the first file";

@@ -17,8 +17,9 @@ mod procfile;
 mod site;
 mod template;
 mod variables;
+mod watch;
 mod yaml;
 
-pub use files::{find_files, find_project, import, start};
+pub use files::{find_files, find_project, import, import_for, start};
 pub use outcome::{ImportError, Imported, Note, Rank};
-pub use site::Site;
+pub use site::{Site, Target};

@@ -54,6 +54,11 @@ pub(super) fn assign<'a>(names: &[&'a str], reserved: &[&str]) -> BTreeMap<&'a s
     assigned
 }
 
+/// A port of this machine, which a second checkout can change without an edit of the file.
+pub(super) fn port_variable(port: u16) -> String {
+    format!("${{PORT_{port}:-{port}}}")
+}
+
 /// The last part of a directory's path, which names a project that has no name.
 pub(super) fn of_directory(directory: &Path) -> String {
     let path = directory.join(".").canonicalize().unwrap_or_default();

@@ -1,6 +1,6 @@
 //! Converts a Procfile. Each process becomes a group that runs as it would under foreman.
 
-use std::{collections::BTreeSet, path::Path};
+use std::{collections::BTreeSet, ops::Range, path::Path};
 
 use driver_config::parse::{command_line, source::Source};
 use executor_plugin::variables::Variables;
@@ -11,8 +11,9 @@ use super::{
     installers::Installers,
     names,
     outcome::{ImportError, Imported, Note, Result},
-    site::Site,
+    site::{Site, Target},
     template::Template,
+    watch,
 };
 
 const WEB: &str = "web";
@@ -63,7 +64,7 @@ fn template(site: &Site, directory: &Path, env_file: &Value) -> Table {
     table.set("boot.env_file", env_file.clone());
     let mut env = foreman_env();
     env.extend(found.env.iter().map(|(name, value)| ((*name).to_owned(), Value::text(*value))));
-    table.set("boot.env", Value::Table(env));
+    table.set_each("boot.env", env);
     table
 }
 
@@ -74,7 +75,8 @@ fn foreman_env() -> Vec<(String, Value)> {
     ]
 }
 
-pub(super) fn convert(source: &Source, directory: &Path, site: Option<&Site>) -> Result<Imported> {
+pub(super) fn convert(source: &Source, directory: &Path, target: Target<'_>) -> Result<Imported> {
+    let site = target.site;
     let processes = parse(source)?;
     if site.is_some_and(Site::has_domains) && processes.iter().all(|it| it.name != WEB) {
         let message = format!("{} has no `web` process to serve the domain", source.path.display());
@@ -88,7 +90,7 @@ pub(super) fn convert(source: &Source, directory: &Path, site: Option<&Site>) ->
     };
     let env_file = Value::List(vec![env_file]);
     let run = names::valid(&names::of_directory(directory));
-    let mut root = site.map_or_else(|| Table::root(&run), |site| site.root(&run));
+    let mut root = target.root(&run);
     root.set("env_file", env_file.clone());
     let (mut tables, mut notes) = (vec![root], Vec::new());
     tables.extend(site.into_iter().flat_map(Site::tables));
@@ -100,23 +102,35 @@ pub(super) fn convert(source: &Source, directory: &Path, site: Option<&Site>) ->
         if name != process.name {
             note(&format!("renamed to `{name}`"));
         }
-        let own_port = own_port(process.command).filter(|_| name == WEB);
+        let own_port = own_port(process.command).filter(|_| name == WEB).map(|(port, _)| port);
         let has_release = groups.contains_key(RELEASE);
-        tables.push(group(process, name, own_port, has_release, &env_file, site));
+        let mut table = group(process, name, own_port, has_release, &env_file, site);
+        if site.is_none() && name != RELEASE {
+            table.set("boot.tty", Value::Flag(true));
+            table.set_list("watch", watch::of_command(process.command, directory));
+        }
+        tables.push(table);
         if name == RELEASE {
             note("runs once, and again when its group changes or on `levelhead run release`");
         } else if let Some((site, port)) = site.filter(|it| it.has_domains()).zip(own_port) {
             tables.push(site.service(WEB, None));
-            note(&format!("listens on port {port}; use $PORT for updates without downtime"));
-        } else if let Some(port) = own_port {
             note(&format!(
-                "gets no service, because it listens on port {port}; use $PORT for updates without downtime"
+                "listens on port {port}; for updates without downtime, use $PORT in the Procfile and convert it again"
             ));
+        } else if let Some(port) = own_port {
+            let advice = if site.is_none() {
+                "the variable PORT overrides that port"
+            } else {
+                "for updates without downtime, use $PORT in the Procfile and convert it again"
+            };
+            note(&format!("gets no service, because it listens on port {port}; {advice}"));
         } else if name == WEB {
             let mut service = Table::new("service", WEB);
             service.set("listen", Value::text(LISTEN));
             tables.push(site.map_or(service, |site| site.service(WEB, Some(LISTEN))));
-            if !variables(process.command).contains("PORT") {
+            if !variables(process.command).contains("PORT")
+                && port_argument(process.command).is_none()
+            {
                 note("must listen on the port in $PORT, or it never becomes ready");
             }
         }
@@ -124,6 +138,15 @@ pub(super) fn convert(source: &Source, directory: &Path, site: Option<&Site>) ->
     let inherited = "nodes get `.env`, but of your shell's variables only PATH, HOME, LANG, TZ, TMPDIR and those \
                      in their command; pass another with `boot.env.NAME = \"${NAME}\"`";
     notes.push(Note::general(&source.path, inherited));
+    let has_venv = |name: &&str| directory.join(name).join("bin/activate").is_file();
+    if site.is_none()
+        && let Some(venv) = [".venv", "venv"].into_iter().find(has_venv)
+    {
+        let message = format!(
+            "programs come from your PATH; for those of {venv}, first run `. {venv}/bin/activate`"
+        );
+        notes.push(Note::general(&source.path, message));
+    }
     Ok(Imported { text: document::render(tables), notes, ..Imported::default() })
 }
 
@@ -179,14 +202,20 @@ fn group(
     {
         site.spread(&mut table);
     }
-    table.set("boot.command", command(process.command));
+    table.set("boot.command", command_with_port(process.command, name, site.is_none()));
     // A worker's pool finishes its tasks only if the parent alone gets the signal.
     if name != WEB && name != RELEASE && !is_wrapped(process.command) {
         table.set("boot.stop_target", Value::text("main"));
     }
     if name == WEB {
-        let fixed =
-            own_port.map(|port| Value::fields([("http", Some(Value::Number(port.into())))]));
+        let fixed = own_port.map(|port| {
+            let port = if site.is_none() {
+                Value::text(format!("${{PORT:-{port}}}"))
+            } else {
+                Value::Number(port.into())
+            };
+            Value::fields([("http", Some(port))])
+        });
         table.set("boot.ports", fixed.unwrap_or_else(|| Value::List(vec![Value::text("http")])));
     }
     let mut env = Vec::new();
@@ -198,7 +227,7 @@ fn group(
         .into_iter()
         .filter(|name| !PROVIDED.contains(name) && !name.starts_with("LEVELHEAD_"));
     env.extend(passed.map(|name| (name.to_owned(), Value::passed_through())));
-    table.set("boot.env", Value::Table(env));
+    table.set_each("boot.env", env);
     if name == WEB {
         let probe = [("tcp", Some(Value::text("http"))), ("interval", Some(Value::text("1s")))];
         table.set("policy.probes.readiness", Value::fields(probe));
@@ -214,7 +243,44 @@ fn group(
 
 /// The command as a plain string if it needs no shell, or else as an argument of `sh -c`.
 fn command(line: &str) -> Value {
-    let written = Template::literal(line).written_without_placeholders();
+    wrapped(line, escaped(line))
+}
+
+/// Like [`command`]. A port in the line can be changed by a variable, so that a second checkout can
+/// run beside the first.
+fn command_with_port(line: &str, name: &str, is_local: bool) -> Value {
+    let written = match own_port(line) {
+        Some((port, at)) if is_local => {
+            let port = if name == WEB { "{port}".to_owned() } else { names::port_variable(port) };
+            [escaped(&line[..at.start]), port, escaped(&line[at.end..])].concat()
+        }
+        None if name == WEB => escaped(line) + port_argument(line).unwrap_or_default(),
+        Some(_) | None => escaped(line),
+    };
+    wrapped(line, written)
+}
+
+/// The argument for the development servers of Django and Flask, which do not read PORT.
+fn port_argument(line: &str) -> Option<&'static str> {
+    let has =
+        |name: &str| line.split_whitespace().any(|word| word.rsplit('/').next() == Some(name));
+    if !is_plain(line)
+        || (has("runserver")
+            && line.split("runserver").skip(1).any(|rest| rest.contains(char::is_numeric)))
+    {
+        None
+    } else if has("runserver") {
+        Some(" {port}")
+    } else {
+        (has("flask") && has("run")).then_some(" --port {port}")
+    }
+}
+
+fn escaped(text: &str) -> String {
+    Template::literal(text).written_without_placeholders()
+}
+
+fn wrapped(line: &str, written: String) -> Value {
     if is_plain(line) {
         return Value::text(written);
     }
@@ -244,8 +310,8 @@ fn variables(command: &str) -> BTreeSet<&str> {
     names.filter(|name| is_variable_name(name) && !name.contains(char::is_lowercase)).collect()
 }
 
-/// The port that a command names itself, as in `-p 3000`, `PORT=3000` or `0.0.0.0:8000`.
-fn own_port(command: &str) -> Option<u16> {
+/// The port that a command names itself, as in `-p 3000`, `PORT=3000` or `0.0.0.0:8000`, and its place.
+fn own_port(command: &str) -> Option<(u16, Range<usize>)> {
     if variables(command).contains("PORT") {
         return None;
     }
@@ -258,6 +324,9 @@ fn own_port(command: &str) -> Option<u16> {
         });
         let flagged =
             ["-p", "--port", "PORT", "runserver", "http.server"].contains(before).then_some(*word);
-        address.map(|(_, port)| port).or(flagged)?.parse().ok().filter(|port| *port > 0)
+        let digits = address.map(|(_, port)| port).or(flagged)?;
+        let port = digits.parse().ok().filter(|port| *port > 0)?;
+        let start = digits.as_ptr().addr() - command.as_ptr().addr();
+        Some((port, start..start + digits.len()))
     })
 }

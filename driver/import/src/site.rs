@@ -1,7 +1,8 @@
 //! The hosts and domains that `init` deploys a project to.
 
-use std::net::Ipv6Addr;
+use std::{fmt, net::Ipv6Addr};
 
+use driver_config::ascii_domain;
 use reconciler_core::id::{RunName, Uuid};
 
 use super::{
@@ -11,10 +12,44 @@ use super::{
 
 const PROVIDER: &str = "servers";
 
-/// Where a project is to run.
+/// The purpose of a converted file.
+#[derive(Clone, Copy)]
+pub struct Target<'a> {
+    /// Without it, the project names the run.
+    pub run: Option<&'a RunName>,
+    /// Without it, the project runs from its working copy, and each checkout is a run of its own.
+    pub site: Option<&'a Site>,
+    /// False if the Docker Engine has no volume of that name, so that there is nothing to adopt.
+    pub may_have_volume: &'a dyn Fn(&str) -> bool,
+}
+
+impl Default for Target<'_> {
+    fn default() -> Self {
+        Self { run: None, site: None, may_have_volume: &|_| true }
+    }
+}
+
+impl fmt::Debug for Target<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Target")
+            .field("run", &self.run)
+            .field("site", &self.site)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Target<'_> {
+    /// Starts the file. With a `uuid`, every checkout of the project means the same run.
+    pub(super) fn root(&self, project: &str) -> Table {
+        let mut root = Table::root(self.run.map_or(project, RunName::as_str));
+        root.set("uuid", self.site.map(|site| Value::text(site.uuid.to_string())));
+        root
+    }
+}
+
+/// Where a project is deployed.
 #[derive(Debug)]
 pub struct Site {
-    run: Option<RunName>,
     uuid: Uuid,
     /// The name and the address of each host. Without any, the project runs on this machine.
     hosts: Vec<(String, String)>,
@@ -22,13 +57,8 @@ pub struct Site {
 }
 
 impl Site {
-    /// Checks the addresses of the hosts, and the domains. Without `run`, the project names the run.
-    pub fn new(
-        run: Option<RunName>,
-        uuid: Uuid,
-        hosts: &[String],
-        domains: &[String],
-    ) -> Result<Self> {
+    /// Checks the addresses of the hosts, and the domains.
+    pub fn new(uuid: Uuid, hosts: &[String], domains: &[String]) -> Result<Self> {
         let mut named: Vec<(String, String)> = Vec::new();
         for (number, address) in (1..).zip(hosts) {
             let host = host_of(address).ok_or_else(|| {
@@ -47,13 +77,14 @@ impl Site {
             let name = if is_usable { host.to_owned() } else { format!("host_{number}") };
             named.push((name, address.clone()));
         }
-        if let Some(bad) = domains.iter().find(|it| !it.split('.').all(|label| is_word(label, "")))
+        let domains: Vec<_> = domains.iter().map(|domain| ascii_domain(domain)).collect();
+        if let Some(bad) =
+            domains.iter().find(|name| !name.split('.').all(|label| is_word(label, "")))
         {
             let hint = "write only the name, as in --domain shop.example.com";
             return Err(ImportError::hinted(format!("{bad:?} is not a domain name"), hint));
         }
-        let domains = domains.iter().map(|domain| domain.to_ascii_lowercase()).collect();
-        Ok(Self { run, uuid, hosts: named, domains })
+        Ok(Self { uuid, hosts: named, domains })
     }
 
     pub(super) fn has_hosts(&self) -> bool {
@@ -62,13 +93,6 @@ impl Site {
 
     pub(super) fn has_domains(&self) -> bool {
         !self.domains.is_empty()
-    }
-
-    /// Starts the file. With a `uuid`, every checkout of the project means the same run.
-    pub(super) fn root(&self, project: &str) -> Table {
-        let mut root = Table::root(self.run.as_ref().map_or(project, RunName::as_str));
-        root.set("uuid", Value::text(self.uuid.to_string()));
-        root
     }
 
     /// The tables of the provider, the driver, the ingress and the deploys.

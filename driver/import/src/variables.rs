@@ -36,6 +36,10 @@ pub(super) struct Variables {
     included: RefCell<Vec<(String, Values)>>,
     project: OnceCell<Rc<str>>,
     is_used: Cell<bool>,
+    /// True if the result has a variable that the input did not have.
+    is_offered: Cell<bool>,
+    /// True if `.env` is a folder, such as a virtual environment.
+    has_folder: bool,
     added_bytes: Cell<usize>,
     /// The variables that were used without having a value or a default.
     unset: RefCell<BTreeSet<String>>,
@@ -76,6 +80,8 @@ impl Variables {
             included: RefCell::default(),
             project: OnceCell::new(),
             is_used: Cell::new(false),
+            is_offered: Cell::new(false),
+            has_folder: directory.join(".env").is_dir(),
             added_bytes: Cell::new(0),
             unset: RefCell::default(),
         })
@@ -127,12 +133,19 @@ impl Variables {
         self.is_used.set(true);
     }
 
+    /// Parses `text`, whose variable lets a checkout change what the input has fixed.
+    pub(super) fn offer(&self, text: &str) -> Template {
+        self.is_offered.set(true);
+        Template::parse(text, &|_| None).unwrap_or_default()
+    }
+
     /// The top-level `env_file`, if the file uses any variable.
     pub(super) fn env_file(&self) -> Option<Value> {
         let included = self.included.borrow();
         let included = included.iter().map(|(file, _)| Value::env_file(file, true, "compose"));
-        let own = Value::env_file(".env", self.has_file, "compose");
-        self.is_used.get().then(|| Value::List(included.chain([own]).collect()))
+        let own = Value::env_file(".env", self.has_file && self.is_used.get(), "compose");
+        let is_needed = self.is_used.get() || (self.is_offered.get() && !self.has_folder);
+        is_needed.then(|| Value::List(included.chain([own]).collect()))
     }
 
     pub(super) fn unset(&self) -> Vec<String> {

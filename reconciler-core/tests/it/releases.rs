@@ -247,3 +247,16 @@ fn a_reload_takes_its_code_from_the_release_or_is_refused() {
         assert_eq!(**web_of(&target) == live, has_code, "{live:?}");
     }
 }
+
+#[test]
+fn only_a_group_without_nodes_may_lack_its_image_and_no_rollback_returns_to_that() {
+    let unbuilt = node_spec("1").with_built_image(UNBUILT);
+    let file = declared("1").with_specs([(group("worker"), unbuilt.into())]);
+    let idle = file.with_counts(&[(group("worker"), 0)].into()).unwrap();
+    let mut run = Run(ClusterShape::empty(file.run.clone(), file.uuid));
+    assert!(file.group_without_code(&run.0).is_some());
+    assert!(idle.group_without_code(&run.0).is_none());
+    run.commit(Kind::Deploy, &idle);
+    run.commit_in(&state([]), Kind::Deploy, &declared("1"));
+    assert!(run.roll_back("worker", None).is_err());
+}

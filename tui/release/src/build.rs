@@ -8,11 +8,12 @@ use std::{
     time::UNIX_EPOCH,
 };
 
-use driver_config::Build;
+use driver_config::{BaseImages, Build};
 use executor_plugin::{secret::Secrets, watchdog::Watchdog};
 use executor_source::Mode;
 use reconciler_core::{
     desired::{BootSpec, NodeSpec, RunNodeGroupSpec},
+    id::GroupId,
     release::{BUILT_REGISTRY, ReleaseNote},
 };
 use tui_session::{
@@ -29,6 +30,8 @@ use crate::working_copy::WorkingCopy;
 const TAG_LEN: usize = 32;
 /// The platform of the machines of the `vast` provider.
 const RENTED_PLATFORM: &str = "linux/amd64";
+/// How often an image is built while other checkouts move the tags of its bases.
+const TRIES_MAX: usize = 5;
 
 /// Everything that decides the result of a build.
 #[derive(Clone, PartialEq, Eq)]
@@ -39,32 +42,48 @@ struct Job {
     engine: Vec<String>,
 }
 
+/// The image of another group, which a Dockerfile uses by its `tag`.
+struct Base {
+    job: Job,
+    tag: String,
+    image: String,
+}
+
 pub(crate) struct Builder<'a> {
     context: &'a Context,
     copy: &'a WorkingCopy,
     mode: Mode,
     /// Groups with the same settings share one build.
     done: Vec<(Job, String)>,
+    /// The groups that wait for a base. Each needs the next.
+    waiting: Vec<GroupId>,
 }
 
 impl<'a> Builder<'a> {
     pub(crate) fn new(context: &'a Context, copy: &'a WorkingCopy, mode: Mode) -> Self {
         let mode = if mode == Mode::Keep { Mode::Index } else { mode };
-        Self { context, copy, mode, done: Vec::new() }
+        Self { context, copy, mode, done: Vec::new(), waiting: Vec::new() }
     }
 
-    /// Builds the image of `group`, and returns its name.
+    /// The image of `group`, if it was built already, perhaps for another group.
+    pub(crate) fn finished(&self, group: &RunNodeGroupSpec, build: &Build) -> Option<String> {
+        let job = self.job(&group.spec, build);
+        self.done.iter().find(|(done, _)| *done == job).map(|(_, image)| image.clone())
+    }
+
+    /// Builds the image of `group` after those that it is made from, and returns its name.
     pub(crate) fn image(
         &mut self,
         group: &RunNodeGroupSpec,
         build: &Build,
         note: &mut ReleaseNote,
     ) -> Result<String, Failure> {
-        let job = self.job(&group.spec, build);
-        if let Some((_, image)) = self.done.iter().find(|(done, _)| *done == job) {
-            return Ok(image.clone());
+        if let Some(image) = self.finished(group, build) {
+            return Ok(image);
         }
+        let job = self.job(&group.spec, build);
         let name = &group.group;
+        let bases = self.bases(name, build, note)?;
         let failed = |doing: &'static str, exit| {
             move |error: io::Error| {
                 let message = format!("cannot {doing} the image of `{name}`: {error}");
@@ -83,7 +102,7 @@ impl<'a> Builder<'a> {
         // With the containerd image store, the id that a build reports may not name the image.
         let temporary = TemporaryTag::new(&job);
         let id = self
-            .build(&job, &temporary.name)
+            .build_on(&bases, &job, &temporary.name)
             .map_err(failed("build", Exit::Invalid))
             .map_err(|failure| {
                 failure.hint("fix the Dockerfile or `shape.build`, and run the command again")
@@ -92,6 +111,10 @@ impl<'a> Builder<'a> {
         let image = format!("{repository}:{:.TAG_LEN$}", id.trim_start_matches("sha256:"));
         output(job.docker().args(["tag", &temporary.name, &image]))
             .map_err(failed("tag", Exit::Unavailable))?;
+        if let Some(tag) = &build.tag {
+            output(job.docker().args(["tag", &image, tag]))
+                .map_err(failed("tag", Exit::Unavailable))?;
+        }
         drop(temporary);
         if let Some(wanted) = &job.platform {
             check_platform(&job, &image, wanted).map_err(failed("use", Exit::Refused))?;
@@ -105,6 +128,57 @@ impl<'a> Builder<'a> {
         note.contexts.extend(content.map(|content| (image.clone(), content)));
         self.done.push((job, image.clone()));
         Ok(image)
+    }
+
+    /// Builds the images whose `tag` the Dockerfile of `name` uses.
+    fn bases(
+        &mut self,
+        name: &GroupId,
+        build: &Build,
+        note: &mut ReleaseNote,
+    ) -> Result<Vec<Base>, Failure> {
+        if let Some(start) = self.waiting.iter().position(|waiting| waiting == name) {
+            let cycle: Vec<_> = self.waiting[start..].iter().map(GroupId::as_str).collect();
+            let message =
+                format!("images are built from each other: {} -> {name}", cycle.join(" -> "));
+            return Err(Failure::new(Exit::Invalid, message)
+                .hint("change a Dockerfile, or remove a `shape.build.tag`"));
+        }
+        let context = self.context;
+        let used = BaseImages::of(build, &self.copy.base);
+        let mut bases: Vec<Base> = Vec::new();
+        self.waiting.push(name.clone());
+        for (other, base) in context.config.resolved.iter().flat_map(|resolved| &resolved.builds) {
+            if let Some(tag) = &base.tag
+                && used.contains(tag)
+                && bases.iter().all(|known| known.tag != *tag)
+                && let Some(group) = context.loaded.shape.group(other)
+            {
+                let image = self.image(group, base, note)?;
+                bases.push(Base { job: self.job(&group.spec, base), tag: tag.clone(), image });
+            }
+        }
+        self.waiting.pop();
+        Ok(bases)
+    }
+
+    /// An engine has one set of tags, so another checkout may point a base's tag at its own image
+    /// during the build. The build is then repeated, mostly from the cache.
+    fn build_on(&self, bases: &[Base], job: &Job, tag: &str) -> io::Result<String> {
+        for _ in 0..TRIES_MAX {
+            for base in bases {
+                output(base.job.docker().args(["tag", &base.image, &base.tag]))?;
+            }
+            let built = self.build(job, tag);
+            let mut has_moved = false;
+            for base in bases {
+                has_moved |= base.job.id_of(&base.tag)? != base.job.id_of(&base.image)?;
+            }
+            if !has_moved {
+                return built;
+            }
+        }
+        Err(io::Error::other("another build keeps moving the tag of its base image"))
     }
 
     /// Removes the run's tags from the images that none of the `needed` specs has.
@@ -171,8 +245,7 @@ impl<'a> Builder<'a> {
         }
         // An attestation has the time of the build, and would give every build another id.
         show(docker.env("BUILDX_NO_DEFAULT_ATTESTATIONS", "1").arg(context))?;
-        let id = output(job.docker().args(["image", "inspect", "--format", "{{.Id}}", tag]))?;
-        Ok(id.trim().to_owned())
+        job.id_of(tag)
     }
 }
 
@@ -197,6 +270,11 @@ impl Drop for TemporaryTag<'_> {
 }
 
 impl Job {
+    fn id_of(&self, image: &str) -> io::Result<String> {
+        let id = output(self.docker().args(["image", "inspect", "--format", "{{.Id}}", image]))?;
+        Ok(id.trim().to_owned())
+    }
+
     fn docker(&self) -> Command {
         let mut docker = Command::new("docker");
         docker.args(&self.engine).stdin(Stdio::null());

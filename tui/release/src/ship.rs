@@ -17,7 +17,7 @@ use tui_session::{
     },
 };
 
-use crate::{build::Builder, git, working_copy::WorkingCopy};
+use crate::{build::Builder, git, idle, working_copy::WorkingCopy};
 
 /// The purpose of an edit.
 #[derive(Clone, Copy, Debug)]
@@ -55,11 +55,7 @@ pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure>
     }
     let mut specs = snapshots(context, &copy, (shape, mode), &mut note)?;
     let mut builder = Builder::new(context, &copy, mode);
-    for (name, build) in context.config.resolved.iter().flat_map(|resolved| &resolved.builds) {
-        let Some(group) = shape.group(name) else { continue };
-        let image = builder.image(group, build, &mut note)?;
-        specs.insert(name.clone(), NodeSpec::clone(&group.spec).with_built_image(&image));
-    }
+    specs.extend(images(context, shape, &mut builder, &mut note)?);
     let coded = shape.with_code(|it| specs.get(&it.group).unwrap_or(&it.spec).clone());
     if mode == Mode::Keep {
         let live = context.config.applied();
@@ -82,6 +78,28 @@ pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure>
     origin.options.release = note;
     **shape = coded.with_origin(origin);
     Ok(edit)
+}
+
+/// The specs of the groups with `shape.build`, each with its image. An idle group gets one only if
+/// another group needs the same.
+fn images(
+    context: &Context,
+    file: &ClusterShape,
+    builder: &mut Builder<'_>,
+    note: &mut ReleaseNote,
+) -> Result<BTreeMap<GroupId, NodeSpec>, Failure> {
+    let builds = context.config.resolved.iter().flat_map(|resolved| &resolved.builds);
+    let builds = builds.filter_map(|(name, build)| Some((file.group(name)?, build)));
+    for (group, build) in builds.clone() {
+        if !idle::is_left_out(context, file, &group.group) {
+            builder.image(group, build, note)?;
+        }
+    }
+    let built = builds.filter_map(|(group, build)| {
+        let image = builder.finished(group, build)?;
+        Some((group.group.clone(), NodeSpec::clone(&group.spec).with_built_image(&image)))
+    });
+    Ok(built.collect())
 }
 
 /// The specs of the groups with `boot.source`, each with its snapshot. Also keeps `boot.files`.

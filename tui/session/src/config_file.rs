@@ -68,7 +68,8 @@ impl ConfigFile {
             let config = Self::of_startup(global, file, purpose, sent.startup.clone());
             return Self { resolved: Some(sent.into_resolved(file)), ..config };
         }
-        let (path, source) = (driver_config::absolute_path(file), driver_config::read(file).ok());
+        let (path, source) =
+            (driver_config::absolute_path(file), driver_config::stand_in::read(file).ok());
         let state_dir = global.state_dir.as_deref().map(driver_config::absolute_path);
         let mut inputs = global.inputs.given();
         let in_file = |inputs: &Inputs| driver_config::identify_with(source.as_ref()?, inputs);
@@ -106,7 +107,8 @@ impl ConfigFile {
         purpose: Purpose,
         startup: Startup,
     ) -> Self {
-        let (path, source) = (driver_config::absolute_path(file), driver_config::read(file).ok());
+        let (path, source) =
+            (driver_config::absolute_path(file), driver_config::stand_in::read(file).ok());
         let applied = global.state_dir.as_deref().and_then(KnownRun::read);
         let mut inputs = global.inputs.given();
         if let Some(applied) = &applied {
@@ -200,7 +202,7 @@ impl ConfigFile {
         if let Some(sent) = self.resolved.as_ref().filter(|it| it.driver.is_delivered) {
             return Ok(sent.clone());
         }
-        let source = self.source.clone().map_or_else(|| driver_config::read(file), Ok)?;
+        let source = self.source.clone().map_or_else(|| driver_config::stand_in::read(file), Ok)?;
         let result = driver_config::resolve(&source, &self.inputs, catalogue);
         if result.is_ok() || self.applied.is_none() || !matches!(self.purpose, Purpose::Manage) {
             return result;
@@ -240,9 +242,15 @@ impl ConfigFile {
 
     /// True if the run has nodes to keep, and this content was the last to be applied.
     pub fn is_applied(&self) -> bool {
-        self.applied.as_ref().zip(self.resolved.as_ref()).is_some_and(|(run, file)| {
-            run.file_digest.as_ref() == Some(&file.loaded.digest) && run.shape.wants_nodes()
-        })
+        self.is_unchanged() && self.applied().is_some_and(ClusterShape::wants_nodes)
+    }
+
+    /// True if this content was the last to be applied.
+    pub fn is_unchanged(&self) -> bool {
+        self.applied
+            .as_ref()
+            .zip(self.resolved.as_ref())
+            .is_some_and(|(run, file)| run.file_digest.as_ref() == Some(&file.loaded.digest))
     }
 
     /// The shape that applies the file, if it is valid.

@@ -22,7 +22,8 @@ const LOCAL_ONLY: [&str; 7] =
 /// Verbs that read variables from the environment instead of the journal.
 const APPLYING: [&str; 3] = ["apply", "plan", "up"];
 /// Verbs that do not operate on a run.
-const STANDALONE: [&str; 7] = ["init", "completions", "config", "man", "help", "version", "--help"];
+const STANDALONE: [&str; 8] =
+    ["init", "import", "completions", "config", "man", "help", "version", "--help"];
 
 /// The arguments with which the user selected a run, to be repeated in suggested commands.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -12,8 +12,8 @@ use sha2::{Digest as _, Sha256};
 use toml::de::{DeTable, DeValue};
 
 use super::{
-    env_files::EnvFile, environment::Environment, fill::Filler, node_env::NodeEnv, overlay,
-    scope::Scope, templates, tree,
+    env_files::EnvFile, environment::Environment, expansion::Expansion, fill::Filler,
+    node_env::NodeEnv, overlay, scope::Scope, templates, tree,
 };
 use crate::{
     applied::absolute_path,
@@ -112,16 +112,27 @@ impl<'d> Document<'d> {
             node: NodeEnv::default(),
             environment: Environment::default(),
             bytes: 0,
+            expansion: Expansion::default(),
         };
         let mut document = Self { root, version, syntax, report, is_complete: true, filler, texts };
         document.read_env_files();
         let Self { root, filler, report, is_complete, .. } = &mut document;
         *is_complete = templates::apply(root, filler, report);
-        spelling::normalize(root, version, report);
+        filler.count_env_files(root);
+        document.drop_groups_if_too_large();
+        spelling::normalize(&mut document.root, version, &mut document.report);
         document.fill();
+        document.drop_groups_if_too_large();
         document.check_identity();
         document.filler.environment.warn_of_borrowed(&mut document.report);
         document
+    }
+
+    /// The rest of the file still identifies the run.
+    fn drop_groups_if_too_large(&mut self) {
+        if self.filler.expansion.refusal.is_some() {
+            self.root.remove("group");
+        }
     }
 
     fn read_env_files(&mut self) {
@@ -215,6 +226,11 @@ impl<'d> Document<'d> {
 
     /// Adds the readers' problems, without those about strings that could not be filled.
     fn merged(&self, found: Report, filled: &BTreeMap<usize, &str>) -> Report {
+        if let Some(refusal) = &self.filler.expansion.refusal {
+            let mut only = Report::default();
+            only.push(refusal.clone());
+            return only;
+        }
         let failed: BTreeSet<_> = self.filler.failed.iter().map(|span| span.end).collect();
         let mut all = self.report.clone();
         all.absorb(found, |problem| match filled.get(&problem.span.end) {

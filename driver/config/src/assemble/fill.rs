@@ -16,6 +16,7 @@ use toml::de::DeValue;
 use super::{
     braces::{self, Mixed},
     environment::Environment,
+    expansion::Expansion,
     node_env::NodeEnv,
     references::COMMAND,
     scope::{Scope, Use},
@@ -84,6 +85,7 @@ pub(super) struct Filler {
     /// The secrets of the current group.
     pub(super) node: NodeEnv,
     pub(super) bytes: usize,
+    pub(super) expansion: Expansion,
 }
 
 impl Filler {
@@ -91,7 +93,10 @@ impl Filler {
     pub(super) fn walk(&mut self, value: &mut Value<'_>, path: &[&str], out: &mut Report) {
         if let DeValue::Table(table) = value.get_mut() {
             if let ["group", _] = path {
-                return self.group(table, path, out);
+                if self.expansion.refusal.is_none() {
+                    self.group(table, path, out);
+                }
+                return;
             }
             for (key, member) in table.iter_mut() {
                 let path = [path, &[key.get_ref().as_ref()]].concat();
@@ -141,7 +146,12 @@ impl Filler {
 
     pub(super) fn fail(&mut self, span: Range<usize>, problem: Problem, out: &mut Report) {
         let Problem { message, hint } = problem;
-        out.push(Diagnostic::new(span.clone(), message).hint(hint));
+        let problem = || Diagnostic::new(span.clone(), message).hint(hint);
+        if self.bytes > BYTES_MAX {
+            self.expansion.refusal.get_or_insert_with(problem);
+        } else {
+            out.push(problem());
+        }
         self.failed.push(span);
     }
 
@@ -167,6 +177,7 @@ impl Filler {
 
     /// The value of a variable that is set.
     pub(super) fn value(&mut self, name: &str) -> Result<String, Problem> {
+        self.check_bytes()?;
         let value = self.scope.variables.get(name).map(|variable| variable.value.clone());
         self.accept(name, value.unwrap_or_else(|| Ok(String::new())))
     }
@@ -182,11 +193,15 @@ impl Filler {
             Problem::new(format!("`{name}` cannot be expanded in its env file ({why})"), hint)
         })?;
         self.bytes += value.len();
+        self.check_bytes().map(|()| value)
+    }
+
+    fn check_bytes(&self) -> Result<(), Problem> {
         if self.bytes > BYTES_MAX {
             let message = "variables add more than 16 MiB to the file";
             return Err(Problem::new(message, "pass large values in files instead"));
         }
-        Ok(value)
+        Ok(())
     }
 
     /// The secret reference to the variable `name`.

@@ -4,6 +4,7 @@ mod braces;
 pub(crate) mod document;
 mod env_files;
 mod environment;
+mod expansion;
 mod fill;
 mod node_env;
 mod overlay;

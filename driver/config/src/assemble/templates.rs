@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use toml::de::{DeTable, DeValue};
 
 use super::{
+    expansion::table_bytes,
     fill::Filler,
     tree::{self, Value},
 };
@@ -70,8 +71,11 @@ impl<'d> Templates<'d, '_> {
         let names = extends.get_ref().as_array().map_or(std::slice::from_ref(&extends), |it| it);
         // A key is only added where it is missing, so the last template comes first.
         for name in names.iter().rev() {
-            if let Some(name) = reader::text(name, "the name of a template", out)
+            if self.filler.expansion.refusal.is_none()
+                && let Some(name) = reader::text(name, "the name of a template", out)
                 && self.is_usable(&name, out)
+                && let Some(bytes) = self.resolve(name.value, out).map(table_bytes)
+                && self.filler.expansion.add(bytes, &name.span)
                 && let Some(template) = self.resolve(name.value, out)
             {
                 inherit(table, template);

@@ -28,6 +28,8 @@ pub struct Build {
     pub secrets: BTreeMap<String, SecretRef>,
     /// The repository to push to.
     pub push: Option<String>,
+    /// The name by which the Dockerfiles of other groups use the image.
+    pub tag: Option<String>,
 }
 
 /// Reads the builds of all groups, and marks their specs.
@@ -90,7 +92,27 @@ fn table(build: &Section<'_>, out: &mut Report) -> Build {
         }
     }
     let context = context.unwrap_or_else(|| ".".to_owned());
-    Build { context, dockerfile, target, args, secrets, push: push(build, out) }
+    Build {
+        context,
+        dockerfile,
+        target,
+        args,
+        secrets,
+        push: push(build, out),
+        tag: tag(build, out),
+    }
+}
+
+fn tag(build: &Section<'_>, out: &mut Report) -> Option<String> {
+    let tag = build.text("tag", out)?;
+    let is_legal = |c: char| c.is_ascii_alphanumeric() || "._-/:".contains(c);
+    if !tag.value.starts_with(|c: char| c.is_ascii_alphanumeric())
+        || !tag.value.chars().all(is_legal)
+    {
+        let hint = "write it as in the other Dockerfile's FROM, such as \"shop-base:latest\"";
+        out.push(Diagnostic::new(tag.span, "`tag` is not the name of an image").hint(hint));
+    }
+    Some(tag.value.to_owned())
 }
 
 fn push(build: &Section<'_>, out: &mut Report) -> Option<String> {

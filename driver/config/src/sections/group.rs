@@ -30,6 +30,8 @@ use crate::{
 
 /// The maximum length of a role. It is shown in a table column and passed to providers as a label.
 const ROLE_LEN_MAX: usize = 63;
+/// No further group is read after this many problems. Each group repeats those of its template.
+const PROBLEMS_MAX: usize = 20_000;
 
 /// Reads all groups, and returns those with a valid name, count and provider.
 pub(crate) fn read<'d>(
@@ -49,9 +51,13 @@ pub(crate) fn read<'d>(
     check_collisions(&names, out);
     let read = declared.entries().take(limits::GROUPS_MAX);
     let mut gates = Vec::new();
-    let groups = read
-        .filter_map(|(name, value)| read_group(&name, value, version, providers, &mut gates, out))
-        .collect();
+    let mut groups = Vec::new();
+    for (name, value) in read {
+        groups.extend(read_group(&name, value, version, providers, &mut gates, out));
+        if out.len() > PROBLEMS_MAX {
+            return groups;
+        }
+    }
     dependencies::check(&gates, out);
     groups
 }

@@ -42,7 +42,12 @@ pub(crate) fn read(
 pub(crate) fn times(table: &Section<'_>, out: &mut Report) -> Option<Cron> {
     let zone = timezone(table, out);
     let pattern = quantity(table.text("schedule", out)?, cron::pattern, out)?;
-    Some(Cron::new(&pattern.value, zone.as_deref().unwrap_or(Cron::UTC)))
+    let times = Cron::new(&pattern.value, zone.as_deref().unwrap_or(Cron::UTC));
+    let unused_zone = if zone.is_none() { calendar::local_zone() } else { None };
+    for warning in cron::warnings(&times, unused_zone.as_deref(), &pattern.span) {
+        out.warn(warning);
+    }
+    Some(times)
 }
 
 fn timezone(table: &Section<'_>, out: &mut Report) -> Option<String> {

@@ -34,6 +34,8 @@ fn domains_are_read_in_their_ordinary_spellings() {
     let own_wildcard = format!("'*.a.test'\n{OWN_TLS}");
     let rows = [
         ("'a.test'", "a.test"),
+        ("['BÜCHER.test.', 'xn--bcher-kva.test']", "xn--bcher-kva.test"),
+        ("'*.straße.localhost'", "*.xn--strae-oqa.localhost"),
         ("['a.test', 'www.a.test']", "a.test www.a.test"),
         ("['Shop.A.Test.', ' shop.a.test ']", "shop.a.test"),
         ("['xn--bcher-kva.test', '1-a.test']", "xn--bcher-kva.test 1-a.test"),
@@ -102,7 +104,7 @@ fn each_mistake_in_a_service_gets_one_error() {
         ("'-a.test'", "is not a domain name"),
         ("'a.*.test'", "is not a domain name"),
         ("''", "is not a domain name"),
-        ("'bücher.test'", "Punycode"),
+        ("'bü cher.test'", "is not a domain name"),
         ("'10.0.0.1'", "HTTPS needs a name"),
         ("'*.a.test'", "gets no automatic certificate"),
         ("1", "expected"),

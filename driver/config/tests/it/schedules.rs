@@ -66,3 +66,14 @@ fn invalid_keys_are_refused_at_their_position() {
         assert!(problem.hint.is_some(), "{lines} gives no hint");
     }
 }
+
+#[test]
+fn the_local_time_zone_is_stored_by_its_name() {
+    let job = |zone: &str| {
+        shape(HEAD, &format!("kind = 'job'\nschedule = '@daily'\ntimezone = '{zone}'"))
+    };
+    let local = job("local");
+    let stored = local.schedule(&"one".parse().unwrap()).unwrap().cron.clone().unwrap();
+    assert_ne!(stored.timezone, "local");
+    assert!(job(&stored.timezone).same_content(&local));
+}

@@ -102,3 +102,24 @@ fn an_upgrade_does_not_hide_a_key_of_a_template() {
     let upgraded = upgrade(&source, &Inputs::default(), &registry()).unwrap().unwrap();
     assert!(upgraded.ends_with("[group.a]\nextends = 'app'\n"), "{upgraded}");
 }
+
+#[test]
+fn a_file_that_expands_too_far_gets_one_error() {
+    let numbered = |count: usize, text: &str| -> String {
+        (0..count).map(|number| text.replace('#', &number.to_string())).collect()
+    };
+    let dir = tempfile::tempdir().unwrap();
+    let env = dir.path().join("wide.env");
+    std::fs::write(&env, numbered(1_000, "V#=x\n")).unwrap();
+    let wide = format!("[template.app.boot.env]\n{}", numbered(1_000, "V#='x'\n"));
+    let long = format!("[template.app]\nboot.command = '{}'\n", "x".repeat(100_000));
+    for body in [
+        wide.clone() + &numbered(1_000, "[group.g#]\nextends = 'app'\n"),
+        wide + &numbered(1_000, "[template.unused#]\nextends = 'app'\n"),
+        long + &numbered(1_000, "[group.g#]\nextends = 'app'\n"),
+        numbered(1_000, &format!("[group.g#]\nboot.env_file = '{}'\n", env.display())),
+    ] {
+        let found = errors(&body);
+        assert!(matches!(&found[..], [one] if one.ends_with("limit of 64 MiB")), "{found:?}");
+    }
+}

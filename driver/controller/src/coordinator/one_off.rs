@@ -28,6 +28,7 @@ impl Controller {
         let group = declared.ok_or_else(|| self.state().unknown("group", of.as_str()))?;
         self.providers.backends().check(&self.cluster)?;
         self.refuse_one_off(group)?;
+        crate::plan::edit::refuse_unbuilt(group)?;
         let name = self.free_name(of)?;
         let next = self.shape().with_one_off(&name, group);
         let next = next.map_err(|error| refuse(RefusalKind::Invalid, error.to_string()))?;

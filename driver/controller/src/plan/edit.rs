@@ -76,6 +76,10 @@ impl StateRef<'_> {
         let target = self.with_callers_restarted(target);
         let target =
             target.with_settings_history(live, |group, revision| self.may_run(group, revision));
+        target
+            .groups()
+            .filter(|group| group.count > 0)
+            .try_for_each(|group| refuse_unbuilt(group))?;
         self.refuse_stranding(&target)?;
         self.refuse_during_move(edit, &target)?;
         let target = self.with_placement_checked(target, edit)?;
@@ -232,6 +236,17 @@ impl StateRef<'_> {
 pub(super) fn depends_on_down(shape: &ClusterShape) -> bool {
     !shape.resources().is_empty()
         || shape.groups().any(|group| shape.autoscale(&group.group).is_some())
+}
+
+/// Refuses a node for a group whose image `up` has left out. A driver builds nothing.
+pub(crate) fn refuse_unbuilt(group: &RunNodeGroupSpec) -> Result<(), Refusal> {
+    if !group.spec.is_unbuilt() {
+        return Ok(());
+    }
+    let name = &group.group;
+    let message = format!("the image of `{name}` was not built, because the group had no nodes");
+    let hint = format!("set `count = 1` in [group.{name}], and run `levelhead up`");
+    Err(refuse(RefusalKind::Invalid, message).with_hint(hint))
 }
 
 /// Refuses a count that `autoscale` would undo whatever the load is.

@@ -1,9 +1,12 @@
 //! The keys `image` and `build`. A build that `shape.build` cannot express becomes a shell command.
 
-use super::project::{Project, Service, rebased};
+use super::{
+    bases::{self, Built},
+    project::{Project, Service, rebased},
+};
 use crate::{
     document::{Table, Value},
-    outcome::Result,
+    outcome::{Rank, Result},
     template::{Template, Variable},
     variables::{Variables, is_credential},
     yaml::Node,
@@ -21,63 +24,120 @@ const LISTS: [(&str, &str); 5] = [
 ];
 const MAPS: [(&str, &str); 2] = [("args", "--build-arg"), ("labels", "--label")];
 
-/// Writes `shape.build`, or else `shape.image` and returns the command that builds that.
-pub(super) fn image(
-    project: &Project<'_>,
-    service: &Service<'_>,
-    table: &mut Table,
-) -> Result<Option<String>> {
-    let (node, variables) = (service.node, project.variables);
-    let build = node.section(&["build"])?;
-    let image = match (node.get("image"), build) {
-        (Some(image), None) => Some(variables.template(image)?),
-        (image, Some(_)) => variables.setting(image)?,
-        (None, None) => {
-            return Err(node.error(format!("the service `{}` needs `image` or `build`", node.key)));
-        }
-    };
-    if let Some(build) = build.filter(|build| is_plain(project, node, build))
-        && let Some(value) = settings(project, build)?
-    {
-        table.set("shape.build", value);
-        return Ok(None);
+/// The image of one service.
+pub(super) enum Image {
+    Named(Template),
+    /// The value of `shape.build`.
+    Built(Value),
+}
+
+impl Image {
+    pub(super) const fn is_built(&self) -> bool {
+        matches!(self, Self::Built(_))
     }
-    let image = image.unwrap_or_else(|| {
-        let name = format!("{}-{}", project.name, service.group).to_lowercase();
-        let words: Vec<&str> = name
-            .split('-')
-            .map(|word| word.trim_matches('_'))
-            .filter(|word| !word.is_empty())
-            .collect();
-        Template::literal(words.join("-"))
-    });
-    table.set("shape.image", Value::text(image.written()));
-    let Some(build) = build else { return Ok(None) };
-    let mut words = vec![format!("docker build -t {}", word(&image, variables))];
-    if let Some(platform) = variables.setting(node.get("platform"))? {
+
+    pub(super) fn write(&self, table: &mut Table) {
+        match self {
+            Self::Named(name) => table.set("shape.image", Value::text(name.written())),
+            Self::Built(settings) => table.set("shape.build", settings.clone()),
+        }
+    }
+}
+
+pub(super) struct Images {
+    /// In the order of the project's services.
+    pub(super) of_services: Vec<Image>,
+    /// The commands for the enabled services without `shape.build`, each after those of its bases.
+    pub(super) commands: Vec<String>,
+}
+
+impl Images {
+    pub(super) fn read(project: &Project<'_>) -> Result<Self> {
+        let all = bases::read(project)?;
+        let mut values =
+            all.iter().map(|built| settings(project, built)).collect::<Result<Vec<_>>>()?;
+        // A command runs before `up`, so its bases need commands too.
+        let by_command = bases::with_bases(&all, (0..all.len()).filter(|at| values[*at].is_none()));
+        for at in &by_command {
+            values[*at] = None;
+        }
+        let mut of_services = Vec::new();
+        let mut enabled = Vec::new();
+        for service in &project.services {
+            let (name, builder) = image_of(project, &all, service)?;
+            let value = builder.and_then(|at| values[at].clone());
+            of_services.push(value.map_or(Image::Named(name), Image::Built));
+            if service.count != Some(Value::Number(0)) {
+                enabled.extend(builder);
+            }
+        }
+        let needed = bases::with_bases(&all, enabled.into_iter());
+        let mut commands = Vec::new();
+        for at in by_command {
+            let command = command(project, &all, &all[at])?;
+            if !needed.contains(&at) {
+                all[at].build.note(format!("before the group gets a node, run: {command}"));
+            } else if !commands.contains(&command) {
+                commands.push(command);
+            }
+        }
+        for (built, value) in all.iter().zip(&values) {
+            if value.is_some()
+                && !built.is_base
+                && let Some(image) = built.service.node.peek("image")
+            {
+                image.note_as(Rank::Harmless, "the image is named after its id; `tag` in `shape.build` gives it this name too");
+            }
+        }
+        Ok(Self { of_services, commands })
+    }
+}
+
+/// The name of a service's image, and the position of the service that builds it.
+fn image_of(
+    project: &Project<'_>,
+    all: &[Built<'_>],
+    service: &Service<'_>,
+) -> Result<(Template, Option<usize>)> {
+    if let Some(own) = all.iter().position(|built| built.service.group == service.group) {
+        return Ok((all[own].name.clone(), Some(own)));
+    }
+    let node = service.node;
+    let missing = || node.error(format!("the service `{}` needs `image` or `build`", node.key));
+    let name = project.variables.template(node.get("image").ok_or_else(missing)?)?;
+    let untagged = |name: &Template| name.value().trim_end_matches(":latest").to_owned();
+    let wanted = untagged(&name);
+    Ok((name, all.iter().position(|built| untagged(&built.name) == wanted)))
+}
+
+fn command(project: &Project<'_>, all: &[Built<'_>], built: &Built<'_>) -> Result<String> {
+    let variables = project.variables;
+    let mut words = vec![format!("docker build -t {}", word(&built.name, variables))];
+    if let Some(platform) = variables.setting(built.service.node.get("platform"))? {
         words.push(format!("--platform {}", word(&platform, variables)));
     }
-    options(build, variables, &mut words)?;
-    locate(project, build, &mut words)?;
-    Ok(Some(words.join(" ")))
-}
-
-/// True if `shape.build` has every key of `build`, and no other service runs the image by its name.
-fn is_plain(project: &Project<'_>, service: &Node, build: &Node) -> bool {
-    fn name(service: &Node) -> Option<&str> {
-        service.peek("image")?.text().ok()
+    for (entry, name) in bases::service_contexts(built.build) {
+        let Some(base) = all.iter().find(|other| other.service.node.key == name) else { continue };
+        built.build.entries_of("additional_contexts")?;
+        entry.accept();
+        let context = base.name.edit(|image| format!("{}=docker-image://{image}", entry.key));
+        words.push(format!("--build-context {}", word(&context, variables)));
     }
-    let borrows = |other: &Service<'_>| {
-        other.node.peek("build").is_none() && name(other.node) == name(service)
-    };
-    let keys = ["context", "dockerfile", "target", "args"];
-    build.children().iter().all(|it| keys.contains(&it.key.as_str()) || it.key.starts_with("x-"))
-        && !project.services.iter().any(borrows)
+    options(built.build, variables, &mut words)?;
+    locate(project, built.build, &mut words)?;
+    Ok(words.join(" "))
 }
 
-/// The value of `shape.build`. `None` for a remote context, or an argument that only a shell can pass.
-fn settings(project: &Project<'_>, build: &Node) -> Result<Option<Value>> {
+/// The value of `shape.build`. `None` for a key that it lacks, a remote context, or an argument that
+/// only a shell can pass.
+fn settings(project: &Project<'_>, service: &Built<'_>) -> Result<Option<Value>> {
     let variables = project.variables;
+    let build = service.build;
+    let keys = ["context", "dockerfile", "target", "args"];
+    let is_known = |entry: &Node| keys.contains(&entry.key.as_str()) || entry.key.starts_with("x-");
+    if !build.children().iter().all(is_known) {
+        return Ok(None);
+    }
     let context =
         variables.setting(build.get("context"))?.unwrap_or_else(|| Template::literal("."));
     if is_remote(&context.value()) || context.value().starts_with('~') {
@@ -98,7 +158,8 @@ fn settings(project: &Project<'_>, build: &Node) -> Result<Option<Value>> {
         |key| Result::Ok(variables.setting(build.get(key))?.map(|it| Value::text(it.written())));
     let (dockerfile, target) = (text("dockerfile")?, text("target")?);
     let args = (!args.is_empty()).then_some(Value::Table(args));
-    if dockerfile.is_none() && target.is_none() && args.is_none() {
+    let tag = service.is_base.then(|| Value::text(service.name.written()));
+    if dockerfile.is_none() && target.is_none() && args.is_none() && tag.is_none() {
         return Ok(Some(context));
     }
     let context = ("context", Some(context));
@@ -107,6 +168,7 @@ fn settings(project: &Project<'_>, build: &Node) -> Result<Option<Value>> {
         ("dockerfile", dockerfile),
         ("target", target),
         ("args", args),
+        ("tag", tag),
     ])))
 }
 

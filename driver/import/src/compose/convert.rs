@@ -5,14 +5,14 @@ use std::path::Path;
 use driver_config::parse::source::Source;
 
 use super::{
-    build, command, container, environment, lifecycle::Dependencies, load, mounts::Volumes,
-    networks::Networks, ports, project::Project, report,
+    build::Images, command, container, develop, environment, lifecycle::Dependencies, load,
+    mounts::Volumes, networks::Networks, ports, project::Project, report,
 };
 use crate::{
     document::{self, Table, Value},
     names,
     outcome::{ImportError, Imported, Note, Rank, Result},
-    site::Site,
+    site::{Site, Target},
     variables::Variables,
 };
 
@@ -43,25 +43,29 @@ pub(crate) fn convert(
     directory: &Path,
     profiles: &[String],
     variables: &Variables,
-    site: Option<&Site>,
+    target: Target<'_>,
 ) -> Result<Imported> {
+    let site = target.site;
     let (first, more) =
         sources.split_first().ok_or_else(|| ImportError::general("no file to import"))?;
     let root = load::load(first, more, directory, variables)?;
-    let project = Project::read(&root, directory, profiles, variables)?;
+    let project = Project::read(&root, directory, profiles, variables, target)?;
     let dependencies = Dependencies::read(&project)?;
     let (mut volumes, mut networks) = (Volumes::new(&project)?, Networks::new(&project)?);
-    let (mut groups, mut builds) = (Vec::new(), Vec::new());
+    let images = Images::read(&project)?;
+    let mut groups = Vec::new();
     let (remote, web) = (site.filter(|site| site.has_hosts()), front(&project, site)?);
-    for service in &project.services {
+    for (service, image) in project.services.iter().zip(&images.of_services) {
         let mut table = Table::new("group", &service.group);
         if let Some(site) = remote {
             site.place(&mut table);
         }
         table.set("count", service.count.clone());
         dependencies.write_order(service, &mut table);
-        let build = build::image(&project, service, &mut table)?;
-        builds.extend(build.filter(|build| !builds.contains(build)));
+        if site.is_none() {
+            table.set_list("watch", develop::watch(variables, service.node, image.is_built())?);
+        }
+        image.write(&mut table);
         container::shape(variables, service.node, &mut table)?;
         command::write(variables, service.node, &mut table)?;
         let is_private = remote.is_some() || web == Some(&service.group);
@@ -90,7 +94,8 @@ pub(crate) fn convert(
     }
     resources.extend(networks.tables()?);
     let name = Some(project.name.clone()).filter(|name| !name.is_empty() && remote.is_none());
-    let mut header = header(&names::valid(&project.name), name.clone(), site);
+    let mut header = target.root(&names::valid(&project.name));
+    header.set("compose_project", name.clone().map(Value::Text));
     header.set("env_file", variables.env_file());
     let general = |rank, message| Note::general(&first.path, message).ranked(rank);
     let mut notes = report::notes(&root);
@@ -104,16 +109,9 @@ pub(crate) fn convert(
     Ok(Imported {
         text: document::render([header].into_iter().chain(resources).chain(groups)),
         notes,
-        builds,
+        builds: images.commands,
         project: name,
         starts_at_boot: dependencies.starts_at_boot.get(),
         ..Imported::default()
     })
-}
-
-/// The top-level table.
-fn header(run: &str, compose_project: Option<String>, site: Option<&Site>) -> Table {
-    let mut header = site.map_or_else(|| Table::root(run), |site| site.root(run));
-    header.set("compose_project", compose_project.map(Value::Text));
-    header
 }

@@ -3,10 +3,12 @@
 //! `load` merges the files into one tree, and `project` finds what services need to know about each
 //! other. `convert` then calls one module per topic for each service, and `report` lists the rest.
 
+mod bases;
 mod build;
 mod command;
 mod container;
 mod convert;
+mod develop;
 mod environment;
 mod lifecycle;
 mod load;

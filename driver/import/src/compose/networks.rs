@@ -12,7 +12,7 @@ use crate::{
     names,
     outcome::{Rank, Result},
     template::Template,
-    variables::Variables,
+    variables::{PROJECT_NAME, Variables},
     yaml::Node,
 };
 
@@ -202,12 +202,12 @@ pub(super) fn network_owner<'a>(
 
 /// Writes `external` and `name` of a volume or network. Returns true if it is external.
 ///
-/// The name that Compose gave it is written if `is_always_named`, or if its key has changed.
+/// The name that Compose gave it is written for a volume that may exist, or if its key has changed.
 pub(super) fn identity(
     project: &Project<'_>,
     declared: &Node,
     new_name: &str,
-    is_always_named: bool,
+    is_volume: bool,
     table: &mut Table,
 ) -> Result<bool> {
     let variables = project.variables;
@@ -220,14 +220,45 @@ pub(super) fn identity(
     let is_external = legacy.is_some() || variables.flag(external)? == Some(true);
     let name =
         variables.setting(legacy.and_then(|it| it.get("name")).or_else(|| declared.get("name")))?;
-    let name = name.or_else(|| is_external.then(|| Template::literal(&declared.key)));
-    let needs_name = (is_always_named || declared.key != new_name) && !project.name.is_empty();
-    let name = name.or_else(|| {
-        needs_name.then(|| Template::literal(format!("{}_{}", project.name, declared.key)))
-    });
+    let mut name = name.or_else(|| is_external.then(|| Template::literal(&declared.key)));
+    let usual = format!("{}_{}", project.name, declared.key);
+    if is_volume && !is_external && project.target.site.is_none() {
+        name = local_volume_name(
+            project,
+            declared,
+            name.filter(|name| name.as_literal() != Some(&usual)),
+        );
+    } else if name.is_none() && (is_volume || declared.key != new_name) && !project.name.is_empty()
+    {
+        name = Some(Template::literal(usual));
+    }
     table.set("external", is_external.then_some(Value::Flag(true)));
     table.set("name", name.map(|name| Value::Text(name.written())));
     Ok(is_external)
+}
+
+/// Every checkout would get the same volume from a name, so one is written only if the input has it,
+/// or if there is data to adopt.
+fn local_volume_name(
+    project: &Project<'_>,
+    volume: &Node,
+    written: Option<Template>,
+) -> Option<Template> {
+    if let Some(name) = written {
+        if name.as_literal().is_some() {
+            volume.note(
+                "only one checkout can have a volume of this `name`; without it, each gets its own",
+            );
+        }
+        return Some(name);
+    }
+    let usual = format!("{}_{}", project.name, volume.key);
+    if project.name.is_empty() || !(project.target.may_have_volume)(&usual) {
+        return None;
+    }
+    volume.note(format!("keeps the data in {usual}; a second checkout gets its own volume with another {PROJECT_NAME}"));
+    let key = Template::literal(&volume.key).written();
+    Some(project.variables.offer(&format!("${{{PROJECT_NAME}:-{}}}_{key}", project.name)))
 }
 
 fn settings(variables: &Variables, network: &Node, table: &mut Table) -> Result<()> {

@@ -69,6 +69,11 @@ pub(super) fn write(
             entries.push((name, Value::scalar(format!("{}{protocol}", port.target.written()))));
             continue;
         }
+        if project.target.site.is_none()
+            && let Some(Ok(number)) = port.host.as_literal().map(str::parse)
+        {
+            port.host = project.variables.offer(&names::port_variable(number));
+        }
         let is_shared = service.is_replicated && port.host != Template::default();
         if is_shared && port.protocol == "tcp" {
             let is_first = services.is_empty();

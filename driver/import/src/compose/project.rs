@@ -6,6 +6,7 @@ use crate::{
     document::Value,
     names,
     outcome::{ImportError, Result},
+    site::Target,
     template::Template,
     variables::{PROJECT_NAME, Variables},
     yaml::Node,
@@ -25,6 +26,7 @@ pub(super) struct Project<'a> {
     pub(super) root: &'a Node,
     pub(super) variables: &'a Variables,
     pub(super) directory: &'a Path,
+    pub(super) target: Target<'a>,
     /// The project's name, as Compose uses it for images and volumes.
     pub(super) name: String,
     pub(super) services: Vec<Service<'a>>,
@@ -37,6 +39,7 @@ impl<'a> Project<'a> {
         directory: &'a Path,
         profiles: &[String],
         variables: &'a Variables,
+        target: Target<'a>,
     ) -> Result<Self> {
         let name = project_name(root, directory, variables)?;
         variables.set_project(&name);
@@ -76,6 +79,7 @@ impl<'a> Project<'a> {
             root,
             variables,
             directory,
+            target,
             name,
             services,
             places: keys.into_iter().zip(0..).collect(),

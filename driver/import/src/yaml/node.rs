@@ -89,6 +89,11 @@ impl Node {
         self.children().iter().find(|child| child.key == key)
     }
 
+    /// The text, without marking anything.
+    pub(crate) fn peek_text(&self) -> Option<&str> {
+        if let Content::Text(text) = &self.content { Some(text) } else { None }
+    }
+
     pub(crate) const fn is_null(&self) -> bool {
         matches!(self.content, Content::Null)
     }

@@ -31,12 +31,20 @@ fn ports_and_replicas_are_converted() {
     check(&[
         (
             "ports: [80, '8443:443', '127.0.0.1:53:53/udp']",
-            &[r#"http = "*:auto:80", https = "*:8443:443", udp53 = "127.0.0.1:53:53/udp""#],
+            &[
+                r#"http = "*:auto:80""#,
+                r#"https = "*:${PORT_8443:-8443}:443""#,
+                r#"udp53 = "127.0.0.1:${PORT_53:-53}:53/udp""#,
+            ],
             &[],
         ),
         (
             "ports: ['7000-7001:8000-8001', '::1:6000:6000']",
-            &[r#""*:7000:8000""#, r#""*:7001:8001""#, r#""[::1]:6000:6000""#],
+            &[
+                r#""*:${PORT_7000:-7000}:8000""#,
+                r#""*:${PORT_7001:-7001}:8001""#,
+                r#""[::1]:${PORT_6000:-6000}:6000""#,
+            ],
             &[],
         ),
         (
@@ -46,7 +54,11 @@ fn ports_and_replicas_are_converted() {
         ),
         (
             "ports: ['${BIND}:3306', '${U}:82', '${H:-}:83:83']",
-            &[r#""127.0.0.1:13306:3306""#, "*:${U:-82}:82", "${H:-*}:83:83"],
+            &[
+                r#""127.0.0.1:${PORT_13306:-13306}:3306""#,
+                "*:${U:-82}:82",
+                "${H:-*}:${PORT_83:-83}:83",
+            ],
             &["ports[0]: BIND cannot stay a variable", "ports[1]: U is empty"],
         ),
         (
@@ -56,7 +68,11 @@ fn ports_and_replicas_are_converted() {
         ),
         (
             "scale: 3, ports: ['8080:80']",
-            &["count = 3", "ports = { http = 80 }", "[service.web]\nlisten = \"*:8080\""],
+            &[
+                "count = 3",
+                "ports = { http = 80 }",
+                "[service.web]\nlisten = \"*:${PORT_8080:-8080}\"",
+            ],
             &[],
         ),
         (
@@ -74,7 +90,7 @@ fn ports_and_replicas_are_converted() {
             &["web.ports: not imported"],
         ),
         ("profiles: [debug]", &["count = 0"], &["`levelhead scale web=1`"]),
-        ("ports: ['0.0.0.0:25:25', '[::]:25:25']", &["{ tcp25 = \"*:25:25\" }"], &[]),
+        ("ports: ['0.0.0.0:25:25', '[::]:25:25']", &["{ tcp25 = \"*:${PORT_25:-25}:25\" }"], &[]),
     ]);
 }
 

@@ -25,7 +25,10 @@ fn a_build_is_carried_over_unless_it_needs_a_command() {
             "web: {build: {context: app, dockerfile: D, target: dev, args: ['A=${B:-c}']}}",
             format!("shape.build = {args}"),
         ),
-        ("web: {build: ., image: shop}, worker: {image: shop}", r#"shape.image = "shop""#.into()),
+        (
+            "web: {build: ., image: shop}, worker: {image: shop}",
+            "[group.worker]\nshape.build".into(),
+        ),
         ("web: {build: {network: host}, image: shop}", r#"shape.image = "shop""#.into()),
     ] {
         let (text, _) = imported(&[("compose.yaml", &format!("services: {{{services}}}"))]);
@@ -98,7 +101,11 @@ fn compose_file_and_the_project_name_come_from_the_env_file() {
     ]);
     assert_has(
         &text,
-        &["compose_project = \"shop\"", "name = \"shop_data\"", "\"${H:-shop}-web\""],
+        &[
+            "compose_project = \"shop\"",
+            "name = \"${COMPOSE_PROJECT_NAME:-shop}_data\"",
+            "\"${H:-shop}-web\"",
+        ],
     );
     assert!(!text.contains("unused"), "{text}");
 }
@@ -196,4 +203,50 @@ fn only_a_worker_that_no_shell_wraps_gets_the_stop_signal_alone() {
         let (text, _) = imported(&[("Procfile", line)]);
         assert_eq!(text.contains("boot.stop_target = \"main\""), is_main, "{line}");
     }
+}
+
+#[test]
+fn a_base_image_keeps_its_name_and_is_built_first() {
+    let project = Project::new();
+    let write = |app: &str| {
+        let compose = format!(
+            "name: shop\nservices:\n  app: {app}\n  base: {{build: base, profiles: [x]}}\n"
+        );
+        project.write(&[("compose.yaml", &compose), ("Dockerfile", "ARG B\nFROM shop-$B:latest")]);
+    };
+    write("{build: {args: [B=base]}}");
+    assert_has(&project.valid().0, &[r#"shape.build = { context = "base", tag = "shop-base" }"#]);
+    for app in [
+        "{build: {args: [B=base], network: host}}",
+        "{build: {additional_contexts: {b: 'service:base'}}}",
+    ] {
+        write(app);
+        let builds = project.import().unwrap().builds;
+        assert!(builds.len() == 2 && builds[0].contains(" -t shop-base "), "{builds:?}");
+    }
+    write("{build: {args: [B=base], network: host}, profiles: [x]}");
+    assert!(project.import().unwrap().builds.is_empty());
+    assert_has(&project.valid().1, &["before the group gets a node, run: docker build"]);
+}
+
+#[test]
+fn develop_watch_is_carried_over_as_far_as_it_fits() {
+    let compose = "services:
+  web:
+    build: .
+    develop:
+      watch:
+        - {action: rebuild, path: web/package.json}
+        - {action: sync, path: ./web, target: /app, ignore: ['*.json']}
+        - {action: rebuild, path: ../lib, include: '*.go'}
+  proxy:
+    image: proxy
+    develop: {watch: [{action: restart, path: .}, {action: sync, path: a, target: /a}]}";
+    let (text, notes) = imported(&[("compose.yaml", compose)]);
+    let web = r#"watch = ["/web", "!/web/*.json", "../lib/**/*.go", "/web/package.json"]"#;
+    assert_has(&text, &[web, r#"watch = ["."]"#]);
+    assert_has(
+        &notes,
+        &["watch[1].action: an edit builds", "proxy.develop.watch[1]: not imported"],
+    );
 }

@@ -72,3 +72,73 @@ fn bad_hosts_domains_and_projects_are_refused() {
     assert!(project(&[("Procfile", "job: true")]).start(&["a"], &["a.test"]).is_err());
     assert!(project(&[]).start(&["a"], &[]).is_err());
 }
+
+#[test]
+fn only_a_server_gets_a_uuid_releases_and_the_production_procfile() {
+    let project = project(&[PROCFILE, ("Procfile.dev", "web: flask run")]);
+    let local = project.start(&[], &[]).unwrap();
+    assert_has(&local, &["\"flask run --port {port}\"", "boot.tty = true", "${PORT:-5000}"]);
+    assert!(!local.contains("uuid") && !local.contains("source"), "{local}");
+    let served = project.start(&[], &["bücher.test"]).unwrap();
+    assert_has(&served, &["uuid", "boot.source", "gunicorn", "xn--bcher-kva.test"]);
+    assert!(!served.contains("tty") && !served.contains("watch"), "{served}");
+    // A note advises such a line.
+    for text in [local, served] {
+        project.check(&text.replace("boot.env_file", "boot.env.NAME = 'x'\nboot.env_file"));
+    }
+}
+
+#[test]
+fn a_second_checkout_needs_no_edit() {
+    let compose = "name: shop\nservices: {db: {image: db, ports: ['5432:5432'], \
+                   volumes: ['old:/a', 'new:/b']}}\nvolumes: {old: , new: }";
+    let procfile = "web: serve --timeout 3000 -p 3000\nredis: redis-server --port 6380";
+    let rows: [(_, &[_]); 3] = [
+        (
+            ("compose.yaml", compose),
+            &["[volume.new]\n\n", "${COMPOSE_PROJECT_NAME:-shop}_old", "${PORT_5432:-5432}"],
+        ),
+        (
+            ("Procfile", procfile),
+            &["--timeout 3000 -p {port}", "${PORT:-3000}", "${PORT_6380:-6380}"],
+        ),
+        (DOCKERFILE, &["${PORT:-8080}"]),
+    ];
+    for (file, parts) in rows {
+        let project = project(&[file, (".env", "PORT=3001\nPORT_5432=5433\nPORT_6380=6381")]);
+        let text = project.start(&[], &[]).unwrap();
+        assert_has(&text, parts);
+        project.check(&text);
+    }
+}
+
+#[test]
+fn only_a_command_that_does_not_reload_itself_is_watched() {
+    let project = project(&[
+        ("package.json", r#"{"scripts": {"start": "node app.js", "dev": "nodemon app.js"}}"#),
+        ("bin/jobs", "#!/usr/bin/env ruby"),
+        ("run.sh", "exec python3 worker.py"),
+        ("db.sh", "python3 wait.py; exec postgres"),
+        ("debug.py", "app.run(debug=True)"),
+    ]);
+    for (command, pattern) in [
+        (".venv/bin/python3.12 app.py", Some("*.py")),
+        ("python manage.py runserver --noreload", Some("*.py")),
+        ("npm start", Some("*.js")),
+        ("bin/jobs", Some("*.rb")),
+        ("sh run.sh", Some("/run.sh")),
+        ("python manage.py runserver", None),
+        ("uvicorn app:app --reload", None),
+        ("python debug.py", None),
+        ("npm run dev", None),
+        ("bin/rails tailwindcss:watch", None),
+        ("sh db.sh", None),
+        ("mailhog", None),
+    ] {
+        project.write(&[("Procfile", &format!("one: {command}"))]);
+        let text = project.start(&[], &[]).unwrap();
+        let watch = text.split_once("\nwatch = ").map(|(_, list)| list);
+        assert_eq!(watch.is_some(), pattern.is_some(), "{command}");
+        assert_has(watch.unwrap_or_default(), pattern.as_slice());
+    }
+}

@@ -3,7 +3,7 @@
 use std::{fs, sync::Arc};
 
 use driver_config::{Inputs, ProviderRegistry, Source, resolve};
-use driver_import::{ImportError, Imported, Site, find_files, import, start};
+use driver_import::{ImportError, Imported, Site, Target, find_files, import, start};
 use executor_docker::DockerFactory;
 use executor_plugin::ProviderFactory;
 use executor_process::ProcessFactory;
@@ -32,11 +32,13 @@ impl Project {
         (text, notes.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))
     }
 
-    /// The file that `init` writes for these hosts and domains.
+    /// The file that `init` writes for these hosts and domains. The engine has the volume `shop_old`.
     pub(crate) fn start(&self, hosts: &[&str], domains: &[&str]) -> Result<String, ImportError> {
         let owned = |all: &[&str]| all.iter().map(|it| (*it).to_owned()).collect::<Vec<_>>();
-        let site = Site::new(None, Uuid::from_bytes([1; 16]), &owned(hosts), &owned(domains))?;
-        start(self.0.path(), &site, &Inputs::default()).map(|started| started.text)
+        let site = Site::new(Uuid::from_bytes([1; 16]), &owned(hosts), &owned(domains))?;
+        let site = (hosts.len() + domains.len() > 0).then_some(&site);
+        let target = Target { run: None, site, may_have_volume: &|name| name == "shop_old" };
+        start(self.0.path(), target, &Inputs::default()).map(|started| started.text)
     }
 
     /// Asserts that `text` is a valid file in this project.
@@ -55,7 +57,7 @@ impl Project {
         self.import().unwrap_err().to_string()
     }
 
-    fn import(&self) -> Result<Imported, ImportError> {
+    pub(crate) fn import(&self) -> Result<Imported, ImportError> {
         import(&find_files(self.0.path())?, &[], &Inputs::default())
     }
 }

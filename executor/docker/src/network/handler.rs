@@ -56,12 +56,12 @@ impl ResourceHandler for DockerContext {
         &'a self,
         call: &'a ResourceCall,
     ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
-        let ensure = async move { Network::of(self, call)?.ensure().await };
+        let ensure = async move { Network::of(self, call).await?.ensure().await };
         Box::pin(async move { ensure.await.map_err(|problem| problem.failure()) })
     }
 
     fn inspect<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, ResourceInspection> {
-        let exists = async move { Network::of(self, call)?.exists().await };
+        let exists = async move { Network::of(self, call).await?.exists().await };
         Box::pin(async move {
             match exists.await {
                 Ok(true) => ResourceInspection::Present,
@@ -72,22 +72,51 @@ impl ResourceHandler for DockerContext {
     }
 
     fn remove<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {
-        let remove = async move { Network::of(self, call)?.remove().await };
+        let remove = async move { Network::of(self, call).await?.remove().await };
         Box::pin(async move { remove.await.map_err(|problem| problem.failure()) })
     }
 }
 
 impl<'a> Network<'a> {
-    fn of(provider: &'a DockerContext, call: &'a ResourceCall) -> Result<Self, Problem> {
+    async fn of(provider: &'a DockerContext, call: &'a ResourceCall) -> Result<Self, Problem> {
         let id = &call.record.id;
         let spec = call.record.spec.as_network();
         let spec = spec.ok_or_else(|| Problem::Invalid(format!("{id} is not a network")))?;
         // Two runs may have the same name. The name of a run may also change, unlike its UUID.
         let run = PlanHash::of(call.run.as_bytes()).short();
-        let name = spec.name.clone().unwrap_or_else(|| {
-            if spec.external { id.name.to_string() } else { format!("levelhead-{run}-{}", id.name) }
-        });
-        Ok(Self { provider, call, spec, name })
+        let private = Self { provider, call, spec, name: format!("levelhead-{run}-{}", id.name) };
+        let name = spec.name.clone().or_else(|| spec.external.then(|| id.name.to_string()));
+        let Some(name) = name else { return Ok(private) };
+        // Every checkout of a Compose project asks for `PROJECT_NAME`. The first one gets it, and
+        // the others keep a private network for as long as that exists.
+        let is_of_project = spec.adopt && name.ends_with(&format!("_{}", id.name));
+        let named = Self { provider, call, spec, name };
+        if is_of_project && named.is_replaced_by(&private).await? { Ok(private) } else { Ok(named) }
+    }
+
+    /// True if the run already uses `private`, or another run has this network.
+    async fn is_replaced_by(&self, private: &Self) -> Result<bool, EngineError> {
+        let is_settled = self.call.record.location() == Some(self.name.as_str());
+        if !is_settled && !private.list().await?.is_empty() {
+            return Ok(true);
+        }
+        let run = self.call.run.to_string();
+        let Some(found) = self.list().await?.pop() else { return Ok(false) };
+        if let Some(owner) = found.label(labels::RUN) {
+            return Ok(*owner != run);
+        }
+        if is_settled {
+            return Ok(false);
+        }
+        let filter =
+            json!({ "network": [self.name], "label": [labels::RUN, labels::COMPOSE_PROJECT] });
+        let users = self.provider.engine.list_containers(&filter, self.call.deadline).await?;
+        let mut users = users.into_iter().filter_map(|user| user.labels);
+        Ok(users.any(|user| {
+            let project = user.get(labels::COMPOSE_PROJECT);
+            let wanted = project.map(|project| format!("{project}_{}", self.call.record.id.name));
+            user.get(labels::RUN) != Some(&run) && wanted.as_ref() == Some(&self.name)
+        }))
     }
 
     async fn ensure(&self) -> Result<ProviderMetadata, Problem> {

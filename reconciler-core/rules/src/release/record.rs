@@ -71,6 +71,8 @@ impl Deploy<'_> {
             let is_resumed = last.end.is_some() && before.count == 0 && group.count > 0;
             return is_resumed.then(|| Step { end: None, ..last.clone() });
         }
+        // A group that had no image counts as new, because it has nothing to go back to.
+        let before = before.filter(|before| !before.spec.is_unbuilt());
         Some(Step {
             from: before.map(|before| before.revision),
             to: group.revision,

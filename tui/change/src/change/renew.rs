@@ -16,7 +16,9 @@ pub(super) struct Renewed {
 impl Renewed {
     /// True if the running driver has to be renewed for `edit`.
     pub(super) async fn is_due(context: &Context, edit: &Edit) -> Result<bool, Failure> {
-        Ok(matches!(edit, Edit::File { .. }) && !client::differences(context).await?.is_empty())
+        let is_deploy =
+            matches!(edit, Edit::File { shape, .. } if !shape.origin().options.keeps_release);
+        Ok(is_deploy && !client::differences(context).await?.is_empty())
     }
 
     /// Renews the driver if `due` has the fence of the plan to confirm. Call it before a driver is

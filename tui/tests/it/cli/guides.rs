@@ -51,9 +51,8 @@ pub(crate) fn follow(world: &World, guide: &str, mut seen: impl FnMut(&str, &str
 /// Gives the guide's config file the UUID of `world`, so that its cleanup covers the run.
 fn adopt(world: &World) {
     let text = fs::read_to_string(world.file()).unwrap();
-    let (head, rest) = text.split_once("uuid = \"").unwrap();
-    let (_own, rest) = rest.split_once('"').unwrap();
-    world.write_raw(&format!("{head}uuid = \"{}\"{rest}", world.uuid()));
+    let lines = text.split_inclusive('\n').filter(|line| !line.starts_with("uuid = "));
+    world.write_raw(&format!("uuid = \"{}\"\n{}", world.uuid(), lines.collect::<String>()));
 }
 
 #[test]

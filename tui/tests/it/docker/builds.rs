@@ -177,3 +177,35 @@ fn up_does_not_follow_a_tag_to_the_image_that_was_rolled_back() {
     world.expect(0, &["down", "--yes"]);
     sh(&format!("docker rmi {tag}")).unwrap();
 }
+
+#[test]
+fn a_base_is_built_first_and_an_idle_group_when_it_gets_a_node() {
+    let Some(fleet) = Fleet::new("") else { return };
+    let world = &fleet.world;
+    let Some(builds) = Builds::of(world) else { return };
+    let tag = builds.name("base");
+    world.write_raw(&format!(
+        "run = 'it'\nuuid = '{}'\n[template.quick]\nboot.settle = '50ms'\n\
+         boot.stop_grace = '100ms'\npolicy.update.observation = '0s'\n\
+         [group.api]\nextends = 'quick'\nshape.build = 'api'\n\
+         [group.base]\ncount = 0\nshape.build = {{ context = 'app', tag = '{tag}' }}\n\
+         [group.tool]\nextends = 'quick'\ncount = 0\nshape.build = 'tool'",
+        world.uuid()
+    ));
+    let version =
+        |verb, group| world.expect(0, &[verb, group, "--", "/busybox", "cat", "/version"]).out;
+    put(world, "api/Dockerfile", &format!("FROM {tag}\nLABEL is=api"));
+    write_project(world, "1");
+    world.expect(0, &["up", "--yes"]);
+    assert!(world.expect(65, &["scale", "tool=1", "--yes"]).err.contains("cannot build"));
+    put(world, "tool/Dockerfile", &format!("FROM {tag}\nCOPY --from={tag} /busybox /bin/sh"));
+    assert_eq!(version("run", "tool"), "1");
+
+    write_project(world, "2");
+    world.expect(0, &["scale", "tool=1", "--yes"]);
+    assert_eq!([version("exec", "tool"), version("exec", "api")], ["2", "1"]);
+    write_project(world, "3");
+    world.expect(0, &["up", "--yes"]);
+    assert_eq!([version("exec", "tool"), version("exec", "api")], ["3", "3"]);
+    world.expect(0, &["down", "--yes"]);
+}

@@ -69,7 +69,8 @@ fn rows_stored_under_compose_are_there_after_the_printed_steps() {
         assert!(done.code != 0 && fleet.nodes().is_empty(), "{done:?}");
         done.out + &done.err
     };
-    let unadopted = imported.out.replace(&format!("name = \"{name}_pg.data\""), "");
+    let unadopted =
+        imported.out.replace(&format!("name = \"${{COMPOSE_PROJECT_NAME:-{name}}}_pg.data\""), "");
     assert!(refusal(&unadopted).contains(&format!("would start empty beside {name}_pg.data")));
     assert!(refusal(&imported.out).contains("is still using"));
     world.expect(0, &["down", "--yes"]);
@@ -91,4 +92,26 @@ fn rows_stored_under_compose_are_there_after_the_printed_steps() {
         "",
         "Compose does not take it for its own"
     );
+}
+
+#[test]
+fn two_checkouts_of_one_project_share_no_volume_and_no_network() {
+    let Some(first) = Fleet::new("") else { return };
+    let Some(second) = Fleet::new("") else { return };
+    let compose = format!(
+        "name: lh{:.8}\nservices: {{db: {{image: '{IMAGE}', init: true, \
+         command: /bin/busybox sleep 600, volumes: ['data:/data']}}}}\nvolumes: {{data: }}",
+        first.world.uuid()
+    );
+    write_files(&first.world, &[("compose.yaml", &compose)]);
+    let text = first.world.expect(0, &["import"]).out;
+    let _runs = [Imported(&first), Imported(&second)];
+    let [one, other] = [&first, &second].map(|fleet| {
+        fleet.world.write_raw(&format!("uuid = \"{}\"\n{text}", fleet.world.uuid()));
+        fleet.world.expect(0, &["up", "--yes"]);
+        ["{{.HostConfig.NetworkMode}}", "{{range .Mounts}}{{.Name}}{{end}}"].map(|format| {
+            output(Command::new("docker").args(["inspect", "-f", format, &fleet.node("db-0").id]))
+        })
+    });
+    assert!(one[0] != other[0] && one[1] != other[1], "{one:?} {other:?}");
 }

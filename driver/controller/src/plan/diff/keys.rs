@@ -185,6 +185,8 @@ impl Keys {
         if let Some((_, id)) = spec.unpushed_image().and_then(|image| image.rsplit_once(':')) {
             self.0.remove("shape.image");
             self.set("image id", Value::Literal(format!("{id:.12}")));
+        } else if spec.is_unbuilt() {
+            self.0.remove("shape.image");
         }
     }
 

@@ -14,7 +14,7 @@ use alloc::{
 
 use crate::{
     desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
-    id::RevisionDigest,
+    id::{GroupId, RevisionDigest},
 };
 
 /// The registry in the names of built images that are not pushed. The name can never resolve, so
@@ -127,7 +127,13 @@ impl NodeSpec {
 
     /// The image, if it was built and is in no registry.
     pub fn unpushed_image(&self) -> Option<&str> {
-        self.shape.image.as_deref().filter(|image| image.starts_with(BUILT_REGISTRY))
+        let image = self.shape.image.as_deref();
+        image.filter(|image| image.starts_with(BUILT_REGISTRY) && *image != UNBUILT)
+    }
+
+    /// True until the image of `shape.build` is built. Only a group without nodes may stay so.
+    pub fn is_unbuilt(&self) -> bool {
+        self.shape.image.as_deref() == Some(UNBUILT)
     }
 
     /// True if `key` of a [stored setting](Self::stored_settings) is read through this module.
@@ -138,8 +144,7 @@ impl NodeSpec {
 
     /// True until the source has a snapshot, or the image is built.
     pub fn lacks_code(&self) -> bool {
-        (self.setting(SOURCE).is_some() && self.setting(SNAPSHOT).is_none())
-            || self.shape.image.as_deref() == Some(UNBUILT)
+        (self.setting(SOURCE).is_some() && self.setting(SNAPSHOT).is_none()) || self.is_unbuilt()
     }
 
     /// The spec as the text of a file declares it: without the ids of its code, or a redeploy.
@@ -224,7 +229,7 @@ impl ClusterShape {
             let same = known().find(|other| other.setting(SOURCE) == spec.setting(SOURCE));
             spec.set_setting(SNAPSHOT, same.and_then(|it| it.setting(SNAPSHOT)).map(str::to_owned));
         }
-        if spec.shape.image.as_deref() == Some(UNBUILT)
+        if spec.is_unbuilt()
             && let Some(own) = own.filter(|own| own.spec.is_built())
         {
             spec.shape.image.clone_from(&own.spec.shape.image);
@@ -240,6 +245,11 @@ impl ClusterShape {
         }
     }
 
+    /// True if `name` has nodes, or can get them without a person's command.
+    pub fn needs_image(&self, name: &GroupId) -> bool {
+        self.group(name).is_some_and(|group| group.count > 0) || self.autoscale(name).is_some()
+    }
+
     /// A group that may need code which no release of `live` has. `self` is a file with its live
     /// edits.
     pub fn group_without_code(&self, live: &Self) -> Option<&RunNodeGroupSpec> {
@@ -249,11 +259,13 @@ impl ClusterShape {
             spec.files().next().is_some()
                 && !live.groups().any(|it| it.spec.files().eq(spec.files()))
         };
-        let mut groups = self.groups().map(Arc::as_ref);
-        groups.find(|it| {
-            let is_new = || has_new_files(&it.spec) || live.calls_other_code(it);
-            it.spec.lacks_code() || (keeps_files && is_new())
-        })
+        let groups = self.groups().map(Arc::as_ref);
+        groups.filter(|group| !group.spec.is_unbuilt() || self.needs_image(&group.group)).find(
+            |it| {
+                let is_new = || has_new_files(&it.spec) || live.calls_other_code(it);
+                it.spec.lacks_code() || (keeps_files && is_new())
+            },
+        )
     }
 
     /// True if `group` has another command or setup for its shipped code than in this shape. Those

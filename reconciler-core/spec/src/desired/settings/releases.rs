@@ -164,7 +164,8 @@ impl ClusterShape {
         let origin = self.origin();
         origin.releases.kept.iter().map(Arc::as_ref).filter(|kept| {
             let group = self.group(&kept.group).filter(|_| !origin.down);
-            group.is_some_and(|group| group.spec.provider == kept.spec.provider)
+            !kept.spec.is_unbuilt()
+                && group.is_some_and(|group| group.spec.provider == kept.spec.provider)
         })
     }
 }

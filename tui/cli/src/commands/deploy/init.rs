@@ -1,4 +1,6 @@
-//! `levelhead init`: writes a starter file, or one for the project beside it, with a new run UUID.
+//! `levelhead init`: writes a starter file, or one for the project beside it.
+//!
+//! Only a file for a server has a `uuid`. Without one, each checkout is a run of its own.
 
 use std::{
     fs::{File, OpenOptions},
@@ -8,18 +10,20 @@ use std::{
 };
 
 use clap::Args;
-use driver_config::{Inputs, ProviderRegistry, Source};
+use driver_config::{ProviderRegistry, Source};
 use driver_import::Site;
 use reconciler_core::id::{IdError, RunName, Uuid};
 use tui_session::{
     args::{flags::FileArg, global::Global},
+    config_file::{ConfigFile, Purpose},
     output::{
         exit::{Exit, Failure, Outcome},
         print,
     },
 };
+use tui_text::command_hint::quoted;
 
-use crate::commands::setup::import::{invalid, print_notes};
+use crate::commands::setup::import::{invalid, print_notes, start};
 
 /// The JSON Schema that editors read, beside the cluster file.
 const SCHEMA_FILE: &str = "cluster.schema.json";
@@ -34,7 +38,7 @@ pub(crate) struct Init {
     /// Print a new run UUID instead of writing a file.
     #[arg(long)]
     uuid: bool,
-    /// Start from the Compose file, Procfile or Dockerfile in the file's directory.
+    /// Run the Procfile, Compose file or Dockerfile in the file's directory from the working copy.
     #[arg(long, conflicts_with = "uuid")]
     project: bool,
     /// Deploy the project to this server. Repeat it for more; the first runs the driver.
@@ -43,6 +47,33 @@ pub(crate) struct Init {
     /// Serve the project on HTTPS under this name.
     #[arg(long = "domain", value_name = "NAME", conflicts_with = "uuid")]
     domains: Vec<String>,
+}
+
+impl Init {
+    const fn is_for_server(&self) -> bool {
+        !self.hosts.is_empty() || !self.domains.is_empty()
+    }
+
+    /// The same command for a file beside the one that exists.
+    fn for_second_file(&self) -> String {
+        let stem = if self.is_for_server() { "production" } else { "dev" };
+        let numbers = (2..=u8::MAX).map(|number| number.to_string());
+        let mut files = [String::new()]
+            .into_iter()
+            .chain(numbers)
+            .map(|number| self.file.file.with_file_name(format!("{stem}{number}.toml")));
+        let file = files.find(|file| !file.exists()).unwrap_or_default();
+        let mut words = vec![format!("levelhead init {}", quoted(&file))];
+        words.extend(self.project.then(|| "--project".to_owned()));
+        for (flag, values) in
+            [("run", self.run.as_slice()), ("host", &self.hosts), ("domain", &self.domains)]
+        {
+            words.extend(
+                values.iter().map(|value| format!("--{flag} {}", quoted(Path::new(value)))),
+            );
+        }
+        words.join(" ")
+    }
 }
 
 /// Writes the file unless it exists. It never prompts, because scripts run it on terminals too.
@@ -59,31 +90,15 @@ pub(crate) fn run(args: &Init, global: &Global, catalogue: &ProviderRegistry) ->
     let name = args.run.as_deref().unwrap_or("local").parse();
     let run: RunName = name.map_err(|it: IdError| Failure::new(Exit::Invalid, it.to_string()))?;
     let directory = file.parent().unwrap_or(Path::new(""));
-    if args.project || !args.hosts.is_empty() || !args.domains.is_empty() {
-        let site = Site::new(args.run.is_some().then_some(run), uuid, &args.hosts, &args.domains);
-        let inputs = Inputs::from_environment();
-        let started = site.and_then(|site| driver_import::start(directory, &site, &inputs));
-        let started = started.map_err(|error| invalid(&error))?;
-        let text = write(file, &started.text, global, catalogue)?;
-        if global.json {
-            let (notes, builds) = (&started.notes, &started.builds);
-            print::json(
-                &serde_json::json!({"file": file, "uuid": uuid, "notes": notes, "builds": builds}),
-            )?;
-            return Ok(Exit::Done);
-        }
-        print_notes(&started.notes);
-        if let Err(problems) = driver_config::resolve(&Source::new(file, text), &inputs, catalogue)
-        {
-            print::note("warning: the file is not valid yet:");
-            print::notes(problems.render(false).trim_end());
-        }
-        started.builds.iter().for_each(|build| print::note(format!("first run: {build}")));
-        print::note(format!("next: {}", global.hints(file).command("up -d")));
-        return Ok(Exit::Done);
+    if args.project || args.is_for_server() {
+        let site = args.is_for_server().then(|| Site::new(uuid, &args.hosts, &args.domains));
+        let site = site.transpose().map_err(|error| invalid(&error))?;
+        let run = args.run.is_some().then_some(&run);
+        return from_project(args, run, site.as_ref(), global, catalogue);
     }
-    write(file, &driver_config::starter(&run, uuid), global, catalogue)?;
+    write(args, &driver_config::local_starter(&run), global, catalogue)?;
     if global.json {
+        let uuid = ConfigFile::locate(global, file, Purpose::Manage).inputs.uuid;
         print::json(&serde_json::json!({"file": file, "run": run, "uuid": uuid}))?;
         return Ok(Exit::Done);
     }
@@ -99,18 +114,57 @@ pub(crate) fn run(args: &Init, global: &Global, catalogue: &ProviderRegistry) ->
     Ok(Exit::Done)
 }
 
-/// Creates `file` and its schema, and returns the text of the file.
+/// Writes the file for the project beside it.
+fn from_project(
+    args: &Init,
+    run: Option<&RunName>,
+    site: Option<&Site>,
+    global: &Global,
+    catalogue: &ProviderRegistry,
+) -> Outcome {
+    let file = &args.file.file;
+    let mut started = start(file.parent().unwrap_or(Path::new("")), run, site)?;
+    let text = write(args, &started.text, global, catalogue)?;
+    let located = ConfigFile::locate(global, file, Purpose::Manage);
+    if global.json {
+        let uuid = located.identity.map(|(_, uuid)| uuid);
+        print::json(&serde_json::json!({
+            "file": file, "uuid": uuid, "notes": started.notes, "builds": started.builds,
+        }))?;
+        return Ok(Exit::Done);
+    }
+    let hints = global.hints(file);
+    for note in &mut started.notes {
+        note.message = hints.text(&note.message);
+    }
+    print_notes(&started.notes);
+    if let Err(problems) =
+        driver_config::resolve(&Source::new(file, text), &located.inputs, catalogue)
+    {
+        print::note("warning: the file is not valid yet:");
+        print::notes(problems.render(false).trim_end());
+    }
+    started.builds.iter().for_each(|build| print::note(format!("first run: {build}")));
+    print::note(format!("next: {}", hints.command(if site.is_some() { "up -d" } else { "dev" })));
+    Ok(Exit::Done)
+}
+
+/// Creates the file and its schema, and returns the text of the file.
 fn write(
-    file: &Path,
+    args: &Init,
     body: &str,
     global: &Global,
     catalogue: &ProviderRegistry,
 ) -> Result<String, Failure> {
+    let file = &args.file.file;
     let failed = |error: io::Error| {
         let failure =
             Failure::new(Exit::Invalid, format!("cannot write {}: {error}", file.display()));
         if error.kind() == io::ErrorKind::AlreadyExists {
-            return failure.hint("choose another file name, or edit the existing file");
+            return failure.hint(format!(
+                "edit that file, or write a second one with `{}`",
+                args.for_second_file()
+            ));
         }
         failure
     };

@@ -22,7 +22,16 @@ pub(crate) async fn run(
     if let Some([twice, _]) = names.windows(2).find(|pair| pair.first() == pair.last()) {
         return Err(Failure::new(Exit::Usage, format!("`{twice}` is given two counts")));
     }
-    let edit = Edit::Counts { counts: counts.into_iter().collect() };
+    let with_nodes = counts.iter().filter(|(_, count)| *count > 0);
+    let with_nodes: Vec<_> = with_nodes.map(|(group, _)| group.clone()).collect();
+    let counts = counts.into_iter().collect();
+    // With the edit of a file, `--volumes` would cover more than these groups.
+    let built = if data.volumes {
+        None
+    } else {
+        tui_release::first_node_edit(context, &with_nodes, &counts)?
+    };
+    let edit = built.unwrap_or(Edit::Counts { counts });
     let words = format!("scale {}", words.join(" "));
     entry::removing(context, edit, &words, data, &change.how, &change.flags).await
 }

@@ -1,6 +1,7 @@
 //! `levelhead run GROUP -- COMMAND`: runs a command in a new node, which is removed afterwards.
 
 use std::{
+    collections::BTreeMap,
     fs::File,
     io::{self, IsTerminal as _},
     sync::Arc,
@@ -8,7 +9,7 @@ use std::{
 
 use driver_api::StopReason;
 use driver_controller::{StartMode, clock::millis, snapshot::published::Snapshot};
-use driver_protocol::ExecRequest;
+use driver_protocol::{Consent, Edit, ExecRequest, Frontend, Requester};
 use driver_runtime::DriverClient;
 use reconciler_core::id::GroupId;
 use tui_session::{
@@ -62,23 +63,38 @@ impl OneOff {
             one::ask_for_terminal(&mut request);
         }
         let has_terminal = request.terminal.is_some();
+        let built = tui_release::first_node_edit(context, groups, &BTreeMap::new())?;
         let turn = take_turn(context).await?;
         let _log = context.log()?;
         let mut session = Session::open(context, StartMode::Waiting, flags.pace).await?;
         note_other_release(&session.link, group).await;
-        let opened = session.link.exec(request).await;
+        let opened = async {
+            if let Some(edit) = built {
+                record_image(&session.link, edit).await?;
+            }
+            Ok::<_, Failure>(session.link.exec(request).await?)
+        };
+        let opened = Box::pin(opened).await;
         drop(turn);
         let outcome = match opened {
             Ok(command) => tokio::select! {
                 code = one::attend(command, has_terminal) => code,
                 failure = session.own.failed() => return Err(failure),
             },
-            Err(error) => Err(error.into()),
+            Err(failure) => Err(failure),
         };
         let _turn = outlast_others(context, &session.link).await?;
         let closed = session.close(StopReason::Done).await;
         outcome.and_then(|code| closed.map(|_| code))
     }
+}
+
+/// Gives a group without nodes its image. That replaces no node, so nobody is asked.
+async fn record_image(link: &DriverClient, edit: Edit) -> Result<(), Failure> {
+    let plan = link.propose(edit.clone().into()).await?;
+    let source = Requester { face: Frontend::Cli, who: who(), typed: None };
+    link.confirm(edit.into(), Consent::to(plan.hash), source).await?;
+    Ok(())
 }
 
 /// Says so if the command gets a release that the group's nodes have not all reached.

@@ -7,13 +7,15 @@ use std::{
 
 use clap::Args;
 use driver_config::{ConfigError, Inputs, ProviderRegistry, Source};
-use driver_import::{ImportError, Imported, Note, Rank};
-use reconciler_core::id::Uuid;
+use driver_import::{ImportError, Imported, Note, Rank, Site, Target};
+use reconciler_core::id::{RunName, Uuid};
 use tui_session::output::{
     exit::{Exit, Failure, Outcome},
     print,
 };
 use tui_text::command_hint::quoted;
+
+use super::engine_volumes::EngineVolumes;
 
 const TARGET: &str = "cluster.toml";
 
@@ -39,8 +41,10 @@ pub(crate) fn run(args: &Import, as_json: bool, catalogue: &ProviderRegistry) ->
     let mut inputs = Inputs::from_environment();
     // The result has no `uuid`, and any will do for checking it.
     inputs.uuid = Some(Uuid::from_bytes([1; 16]));
-    let imported =
-        driver_import::import(&files, &args.profiles, &inputs).map_err(|error| invalid(&error))?;
+    let volumes = EngineVolumes::default();
+    let local = Target { may_have_volume: &|name| volumes.may_have(name), ..Target::default() };
+    let imported = driver_import::import_for(&files, &args.profiles, &inputs, local)
+        .map_err(|error| invalid(&error))?;
     let target = imported.directory.join(TARGET);
     let problems =
         driver_config::resolve(&Source::new(&target, &imported.text), &inputs, catalogue).err();
@@ -65,12 +69,45 @@ pub(crate) fn run(args: &Import, as_json: bool, catalogue: &ProviderRegistry) ->
     Ok(Exit::Done)
 }
 
+/// Converts the project in `dir` for `site`, or else to run from its working copy.
+pub(crate) fn start(
+    dir: &Path,
+    run: Option<&RunName>,
+    site: Option<&Site>,
+) -> Result<Imported, Failure> {
+    let volumes = EngineVolumes::default();
+    let target = Target { run, site, may_have_volume: &|name| volumes.may_have(name) };
+    driver_import::start(dir, target, &Inputs::from_environment()).map_err(|error| invalid(&error))
+}
+
+/// A project that was converted in memory.
+pub(crate) struct Converted {
+    /// Its Procfile, Dockerfile or first Compose file.
+    pub(crate) source: PathBuf,
+    pub(crate) text: String,
+    /// The lines to show, without the harmless notes.
+    pub(crate) notes: Vec<String>,
+}
+
+/// The file that `init --project` would write in `dir`, if there is a project.
+pub(crate) fn for_dev(dir: &Path) -> Result<Option<Converted>, Failure> {
+    let Some(source) = driver_import::find_project(dir) else { return Ok(None) };
+    let imported = start(dir, None, None)?;
+    let notes = imported.notes.iter().filter(|note| note.rank != Rank::Harmless).map(line_of);
+    let builds = imported.builds.iter().map(|build| format!("first run: {build}"));
+    Ok(Some(Converted { source, notes: notes.chain(builds).collect(), text: imported.text }))
+}
+
+fn line_of(note: &Note) -> String {
+    format!("{}{note}", if note.rank == Rank::Action { "warning: " } else { "" })
+}
+
 /// Prints the notes that matter, and one line for all others.
 pub(crate) fn print_notes(notes: &[Note]) {
     let (harmless, others): (Vec<_>, Vec<_>) =
         notes.iter().partition(|note| note.rank == Rank::Harmless);
     for note in others {
-        print::note(format!("{}{note}", if note.rank == Rank::Action { "warning: " } else { "" }));
+        print::note(line_of(note));
     }
     if !harmless.is_empty() {
         let topics: BTreeSet<_> = harmless.iter().map(|note| topic(note)).collect();

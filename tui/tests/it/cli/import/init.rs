@@ -52,6 +52,22 @@ fn django_project_in_the_working_directory_gets_its_static_files_collected() {
     let settings = ("notes/settings.py", "STATIC_ROOT = 'static'\n");
     let files = [("Procfile", PROCFILE), ("manage.py", ""), ("requirements.txt", ""), settings];
     write_files(&world, &files);
-    world.expect(0, &["init", "--project"]);
+    world.expect(0, &["init", "--host", "deploy@a.invalid"]);
     assert_has(&fs::read_to_string(world.file()).unwrap(), &["manage.py collectstatic"]);
+}
+
+#[test]
+fn one_project_gets_both_files_in_either_order() {
+    let local: &[&str] = &["init", "--project"];
+    let served: &[&str] = &["init", "--host", "deploy@a.invalid"];
+    for (first, second, file) in [(local, served, "production.toml"), (served, local, "dev.toml")] {
+        let world = World::new("");
+        fs::remove_file(world.file()).unwrap();
+        write_files(&world, &[("Procfile", PROCFILE)]);
+        assert!(world.json(first)["uuid"].is_string());
+        let refused = world.expect(65, second).err;
+        let advised: Vec<_> = refused.split('`').nth(1).unwrap().split(' ').skip(1).collect();
+        assert_has(&world.expect(0, &advised).err, &[file]);
+        world.expect(0, &["validate", file]);
+    }
 }

@@ -51,7 +51,10 @@ fn web_process_with_its_own_port_gets_no_service() {
     let done = import(&world, &[]);
     assert_has(
         &done.out,
-        &["boot.command = \"bin/rails server -p 3000\"", "boot.ports = { http = 3000 }"],
+        &[
+            "boot.command = \"bin/rails server -p {port}\"",
+            "boot.ports = { http = \"${PORT:-3000}\" }",
+        ],
     );
     assert!(!done.out.contains("[service"), "{}", done.out);
     assert_has(&done.err, &["Procfile.dev:1: web: gets no service"]);

@@ -83,7 +83,7 @@ fn domains(section: &Section<'_>, key: &str, tls: &Tls, out: &mut Report) -> Vec
     }
     let mut all = Vec::new();
     for At { value, span } in written.into_iter().take(DOMAINS_MAX) {
-        let domain = value.trim().trim_end_matches('.').to_ascii_lowercase();
+        let domain = ascii_domain(value.trim()).trim_end_matches('.').to_owned();
         match problem_of(&domain, tls) {
             Some((why, hint)) => {
                 out.push(Diagnostic::new(span, format!("{value:?} {why}")).hint(hint));
@@ -93,6 +93,15 @@ fn domains(section: &Section<'_>, key: &str, tls: &Tls, out: &mut Report) -> Vec
         }
     }
     all
+}
+
+/// The form of a domain that browsers send: lower case, and Punycode for an international name. A
+/// name that has no such form is returned as it is.
+pub fn ascii_domain(name: &str) -> String {
+    if name.is_ascii() {
+        return name.to_ascii_lowercase();
+    }
+    idna::domain_to_ascii(name).unwrap_or_else(|_invalid| name.to_owned())
 }
 
 fn problem_of(domain: &str, tls: &Tls) -> Option<(&'static str, &'static str)> {
@@ -106,8 +115,6 @@ fn problem_of(domain: &str, tls: &Tls) -> Option<(&'static str, &'static str)> {
     if domain == HttpRoute::ANY {
         let hint = "set `tls = false`, or bring a certificate with `tls = { cert, key }`";
         (*tls == Tls::Automatic).then_some(("is any name, and gets no automatic certificate", hint))
-    } else if !domain.is_ascii() {
-        Some(("is not in ASCII", "write its Punycode form, which starts with `xn--`"))
     } else if domain.len() > 253 || !name.split('.').all(is_label) {
         Some(("is not a domain name", "write only the name, as in \"shop.example.com\""))
     } else if domain.parse::<IpAddr>().is_ok() && *tls != Tls::Off {

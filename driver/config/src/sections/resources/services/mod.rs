@@ -9,3 +9,4 @@ mod table;
 
 pub(super) use table::listen;
 pub(crate) use table::read;
+pub use http::ascii_domain;

@@ -3,6 +3,7 @@
 use croner::{errors::CronError, parser::CronParser};
 use reconciler_core::{desired::Cron, time::Timestamp};
 
+use super::spelling::{self, FIELDS};
 use crate::{
     calendar::{Calendar, instant},
     parse::quantity::BadQuantity,
@@ -11,7 +12,7 @@ use crate::{
 /// Every pattern that fires at all does so after this time, the start of the year 2000.
 const LONG_AGO: Timestamp = Timestamp::from_millis(946_684_800_000);
 
-fn parse(pattern: &str) -> Result<croner::Cron, CronError> {
+pub(super) fn parse(pattern: &str) -> Result<croner::Cron, CronError> {
     let pattern = if pattern.eq_ignore_ascii_case("@midnight") { "@daily" } else { pattern };
     CronParser::new().parse(pattern)
 }
@@ -21,6 +22,11 @@ fn parse(pattern: &str) -> Result<croner::Cron, CronError> {
 /// A fixed time that the clocks skip moves to the end of the gap, and of one that they repeat the
 /// first counts.
 pub fn next(cron: &Cron, after: Timestamp) -> Option<Timestamp> {
+    if let Some(length) = spelling::interval(&cron.pattern) {
+        // Counted from a fixed time, so that neither a deploy nor a new driver moves the firings.
+        let next = after.as_millis().checked_add(1)?.checked_next_multiple_of(length * 1_000)?;
+        return Some(Timestamp::from_millis(next));
+    }
     let second = Timestamp::from_millis(after.as_millis() / 1_000 * 1_000);
     let from = instant(second)?.to_zoned_datetime(Calendar::zone(&cron.timezone)?);
     let next = parse(&cron.pattern).ok()?.find_next_occurrence(&from, false).ok()?;
@@ -36,16 +42,15 @@ pub fn local(cron: &Cron, at: Timestamp) -> String {
 
 /// The name and text of the first field that is invalid by itself.
 fn bad_field<'a>(fields: &[&'a str]) -> Option<(&'static str, &'a str)> {
-    const NAMES: [&str; 6] = ["second", "minute", "hour", "day", "month", "weekday"];
     let alone = |at| {
         let all = fields.iter().enumerate().map(|(it, field)| if it == at { *field } else { "*" });
         all.collect::<Vec<_>>().join(" ")
     };
-    let at = (0..fields.len()).find(|at| parse(&alone(*at)).is_err())?;
-    Some((NAMES.get(at + NAMES.len() - fields.len())?, fields.get(at)?))
+    let at = (0..fields.len()).find(|at| parse(&spelling::usual(&alone(*at))).is_err())?;
+    Some((FIELDS.get(at + FIELDS.len() - fields.len())?.name, fields.get(at)?))
 }
 
-/// Checks that a pattern is valid and fires. Returns it with single spaces.
+/// Checks that a pattern is valid and fires. Returns its usual spelling.
 pub(crate) fn pattern(text: &str) -> Result<String, BadQuantity> {
     let fields: Vec<_> = text.split_whitespace().collect();
     let pattern = fields.join(" ");
@@ -53,9 +58,14 @@ pub(crate) fn pattern(text: &str) -> Result<String, BadQuantity> {
         message: format!("invalid schedule `{pattern}`: {why}"),
         hint: "write minute, hour, day, month and weekday, such as \"30 2 * * *\", with the \
                seconds in front if you need them; or \"@hourly\", \"@daily\", \"@weekly\", \
-               \"@monthly\" or \"@yearly\""
+               \"@monthly\", \"@yearly\" or \"@every 5m\""
             .to_owned(),
     };
+    if fields.first().is_some_and(|word| word.eq_ignore_ascii_case(spelling::EVERY)) {
+        let why = "the interval must be whole seconds, from 1s to 366 days";
+        return spelling::interval(&pattern).map(|_| pattern.clone()).ok_or_else(|| invalid(&why));
+    }
+    let pattern = spelling::usual(&pattern);
     match (fields.len(), pattern.starts_with('@')) {
         (_, true) => parse(&pattern).map_err(|_any| invalid(&"this name is not supported"))?,
         (5 | 6, false) => parse(&pattern).map_err(|error| match bad_field(&fields) {
@@ -112,6 +122,32 @@ mod tests {
     fn firings_are_on_whole_seconds() {
         let expected = ["Mon 2027-01-04 01:00:02 CET", "Mon 2027-01-04 01:00:04 CET"];
         assert_eq!(firings("*/2 * * * * *", "2027-01-04T00:00:00.750Z"), expected);
+    }
+
+    #[test]
+    fn every_keeps_its_interval_across_hours_and_clock_changes() {
+        let expected = ["02:45:00 CEST", "02:30:00 CET", "03:15:00 CET"];
+        let expected = expected.map(|time| format!("Sun 2027-10-31 {time}"));
+        assert_eq!(firings("@every 45m", "2027-10-31T00:00Z"), expected);
+        assert!(pattern("@every 1h30m").is_ok());
+        for text in ["@every", "@every 0s", "@every 1500ms", "@every soon", "@every 9999h"] {
+            assert!(pattern(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn other_spellings_become_the_usual_ones() {
+        for (text, usual) in [
+            ("0/15 * * * Monday-friday", "*/15 * * * mon-fri"),
+            ("0 5/20 1 1/1 january,sept tues,sunday#2", "0 5-59/20 1 * jan,sep tue,sun#2"),
+            ("0 0 2/10 * monday/2", "0 0 2-31/10 * mon-6/2"),
+            ("0 0 * JUL FRIL", "0 0 * JUL FRIL"),
+        ] {
+            assert_eq!(pattern(text).ok().as_deref(), Some(usual));
+        }
+        for text in ["0 0 * * mondy", "60/5 * * * *", "0/0 * * * *"] {
+            assert!(pattern(text).is_err(), "{text}");
+        }
     }
 
     #[test]

@@ -1,0 +1,183 @@
+//! Chooses the `watch` of a group that runs from a working copy.
+//!
+//! It lists only source files, because a program that writes to a watched file would restart itself.
+
+use std::path::Path;
+
+use driver_config::parse::source;
+
+use super::document::Value;
+
+/// Each field is a list of words.
+struct Language {
+    programs: &'static str,
+    /// The files that mark a project, and list its dependencies.
+    manifests: &'static str,
+    patterns: &'static str,
+}
+
+static LANGUAGES: [Language; 8] = [
+    Language {
+        programs: "python gunicorn uvicorn hypercorn daphne waitress-serve flask celery rq dramatiq uv poetry pipenv",
+        manifests: "requirements.txt pyproject.toml Pipfile manage.py",
+        patterns: "*.py **/templates/** !venv/",
+    },
+    Language {
+        programs: "node npm npx pnpm yarn bun deno tsx ts-node",
+        manifests: "package.json",
+        patterns: "*.js *.mjs *.cjs *.jsx *.ts *.tsx !dist/ !build/",
+    },
+    Language {
+        programs: "ruby bundle rails rake rackup puma sidekiq",
+        manifests: "Gemfile",
+        patterns: "*.rb *.ru *.rake *.erb !vendor/",
+    },
+    Language { programs: "go", manifests: "go.mod", patterns: "*.go" },
+    Language { programs: "cargo", manifests: "Cargo.toml", patterns: "*.rs !target/" },
+    Language {
+        programs: "php",
+        manifests: "composer.json",
+        patterns: "*.php !vendor/ !storage/ !cache/",
+    },
+    Language {
+        programs: "mix elixir",
+        manifests: "mix.exs",
+        patterns: "*.ex *.exs !deps/ !_build/",
+    },
+    Language {
+        programs: "mvn mvnw gradle gradlew",
+        manifests: "pom.xml build.gradle build.gradle.kts",
+        patterns: "*.java *.kt !target/ !build/",
+    },
+];
+
+/// Programs, flags and settings with which a command loads new code by itself, or runs none.
+const RELOADERS: &str = "runserver runserver_plus --reload --debug --hot --watch --watch-path watch \
+    nodemon node-dev ts-node-dev vite parcel webpack-dev-server shakapacker-dev-server react-scripts \
+    air reflex entr rerun guard watchexec watchfiles watchmedo hupper streamlit phx.server http.server";
+/// The same for a program with one of some arguments.
+const RELOADING_MODES: [(&str, &str); 5] = [
+    ("next nuxt nuxi astro remix fastapi wrangler", "dev"),
+    ("rails", "s server"),
+    ("webpack ng artisan mkdocs jekyll vue-cli-service", "serve"),
+    ("tsc sass rollup tailwindcss webpack", "-w"),
+    ("php", "-S"),
+];
+const DATABASES: &str = "postgres postmaster pg_ctl mysqld mariadbd mongod redis-server valkey-server \
+    memcached elasticsearch rabbitmq-server minio docker docker-compose";
+/// The most scripts that are followed from one command.
+const SCRIPTS_MAX: usize = 8;
+
+/// The patterns for a line of a Procfile. It has none if it needs no restart to see an edit.
+pub(super) fn of_command(line: &str, directory: &Path) -> Vec<Value> {
+    let command = Command::read(line, directory);
+    if command.reloads() || command.has(DATABASES) {
+        return Vec::new();
+    }
+    let is_task = command.has("make just");
+    let languages = LANGUAGES.iter().filter(|language| {
+        command.has(language.programs)
+            || (is_task && language.manifests_in(directory).next().is_some())
+    });
+    patterns(languages, command.scripts.iter().map(|script| format!("/{script}")))
+}
+
+/// The patterns for an image. Its code is a copy, so even a reloader in it needs a new build.
+pub(super) fn of_image(directory: &Path) -> Vec<Value> {
+    let is_used = |language: &&Language| language.manifests_in(directory).next().is_some();
+    let languages: Vec<_> = LANGUAGES.iter().filter(is_used).collect();
+    if languages.is_empty() {
+        // The container cannot write to the folder.
+        return vec![Value::text(".")];
+    }
+    let manifests = languages.iter().flat_map(|language| language.manifests_in(directory));
+    let more = ["Dockerfile", "*.sh", "*.html", "*.css"].into_iter().chain(manifests);
+    patterns(languages.iter().copied(), more.map(str::to_owned))
+}
+
+fn patterns<'a>(
+    languages: impl Iterator<Item = &'a Language>,
+    more: impl Iterator<Item = String>,
+) -> Vec<Value> {
+    let all = languages.flat_map(|language| language.patterns.split(' ')).map(str::to_owned);
+    let mut all: Vec<_> = all.chain(more).collect();
+    // The last match wins.
+    all.sort_by_key(|pattern| pattern.starts_with('!'));
+    all.into_iter().map(Value::Text).collect()
+}
+
+impl Language {
+    fn manifests_in(&self, directory: &Path) -> impl Iterator<Item = &'static str> {
+        self.manifests.split(' ').filter(|name| directory.join(name).is_file())
+    }
+}
+
+/// A command, with the shell scripts and the scripts of `package.json` that it calls.
+#[derive(Default)]
+struct Command {
+    words: Vec<String>,
+    /// The project's own executable scripts among them.
+    scripts: Vec<String>,
+    /// True if a Python program turns its reloader on in its code.
+    starts_reloader: bool,
+}
+
+impl Command {
+    fn read(line: &str, directory: &Path) -> Self {
+        // tidy: reads a project's scripts
+        let text_of = |name: &str| source::read(&directory.join(name)).ok().map(|file| file.text);
+        let package = text_of("package.json").unwrap_or_default();
+        let package: serde_json::Value = package.parse().unwrap_or_default();
+        let mut command = Self::default();
+        let mut pending = vec![line.to_owned()];
+        for _ in 0..SCRIPTS_MAX {
+            let Some(text) = pending.pop() else { break };
+            let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+            let words = lines.flat_map(|line| {
+                line.split(|c: char| c.is_whitespace() || "\"';&|=()".contains(c))
+            });
+            for word in words.filter(|word| !word.is_empty()) {
+                let before = command.words.last().map_or("", String::as_str);
+                let path = word.trim_start_matches("./");
+                let extension = Path::new(path).extension().unwrap_or_default();
+                if ["run", "npm", "pnpm", "yarn", "bun"].contains(&before)
+                    && let Some(script) = package["scripts"][word].as_str()
+                {
+                    pending.push(script.to_owned());
+                } else if !path.starts_with(['/', '.'])
+                    && let Some(file) = text_of(path)
+                {
+                    let interpreter = file.lines().next().and_then(|line| line.strip_prefix("#!"));
+                    command.starts_reloader |= extension == "py"
+                        && (file.contains("debug=True") || file.contains("reload=True"));
+                    if extension == "sh" || interpreter.is_some_and(|line| line.ends_with("sh")) {
+                        command.scripts.push(path.to_owned());
+                        pending.push(file);
+                    } else if let Some(interpreter) = interpreter {
+                        command.scripts.extend(extension.is_empty().then(|| path.to_owned()));
+                        pending.push(interpreter.to_owned());
+                    }
+                }
+                command.words.push(word.to_owned());
+            }
+        }
+        command
+    }
+
+    /// True if it has one of `names`, also as in `bin/python3.12` or `css:watch`.
+    fn has(&self, names: &str) -> bool {
+        self.words.iter().filter(|word| !word.contains("://")).any(|word| {
+            let name = word.rsplit(['/', ':']).next().unwrap_or(word);
+            let name = name.split('[').next().unwrap_or(name);
+            let name = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
+            names.split(' ').any(|known| known == name)
+        })
+    }
+
+    fn reloads(&self) -> bool {
+        let is_in_mode =
+            RELOADING_MODES.iter().any(|(programs, modes)| self.has(programs) && self.has(modes));
+        (self.starts_reloader || is_in_mode || self.has(RELOADERS))
+            && !self.has("--noreload --no-reload")
+    }
+}
