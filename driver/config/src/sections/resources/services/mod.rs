@@ -7,6 +7,6 @@ mod references;
 pub(super) mod surge;
 mod table;
 
+pub use http::ascii_domain;
 pub(super) use table::listen;
 pub(crate) use table::read;
-pub use http::ascii_domain;
