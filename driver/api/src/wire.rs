@@ -44,6 +44,8 @@ pub(crate) struct ApplyCall {
     pub(super) release: Option<released::EarlierRelease>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) move_volume: Option<MoveRequest>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) ends_dev: Option<driver_protocol::DevEnd>,
     pub(super) hash: PlanHash,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) since: Option<Generation>,
@@ -85,6 +87,7 @@ impl TryFrom<PlanCall> for Change {
 
 impl ApplyCall {
     pub(crate) fn new(change: Change, consent: Consent, source: Requester) -> Self {
+        let ends_dev = change.ends_dev;
         let PlanCall { edit, delete_volumes, fleet, override_maintenance, release, move_volume } =
             change.into();
         let Consent { hash, since } = consent;
@@ -95,6 +98,7 @@ impl ApplyCall {
             override_maintenance,
             release,
             move_volume,
+            ends_dev,
             hash,
             since,
             source,
@@ -109,6 +113,7 @@ impl ApplyCall {
             override_maintenance,
             release,
             move_volume,
+            ends_dev,
             hash,
             since,
             source,
@@ -116,7 +121,7 @@ impl ApplyCall {
         let change =
             PlanCall { edit, delete_volumes, fleet, override_maintenance, release, move_volume }
                 .try_into()?;
-        Ok((change, Consent { hash, since }, source))
+        Ok((Change { ends_dev, ..change }, Consent { hash, since }, source))
     }
 }
 

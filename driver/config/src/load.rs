@@ -106,12 +106,21 @@ pub struct Resolved {
     /// The `shape.build` of each group that has one.
     #[doc(hidden)]
     pub builds: BTreeMap<GroupId, Build>,
+    /// The `watch` of each group that has the key.
+    #[doc(hidden)]
+    pub watches: BTreeMap<GroupId, Vec<String>>,
     /// The files of secrets and keys.
     #[doc(hidden)]
     pub private_files: Vec<PathBuf>,
     /// The `[driver]` table.
     #[doc(hidden)]
     pub driver: DriverHost,
+}
+
+/// The keys that only commands use.
+struct ClientKeys {
+    builds: BTreeMap<GroupId, Build>,
+    watches: BTreeMap<GroupId, Vec<String>>,
 }
 
 /// Reads and validates a config file, with the variables of this process.
@@ -174,23 +183,28 @@ pub(super) fn validate<'d>(
     });
     let files = texts.files.clone();
     match loaded {
-        Some((loaded, builds)) if out.is_empty() && document.syntax.is_empty() => Ok((
-            Resolved {
-                loaded: Loaded { digest: document.digest(), ..loaded },
-                variables: document.variables(),
-                files: document.files(),
-                builds,
-                private_files: super::private_files::of(&tree, base_dir(source)),
-                driver: DriverHost {
-                    env_files: document.env_files(),
-                    ..host.with_inputs(&tree, base_dir(source))
+        Some((loaded, ClientKeys { builds, watches }))
+            if out.is_empty() && document.syntax.is_empty() =>
+        {
+            Ok((
+                Resolved {
+                    loaded: Loaded { digest: document.digest(), ..loaded },
+                    variables: document.variables(),
+                    files: document.files(),
+                    builds,
+                    watches,
+                    private_files: super::private_files::of(&tree, base_dir(source)),
+                    driver: DriverHost {
+                        env_files: document.env_files(),
+                        ..host.with_inputs(&tree, base_dir(source))
+                    },
+                    on_edit,
+                    store,
+                    warnings: Problems::new(files, out.into_warnings(), Vec::new()).views(),
                 },
-                on_edit,
-                store,
-                warnings: Problems::new(files, out.into_warnings(), Vec::new()).views(),
-            },
-            tree,
-        )),
+                tree,
+            ))
+        }
         Some(_) | None => Err(Problems::new(files, out, document.syntax.clone()).into()),
     }
 }
@@ -226,7 +240,7 @@ fn root_settings(
     inputs: &Inputs,
     registry: &ProviderRegistry,
     out: &mut Report,
-) -> Option<(Loaded, BTreeMap<GroupId, Build>)> {
+) -> Option<(Loaded, ClientKeys)> {
     let run = run(root, out);
     let (uuid, is_supplied) = identity(root, version, inputs, run.is_some(), out);
     let confirm = confirm(root, out);
@@ -240,6 +254,7 @@ fn root_settings(
     }
     let initial = super::sections::autoscale::read(&mut parsed, out);
     let builds = build::read(&mut parsed, &providers, out);
+    let keys = ClientKeys { builds, watches: super::sections::boot::watch::read(&parsed, out) };
     super::sections::boot::source::apply(&mut parsed, &providers, out);
     defaults::workdirs(version, &providers, &mut parsed);
     defaults::boot_times(&providers, registry, &mut parsed);
@@ -276,7 +291,7 @@ fn root_settings(
             let (path, digest) = (source.path.clone(), source.digest.clone());
             let providers = providers.into_used(&shape);
             let parallelism = parallelism.unwrap_or(limits::PARALLELISM_DEFAULT);
-            Some((Loaded { path, digest, shape, providers, agents, confirm, parallelism }, builds))
+            Some((Loaded { path, digest, shape, providers, agents, confirm, parallelism }, keys))
         }
         Err(error) => {
             // Every known cause has already been reported at its own location. This is a fallback

@@ -72,6 +72,7 @@ impl Startup {
                 parallelism,
             },
             builds: BTreeMap::new(),
+            watches: BTreeMap::new(),
             private_files: Vec::new(),
             driver: crate::driver_host::DriverHost::default(),
             variables: BTreeMap::new(),

@@ -11,10 +11,11 @@ use checkpoint::{
     },
     store::Commit,
 };
-use driver_protocol::{Edit, requester::Requester};
+use driver_protocol::{Change, Edit, requester::Requester};
 use reconciler_core::{
     desired::{ClusterShape, DeferredFile, Firings, Origin, Scheduled},
     id::{Generation, GroupId, PlanHash, RevisionDigest, RunName, Uuid},
+    plan::DeleteVolumes,
     redact::Redacted,
     release::{Releases, after_file},
     time::Timestamp,
@@ -42,6 +43,21 @@ fn declared(shape: &ClusterShape, uuid: Uuid) -> Option<String> {
 pub(crate) fn is_down_after(edit: &Edit, live: &ClusterShape) -> bool {
     let raises = matches!(edit, Edit::File { .. } | Edit::Counts { .. });
     matches!(edit, Edit::Down) || (live.origin().down && !raises)
+}
+
+/// The most earlier paths that a run remembers. The first users matter most, so later ones are dropped.
+const PATHS_MAX: usize = 16;
+
+/// Gives `origin` the path of `file`, and remembers the one that it had.
+fn move_to(origin: &mut Origin, file: &Origin) {
+    let Some(new) = &file.path else { return };
+    if let Some(old) = origin.path.replace(new.clone())
+        && old != *new
+        && !origin.earlier_paths.contains(&old)
+    {
+        origin.earlier_paths.truncate(PATHS_MAX - 1);
+        origin.earlier_paths.push(old);
+    }
 }
 
 /// The live shape, with who set it and the config file that it came from.
@@ -124,6 +140,40 @@ impl Desired {
         old
     }
 
+    /// Adds to the origin what the options of `change` mean. `before` is the shape that it has replaced.
+    pub(crate) fn note_options(
+        &mut self,
+        change: &Change,
+        before: &ClusterShape,
+        commit: &mut Commit,
+    ) {
+        let mut origin = self.shape.origin().clone();
+        if change.ends_dev.is_some() || origin.down {
+            origin.started_by_dev = None;
+        }
+        if change.ends_dev.is_none() {
+            if change.edit == Edit::Down || !origin.down {
+                origin.kept_logs.clear();
+            }
+        } else if origin.down {
+            origin.kept_logs.extend(before.counts().into_iter().filter(|(_, count)| *count > 0));
+        } else {
+            // These stops are no live edits: the next file starts the groups again.
+            for (name, declared) in &mut origin.groups {
+                let is_off = |shape: &ClusterShape| {
+                    shape.group(name).is_some_and(|group| group.power.is_all_off())
+                };
+                declared.off |= is_off(&self.shape) && !is_off(before);
+            }
+        }
+        if origin.down && change.delete_volumes == DeleteVolumes::All {
+            origin.earlier_paths.clear();
+        }
+        if origin != *self.shape.origin() {
+            self.set_origin(origin, commit);
+        }
+    }
+
     /// Compares the config file with the one that was last applied.
     pub fn compare_file(
         &mut self,
@@ -193,7 +243,8 @@ impl Desired {
         let mut origin = self.shape.origin().clone();
         if let Edit::File { shape, .. } = edit {
             let file = shape.origin();
-            origin.path = file.path.clone().or(origin.path);
+            move_to(&mut origin, file);
+            origin.started_by_dev.clone_from(&file.started_by_dev);
             origin.declared = declared(shape, self.shape.uuid);
             origin.found_by_path = file.found_by_path;
             origin.deferred = None;
@@ -251,7 +302,7 @@ impl Desired {
         }
         if origin.inputs != file.inputs {
             // Another machine finds the inputs relative to this path.
-            origin.path = file.path.clone().or(origin.path);
+            move_to(&mut origin, file);
         }
         origin.inputs.clone_from(&file.inputs);
         origin.defaults.clone_from(&file.defaults);

@@ -9,6 +9,7 @@ use reconciler_core::{
     plan::DeleteVolumes,
     volume_move::MoveRequest,
 };
+use serde::{Deserialize, Serialize};
 
 use crate::{HostAction, RecoveryVerb};
 
@@ -20,8 +21,19 @@ pub struct Change {
     pub delete_volumes: DeleteVolumes,
     /// The reason to apply it although no maintenance window allows that. It is journaled.
     pub override_maintenance: Option<String>,
+    /// Set if `dev` stops what it has started. No log and no volume is deleted then.
+    pub ends_dev: Option<DevEnd>,
     /// The rights of the caller. They are not sent: the driver takes them from the credential.
     pub rights: Rights,
+}
+
+/// The way in which `dev` ends its workloads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DevEnd {
+    Stop,
+    /// Without a drain or a grace period, also for the stops that have begun.
+    Kill,
 }
 
 /// The limit on what the driver does for a caller.
@@ -48,6 +60,7 @@ impl From<Edit> for Change {
             edit,
             delete_volumes: DeleteVolumes::None,
             override_maintenance: None,
+            ends_dev: None,
             rights: Rights::Full,
         }
     }

@@ -43,7 +43,7 @@ pub use crate::{
     trace::{TraceExportView, TraceStepView, TraceView},
     usage::{GroupUsage, NodeUsage, UsageView},
 };
-pub use change::{Change, Edit, Rights};
+pub use change::{Change, DevEnd, Edit, Rights};
 pub use checkpoint::etcd::{Drivers, Member};
 pub use cost::{
     dollars::Dollars,

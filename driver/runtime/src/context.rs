@@ -54,6 +54,16 @@ impl Context {
             self.secrets.set_public_names(shape);
             self.secrets.follow(shape);
             self.secrets.hide(executor_plugin::secret::written::in_shape(shape));
+            if let Some(known) = self.directory.live_shape()
+                && shape.origin().kept_logs.is_empty()
+            {
+                // The attempts of a new slot are numbered from the start, and would mix with the old ones.
+                for slot in known.origin().slots_with_kept_logs() {
+                    if self.controller.cluster().record(&slot).is_none() {
+                        self.dispatcher.forget(&slot, self.controller.fence());
+                    }
+                }
+            }
             self.directory.set_shape(Arc::clone(shape));
         }
         if !self.journal.keeps_resources() {

@@ -108,6 +108,7 @@ impl Dispatcher {
             ledger: Mutex::default(),
             in_flight: AtomicUsize::new(0),
             notices: Arc::default(),
+            kills: super::kill::Kills::default(),
             settled: Notify::new(),
             closed: AtomicBool::new(false),
             closing: Notify::new(),

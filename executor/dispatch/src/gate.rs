@@ -53,6 +53,7 @@ impl Shared {
                     biased;
                     () = wait => {}
                     () = closing => {}
+                    () = shared.kills.requested(&intent.slot.group) => {}
                 }
             }
             throttled.in_flight.fetch_add(usize::from(uncounted.is_some()), Ordering::SeqCst);

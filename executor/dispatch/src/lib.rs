@@ -11,6 +11,7 @@ mod dispatcher;
 mod gate;
 mod inspect;
 mod job;
+mod kill;
 mod notice;
 mod observe;
 mod perform;

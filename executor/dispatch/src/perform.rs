@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::{EffectContext, Provider, SessionSink, StartRequest, Stopped, mutex::locked};
+use executor_plugin::{EffectContext, Provider, SessionSink, StartRequest, mutex::locked};
 use executor_proxy::service::has_addresses;
 use reconciler_core::{
     effect::{
@@ -19,6 +19,7 @@ use reconciler_core::{
 
 use super::{
     inspect::{INSPECT_TIMEOUT, or_unknown},
+    kill::Kills,
     notice::Notice,
     report::{Report, ReportSink},
     shared::Shared,
@@ -116,6 +117,7 @@ async fn effect(
     };
     let provider = Arc::clone(&throttled.provider);
     let notices = Arc::clone(&shared.notices);
+    let kills = shared.kills.clone();
     let services = shared.services.get().cloned();
     let work = async move {
         let filled = match services.filter(|_| has_addresses(&intent.action)) {
@@ -124,7 +126,7 @@ async fn effect(
             None => None,
         };
         let action = filled.as_ref().unwrap_or(&intent.action);
-        call(provider.as_ref(), &ctx, action, report, &notices).await
+        call(provider.as_ref(), &ctx, action, report, &notices, &kills).await
     };
     match within(timeout, work).await {
         Finish::Done(result) => result,
@@ -147,6 +149,7 @@ async fn call(
     action: &Action,
     report: ReportSink,
     notices: &Mutex<Vec<Notice>>,
+    kills: &Kills,
 ) -> EffectResult {
     let command = match action {
         Action::Command(command) => command,
@@ -181,7 +184,8 @@ async fn call(
         }
         NodeManagerCommand::CancelBootstrap { lease, workload, grace, session: _ } => {
             let grace = Duration::from_millis(grace.get());
-            if provider.stop_workload(ctx, lease, workload, grace).await? == Stopped::Killed {
+            let stop = |grace| provider.stop_workload(ctx, lease, workload, grace);
+            if let Some(grace) = kills.stop(&ctx.slot.group, grace, stop).await? {
                 locked(notices).push(Notice::killed(&ctx.slot, grace));
             }
             Ok(EffectOutcome::Cancelled)

@@ -40,6 +40,7 @@ pub(crate) struct Shared {
     pub(super) ledger: Mutex<Ledger>,
     pub(super) in_flight: AtomicUsize,
     pub(super) notices: Arc<Mutex<Vec<Notice>>>,
+    pub(super) kills: super::kill::Kills,
     pub(super) settled: Notify,
     pub(super) closed: AtomicBool,
     /// Notified when shutdown begins.

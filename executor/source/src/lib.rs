@@ -5,6 +5,7 @@
 //! - `store` keeps snapshots and each distinct file once, beside the journal and on every host.
 //! - `pack` moves the files that another store lacks, and `image` does so for an image's layers.
 //! - `trees` are the directories that are made from snapshots.
+//! - `watch` names the files whose edits concern a group.
 //! - `outputs` copies the results of a job the other way.
 //!
 //! May depend on: `executor-plugin`, `reconciler-core`.
@@ -24,6 +25,7 @@ mod store;
 mod tests;
 mod trees;
 mod volume_link;
+pub mod watch;
 mod written;
 
 pub use capture::Mode;

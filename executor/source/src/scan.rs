@@ -17,7 +17,7 @@ use crate::{files::unreadable, ignore_file};
 pub const FILES_MAX: usize = 200_000;
 /// Has the syntax of `.gitignore`, and wins over it.
 pub const IGNORE_FILE: &str = ".levelheadignore";
-const IGNORE_FILES: [&str; 2] = [".gitignore", IGNORE_FILE];
+pub const IGNORE_FILES: [&str; 2] = [".gitignore", IGNORE_FILE];
 /// The number of folders that the refusal of a large snapshot names.
 const NAMED: usize = 3;
 
@@ -44,11 +44,17 @@ pub fn folder(dir: &Path, excluded: &[PathBuf]) -> io::Result<Listing> {
     for above in root.ancestors().skip(1).take(top.unwrap_or(0)) {
         IGNORE_FILES.iter().try_for_each(|name| ignore_file::check(&above.join(name)))?;
     }
-    let is_in_repository = top.is_some();
-    let mut walk = WalkBuilder::new(&root);
-    walk.hidden(false).ignore(false).require_git(is_in_repository).parents(is_in_repository);
-    walk.current_dir(&root).add_custom_ignore_filename(IGNORE_FILE);
+    let walk = walker(&root);
     Listing::empty(root).walk(walk, &IGNORE_FILES, excluded, |_| true)
+}
+
+/// A walk of the folder `root` that leaves out what its ignore files name.
+pub fn walker(root: &Path) -> WalkBuilder {
+    let is_in_repository = root.ancestors().any(|dir| dir.join(".git").exists());
+    let mut walk = WalkBuilder::new(root);
+    walk.hidden(false).ignore(false).require_git(is_in_repository).parents(is_in_repository);
+    walk.current_dir(root).add_custom_ignore_filename(IGNORE_FILE);
+    walk
 }
 
 /// Lists a build context by its `.dockerignore`. Only Docker knows which of the files it uses.

@@ -9,6 +9,7 @@
 
 pub mod change;
 pub mod offers;
+pub mod other_folder;
 pub mod plan;
 pub mod provider;
 pub mod status_text;

@@ -48,7 +48,7 @@ impl JournalLocation {
             "pass the cluster file with --file FILE, or the state directory with --state-dir DIR";
         let invalid = |message: String| Failure::new(Exit::Invalid, message).hint(hint);
         let Some((name, run)) = ConfigFile::locate(&global, &file, Purpose::Manage).identity else {
-            driver_config::read(&file).map_err(|error| invalid(chain(&error)))?;
+            driver_config::stand_in::read(&file).map_err(|error| invalid(chain(&error)))?;
             return Err(invalid(format!("{} does not declare a run", file.display())));
         };
         let paths = match &global.state_dir {

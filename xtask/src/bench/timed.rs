@@ -18,9 +18,10 @@ const BENCHES: [(&str, &str, &str); 6] = [
 ];
 
 /// The benchmarks that measure a whole binary.
-const OF_A_BINARY: [&str; 12] = [
+const OF_A_BINARY: [&str; 13] = [
     "supervisors",
     "compose",
+    "dev",
     "service",
     "https",
     "logs",
@@ -48,8 +49,9 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     for (_, package, target) in BENCHES.iter().filter(|row| name.is_none_or(|name| name == row.0)) {
         shell.run(&Cmd::new(&format!("cargo bench -p {package} --bench {target}")))?;
     }
-    for case in
-        ["supervisors", "compose"].into_iter().filter(|it| name.is_none_or(|name| name == *it))
+    for case in ["supervisors", "compose", "dev"]
+        .into_iter()
+        .filter(|it| name.is_none_or(|name| name == *it))
     {
         let script = Cmd::new(&format!("python3 xtask/bench/{case}.py"));
         shell.run(&script.args([shell.levelhead(binary, "release")?.display()]))?;

@@ -1,7 +1,7 @@
 //! Reads the output of a running driver's nodes. The event loop takes no part in that, except to
 //! hand over what agents have reported.
 
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 use driver_controller::snapshot::published::Snapshot;
 use driver_protocol::{OutputView, Refusal, RefusalKind, refusal::refuse};
@@ -73,7 +73,12 @@ pub fn slots(snapshot: &Snapshot, subjects: &[String]) -> Vec<LogSlot> {
         }
     }
     // A provider may have output of a slot that the journal does not know.
-    for slot in named.into_iter().filter(|slot| snapshot.cluster.record(slot).is_none()) {
+    let kept = snapshot.shape.origin().slots_with_kept_logs();
+    let kept = kept.filter(|slot| {
+        subjects.is_empty() || subjects.iter().any(|name| name == slot.group.as_str())
+    });
+    let unknown: BTreeSet<_> = kept.chain(named).collect();
+    for slot in unknown.into_iter().filter(|slot| snapshot.cluster.record(slot).is_none()) {
         let provider = snapshot.shape.group(&slot.group).map(|it| it.spec.provider.clone());
         slots.extend(provider.map(|provider| LogSlot::new(slot, provider)));
     }

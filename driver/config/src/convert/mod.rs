@@ -2,4 +2,5 @@
 
 pub(super) mod edit;
 pub(super) mod render;
+pub mod stand_in;
 pub(super) mod upgrade;

@@ -170,6 +170,7 @@ impl Controller {
             self.abandon_release(None, &mut commit);
         }
         let old = self.desired.replace(edit, &target, plan.hash, source, &mut commit);
+        self.desired.note_options(change, &old, &mut commit);
         self.record_release((edit, source), &old, is_prepared, &mut commit);
         self.overrule_backups(edit, &mut commit);
         let (from, to) = (old.generation, target.generation);

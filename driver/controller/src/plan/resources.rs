@@ -42,7 +42,7 @@ impl ResourcePlan {
         let mut deletions = Deletions::default();
         deletions.withdraws = !change.edit.keeps_workloads()
             && !matches!(change.edit, Edit::Pause { .. } | Edit::Resume { .. });
-        if matches!(face, Frontend::Cli | Frontend::Console) {
+        if matches!(face, Frontend::Cli | Frontend::Console) && change.ends_dev.is_none() {
             deletions.requested = change.delete_volumes.clone();
             deletions.reclaims = matches!(change.edit, Edit::File { .. } | Edit::Down);
         }

@@ -263,7 +263,13 @@ impl TryFrom<Change> for crate::Change {
                 return Err(refuse(RefusalKind::Invalid, "`move_volume` needs the edit `none`"));
             }
         };
-        Ok(Self { edit, delete_volumes, override_maintenance, rights: crate::Rights::Full })
+        Ok(Self {
+            edit,
+            delete_volumes,
+            override_maintenance,
+            ends_dev: None,
+            rights: crate::Rights::Full,
+        })
     }
 }
 

@@ -302,6 +302,7 @@ pub(crate) fn unconfirmed_workloads(
 pub(crate) fn notify_provider(cx: &Context, slot: &LogicalNodeId) {
     let fence = cx.controller.fence();
     match cx.controller.cluster().record(slot) {
+        None if cx.controller.shape().origin().kept_logs.contains_key(&slot.group) => {}
         None => cx.dispatcher.forget(slot, fence),
         // A slot that has had only one attempt has had no surge.
         Some(one) if one.is_ready() && one.next_ordinal().get() > 2 => {

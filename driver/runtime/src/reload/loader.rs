@@ -22,7 +22,8 @@ impl Loader {
             Self::Custom(load) => return Ok((load()?, Vec::new())),
             Self::Inputs(inputs, registry, location) => (inputs, registry, location),
         };
-        let source = driver_config::read(path).map_err(|error| describe(&error.into()))?;
+        let source =
+            driver_config::stand_in::read(path).map_err(|error| describe(&error.into()))?;
         let resolved =
             driver_config::resolve(&source, inputs, registry).map_err(|error| describe(&error))?;
         if let Some(mismatch) = resolved.store.mismatch(location) {

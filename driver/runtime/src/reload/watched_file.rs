@@ -172,7 +172,7 @@ impl WatchedConfig {
         self.digest = Some(content.digest.clone());
         self.pending = if !is_new {
             None
-        } else if !content.auto {
+        } else if !content.auto || live.origin().started_by_dev.is_some() {
             Some(Pending::Confirmation)
         } else {
             let target = content.shape.with_live_edits_of(live);

@@ -1,5 +1,7 @@
 //! Answers requests to plan and apply. Slow work runs outside the event loop.
 
+use std::collections::BTreeSet;
+
 use checkpoint::{
     local::{make_dir, paths::StatePaths},
     sqlite::maintenance::backup::{self, BackupError},
@@ -13,11 +15,11 @@ use driver_controller::{
     },
 };
 use driver_protocol::{
-    Accepted, Change, Edit, Plan, Refusal, RefusalKind,
+    Accepted, Change, DevEnd, Edit, Plan, Refusal, RefusalKind,
     refusal::refuse,
     requester::{Consent, Requester},
 };
-use reconciler_core::{plan::DeleteVolumes, time::Timestamp};
+use reconciler_core::{desired::ClusterShape, id::GroupId, plan::DeleteVolumes, time::Timestamp};
 use tokio::sync::oneshot;
 
 use crate::{context::Context, supply::plan_verifier, work::preparations::Preparations};
@@ -124,6 +126,7 @@ pub(crate) fn apply(
             let view = Accepted { generation: confirmed.generation, plan };
             cx.journal.defer(ticket, view, answer);
             cx.facts.set_trigger("shape");
+            cx.dispatcher.stop_without_grace(killed_by(&change, cx.controller.shape()));
             if matches!(change.edit, Edit::File { .. } | Edit::Restart { .. } | Edit::Start { .. })
             {
                 cx.secrets.accept_variables(cx.controller.shape());
@@ -141,6 +144,17 @@ pub(crate) fn apply(
         }
     }
     None
+}
+
+/// The groups whose stops `change` cuts short.
+fn killed_by(change: &Change, shape: &ClusterShape) -> BTreeSet<GroupId> {
+    if change.ends_dev != Some(DevEnd::Kill) {
+        return BTreeSet::new();
+    }
+    if let Edit::Stop { subjects } = &change.edit {
+        return subjects.iter().filter_map(|name| name.parse().ok()).collect();
+    }
+    shape.origin().kept_logs.keys().cloned().collect()
 }
 
 /// Checks images and secrets outside the event loop, which a hanging engine or file system must

@@ -53,6 +53,14 @@ fn cancel_any(
 ) -> Result<Stopped, Problem> {
     provider.admit(ctx.fence)?;
     let attempt_lock = provider.attempt_lock(ctx.attempt.uuid);
+    // A stop that waits out its grace period has the lock, and returns once the workload is gone.
+    if let Some(process) = known
+        && grace.is_zero()
+        && attempt_lock.is_busy()
+    {
+        let (dir, _) = provider.owned(ctx)?;
+        Stop::new(provider, &dir, ctx.attempt.uuid, grace).workload(process, None)?;
+    }
     let _busy = attempt_lock.preempt();
     let left = ctx.deadline.saturating_duration_since(Instant::now());
     let grace = grace.min(left.saturating_sub(MARGIN));

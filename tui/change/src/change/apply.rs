@@ -29,7 +29,7 @@ use super::{
     turn::{Turn, yield_to_newer},
     wait,
 };
-use crate::{plan, volumes::Deletion};
+use crate::{other_folder, plan, volumes::Deletion};
 
 /// The plan that the user confirmed. With `since` (set by `--yes`), a newer plan for the same edit
 /// is confirmed too, as long as the run is still at that generation.
@@ -78,25 +78,33 @@ pub async fn change(
             None => Deletion::default(),
         };
         let (hash, plan) = (plan.hash, deletion.bind(plan));
-        if !request.is_step {
+        let yes = request.flags.yes || request.needs_no_question(&plan);
+        if !request.is_step || !yes {
             deletion.lines(&plan).iter().for_each(print::note);
         }
+        let repeated = format!("{words}{}", if request.flags.yes { " --yes" } else { "" });
+        other_folder::check(&request, &plan, &deletion, Some(&repeated))?;
         request.check_window(&plan).map_err(|failure| request.with_deferral(failure, &edit))?;
         let mut confirmation = request.flags.confirmation();
         let upgrades = visit::current().is_some_and(|visit| visit.upgrades);
-        if !request.flags.yes && (!plan.empty || (upgrades && visit::terminals().0)) {
+        if !yes && (!plan.empty || (upgrades && visit::terminals().0)) {
             turn.release();
             let started = Instant::now();
             confirmation = ask(&plan, !deletion.is_empty() || plan.deletes_volumes()).await?;
             request.deadline = request.deadline.extended_by_time_since(started);
             if confirmation.is_none() {
                 let failure = Failure::new(Exit::Refused, "not confirmed; nothing was changed");
-                let again = format!("levelhead {words} {}", plan_text::confirmation(&plan));
+                let flags = if request.asks_only_if_costly {
+                    "--yes".to_owned()
+                } else {
+                    plan_text::confirmation(&plan)
+                };
+                let again = format!("levelhead {words} {flags}");
                 return Err(failure.hint(again));
             }
             turn.take(&request, &mut edit).await?;
         }
-        let flags = &ApplyFlags { typed: confirmation, ..request.flags.clone() };
+        let flags = &ApplyFlags { yes, typed: confirmation, ..request.flags.clone() };
         let confirmed_request = ChangeRequest { flags, ..request };
         let since = flags.yes.then_some(plan.base);
         if since.is_some()
@@ -139,7 +147,9 @@ pub async fn change(
 /// True if a stale plan is made again. `autoscale` can make one stale while a person reads it, and
 /// they are then asked about the new one.
 fn plans_again(request: &ChangeRequest<'_>) -> bool {
-    request.flags.yes || request.context.loaded.shape.autoscaled().next().is_some()
+    request.flags.yes
+        || request.asks_only_if_costly
+        || request.context.loaded.shape.autoscaled().next().is_some()
 }
 
 /// Like [`confirmed`], for a hash that may be abbreviated.
@@ -183,6 +193,9 @@ pub(crate) async fn confirmed_deleting(
 ) -> Outcome {
     let mut turn = Turn::default();
     turn.take(request, &mut edit).await?;
+    if other_folder::shares_data(request.context) {
+        other_folder::check(request, &request.planned(&edit).await?, deletion, None)?;
+    }
     let shown = ConfirmedPlan {
         hash,
         since: None,
@@ -287,7 +300,7 @@ async fn apply_and_wait(
         print::note("operation closed; the driver will plan any remaining work");
         return Ok(Exit::Done);
     }
-    if edit == Edit::CancelDeferred {
+    if edit == Edit::CancelDeferred || (flags.detach && request.is_step) {
         return Ok(Exit::Done);
     }
     if flags.detach {

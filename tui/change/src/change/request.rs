@@ -1,6 +1,6 @@
 //! The state that planning, applying and waiting share.
 
-use driver_protocol::{Change, Edit, Plan, Refusal};
+use driver_protocol::{Change, ChangeKind, Edit, Plan, Refusal};
 use reconciler_core::plan::DeleteVolumes;
 use tui_session::{args::flags::ApplyFlags, context::Context, output::exit::Failure};
 
@@ -16,6 +16,8 @@ pub struct ChangeRequest<'c> {
     pub delete_volumes: &'c DeleteVolumes,
     /// True for a step of another command, which prints neither a plan nor a summary of success.
     pub is_step: bool,
+    /// True if only a plan that deletes data, costs money or meets a guardrail needs a confirmation.
+    pub asks_only_if_costly: bool,
 }
 
 impl<'c> ChangeRequest<'c> {
@@ -27,6 +29,7 @@ impl<'c> ChangeRequest<'c> {
             deadline: Deadline::of(flags.timeout),
             delete_volumes: &DeleteVolumes::None,
             is_step: false,
+            asks_only_if_costly: false,
         }
     }
 
@@ -39,10 +42,32 @@ impl<'c> ChangeRequest<'c> {
         }
     }
 
+    /// True if [`Self::asks_only_if_costly`] lets `plan` pass.
+    pub(crate) fn needs_no_question(&self, plan: &Plan) -> bool {
+        let deletes = plan.deletes_volumes() || plan.deletes_history;
+        self.asks_only_if_costly && !deletes && plan.demand.is_none() && !self.costs_money(plan)
+    }
+
+    /// A provider may rent machines without knowing their price.
+    fn costs_money(&self, plan: &Plan) -> bool {
+        let Context { loaded, catalogue, .. } = self.context;
+        let rents = |name| {
+            let provider = loaded.providers.get(&loaded.shape.group(name)?.spec.provider)?;
+            Some(catalogue.get(&provider.kind)?.rents_machines(&provider.options))
+        };
+        let rented = plan.groups.iter().filter(|group| rents(&group.group) == Some(true));
+        let mut changes = rented.flat_map(|group| &group.changes);
+        plan.cost.is_some_and(|cost| cost.per_hour_peak > cost.per_hour)
+            || changes.any(|change| {
+                !matches!(change.kind, ChangeKind::Destroy | ChangeKind::Stop | ChangeKind::Held)
+            })
+    }
+
     /// `words` with the flags that a suggested command needs as well.
     pub(crate) fn words(&self, words: &str) -> String {
         // `--logs` implies `--detach`, and cannot be combined with it.
-        let detaches = self.flags.detach && !words.split(' ').any(|word| word == "--logs");
+        let detaches =
+            self.flags.detach && !self.is_step && !words.split(' ').any(|word| word == "--logs");
         let words = format!("{words}{}", if detaches { " --detach" } else { "" });
         let Some(reason) = &self.flags.override_maintenance else { return words };
         let reason = tui_text::command_hint::quoted(std::path::Path::new(reason));

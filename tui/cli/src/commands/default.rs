@@ -34,7 +34,10 @@ fn describe(
 ) -> Result<(String, String), Failure> {
     let shown = file.display();
     if !file.exists() && global.driver.attach.is_none() {
-        let next = "`levelhead init` writes a starter file".to_owned();
+        let next = match driver_import::find_project(file.parent().unwrap_or(Path::new(""))) {
+            Some(_) => "`levelhead dev` runs the project without one".to_owned(),
+            None => "`levelhead init` writes a starter file".to_owned(),
+        };
         return Ok((format!("there is no {shown} here"), next));
     }
     if global.driver.attach.is_none()

@@ -4,6 +4,7 @@ pub(crate) mod budget;
 pub(crate) mod daemon;
 pub(crate) mod default;
 pub(crate) mod deploy;
+pub(crate) mod dev;
 pub(crate) mod exec;
 pub(crate) mod fetch;
 pub(crate) mod host;

@@ -70,6 +70,8 @@ pub(crate) enum ChangeVerb {
         #[command(flatten)]
         flags: ApplyFlags,
     },
+    /// Run groups in the foreground, and load your code whenever you save it.
+    Dev(crate::commands::dev::Dev),
     /// Stop and remove all nodes, keeping their data.
     Down(down::Down),
     /// Change the number of nodes in a group.
@@ -142,6 +144,11 @@ impl ChangeVerb {
     pub(crate) async fn run(self, target: &Target<'_>) -> Outcome {
         let act = async |action, how| start_stop::run(&target.open()?, action, &how).await;
         let update = async |what, args| update::run(&target.open()?, what, args).await;
+        if matches!(self, Self::Plan { .. } | Self::Apply { .. } | Self::Up { .. })
+            && driver_config::stand_in::is_used(target.file)
+        {
+            crate::commands::dev::convert(target)?;
+        }
         match self {
             Self::Plan { without: Some(host), .. } => crate::commands::inspect::without::run(
                 &target.local("plan --without")?.lenient()?,
@@ -159,6 +166,7 @@ impl ChangeVerb {
                 let context = target.local_if(supervision.background, "up -d")?.applying(reset)?;
                 up::run(context, (supervision, message.as_deref()), &how, &flags).await
             }
+            Self::Dev(args) => Box::pin(crate::commands::dev::run(target, &args)).await,
             Self::Down(args) => down::run(&target.for_down()?, &args).await,
             Self::Scale { counts, data, change } => {
                 scale::run(&target.open()?, counts, data, &change).await

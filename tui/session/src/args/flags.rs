@@ -35,7 +35,7 @@ pub struct ApplyFlags {
     /// Apply the plan without asking for confirmation.
     #[arg(short, long)]
     pub yes: bool,
-    /// The confirmation word that a guardrail requires, as shown in the plan.
+    /// The confirmation word that a guardrail requires, or the deletion of data that another folder uses.
     #[arg(long, value_name = "NAME")]
     pub typed: Option<String>,
     /// Apply the change outside the maintenance windows. The reason is journaled.

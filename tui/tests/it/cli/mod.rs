@@ -7,6 +7,7 @@ pub(crate) mod commands;
 pub(crate) mod daemon;
 pub(crate) mod data;
 mod deploys;
+pub(crate) mod dev;
 pub(crate) mod exec;
 pub(crate) mod guides;
 pub(crate) mod import;

@@ -5,6 +5,7 @@ mod backups;
 pub(crate) mod builds;
 mod containers;
 pub(crate) mod daemon;
+mod dev;
 pub(crate) mod drift;
 #[path = "../../../../executor/docker/tests/it/engine.rs"]
 mod engine;

@@ -1,4 +1,4 @@
-//! Runs the laptop tutorial under load: from source and from a Dockerfile, locally and on hosts.
+//! Runs the deploys of the Django example under load: from source and from a Dockerfile, locally and on hosts.
 //!
 //! Every variant runs in a network namespace, where the guide's fixed port is free. Packages come from a
 //! folder of wheels, and the base image is made from this machine's Python.
@@ -12,11 +12,11 @@ use std::{
 
 use super::support::Rig;
 use crate::{
-    cli::guides::{blocks, follow, shell},
+    cli::guides::{follow, shell},
     support::world::{World, until_true},
 };
 
-const GUIDE: &str = include_str!("../../../../docs/tutorials/laptop.md");
+const GUIDE: &str = include_str!("../../../../examples/django/README.md");
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/..");
 
 /// Adds notes until its input ends. Then it prints their number, and any errors.
@@ -32,8 +32,8 @@ while not select.select([sys.stdin], [], [], 0.2)[0]:
 print(added, *errors)
 "#;
 
-struct Site {
-    world: World,
+pub(super) struct Site {
+    pub(super) world: World,
     /// The folder with `uv` and `wheels`.
     tools: PathBuf,
     rig: Rig,
@@ -46,6 +46,13 @@ fn sh(mut command: Command, script: &str) {
 
 impl Site {
     fn new(hosts: usize) -> Option<Self> {
+        let site = Self::with_file(hosts, "deploy.toml")?;
+        site.edit("run = ", &format!("uuid = '{}'\nrun = ", site.world.uuid()));
+        Some(site)
+    }
+
+    /// A copy of the example, whose file `name` becomes the cluster file.
+    pub(super) fn with_file(hosts: usize, name: &str) -> Option<Self> {
         let found = Command::new(format!("{ROOT}/xtask/tools.sh")).args(["path", "uv"]).output();
         let uv = PathBuf::from(String::from_utf8(found.unwrap().stdout).unwrap().trim());
         if !uv.is_file() || !Path::new("/usr/lib/postgresql").exists() {
@@ -69,8 +76,8 @@ impl Site {
         fs::write(world.dir().join("uv.toml"), offline).unwrap();
         let mut site = Self { world, tools, rig };
         site.work_on(None, None);
+        fs::rename(site.world.dir().join(name), site.world.file()).unwrap();
         site.edit("# boot.user", "boot.user");
-        site.edit("run = ", &format!("uuid = '{}'\nrun = ", site.world.uuid()));
         Some(site)
     }
 
@@ -139,12 +146,6 @@ impl Site {
         world.expect(0, &["down", "--volumes", "--yes"]);
         assert_eq!(pages, ["Notes", "Your notes", "Yuor notes", "Your notes"]);
     }
-}
-
-#[test]
-fn the_guide_shows_the_whole_example_file() {
-    let example = fs::read_to_string(format!("{ROOT}/examples/django/cluster.toml")).unwrap();
-    assert_eq!(blocks(GUIDE, "toml")[..2].join("\n"), example.split_once('\n').unwrap().1);
 }
 
 #[test]

@@ -56,3 +56,21 @@ fn process(pid: i32, wanted: &str) -> Option<Process> {
     let (state, group) = (fields.next()?, fields.nth(1)?.parse::<i32>().ok()?);
     (state != "Z" && state != "X").then_some(Process { pid, slot, is_leader: group == pid })
 }
+
+/// The processes that work in `state`, have a file open there, or name it in a variable. These are the
+/// nodes, shims, proxies and drivers of its runs.
+pub(crate) fn mentioning(state: &std::path::Path) -> Vec<i32> {
+    let mut found = Vec::new();
+    for entry in fs::read_dir("/proc").unwrap().flatten() {
+        let Ok(pid) = entry.file_name().to_string_lossy().parse() else { continue };
+        let open = fs::read_dir(entry.path().join("fd")).into_iter().flatten().flatten();
+        let mut links = open.map(|file| file.path()).chain([entry.path().join("cwd")]);
+        let variables = fs::read(entry.path().join("environ")).unwrap_or_default();
+        if String::from_utf8_lossy(&variables).contains(state.to_str().unwrap())
+            || links.any(|link| link.read_link().is_ok_and(|target| target.starts_with(state)))
+        {
+            found.push(pid);
+        }
+    }
+    found
+}

@@ -5,6 +5,7 @@ pub(crate) mod files;
 mod node_settings;
 mod ports;
 mod table;
+pub(crate) mod watch;
 
 pub(crate) use table::{Boot, command, command_at, owned, read};
 pub(crate) mod source;

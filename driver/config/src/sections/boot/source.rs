@@ -105,7 +105,7 @@ fn install(boot: &Section<'_>, out: &mut Report) -> Option<Install> {
 }
 
 /// A string, or a list of them.
-fn several<'d>(table: &Section<'d>, key: &str, out: &mut Report) -> Vec<At<&'d str>> {
+pub(super) fn several<'d>(table: &Section<'d>, key: &str, out: &mut Report) -> Vec<At<&'d str>> {
     if table.raw(key).is_some_and(|value| value.get_ref().is_str()) {
         return table.text(key, out).into_iter().collect();
     }

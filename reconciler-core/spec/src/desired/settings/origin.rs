@@ -1,7 +1,11 @@
 //! The config file that a shape was last applied from, and which reloads of it can destroy
 //! something.
 
-use alloc::{collections::BTreeMap, string::String, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    string::String,
+    vec::Vec,
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -10,7 +14,7 @@ use crate::{
     desired::{
         ClusterShape, DefaultsByProvider, DeferredFile, Migrations, RunNodeGroupSpec, compact_serde,
     },
-    id::{Generation, GroupId},
+    id::{Generation, GroupId, LogicalNodeId},
 };
 
 /// Where a run's shape was last applied from. It is journaled with the shape, and is not part of
@@ -22,6 +26,18 @@ pub struct Origin {
     /// The absolute path of the file, with links unresolved.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
+    /// The other paths from which the run's data was used, in the order of their first use.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub earlier_paths: Vec<String>,
+    /// Set while `dev` applies the file in place of the driver: the groups that it has started.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub started_by_dev: Option<BTreeSet<GroupId>>,
+    /// The counts with which `dev` took the run down. The logs of those slots stay until the next change.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub kept_logs: BTreeMap<GroupId, u32>,
     /// A digest of the shape that the file declared. Comments and formatting do not change it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub declared: Option<String>,
@@ -148,6 +164,9 @@ pub struct ApplyOptions {
 impl Origin {
     pub(crate) const NONE: Self = Self {
         path: None,
+        earlier_paths: Vec::new(),
+        started_by_dev: None,
+        kept_logs: BTreeMap::new(),
         declared: None,
         down: false,
         found_by_path: false,
@@ -175,6 +194,14 @@ impl Origin {
             release: ReleaseNote::NONE,
         },
     };
+
+    /// The slots of [`Self::kept_logs`].
+    #[doc(hidden)]
+    pub fn slots_with_kept_logs(&self) -> impl Iterator<Item = LogicalNodeId> {
+        self.kept_logs.iter().flat_map(|(group, count)| {
+            (0..*count).map(|index| LogicalNodeId::new(group.clone(), index))
+        })
+    }
 
     /// True if the file allows a rolling restart of `group` to add a surge.
     pub fn may_surge(&self, group: &GroupId) -> bool {

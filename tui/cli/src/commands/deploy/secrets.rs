@@ -8,7 +8,7 @@ use reconciler_core::desired::{GroupKind, RunNodeGroupSpec, SecretRef};
 use tui_session::{context::Context, output::print, visit};
 
 /// Names the services that were started before a file with their secrets was last written.
-pub(super) async fn note_old_secrets(context: &Context) {
+pub(crate) async fn note_old_secrets(context: &Context) {
     let services = context.loaded.shape.groups().filter(|it| it.policy.kind == GroupKind::Service);
     let written: Vec<_> =
         services.filter_map(|group| Some((&group.group, last_written(context, group)?))).collect();

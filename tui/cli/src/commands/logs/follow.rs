@@ -1,4 +1,4 @@
-//! Follows the output of all nodes, for `up --logs` and `driver --logs`.
+//! Follows the output of all nodes, for `dev`, `up --logs` and `driver --logs`.
 
 use driver_protocol::LogQuery;
 use driver_runtime::DriverClient;
@@ -14,7 +14,7 @@ const EARLIER_LINES: usize = 200;
 pub(crate) async fn follow_all(link: &DriverClient, json: bool) -> Result<(), Failure> {
     let mut query = LogQuery::default();
     query.tail = Some(EARLIER_LINES);
-    follow(link, query, json).await
+    follow(link.clone(), query, json).await
 }
 
 /// Like [`follow_all`], but without earlier output, so that a restarted driver repeats none.
@@ -24,10 +24,15 @@ pub(crate) fn copy_from_now(
 ) -> impl Future<Output = Result<(), Failure>> {
     let mut query = LogQuery::default();
     query.since = Some(jiff::Timestamp::now().as_microsecond());
-    async move { follow(&link, query, json).await }
+    follow(link, query, json)
 }
 
-async fn follow(link: &DriverClient, mut query: LogQuery, json: bool) -> Result<(), Failure> {
+/// Prints the output that `query` selects.
+pub(crate) async fn follow(
+    link: DriverClient,
+    mut query: LogQuery,
+    json: bool,
+) -> Result<(), Failure> {
     query.follow = true;
     let mut printer = Printer::new(Label::Prefix, json, false);
     let view = link.run_view(None).await?;

@@ -83,8 +83,11 @@ pub(super) async fn bundle(run: &Run<'_>, node_output: bool) -> Bundle {
 }
 
 fn rendered(run: &Run<'_>) -> Result<Value, ConfigError> {
-    let text =
-        driver_config::render(&driver_config::read(run.file)?, &run.config.inputs, run.catalogue)?;
+    let text = driver_config::render(
+        &driver_config::stand_in::read(run.file)?,
+        &run.config.inputs,
+        run.catalogue,
+    )?;
     Ok(toml::from_str(&text).unwrap_or_default())
 }
 

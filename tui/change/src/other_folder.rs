@@ -1,0 +1,122 @@
+//! Keeps one checkout from deleting the data of another.
+//!
+//! Two folders share data if their files have the same `uuid`, or adopt the same volume. A run on a
+//! server, in etcd or behind `--attach` is meant to be shared.
+
+use std::path::{Path, PathBuf};
+
+use checkpoint::read_journal;
+use driver_protocol::Plan;
+use reconciler_core::{desired::Origin, id::ResourceId};
+use tui_session::{
+    context::Context,
+    known_runs::KnownRun,
+    output::exit::{Exit, Failure},
+    visit,
+};
+use tui_text::command_hint::quoted;
+
+use crate::{change::request::ChangeRequest, volumes::Deletion};
+
+fn is_local(context: &Context) -> bool {
+    context.remote.is_none() && !context.is_in_etcd() && visit::current().is_none()
+}
+
+/// The existing folder that has used a run last, or else first, unless that is the folder of `context`.
+/// The first one counts because a second checkout usually runs `up` before it cleans up.
+fn user_of(origin: &Origin, context: &Context) -> Option<PathBuf> {
+    let own = context.base_dir().canonicalize().ok();
+    let files = origin.earlier_paths.iter().chain(&origin.path);
+    let folders: Vec<_> =
+        files.filter_map(|file| Path::new(file).parent()?.canonicalize().ok()).collect();
+    folders
+        .last()
+        .into_iter()
+        .chain(folders.first())
+        .find(|folder| Some(*folder) != own.as_ref())
+        .cloned()
+}
+
+/// Another folder that uses the run of `context`.
+pub fn of_run(context: &Context) -> Option<PathBuf> {
+    if !is_local(context) {
+        return None;
+    }
+    user_of(context.config.applied()?.origin(), context)
+}
+
+/// The volumes with data and a `name` of their own in the journal in `dir`. An unreadable journal has none.
+fn named_volumes(dir: &Path) -> Vec<(ResourceId, String)> {
+    let found = read_journal(dir).and_then(|mut journal| journal.recovered_with_resources());
+    let records = found.map(|(_, records)| records).unwrap_or_default();
+    let mut volumes = Vec::new();
+    for record in records.iter().filter(|record| record.holds_data()) {
+        if record.spec.as_volume().is_some_and(|volume| volume.name.is_some()) {
+            volumes.extend(record.location().map(|place| (record.id.clone(), place.to_owned())));
+        }
+    }
+    volumes
+}
+
+/// The volumes of this run that a run in another folder has too.
+fn shared_volumes(context: &Context) -> Vec<(ResourceId, PathBuf)> {
+    let mut shared = Vec::new();
+    let own = named_volumes(context.paths.dir());
+    if own.is_empty() {
+        return shared;
+    }
+    for run in KnownRun::all(None) {
+        let Some(folder) = user_of(run.shape.origin(), context) else { continue };
+        for (_, theirs) in named_volumes(&run.dir) {
+            let same = own.iter().filter(|(_, place)| *place == theirs);
+            shared.extend(same.map(|(id, _)| (id.clone(), folder.clone())));
+        }
+    }
+    shared
+}
+
+/// False if [`check`] passes for every plan.
+pub(crate) fn shares_data(context: &Context) -> bool {
+    is_local(context) && (of_run(context).is_some() || !shared_volumes(context).is_empty())
+}
+
+/// Refuses a plan that deletes such data, unless `--typed` confirms it. `words` are those of the command.
+pub(crate) fn check(
+    request: &ChangeRequest<'_>,
+    plan: &Plan,
+    deletion: &Deletion,
+    words: Option<&str>,
+) -> Result<(), Failure> {
+    let context = request.context;
+    let word =
+        plan.demand.as_ref().map_or(context.loaded.shape.run.as_str(), |demand| &demand.name);
+    let deletes = plan.deletes_volumes() || !deletion.is_empty();
+    if !deletes || !is_local(context) || request.flags.typed.as_deref() == Some(word) {
+        return Ok(());
+    }
+    let is_deleted = |id: &ResourceId| {
+        plan.resources.iter().any(|change| change.id == *id && change.is_deletion())
+    };
+    let (folder, advice) = if let Some(folder) = of_run(context) {
+        (
+            folder,
+            "Both folders use one run. A file without `uuid` has a separate run in each folder."
+                .to_owned(),
+        )
+    } else if let Some((id, folder)) =
+        shared_volumes(context).into_iter().find(|(id, _)| is_deleted(id))
+    {
+        (folder, format!("Both folders use {id}. Without its `name`, each folder gets its own."))
+    } else {
+        return Ok(());
+    };
+    let message = format!(
+        "this would delete data that the folder {} uses; nothing was changed",
+        quoted(&folder)
+    );
+    let hint = match words {
+        Some(words) => format!("to delete it for both folders: `levelhead {words} --typed {word}`"),
+        None => format!("to delete it for both folders, add --typed {word}"),
+    };
+    Err(Failure { details: vec![advice], ..Failure::new(Exit::Refused, message) }.hint(hint))
+}

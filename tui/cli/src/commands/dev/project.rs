@@ -1,0 +1,186 @@
+//! The file that `dev` runs, and the files that it watches.
+
+use std::{
+    fs::File,
+    io,
+    path::{Path, PathBuf},
+};
+
+use checkpoint::local::{make_dir, paths::StatePaths};
+use driver_config::stand_in;
+use driver_runtime::StartError;
+use executor_plugin::{atomic_file, lock_file};
+use executor_source::watch::Patterns;
+use reconciler_core::id::GroupId;
+use tui_change::other_folder;
+use tui_dev::{
+    Scope,
+    selection::{self, Groups},
+};
+use tui_session::{
+    args::inputs::ResetFlags,
+    context::Context,
+    output::{
+        exit::{DISK_HINT, Exit, Failure},
+        print,
+    },
+    visit,
+};
+use tui_text::command_hint::quoted;
+
+use crate::{commands::setup::import, verbs::target::Target};
+
+pub(super) struct Project {
+    /// Its file has nodes only for the groups that `dev` is to run.
+    pub(super) context: Context,
+    pub(super) needed: Groups,
+    /// The Procfile or Compose file, if there is no cluster file.
+    pub(super) converted_from: Option<PathBuf>,
+}
+
+impl Project {
+    pub(super) fn open(target: &Target<'_>, named: &[GroupId]) -> Result<Self, Failure> {
+        let converted_from = convert(target)?;
+        let mut context = target.applying(ResetFlags::default())?;
+        refuse_server(&context)?;
+        let needed = selection::needed(&context.loaded.shape, named);
+        context.loaded.shape =
+            selection::narrowed(&context.loaded.shape, named, context.config.applied());
+        if let Some(resolved) = &mut context.config.resolved {
+            resolved.loaded.shape = context.loaded.shape.clone();
+        }
+        Ok(Self { context, needed, converted_from })
+    }
+
+    pub(super) fn check_names(&self, named: &[GroupId]) -> Result<(), Failure> {
+        let shape = &self.context.loaded.shape;
+        let Some(unknown) = named.iter().find(|name| shape.group(name).is_none()) else {
+            return Ok(());
+        };
+        let known: Vec<_> = shape.groups().map(|group| group.group.as_str()).collect();
+        let failure = Failure::new(Exit::Invalid, format!("there is no group `{unknown}`"));
+        Err(failure.hint(format!("the groups are: {}", known.join(", "))))
+    }
+
+    /// Keeps a second `dev` out, and refuses a run whose nodes belong to another checkout.
+    pub(super) fn lock(&self) -> Result<File, Failure> {
+        let context = &self.context;
+        if let Some(folder) = other_folder::of_run(context) {
+            let shared =
+                format!("the folder {} uses the same run and the same data", quoted(&folder));
+            let advice = "remove `uuid` from the file, so that each folder has its own";
+            let runs_there = context.config.applied().is_some_and(|live| {
+                let last = live.origin().path.as_deref().and_then(|path| real(Path::new(path)));
+                live.wants_nodes() && last.is_some_and(|file| file.parent() == Some(&folder))
+            });
+            if runs_there {
+                return Err(Failure::new(Exit::Refused, format!("{shared}, and has started it"))
+                    .hint(advice));
+            }
+            print::note(format!("warning: {shared}; {advice}"));
+        }
+        make_dir(context.paths.dir()).map_err(StartError::Journal)?;
+        let path = context.paths.dir().join("dev.lock");
+        lock_file::try_lock(&path).map_err(|error| unwritable(&path, &error))?.ok_or_else(|| {
+            Failure::new(
+                Exit::Refused,
+                "another `dev` is running in this folder; nothing was changed",
+            )
+            .hint("stop it with Ctrl-C, or follow its output with `levelhead logs -f`")
+        })
+    }
+
+    pub(super) fn scope(&self) -> Result<Scope, Failure> {
+        let context = &self.context;
+        let mut scope = Scope::default();
+        let Some(resolved) = &context.config.resolved else { return Ok(scope) };
+        let base = context.base_dir().canonicalize();
+        let base =
+            base.map_err(|error| Failure::internal("cannot find the folder of the file", &error))?;
+        for (group, patterns) in &resolved.watches {
+            if self.needed.contains(group) && !patterns.is_empty() {
+                let patterns = Patterns::new(&base, patterns);
+                let patterns =
+                    patterns.map_err(|error| Failure::internal("cannot use `watch`", &error))?;
+                scope.groups.insert(group.clone(), patterns);
+            }
+        }
+        for file in resolved.files.iter().chain(&self.converted_from) {
+            scope.config.extend(real(file).into_iter().chain(file.canonicalize()));
+        }
+        // The output of this command may be redirected into the project.
+        let mut written =
+            vec![context.paths.dir().to_owned(), "/dev/stdout".into(), "/dev/stderr".into()];
+        written.extend(StatePaths::home());
+        let shape = &context.loaded.shape;
+        written.extend(shape.run_settings().backups.values().map(|backup| base.join(&backup.to)));
+        scope.excluded = written
+            .iter()
+            .filter_map(|path| path.canonicalize().ok().or_else(|| real(path)))
+            .collect();
+        Ok(scope)
+    }
+}
+
+/// `file` in the real path of its folder, if that exists.
+fn real(file: &Path) -> Option<PathBuf> {
+    let file = driver_config::absolute_path(file);
+    Some(file.parent()?.canonicalize().ok()?.join(file.file_name()?))
+}
+
+fn unwritable(path: &Path, error: &io::Error) -> Failure {
+    Failure::new(Exit::Journal, format!("cannot write {}: {error}", path.display())).hint(DISK_HINT)
+}
+
+/// Stores the stand-in for a missing `cluster.toml`, and returns the file that it comes from.
+pub(crate) fn convert(target: &Target<'_>) -> Result<Option<PathBuf>, Failure> {
+    let file = target.file;
+    if file.exists() || !file.ends_with("cluster.toml") {
+        return Ok(None);
+    }
+    let Some(path) = stand_in::path(file) else { return Ok(None) };
+    let Some(converted) = import::for_dev(file.parent().unwrap_or(Path::new("")))? else {
+        let message =
+            format!("there is no {}, and no Procfile or Compose file in its place", file.display());
+        return Err(
+            Failure::new(Exit::Invalid, message).hint("`levelhead init` writes a starter file")
+        );
+    };
+    print::note(format!(
+        "using {}; `levelhead init --project` writes a file that you can edit",
+        converted.source.display()
+    ));
+    if !stand_in::read(file).is_ok_and(|known| known.text == converted.text) {
+        converted.notes.iter().for_each(print::note);
+        path.parent().map_or(Ok(()), make_dir).map_err(StartError::Journal)?;
+        atomic_file::write_private(&path, converted.text.as_bytes())
+            .map_err(|error| unwritable(&path, &error))?;
+    }
+    Ok(Some(converted.source))
+}
+
+/// Each save would be a deploy there, and Ctrl-C an outage.
+fn refuse_server(context: &Context) -> Result<(), Failure> {
+    let host = context.config.resolved.as_ref().and_then(|file| file.driver.host.as_ref());
+    let with_hosts = context.loaded.providers.iter().find(|(_, provider)| {
+        let factory = context.catalogue.get(&provider.kind);
+        factory.is_some_and(|factory| !factory.sites(&provider.options).is_empty())
+    });
+    let reason = if let Some(host) = host {
+        format!("its driver is on the server {host}")
+    } else if let Some((name, _)) = with_hosts {
+        format!("provider `{name}` puts its nodes on servers")
+    } else if context.is_in_etcd() || context.configured_cluster()?.is_some() {
+        "several machines share its journal".to_owned()
+    } else if visit::moved_path(&context.paths).exists() {
+        "its driver has moved to a server".to_owned()
+    } else {
+        return Ok(());
+    };
+    let message = format!(
+        "`dev` is for a run on this machine, and refuses `{}`: {reason}",
+        context.loaded.shape.run
+    );
+    let hint = "write a local file with `levelhead init --project dev.toml`, and run `levelhead dev -f dev.toml`";
+    Err(Failure::new(Exit::Refused, message).hint(hint))
+}

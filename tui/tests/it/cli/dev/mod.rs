@@ -1,0 +1,6 @@
+//! `levelhead dev`, and several checkouts of one project.
+
+mod checkouts;
+mod saves;
+mod stops;
+pub(crate) mod support;
