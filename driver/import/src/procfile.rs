@@ -1,6 +1,10 @@
 //! Converts a Procfile. Each process becomes a group that runs as it would under foreman.
 
-use std::{collections::BTreeSet, ops::Range, path::Path};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+    path::Path,
+};
 
 use driver_config::parse::{command_line, source::Source};
 use executor_plugin::variables::Variables;
@@ -30,6 +34,74 @@ struct Process<'a> {
     line: usize,
     name: &'a str,
     command: &'a str,
+}
+
+/// The facts about all lines that the group of each depends on.
+#[derive(Default)]
+struct Siblings {
+    has_release: bool,
+    /// In a local file, the groups that start before all others and stop after them.
+    databases: BTreeSet<String>,
+    /// In a local file, the ports that a variable can change.
+    ports: BTreeSet<u16>,
+}
+
+impl Siblings {
+    fn of(processes: &[Process<'_>], groups: &BTreeMap<&str, String>, is_local: bool) -> Self {
+        let mut siblings = Self { has_release: groups.contains_key(RELEASE), ..Self::default() };
+        if !is_local {
+            return siblings;
+        }
+        for process in processes.iter().filter(|process| ![WEB, RELEASE].contains(&process.name)) {
+            siblings.ports.extend(own_port(process.command).map(|(port, _)| port));
+            if is_database(process.command) {
+                siblings.databases.extend(groups.get(process.name).cloned());
+            }
+        }
+        siblings
+    }
+
+    /// The value of `after` for the group `name`.
+    fn awaited_by(&self, name: &str) -> Option<Value> {
+        let mut after: Vec<_> =
+            self.databases.iter().map(|group| (group.clone(), Value::text("ready"))).collect();
+        if self.has_release && name != RELEASE {
+            after.push((RELEASE.to_owned(), Value::text("completed")));
+        }
+        (!after.is_empty() && !self.databases.contains(name)).then_some(Value::Table(after))
+    }
+
+    /// Escapes a part of a command. An address of another line follows that line's variable, or a
+    /// second checkout would use the database of the first.
+    fn escaped(&self, text: &str) -> String {
+        // tidy: reads a line of a Procfile
+        let mut written = String::new();
+        let mut copied = 0;
+        for (colon, _) in text.match_indices(':') {
+            let digits =
+                text[colon + 1..].split(|c: char| !c.is_ascii_digit()).next().unwrap_or_default();
+            let is_local = ["localhost", "127.0.0.1", "0.0.0.0", "[::1]"]
+                .iter()
+                .any(|host| text[..colon].ends_with(host));
+            if is_local
+                && let Some(port) = digits.parse().ok().filter(|port| self.ports.contains(port))
+            {
+                written += &escaped(&text[copied..=colon]);
+                written += &names::port_variable(port);
+                copied = colon + 1 + digits.len();
+            }
+        }
+        written + &escaped(&text[copied..])
+    }
+}
+
+fn is_database(line: &str) -> bool {
+    let last_command = line.rsplit([';', '&']).next().unwrap_or(line);
+    let program = last_command
+        .split_whitespace()
+        .find(|word| !["exec", "env"].contains(word) && !word.contains('='));
+    let name = program.unwrap_or_default().rsplit('/').next();
+    watch::DATABASES.split(' ').any(|known| Some(known) == name)
 }
 
 /// The keys that all groups of a project have if it runs from a snapshot.
@@ -95,6 +167,7 @@ pub(super) fn convert(source: &Source, directory: &Path, target: Target<'_>) -> 
     let (mut tables, mut notes) = (vec![root], Vec::new());
     tables.extend(site.into_iter().flat_map(Site::tables));
     tables.extend(site.map(|site| template(site, directory, &env_file)));
+    let siblings = Siblings::of(&processes, &groups, site.is_none());
     for process in &processes {
         let mut note =
             |message: &str| notes.push(Note::at(&source.path, process.line, process.name, message));
@@ -102,9 +175,21 @@ pub(super) fn convert(source: &Source, directory: &Path, target: Target<'_>) -> 
         if name != process.name {
             note(&format!("renamed to `{name}`"));
         }
+        let named_port = own_port(process.command);
         let own_port = own_port(process.command).filter(|_| name == WEB).map(|(port, _)| port);
-        let has_release = groups.contains_key(RELEASE);
-        let mut table = group(process, name, own_port, has_release, &env_file, site);
+        let mut table = group(process, name, own_port, &siblings, &env_file, site);
+        if siblings.databases.contains(name)
+            && let Some((port, _)) = named_port
+        {
+            table.set(
+                "boot.ports",
+                Value::fields([("tcp", Some(Value::text(names::port_variable(port))))]),
+            );
+            table.set("policy.probes.readiness", accepts_on("tcp"));
+            note(&format!(
+                "in a second checkout, set PORT_{port}, and also change that port in .env and in your code"
+            ));
+        }
         if site.is_none() && name != RELEASE {
             table.set("boot.tty", Value::Flag(true));
             table.set_list("watch", watch::of_command(process.command, directory));
@@ -185,7 +270,7 @@ fn group(
     process: &Process<'_>,
     name: &str,
     own_port: Option<u16>,
-    has_release: bool,
+    siblings: &Siblings,
     env_file: &Value,
     site: Option<&Site>,
 ) -> Table {
@@ -193,16 +278,15 @@ fn group(
     table.set("extends", site.map(|_| Value::text(TEMPLATE)));
     if name == RELEASE {
         table.set("kind", Value::text("job"));
-    } else if has_release {
-        table.set("after", Value::fields([(RELEASE, Some(Value::text("completed")))]));
     }
+    table.set("after", siblings.awaited_by(name));
     if let Some(site) = site
         && name == WEB
         && own_port.is_none()
     {
         site.spread(&mut table);
     }
-    table.set("boot.command", command_with_port(process.command, name, site.is_none()));
+    table.set("boot.command", command_with_port(process.command, name, site.is_none(), siblings));
     // A worker's pool finishes its tasks only if the parent alone gets the signal.
     if name != WEB && name != RELEASE && !is_wrapped(process.command) {
         table.set("boot.stop_target", Value::text("main"));
@@ -229,8 +313,7 @@ fn group(
     env.extend(passed.map(|name| (name.to_owned(), Value::passed_through())));
     table.set_each("boot.env", env);
     if name == WEB {
-        let probe = [("tcp", Some(Value::text("http"))), ("interval", Some(Value::text("1s")))];
-        table.set("policy.probes.readiness", Value::fields(probe));
+        table.set("policy.probes.readiness", accepts_on("http"));
         if let Some(site) = site {
             site.probe(&mut table);
             site.judge(&mut table);
@@ -241,6 +324,11 @@ fn group(
     table
 }
 
+/// A probe of the port with that name.
+fn accepts_on(port: &str) -> Value {
+    Value::fields([("tcp", Some(Value::text(port))), ("interval", Some(Value::text("1s")))])
+}
+
 /// The command as a plain string if it needs no shell, or else as an argument of `sh -c`.
 fn command(line: &str) -> Value {
     wrapped(line, escaped(line))
@@ -248,7 +336,8 @@ fn command(line: &str) -> Value {
 
 /// Like [`command`]. A port in the line can be changed by a variable, so that a second checkout can
 /// run beside the first.
-fn command_with_port(line: &str, name: &str, is_local: bool) -> Value {
+fn command_with_port(line: &str, name: &str, is_local: bool, siblings: &Siblings) -> Value {
+    let escaped = |text: &str| siblings.escaped(text);
     let written = match own_port(line) {
         Some((port, at)) if is_local => {
             let port = if name == WEB { "{port}".to_owned() } else { names::port_variable(port) };

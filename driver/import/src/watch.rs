@@ -63,15 +63,16 @@ const RELOADING_MODES: [(&str, &str); 5] = [
     ("tsc sass rollup tailwindcss webpack", "-w"),
     ("php", "-S"),
 ];
-const DATABASES: &str = "postgres postmaster pg_ctl mysqld mariadbd mongod redis-server valkey-server \
-    memcached elasticsearch rabbitmq-server minio docker docker-compose";
+/// Servers that keep a project's data, and stay in the foreground.
+pub(super) const DATABASES: &str = "postgres postmaster mysqld mariadbd mongod redis-server valkey-server \
+    memcached elasticsearch rabbitmq-server minio";
 /// The most scripts that are followed from one command.
 const SCRIPTS_MAX: usize = 8;
 
 /// The patterns for a line of a Procfile. It has none if it needs no restart to see an edit.
 pub(super) fn of_command(line: &str, directory: &Path) -> Vec<Value> {
     let command = Command::read(line, directory);
-    if command.reloads() || command.has(DATABASES) {
+    if command.reloads() || command.has(DATABASES) || command.has("pg_ctl docker docker-compose") {
         return Vec::new();
     }
     let is_task = command.has("make just");

@@ -59,13 +59,14 @@ fn named_volumes(dir: &Path) -> Vec<(ResourceId, String)> {
 }
 
 /// The volumes of this run that a run in another folder has too.
-fn shared_volumes(context: &Context) -> Vec<(ResourceId, PathBuf)> {
+pub fn shared_volumes(context: &Context) -> Vec<(ResourceId, PathBuf)> {
     let mut shared = Vec::new();
     let own = named_volumes(context.paths.dir());
     if own.is_empty() {
         return shared;
     }
-    for run in KnownRun::all(None) {
+    for run in KnownRun::all(None).iter().filter(|run| run.shape.uuid != context.loaded.shape.uuid)
+    {
         let Some(folder) = user_of(run.shape.origin(), context) else { continue };
         for (_, theirs) in named_volumes(&run.dir) {
             let same = own.iter().filter(|(_, place)| *place == theirs);

@@ -84,6 +84,8 @@ pub(crate) struct Index {
 pub(crate) struct Found {
     /// The files that are new, changed or gone.
     pub(crate) changed: Paths,
+    /// Those of them that are new.
+    pub(crate) new_files: Paths,
     pub(crate) new_folders: Paths,
     pub(crate) lost_folders: Paths,
 }
@@ -126,7 +128,9 @@ impl Index {
             if old.is_none() {
                 found.new_folders.insert(folder.clone());
             }
-            found.changed.extend(differences(&old.unwrap_or_default(), &files));
+            let old = old.unwrap_or_default();
+            found.new_files.extend(files.keys().filter(|file| !old.contains_key(*file)).cloned());
+            found.changed.extend(differences(&old, &files));
             folders.insert(folder, files);
         }
         found

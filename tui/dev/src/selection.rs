@@ -46,8 +46,17 @@ pub fn narrowed(
     for group in file.groups() {
         let name = &group.group;
         let is_needed = needed.contains(name);
-        let has_nodes = live.and_then(|live| live.group(name)).is_some_and(|live| live.count > 0);
-        if !is_needed && has_nodes {
+        if !is_needed
+            && let Some(live) = live
+            && let Some(running) = live.group(name).filter(|group| group.count > 0)
+        {
+            // The file would undo a stop by an earlier `dev`.
+            if running.power.is_all_off() {
+                shape = shape.with_power([(name.clone(), group.power.switched(true))].into());
+                origin.groups.extend(
+                    live.origin().groups.get(name).map(|declared| (name.clone(), *declared)),
+                );
+            }
             continue;
         }
         let count = if is_needed { group.count.max(1) } else { 0 };

@@ -107,3 +107,11 @@ async fn new_scope_keeps_a_pending_save_and_reports_no_other_file() {
     project.watch("*.py");
     assert_eq!(project.after("echo 22 > ../lib/b.py; echo 22 > a.py").await, "a.py");
 }
+
+#[tokio::test]
+async fn temporary_file_of_any_name_is_no_part_of_a_save() {
+    let mut project = Project::new("mkdir .git; touch .git/index.lock a.py", ".").await;
+    let saving = project.run("echo 1 > sedX7f; sleep 0.2; mv sedX7f a.py; rm .git/index.lock");
+    let ((), save) = tokio::join!(saving, project.save());
+    assert_eq!(save, "a.py");
+}

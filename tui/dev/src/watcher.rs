@@ -25,7 +25,7 @@ use crate::index::{Index, Paths, Scope};
 
 /// The silence after which the change of one file is complete.
 const QUIET: Duration = Duration::from_millis(15);
-/// The same for several files or a missing one, as from a formatter or a rebase.
+/// The same for several files, or a new or missing one, as from a formatter or a rebase.
 const QUIET_AFTER_MANY: Duration = Duration::from_millis(250);
 /// The same while git has its lock, which it may also have left behind, or hold for a commit message.
 const QUIET_DURING_GIT: Duration = Duration::from_secs(3);
@@ -68,6 +68,8 @@ pub struct Watcher {
     index: Index,
     /// The files of the save that is not complete yet.
     changed: Paths,
+    /// Those of them that did not exist before it.
+    new_files: Paths,
     first_change: Instant,
     last_change: Instant,
 }
@@ -97,6 +99,7 @@ impl Watcher {
             scope: Arc::default(),
             index: Index::default(),
             changed: Paths::new(),
+            new_files: Paths::new(),
             first_change: Instant::now(),
             last_change: Instant::now(),
         })
@@ -125,6 +128,7 @@ impl Watcher {
                 .iter()
                 .all(|scope| scope.config.contains(path) || scope.covers(path, false))
         });
+        self.new_files.retain(|file| self.changed.contains(file));
         Ok(())
     }
 
@@ -145,6 +149,7 @@ impl Watcher {
             }
             self.handle(paths.into_iter().collect())?;
             if !self.changed.is_empty() && self.is_complete() {
+                self.new_files.clear();
                 return Ok(std::mem::take(&mut self.changed));
             }
         }
@@ -158,6 +163,7 @@ impl Watcher {
         // An editor may move a file away or empty it, and sync, before it writes the new content.
         let has_content = |file: &PathBuf| file.metadata().is_ok_and(|file| file.len() > 0);
         let is_one_file = self.changed.len() == 1
+            && self.new_files.is_empty()
             && self.changed.iter().all(has_content)
             && self.changed.is_disjoint(&self.scope.config);
         let quiet = if is_one_file { QUIET } else { QUIET_AFTER_MANY };
@@ -194,7 +200,18 @@ impl Watcher {
                 if self.changed.is_empty() {
                     self.first_change = self.last_change;
                 }
-                self.changed.extend(found.changed);
+                self.new_files.extend(found.new_files.difference(&self.changed).cloned());
+                for file in found.changed {
+                    // A file that came and went was temporary, whatever its name.
+                    if !found.new_files.contains(&file)
+                        && !file.exists()
+                        && self.new_files.remove(&file)
+                    {
+                        self.changed.remove(&file);
+                    } else {
+                        self.changed.insert(file);
+                    }
+                }
             }
             for folder in &found.lost_folders {
                 if self.scope.config.iter().all(|file| file.parent() != Some(folder)) {

@@ -24,19 +24,13 @@ use crate::{build::Builder, working_copy::WorkingCopy};
 /// True if a deploy of `file` does not build the image of `name`.
 pub(crate) fn is_left_out(context: &Context, file: &ClusterShape, name: &GroupId) -> bool {
     let Some(resolved) = &context.config.resolved else { return false };
-    // A driver elsewhere may have scaled the group up.
-    if file.needs_image(name) || context.remote.is_some() {
+    // A driver elsewhere may have scaled the group up, and `scale` and `run` cannot build there.
+    if file.needs_image(name) || context.remote.is_some() || resolved.driver.host.is_some() {
         return false;
     }
     let Some(live) = context.config.applied() else {
         return resolved.store.kind != StoreKind::Etcd;
     };
-    // `scale` and `run` cannot build on a server, so an image that it has must stay current.
-    let has_image =
-        live.group(name).is_some_and(|group| group.spec.is_built() && !group.spec.is_unbuilt());
-    if resolved.driver.host.is_some() && has_image {
-        return false;
-    }
     !file.with_live_edits_of(live).needs_image(name)
 }
 

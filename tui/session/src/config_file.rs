@@ -455,7 +455,8 @@ fn kept_edits_note(live: &ClusterShape, file: &ClusterShape) -> Option<String> {
     let offs = driver_config::differs(&file.offs(), &merged.offs()).into_iter();
     let offs = offs.map(|(group, _, live)| format!("{live} of {group} stopped"));
     let edits = counts.chain(offs).collect::<Vec<_>>().join(", ");
-    (!edits.is_empty()).then(|| format!("note: keeping live edits ({edits}); --reset undoes them"))
+    (!edits.is_empty())
+        .then(|| format!("note: keeping live edits ({edits}); `up --reset` undoes them"))
 }
 
 /// An empty configuration that replaces a file that could not be loaded.

@@ -108,7 +108,10 @@ impl KnownRun {
         let dir = |file: &Path| file.parent().and_then(|dir| dir.canonicalize().ok());
         let is_same = dir(from) == dir(file) && from.file_name() == file.file_name();
         let what = if is_same { "another path to this file" } else { "which no longer exists" };
-        (run == name && (is_same || !from.exists())).then(left).flatten().map(|left| {
+        // A project that `dev` runs from its Procfile never had the file.
+        let exists =
+            from.exists() || (dir(from).is_some() && driver_config::stand_in::is_used(from));
+        (run == name && (is_same || !exists)).then(left).flatten().map(|left| {
             let old = CommandHints::new(file, Some(&self.dir));
             let (down, effect) =
                 if has_nodes { ("down", "removes") } else { ("down --volumes", "deletes") };

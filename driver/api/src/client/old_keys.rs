@@ -54,7 +54,8 @@ impl Client {
     /// Fails if `change` has a key that the driver would ignore.
     pub(super) async fn refuse_unknown_keys(&self, change: &Change) -> Result<(), RequestError> {
         let Edit::File { shape, .. } = &change.edit else { return Ok(()) };
-        let Some(key) = first_new_key(shape) else { return Ok(()) };
+        let key = first_new_key(shape).or_else(|| first_recent_key(shape).map(str::to_owned));
+        let Some(key) = key else { return Ok(()) };
         // Every later driver has this route.
         let key = match self.get(Features::PATH).await {
             Err(error) if error.code() == Some(&RefusalCode::NoRoute) => key,
@@ -92,6 +93,17 @@ fn first_new_key(file: &ClusterShape) -> Option<String> {
 
 /// Names a key of `file` that release 0.1.2 does not have.
 fn first_recent_key(file: &ClusterShape) -> Option<&'static str> {
+    if file.origin().started_by_dev.is_some() {
+        return Some("`dev`");
+    }
+    let jobs = file
+        .groups()
+        .filter_map(|group| file.settings(&group.group)?.schedule.as_ref()?.cron.as_ref());
+    let backups = file.run_settings().backups.values().map(|backup| &backup.cron);
+    // tidy: reads a cron pattern
+    if jobs.chain(backups).any(|cron| cron.pattern.starts_with("@every")) {
+        return Some("`@every`");
+    }
     for group in file.groups() {
         if is_process_with_terminal(&group.spec) {
             return Some(PROCESS_TERMINAL);

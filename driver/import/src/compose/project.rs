@@ -151,7 +151,7 @@ fn is_enabled(
     };
     if let Some(node) = service.get("profiles") {
         let profile = shell_words::quote(first);
-        node.note(format!("not enabled, so the group has `count = 0`; run `levelhead scale {group}=1`, or import with `--profile {profile}`"));
+        node.note(format!("not enabled, so the group has `count = 0`; name it after `dev`, run `levelhead scale {group}=1`, or import with `--profile {profile}`"));
     }
     Ok(false)
 }

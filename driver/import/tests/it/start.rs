@@ -142,3 +142,23 @@ fn only_a_command_that_does_not_reload_itself_is_watched() {
         assert_has(watch.unwrap_or_default(), pattern.as_slice());
     }
 }
+
+#[test]
+fn database_of_a_procfile_comes_first_and_its_clients_follow_its_port() {
+    let project = Project::new();
+    let procfile = "redis: redis-server --port 6390\nrelease: psql -U postgres\n\
+                    worker: rq worker --url redis://localhost:6390/0 http://far:6390 http://localhost:63900";
+    project.write(&[("Procfile", procfile)]);
+    let (text, notes) = project.valid();
+    assert_has(
+        &text,
+        &[
+            "[group.redis]\nboot.command",
+            "boot.ports = { tcp = \"${PORT_6390:-6390}\" }",
+            "kind = \"job\"\nafter = { redis = \"ready\" }",
+            "after = { redis = \"ready\", release = \"completed\" }",
+            "redis://localhost:${PORT_6390:-6390}/0 http://far:6390 http://localhost:63900",
+        ],
+    );
+    assert_has(&notes, &["set PORT_6390"]);
+}

@@ -79,7 +79,7 @@ fn each_non_running_stage_has_its_drift_kind() {
         let remains = Remains::Lease { lease: lease("l-1") };
         one_node(NodeStage::Failed { failure: failure(class), remains })
     };
-    let table: [((ClusterShape, NodeRecord), &[Summary<'_>]); 8] = [
+    let table: Vec<((ClusterShape, NodeRecord), &[Summary<'_>])> = vec![
         (waiting(StageName::New), &[(DriftKind::Missing, "a node", "stage new, no lease")]),
         (
             waiting(StageName::LeaseRequested),

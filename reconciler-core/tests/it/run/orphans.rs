@@ -84,7 +84,7 @@ fn a_protected_orphan_is_spared_and_considered_again_after_another_grace_period(
     let foreign = OwnedLease { attempt: Uuid::from_bytes([9; 16]), ..orphan() };
     let newer = OwnedLease { fence: FENCE.next(), ..orphan() };
     let (guarded, free) = (Some(Spared::Guardrail), || state([]));
-    let table = [
+    let table = vec![
         (rail("web", no_destroy), free(), orphan(), guarded),
         (rail("web", |rail| rail.confirm = Some(Demand::Yes)), free(), orphan(), guarded),
         (rail("web", |rail| rail.max_destroy = Some(5)), free(), orphan(), guarded),

@@ -90,6 +90,9 @@ async fn attach(context: &Context, name: &str) -> String {
 async fn edit(context: &Context, fresh: bool) -> Result<Finished, String> {
     let copy = LocalAccess::of(context).file_copy().map_err(|refusal| refusal.message)?;
     let file = context.file.display();
+    if driver_config::stand_in::is_used(&context.file) {
+        return Err(format!("there is no {file} to edit; `levelhead init --project` writes it"));
+    }
     let aside = copy.prepare(fresh).map_err(|error| format!("cannot copy {file}: {error}"))?;
     let aside = aside.map(|path| format!("your earlier edit is kept in {}", path.display()));
     let mut named = ["VISUAL", "EDITOR"].into_iter().filter_map(|name| std::env::var(name).ok());

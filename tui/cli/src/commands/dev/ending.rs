@@ -64,7 +64,13 @@ pub(super) async fn end(session: &mut Session<'_>, signals: &mut Signals) -> Res
     }
     ended.map_err(|failure| {
         let message = format!("some nodes may still be running: {}", failure.message);
-        Failure { message, ..failure }.hint("levelhead down")
+        let is_full = checkpoint::local::is_disk_full(session.context().paths.dir());
+        let hint = if is_full {
+            "free some space, and then run `levelhead down`"
+        } else {
+            "levelhead down"
+        };
+        Failure { message, ..failure }.hint(hint)
     })
 }
 

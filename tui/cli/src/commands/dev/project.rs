@@ -79,6 +79,12 @@ impl Project {
             }
             print::note(format!("warning: {shared}; {advice}"));
         }
+        for (volume, folder) in other_folder::shared_volumes(context) {
+            print::note(format!(
+                "warning: the folder {} uses {volume} too; give it another `name`, or set COMPOSE_PROJECT_NAME",
+                quoted(&folder)
+            ));
+        }
         make_dir(context.paths.dir()).map_err(StartError::Journal)?;
         let path = context.paths.dir().join("dev.lock");
         lock_file::try_lock(&path).map_err(|error| unwritable(&path, &error))?.ok_or_else(|| {
@@ -181,6 +187,6 @@ fn refuse_server(context: &Context) -> Result<(), Failure> {
         "`dev` is for a run on this machine, and refuses `{}`: {reason}",
         context.loaded.shape.run
     );
-    let hint = "write a local file with `levelhead init --project dev.toml`, and run `levelhead dev -f dev.toml`";
+    let hint = "use a file for this machine; if you have none, `levelhead init --project dev.toml` writes one";
     Err(Failure::new(Exit::Refused, message).hint(hint))
 }

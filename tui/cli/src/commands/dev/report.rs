@@ -13,6 +13,7 @@ use tui_session::output::{print, resource_text};
 use tui_text::{node_status::NodeStatus, quotes::brief};
 
 use super::{project::Project, session::names};
+use crate::commands::logs;
 
 /// A file that changes this often in a row, each time within [`LOOP_PAUSE`], is probably no person's work.
 const LOOP_SAVES: u32 = 6;
@@ -31,7 +32,7 @@ pub(super) struct Report {
     quick_saves: u32,
 }
 
-/// Says which groups a save reaches.
+/// Says which groups a save reaches, and which lack a key that suits `dev`.
 pub(super) fn watching(project: &Project, watcher: &Watcher) {
     let files = watcher.files();
     let scope = watcher.scope();
@@ -50,6 +51,15 @@ pub(super) fn watching(project: &Project, watcher: &Watcher) {
         ));
     }
     let Some(file) = &project.context.config.resolved else { return };
+    let buffering = file.loaded.shape.groups().filter(|group| {
+        group.policy.kind == GroupKind::Service
+            && group.count_on() > 0
+            && logs::buffers(&group.spec)
+    });
+    let buffering = names(buffering.map(|group| &group.group)).join(", ");
+    if !buffering.is_empty() {
+        print::note(format!("output may be buffered, for lack of `boot.tty = true`: {buffering}"));
+    }
     let unwatched = file.loaded.shape.groups().filter(|group| {
         group.policy.kind == GroupKind::Service
             && group.count_on() > 0
@@ -105,7 +115,7 @@ impl Report {
         let slot = &node.slot;
         let error = || brief(node.last_error.as_deref().unwrap_or(&node.reason));
         let (line, occasion) = match NodeStatus::of(node) {
-            NodeStatus::Running => (format!("{slot} is running"), Some(node.since)),
+            NodeStatus::Running => (format!("{slot} is running"), node.running_since),
             NodeStatus::Completed => (format!("{slot} has completed"), Some(node.since)),
             NodeStatus::Stopped => (format!("{slot} is stopped"), None),
             NodeStatus::Backoff | NodeStatus::Failed if !node.deleting => {

@@ -5,7 +5,8 @@ use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 use driver_api::{RequestError, Update};
 use driver_controller::StartMode;
 use driver_protocol::{
-    Change, Consent, Edit, Frontend, LogQuery, RefusalKind, Requester, RunState, query,
+    Change, Consent, Edit, Frontend, LogQuery, RefusalCode, RefusalKind, Requester, RunState,
+    history::Edited, query,
 };
 use driver_runtime::DriverClient;
 use reconciler_core::{
@@ -87,6 +88,18 @@ pub(super) async fn confirm(link: &DriverClient, change: Change) -> Result<Gener
     }
 }
 
+/// Leaves out stopped groups and scheduled jobs, which read their code when they next start.
+async fn restart(link: &DriverClient, live: &ClusterShape, groups: &Groups) -> Result<(), Failure> {
+    let runs = |name: &&GroupId| {
+        live.group(name).is_some_and(|group| group.count_on() > 0) && live.schedule(name).is_none()
+    };
+    let subjects = names(groups.iter().filter(runs));
+    if !subjects.is_empty() {
+        confirm(link, Edit::Restart { subjects }.into()).await?;
+    }
+    Ok(())
+}
+
 impl<'a> Session<'a> {
     pub(super) fn new(
         target: &'a Target<'a>,
@@ -127,9 +140,11 @@ impl<'a> Session<'a> {
     /// Returns once the run was taken down from outside, or nobody reads the output.
     pub(super) async fn run(&mut self) -> Outcome {
         let mut since = jiff::Timestamp::now();
-        Box::pin(self.apply(None)).await?;
+        let edited = tui_release::edited(self.context());
+        Box::pin(self.apply(None)).await.map_err(|failure| self.with_port_advice(failure))?;
         let mut link = self.connect(StartMode::Driving).await?;
         self.start_stopped(&link).await?;
+        self.load_earlier_edits(&link, edited).await?;
         loop {
             let mut query = LogQuery::default();
             query.since = Some(since.as_microsecond());
@@ -239,23 +254,23 @@ impl<'a> Session<'a> {
             return Ok(());
         }
         self.report.saved(self.project.context.base_dir().as_path(), files, &groups);
-        let mut after = Arc::clone(&before);
-        let mut specs = groups.iter().filter_map(|name| before.group(name));
-        if is_config || specs.any(|group| ships(&group.spec)) {
+        let needs_file = |name: &GroupId| {
+            is_config || before.group(name).is_some_and(|group| ships(&group.spec))
+        };
+        let (mut applied, in_place): (Groups, Groups) = groups.into_iter().partition(needs_file);
+        // These must not wait for the build of another group, nor fail with it.
+        restart(link, &before, &in_place).await?;
+        self.unloaded.clone_from(&applied);
+        if is_config || !applied.is_empty() {
             self.reopen(is_config)?;
-            Box::pin(self.apply(Some(&groups))).await?;
-            after = self.live().unwrap_or(after);
-        }
-        // A new revision replaces its nodes, and a scheduled job reads its code when it fires.
-        let restarted = after.groups().filter(|group| {
-            groups.contains(&group.group)
-                && group.count_on() > 0
-                && before.group(&group.group).is_some_and(|old| old.revision == group.revision)
-                && after.settings(&group.group).is_none_or(|settings| settings.schedule.is_none())
-        });
-        let subjects = names(restarted.map(|group| &group.group));
-        if !subjects.is_empty() {
-            confirm(link, Edit::Restart { subjects }.into()).await?;
+            Box::pin(self.apply(Some(&applied))).await?;
+            let Some(after) = self.live() else { return Ok(()) };
+            // A new revision replaces its nodes anyway.
+            let revision = |shape: &ClusterShape, name: &GroupId| {
+                shape.group(name).map(|group| group.revision)
+            };
+            applied.retain(|name| revision(&before, name) == revision(&after, name));
+            restart(link, &after, &applied).await?;
         }
         self.unloaded.clear();
         if is_config {
@@ -267,11 +282,13 @@ impl<'a> Session<'a> {
     /// Applies the file as `up` does. After a save, only the `saved` groups get new code.
     async fn apply(&mut self, saved: Option<&Groups>) -> Result<(), Failure> {
         let context = self.context();
-        let mut edit = {
-            // The remarks on uncommitted files would come with every save.
-            let _muted = saved.map(|_| print::mute());
-            tui_release::file_edit(context, Intent::Deploy { message: None })?
-        };
+        // The remarks on uncommitted files would come with every save.
+        let muted = saved.map(|_| print::mute());
+        let edit = tui_release::file_edit(context, Intent::Deploy { message: None });
+        drop(muted);
+        // Ctrl-C also fails a build. The signal is seen here, before the Dockerfile gets the blame.
+        tokio::task::yield_now().await;
+        let mut edit = edit?;
         let started = self.started_after_apply().await?;
         if let Edit::File { shape, .. } = &mut edit {
             let mut origin = shape.origin().clone();
@@ -341,6 +358,34 @@ impl<'a> Session<'a> {
             declared.map(|group| group.group.clone()).filter(|name| !others.contains(name)),
         );
         Ok(started)
+    }
+
+    /// Nodes that were running already may be older than the last save.
+    async fn load_earlier_edits(
+        &self,
+        link: &DriverClient,
+        edited: Vec<Edited>,
+    ) -> Result<(), Failure> {
+        let (watched, others): (Vec<_>, Vec<_>) = edited
+            .into_iter()
+            .partition(|edit| self.watcher.scope().groups.contains_key(&edit.group));
+        tui_release::edited_lines(self.context(), &others).iter().for_each(print::note);
+        for edit in &watched {
+            print::note(format!("{} changed earlier; reloading {}", edit.summary(), edit.group));
+        }
+        let Some(live) = self.live() else { return Ok(()) };
+        restart(link, &live, &watched.into_iter().map(|edit| edit.group).collect()).await
+    }
+
+    /// A converted project has no file in which to change a port.
+    fn with_port_advice(&self, mut failure: Failure) -> Failure {
+        if self.project.converted_from.is_some()
+            && failure.refusal.as_deref() == Some(&RefusalCode::PortInUse)
+        {
+            let advice = "note: PORT=5001 moves the `web` of a Procfile or Dockerfile, and a variable such as PORT_6379=6380 any other port";
+            failure.details.push(advice.to_owned());
+        }
+        failure
     }
 
     /// Applying the file keeps an earlier `stop` or `scale` to zero.

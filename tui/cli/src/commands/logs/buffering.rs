@@ -98,6 +98,11 @@ impl<'a> Silence<'a> {
     }
 }
 
+/// True for a program whose output is most likely delayed.
+pub(crate) fn buffers(spec: &NodeSpec) -> bool {
+    may_buffer(spec) && is_known_to_buffer(spec)
+}
+
 fn may_buffer(spec: &NodeSpec) -> bool {
     !spec.has_terminal() && !spec.boot.env.contains_key("PYTHONUNBUFFERED")
 }

@@ -8,4 +8,5 @@ mod follow;
 mod printer;
 mod surroundings;
 
+pub(crate) use buffering::buffers;
 pub(crate) use follow::{copy_from_now, follow, follow_all};

@@ -74,6 +74,9 @@ fn procfile_needs_no_cluster_file_and_gets_none() {
     laptop.write("Procfile.dev", &format!("css: {}", app("second")));
     dev.says("| second");
     dev.interrupt();
+    let in_clone = "levelhead up --yes; mkdir ../clone; cp -r . ../clone/main; cd ../clone/main; \
+                    levelhead init --project; levelhead plan";
+    assert!(!laptop.expect(0, in_clone).contains("another run"));
     assert_eq!(laptop.expect(0, "ls -A"), "Procfile\nProcfile.dev\nsaid\n");
     assert!(laptop.expect(0, "levelhead init --project; levelhead logs").contains("| second"));
 }
@@ -101,4 +104,16 @@ fn deletion_is_not_applied_unasked_and_a_server_is_refused() {
     laptop.write("Procfile", "web: sleep 600");
     laptop.expect(0, "levelhead init site.toml --host deploy@web1.invalid");
     assert!(laptop.expect(71, "levelhead dev -f site.toml").contains("server"));
+}
+
+#[test]
+fn edit_from_before_the_start_is_loaded() {
+    let laptop = Laptop::new(WEB);
+    laptop.write(".gitignore", "said");
+    laptop.write("app.sh", &app("first"));
+    laptop.expect(0, "levelhead up --yes");
+    laptop.write("app.sh", &app("second"));
+    let dev = laptop.dev("");
+    dev.says("| second");
+    dev.interrupt();
 }

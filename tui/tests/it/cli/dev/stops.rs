@@ -74,6 +74,10 @@ fn nodes_of_up_stay() {
     dev.says("web start 2");
     dev.interrupt();
     assert_eq!(laptop.ready(), "cache-0 db-0 worker-0");
+    let dev = laptop.dev("worker");
+    dev.says("worker-0 is running");
+    dev.interrupt();
+    assert!(laptop.expect(0, "levelhead status web").contains("Stopped"));
     laptop.expect(0, "levelhead up -d --yes");
     let mut dev = laptop.dev("");
     dev.says("web-0 is running");
