@@ -88,9 +88,10 @@ impl Visit {
         target: Option<&Arc<Target>>,
         request: &Request<B>,
         host: Option<&Authority>,
-    ) -> Self {
+    ) -> Box<Self> {
         client.activity.begin_request();
-        Self {
+        // It travels with the response, which is moved often.
+        Box::new(Self {
             client: Arc::clone(client),
             ip,
             service: target.map(|target| Arc::clone(&target.service)),
@@ -102,7 +103,7 @@ impl Visit {
             answer: None,
             node: None,
             bytes: 0,
-        }
+        })
     }
 
     pub(super) fn path(&self) -> &str {
@@ -110,7 +111,7 @@ impl Visit {
     }
 
     /// Lets the request end with the body of `response`.
-    pub(super) fn of(mut self, mut response: Response<Download>) -> Response<Download> {
+    pub(super) fn of(mut self: Box<Self>, mut response: Response<Download>) -> Response<Download> {
         self.answer = Some((response.status().as_u16(), self.began.elapsed()));
         let version = self.version;
         response.body_mut().set_visit(self, version);

@@ -81,7 +81,7 @@ pub(crate) struct Download {
     /// True if `http2` limits the pauses of the reader.
     is_watched: bool,
     /// Goes to the access log when the body is dropped.
-    visit: Option<Visit>,
+    visit: Option<Box<Visit>>,
 }
 
 impl Progress {
@@ -226,7 +226,7 @@ impl Download {
         self.unsent.clear();
     }
 
-    pub(super) fn set_visit(&mut self, visit: Visit, version: Version) {
+    pub(super) fn set_visit(&mut self, visit: Box<Visit>, version: Version) {
         self.visit = Some(visit);
         self.is_watched = version == Version::HTTP_2 && !self.may_pause;
         if self.is_watched {

@@ -186,7 +186,8 @@ async fn serve_http1(stream: Box<dyn Stream>, client: &Arc<Client>) {
 
 async fn serve_http2(stream: Box<dyn Stream>, client: &Arc<Client>) {
     let shared = &client.port.shared;
-    let service = service_fn(|request| request::handle(Arc::clone(client), request));
+    // hyper moves this future several times before it has a task, and it is kilobytes large.
+    let service = service_fn(|request| Box::pin(request::handle(Arc::clone(client), request)));
     let mut builder =
         http2::Builder::new(WatchedStreams { pause_max: shared.clients.limits.pause });
     builder

@@ -28,7 +28,7 @@ use super::{
     revisions,
     routes::Target,
     spool,
-    upstream::{Answer, Call, Lent},
+    upstream::{Answer, Call, Lent, Outgoing},
 };
 
 const FORWARDED_PREFIX: HeaderName = HeaderName::from_static("x-forwarded-prefix");
@@ -46,12 +46,12 @@ pub(super) async fn forward(
     target: &Target,
     origin: Origin,
     authority: &Authority,
-    mut request: Request<Incoming>,
-    mut visit: Visit,
+    mut request: Box<Request<Incoming>>,
+    mut visit: Box<Visit>,
 ) -> Response<Download> {
     let Target { options, service, .. } = target;
     let protocol = headers::upgrade(&request);
-    let switch = protocol.is_some().then(|| hyper::upgrade::on(&mut request));
+    let switch = protocol.is_some().then(|| hyper::upgrade::on(&mut *request));
     let address = if origin.ip == client.ip {
         client.address.clone()
     } else {
@@ -107,11 +107,11 @@ pub(super) async fn forward(
 
 /// Gives a request the form that a node expects: HTTP/2 for gRPC, and HTTP/1.1 for all else.
 async fn prepare(
-    request: Request<Incoming>,
+    request: Box<Request<Incoming>>,
     target: &Target,
     authority: &Authority,
     call: &Call<'_>,
-) -> Result<Request<Upload>, Refusal> {
+) -> Result<Outgoing, Refusal> {
     let (mut head, body) = request.into_parts();
     let mut uri = uri::Parts::default();
     uri.path_and_query = head.uri.path_and_query().cloned();
@@ -134,7 +134,7 @@ async fn prepare(
         if matches!(head.method, Method::POST | Method::PUT | Method::PATCH) {
             head.headers.entry(CONTENT_LENGTH).or_insert(0.into());
         }
-        return Ok(Request::from_parts(head, Upload::Empty));
+        return Ok(Box::new(Request::from_parts(head, Upload::Empty)));
     };
     // A stream of gRPC may be silent for any time.
     let pause_max = (!call.is_grpc).then_some(call.clients.limits.pause);
@@ -149,7 +149,7 @@ async fn prepare(
     if !call.is_grpc && !head.headers.contains_key(CONTENT_LENGTH) {
         head.headers.insert(TRANSFER_ENCODING, HeaderValue::from_static("chunked"));
     }
-    Ok(Request::from_parts(head, body))
+    Ok(Box::new(Request::from_parts(head, body)))
 }
 
 /// Takes the whole body. If it does not fit, the rest is streamed.

@@ -4,7 +4,7 @@
 //! withholds the stream's window, for which hyper would wait for ever. Each stream has a task, and
 //! dropping that resets the stream and frees the node.
 
-use std::{cell::Cell, future::poll_fn, pin::pin, task::Poll, time::Duration};
+use std::{cell::Cell, future::poll_fn, task::Poll, time::Duration};
 
 use hyper::rt::Executor;
 use tokio::time::sleep;
@@ -35,21 +35,20 @@ pub(super) struct WatchedStreams {
 impl<F: Future<Output = ()> + Send + 'static> Executor<F> for WatchedStreams {
     fn execute(&self, stream: F) {
         let pause_max = self.pause_max;
-        tokio::spawn(AWAITED.scope(Cell::new(None), async move {
-            let mut stream = pin!(stream);
-            let mut pause = None;
-            poll_fn(|cx| {
-                if stream.as_mut().poll(cx).is_ready() {
-                    return Poll::Ready(());
-                }
-                match AWAITED.with(Cell::take) {
-                    Some(Awaited::Node) => pause = None,
-                    Some(Awaited::Client) => pause = Some(Box::pin(sleep(pause_max))),
-                    None => {}
-                }
-                pause.as_mut().map_or(Poll::Pending, |pause| pause.as_mut().poll(cx))
-            })
-            .await;
-        }));
+        // An `async` block would have room for the stream twice, and each move would copy both.
+        let mut stream = Box::pin(stream);
+        let mut pause = None;
+        let watched = poll_fn(move |cx| {
+            if stream.as_mut().poll(cx).is_ready() {
+                return Poll::Ready(());
+            }
+            match AWAITED.with(Cell::take) {
+                Some(Awaited::Node) => pause = None,
+                Some(Awaited::Client) => pause = Some(Box::pin(sleep(pause_max))),
+                None => {}
+            }
+            pause.as_mut().map_or(Poll::Pending, |pause| pause.as_mut().poll(cx))
+        });
+        tokio::spawn(AWAITED.scope(Cell::new(None), watched));
     }
 }

@@ -40,7 +40,7 @@ pub(super) async fn handle(
     let is_head = request.method() == Method::HEAD;
     let authority = headers::authority(&request);
     let fault = fault_of(&client, &request, authority.as_ref());
-    let mut response = route(&client, request, authority, fault).await;
+    let mut response = route(&client, Box::new(request), authority, fault).await;
     if is_head {
         response.body_mut().leave_out_own_text();
     }
@@ -79,7 +79,7 @@ fn host_name(authority: Option<&Authority>) -> Cow<'_, str> {
 
 async fn route(
     client: &Arc<Client>,
-    mut request: Request<Incoming>,
+    mut request: Box<Request<Incoming>>,
     authority: Option<Authority>,
     fault: Option<Refusal>,
 ) -> Response<Download> {

@@ -26,7 +26,7 @@ use super::{
     access::Visit,
     bodies::Upload,
     refusal::Refusal,
-    upstream::{Answer, Call, repeatable},
+    upstream::{Answer, Call, Outgoing, repeatable},
 };
 use crate::protocol::Lineup;
 
@@ -160,7 +160,7 @@ fn is_missing(request: &Request<Upload>, answer: &Answer) -> bool {
 /// Sends `request` to a node that has what it asks for.
 pub(super) async fn send(
     call: &Call<'_>,
-    request: Request<Upload>,
+    request: Outgoing,
     visit: &mut Visit,
 ) -> Result<Answer, Refusal> {
     if call.service.revisions.is_between_nodes()

@@ -77,10 +77,13 @@ pub(super) struct Answer {
     pub(super) response: Response<Incoming>,
     pub(super) lent: Lent,
     /// The request, if it may be sent again.
-    pub(super) copy: Option<Request<Upload>>,
+    pub(super) copy: Option<Outgoing>,
     /// True if a node gave it out of turn, because the others lack the file.
     pub(super) is_stand_in: bool,
 }
+
+/// A request to a node. Without the box, each `async fn` on its way would hold two copies of it.
+pub(super) type Outgoing = Box<Request<Upload>>;
 
 type Sent = Result<Response<Incoming>, TrySendError<Request<Upload>>>;
 
@@ -99,10 +102,10 @@ impl Sender {
         }
     }
 
-    async fn send(&mut self, request: Request<Upload>) -> Sent {
+    async fn send(&mut self, request: Outgoing) -> Sent {
         match self {
-            Self::Http1(sender) => sender.try_send_request(request).await,
-            Self::Http2(sender) => sender.try_send_request(request).await,
+            Self::Http1(sender) => sender.try_send_request(*request).await,
+            Self::Http2(sender) => sender.try_send_request(*request).await,
         }
     }
 }
@@ -168,11 +171,11 @@ async fn until(connection: impl Future, lost: impl Future) {
 }
 
 /// A copy of a request that changes nothing on the server and has no body.
-pub(super) fn repeatable(request: &Request<Upload>) -> Option<Request<Upload>> {
+pub(super) fn repeatable(request: &Request<Upload>) -> Option<Outgoing> {
     if !request.method().is_safe() || !request.body().is_end_stream() {
         return None;
     }
-    let mut copy = Request::new(Upload::Empty);
+    let mut copy = Box::new(Request::new(Upload::Empty));
     *copy.method_mut() = request.method().clone();
     *copy.uri_mut() = request.uri().clone();
     *copy.version_mut() = request.version();
@@ -206,7 +209,7 @@ impl Call<'_> {
     }
 
     /// `None` if the node has taken too long.
-    async fn exchange(&self, sender: &mut Sender, request: Request<Upload>) -> Option<Sent> {
+    async fn exchange(&self, sender: &mut Sender, request: Outgoing) -> Option<Sent> {
         let mut sent = pin!(sender.send(request));
         let Some(limit) = self.timeout else { return Some(sent.await) };
         let mut deadline = Instant::now() + limit;
@@ -222,7 +225,7 @@ impl Call<'_> {
     /// Sends `request` to the next node, and counts the result.
     pub(super) async fn send(
         &self,
-        mut request: Request<Upload>,
+        mut request: Outgoing,
         visit: &mut Visit,
     ) -> Result<Answer, Refusal> {
         let mut preferred = self.preferred;
@@ -249,7 +252,7 @@ impl Call<'_> {
             if let Some(whole) = error.take_message()
                 && unsent < UNSENT_MAX
             {
-                request = whole;
+                request = Box::new(whole);
                 unsent += 1;
                 continue;
             }
@@ -277,7 +280,7 @@ impl Call<'_> {
     }
 
     /// Sends `request` to one node. A failure does not matter, since the caller has another answer.
-    pub(super) async fn send_to(&self, hold: Hold, request: Request<Upload>) -> Option<Answer> {
+    pub(super) async fn send_to(&self, hold: Hold, request: Outgoing) -> Option<Answer> {
         let mut sender = connect(&hold.node, self.is_grpc).await.ok()?;
         let limit = self.timeout.map_or(WAIT_MAX, |limit| limit.min(WAIT_MAX));
         let response = timeout(limit, sender.send(request)).await.ok()?.ok()?;

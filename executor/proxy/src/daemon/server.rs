@@ -35,16 +35,25 @@ pub fn run(main: impl AsyncFnOnce(UnixListener, &Handle) -> io::Result<()>) -> i
     // The nodes and their clients usually need the other half of this machine.
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     let threads = (cores / 2).clamp(1, THREADS_MAX);
-    let traffic = Builder::new_multi_thread().worker_threads(threads).enable_all().build()?;
+    let traffic = start_traffic(threads)?;
     // Control has a thread of its own, so that a slow disk does not delay traffic.
     let control = Builder::new_current_thread().enable_all().build()?;
-    let ended =
-        control.block_on(async { main(UnixListener::from_std(socket)?, traffic.handle()).await });
+    let ended = control.block_on(async { main(UnixListener::from_std(socket)?, &traffic).await });
 
-    traffic.shutdown_background();
     // Open requests end with the process, which tells their senders that it is gone.
     std::mem::forget(control);
     ended
+}
+
+/// Starts the runtime for traffic, which lasts as long as the process.
+fn start_traffic(threads: usize) -> io::Result<Handle> {
+    // On one thread, the scheduler without work stealing carries about a tenth more requests.
+    let mut builder =
+        if threads == 1 { Builder::new_current_thread() } else { Builder::new_multi_thread() };
+    let runtime = builder.worker_threads(threads).enable_all().build()?;
+    let handle = runtime.handle().clone();
+    std::thread::Builder::new().spawn(move || runtime.block_on(std::future::pending::<()>()))?;
+    Ok(handle)
 }
 
 /// Reads the one request of a connection.
