@@ -27,7 +27,6 @@ impl BaseImages {
 
     /// Reads the stages up to the `target` of `build`, with its `args`.
     pub fn in_text(dockerfile: &str, build: &Build) -> Self {
-        // tidy: reads a Dockerfile
         let mut images = BTreeSet::new();
         let mut stages = BTreeSet::new();
         let mut args = BTreeMap::new();

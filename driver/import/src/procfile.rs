@@ -74,7 +74,6 @@ impl Siblings {
     /// Escapes a part of a command. An address of another line follows that line's variable, or a
     /// second checkout would use the database of the first.
     fn escaped(&self, text: &str) -> String {
-        // tidy: reads a line of a Procfile
         let mut written = String::new();
         let mut copied = 0;
         for (colon, _) in text.match_indices(':') {

@@ -125,7 +125,6 @@ struct Command {
 
 impl Command {
     fn read(line: &str, directory: &Path) -> Self {
-        // tidy: reads a project's scripts
         let text_of = |name: &str| source::read(&directory.join(name)).ok().map(|file| file.text);
         let package = text_of("package.json").unwrap_or_default();
         let package: serde_json::Value = package.parse().unwrap_or_default();

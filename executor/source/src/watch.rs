@@ -28,7 +28,6 @@ const SCRATCH_EXTENSIONS: [&str; 19] = [
 
 /// True for a file or folder that an editor or a running program writes beside the code.
 pub fn is_scratch(path: &Path) -> bool {
-    // tidy: reads the name of a file
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     // A rotated log ends in a number or a date.
     let unrotated = name.trim_end_matches(|c: char| c.is_ascii_digit() || ".-_".contains(c));

@@ -6,6 +6,7 @@
 use std::path::{Path, PathBuf};
 
 use checkpoint::read_journal;
+use driver_config::stand_in;
 use driver_protocol::Plan;
 use reconciler_core::{desired::Origin, id::ResourceId};
 use tui_session::{
@@ -42,7 +43,16 @@ pub fn of_run(context: &Context) -> Option<PathBuf> {
     if !is_local(context) {
         return None;
     }
-    user_of(context.config.applied()?.origin(), context)
+    let mut origin = context.config.applied()?.origin().clone();
+    if origin.found_by_path {
+        // Without a `uuid`, another file reaches this run only through the same `--state-dir`.
+        let reaches = |file: &String| {
+            context.global.state_dir.is_some() && stand_in::read(file.as_ref()).is_ok()
+        };
+        origin.earlier_paths.retain(reaches);
+        origin.path = origin.path.filter(reaches);
+    }
+    user_of(&origin, context)
 }
 
 /// The volumes with data and a `name` of their own in the journal in `dir`. An unreadable journal has none.
@@ -101,7 +111,7 @@ pub(crate) fn check(
     let (folder, advice) = if let Some(folder) = of_run(context) {
         (
             folder,
-            "Both folders use one run. A file without `uuid` has a separate run in each folder."
+            "Both folders use one run. Without `uuid` and --state-dir, each has its own."
                 .to_owned(),
         )
     } else if let Some((id, folder)) =

@@ -100,7 +100,6 @@ fn first_recent_key(file: &ClusterShape) -> Option<&'static str> {
         .groups()
         .filter_map(|group| file.settings(&group.group)?.schedule.as_ref()?.cron.as_ref());
     let backups = file.run_settings().backups.values().map(|backup| &backup.cron);
-    // tidy: reads a cron pattern
     if jobs.chain(backups).any(|cron| cron.pattern.starts_with("@every")) {
         return Some("`@every`");
     }

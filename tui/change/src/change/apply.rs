@@ -81,6 +81,11 @@ pub async fn change(
         let yes = request.flags.yes || request.needs_no_question(&plan);
         if !request.is_step || !yes {
             deletion.lines(&plan).iter().for_each(print::note);
+        } else if request.asks_only_if_costly {
+            // They warn of files that a new release leaves behind, for example.
+            for (group, notes) in &plan.notes {
+                notes.iter().map(|note| format!("{group}: {note}")).for_each(print::note);
+            }
         }
         let repeated = format!("{words}{}", if request.flags.yes { " --yes" } else { "" });
         other_folder::check(&request, &plan, &deletion, Some(&repeated))?;

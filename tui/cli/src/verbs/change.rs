@@ -70,7 +70,7 @@ pub(crate) enum ChangeVerb {
         #[command(flatten)]
         flags: ApplyFlags,
     },
-    /// Run groups in the foreground, and load your code whenever you save it.
+    /// Run groups in the foreground, and reload them when you save.
     Dev(crate::commands::dev::Dev),
     /// Stop and remove all nodes, keeping their data.
     Down(down::Down),

@@ -43,7 +43,6 @@ pub(super) fn in_folder(dir: &Path, excluded: &[PathBuf]) -> Vec<PathBuf> {
 
 /// The programs, scripts and settings below `dir` that `command` names, even if they are ignored.
 pub(super) fn in_command(dir: &Path, command: &[String]) -> Vec<PathBuf> {
-    // tidy: reads a shell command
     let line = command.join(" ");
     // In `tsc && node dist/app.js`, the node writes that file itself.
     let may_build = line.contains("&&") || line.contains(';');

@@ -73,7 +73,6 @@ fn running_command(process: &Process) -> Option<String> {
 }
 
 fn judge(line: &str) -> Keeps {
-    // tidy: reads a command line
     let names: Vec<_> = names(line).collect();
     let has = |name| names.contains(&name);
     let reloads = names.iter().any(|name| is_listed(RELOADERS, name))

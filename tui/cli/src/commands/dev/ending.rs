@@ -14,6 +14,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tui_dev::selection::Groups;
 use tui_session::{
     context::Context,
+    driver_gone::DRIVERS_TRIED,
     output::{
         exit::{Exit, Failure},
         print,
@@ -22,7 +23,7 @@ use tui_session::{
 };
 use tui_text::node_status::NodeStatus;
 
-use super::session::{Session, confirm, names};
+use super::session::{RECONNECT_PAUSE, Session, confirm, names};
 use crate::change::wait::problem_lines;
 
 /// Time for the last lines of the nodes. Logs are read five times a second.
@@ -74,7 +75,20 @@ pub(super) async fn end(session: &mut Session<'_>, signals: &mut Signals) -> Res
     })
 }
 
+/// Goes on with another driver if this one exits, as one does whose start was interrupted.
 async fn stop(session: &mut Session<'_>, how: DevEnd) -> Result<(), Failure> {
+    for _ in 1..DRIVERS_TRIED {
+        match try_stop(session, how).await {
+            Err(failure) if failure.exit == Exit::Unavailable => {
+                tokio::time::sleep(RECONNECT_PAUSE).await
+            }
+            ended => return ended,
+        }
+    }
+    try_stop(session, how).await
+}
+
+async fn try_stop(session: &mut Session<'_>, how: DevEnd) -> Result<(), Failure> {
     if let Some(link) = session.context().attached().await? {
         // The driver answers in order, so a start that was interrupted is in the journal after this.
         drop(link.propose(Edit::None.into()).await);

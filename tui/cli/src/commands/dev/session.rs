@@ -42,7 +42,8 @@ use crate::{
 const PLANS_MAX: u32 = 8;
 /// How often the last state is checked for nodes that take long to start.
 const REPORT_PERIOD: Duration = Duration::from_secs(1);
-const RECONNECT_PAUSE: Duration = Duration::from_millis(200);
+/// Time for a driver that is exiting to release the run.
+pub(super) const RECONNECT_PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) struct Session<'a> {
     target: &'a Target<'a>,

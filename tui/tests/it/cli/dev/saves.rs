@@ -33,11 +33,12 @@ fn only_a_watching_group_is_shipped_again_and_a_failed_setup_keeps_the_old_code(
     let dev = laptop.dev("");
     dev.says("old-0 is running");
     dev.says("web-0 is running");
+    laptop.expect(0, "levelhead exec web -- sh -c 'echo rows > app.db'");
     laptop.write("app.sh", "if (");
     dev.says("this save was not loaded");
     assert_eq!(laptop.ready(), "old-0 web-0");
     laptop.write("app.sh", &app("second"));
-    dev.says("web-0 | second");
+    assert!(dev.says("web-0 | second").contains("app.db"), "{}", dev.says(""));
     assert!(laptop.expect(0, "levelhead exec old -- cat app.sh").contains("first"));
     assert!(dev.interrupt().contains("for lack of `watch`: old"));
 }

@@ -76,8 +76,8 @@ fn deploy(rig: &Rig, authority: &Authority, ada: &Checkout) -> String {
     assert!(!said.contains("tunnels"), "{said}");
 
     let more = blocks(GUIDE, "toml")[0].replace("30 2 * * *", "*/3 * * * * *");
-    let uses = "boot.env = { REDIS = \"{service:db}\",";
-    edit(ada, "cluster.toml", |text| text.replace("boot.env = {", uses) + &more);
+    let uses = "[template.app]\nboot.env.REDIS = \"{service:db}\"";
+    edit(ada, "cluster.toml", |text| text.replace("[template.app]", uses) + &more);
     for line in commands("Add a database and a nightly job") {
         ada.expect(0, &line);
     }
