@@ -35,7 +35,11 @@ pub(crate) async fn run(target: &Target<'_>, args: &Dev) -> Outcome {
     let outcome: Result<Exit, Failure> = tokio::select! {
         biased;
         exit = signals.next() => Ok(exit),
-        outcome = Box::pin(session.run()) => outcome,
+        outcome = Box::pin(session.run()) => match outcome {
+            // A setup has seen the signal first. It must not count again, as a second Ctrl-C.
+            Err(failure) if matches!(failure.exit, Exit::Interrupted | Exit::Terminated) => Ok(signals.next().await),
+            outcome => outcome,
+        },
     };
     let ended = Box::pin(ending::end(&mut session, &mut signals)).await;
     ended.and(outcome)
