@@ -80,7 +80,7 @@ async fn stop(session: &mut Session<'_>, how: DevEnd) -> Result<(), Failure> {
     for _ in 1..DRIVERS_TRIED {
         match try_stop(session, how).await {
             Err(failure) if failure.exit == Exit::Unavailable => {
-                tokio::time::sleep(RECONNECT_PAUSE).await
+                tokio::time::sleep(RECONNECT_PAUSE).await;
             }
             ended => return ended,
         }
