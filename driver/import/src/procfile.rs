@@ -174,11 +174,11 @@ pub(super) fn convert(source: &Source, directory: &Path, target: Target<'_>) -> 
         if name != process.name {
             note(&format!("renamed to `{name}`"));
         }
-        let named_port = own_port(process.command);
-        let own_port = own_port(process.command).filter(|_| name == WEB).map(|(port, _)| port);
+        let named_port = own_port(process.command).map(|(port, _)| port);
+        let own_port = if name == WEB { named_port } else { None };
         let mut table = group(process, name, own_port, &siblings, &env_file, site);
         if siblings.databases.contains(name)
-            && let Some((port, _)) = named_port
+            && let Some(port) = named_port
         {
             table.set(
                 "boot.ports",

@@ -51,7 +51,7 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     }
     for case in ["supervisors", "compose", "dev"]
         .into_iter()
-        .filter(|it| name.is_none_or(|name| name == *it))
+        .filter(|case| name.is_none_or(|name| name == *case))
     {
         let script = Cmd::new(&format!("python3 xtask/bench/{case}.py"));
         shell.run(&script.args([shell.levelhead(binary, "release")?.display()]))?;
@@ -76,7 +76,7 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     }
     for case in ["ssh", "deploy", "peers", "outputs"]
         .into_iter()
-        .filter(|it| name.is_none_or(|name| name == *it))
+        .filter(|case| name.is_none_or(|name| name == *case))
     {
         ssh::run(shell, case, binary)?;
     }
