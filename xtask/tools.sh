@@ -2,6 +2,8 @@
 # Installs the outside programs that tests run, into a directory of their own. No service starts.
 #
 #   tools.sh install     downloads them, unless they are there
+#   tools.sh cross       downloads what builds for ARM and macOS need where rustup cannot add a target,
+#                        unless it is there, and prints the directories to put first on the PATH
 #   tools.sh path NAME   prints the path of etcd, etcd-current, etcdctl, pebble-current, promtool,
 #                        cosign, uv, a python that has opentelemetry-proto, python-schemas, which has
 #                        validators for JSON Schema and OpenAPI, or python-clouds, which has mypy, moto
@@ -88,13 +90,34 @@ install_current_servers() {
     ln -sf "$dir/files/usr/bin/pebble" "$tools/bin/pebble-current"
 }
 
+# The same Rust as on the PATH, with the source of its standard library, and zig as the C compiler
+# for macOS.
+cross() {
+    local version
+    version=$(rustc --version | cut -d ' ' -f 2)
+    local dir=$tools/cross-$version
+    mkdir -p "$dir"
+    exec 8>"$dir/lock"
+    flock 8
+    if [ ! -e "$dir/complete" ]; then
+        rm -rf "$dir/rust" "$dir/zig"
+        micromamba create -q -y -p "$dir/rust" -c conda-forge --no-deps "rust=$version" \
+            "rust-src=$version" "rust-std-$(rustc --print host-tuple)=$version" >&2
+        python3 -m venv "$dir/zig"
+        "$dir/zig/bin/pip" install -q --disable-pip-version-check ziglang==0.17.1 cargo-zigbuild==0.24.1 >&2
+        touch "$dir/complete"
+    fi
+    echo "$dir/rust/bin:$dir/zig/bin"
+}
+
 case ${1:-} in
 install) install ;;
+cross) cross ;;
 path)
     [ -d "$tools" ] && flock "$tools/lock" true && [ -x "$tools/bin/$2" ] && echo "$tools/bin/$2"
     ;;
 *)
-    echo "usage: tools.sh install | path NAME" >&2
+    echo "usage: tools.sh install | cross | path NAME" >&2
     exit 2
     ;;
 esac
