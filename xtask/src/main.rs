@@ -8,6 +8,7 @@
 mod bench;
 mod ci;
 mod cli;
+mod cross;
 mod deps;
 mod dist;
 mod finding;
