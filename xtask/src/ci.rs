@@ -6,7 +6,7 @@ use anyhow::Result;
 use cargo_metadata::MetadataCommand;
 
 use crate::{
-    deps,
+    deps, mac,
     shell::{Cmd, Shell},
     test::{self, Linking},
     tidy, walk,
@@ -14,7 +14,7 @@ use crate::{
 
 type Step = fn(&Shell) -> Result<()>;
 
-const STEPS: [(&str, Step); 9] = [
+const STEPS: [(&str, Step); 11] = [
     ("tidy", tidy::run),
     ("deps", deps::run),
     ("format", |shell| shell.run(&Cmd::new("cargo fmt --all --check"))),
@@ -29,8 +29,10 @@ const STEPS: [(&str, Step); 9] = [
         shell.run(&doc.env("RUSTDOCFLAGS", "-D warnings"))
     }),
     ("core without std", core_without_std),
+    ("macOS", mac::check),
     ("build tests", |shell| test::build(shell, Linking::Static)),
     ("walk", walk_on_tested_binary),
+    ("portable back end", test::posix::run_short),
     ("tests", |shell| test::run(shell, Linking::Static, &[])),
 ];
 

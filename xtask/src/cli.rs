@@ -40,7 +40,7 @@ pub(crate) enum Verb {
     },
     /// Run one benchmark, or all of them
     Bench {
-        /// core, journal, loop, processes, docker, console, service, https, logs, ssh, deploy, peers, outputs, rented, kubernetes or etcd
+        /// core, journal, loop, processes, docker, console, service, https, logs, ssh, deploy, peers, outputs, move, rented, kubernetes or etcd
         name: Option<String>,
         /// The levelhead binary that `service` and the benchmarks listed after it measure [default: a new release build]
         #[arg(long, value_name = "PATH")]
@@ -64,6 +64,14 @@ pub(crate) enum Verb {
         cases: u32,
         /// Parts of test names [default: all tests]
         names: Vec<String>,
+    },
+    /// Run the process provider's tests, the kill sweep and the tutorials with the portable back end
+    Posix,
+    /// Run clippy for Apple silicon, from Linux
+    Mac {
+        /// Link the binary instead, against stubs of Apple's frameworks
+        #[arg(long)]
+        link: bool,
     },
     /// Compare the public Rust API with each release
     ///

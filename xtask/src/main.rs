@@ -12,6 +12,7 @@ mod cross;
 mod deps;
 mod dist;
 mod finding;
+mod mac;
 mod released;
 mod rig;
 mod screenshot;
@@ -57,6 +58,9 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Bench { name, binary, .. } => bench::run(&shell, name.as_deref(), binary.as_deref()),
         Verb::Mutants { files } => long::mutants(&shell, &files),
         Verb::Fuzz { cases, names } => long::fuzz(&shell, cases, &names),
+        Verb::Posix => test::posix::run(&shell),
+        Verb::Mac { link: false } => mac::lint(&shell),
+        Verb::Mac { link: true } => mac::link(&shell),
         Verb::Semver => released::semver(&shell),
         Verb::Kubernetes => long::kubernetes(&shell),
         Verb::Systemd { vm, binary } => long::systemd(&shell, vm, binary),

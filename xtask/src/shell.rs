@@ -27,6 +27,11 @@ impl Cmd {
         self
     }
 
+    /// Another command with the variables of this one.
+    pub(crate) fn with_line(&self, line: &str) -> Self {
+        Self { env: self.env.clone(), ..Self::new(line) }
+    }
+
     pub(crate) fn env(mut self, key: &str, value: impl fmt::Display) -> Self {
         self.env.push((key.to_owned(), value.to_string()));
         self

@@ -5,7 +5,7 @@
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
 //! `driver-gateway`, `driver-protocol`, `executor-agent`, `executor-dispatch`, `executor-kit`,
-//! `executor-plugin`, `executor-proxy`, `reconciler-core`.
+//! `executor-os`, `executor-plugin`, `executor-proxy`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;

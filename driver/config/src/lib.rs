@@ -32,7 +32,6 @@ pub mod sections;
 mod starter;
 mod startup;
 pub mod validate;
-pub mod watch_file;
 mod writeback;
 
 use driver_syntax::diagnostics;

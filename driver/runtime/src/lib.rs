@@ -6,8 +6,8 @@
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
 //! `driver-documents`, `driver-gateway`, `driver-notify`, `driver-protocol`, `driver-work`,
-//! `executor-agent`, `executor-dispatch`, `executor-plugin`, `executor-proxy`, `executor-source`,
-//! `reconciler-core`.
+//! `executor-agent`, `executor-dispatch`, `executor-os`, `executor-plugin`, `executor-proxy`,
+//! `executor-source`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;

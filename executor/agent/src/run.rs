@@ -5,9 +5,9 @@
 
 use std::{ffi::OsString, io, time::Duration};
 
-use executor_os::descendants::{DAEMONIZED, descendants};
+use executor_os::descendants::{DAEMONIZED, adopt_orphans, descendants};
 use reconciler_core::{desired::ProbeOptions, effect::ExitStatus, observed::SessionStage};
-use rustix::process::{Signal, getpid, kill_process, set_child_subreaper};
+use rustix::process::{Signal, getpid, kill_process};
 use tokio::{
     signal::unix::{Signal as Signals, SignalKind, signal},
     sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel},
@@ -69,7 +69,7 @@ pub enum AgentError {
 ///
 /// Fails if signal handling or subreaping cannot be set up. Nothing has been started by then.
 pub async fn run(settings: Settings, argv: &[OsString]) -> Result<Ended, AgentError> {
-    set_child_subreaper(Some(getpid())).map_err(|error| AgentError::Subreaper(error.into()))?;
+    adopt_orphans().map_err(AgentError::Subreaper)?;
     let signals = SignalListener::listen().map_err(AgentError::Signals)?;
     let (sender, events) = unbounded_channel();
     let (node, options) = (settings.node.clone(), settings.options);
@@ -265,7 +265,7 @@ impl Agent {
 
     /// Stops the processes that outlived the workload; returns true if there were any.
     ///
-    /// The agent is their subreaper, so all of them are below it.
+    /// On Linux the agent adopts them, so all are below it. Elsewhere the provider stops the orphans.
     async fn stop_leftovers(&mut self, group: Group) -> bool {
         // Running probes are below it too, and would pass for leftovers.
         let is_certain = self.children.is_idle();

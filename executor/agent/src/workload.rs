@@ -14,12 +14,13 @@ use executor_kit::{
     program::DIRS_VAR,
 };
 use executor_os::{
-    descendants::descendants,
+    descendants::{descendants, die_with_parent},
+    executable,
     tag::{Role, Tag},
 };
 use executor_plugin::agent_api::workload_env;
 use reconciler_core::{desired::ProbeCheck, effect::ExitStatus, observed::ProbeAnswer};
-use rustix::process::{Signal, getpid, kill_process, set_parent_process_death_signal};
+use rustix::process::{Signal, getpid, kill_process};
 use tokio::{sync::oneshot, task::JoinSet, time::timeout};
 
 use super::{
@@ -53,10 +54,8 @@ impl Workload {
         open_stdin: bool,
     ) -> io::Result<Self> {
         // Start it through this program, which arranges for it to die with the agent.
-        let below = ["/proc/self/exe", "agent", "--below", &std::process::id().to_string(), "--"];
-        let argv: Vec<OsString> =
-            below.into_iter().map(OsString::from).chain(argv.iter().cloned()).collect();
-        let mut command = command(&argv)?;
+        let mut command = command(&[executable::running().into()])?;
+        command.args(["agent", "--below", &std::process::id().to_string(), "--"]).args(argv);
         command.stdin(if open_stdin { Stdio::piped() } else { Stdio::null() });
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut started = children.start(&mut command)?;
@@ -106,7 +105,7 @@ impl Workload {
 pub fn exec_as_agent_child(agent: u32, argv: &[OsString]) -> io::Error {
     use std::os::unix::process::{CommandExt as _, parent_id};
     let exec = || -> io::Result<io::Error> {
-        set_parent_process_death_signal(Some(Signal::KILL))?;
+        die_with_parent()?;
         if parent_id() != agent {
             return Err(io::Error::other("the agent has already exited"));
         }
@@ -154,6 +153,7 @@ impl Probes {
         let filled = node.filled(argv);
         let started = filled.and_then(|argv| command(&argv)).and_then(|mut command| {
             command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+            command.envs(tag.variable());
             tag.lend(|| children.start(&mut command))
         });
         self.0.spawn(async move {

@@ -1,17 +1,18 @@
 //! Sends requests to the gateway of this machine, and starts or replaces it.
 
 use std::{
-    fs::{self, File},
+    fs::{self},
     io::{self, Read as _},
-    os::unix::{fs::MetadataExt as _, net::UnixListener},
+    os::unix::net::UnixListener,
     path::{Path, PathBuf},
     process::Stdio,
     time::Duration,
 };
 
+use executor_os::sockets::SocketPath;
 use executor_plugin::{atomic_file::if_found, volume::create_private_dir};
 use executor_proxy::{
-    daemon::client::{exchange, socket_in, with_retries},
+    daemon::client::{exchange, with_retries},
     parts::bind,
 };
 use reconciler_core::id::Uuid;
@@ -152,7 +153,7 @@ async fn send_once(dir: &Path, request: &Request) -> io::Result<Reply> {
 
 /// The device and inode of this program.
 pub(crate) fn executable() -> io::Result<(u64, u64)> {
-    fs::metadata("/proc/self/exe").map(|file| (file.dev(), file.ino()))
+    executor_os::executable::file_id()
 }
 
 async fn is_good(dir: &Path, upgrades: bool) -> io::Result<bool> {
@@ -175,12 +176,12 @@ async fn ensure(path: &Path, upgrades: bool) -> io::Result<()> {
         return dir.unlock();
     }
     let path = path.to_owned();
-    spawn_blocking(move || start(&path, &dir).and(dir.unlock())).await?
+    spawn_blocking(move || start(&path).and(dir.unlock())).await?
 }
 
 /// Starts this program as a gateway, and waits until that has taken over.
-fn start(path: &Path, dir: &File) -> io::Result<()> {
-    let socket = socket_in(dir, NEXT_SOCKET);
+fn start(path: &Path) -> io::Result<()> {
+    let socket = SocketPath::new(path, NEXT_SOCKET)?;
     if_found(fs::remove_file(&socket))?;
     let spawned = GATEWAY.spawn(path, UnixListener::bind(&socket)?, Stdio::piped())?;
     if spawned.stdout.is_some_and(|mut output| output.read_exact(&mut [0]).is_ok()) {

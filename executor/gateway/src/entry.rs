@@ -1,5 +1,4 @@
 //! Turns a process into a gateway.
-#![expect(unsafe_code, reason = "a constructor has no safe interface")]
 
 use executor_os::sys::GATEWAY_MODE;
 use executor_proxy::{
@@ -14,10 +13,7 @@ pub(crate) static GATEWAY: Daemon = Daemon {
     serve: crate::server::serve,
 };
 
-// SAFETY: the C runtime calls each entry of this section as a C function before `main`.
-#[unsafe(link_section = ".init_array")]
-#[used]
-static CONSTRUCTOR: extern "C" fn() = before_main;
+executor_os::constructor!(CONSTRUCTOR, before_main);
 
 /// The entry for programs that embed the library.
 extern "C" fn before_main() {

@@ -12,20 +12,9 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::entry::GATEWAY;
 
-/// The gateways that use this machine's network, each with its directory. Processes end at any time, and
-/// those of other users cannot be read, so errors mean nothing here.
+/// The gateways that use this machine's network, each with its directory.
 fn processes() -> impl Iterator<Item = (Pid, PathBuf)> {
-    let network = fs::read_link("/proc/self/ns/net").ok();
-    fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(move |entry| {
-        let pid = Pid::from_raw(entry.file_name().to_str()?.parse().ok()?)?;
-        let name = fs::read_to_string(entry.path().join("comm")).ok()?;
-        if name.trim_end() != GATEWAY.name
-            || fs::read_link(entry.path().join("ns/net")).ok() != network
-        {
-            return None;
-        }
-        Some((pid, fs::read_link(entry.path().join("cwd")).ok()?))
-    })
+    executor_os::table::helpers_named(GATEWAY.name)
 }
 
 /// Kills the gateway in `dir`, which does not answer and still has its ports. Returns false once it is gone.

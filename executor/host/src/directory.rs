@@ -90,7 +90,7 @@ impl Directory {
                 .map_err(cannot("create", &self.root))?;
             let _writing = self.lock_records()?;
             if self.identity()?.is_none() {
-                self.write(IDENTITY, &fs::read_to_string("/proc/sys/kernel/random/uuid")?)?;
+                self.write(IDENTITY, &format!("{}\n", uuid::Uuid::new_v4()))?;
             }
         }
         self.identity()

@@ -88,11 +88,11 @@ fn welcome(hello: Hello, host: &mut Option<Arc<Host>>) -> io::Result<Welcome> {
         return Ok(Welcome { held_by, ..Welcome::default() });
     }
     let host = host.insert(Arc::new(Host::new(hello, hold)?));
-    let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+    let boot = executor_os::identity::boot_id().unwrap_or_default();
     Ok(Welcome {
         identity: host.directory.identity()?.map(ToOwned::to_owned),
         directory: host.directory.root().to_string_lossy().into_owned(),
-        boot: boot.trim().to_owned(),
+        boot: boot.to_owned(),
         held_by: None,
     })
 }

@@ -13,6 +13,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use executor_os::{
+    files::{exchange, sync_file_system},
+    sys::make_fifo,
+};
 use executor_plugin::volume::{
     FileProperty,
     archive::{
@@ -25,8 +29,8 @@ use executor_plugin::volume::{
 };
 use rustix::{
     fs::{
-        AtFlags, CWD, Mode, RenameFlags, SeekFrom, Timespec, Timestamps, XattrFlags, lgetxattr,
-        llistxattr, lremovexattr, lsetxattr, mkfifoat, renameat_with, seek, syncfs, utimensat,
+        AtFlags, CWD, SeekFrom, Timespec, Timestamps, XattrFlags, lgetxattr, llistxattr,
+        lremovexattr, lsetxattr, seek, utimensat,
     },
     io::Errno,
 };
@@ -202,8 +206,7 @@ pub fn swap(dir: &Path, content: Source<'_>) -> io::Result<bool> {
     if is_mount_point(&dir)? || remove_tree(&new).and_then(|()| create_private_dir(&new)).is_err() {
         return Ok(false);
     }
-    let swapped = unpack(&new, content)
-        .map(|()| renameat_with(CWD, &new, CWD, &dir, RenameFlags::EXCHANGE).is_ok());
+    let swapped = unpack(&new, content).map(|()| exchange(&new, &dir).unwrap_or(false));
     // The result stands either way, and the next restore removes what is left.
     if let Err(error) =
         File::open(parent).and_then(|it| it.sync_all()).and_then(|()| remove_tree(&new))
@@ -262,7 +265,7 @@ fn unpack(root: &Path, content: Source<'_>) -> io::Result<()> {
     for item in directories.iter().rev() {
         set_attributes(&root.join(&item.path), item).map_err(cannot("write", &item.path))?;
     }
-    Ok(syncfs(handle)?)
+    sync_file_system(&handle)
 }
 
 fn create(root: &Path, item: &Item, data: &mut dyn Read) -> io::Result<()> {
@@ -284,7 +287,7 @@ fn create(root: &Path, item: &Item, data: &mut dyn Read) -> io::Result<()> {
             }
         }
         Kind::Symlink(target) => symlink(target, &path)?,
-        Kind::Fifo => mkfifoat(CWD, &path, Mode::RUSR | Mode::WUSR)?,
+        Kind::Fifo => make_fifo(&path)?,
     }
     set_attributes(&path, item)
 }

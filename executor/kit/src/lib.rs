@@ -3,12 +3,11 @@
 //! It has option readers, fence files, templates, network probes, copies of directory trees, the
 //! client for image registries and the conformance suite.
 //!
-//! May depend on: `executor-plugin`, `reconciler-core`.
+//! May depend on: `executor-os`, `executor-plugin`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod conformance;
 pub mod dns_label;
-pub mod executable;
 pub mod fence_file;
 pub mod file_tree;
 pub mod image_locks;
@@ -23,3 +22,5 @@ pub mod template;
 pub mod token_bucket;
 pub mod unique;
 pub mod volumes;
+
+pub use executor_os::executable;

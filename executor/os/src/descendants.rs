@@ -1,20 +1,10 @@
-//! The processes below a process, from `/proc`.
+//! The processes below a process.
 
-use std::fs;
+use std::io;
 
 use rustix::process::Pid;
 
-/// The children of `parent`, zombies included. `None` if the kernel does not list children or
-/// `parent` is gone.
-///
-/// A child can be missed if another one is reaped during the call.
-pub fn children(parent: Pid) -> Option<Vec<Pid>> {
-    let threads = fs::read_dir(format!("/proc/{}/task", parent.as_raw_nonzero())).ok()?;
-    let lists =
-        threads.flatten().filter_map(|it| fs::read_to_string(it.path().join("children")).ok());
-    let list = lists.reduce(|all, more| all + " " + &more)?;
-    Some(list.split_ascii_whitespace().filter_map(|pid| Pid::from_raw(pid.parse().ok()?)).collect())
-}
+use crate::table::children;
 
 /// The children of `ancestor`, their children, and so on.
 pub fn descendants(ancestor: Pid) -> Vec<Pid> {
@@ -25,6 +15,29 @@ pub fn descendants(ancestor: Pid) -> Vec<Pid> {
         next += 1;
     }
     found
+}
+
+/// Makes this process the parent of the orphans below it. With the portable back end they go to `init`.
+pub fn adopt_orphans() -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if adopts_orphans() {
+        rustix::process::set_child_subreaper(Some(rustix::process::getpid()))?;
+    }
+    Ok(())
+}
+
+/// True if [`adopt_orphans`] has an effect.
+pub fn adopts_orphans() -> bool {
+    !crate::backend::is_posix()
+}
+
+/// Has this process killed when its parent exits. The portable back end cannot.
+pub fn die_with_parent() -> io::Result<()> {
+    #[cfg(target_os = "linux")]
+    if !crate::backend::is_posix() {
+        rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
+    }
+    Ok(())
 }
 
 /// The hint that is appended to the last lines of a program that daemonized.

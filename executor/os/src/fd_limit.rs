@@ -13,6 +13,8 @@ use rustix::{
     process::{Resource, Rlimit, getrlimit, setrlimit},
 };
 
+/// The soft limit that macOS accepts where its hard limit is "unlimited". That of Linux never is.
+const OPEN_MAX: u64 = 10_240;
 /// The initial size of a process's descriptor table.
 const TABLE_LEN: i32 = 64;
 /// The factor by which the table is grown. Each entry costs eight bytes of kernel memory.
@@ -24,7 +26,7 @@ const GROWTH: i32 = 64;
 /// The kernel doubles a full table, and any `open` meanwhile waits until every CPU has released the
 /// old one. That takes about ten milliseconds, and would happen five times on the way to a thousand
 /// nodes.
-pub fn make_room(newest: &Arc<OwnedFd>) {
+pub(crate) fn make_room(newest: &Arc<OwnedFd>) {
     static LEN: AtomicI32 = AtomicI32::new(TABLE_LEN);
     let grown = |len: i32| (newest.as_raw_fd() >= len / 2).then(|| len.saturating_mul(GROWTH));
     let Ok(len) = LEN.fetch_update(Ordering::Relaxed, Ordering::Relaxed, grown) else { return };
@@ -43,6 +45,7 @@ pub fn raise_limit() -> Option<Rlimit> {
 /// Raises the soft limit to the hard limit. Returns the limit before, if it was changed.
 pub fn raise_own_limit() -> Option<Rlimit> {
     let before = getrlimit(Resource::Nofile);
-    let raised = Rlimit { current: before.maximum, maximum: before.maximum };
+    let highest = before.maximum.or(before.current.map(|current| current.max(OPEN_MAX)));
+    let raised = Rlimit { current: highest, maximum: before.maximum };
     (before != raised && setrlimit(Resource::Nofile, raised).is_ok()).then_some(before)
 }

@@ -3,22 +3,29 @@
 //! Ports come from outside the ephemeral range, so no outgoing connection takes one before its node
 //! listens. Between runs, also those of other users, a port is reserved by an abstract Unix socket
 //! named after it. The driver holds one for each lease and the shim another for each running
-//! workload, and the kernel releases them when these processes exit.
+//! workload, and the kernel releases them when these processes exit. The portable back end locks a file
+//! instead, which only the runs of the same user see.
 
 use std::{
-    fs,
+    fs::{self, DirBuilder},
     hash::{BuildHasher as _, RandomState},
     io,
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, UdpSocket},
     ops::RangeInclusive,
-    os::fd::OwnedFd,
+    os::{
+        fd::OwnedFd,
+        unix::fs::{DirBuilderExt as _, MetadataExt as _},
+    },
 };
 
 use reconciler_core::desired::PortSpec;
 use rustix::{
+    fs::{FlockOperation, Mode, OFlags, flock},
     io::Errno,
-    net::{self, AddressFamily, SocketAddrUnix, SocketFlags, SocketType},
+    net::{self, AddressFamily},
 };
+
+use crate::{backend::is_posix, sockets::stream_socket};
 
 /// The ranges to pick from, in order: above and below the usual ephemeral range, and below
 /// Kubernetes' node ports.
@@ -26,6 +33,8 @@ const RANGES: [RangeInclusive<u16>; 2] = [61_000..=65_535, 10_240..=29_999];
 
 /// Linux's default ephemeral range.
 const EPHEMERAL_DEFAULT: RangeInclusive<u16> = 32_768..=60_999;
+/// The default ranges of Linux and macOS together.
+const EPHEMERAL_PORTABLE: RangeInclusive<u16> = 32_768..=65_535;
 
 /// Reserves a running workload's ports for as long as the returned descriptors are open.
 pub fn hold_for_node(ports: &[u16]) -> Vec<OwnedFd> {
@@ -54,6 +63,9 @@ pub fn candidates() -> impl Iterator<Item = u16> {
 }
 
 fn ephemeral_range() -> Option<RangeInclusive<u16>> {
+    if is_posix() {
+        return Some(EPHEMERAL_PORTABLE);
+    }
     let text = fs::read_to_string("/proc/sys/net/ipv4/ip_local_port_range").ok()?;
     let mut bounds = text.split_ascii_whitespace().map(|bound| bound.parse().ok());
     Some(bounds.next()??..=bounds.next()??)
@@ -78,12 +90,42 @@ pub fn try_port(port: u16) -> Result<Option<OwnedFd>, Errno> {
 }
 
 pub fn claim(port: u16, holder: &str) -> Result<OwnedFd, Errno> {
-    let name = format!("levelhead/port/{port}/{holder}");
-    bound(AddressFamily::UNIX, &SocketAddrUnix::new_abstract_name(name.as_bytes())?)
+    #[cfg(target_os = "linux")]
+    if !is_posix() {
+        let name = format!("levelhead/port/{port}/{holder}");
+        return bound(
+            AddressFamily::UNIX,
+            &net::SocketAddrUnix::new_abstract_name(name.as_bytes())?,
+        );
+    }
+    let file = match lock_file(port, holder) {
+        Ok(file) => file,
+        // Binding still finds a port in use, so a full or foreign directory must not stop a node.
+        Err(error) => {
+            tracing::warn!(%error, port, "cannot reserve a port against other runs");
+            return stream_socket(AddressFamily::UNIX);
+        }
+    };
+    match flock(&file, FlockOperation::NonBlockingLockExclusive) {
+        Err(Errno::WOULDBLOCK) => Err(Errno::ADDRINUSE),
+        locked => locked.map(|()| file),
+    }
+}
+
+/// Opens the empty file that stands for a reservation. `TMPDIR` is not the same for all who need it.
+fn lock_file(port: u16, holder: &str) -> io::Result<OwnedFd> {
+    let user = rustix::process::geteuid().as_raw();
+    let dir = format!("/tmp/levelhead-ports-{user}");
+    DirBuilder::new().recursive(true).mode(0o700).create(&dir)?;
+    if fs::symlink_metadata(&dir)?.uid() != user {
+        return Err(io::Error::other(format!("{dir} belongs to another user")));
+    }
+    let flags = OFlags::RDWR | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC;
+    Ok(rustix::fs::open(format!("{dir}/{port}.{holder}"), flags, Mode::RUSR | Mode::WUSR)?)
 }
 
 fn bound(family: AddressFamily, address: &impl net::addr::SocketAddrArg) -> Result<OwnedFd, Errno> {
-    let socket = net::socket_with(family, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
+    let socket = stream_socket(family)?;
     net::bind(&socket, address).map(|()| socket)
 }
 

@@ -4,13 +4,27 @@
 //! since 2.4.25. Unlike a session, a process group or the environment, it survives `setsid`, a
 //! double fork, `env -i`, a new process title and a change of user. Setting it needs no privilege,
 //! and anyone can read it from `/proc`.
+//!
+//! The portable back end has only a variable, which a process loses with its environment.
 
-use std::{fmt, fs};
+use std::{
+    fmt, fs,
+    time::{Duration, Instant},
+};
 
 use reconciler_core::id::Uuid;
-use rustix::process::{Pid, Resource, Rlimit, getrlimit, setrlimit};
+use rustix::process::Pid;
+#[cfg(target_os = "linux")]
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
+
+use crate::{backend::is_posix, table::settled_environment};
+
+/// The variable that carries the tag with the portable back end.
+const VARIABLE: &str = "LEVELHEAD_TAG";
+/// How long the search for it waits for a process that is in the middle of `execve`.
+const EXECVE_WAIT_MAX: Duration = Duration::from_millis(100);
 
 /// The top byte of every tag. The next 52 bits identify the lease and the last four hold the role.
 const PREFIX: u64 = 0x4c << 56;
@@ -70,24 +84,48 @@ impl Tag {
         (self.0 ^ other.0) & !ROLE_BITS == 0
     }
 
+    /// The variable that a new process needs besides [`Self::apply`] or [`Self::lend`], if any.
+    pub fn variable(self) -> Option<(&'static str, String)> {
+        is_posix().then(|| (VARIABLE, self.to_string()))
+    }
+
     /// Tags the calling process, unless an administrator has set a hard limit.
     pub fn apply(self) {
-        let maximum = getrlimit(Resource::Locks).maximum;
-        setrlimit(Resource::Locks, Rlimit { current: Some(self.0), maximum }).unwrap_or_default();
+        #[cfg(target_os = "linux")]
+        if !is_posix() {
+            let limit = Rlimit { current: Some(self.0), ..getrlimit(Resource::Locks) };
+            setrlimit(Resource::Locks, limit).unwrap_or_default();
+        }
     }
 
     /// Calls `start` with this tag on the calling process, so that the children that it starts
     /// inherit it.
     pub fn lend<T>(self, start: impl FnOnce() -> T) -> T {
-        let before = getrlimit(Resource::Locks);
-        self.apply();
-        let started = start();
-        setrlimit(Resource::Locks, before).unwrap_or_default();
-        started
+        #[cfg(target_os = "linux")]
+        if !is_posix() {
+            let before = getrlimit(Resource::Locks);
+            self.apply();
+            let started = start();
+            setrlimit(Resource::Locks, before).unwrap_or_default();
+            return started;
+        }
+        start()
     }
 
     /// The tag of a process, if it has one.
     pub fn of(pid: Pid) -> Option<Self> {
+        if is_posix() { Self::in_environment(pid) } else { Self::in_limits(pid) }
+    }
+
+    fn in_environment(pid: Pid) -> Option<Self> {
+        let env = settled_environment(pid, Instant::now() + EXECVE_WAIT_MAX).ok()??;
+        let env = String::from_utf8_lossy(&env);
+        let mut variables = env.split('\0').filter_map(|entry| entry.split_once('='));
+        let (_, value) = variables.find(|(name, _)| *name == VARIABLE)?;
+        u64::from_str_radix(value, 16).ok().map(Self)
+    }
+
+    fn in_limits(pid: Pid) -> Option<Self> {
         // tidy: reads a file in /proc
         let limits = fs::read_to_string(format!("/proc/{}/limits", pid.as_raw_nonzero())).ok()?;
         let line = limits.lines().find_map(|line| line.strip_prefix("Max file locks"))?;

@@ -59,7 +59,7 @@ pub fn try_lock(path: &Path) -> io::Result<Option<File>> {
     replacing.lock()?;
     if is_open_to_others(path)? {
         let old = try_take(path)?;
-        if old.is_none() && is_used_by_this_user(path)? {
+        if old.is_none() && executor_os::table::is_open_by_this_user(path)? {
             tracing::debug!("a process of an earlier release holds {}", path.display());
             return Ok(None);
         }
@@ -79,29 +79,6 @@ fn try_take(path: &Path) -> io::Result<Option<File>> {
 
 fn is_open_to_others(path: &Path) -> io::Result<bool> {
     Ok(if_found(fs::metadata(path))?.is_some_and(|file| file.mode() & OPEN_TO_OTHERS != 0))
-}
-
-/// True if a process of this user has `path` open. `/proc/locks` cannot tell, because it names the
-/// process that took a lock, which may have passed it on and exited.
-fn is_used_by_this_user(path: &Path) -> io::Result<bool> {
-    let path = path.canonicalize()?;
-    let user = rustix::process::geteuid().as_raw();
-    let mut processes = fs::read_dir("/proc")?.flatten();
-    Ok(processes.any(|process| {
-        process.metadata().is_ok_and(|found| found.uid() == user)
-            && may_have_open(&process.path(), &path)
-    }))
-}
-
-fn may_have_open(process: &Path, path: &Path) -> bool {
-    match fs::read_dir(process.join("fd")) {
-        Ok(descriptors) => descriptors
-            .flatten()
-            .any(|descriptor| fs::read_link(descriptor.path()).is_ok_and(|file| file == path)),
-        // A binary that `setcap` allows to bind port 80 hides its descriptors, even from its user.
-        Err(_hidden_or_gone) => fs::read_to_string(process.join("comm"))
-            .is_ok_and(|name| matches!(name.trim_end(), "levelhead" | "exe")),
-    }
 }
 
 #[cfg(test)]

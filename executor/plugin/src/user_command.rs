@@ -13,10 +13,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use rustix::{
-    fs::{MemfdFlags, memfd_create},
-    process::{Pid, Signal, kill_process_group},
-};
+use executor_os::files::scratch;
+use rustix::process::{Pid, Signal, kill_process_group};
 
 /// The most that a command may write to a stream that is kept.
 const BYTES_MAX: u64 = 1 << 20;
@@ -69,7 +67,7 @@ impl UserCommand<'_> {
     /// Blocks until the command has succeeded, and returns its standard output.
     pub fn run(&self) -> Result<Vec<u8>, CommandError> {
         let (program, arguments) = self.argv.split_first().ok_or(CommandError::Empty)?;
-        let (mut input, output, errors) = (stream()?, stream()?, stream()?);
+        let (mut input, output, errors) = (scratch()?, scratch()?, scratch()?);
         input.write_all(self.input)?;
         input.rewind()?;
         let dir = std::path::absolute(self.dir.join("."))?;
@@ -107,10 +105,6 @@ impl UserCommand<'_> {
             thread::sleep(POLL_INTERVAL);
         }
     }
-}
-
-fn stream() -> io::Result<File> {
-    Ok(memfd_create("stream", MemfdFlags::CLOEXEC)?.into())
 }
 
 fn length(stream: &File) -> Result<usize, CommandError> {

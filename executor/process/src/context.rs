@@ -3,7 +3,6 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    os::fd::OwnedFd,
     path::{Path, PathBuf},
     sync::{
         Arc, Mutex, MutexGuard, TryLockError,
@@ -16,7 +15,7 @@ use executor_kit::{
     fence_file::{FenceFile, check_fence},
     volumes::Volumes,
 };
-use executor_os::fd_limit;
+use executor_os::held::Held;
 use executor_plugin::{EffectContext, ProviderEnv, mutex::locked, volume::VolumeStore};
 use executor_source::{Store, Trees};
 use reconciler_core::{
@@ -74,7 +73,7 @@ pub(crate) struct ProcessContext {
     had_effect: AtomicBool,
     attempt_locks: Mutex<BTreeMap<Uuid, Arc<AttemptLock>>>,
     released: Mutex<BTreeSet<Uuid>>,
-    watched: Mutex<BTreeMap<Uuid, (ProviderMetadata, Arc<OwnedFd>)>>,
+    watched: Mutex<BTreeMap<Uuid, (ProviderMetadata, Arc<Held>)>>,
 }
 
 impl ProcessContext {
@@ -173,31 +172,30 @@ impl ProcessContext {
         locked(&self.released).remove(&attempt);
     }
 
-    /// Caches the pidfd of `workload`. Polling it is much cheaper than reading files and `/proc`.
+    /// Caches the handle of `workload`. Polling it is much cheaper than reading files and `/proc`.
     pub(super) fn note_watched(
         &self,
         attempt: Uuid,
         workload: &ProviderMetadata,
-        fd: &Arc<OwnedFd>,
+        held: &Arc<Held>,
     ) {
-        fd_limit::make_room(fd);
-        locked(&self.watched).insert(attempt, (workload.clone(), Arc::clone(fd)));
+        held.make_room();
+        locked(&self.watched).insert(attempt, (workload.clone(), Arc::clone(held)));
     }
 
-    /// The cached pidfd of `workload`.
-    pub(super) fn watched(
-        &self,
-        attempt: Uuid,
-        workload: &ProviderMetadata,
-    ) -> Option<Arc<OwnedFd>> {
+    /// The cached handle of `workload`.
+    pub(super) fn watched(&self, attempt: Uuid, workload: &ProviderMetadata) -> Option<Arc<Held>> {
         let watched = locked(&self.watched);
-        watched.get(&attempt).filter(|(known, _)| known == workload).map(|(_, fd)| Arc::clone(fd))
+        watched
+            .get(&attempt)
+            .filter(|(known, _)| known == workload)
+            .map(|(_, held)| Arc::clone(held))
     }
 
     /// The workload of an attempt, if it is watched and still running.
     pub(super) fn running(&self, attempt: Uuid) -> Option<ProviderMetadata> {
-        let (workload, fd) = locked(&self.watched).get(&attempt).cloned()?;
-        matches!(wait(&fd, Instant::now()), Ok(false)).then_some(workload)
+        let (workload, held) = locked(&self.watched).get(&attempt).cloned()?;
+        matches!(wait(&held, Instant::now()), Ok(false)).then_some(workload)
     }
 
     /// True if a start is in progress on a lease or was interrupted, once the shim has finished
@@ -252,7 +250,7 @@ pub(crate) struct AttemptLock {
     cancelled: AtomicBool,
     /// When an effect last began, until an inspection follows it.
     entered: Mutex<Option<Instant>>,
-    command: Mutex<Option<(Pid, Arc<OwnedFd>)>>,
+    command: Mutex<Option<(Pid, Arc<Held>)>>,
     /// When a watch saw the workload exit, and whether it is known to have left no process behind.
     exit: Mutex<Option<(Instant, bool)>>,
 }
@@ -288,7 +286,7 @@ impl AttemptLock {
     }
 
     /// Registers the running verify command or hook, so that a cancel can kill it.
-    pub(super) fn note_command(&self, command: Option<(Pid, Arc<OwnedFd>)>) {
+    pub(super) fn note_command(&self, command: Option<(Pid, Arc<Held>)>) {
         *locked(&self.command) = command;
         if self.is_cancelled() {
             self.kill_command();
@@ -296,8 +294,8 @@ impl AttemptLock {
     }
 
     fn kill_command(&self) {
-        if let Some((pid, fd)) = locked(&self.command).as_ref()
-            && let Err(problem) = send(*pid, fd, Signal::KILL)
+        if let Some((pid, held)) = locked(&self.command).as_ref()
+            && let Err(problem) = send(*pid, held, Signal::KILL)
         {
             tracing::warn!(problem = %problem.message(), "cannot kill a command");
         }

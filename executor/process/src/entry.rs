@@ -1,5 +1,5 @@
 //! Turns a process into the shim.
-#![expect(unsafe_code, reason = "constructors and `fork` have no safe interface")]
+#![expect(unsafe_code, reason = "`fork` has no safe interface")]
 
 use std::{
     fs::File,
@@ -15,10 +15,7 @@ use rustix::{process::Pid, stdio};
 
 use crate::shim::serve;
 
-// SAFETY: the C runtime calls each entry of this section as a C function before `main`.
-#[unsafe(link_section = ".init_array")]
-#[used]
-static CONSTRUCTOR: extern "C" fn() = before_main;
+executor_os::constructor!(CONSTRUCTOR, before_main);
 
 extern "C" fn before_main() {
     if let Some(mode) = helper_mode().filter(|mode| mode != PROXY_MODE && mode != GATEWAY_MODE) {
@@ -26,7 +23,7 @@ extern "C" fn before_main() {
     }
 }
 
-/// True if starting `/proc/self/exe` can make a shim.
+/// True if starting this executable can make a shim.
 pub(crate) fn can_reexecute() -> bool {
     runs_on_start(&CONSTRUCTOR)
 }

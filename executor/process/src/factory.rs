@@ -65,8 +65,12 @@ impl ProviderFactory for ProcessFactory {
     ) -> Vec<OptionProblem> {
         let shape = &group.spec.shape;
         let key = if shape.memory_mib.is_some() { "shape.memory" } else { "shape.cpus" };
-        let hint = "run the driver as root, under `systemd-run --user --scope` or with \
-                    `levelhead systemd install`; or remove `memory` and `cpus`";
+        let hint = if executor_os::backend::is_posix() {
+            "run the group in a container, or remove `memory` and `cpus`"
+        } else {
+            "run the driver as root, under `systemd-run --user --scope` or with \
+                    `levelhead systemd install`; or remove `memory` and `cpus`"
+        };
         let unenforced = Quota::find(shape).err().filter(|_| group.count > 0);
         let problem = |why| OptionProblem {
             key: key.to_owned(),

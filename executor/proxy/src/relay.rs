@@ -90,7 +90,7 @@ pub fn start(dir: &Path, listen: SocketAddr, socket: &str) -> io::Result<SocketA
     };
     let address = listener.local_addr()?;
     fs::write(saved, address.to_string())?;
-    let mut relay = Command::new("/proc/self/exe");
+    let mut relay = Command::new(executor_os::executable::running());
     relay.arg0("levelhead").arg("relay").current_dir(dir).process_group(0);
     relay.stdin(OwnedFd::from(listener)).stdout(lock).stderr(Stdio::null()).spawn()?;
     Ok(address)

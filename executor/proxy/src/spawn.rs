@@ -3,7 +3,7 @@
 use std::{fs, io, os::unix::net::UnixListener, path::Path, process::Stdio};
 
 use executor_os::identity::{self, Process};
-use rustix::process::{Signal, pidfd_send_signal};
+use rustix::process::Signal;
 
 use crate::entry::PROXY;
 
@@ -26,8 +26,8 @@ pub(crate) fn kill_proxy(dir: &Path) -> io::Result<()> {
     let process: Process = serde_json::from_slice(&fs::read(dir.join(PROCESS_FILE))?)?;
     let is_this_boot = process.boot == identity::boot_id().map_err(io::Error::other)?;
     let Some(pid) = process.pid().filter(|_| is_this_boot) else { return Ok(()) };
-    let Some(held) = identity::hold(pid, process.start).map_err(io::Error::other)? else {
+    let Some(held) = executor_os::held::hold(pid, process.start).map_err(io::Error::other)? else {
         return Ok(());
     };
-    Ok(pidfd_send_signal(held, Signal::KILL)?)
+    held.signal(Signal::KILL)
 }

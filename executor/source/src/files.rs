@@ -38,7 +38,7 @@ pub(crate) fn names_in(dir: &Path) -> io::Result<Vec<String>> {
 
 /// Writes everything on the file system of `path` to disk. One call costs less than one per file.
 pub(crate) fn sync_all(path: &Path) -> io::Result<()> {
-    Ok(rustix::fs::syncfs(File::open(path)?)?)
+    executor_os::files::sync_file_system(&File::open(path)?)
 }
 
 /// Removes a directory, if it exists. Some package managers make theirs read-only.

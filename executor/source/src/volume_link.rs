@@ -14,7 +14,6 @@ use std::{
 
 use executor_plugin::volume::error::if_found;
 use reconciler_core::id::GroupId;
-use rustix::fs::{CWD, RenameFlags, renameat_with};
 
 use crate::{
     Trees,
@@ -133,7 +132,13 @@ impl Trees {
             fs::remove_file(&aside)?;
         }
         symlink(target, &aside)?;
-        renameat_with(CWD, &aside, CWD, &place, RenameFlags::EXCHANGE)?;
+        if !executor_os::files::exchange(&aside, &place)? {
+            // The place is missing for a moment. An interruption leaves its files with those of
+            // removed releases.
+            fs::remove_file(&aside)?;
+            fs::rename(&place, &aside)?;
+            symlink(target, &place)?;
+        }
         sync_all(&self.dir)?;
         for file in files_at(&aside)? {
             let from = below(&aside, &file);

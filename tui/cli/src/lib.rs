@@ -6,9 +6,9 @@
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
 //! `driver-import`, `driver-protocol`, `driver-runtime`, `executor-agent`, `executor-kit`,
-//! `executor-plugin`, `executor-proxy`, `executor-source`, `reconciler-core`, `tui-change`,
-//! `tui-console`, `tui-dev`, `tui-journal`, `tui-release`, `tui-server`, `tui-session`,
-//! `tui-systemd`, `tui-text`, `tui-volume`.
+//! `executor-os`, `executor-plugin`, `executor-proxy`, `executor-source`, `reconciler-core`,
+//! `tui-change`, `tui-console`, `tui-dev`, `tui-journal`, `tui-release`, `tui-server`,
+//! `tui-session`, `tui-systemd`, `tui-text`, `tui-volume`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod args;

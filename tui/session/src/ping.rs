@@ -1,6 +1,6 @@
 //! Pings the driver, and diagnoses one that does not respond.
 
-use std::{fs, time::Duration};
+use std::time::Duration;
 
 use checkpoint::local::paths::StatePaths;
 use driver_api::{CallError, Client};
@@ -78,8 +78,6 @@ fn driver_of(paths: &StatePaths) -> Option<u32> {
 
 /// True if a local process is suspended, for example by `SIGSTOP` or a debugger.
 pub fn is_stopped(pid: u32) -> bool {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    // The command name is in parentheses, and may itself contain parentheses.
-    let state = stat.rsplit_once(") ").and_then(|(_, rest)| rest.chars().next());
-    matches!(state, Some('T' | 't'))
+    let pid = i32::try_from(pid).ok().and_then(rustix::process::Pid::from_raw);
+    matches!(pid.map(executor_os::table::stat), Some(Ok(Some(stat))) if stat.stopped)
 }

@@ -6,12 +6,9 @@
 
 use std::{
     env, io,
-    os::{
-        linux::net::SocketAddrExt as _,
-        unix::{
-            ffi::OsStrExt as _,
-            net::{SocketAddr, UnixDatagram},
-        },
+    os::unix::{
+        ffi::OsStrExt as _,
+        net::{SocketAddr, UnixDatagram},
     },
     path::Path,
     process::Stdio,
@@ -62,7 +59,7 @@ impl Notifier {
             None => None,
             Some(name) => {
                 let address = match name.as_bytes().strip_prefix(b"@") {
-                    Some(name) => SocketAddr::from_abstract_name(name)?,
+                    Some(name) => executor_os::sockets::abstract_address(name)?,
                     None => SocketAddr::from_pathname(&name)?,
                 };
                 let socket = UnixDatagram::unbound()?;

@@ -1,7 +1,8 @@
 //! Internal: `levelhead systemd`, which runs a driver as a service and upgrades it.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
-//! `driver-runtime`, `executor-plugin`, `reconciler-core`, `tui-session`, `tui-text`.
+//! `driver-runtime`, `executor-os`, `executor-plugin`, `reconciler-core`, `tui-session`,
+//! `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod advice;

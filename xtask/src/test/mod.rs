@@ -1,6 +1,7 @@
 //! Runs tests: the whole suite, its quick part, and the long forms of some tests.
 
 pub(crate) mod long;
+pub(crate) mod posix;
 pub(crate) mod quick;
 mod seed;
 mod skipped;

@@ -41,11 +41,10 @@ const BANS: [Ban; 12] = [
     Ban {
         within: &[""],
         except: &[
+            "checkpoint/os/src/macos.rs",
             "executor/os/src/sys/",
-            "executor/gateway/src/entry.rs",
             "executor/process/src/entry.rs",
             "executor/proxy/src/daemon/entry.rs",
-            "executor/proxy/src/entry.rs",
         ],
         tests_too: true,
         patterns: &["unsafe_code"],

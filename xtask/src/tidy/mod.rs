@@ -5,6 +5,7 @@ mod banned_text;
 mod cycles;
 mod files;
 mod layout;
+mod linux_only;
 mod own_text;
 mod run;
 mod uses;

@@ -2,12 +2,18 @@
 
 use anyhow::Result;
 
-use super::{banned_code, banned_text, cycles, files, layout, own_text};
+use super::{banned_code, banned_text, cycles, files, layout, linux_only, own_text};
 use crate::{finding, shell::Shell};
 
 pub(crate) fn run(shell: &Shell) -> Result<()> {
     let files = files::read(shell)?;
-    let rules =
-        [layout::check, banned_text::check, banned_code::check, cycles::check, own_text::check];
+    let rules = [
+        layout::check,
+        banned_text::check,
+        banned_code::check,
+        cycles::check,
+        own_text::check,
+        linux_only::check,
+    ];
     finding::report("tidy", rules.iter().flat_map(|rule| rule(&files)).collect())
 }

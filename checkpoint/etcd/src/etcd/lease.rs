@@ -12,8 +12,6 @@ use std::{
     time::Duration,
 };
 
-use rustix::time::{ClockId, clock_gettime};
-
 use super::{
     cluster::Cluster,
     error::EtcdError,
@@ -31,8 +29,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 
 /// Milliseconds on a monotonic clock that also runs while the machine is suspended.
 fn now() -> u64 {
-    let elapsed = Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or(Duration::MAX);
-    u64::try_from(elapsed.as_millis()).unwrap_or(u64::MAX)
+    u64::try_from(checkpoint_os::since_boot().as_millis()).unwrap_or(u64::MAX)
 }
 
 /// The part of a lease that can be shared without keeping it alive.

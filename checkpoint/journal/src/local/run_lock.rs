@@ -25,20 +25,11 @@ const LOCK_TRIES: u32 = 6;
 /// The delay between attempts.
 const LOCK_PAUSE: Duration = Duration::from_millis(15);
 
-/// The id of this machine, from `/etc/machine-id`.
+/// The id of this machine, which on Linux is in `/etc/machine-id`.
 ///
 /// Falls back to the kernel's boot id, as in most containers. Empty if neither can be read.
 pub fn this_machine() -> String {
-    let named = |path| fs::read_to_string(path).ok().and_then(|text| machine_name(&text));
-    named("/etc/machine-id")
-        .or_else(|| named("/proc/sys/kernel/random/boot_id"))
-        .unwrap_or_default()
-}
-
-/// Parses an id file. An image that has never booted has a placeholder there.
-fn machine_name(text: &str) -> Option<String> {
-    let name = text.trim();
-    (!name.is_empty() && name != "uninitialized").then(|| name.to_owned())
+    checkpoint_os::machine_id().or_else(|| checkpoint_os::boot_id().ok()).unwrap_or_default()
 }
 
 /// The lock of a run, released on drop.
@@ -104,9 +95,8 @@ impl RunLock {
     /// if that process exists.
     pub(crate) fn is_of(path: &Path, pid: u32) -> bool {
         let Ok(inode) = fs::metadata(path).map(|found| found.ino()) else { return false };
-        let table = fs::read_to_string("/proc/locks").unwrap_or_default();
-        match holders(&table, inode).as_slice() {
-            [] => Path::new("/proc").join(pid.to_string()).exists(),
+        match checkpoint_os::lock_holders(inode).as_slice() {
+            [] => checkpoint_os::process_exists(pid),
             known => known.contains(&pid),
         }
     }
@@ -127,33 +117,9 @@ impl RunLock {
     }
 }
 
-/// The processes that `/proc/locks` lists with an exclusive `flock` on `inode`. Holders in another
-/// PID namespace are omitted.
-fn holders(table: &str, inode: u64) -> Vec<u32> {
-    let of = |line: &str| {
-        let mut words = line.split_ascii_whitespace().skip(1);
-        let held = words.next()? == "FLOCK" && words.next().is_some() && words.next()? == "WRITE";
-        let pid = words.next()?.parse::<u32>().ok().filter(|pid| *pid > 0)?;
-        let found = words.next()?.rsplit(':').next()?.parse::<u64>().ok()?;
-        (held && found == inode).then_some(pid)
-    };
-    table.lines().filter_map(of).collect()
-}
-
 #[cfg(test)]
 mod tests {
-    use super::{RunLock, holders};
-
-    #[test]
-    fn the_holder_of_a_lock_is_the_one_that_the_kernel_names() {
-        let table = "1: POSIX  ADVISORY  WRITE 7 08:01:42 0 EOF\n\
-                     2: FLOCK  ADVISORY  WRITE 8 08:01:42 0 EOF\n\
-                     2: -> FLOCK  ADVISORY  WRITE 11 08:01:42 0 EOF\n\
-                     3: FLOCK  ADVISORY  READ 9 08:01:42 0 EOF\n\
-                     4: FLOCK  ADVISORY  WRITE 10 08:01:43 0 EOF\n";
-        assert_eq!(holders(table, 42), [8]);
-        assert!(holders(table, 44).is_empty());
-    }
+    use super::RunLock;
 
     /// A new holder that has not recorded itself yet must not be reported as the previous owner.
     #[test]

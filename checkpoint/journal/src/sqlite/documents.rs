@@ -93,7 +93,7 @@ pub fn write(dir: &Path, writes: &[DocumentWrite]) -> io::Result<()> {
         let flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
         let mut conn = Connection::open_with_flags(path, flags)?;
         conn.busy_timeout(BUSY)?;
-        conn.pragma_update(None, "synchronous", "FULL")?;
+        super::open::sync_each_commit(&conn)?;
         let tx = conn.transaction_with_behavior(TransactionBehavior::Immediate)?;
         if tx.table_exists(None, position::TABLE)? {
             return Ok(Err(io::Error::other("the journal is in etcd, and this is only a copy")));

@@ -76,13 +76,20 @@ fn connect(paths: &StatePaths) -> Result<Connection, OpenError> {
         // Otherwise SQLite recompiles some statements whenever their parameters change.
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
         conn.pragma_update(None, "journal_mode", "WAL")?;
-        conn.pragma_update(None, "synchronous", "FULL")?;
+        sync_each_commit(&conn)?;
         // Otherwise each large commit would create and delete a temporary file for its undo data.
         conn.pragma_update(None, "temp_store", "MEMORY")?;
         conn.pragma_update(None, "cache_size", CACHE_KIB.saturating_neg())?;
         Ok(conn)
     };
     tune().map_err(|error| OpenError::sql(&path, error))
+}
+
+/// Makes each commit survive a power loss.
+pub(super) fn sync_each_commit(conn: &Connection) -> rusqlite::Result<()> {
+    conn.pragma_update(None, "synchronous", "FULL")?;
+    // On macOS a plain `fsync` leaves the data in the disk's own cache. Other systems ignore this.
+    conn.pragma_update(None, "fullfsync", true)
 }
 
 /// Opens an existing journal for writing.

@@ -5,8 +5,8 @@ use std::{fs, io, path::PathBuf, sync::Arc};
 
 use axum::Router;
 use checkpoint::local::paths::StatePaths;
-use driver_config::watch_file::watch_files;
 use driver_controller::clock::Clock;
+use executor_os::watch_file::watch_files;
 use tokio::{
     net::{TcpListener, UnixListener},
     sync::{

@@ -1,40 +1,18 @@
 //! Binds and connects to the control socket, even if its path exceeds the kernel's length limit.
 
-use std::{
-    fs, io,
-    os::{
-        fd::{AsRawFd as _, OwnedFd},
-        unix::fs::PermissionsExt as _,
-    },
-    path::{Path, PathBuf},
-};
+use std::{fs, io, os::unix::fs::PermissionsExt as _, path::Path};
 
-use rustix::fs::{Mode, OFlags};
+use executor_os::sockets::SocketPath;
 use tokio::net::{UnixListener, UnixStream};
 
-/// The maximum length of a Unix socket path, without the terminating NUL.
-const PATH_LEN_MAX: usize = 107;
-
-/// A short enough path to a socket. A long one goes through `/proc/self/fd`, so this keeps the
-/// directory open.
-struct ShortPath {
-    path: PathBuf,
-    _dir: Option<OwnedFd>,
-}
-
-fn short_path(path: &Path) -> io::Result<ShortPath> {
+fn short_path(path: &Path) -> io::Result<SocketPath> {
     let (Some(dir), Some(name)) = (path.parent(), path.file_name()) else {
         return Err(io::Error::new(
             io::ErrorKind::InvalidInput,
             "the socket path has no directory",
         ));
     };
-    if path.as_os_str().len() <= PATH_LEN_MAX {
-        return Ok(ShortPath { path: path.to_owned(), _dir: None });
-    }
-    let dir = rustix::fs::open(dir, OFlags::DIRECTORY | OFlags::CLOEXEC, Mode::empty())?;
-    let short = PathBuf::from(format!("/proc/self/fd/{}", dir.as_raw_fd())).join(name);
-    Ok(ShortPath { path: short, _dir: Some(dir) })
+    SocketPath::new(dir, name)
 }
 
 /// Binds an owner-only socket, replacing one left by a dead driver. The caller must hold the run's
@@ -46,12 +24,12 @@ pub(crate) fn listen(path: &Path) -> io::Result<UnixListener> {
     }
     let short_path = short_path(path)?;
     // The directory has mode 0700, so other users cannot connect before the mode is set.
-    let listener = UnixListener::bind(&short_path.path)?;
+    let listener = UnixListener::bind(short_path)?;
     fs::set_permissions(path, fs::Permissions::from_mode(0o600))?;
     Ok(listener)
 }
 
 pub(crate) async fn connect(path: &Path) -> io::Result<UnixStream> {
     let short_path = short_path(path)?;
-    UnixStream::connect(&short_path.path).await
+    UnixStream::connect(short_path).await
 }

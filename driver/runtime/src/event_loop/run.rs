@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use checkpoint::{local::paths::StatePaths, store::StoreError};
 use driver_api::mailbox::message::{Message, StopReason};
-use driver_config::watch_file::watch_files;
 use driver_protocol::Refusal;
+use executor_os::watch_file::watch_files;
 use tokio::{
     sync::{mpsc, oneshot},
     task::JoinSet,

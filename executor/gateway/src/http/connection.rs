@@ -98,8 +98,7 @@ impl Port {
     ) -> io::Result<()> {
         let clients = &self.shared.clients;
         // The kernel then ends a connection whose client takes none of the bytes that are sent to it.
-        let stall_max = u32::try_from(clients.limits.pause.as_millis()).unwrap_or(u32::MAX);
-        rustix::net::sockopt::set_tcp_user_timeout(&stream, stall_max)?;
+        executor_os::sockets::limit_stall(&stream, clients.limits.pause)?;
         let ip = from.ip().to_canonical();
         let activity = clients.add();
         // A balancer opens connections before it needs them.

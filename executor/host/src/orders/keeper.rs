@@ -4,7 +4,7 @@
 //! overlaps a driver's step, and none begins after a newer driver has acted.
 
 use std::{
-    fs, io,
+    io,
     sync::{Arc, Mutex, Weak},
     time::{Duration, Instant},
 };
@@ -78,8 +78,7 @@ pub(crate) fn is_this_process() -> bool {
 /// Runs the keeper until it has nothing to keep, or is replaced.
 pub(crate) fn serve() -> io::Result<()> {
     rustix::process::setsid()?;
-    // The name is only for `ps`.
-    drop(fs::write("/proc/self/comm", NAME));
+    executor_os::executable::set_name(NAME);
     server::run(async |socket, _traffic| {
         run(socket).await;
         Ok(())

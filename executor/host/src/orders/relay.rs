@@ -1,7 +1,7 @@
 //! Passes a driver's standing orders to the keeper, and starts one if that is needed.
 
 use std::{
-    fs::{self, File},
+    fs::{self},
     io,
     os::{
         fd::OwnedFd,
@@ -11,11 +11,9 @@ use std::{
     time::Duration,
 };
 
+use executor_os::sockets::SocketPath;
 use executor_plugin::{atomic_file::if_found, volume::create_private_dir};
-use executor_proxy::daemon::{
-    SOCKET,
-    client::{exchange, socket_in},
-};
+use executor_proxy::daemon::{SOCKET, client::exchange};
 use executor_remote::wire::calls::{Hello, SuppliedOrder};
 use reconciler_core::id::Fence;
 use tokio::time::timeout;
@@ -81,11 +79,10 @@ async fn ask(host: &Host, request: &Request) -> io::Result<bool> {
 fn start_keeper(host: &Host) -> io::Result<()> {
     let path = host.orders.dir();
     create_private_dir(path)?;
-    let dir = File::open(path)?;
-    let socket = socket_in(&dir, SOCKET);
+    let socket = SocketPath::new(path, SOCKET)?;
     if_found(fs::remove_file(&socket))?;
     // Unlike a proxy it keeps the environment, which nodes inherit and which names the Docker Engine.
-    let mut child = Command::new("/proc/self/exe")
+    let mut child = Command::new(executor_os::executable::running())
         .arg0(keeper::NAME)
         .args(std::env::args_os().skip(1))
         .env(keeper::VARIABLE, "1")

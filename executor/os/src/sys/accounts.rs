@@ -10,7 +10,7 @@ use std::{
 /// The largest buffer for one entry, in bytes.
 const BUFFER_MAX: usize = 1 << 24;
 /// The kernel's limit on supplementary groups.
-const GROUPS_MAX: usize = 65_536;
+const GROUPS_MAX: usize = if cfg!(target_os = "macos") { 16 } else { 65_536 };
 
 /// An entry of the user database.
 #[derive(Debug)]
@@ -56,19 +56,24 @@ pub fn group_id(name: &str) -> io::Result<Option<u32>> {
 
 /// `gid`, and the groups that list `user` as a member.
 pub fn groups_of(user: &CStr, gid: u32) -> Vec<u32> {
-    let mut groups = vec![0; GROUPS_MAX];
+    let mut groups = vec![0_u32; GROUPS_MAX];
     let mut count = c_int::try_from(GROUPS_MAX).unwrap_or(0);
+    #[cfg(target_os = "macos")]
+    let gid = gid.cast_signed();
     // SAFETY: `groups` has room for `count` ids.
-    unsafe { libc::getgrouplist(user.as_ptr(), gid, groups.as_mut_ptr(), &raw mut count) };
+    unsafe { libc::getgrouplist(user.as_ptr(), gid, groups.as_mut_ptr().cast(), &raw mut count) };
     groups.truncate(usize::try_from(count).unwrap_or(0));
     groups
 }
 
 /// Changes the user and groups of the calling process for good.
 pub fn switch_user(uid: u32, gid: u32, groups: &[u32]) -> io::Result<()> {
+    let count = groups.len();
+    #[cfg(target_os = "macos")]
+    let count = c_int::try_from(count).map_err(io::Error::other)?;
     // SAFETY: the pointer and the length describe `groups`; the other calls take numbers.
     let failed = unsafe {
-        libc::setgroups(groups.len(), groups.as_ptr()) != 0
+        libc::setgroups(count, groups.as_ptr()) != 0
             || libc::setgid(gid) != 0
             || libc::setuid(uid) != 0
     };

@@ -4,43 +4,11 @@ use std::{
     ffi::{CStr, CString, c_char},
     io,
     marker::PhantomData,
-    os::fd::{AsRawFd as _, BorrowedFd},
+    os::fd::BorrowedFd,
     ptr,
 };
 
 use rustix::process::Pid;
-
-/// Starts the child in the given cgroup (Linux 5.7). Moving it there afterwards would take
-/// milliseconds.
-const CLONE_INTO_CGROUP: u64 = 0x2_0000_0000;
-
-/// The kernel's `struct clone_args`.
-#[repr(C)]
-#[derive(Default)]
-pub(super) struct CloneArgs {
-    flags: u64,
-    pidfd: u64,
-    child_tid: u64,
-    parent_tid: u64,
-    exit_signal: u64,
-    stack: u64,
-    stack_size: u64,
-    tls: u64,
-    set_tid: u64,
-    set_tid_size: u64,
-    cgroup: u64,
-}
-
-impl CloneArgs {
-    pub(super) fn with_cgroup(flags: u64, cgroup: BorrowedFd<'_>) -> Self {
-        Self {
-            flags: flags | CLONE_INTO_CGROUP,
-            exit_signal: libc::SIGCHLD.unsigned_abs().into(),
-            cgroup: cgroup.as_raw_fd().unsigned_abs().into(),
-            ..Self::default()
-        }
-    }
-}
 
 /// Held only by the shim, which never starts a thread. Its forked children may therefore run
 /// ordinary code.
@@ -56,19 +24,36 @@ impl SingleThread {
     /// Forks, into `cgroup` if one is given. Returns the child's id in the parent and `None` in the
     /// child.
     pub fn fork(&self, cgroup: Option<BorrowedFd<'_>>) -> io::Result<Option<Pid>> {
-        let pid = if let Some(cgroup) = cgroup {
-            let args = CloneArgs::with_cgroup(0, cgroup);
-            // SAFETY: `args` has the kernel's layout. Without `CLONE_VM` and a stack this is a
-            // fork: the child has its own copy of the memory, and no other thread can have left a
-            // lock held in it.
-            let pid =
-                unsafe { libc::syscall(libc::SYS_clone3, &raw const args, size_of::<CloneArgs>()) };
-            i32::try_from(pid).unwrap_or(-1)
-        } else {
+        let pid = match cgroup {
+            #[cfg(target_os = "linux")]
+            Some(cgroup) => super::linux::fork_into(self, cgroup),
+            #[cfg(not(target_os = "linux"))]
+            Some(_) => return Err(io::ErrorKind::Unsupported.into()),
             // SAFETY: the process has one thread.
-            unsafe { libc::fork() }
+            None => unsafe { libc::fork() },
         };
         if pid < 0 { Err(io::Error::last_os_error()) } else { Ok(Pid::from_raw(pid)) }
+    }
+
+    /// Runs `body` in a child, in `cgroup` if one is given. Returns once the child has executed a
+    /// program or exited, which it does if `body` returns. `None` if this system can only fork.
+    ///
+    /// The child has only the three standard descriptors, but shares this process's memory. So
+    /// `body` must not change the user, and must not allocate: the child can be killed at any point.
+    #[cfg_attr(
+        not(target_arch = "x86_64"),
+        expect(unused_variables, reason = "not written for it")
+    )]
+    pub fn vfork(
+        &self,
+        cgroup: Option<BorrowedFd<'_>>,
+        body: &mut dyn FnMut(),
+    ) -> io::Result<Option<Pid>> {
+        #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+        if !crate::backend::is_posix() {
+            return super::vfork::run(self, cgroup, body).map(Some);
+        }
+        Ok(None)
     }
 }
 

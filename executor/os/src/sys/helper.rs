@@ -7,12 +7,19 @@ use std::{
     env,
     ffi::OsString,
     fs, io,
+    os::unix::process::CommandExt as _,
+    path::Path,
+    process::Command,
     sync::atomic::{AtomicBool, Ordering},
 };
 
 use rustix::stdio;
 
-use crate::sys::SingleThread;
+#[cfg(target_os = "linux")]
+use super::linux::{is_in_executable, is_setuid};
+#[cfg(target_os = "macos")]
+use super::macos::{is_in_executable, is_setuid};
+use crate::{backend, executable, sockets::is_listening, sys::SingleThread};
 
 /// Set only for a helper: [`PROXY_MODE`], [`GATEWAY_MODE`], and for the shim `recover` if its
 /// predecessor was killed, otherwise `start`.
@@ -24,32 +31,42 @@ pub const GATEWAY_MODE: &str = "gateway";
 
 static CONSTRUCTOR_RAN: AtomicBool = AtomicBool::new(false);
 
+/// Declares the static `$name`, through which the C runtime calls `$function` before `main`.
+#[macro_export]
+macro_rules! constructor {
+    ($name:ident, $function:path) => {
+        // SAFETY: each entry of these sections must be a C function, and the type ensures that.
+        #[cfg_attr(target_os = "linux", unsafe(link_section = ".init_array"))]
+        #[cfg_attr(
+            target_os = "macos",
+            unsafe(link_section = "__DATA,__mod_init_func,mod_init_funcs")
+        )]
+        #[used]
+        static $name: extern "C" fn() = $function;
+    };
+}
+
+/// The command for a helper that works in `dir`. Its standard input must be its listening socket.
+pub fn helper_command(name: &str, mode: &str, dir: &Path) -> Command {
+    let mut command = Command::new(executable::running());
+    command.arg0(name).arg(dir).current_dir(dir);
+    command.env_clear().env(SHIM_VAR, mode).envs(backend::variable());
+    command.envs(env::vars_os().filter(|(name, _)| name == "LD_LIBRARY_PATH"));
+    command
+}
+
 /// The value of [`SHIM_VAR`], if this process was started as a helper.
 pub fn helper_mode() -> Option<OsString> {
     CONSTRUCTOR_RAN.store(true, Ordering::Relaxed);
     let mode = env::var_os(SHIM_VAR)?;
-    // SAFETY: `getauxval` accepts any key.
-    let is_setuid = unsafe { libc::getauxval(libc::AT_SECURE) } != 0;
-    let has_listener = rustix::net::sockopt::socket_acceptconn(stdio::stdin()) == Ok(true);
-    (has_listener && !is_setuid).then_some(mode)
+    (is_listening(stdio::stdin()) && !is_setuid()).then_some(mode)
 }
 
-/// True if starting `/proc/self/exe` runs `constructor`. It does not if that is part of a shared
+/// True if starting this executable runs `constructor`. It does not if that is part of a shared
 /// library.
 pub fn runs_on_start(constructor: &'static extern "C" fn()) -> bool {
     let address = *std::hint::black_box(constructor) as usize;
-    let contains_it = |line: &&str| {
-        let mut bounds = line.split(['-', ' ']).map(|hex| usize::from_str_radix(hex, 16).ok());
-        let (start, end) = (bounds.next().flatten(), bounds.next().flatten());
-        start.zip(end).is_some_and(|(start, end)| (start..end).contains(&address))
-    };
-    let (Ok(maps), Ok(exe)) = (fs::read("/proc/self/maps"), fs::read_link("/proc/self/exe")) else {
-        return false;
-    };
-    let maps = String::from_utf8_lossy(&maps);
-    let mapping = maps.lines().find(contains_it);
-    CONSTRUCTOR_RAN.load(Ordering::Relaxed)
-        && mapping.is_some_and(|line| line.ends_with(&*exe.to_string_lossy()))
+    CONSTRUCTOR_RAN.load(Ordering::Relaxed) && is_in_executable(address)
 }
 
 /// Does for a helper that runs ordinary code what would otherwise be done before `main`.
@@ -57,6 +74,8 @@ pub fn prepare_runtime() {
     // The constructor that does this may come after the helper's.
     #[cfg(target_env = "gnu")]
     super::name_service::configure();
+    // An upgrade may replace the file before anybody asks.
+    drop(executable::file_id());
     super::signals::unblock_signals();
     // SAFETY: `SIG_IGN` is a valid action.
     unsafe { libc::signal(libc::SIGPIPE, libc::SIG_IGN) };
@@ -85,5 +104,6 @@ pub fn withhold_inherited() -> io::Result<()> {
 
 fn above_stderr() -> io::Result<Vec<i32>> {
     let number = |entry: io::Result<fs::DirEntry>| entry.ok()?.file_name().to_str()?.parse().ok();
-    Ok(fs::read_dir("/proc/self/fd")?.filter_map(number).filter(|fd| *fd > 2).collect())
+    let dir = if backend::is_posix() { "/dev/fd" } else { "/proc/self/fd" };
+    Ok(fs::read_dir(dir)?.filter_map(number).filter(|fd| *fd > 2).collect())
 }

@@ -8,36 +8,32 @@ use std::{io, os::fd::BorrowedFd};
 
 use rustix::process::Pid;
 
-use super::fork::{CloneArgs, SingleThread, exit_now};
+use super::{
+    fork::{SingleThread, exit_now},
+    linux::CloneArgs,
+};
 
 type Body<'a> = &'a mut dyn FnMut();
 
-impl SingleThread {
-    /// False on architectures for which [`Self::vfork`] is not written.
-    pub const HAS_VFORK: bool = cfg!(target_arch = "x86_64");
-
-    /// Runs `body` in a child, in `cgroup` if one is given. Returns once the child has executed a
-    /// program or exited, which it does if `body` returns.
-    ///
-    /// The child has only the three standard descriptors, but shares this process's memory. So
-    /// `body` must not change the user, and must not allocate: the child can be killed at any point.
-    pub fn vfork(&self, cgroup: Option<BorrowedFd<'_>>, mut body: Body<'_>) -> io::Result<Pid> {
-        let flags = libc::CLONE_VM | libc::CLONE_VFORK | libc::CLONE_FILES;
-        let args = cgroup.map(|dir| CloneArgs::with_cgroup(flags.unsigned_abs().into(), dir));
-        // Container runtimes often refuse `clone3`, so it is used only for a cgroup.
-        let (call, first, second) = match &args {
-            Some(args) => (
-                libc::SYS_clone3,
-                std::ptr::from_ref(args).expose_provenance(),
-                size_of::<CloneArgs>(),
-            ),
-            None => (libc::SYS_clone, (flags | libc::SIGCHLD).unsigned_abs() as usize, 0),
-        };
-        // SAFETY: both forms have `CLONE_VFORK` and no stack, and `self` proves that no other thread
-        // uses the memory meanwhile.
-        let result = unsafe { clone(call, [first, second], enter, &mut body) };
-        Pid::from_raw(result.max(0)).ok_or_else(|| io::Error::from_raw_os_error(-result))
-    }
+/// Carries out [`SingleThread::vfork`].
+pub(super) fn run(
+    _thread: &SingleThread,
+    cgroup: Option<BorrowedFd<'_>>,
+    mut body: Body<'_>,
+) -> io::Result<Pid> {
+    let flags = libc::CLONE_VM | libc::CLONE_VFORK | libc::CLONE_FILES;
+    let args = cgroup.map(|dir| CloneArgs::with_cgroup(flags.unsigned_abs().into(), dir));
+    // Container runtimes often refuse `clone3`, so it is used only for a cgroup.
+    let (call, first, second) = match &args {
+        Some(args) => {
+            (libc::SYS_clone3, std::ptr::from_ref(args).expose_provenance(), size_of::<CloneArgs>())
+        }
+        None => (libc::SYS_clone, (flags | libc::SIGCHLD).unsigned_abs() as usize, 0),
+    };
+    // SAFETY: both forms have `CLONE_VFORK` and no stack, and `_thread` proves that no other thread
+    // uses the memory meanwhile.
+    let result = unsafe { clone(call, [first, second], enter, &mut body) };
+    Pid::from_raw(result.max(0)).ok_or_else(|| io::Error::from_raw_os_error(-result))
 }
 
 extern "C" fn enter(body: &mut Body<'_>) -> ! {
@@ -52,7 +48,6 @@ extern "C" fn enter(body: &mut Body<'_>) -> ! {
 ///
 /// # Safety
 /// The call must suspend this process for as long as the child uses its stack.
-#[cfg(target_arch = "x86_64")]
 unsafe fn clone(
     call: libc::c_long,
     [first, second]: [usize; 2],
@@ -80,14 +75,4 @@ unsafe fn clone(
         );
     }
     i32::try_from(result).unwrap_or(-libc::EIO)
-}
-
-#[cfg(not(target_arch = "x86_64"))]
-unsafe fn clone(
-    _: libc::c_long,
-    _: [usize; 2],
-    _: extern "C" fn(&mut Body<'_>) -> !,
-    _: &mut Body<'_>,
-) -> i32 {
-    -libc::ENOSYS
 }

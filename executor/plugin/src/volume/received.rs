@@ -3,15 +3,15 @@
 use std::{
     fs::File,
     io,
-    os::fd::AsRawFd as _,
     path::{Path, PathBuf},
     sync::atomic::AtomicBool,
 };
 
+use executor_os::files::NewFile;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    archive::{manifest::Manifest, new_file::NewFile, read::Archive},
+    archive::{manifest::Manifest, read::Archive},
     error::{VolumeError, cannot, if_found},
     losses::NotKept,
     snapshots::SavedCopy,
@@ -45,7 +45,7 @@ impl NewArchive {
 
     /// A path to the content, for as long as this lives.
     pub fn temporary_path(&self) -> PathBuf {
-        format!("/proc/self/fd/{}", self.file().as_raw_fd()).into()
+        self.new.temporary_path()
     }
 
     pub fn publish(self, cancelled: &AtomicBool) -> Result<SavedCopy, VolumeError> {

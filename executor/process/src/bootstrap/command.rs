@@ -78,14 +78,14 @@ impl Run<'_> {
     /// Returns the exit status, unless the command timed out, and whether it left processes behind.
     fn wait(&self, mut spawned: Spawned) -> Result<(Option<ExitStatus>, Option<bool>), Problem> {
         let running = match liveness(&spawned.process, self.attempt)? {
-            Liveness::Running(fd) => spawned.process.pid().map(|pid| (pid, Arc::new(fd))),
+            Liveness::Running(held) => spawned.process.pid().map(|pid| (pid, Arc::new(held))),
             Liveness::Gone => None,
         };
         self.attempt_lock.inspect(|attempt_lock| attempt_lock.note_command(running.clone()));
         match (spawned.wait(self.deadline), running) {
             (Ok(Some(ended)), _) => Ok((Some(ended.status), ended.leftovers)),
-            (Ok(None), Some((pid, fd))) if !wait(&fd, Instant::now())? => {
-                send(pid, &fd, Signal::KILL)?;
+            (Ok(None), Some((pid, held))) if !wait(&held, Instant::now())? => {
+                send(pid, &held, Signal::KILL)?;
                 let ended = spawned.wait(deadline_in(KILL_TIMEOUT)).ok().flatten();
                 Ok((None, ended.and_then(|ended| ended.leftovers)))
             }
@@ -97,7 +97,7 @@ impl Run<'_> {
             // The shim was killed. The command may still finish its work, although its status is
             // lost.
             (Err(lost), running) => {
-                running.map(|(_, fd)| wait(&fd, self.deadline)).transpose()?;
+                running.map(|(_, held)| wait(&held, self.deadline)).transpose()?;
                 Err(lost)
             }
         }

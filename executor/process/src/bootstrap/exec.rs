@@ -3,10 +3,10 @@
 //! The shim starts it like a probe, so it kills the command's processes when the command exits or
 //! this process dies. The command also ends with the workload.
 
-use std::{os::fd::OwnedFd, sync::Arc, thread, time::Duration};
+use std::{sync::Arc, thread, time::Duration};
 
 use executor_kit::program::LookupError;
-use executor_os::sys::watchable;
+use executor_os::held::Held;
 use executor_plugin::{AccessError, ExecCall, ExecIo, ExecOutput};
 use reconciler_core::effect::ExitStatus;
 use rustix::process::{Pid, Signal};
@@ -23,13 +23,13 @@ use crate::{
         exit_status::{deadline_in, send, send_to_group, wait},
         identity::{Liveness, liveness},
     },
-    shim::Spawned,
+    shim::{PIPES, Spawned},
 };
 
 /// A command that was started. Dropping this kills it.
 struct Command {
     /// `None` if it has already exited.
-    process: Option<(Pid, OwnedFd)>,
+    process: Option<(Pid, Held)>,
     ended: oneshot::Receiver<Result<ExitStatus, Problem>>,
 }
 
@@ -68,16 +68,20 @@ pub(crate) async fn run(
             return Ok(ExitStatus::Code(code));
         }
     };
-    let workload = workload.map(|fd| watchable(Arc::new(fd))).transpose();
-    let workload = workload.map_err(|_fd| AccessError::failed("cannot watch the workload"))?;
     let (stdin, outputs) = streams.into_async().map_err(AccessError::failed)?;
     let ExecIo { input, output, stop, .. } = io;
     let (exited, has_exited) = tokio::sync::watch::channel(false);
+    let workload_exited = async {
+        match &workload {
+            Some(workload) => workload.exited().await,
+            None => std::future::pending().await,
+        }
+    };
     let finish = async {
         tokio::select! {
             ended = &mut command.ended => ended,
             () = stop.requested(&output) => command.end(grace).await,
-            Some(_) = async { Some(workload.as_ref()?.readable().await) } => command.end(grace).await,
+            () = workload_exited => command.end(grace).await,
         }
     };
     let supervise = async {
@@ -92,11 +96,11 @@ pub(crate) async fn run(
     ended.unwrap_or(Err(Problem::Crashed)).map_err(failed)
 }
 
-/// Starts the command. Also returns a pidfd of the workload that it ends with.
+/// Starts the command. Also returns the workload that it ends with.
 fn start(
     provider: &ProcessContext,
     call: &ExecCall,
-) -> Result<(Command, Streams, Option<OwnedFd>), NotStarted> {
+) -> Result<(Command, Streams, Option<Held>), NotStarted> {
     let request = &call.node.request;
     let dir = provider.dir(&request.slot, request.attempt);
     let owner = owned_by(&dir, request.run, &request.slot, request.attempt)?;
@@ -121,16 +125,16 @@ fn start(
         NotStarted::Program(code, error.to_string())
     })?;
     let mut launch = preparation.exec(&program, &call)?;
-    let (streams, child_ends) =
-        Streams::open(call.terminal).map_err(Problem::io("open", "the command's streams"))?;
-    launch.streams = Some(child_ends.paths());
+    let (streams, child_ends) = Streams::open(call.terminal, &provider.env.state_dir.join(PIPES))
+        .map_err(Problem::io("open", "the command's streams"))?;
+    launch.streams = Some(child_ends.paths.clone());
     let spawned = match provider.shim.start_exec(&dir, owner.attempt, launch) {
         Err(Problem::Workload(why)) => return Err(NotStarted::Program(126, why)),
         spawned => spawned?,
     };
     drop(child_ends);
     let process = match liveness(&spawned.process, owner.attempt)? {
-        Liveness::Running(fd) => spawned.process.pid().map(|pid| (pid, fd)),
+        Liveness::Running(held) => spawned.process.pid().map(|pid| (pid, held)),
         Liveness::Gone => None,
     };
     // A shell may stay open for days, so it does not take a thread of the blocking pool.
@@ -155,8 +159,8 @@ impl Command {
         &mut self,
         grace: Duration,
     ) -> Result<Result<ExitStatus, Problem>, oneshot::error::RecvError> {
-        if let Some((pid, fd)) = &self.process
-            && wait(fd, deadline_in(Duration::ZERO)).is_ok_and(|exited| !exited)
+        if let Some((pid, held)) = &self.process
+            && wait(held, deadline_in(Duration::ZERO)).is_ok_and(|exited| !exited)
         {
             for signal in [Signal::TERM, Signal::CONT] {
                 drop(send_to_group(*pid, signal));
@@ -170,8 +174,8 @@ impl Command {
     }
 
     fn kill(&self) {
-        if let Some((pid, fd)) = &self.process {
-            drop(send(*pid, fd, Signal::KILL));
+        if let Some((pid, held)) = &self.process {
+            drop(send(*pid, held, Signal::KILL));
         }
     }
 }

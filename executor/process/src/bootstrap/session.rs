@@ -10,7 +10,8 @@ use std::{
 };
 
 use executor_os::{
-    identity::{Process, hold, identify},
+    held::hold,
+    identity::{Process, identify},
     tag::Role,
 };
 use executor_plugin::{EffectContext, SessionObservation, SessionSink, StartRequest};
@@ -245,11 +246,11 @@ impl Session<'_> {
         started.process =
             self.provider.shim.start_workload((self.dir, self.owner), launch, fields)?;
         let workload = started.handle();
-        // A watch opens the descriptor again if this fails.
-        if let Some(Ok(Some(fd))) =
+        // A watch holds the process again if this fails.
+        if let Some(Ok(Some(held))) =
             started.process.pid().map(|pid| hold(pid, started.process.start))
         {
-            self.provider.note_watched(self.owner.attempt, &workload, &Arc::new(fd));
+            self.provider.note_watched(self.owner.attempt, &workload, &Arc::new(held));
         }
         Ok(workload)
     }

@@ -4,12 +4,9 @@
 //! when the main process has exited gets SIGTERM and the rest of the grace period. No process is
 //! signalled unless it is proven to be ours.
 
-use std::{
-    os::fd::OwnedFd,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
-use executor_os::{identity::Process, tag::Role};
+use executor_os::{held::Held, identity::Process, tag::Role};
 use executor_plugin::{EffectContext, Stopped};
 use reconciler_core::{
     effect::{EffectFailure, ExitStatus},
@@ -146,10 +143,10 @@ impl<'a> Stop<'a> {
     ) -> Result<Stopped, Problem> {
         let Some(pid) = process.pid() else { return self.tree.stop(self.deadline, None) };
         let (mut killed, mut was_running) = (false, false);
-        if let Liveness::Running(fd) = liveness(process, self.attempt)? {
+        if let Liveness::Running(held) = liveness(process, self.attempt)? {
             was_running = true;
             killed =
-                !self.signal_and_wait(pid, &fd, started.map(|it| it.stop).unwrap_or_default())?;
+                !self.signal_and_wait(pid, &held, started.map(|it| it.stop).unwrap_or_default())?;
         }
         let is_recent = was_running || self.provider.attempt_lock(self.attempt).has_just_exited();
         self.tree.add_session(pid, is_recent);
@@ -172,25 +169,25 @@ impl<'a> Stop<'a> {
     fn signal_and_wait(
         &mut self,
         pid: Pid,
-        fd: &OwnedFd,
+        held: &Held,
         settings: StopSettings,
     ) -> Result<bool, Problem> {
         self.tree.add_descendants(pid);
         let signal = settings.signal();
         // A stopped process handles no signal until it is continued.
         for signal in [signal, Signal::CONT] {
-            if settings.main_only { send(pid, fd, signal)? } else { send_to_group(pid, signal)? }
+            if settings.main_only { send(pid, held, signal)? } else { send_to_group(pid, signal)? }
         }
         if !settings.main_only {
             self.tree.note_signalled(pid, signal);
         }
-        if wait(fd, self.deadline)? {
+        if wait(held, self.deadline)? {
             return Ok(true);
         }
         self.tree.add_descendants(pid);
         send_to_group(pid, Signal::KILL)?;
-        send(pid, fd, Signal::KILL)?;
-        if wait(fd, deadline_in(KILL_TIMEOUT))? {
+        send(pid, held, Signal::KILL)?;
+        if wait(held, deadline_in(KILL_TIMEOUT))? {
             return Ok(false);
         }
         Err(Problem::Unkillable { pid: pid.as_raw_nonzero().get() })

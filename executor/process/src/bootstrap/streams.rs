@@ -4,14 +4,14 @@ use std::{
     convert::Infallible,
     fs::File,
     io,
-    os::fd::{AsRawFd as _, OwnedFd},
-    path::PathBuf,
+    os::{fd::OwnedFd, unix::fs::OpenOptionsExt as _},
+    path::{Path, PathBuf},
     time::Duration,
 };
 
+use executor_os::pipes::{self, End};
 use executor_plugin::{ExecInput, ExecOutput, TerminalSize};
 use rustix::{
-    pty::{OpenptFlags, grantpt, ioctl_tiocgptpeer, openpt, unlockpt},
     stdio,
     termios::{Winsize, isatty, tcsetwinsize},
 };
@@ -38,21 +38,31 @@ pub(super) struct Streams {
 }
 
 /// The command's ends, which must stay open until it has started.
-pub(super) struct ChildEnds([OwnedFd; 3]);
+pub(super) struct ChildEnds {
+    /// The paths at which another process of this user opens them.
+    pub(super) paths: [PathBuf; 3],
+    _open: Vec<End>,
+}
 
 /// Standard output, and standard error unless there is a terminal.
 type Outputs = (Receiver, Option<Receiver>);
 
 impl Streams {
-    pub(super) fn open(terminal: Option<TerminalSize>) -> io::Result<(Self, ChildEnds)> {
+    /// `dir` is the place for named pipes.
+    pub(super) fn open(
+        terminal: Option<TerminalSize>,
+        dir: &Path,
+    ) -> io::Result<(Self, ChildEnds)> {
         let Some(size) = terminal else {
-            let (input, output, errors) = (io::pipe()?, io::pipe()?, io::pipe()?);
-            let (stdin, stdout, stderr) = (input.1.into(), output.0.into(), Some(errors.0.into()));
-            let child = ChildEnds([input.0.into(), output.1.into(), errors.1.into()]);
-            return Ok((Self { stdin, stdout, stderr }, child));
+            let (stdin, input) = pipes::outgoing(dir)?;
+            let (stdout, output) = pipes::incoming(dir)?;
+            let (stderr, errors) = pipes::incoming(dir)?;
+            let ends = [input, output, errors];
+            let child = ChildEnds { paths: ends.each_ref().map(End::path), _open: ends.into() };
+            return Ok((Self { stdin, stdout, stderr: Some(stderr) }, child));
         };
         let (master, peer) = open_terminal(size)?;
-        let child = ChildEnds([peer.try_clone()?, peer.try_clone()?, peer]);
+        let child = ChildEnds { paths: [&peer; 3].map(End::path), _open: vec![peer] };
         Ok((Self { stdin: master.try_clone()?, stdout: master, stderr: None }, child))
     }
 
@@ -66,21 +76,17 @@ impl Streams {
     }
 }
 
-impl ChildEnds {
-    /// The paths at which another process of this user opens them.
-    pub(super) fn paths(&self) -> [PathBuf; 3] {
-        let pid = std::process::id();
-        self.0.each_ref().map(|fd| format!("/proc/{pid}/fd/{}", fd.as_raw_fd()).into())
-    }
-}
-
 /// Makes `paths` the standard streams of the calling process, which leads a new session.
 pub(crate) fn adopt(paths: &[PathBuf; 3], user: Option<&Credentials>) -> io::Result<()> {
     let [input, output, errors] = paths;
-    let is_terminal = isatty(File::open(input)?);
+    // Opening a named pipe would block for ever if the caller has died.
+    let mut options = File::options();
+    options.custom_flags(libc::O_NONBLOCK | libc::O_NOCTTY);
+    let is_terminal = isatty(options.clone().read(true).open(input)?);
     let open = |path, is_input: bool| {
         let (reads, writes) = (is_input || is_terminal, !is_input || is_terminal);
-        let file = File::options().read(reads).write(writes).open(path)?;
+        let file = options.clone().read(reads).write(writes).open(path)?;
+        rustix::io::ioctl_fionbio(&file, false)?;
         // Otherwise the user could not open `/dev/stdout`.
         user.map(|user| std::os::unix::fs::fchown(&file, Some(user.uid), None)).transpose()?;
         io::Result::Ok(file)
@@ -95,13 +101,9 @@ pub(crate) fn adopt(paths: &[PathBuf; 3], user: Option<&Credentials>) -> io::Res
 }
 
 /// Opens a pseudo-terminal. Returns its master, and the end for a program.
-pub(crate) fn open_terminal(size: TerminalSize) -> io::Result<(OwnedFd, OwnedFd)> {
-    let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
-    let master = openpt(flags)?;
-    grantpt(&master)?;
-    unlockpt(&master)?;
+pub(crate) fn open_terminal(size: TerminalSize) -> io::Result<(OwnedFd, End)> {
+    let (master, peer) = pipes::terminal()?;
     tcsetwinsize(&master, winsize(size))?;
-    let peer = ioctl_tiocgptpeer(&master, flags)?;
     Ok((master, peer))
 }
 

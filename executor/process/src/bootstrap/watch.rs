@@ -1,16 +1,8 @@
-//! Detects the exit of a workload at once, even if an earlier driver started it.
-//!
-//! A pidfd becomes readable when its process exits. It always refers to the same process, so a
-//! reused process id cannot be mistaken for the workload.
+//! Detects the exit of a workload, even if an earlier driver started it.
 
-use std::{
-    future::Future,
-    os::fd::OwnedFd,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{future::Future, sync::Arc};
 
-use executor_os::{identity::Process, sys::watchable};
+use executor_os::{held::Held, identity::Process};
 use executor_plugin::Exit;
 use reconciler_core::{
     effect::ExitStatus,
@@ -23,13 +15,10 @@ use crate::{
     context::ProcessContext,
     error::Problem,
     os::{
-        exit_status::{exit_of, wait},
+        exit_status::exit_of,
         identity::{Liveness, liveness},
     },
 };
-
-/// The length of one blocking wait, used if the reactor cannot take the descriptor.
-const SLICE: Duration = Duration::from_hours(1);
 
 /// Returns a future for the exit of `workload`, or `None` if it cannot be watched.
 pub(crate) fn watch(
@@ -40,8 +29,8 @@ pub(crate) fn watch(
     let process = Process::from_handle(workload)?;
     let attempt: Uuid = lease.handle.get("attempt")?.parse().ok()?;
     let dir = provider.leased(lease.id.as_str())?;
-    let fd = match descriptor(provider, attempt, workload, &process) {
-        Ok(fd) => fd,
+    let held = match held_workload(provider, attempt, workload, &process) {
+        Ok(held) => held,
         Err(problem) => {
             tracing::warn!(problem = %problem.message(), lease = %lease.id, "cannot watch a node");
             return None;
@@ -51,9 +40,9 @@ pub(crate) fn watch(
     let (secrets, shim) = (provider.env.secrets.clone(), Arc::clone(&provider.shim));
     shim.monitor();
     Some(async move {
-        let was_running = fd.is_some();
-        if let Some(fd) = fd {
-            until_exit(fd).await;
+        let was_running = held.is_some();
+        if let Some(held) = held {
+            held.exited().await;
         }
         let (sender, result) = oneshot::channel();
         exit_pool.run(move || {
@@ -79,36 +68,20 @@ pub(crate) fn watch(
     })
 }
 
-/// A pidfd that is proven to refer to `process`, or `None` if the process is gone.
-fn descriptor(
+/// Holds `process`, or returns `None` if it is gone.
+fn held_workload(
     provider: &ProcessContext,
     attempt: Uuid,
     workload: &ProviderMetadata,
     process: &Process,
-) -> Result<Option<Arc<OwnedFd>>, Problem> {
+) -> Result<Option<Arc<Held>>, Problem> {
     if let Some(known) = provider.watched(attempt, workload) {
         return Ok(Some(known));
     }
-    let Liveness::Running(fd) = liveness(process, attempt)? else {
+    let Liveness::Running(held) = liveness(process, attempt)? else {
         return Ok(None);
     };
-    let fd = Arc::new(fd);
-    provider.note_watched(attempt, workload, &fd);
-    Ok(Some(fd))
-}
-
-/// Waits until the process exits.
-async fn until_exit(fd: Arc<OwnedFd>) {
-    let fd = match watchable(fd) {
-        Ok(watched) => {
-            if watched.readable().await.is_ok() {
-                return;
-            }
-            watched.into_inner()
-        }
-        Err(fd) => fd,
-    };
-    // This costs a thread, so it is used only if the reactor refused the descriptor.
-    let waiting = move || while !matches!(wait(&fd, Instant::now() + SLICE), Ok(true) | Err(_)) {};
-    drop(tokio::task::spawn_blocking(waiting).await);
+    let held = Arc::new(held);
+    provider.note_watched(attempt, workload, &held);
+    Ok(Some(held))
 }

@@ -10,7 +10,7 @@ use std::{
 };
 
 use executor_kit::{ledger::names_in, unique::unique_name};
-use executor_os::identity::{boot_id, hold};
+use executor_os::{held::hold, identity::boot_id};
 
 use super::{
     cleanup::remove_tree,

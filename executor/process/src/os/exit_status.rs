@@ -1,18 +1,18 @@
 //! Signalling a process, waiting for its exit, and reading how it ended.
 
 use std::{
-    os::fd::OwnedFd,
+    io,
     time::{Duration, Instant},
 };
 
-use executor_os::{descendants::DAEMONIZED, identity::Process};
+use executor_os::{
+    descendants::DAEMONIZED,
+    held::{Held, signal_group},
+    identity::Process,
+};
 use executor_plugin::{Exit, secret::Secrets};
 use reconciler_core::{effect::ExitStatus, redact::Redacted};
-use rustix::{
-    event::{PollFd, PollFlags, Timespec, poll},
-    io::Errno,
-    process::{Pid, Signal, kill_process_group, pidfd_send_signal},
-};
+use rustix::process::{Pid, Signal};
 
 use crate::{
     error::Problem,
@@ -66,24 +66,19 @@ pub(crate) fn exit_of(
     Ok((Exit { status, tail }, leftovers == Some(false)))
 }
 
-/// Sends a signal to the process behind `fd`; succeeds if it is gone.
-pub(crate) fn send(pid: Pid, fd: &OwnedFd, signal: Signal) -> Result<(), Problem> {
-    gone_is_fine(pid, pidfd_send_signal(fd, signal))
+/// Sends a signal to a process; succeeds if it is gone.
+pub(crate) fn send(pid: Pid, held: &Held, signal: Signal) -> Result<(), Problem> {
+    held.signal(signal).map_err(|error| not_signalled(pid, error))
 }
 
 /// Sends a signal to the group of a leader that was just seen running; succeeds if the group is
 /// gone.
 pub(crate) fn send_to_group(leader: Pid, signal: Signal) -> Result<(), Problem> {
-    gone_is_fine(leader, kill_process_group(leader, signal))
+    signal_group(leader, signal).map_err(|error| not_signalled(leader, error))
 }
 
-fn gone_is_fine(pid: Pid, result: Result<(), Errno>) -> Result<(), Problem> {
-    match result {
-        Ok(()) | Err(Errno::SRCH) => Ok(()),
-        Err(error) => {
-            Err(Problem::io("signal process", pid.as_raw_nonzero().to_string())(error.into()))
-        }
-    }
+fn not_signalled(pid: Pid, error: io::Error) -> Problem {
+    Problem::io("signal process", pid.to_string())(error)
 }
 
 /// The deadline that is `length` from now.
@@ -92,22 +87,7 @@ pub(crate) fn deadline_in(length: Duration) -> Instant {
     Instant::now() + length.min(Duration::from_hours(24))
 }
 
-/// Waits until the process of `fd` exits or `deadline` passes. Returns true if it exited.
-pub(crate) fn wait(fd: &OwnedFd, deadline: Instant) -> Result<bool, Problem> {
-    loop {
-        let left = deadline.saturating_duration_since(Instant::now());
-        let mut fds = [PollFd::new(fd, PollFlags::IN)];
-        match poll(&mut fds, Some(&timespec(left))) {
-            Ok(0) if left.is_zero() => return Ok(false),
-            Ok(0) | Err(Errno::INTR) => {}
-            Ok(_) => return Ok(true),
-            Err(error) => return Err(Problem::io("wait for", "a process")(error.into())),
-        }
-    }
-}
-
-fn timespec(length: Duration) -> Timespec {
-    // The cap exceeds any deadline, and prevents an overflow.
-    Timespec::try_from(length.min(Duration::from_hours(24)))
-        .unwrap_or(Timespec { tv_sec: 1, tv_nsec: 0 })
+/// Waits until the process exits or `deadline` passes. Returns true if it exited.
+pub(crate) fn wait(held: &Held, deadline: Instant) -> Result<bool, Problem> {
+    held.wait(deadline).map_err(|error| Problem::io("wait for", "a process")(error))
 }

@@ -5,14 +5,13 @@
 //! their environment. If the driver died before it recorded the process, `tree` searches for the
 //! markers that the process carries.
 
-use std::{os::fd::OwnedFd, thread, time::Instant};
-
 use executor_os::{
-    identity::{Process, boot_id, hold, proc_path, read_whole, stat},
+    held::{Held, hold},
+    identity::{Process, boot_id},
+    table::environment,
     tag::Role,
 };
 use reconciler_core::id::Uuid;
-use rustix::process::Pid;
 
 use crate::error::Problem;
 
@@ -29,14 +28,11 @@ pub(crate) const EXEC: &str = "exec";
 /// Tells a hook which hook point it runs for.
 pub(crate) const HOOK_VAR: &str = "LEVELHEAD_HOOK";
 
-/// The usual size of an environment, in bytes.
-const ENVIRON_LEN: usize = 4_096;
-
 /// Whether a recorded process is still running.
 #[derive(Debug)]
 pub(crate) enum Liveness {
-    /// It is running. The pidfd refers to this process even if its id is reused later.
-    Running(OwnedFd),
+    /// It is running. The value refers to this process even if its id is reused later.
+    Running(Held),
     /// It has exited. Its id may belong to another process by now.
     Gone,
 }
@@ -47,34 +43,10 @@ pub(crate) fn liveness(process: &Process, attempt: Uuid) -> Result<Liveness, Pro
     if process.boot != boot_id()? {
         return Ok(Liveness::Gone);
     }
-    let Some(fd) = hold(pid, process.start)? else { return Ok(Liveness::Gone) };
+    let Some(held) = hold(pid, process.start)? else { return Ok(Liveness::Gone) };
     let contradicted =
         environment(pid).is_some_and(|env| EnvMarkers::of(&env).contradicts(attempt));
-    Ok(if contradicted { Liveness::Gone } else { Liveness::Running(fd) })
-}
-
-/// Reads the environment of a process, waiting until `deadline` for the kernel to set it up. On a
-/// busy machine that can take a long time after `execve`.
-pub(crate) fn settled_environment(pid: Pid, deadline: Instant) -> Result<Option<Vec<u8>>, Problem> {
-    loop {
-        let env = environment(pid);
-        if env.as_ref().is_none_or(|env| !env.is_empty()) {
-            return Ok(env);
-        }
-        if !stat(pid)?.is_some_and(|stat| stat.in_execve) {
-            // It may have been set up between the two reads.
-            return Ok(environment(pid));
-        }
-        if Instant::now() >= deadline {
-            return Ok(env);
-        }
-        thread::yield_now();
-    }
-}
-
-/// `None` for a process of another user, which cannot be one of ours.
-fn environment(pid: Pid) -> Option<Vec<u8>> {
-    read_whole(&proc_path(pid, "environ"), ENVIRON_LEN).ok()
+    Ok(if contradicted { Liveness::Gone } else { Liveness::Running(held) })
 }
 
 /// The Levelhead variables in the environment of a process.

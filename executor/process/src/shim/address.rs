@@ -13,6 +13,8 @@ use std::{
 pub(super) const SHARED: &str = "shim.sock";
 /// The directory of the other sockets.
 pub(super) const OF_UNITS: &str = ".shims";
+/// The directory of the named pipes, which only the portable back end has.
+pub(crate) const PIPES: &str = ".pipes";
 
 /// The socket of the shim through which this process starts nodes.
 pub(super) fn own() -> PathBuf {
@@ -32,13 +34,8 @@ pub(super) fn all(dir: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     entries.map(|entry| Path::new(OF_UNITS).join(entry.file_name())).chain([SHARED.into()])
 }
 
-/// The path of `socket` through the open directory `fd`. The address of a socket is limited to 108
-/// bytes, and the state directory's path is not.
-pub(super) fn through(fd: i32, socket: &Path) -> PathBuf {
-    Path::new("/proc/self/fd").join(fd.to_string()).join(socket)
-}
-
-/// The inverse of [`through`].
+/// The socket that is bound to `address`, whichever way that leads to the provider's directory.
 pub(super) fn relative(address: &Path) -> Option<PathBuf> {
-    Some(address.strip_prefix("/proc/self/fd").ok()?.components().skip(1).collect())
+    let name = address.file_name()?;
+    Some(if name == SHARED { name.into() } else { Path::new(OF_UNITS).join(name) })
 }

@@ -6,25 +6,18 @@
 
 use std::{
     collections::VecDeque,
-    io::{self, BufRead as _, BufReader, IoSlice, IoSliceMut, Read as _},
-    mem::MaybeUninit,
+    io::{self, BufRead as _, BufReader, Read as _},
     os::{
-        fd::{AsRawFd as _, BorrowedFd, OwnedFd},
+        fd::{BorrowedFd, OwnedFd},
         unix::net::UnixStream,
     },
     path::Path,
 };
 
-use rustix::{
-    io::{Errno, retry_on_intr},
-    net::{
-        self, RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,
-        SendAncillaryMessage, SendFlags,
-    },
-};
+use executor_os::sockets::{self, SocketPath};
+use rustix::io::Errno;
 
 use super::{
-    address,
     client::REPLY_TIMEOUT,
     protocol::{Request, send},
 };
@@ -45,21 +38,14 @@ pub(crate) struct Attachment {
 impl Attachment {
     /// Connects to the workload `pid`, whose shim has `socket` in the provider's directory `dir`.
     pub(crate) fn open(dir: &Path, socket: &Path, pid: i32) -> io::Result<Self> {
-        let dir = executor_plugin::lock_file::open_dir(dir)?;
-        let mut output = UnixStream::connect(address::through(dir.as_raw_fd(), socket))?;
+        let mut output = UnixStream::connect(SocketPath::new(dir, socket)?)?;
         output.set_read_timeout(Some(REPLY_TIMEOUT))?;
         // Nothing follows the greeting before a request, so the buffer takes no more than that.
         BufReader::new(&output).skip_until(b'\n')?;
         send(&output, &Request::Attach { pid })?;
-        let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
-        let mut control = RecvAncillaryBuffer::new(&mut space);
         let mut length = [0; 2];
-        let data = &mut [IoSliceMut::new(&mut length)];
-        retry_on_intr(|| net::recvmsg(&output, data, &mut control, RecvFlags::CMSG_CLOEXEC))?;
-        let Some(RecvAncillaryMessage::ScmRights(mut fds)) = control.drain().next() else {
-            return Err(io::ErrorKind::NotFound.into());
-        };
-        let master = fds.next().ok_or(io::ErrorKind::InvalidData)?;
+        let (master, _) =
+            sockets::receive_descriptor(&output, &mut length)?.ok_or(io::ErrorKind::NotFound)?;
         let mut recent = vec![0; u16::from_be_bytes(length).into()];
         output.read_exact(&mut recent)?;
         Ok(Self { master, recent, output })
@@ -78,13 +64,13 @@ impl Viewer {
         master: BorrowedFd<'_>,
         recent: &VecDeque<u8>,
     ) -> io::Result<Self> {
-        let fds = [master];
-        let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
-        let mut control = SendAncillaryBuffer::new(&mut space);
-        control.push(SendAncillaryMessage::ScmRights(&fds));
         let length = u16::try_from(recent.len()).map_err(io::Error::other)?.to_be_bytes();
-        net::sendmsg(&socket, &[IoSlice::new(&length)], &mut control, SendFlags::NOSIGNAL)?;
+        sockets::send_descriptor(&socket, master, &length)?;
         Ok(Self { socket, backlog: recent.clone() })
+    }
+
+    pub(super) fn has_backlog(&self) -> bool {
+        !self.backlog.is_empty()
     }
 
     /// Queues `bytes`, and sends what the socket takes. Returns false if the other end is gone.
@@ -92,7 +78,7 @@ impl Viewer {
         keep_last(&mut self.backlog, bytes, BACKLOG_MAX);
         loop {
             // A closed connection also fails when there is nothing to send.
-            match net::send(&self.socket, self.backlog.as_slices().0, SendFlags::NOSIGNAL) {
+            match sockets::send(&self.socket, self.backlog.as_slices().0) {
                 Ok(sent) => drop(self.backlog.drain(..sent)),
                 Err(error) => return error == Errno::AGAIN,
             }

@@ -7,15 +7,14 @@ use std::{
     fs::{self, Permissions},
     io::{self, BufRead as _, BufReader},
     os::{
-        fd::{AsRawFd as _, OwnedFd},
+        fd::OwnedFd,
         unix::{
             fs::PermissionsExt as _,
             net::{UnixListener, UnixStream},
-            process::CommandExt as _,
         },
     },
     path::{Path, PathBuf},
-    process::{Command, Stdio},
+    process::Stdio,
     sync::{Arc, Mutex, Once, OnceLock, Weak},
     thread,
     time::{Duration, Instant},
@@ -25,6 +24,8 @@ use executor_kit::unique::unique_name;
 use executor_os::{
     fd_limit,
     identity::Process,
+    limits::Limits,
+    sockets::SocketPath,
     sys,
     tag::{Role, Tag},
 };
@@ -41,7 +42,7 @@ use super::{
     protocol::{NAME, Record, Reply, Request, Start, Step, WITH_TERMINALS, send},
 };
 use crate::{
-    bootstrap::launch::{Launch, Limits},
+    bootstrap::launch::Launch,
     entry,
     error::Problem,
     lease::files::{Ended, LeaseDir, Owner},
@@ -187,9 +188,15 @@ impl Shim {
         link: &Link,
         dir: &LeaseDir,
         tag: Tag,
-        launch: Launch,
+        mut launch: Launch,
         record: Record,
     ) -> Result<Spawned, Problem> {
+        if let Some((name, value)) = tag.variable() {
+            launch.set_variable(name, &value);
+        }
+        if let Some((name, value)) = executor_os::backend::variable() {
+            launch.set_variable(name, value);
+        }
         let program = launch.program.to_string_lossy().into_owned();
         let workdir = launch.workdir.to_string_lossy().into_owned();
         let user = launch.user.as_ref().map(|user| user.name.clone());
@@ -336,7 +343,7 @@ impl Link {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             dir => dir?,
         };
-        let address = address::through(dir.as_raw_fd(), &self.socket);
+        let address = SocketPath::new(&self.dir, &self.socket)?;
         // Returns the connection, or whether the last shim was killed.
         let connect = || match UnixStream::connect(&address) {
             Ok(socket) => Ok(Ok(socket)),
@@ -370,10 +377,8 @@ impl Link {
         fs::set_permissions(address, Permissions::from_mode(0o600))?;
         let socket = UnixStream::connect(address)?;
         let pid = if entry::can_reexecute() {
-            let mut command = Command::new("/proc/self/exe");
-            command.arg0(NAME).arg(&self.dir).current_dir(&self.dir).env_clear();
-            command.envs(std::env::vars_os().filter(|(name, _)| name == "LD_LIBRARY_PATH"));
-            command.env(sys::SHIM_VAR, if recover { "recover" } else { "start" });
+            let mode = if recover { "recover" } else { "start" };
+            let mut command = sys::helper_command(NAME, mode, &self.dir);
             command.stdin(OwnedFd::from(listener)).stdout(Stdio::null()).stderr(Stdio::null());
             Some(Pid::from_child(&command.spawn()?))
         } else {

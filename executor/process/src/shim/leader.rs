@@ -6,9 +6,10 @@
 //!
 //! A session can only be inherited. The leader therefore forks twice, and the process in between
 //! exits, which makes the workload a child of the shim like any other.
+//!
+//! That needs a shim that adopts orphans. Without one the workload leads its session, and ignores SIGHUP.
 
 use std::{
-    fs,
     io::{self, PipeReader, PipeWriter, Read as _, Write as _},
     os::fd::BorrowedFd,
 };
@@ -91,7 +92,7 @@ fn lead(
 
 /// Closes everything of the shim's, and waits until `lifeline` ends. All signals stay blocked.
 fn idle(shim: &Server, lifeline: &PipeReader) -> io::Result<usize> {
-    drop(fs::write("/proc/self/comm", NAME));
+    executor_os::executable::set_name(NAME);
     stdio::dup2_stdin(lifeline)?;
     stdio::dup2_stdout(&shim.null)?;
     stdio::dup2_stderr(&shim.null)?;

@@ -2,7 +2,7 @@
 //! driver.
 //!
 //! It starts processes for the driver (`start`), copies their output into bounded log files
-//! (`stream`), and records their exit statuses (`reap`). As a subreaper it inherits their orphans.
+//! (`stream`), and records their exit statuses (`reap`). On Linux it inherits their orphans.
 //! It exits when it has nothing left to watch. If it is killed the nodes keep running, and the
 //! driver (`client`) starts another one that reconnects to their output (`recover`). It makes no
 //! decisions and never signals a workload that was started successfully.
@@ -26,6 +26,7 @@ mod start;
 mod stream;
 mod terminal;
 
+pub(super) use address::PIPES;
 pub(super) use attachment::{Attachment, RECENT_MAX};
 pub(super) use client::{Shim, Spawned};
 pub(super) use server::serve;

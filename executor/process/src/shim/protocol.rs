@@ -6,15 +6,12 @@
 
 use std::{io, os::unix::net::UnixStream};
 
-use executor_os::{identity::Process, tag::Tag};
+use executor_os::{identity::Process, limits::Limits, tag::Tag};
 use executor_plugin::json_lines;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
-use crate::{
-    bootstrap::launch::{Launch, Limits},
-    lease::files::Ended,
-};
+use crate::{bootstrap::launch::Launch, lease::files::Ended};
 
 /// The shim's name in process listings.
 pub(super) const NAME: &str = "levelhead-shim";
@@ -101,7 +98,7 @@ struct NoSigpipe<'a>(&'a UnixStream);
 
 impl io::Write for NoSigpipe<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        Ok(rustix::net::send(self.0, bytes, rustix::net::SendFlags::NOSIGNAL)?)
+        Ok(executor_os::sockets::send(self.0, bytes)?)
     }
 
     fn flush(&mut self) -> io::Result<()> {

@@ -3,7 +3,8 @@
 use std::io::Write as _;
 
 use executor_os::{
-    descendants::children,
+    descendants::adopts_orphans,
+    table::{children, live_processes},
     tag::{Role, Tag},
 };
 use executor_plugin::output::open_log;
@@ -21,7 +22,7 @@ use crate::{
     tree::Cgroup,
 };
 
-/// An inherited orphan and its tag.
+/// An orphan and its tag.
 type Orphan = (Pid, Option<Tag>);
 
 impl Server {
@@ -41,7 +42,13 @@ impl Server {
         }
         let needs_orphans =
             self.is_sweeping || ended.iter().any(|(child, _)| child.cgroup.is_none());
-        let orphans = if needs_orphans { self.orphans() } else { None };
+        let orphans = if !adopts_orphans() {
+            search_orphans(&ended)
+        } else if needs_orphans {
+            self.orphans()
+        } else {
+            None
+        };
         for (child, status) in ended {
             self.conclude(child, status, orphans.as_deref());
         }
@@ -108,6 +115,18 @@ impl Server {
     }
 }
 
+/// Searches all processes for those that the `ended` children left, by their tags and sessions.
+fn search_orphans(ended: &[(Child, ExitStatus)]) -> Option<Vec<Orphan>> {
+    let orphans = live_processes().ok()?.filter_map(|(pid, stat)| {
+        let tag = Tag::of(pid);
+        let mut children = ended.iter().map(|(child, _)| child);
+        let origin =
+            children.find(|child| tag == Some(child.tag) || stat.session == child.process.pid)?;
+        Some((pid, Some(origin.tag)))
+    });
+    Some(orphans.collect())
+}
+
 /// Ends the log of a workload that exceeded its memory limit with the cause, since it had no chance
 /// to report one.
 fn note_out_of_memory(child: &Child) {
@@ -124,10 +143,11 @@ fn note_out_of_memory(child: &Child) {
 }
 
 /// Whether an orphan has `tag`. Unknown if none has, but one has lost its tag and could be
-/// anyone's.
+/// anyone's. A search can also miss a process that forks meanwhile, so only adoption proves a no.
 fn has_orphans(tag: Tag, orphans: &[Orphan]) -> Option<bool> {
     let any = orphans.iter().any(|(_, found)| *found == Some(tag));
-    (any || orphans.iter().all(|(_, found)| found.is_some())).then_some(any)
+    let is_complete = adopts_orphans() && orphans.iter().all(|(_, found)| found.is_some());
+    (any || is_complete).then_some(any)
 }
 
 fn status_of(status: WaitStatus) -> ExitStatus {

@@ -2,13 +2,9 @@
 //!
 //! They are not its children, so it cannot record their exit statuses.
 
-use std::{
-    fs,
-    io::Write as _,
-    path::{Path, PathBuf},
-};
+use std::{io::Write as _, path::Path};
 
-use executor_os::{descendants::descendants, identity::stat, ports::hold_for_node};
+use executor_os::{pipes, ports::hold_for_node, table::stat};
 use executor_plugin::output::open_log;
 use rustix::process::Pid;
 
@@ -23,6 +19,7 @@ use crate::{
 
 impl Server {
     pub(super) fn recover(&mut self) {
+        pipes::remove_unused(Path::new(address::PIPES));
         for owner in owners(Path::new(".")).unwrap_or_default().readable {
             self.recover_lease(&owner);
         }
@@ -42,19 +39,13 @@ impl Server {
             note_lost_terminal(&dir);
             return None;
         }
-        // Its own shim is alive if this is a copy of the state directory. A second reader would
-        // steal output.
         let parent = Pid::from_raw(stat(main).ok()??.parent)?;
-        if facts.pipes.iter().any(|inode| find_pipe(parent, *inode).is_some()) {
-            return None;
-        }
         let mut ports = Some(hold_for_node(&owner.ports.values().copied().collect::<Vec<_>>()));
         for (name, inode) in STREAMS.into_iter().zip(facts.pipes) {
-            let below = || descendants(main).into_iter().find_map(|pid| find_pipe(pid, inode));
-            let Some(entry) = find_pipe(main, inode).or_else(below) else { continue };
-            let Ok(stream) = Stream::reopen(&entry, dir.file(name), facts.log_max_bytes) else {
+            let Some(pipe) = pipes::reopen(Path::new(address::PIPES), inode, main, parent) else {
                 continue;
             };
+            let stream = Stream::new(pipe, dir.file(name), facts.log_max_bytes);
             let id = self.register(&stream).ok()?;
             self.streams.insert(id, stream);
             self.ports.extend(ports.take().map(|ports| (id, ports)));
@@ -69,11 +60,4 @@ fn note_lost_terminal(dir: &LeaseDir) {
     let note =
         "levelhead: the terminal was lost with levelhead-shim; restart this node to see its output";
     drop(open_log(&dir.file(stdout)).and_then(|mut log| writeln!(log, "{note}")));
-}
-
-/// The entry in `/proc` of a descriptor by which `pid` holds the pipe `inode`.
-fn find_pipe(pid: Pid, inode: u64) -> Option<PathBuf> {
-    let wanted = PathBuf::from(format!("pipe:[{inode}]"));
-    let entries = fs::read_dir(format!("/proc/{}/fd", pid.as_raw_nonzero())).ok()?.flatten();
-    entries.map(|entry| entry.path()).find(|path| fs::read_link(path).is_ok_and(|to| to == wanted))
 }

@@ -1,7 +1,7 @@
 //! The shim's event loop. It has one thread, and its working directory is the provider's directory.
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     io::{self, Read as _},
     os::{
@@ -12,19 +12,19 @@ use std::{
         },
     },
     path::PathBuf,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use executor_os::{
-    fd_limit,
-    sys::{self, SingleThread},
+    descendants::adopt_orphans,
+    executable, fd_limit,
+    limits::Limits,
+    sockets::peer_user,
+    sys::{self, Poller, SingleThread},
     tag::Role,
 };
 use rustix::{
-    buffer::spare_capacity,
-    event::{Timespec, epoll},
     io::Errno,
-    net::sockopt::socket_peercred,
     process::{self, Signal},
 };
 
@@ -35,7 +35,7 @@ use super::{
     stream::Stream,
     terminal::Terminal,
 };
-use crate::{bootstrap::launch::Limits, tree::Cgroup};
+use crate::tree::Cgroup;
 
 /// Identifies a descriptor in the event loop. Ids are never reused.
 pub(crate) type Id = u64;
@@ -48,7 +48,11 @@ const BUFFER_LEN: usize = 64 * 1024;
 const REQUEST_LEN: usize = 8 * 1024;
 
 /// How soon the removal of a cgroup that was still in use is retried.
-const CGROUP_RETRY: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
+const CGROUP_RETRY: Duration = Duration::from_secs(1);
+/// How often the shim checks for the events that its poller misses.
+const CHECK_PERIOD: Duration = Duration::from_secs(1);
+/// The same while output waits for a viewer.
+const BACKLOG_PERIOD: Duration = Duration::from_millis(10);
 
 /// A connection from a driver.
 struct Client {
@@ -85,7 +89,7 @@ pub(crate) struct Server {
     pub(super) is_sweeping: bool,
     pub(super) buffer: Vec<u8>,
     clients: BTreeMap<Id, Client>,
-    epoll: OwnedFd,
+    poller: Box<dyn Poller>,
     last_id: Id,
 }
 
@@ -95,8 +99,8 @@ pub(crate) fn serve(thread: SingleThread, recover: bool) -> io::Result<()> {
     // With all signals blocked, only SIGKILL ends the shim before its nodes.
     let sigchld = sys::block_signals()?;
     process::setsid()?;
-    process::set_child_subreaper(Some(process::getpid()))?;
-    drop(fs::write("/proc/self/comm", NAME));
+    adopt_orphans()?;
+    executable::set_name(NAME);
     fd_limit::raise_own_limit();
     let listener = UnixListener::from(rustix::stdio::stdin().try_clone_to_owned()?);
     listener.set_nonblocking(true)?;
@@ -137,24 +141,29 @@ impl Server {
             is_sweeping: false,
             buffer: vec![0; BUFFER_LEN],
             clients: BTreeMap::new(),
-            epoll: epoll::create(epoll::CreateFlags::CLOEXEC)?,
+            poller: sys::poller()?,
             last_id: SIGCHLD,
         })
     }
 
     fn run(&mut self, listener: &UnixListener, sigchld: &OwnedFd) -> io::Result<()> {
-        let mut events = Vec::with_capacity(256);
+        let mut events = Vec::new();
+        let mut checked_at = Instant::now();
         self.accept(listener);
         while !self.is_idle() {
-            let timeout = (!self.stale_cgroups.is_empty()).then_some(&CGROUP_RETRY);
-            match epoll::wait(&self.epoll, spare_capacity(&mut events), timeout) {
-                Ok(0) => self.remove_stale_cgroups(),
-                Ok(_) | Err(Errno::INTR) => {}
-                Err(error) => return Err(error.into()),
+            let period = self.check_period();
+            let retry = (!self.stale_cgroups.is_empty()).then_some(CGROUP_RETRY);
+            self.poller.wait(&mut events, period.or(retry))?;
+            if events.is_empty() {
+                self.remove_stale_cgroups();
+            }
+            if period.is_some_and(|period| checked_at.elapsed() >= period) {
+                self.check_missed_events();
+                checked_at = Instant::now();
             }
             let mut must_reap = false;
             for event in events.drain(..) {
-                match event.data.u64() {
+                match event {
                     LISTENER => self.accept(listener),
                     SIGCHLD => must_reap = rustix::io::read(sigchld, &mut [0; 128]).is_ok(),
                     id if self.streams.contains_key(&id) => self.copy(id),
@@ -170,6 +179,29 @@ impl Server {
         }
         self.remove_stale_cgroups();
         Ok(())
+    }
+
+    /// `None` if the poller reports every event.
+    fn check_period(&self) -> Option<Duration> {
+        if !self.poller.misses_events() {
+            return None;
+        }
+        let has_backlog = self.terminals.values().any(Terminal::has_backlog);
+        Some(if has_backlog { BACKLOG_PERIOD } else { CHECK_PERIOD })
+    }
+
+    /// Serves the viewers, and closes the streams and terminals whose last processes were orphans.
+    fn check_missed_events(&mut self) {
+        let in_use: BTreeSet<_> = self.children.values().flat_map(|child| &child.streams).collect();
+        let others: Vec<_> =
+            self.streams.keys().filter(|id| !in_use.contains(id)).copied().collect();
+        for id in others {
+            self.copy(id);
+        }
+        self.terminals.values_mut().for_each(Terminal::release_if_vacant);
+        for id in self.terminals.keys().copied().collect::<Vec<_>>() {
+            self.copy_terminal(id);
+        }
     }
 
     fn is_idle(&self) -> bool {
@@ -190,13 +222,13 @@ impl Server {
     }
 
     fn register_as(&self, fd: impl AsFd, id: Id) -> io::Result<()> {
-        Ok(epoll::add(&self.epoll, fd, epoll::EventData::new_u64(id), epoll::EventFlags::IN)?)
+        self.poller.add(fd.as_fd(), id)
     }
 
     /// Closing is not enough to remove a descriptor from the loop while a forked child has a copy
     /// of it.
     pub(super) fn close(&self, fd: impl AsFd) {
-        epoll::delete(&self.epoll, &fd).unwrap_or_default();
+        self.poller.remove(fd.as_fd());
     }
 
     fn copy(&mut self, id: Id) {
@@ -220,10 +252,9 @@ impl Server {
     /// it has room again or is closed.
     fn attach(&mut self, client: Id, pid: i32) {
         let Some(Client { socket, .. }) = self.clients.remove(&client) else { return };
-        let flags = epoll::EventFlags::OUT | epoll::EventFlags::ET;
         if let Some(id) = self.children.get(&pid).and_then(|child| child.streams.first())
             && let Some(terminal) = self.terminals.get_mut(id)
-            && epoll::modify(&self.epoll, &socket, epoll::EventData::new_u64(*id), flags).is_ok()
+            && self.poller.report_room(socket.as_fd(), *id).is_ok()
         {
             terminal.add_viewer(socket);
         } else {
@@ -244,7 +275,7 @@ impl Server {
     }
 
     fn greet(&mut self, socket: UnixStream) -> io::Result<()> {
-        let peer = socket_peercred(&socket)?.uid;
+        let peer = peer_user(&socket)?;
         if peer != process::geteuid() && !peer.is_root() {
             return Err(io::ErrorKind::PermissionDenied.into());
         }

@@ -11,7 +11,10 @@ use std::{
     os::fd::BorrowedFd,
 };
 
-use executor_os::sys::{self, Program, SingleThread};
+use executor_os::{
+    descendants::adopts_orphans,
+    sys::{self, Program},
+};
 use rustix::{
     fs::{Mode, OFlags},
     process::{self, Pid},
@@ -29,7 +32,7 @@ use crate::{bootstrap::streams, tree::Cgroup};
 pub(super) enum Progress {
     /// It has executed its program, or failed with this reply.
     Over(Option<Reply>),
-    /// Its error pipe will tell. A child with a terminal has a leader.
+    /// Its error pipe will tell. A child with a terminal may have a leader.
     Pending(PipeReader, Option<Leader>),
 }
 
@@ -83,13 +86,15 @@ impl<'a> Spawn<'a> {
         let launch = &self.start.launch;
         let is_plain =
             launch.user.is_none() && launch.quotas.is_empty() && launch.streams.is_none();
-        if SingleThread::HAS_VFORK && is_plain && !launch.terminal {
+        if is_plain && !launch.terminal {
             let mut failure = None;
-            let pid = shim.thread.vfork(cgroup, &mut || failure = self.execute(shim).err())?;
-            return Ok((pid, Progress::Over(failure)));
+            let mut execute = || failure = self.execute(shim).err();
+            if let Some(pid) = shim.thread.vfork(cgroup, &mut execute)? {
+                return Ok((pid, Progress::Over(failure)));
+            }
         }
         let (errors, mut report) = io::pipe()?;
-        if launch.terminal {
+        if launch.terminal && adopts_orphans() {
             if let Some((pid, leader)) = leader::fork(shim, cgroup)? {
                 return Ok((pid, Progress::Pending(errors, Some(leader))));
             }
@@ -119,11 +124,15 @@ impl<'a> Spawn<'a> {
         let Start { tag, launch, limits, .. } = self.start;
         self.legacy_cgroups.iter().try_for_each(Cgroup::enter)?;
         tag.apply();
-        if launch.terminal {
+        if launch.terminal && adopts_orphans() {
             process::setpgid(None, None)?;
             termios::tcsetpgrp(stdio::stdin(), process::getpid())?;
         } else {
             process::setsid()?;
+            if launch.terminal {
+                process::ioctl_tiocsctty(stdio::stdin())?;
+                sys::ignore_hangup();
+            }
         }
         // The log files show that a start came this far, even if nothing else was recorded.
         let flags =

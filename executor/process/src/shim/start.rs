@@ -104,7 +104,7 @@ impl Server {
                 Progress::Over(failure) => (process, None, failure),
                 Progress::Pending(errors, leader) => {
                     let id = self.register(&errors)?;
-                    if let Some(leader) = leader
+                    if terminal
                         && let Some(peer) = outputs.pop()
                         && let Some(terminal) =
                             streams.first().and_then(|id| self.terminals.get_mut(id))

@@ -2,61 +2,46 @@
 
 use std::{
     cell::RefCell,
-    fs::{File, Permissions},
+    fs::File,
     io::{self, Read as _},
     os::{
-        fd::{AsFd, AsRawFd as _, BorrowedFd},
-        unix::fs::{MetadataExt as _, OpenOptionsExt as _, PermissionsExt as _},
+        fd::{AsFd, BorrowedFd},
+        unix::fs::MetadataExt as _,
     },
     path::{Path, PathBuf},
 };
 
+use executor_os::pipes::{self, End};
 use executor_plugin::output::{Stamper, append};
-use rustix::pipe::{PipeFlags, pipe_with};
+
+use super::address::PIPES;
 
 /// The read end of an output pipe.
 pub(crate) struct Stream {
-    pipe: File,
+    pipe: End,
     log: PathBuf,
     max_bytes: u64,
     times: RefCell<Stamper>,
 }
 
-/// Makes a pipe. Returns its non-blocking read end, and an end for the process that is open for
-/// reading and writing.
-///
-/// The process therefore never gets SIGPIPE if the shim is killed, and never reads end of file.
-pub(super) fn pipe() -> io::Result<(File, File)> {
-    let (read, _write) = pipe_with(PipeFlags::CLOEXEC | PipeFlags::NONBLOCK)?;
-    let both = File::options()
-        .read(true)
-        .write(true)
-        .open(format!("/proc/self/fd/{}", read.as_raw_fd()))?;
-    // A process that dropped its privileges must be able to open `/dev/stderr`. Others have no path
-    // to the pipe.
-    both.set_permissions(Permissions::from_mode(0o666))?;
-    Ok((read.into(), both))
+/// Makes a pipe. Returns the shim's end, and that of the process.
+pub(super) fn pipe() -> io::Result<(End, File)> {
+    pipes::lasting(Path::new(PIPES))
 }
 
 impl Stream {
-    pub(super) fn new(pipe: File, log: PathBuf, max_bytes: u64) -> Self {
+    pub(super) fn new(pipe: End, log: PathBuf, max_bytes: u64) -> Self {
         Self { pipe, log, max_bytes, times: RefCell::default() }
     }
 
-    /// Opens the pipe behind a `/proc/PID/fd` entry.
-    pub(super) fn reopen(entry: &Path, log: PathBuf, max_bytes: u64) -> io::Result<Self> {
-        let pipe = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(entry)?;
-        Ok(Self::new(pipe, log, max_bytes))
-    }
-
     pub(super) fn inode(&self) -> io::Result<u64> {
-        Ok(self.pipe.metadata()?.ino())
+        Ok(self.pipe.file.metadata()?.ino())
     }
 
     /// Copies one buffer of output to the log. Returns how much that was, or `None` once every
     /// writer is gone.
     pub(super) fn copy(&self, buffer: &mut [u8]) -> Option<usize> {
-        match (&self.pipe).read(buffer) {
+        match (&self.pipe.file).read(buffer) {
             Ok(0) => None,
             Ok(len) => {
                 // Output is dropped if the disk is full or the lease is gone: the node must not
@@ -75,7 +60,7 @@ impl Stream {
 
     /// Copies everything that is in the pipe now.
     pub(super) fn drain(&self, buffer: &mut [u8]) {
-        let waiting = rustix::io::ioctl_fionread(&self.pipe).unwrap_or(0);
+        let waiting = rustix::io::ioctl_fionread(&self.pipe.file).unwrap_or(0);
         let mut left = usize::try_from(waiting).unwrap_or(0);
         while left > 0
             && let Some(len @ 1..) = self.copy(buffer)
@@ -87,6 +72,6 @@ impl Stream {
 
 impl AsFd for Stream {
     fn as_fd(&self) -> BorrowedFd<'_> {
-        self.pipe.as_fd()
+        self.pipe.file.as_fd()
     }
 }

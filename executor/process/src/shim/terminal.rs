@@ -56,6 +56,7 @@ impl Terminal {
     /// Returns the terminal, and the end for the workload.
     pub(super) fn open(start: &Start) -> io::Result<(Self, File)> {
         let (master, peer) = open_terminal(SIZE)?;
+        let peer = peer.file;
         rustix::io::ioctl_fionbio(&master, true)?;
         // Otherwise a stray Ctrl-S would block the workload, also after its sender has detached.
         let mut modes = tcgetattr(&peer)?;
@@ -78,12 +79,12 @@ impl Terminal {
             recent: VecDeque::new(),
             viewers: Vec::new(),
         };
-        Ok((terminal, peer.into()))
+        Ok((terminal, peer))
     }
 
     /// Notes the workload that was started on `peer`.
-    pub(super) fn occupy(&mut self, main: Pid, leader: Leader, peer: File) {
-        self.leader = Some(leader);
+    pub(super) fn occupy(&mut self, main: Pid, leader: Option<Leader>, peer: File) {
+        self.leader = leader;
         self.foreground = Some(Foreground { group: main, has_main: true, _peer: peer });
     }
 
@@ -107,6 +108,11 @@ impl Terminal {
         self.foreground.take_if(|foreground| {
             !foreground.has_main && test_kill_process_group(foreground.group) == Err(Errno::SRCH)
         });
+    }
+
+    /// True if output waits for a viewer.
+    pub(super) fn has_backlog(&self) -> bool {
+        self.viewers.iter().any(Viewer::has_backlog)
     }
 
     pub(super) fn add_viewer(&mut self, socket: UnixStream) {

@@ -18,7 +18,10 @@ use std::{
 };
 
 use executor_kit::{program, template::Values};
-use executor_os::identity::{Process, boot_id, hold, identify};
+use executor_os::{
+    held::hold,
+    identity::{Process, boot_id, identify},
+};
 use executor_plugin::{
     output::SETUP_LOG,
     permit::Permit,
@@ -53,10 +56,10 @@ pub(super) fn end_interrupted(mut lock: &File) {
     let Some(process): Option<Process> = noted else { return };
     if boot_id().is_ok_and(|boot| boot == process.boot)
         && let Some(pid) = process.pid()
-        && let Ok(Some(fd)) = hold(pid, process.start)
+        && let Ok(Some(held)) = hold(pid, process.start)
         && send_to_group(pid, Signal::KILL).is_ok()
     {
-        drop(wait(&fd, deadline_in(KILL_TIMEOUT)));
+        drop(wait(&held, deadline_in(KILL_TIMEOUT)));
     }
 }
 
@@ -160,15 +163,13 @@ impl Setup<'_> {
 
     /// Returns false at the deadline.
     fn wait(&self, step: &Step<'_>, pid: Pid, was_full: &mut bool) -> Result<bool, Problem> {
-        let fd = rustix::process::pidfd_open(pid, rustix::process::PidfdFlags::empty());
-        let fd = fd.map_err(|error| Problem::io("watch the setup in", step.dir)(error.into()))?;
-        if let Ok(process) = identify(pid)
-            && let Ok(note) = serde_json::to_vec(&process)
-        {
+        let process = identify(pid)?;
+        let Some(held) = hold(pid, process.start)? else { return Ok(true) };
+        if let Ok(note) = serde_json::to_vec(&process) {
             let noted = step.lock.set_len(0).and_then(|()| step.lock.write_all_at(&note, 0));
             noted.map_err(Problem::io("write beside", step.dir))?;
         }
-        while !wait(&fd, self.deadline.min(deadline_in(CHECK_PERIOD)))? {
+        while !wait(&held, self.deadline.min(deadline_in(CHECK_PERIOD)))? {
             *was_full |= is_full(step.dir);
             if let Some(Err(revoked)) = self.permit.map(Permit::check) {
                 return Err(Problem::Workload(format!("`{}` was killed: {revoked}", step.key)));

@@ -1,26 +1,21 @@
 //! Decides which processes belong to a lease, and stops them.
 
 use std::{
-    collections::BTreeSet,
-    ffi::OsStr,
-    os::{fd::OwnedFd, unix::ffi::OsStrExt as _},
-    path::Path,
-    time::Instant,
+    collections::BTreeSet, ffi::OsStr, os::unix::ffi::OsStrExt as _, path::Path, time::Instant,
 };
 
 use executor_os::{
+    cgroup::Cgroup,
     descendants::descendants,
-    identity::{Stat, hold, stat},
+    held::{Held, hold},
+    table::{Stat, stat},
     tag::{Role, Tag},
 };
 use executor_plugin::Stopped;
 use reconciler_core::{desired::ProbeKind, id::Uuid};
 use rustix::process::{Pid, Signal};
 
-use super::{
-    cgroup::Cgroup,
-    process_table::{Entry, ProcessTable},
-};
+use super::process_table::{Entry, ProcessTable};
 use crate::{
     error::Problem,
     lease::files::LeaseDir,
@@ -105,7 +100,7 @@ impl<'a> Tree<'a> {
         self.signalled = Some((group.as_raw_nonzero().get(), signal));
     }
 
-    /// The live members, oldest first. Reads all of `/proc`.
+    /// The live members, oldest first. Reads the whole process table.
     pub(crate) fn members(&self) -> Result<Vec<Member>, Problem> {
         let snapshot = self.process_table.since(Instant::now())?;
         let listed = |(role, cgroup): &(Role, Cgroup)| (*role, cgroup.processes());
@@ -183,11 +178,12 @@ impl<'a> Tree<'a> {
             }
             let held = hold_all(&members)?;
             if Instant::now() < deadline {
-                for (member, fd) in held.iter().filter(|(member, _)| !self.got_signal(member)) {
-                    send(member.pid, fd, Signal::TERM)?;
-                    send(member.pid, fd, Signal::CONT)?;
+                for (member, process) in held.iter().filter(|(member, _)| !self.got_signal(member))
+                {
+                    send(member.pid, process, Signal::TERM)?;
+                    send(member.pid, process, Signal::CONT)?;
                 }
-                held.iter().try_for_each(|(_, fd)| wait(fd, deadline).map(drop))?;
+                held.iter().try_for_each(|(_, process)| wait(process, deadline).map(drop))?;
                 continue;
             }
             for (_, cgroup) in &self.cgroups {
@@ -224,22 +220,22 @@ pub(crate) fn kill_probes_in(
     kill_all(&hold_all(&probes.map(member).collect::<Vec<_>>())?)
 }
 
-/// Opens a pidfd for each member that still exists.
-fn hold_all(members: &[Member]) -> Result<Vec<(Member, OwnedFd)>, Problem> {
+/// Holds each member that still exists.
+fn hold_all(members: &[Member]) -> Result<Vec<(Member, Held)>, Problem> {
     let mut held = Vec::new();
     for member in members {
-        held.extend(hold(member.pid, member.stat.start)?.map(|fd| (*member, fd)));
+        held.extend(hold(member.pid, member.stat.start)?.map(|process| (*member, process)));
     }
     Ok(held)
 }
 
-fn kill_all(held: &[(Member, OwnedFd)]) -> Result<(), Problem> {
+fn kill_all(held: &[(Member, Held)]) -> Result<(), Problem> {
     // One that may not be signalled (it was started by `sudo`) does not save the others.
-    let sent = held.iter().map(|(member, fd)| send(member.pid, fd, Signal::KILL));
+    let sent = held.iter().map(|(member, process)| send(member.pid, process, Signal::KILL));
     sent.collect::<Vec<_>>().into_iter().collect::<Result<(), _>>()?;
     let deadline = deadline_in(KILL_TIMEOUT);
-    for (member, fd) in held {
-        if !wait(fd, deadline)? {
+    for (member, process) in held {
+        if !wait(process, deadline)? {
             return Err(Problem::Unkillable { pid: member.pid.as_raw_nonzero().get() });
         }
     }

@@ -4,14 +4,12 @@
 //! its descendants inherit. `members` combines both with the weaker markers in the `process_table`,
 //! which are all that a node started by release 0.1 has.
 
-mod cgroup;
 mod members;
 mod process_table;
-mod quota;
 mod usage;
 
-pub(super) use cgroup::Cgroup;
+pub(super) use executor_os::cgroup::Cgroup;
+pub(crate) use executor_os::quota::Quota;
 pub(super) use members::{Tree, kill_probes_in};
 pub(super) use process_table::ProcessTable;
-pub(crate) use quota::Quota;
 pub(super) use usage::usage;

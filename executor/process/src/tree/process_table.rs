@@ -1,27 +1,22 @@
 //! A snapshot of all processes, with the markers that tie them to a lease.
 //!
-//! Reading `/proc` takes time in proportion to the number of processes. When a fleet stops, one
+//! Reading the table takes time in proportion to the number of processes. When a fleet stops, one
 //! snapshot therefore serves every caller that asked before it was started.
 
 use std::{
-    fs,
     path::PathBuf,
     sync::{Arc, Mutex},
     time::{Duration, Instant},
 };
 
 use executor_os::{
-    identity::{Stat, processes, stat},
+    table::{Stat, output_files, processes, settled_environment, stat},
     tag::Tag,
 };
 use executor_plugin::mutex::locked;
 use rustix::process::{Pid, getpid};
 
-use crate::{
-    error::Problem,
-    lease::files::LeaseDir,
-    os::identity::{EnvMarkers, settled_environment},
-};
+use crate::{error::Problem, lease::files::LeaseDir, os::identity::EnvMarkers};
 
 /// How long a snapshot waits in all for processes that are in the middle of `execve`.
 const EXECVE_WAIT_MAX: Duration = Duration::from_secs(1);
@@ -76,7 +71,6 @@ impl Snapshot {
         let started_at = Instant::now();
         let mut entries = Vec::new();
         for pid in processes()? {
-            let pid = pid?;
             // A process that cannot be inspected (`hidepid`) belongs to another user.
             let stat = match stat(pid) {
                 Err(problem) if problem.is_denied() => None,
@@ -85,10 +79,9 @@ impl Snapshot {
             let Some(stat) = stat.filter(|stat| !stat.dead && pid != getpid()) else { continue };
             let env = settled_environment(pid, started_at + EXECVE_WAIT_MAX)?;
             let markers = EnvMarkers::of(&env.unwrap_or_default());
-            let file = |fd| fs::read_link(format!("/proc/{}/fd/{fd}", pid.as_raw_nonzero())).ok();
             let is_log =
                 |path: &PathBuf| path.ends_with("stdout.log") || path.ends_with("stderr.log");
-            let logs = [1, 2].into_iter().filter_map(file).filter(is_log).collect();
+            let logs = output_files(pid).into_iter().filter(is_log).collect();
             entries.push(Entry { pid, stat, tag: Tag::of(pid), markers, logs });
         }
         Ok(Self { started_at, entries })

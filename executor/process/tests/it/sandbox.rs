@@ -293,10 +293,8 @@ fn fresh_run() -> Uuid {
 
 /// The start time of a process, or `None` if it has exited.
 pub(crate) fn start_of(pid: i32) -> Option<u64> {
-    let text = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    let rest = text.get(text.rfind(')')? + 2..)?;
-    let mut fields = rest.split(' ');
-    if fields.next()? == "Z" { None } else { fields.nth(18)?.parse().ok() }
+    let stat = executor_os::table::stat(rustix::process::Pid::from_raw(pid)?).unwrap()?;
+    (!stat.dead).then_some(stat.start)
 }
 
 pub(crate) fn pid_of(workload: &ProviderMetadata) -> i32 {

@@ -1,13 +1,8 @@
 //! Sends requests to the daemon in a directory.
 
-use std::{
-    fs::File,
-    io,
-    os::fd::AsRawFd as _,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{io, path::Path, time::Duration};
 
+use executor_os::sockets::SocketPath;
 use executor_plugin::{atomic_file::if_found, json_lines};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
@@ -22,11 +17,6 @@ use super::SOCKET;
 const RETRIES: u32 = 4;
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
-/// A short path to a socket in `dir`, because the address of a socket is limited to 108 bytes.
-pub fn socket_in(dir: &File, name: &str) -> PathBuf {
-    format!("/proc/self/fd/{}/{name}", dir.as_raw_fd()).into()
-}
-
 /// True if an error of `connect` proves that no daemon listens.
 pub(crate) fn is_absence(error: &io::Error) -> bool {
     matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused)
@@ -34,8 +24,8 @@ pub(crate) fn is_absence(error: &io::Error) -> bool {
 
 /// Connects and sends `request`. Returns `None` if no daemon runs.
 pub async fn begin(dir: &Path, request: &impl Serialize) -> io::Result<Option<UnixStream>> {
-    let Some(dir) = if_found(File::open(dir))? else { return Ok(None) };
-    let mut stream = match UnixStream::connect(socket_in(&dir, SOCKET)).await {
+    let Some(socket) = if_found(SocketPath::new(dir, SOCKET))? else { return Ok(None) };
+    let mut stream = match UnixStream::connect(socket).await {
         Ok(stream) => stream,
         Err(error) if is_absence(&error) => return Ok(None),
         Err(error) => return Err(error),

@@ -5,13 +5,13 @@
 #![expect(unsafe_code, reason = "closing inherited descriptors has no safe interface")]
 
 use std::{
-    env, fs, io,
+    env, io,
     os::{
         fd::OwnedFd,
         unix::{net::UnixListener, process::CommandExt as _},
     },
     path::Path,
-    process::{ChildStdout, Command, Stdio},
+    process::{ChildStdout, Stdio},
     sync::atomic::{AtomicBool, Ordering},
     thread,
 };
@@ -37,7 +37,7 @@ pub struct Daemon {
     pub name: &'static str,
     /// Its value of [`sys::SHIM_VAR`], which also names it in messages.
     pub mode: &'static str,
-    /// The entry of `.init_array` that calls [`Self::run_before_main`].
+    /// The constructor that calls [`Self::run_before_main`].
     pub constructor: &'static extern "C" fn(),
     pub serve: fn() -> io::Result<()>,
 }
@@ -67,10 +67,7 @@ impl Daemon {
 
     /// Starts a daemon that works in `dir` and takes requests on `control`.
     pub fn spawn(&self, dir: &Path, control: UnixListener, stdout: Stdio) -> io::Result<Spawned> {
-        let mut command = Command::new("/proc/self/exe");
-        command.arg0(self.name).arg(dir).current_dir(dir);
-        command.env_clear().env(sys::SHIM_VAR, self.mode);
-        command.envs(env::vars_os().filter(|(name, _)| name == "LD_LIBRARY_PATH"));
+        let mut command = sys::helper_command(self.name, self.mode, dir);
         if MAIN_DISPATCHES.load(Ordering::Relaxed) {
             command.env(FROM_MAIN_VAR, "1");
         } else if !sys::runs_on_start(self.constructor) {
@@ -107,8 +104,7 @@ impl Daemon {
         // SAFETY: the program has started no thread yet, and the value ends with this call.
         sys::close_inherited(&unsafe { SingleThread::new() })?;
         rustix::process::setsid()?;
-        // The name is only for `ps`.
-        drop(fs::write("/proc/self/comm", self.name));
+        executor_os::executable::set_name(self.name);
         (self.serve)()
     }
 }

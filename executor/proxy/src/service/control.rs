@@ -11,10 +11,12 @@ use std::{
     time::Duration,
 };
 
+use executor_os::sockets::SocketPath;
+
 use crate::{
     daemon::{
         SOCKET,
-        client::{self, is_absence, socket_in},
+        client::{self, is_absence},
     },
     protocol::{Command, Reply, Request},
     spawn::{kill_proxy, spawn_proxy},
@@ -50,7 +52,7 @@ impl Proxy {
     }
 
     pub(super) fn is_running(&self) -> bool {
-        File::open(&self.dir).is_ok_and(|dir| UnixStream::connect(socket_in(&dir, SOCKET)).is_ok())
+        SocketPath::new(&self.dir, SOCKET).and_then(UnixStream::connect).is_ok()
     }
 
     /// Kills a proxy that does not answer.
@@ -62,7 +64,7 @@ impl Proxy {
 fn start_in(path: &Path) -> io::Result<bool> {
     DirBuilder::new().mode(0o700).recursive(true).create(path)?;
     let dir = File::open(path)?;
-    let socket = socket_in(&dir, SOCKET);
+    let socket = SocketPath::new(path, SOCKET)?;
     let start = || {
         match UnixStream::connect(&socket) {
             Err(error) if is_absence(&error) => drop(fs::remove_file(&socket)),

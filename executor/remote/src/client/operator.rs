@@ -5,7 +5,7 @@
 //! journal gets another origin when it is restored over a new one, or returns from a release that
 //! has no documents.
 
-use std::{env, fs, io};
+use std::{env, io};
 
 use executor_plugin::documents::Documents;
 
@@ -26,12 +26,9 @@ pub(super) fn of(provider: &Documents) -> Operator {
     let root = Documents::of(provider.root());
     let user = env::var("USER").or_else(|_unset| env::var("LOGNAME"));
     let user = user.map(|name| name + "@").unwrap_or_default();
-    let machine = fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let machine = executor_os::machine::host_name();
     let dir = std::path::absolute(root.root()).unwrap_or_else(|_| root.root().to_owned());
-    Operator {
-        journal: journal_id(&root),
-        place: format!("{user}{}:{}", machine.trim(), dir.display()),
-    }
+    Operator { journal: journal_id(&root), place: format!("{user}{machine}:{}", dir.display()) }
 }
 
 /// Keeps the id as it is now. Only a driver may call this.

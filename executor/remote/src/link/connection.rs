@@ -4,9 +4,7 @@
 //! outlives the program that opened it, so the next command or driver needs no new login.
 
 use std::{
-    fs::File,
     io,
-    os::fd::AsRawFd as _,
     path::{Path, PathBuf},
     process::{Output, Stdio},
     sync::{Arc, OnceLock},
@@ -211,8 +209,7 @@ impl Link {
 
     /// Connects to the master process, which is there as long as its connection is open.
     pub(super) async fn control_socket(&self, master: &Master) -> Option<UnixStream> {
-        let dir = File::open(&self.0.dir).ok()?;
-        let path = format!("/proc/self/fd/{}/{}", dir.as_raw_fd(), master.socket);
+        let path = executor_os::sockets::SocketPath::new(&self.0.dir, &master.socket).ok()?;
         UnixStream::connect(path).await.ok()
     }
 

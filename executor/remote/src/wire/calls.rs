@@ -1,7 +1,7 @@
 //! The calls that a host serves. They may hold secrets, so none has `Debug`.
 
 use std::{
-    fs, io,
+    io,
     path::PathBuf,
     time::{Duration, Instant},
 };
@@ -279,8 +279,7 @@ pub const STREAMED: &str = "Streamed";
 
 /// Tells the machine from others until it reboots.
 pub fn this_machine() -> io::Result<String> {
-    let read = |name| fs::read_to_string(format!("/proc/sys/kernel/{name}"));
-    Ok(read("random/boot_id")? + &read("hostname")?)
+    Ok(format!("{}\n{}\n", executor_os::identity::boot_id()?, executor_os::machine::host_name()))
 }
 
 /// The item among the input of a command that asks the host to end it.

@@ -191,7 +191,7 @@ fn download_file(
     while done < version.size {
         let length = WRITE_BEHIND.min(version.size - done);
         wire::copy(from, &mut file, length, &mut hash)?;
-        rustix::fs::fadvise(&file, done, None, rustix::fs::Advice::DontNeed).unwrap_or_default();
+        executor_os::files::release_cache(&file, done);
         done += length;
     }
     if wire::read::<Trailer>(from)? != Some(hash.finalize().to_string()) {

@@ -9,6 +9,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use executor_os::table::{self, WrittenFile};
 use executor_plugin::atomic_file::if_found;
 
 use super::{
@@ -107,8 +108,7 @@ impl Scan {
 /// The files that some process has open for writing.
 pub(super) struct Writers {
     found_at: SystemTime,
-    /// With the entry in `/proc` of one descriptor.
-    files: BTreeMap<FileId, PathBuf>,
+    files: BTreeMap<FileId, WrittenFile>,
 }
 
 impl Writers {
@@ -116,12 +116,10 @@ impl Writers {
     const LAG: Duration = Duration::from_millis(20);
 
     pub(super) fn find() -> Self {
-        let list = |dir: PathBuf| fs::read_dir(dir).into_iter().flatten().flatten();
         let found_at = SystemTime::now() - Self::LAG;
-        let links = list("/proc".into()).flat_map(|process| list(process.path().join("fd")));
-        let writing = links.filter(|link| link.metadata().is_ok_and(|own| own.mode() & 0o200 != 0));
-        let files = writing
-            .filter_map(|link| Some((FileId::of(&fs::metadata(link.path()).ok()?), link.path())));
+        let written = table::processes().into_iter().flatten().flat_map(table::written_files);
+        let files =
+            written.filter_map(|file| Some((FileId::of(&fs::metadata(file.path()).ok()?), file)));
         Self { found_at, files: files.collect() }
     }
 
@@ -139,13 +137,6 @@ impl Writers {
 
     /// True if `file` was opened for appending.
     pub(super) fn append_to(&self, file: FileId) -> bool {
-        let flags = || {
-            let link = self.files.get(&file)?;
-            let info = link.parent()?.with_file_name("fdinfo").join(link.file_name()?);
-            let text = fs::read_to_string(info).ok()?;
-            let flags = text.lines().find_map(|line| line.strip_prefix("flags:"))?;
-            u32::from_str_radix(flags.trim(), 8).ok()
-        };
-        flags().is_some_and(|flags| flags & rustix::fs::OFlags::APPEND.bits() != 0)
+        self.files.get(&file).is_some_and(WrittenFile::is_appended)
     }
 }

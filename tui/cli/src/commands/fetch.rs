@@ -98,7 +98,7 @@ fn copy(
     here: &Path,
     mirrored: &[&str],
 ) -> io::Result<Result<BTreeMap<String, Received>, u8>> {
-    let mut command = Command::new("/proc/self/exe");
+    let mut command = Command::new(executor_os::executable::running());
     command.arg("fetch").args(options).arg(format!("--send={folder}"));
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let mut from = BufReader::new(child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?);

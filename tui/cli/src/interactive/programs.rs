@@ -70,7 +70,7 @@ async fn shell(context: &Context, link: &DriverClient, name: &str) -> String {
 }
 
 async fn attach(context: &Context, name: &str) -> String {
-    let mut command = Command::new("/proc/self/exe");
+    let mut command = Command::new(executor_os::executable::running());
     command
         .arg0("levelhead")
         .arg("attach")

@@ -18,7 +18,6 @@ use crossterm::event::{
 use rustix::{
     event::{PollFd, PollFlags, poll},
     io::Errno,
-    pipe::{PipeFlags, pipe_with},
     termios::isatty,
 };
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
@@ -55,12 +54,12 @@ pub(crate) struct Input {
 impl Input {
     pub(crate) fn start() -> io::Result<Self> {
         let tty = Tty::open()?;
-        let (stopped, stop) = pipe_with(PipeFlags::CLOEXEC)?;
+        let (stopped, stop) = io::pipe()?;
         let (sender, events) = unbounded_channel();
         let thread = std::thread::Builder::new()
             .name("console-input".to_owned())
-            .spawn(move || guarded(|| read_all(&tty, &stopped, &sender)))?;
-        Ok(Self { events, stop: Some(stop), thread: Some(thread) })
+            .spawn(move || guarded(|| read_all(&tty, &stopped.into(), &sender)))?;
+        Ok(Self { events, stop: Some(stop.into()), thread: Some(thread) })
     }
 
     /// Waits for the next event. Returns `None` once the thread has exited.

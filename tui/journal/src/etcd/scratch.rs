@@ -21,7 +21,7 @@ impl Scratch {
         for entry in paths.dir().read_dir().into_iter().flatten().flatten() {
             let name = entry.file_name();
             let pid = name.to_str().and_then(|it| it.strip_prefix(PREFIX)?.parse::<u32>().ok());
-            if pid.is_some_and(|pid| pid == own || !Path::new(&format!("/proc/{pid}")).exists()) {
+            if pid.is_some_and(|pid| pid == own || !executor_os::process_exists(pid)) {
                 drop(Self(entry.path()));
             }
         }

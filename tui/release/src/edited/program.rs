@@ -1,18 +1,12 @@
 //! Examines the process of a node: when it started, and whether it keeps the project's code.
 
-use std::{
-    fs,
-    time::{Duration, SystemTime},
-};
+use std::time::SystemTime;
 
 use executor_os::{
-    descendants::children,
     identity::{self, Process},
+    table::{self, children},
 };
-use rustix::time::{ClockId, clock_gettime};
 
-/// The unit of the times in `/proc/PID/stat`.
-const TICK_MS: u64 = 10;
 /// The most launchers that are followed to their child.
 const LAUNCHERS_MAX: usize = 6;
 const LAUNCHERS: &str = "bash dash levelhead make npm npx pnpm sh uv yarn zsh";
@@ -37,13 +31,11 @@ pub(super) fn started(process: &Process) -> Option<SystemTime> {
     if !identity::boot_id().is_ok_and(|boot| boot == process.boot) {
         return None;
     }
-    let uptime = Duration::try_from(clock_gettime(ClockId::Boottime)).unwrap_or_default();
-    let start = Duration::from_millis(process.start.saturating_add(1).saturating_mul(TICK_MS));
-    SystemTime::now().checked_sub(uptime.saturating_sub(start))
+    SystemTime::now().checked_sub(table::age(process.start))
 }
 
 pub(super) fn is_running(process: &Process) -> bool {
-    let found = process.pid().map(identity::stat);
+    let found = process.pid().map(table::stat);
     matches!(found, Some(Ok(Some(stat))) if stat.start == process.start && !stat.dead)
 }
 
@@ -61,7 +53,7 @@ pub(super) fn keeps(process: &Process, command: &[String]) -> Keeps {
 fn running_command(process: &Process) -> Option<String> {
     let mut pid = process.pid()?;
     for _ in 0..LAUNCHERS_MAX {
-        let Ok(bytes) = fs::read(identity::proc_path(pid, "cmdline")) else { break };
+        let Some(bytes) = table::command_line(pid) else { break };
         let line = String::from_utf8_lossy(&bytes).into_owned();
         let is_launcher = names(&line).take(2).any(|name| is_listed(LAUNCHERS, name));
         match children(pid).as_deref() {

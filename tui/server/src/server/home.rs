@@ -132,7 +132,7 @@ impl Home {
             let dir = tempfile::Builder::new()
                 .prefix("levelhead-")
                 .permissions(private)
-                .tempdir_in("/dev/shm")?;
+                .tempdir_in(executor_os::machine::memory_dir())?;
             symlink(&self.dir, dir.path().join(HOME_LINK))?;
             lock_dir(dir.path()).map(|lock| (dir.keep(), lock))
         };

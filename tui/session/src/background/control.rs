@@ -12,7 +12,7 @@ use std::{
 };
 
 use checkpoint::local::paths::StatePaths;
-use rustix::fs::{CWD, Mode, OFlags};
+use rustix::fs::{Mode, OFlags};
 use tokio::{io::AsyncReadExt as _, net::unix::pipe, time::Instant};
 
 use crate::{
@@ -48,8 +48,10 @@ impl Requests {
         let path = path(paths);
         // If the old pipe is still there, creating the new one reports it.
         drop(fs::remove_file(&path));
-        rustix::fs::mkfifoat(CWD, &path, Mode::RUSR | Mode::WUSR)?;
-        pipe::OpenOptions::new().read_write(true).open_receiver(path).map(Self)
+        executor_os::sys::make_fifo(&path)?;
+        // As one of its writers, this end never reads end of file.
+        let both = fs::File::options().read(true).write(true).open(path)?;
+        pipe::Receiver::from_file(both).map(Self)
     }
 
     /// Reads one byte. It is cancel safe.

@@ -110,7 +110,7 @@ fn inheritance(context: &Context) -> Option<Inheritance> {
 /// console and an earlier release do not listen, and count as up to date.
 async fn ask(context: &Context, request: &Request) -> Result<Differences, Failure> {
     let exchange = async {
-        let (_dir, address) = wire::address(context.paths.dir())?;
+        let address = wire::address(context.paths.dir())?;
         let mut stream = UnixStream::connect(address).await?;
         wire::send(&mut stream, request).await?;
         let reply: Reply = wire::receive(&mut stream).await?;

@@ -13,7 +13,7 @@ use std::{
 use driver_config::{ProviderRegistry, absolute_path};
 use driver_controller::{StartMode, private_file};
 use driver_runtime::Driver;
-use executor_os::{descendants::children, fd_limit};
+use executor_os::{executable, fd_limit, table::children};
 use reconciler_core::id::Fence;
 use rustix::process::{Resource, WaitOptions, getpid, setrlimit, waitpid};
 use serde::{Deserialize, Serialize};
@@ -88,7 +88,7 @@ impl Handover {
 
     /// Opens the run. After a renewal the file is not read: only `up` has all of its inputs.
     pub fn open(&self, global: &Global, catalogue: &ProviderRegistry) -> Result<Context, Failure> {
-        drop(fs::write("/proc/self/comm", self.name.trim_end()));
+        executable::set_name(self.name.trim_end());
         reap_children();
         let mut global = Global { state_dir: Some(self.dir.clone()), ..global.clone() };
         let (global, file) = (&mut global, &self.file);
@@ -170,7 +170,7 @@ impl Restart {
 
     fn in_dir(dir: &Path, file: PathBuf, stage: Stage, variables: Variables) -> Self {
         let (pid, dir) = (std::process::id(), dir.to_owned());
-        let name = fs::read_to_string("/proc/self/comm").unwrap_or_default();
+        let name = executable::name();
         let handover = Handover { pid, name, stage, dir, file, is_tied: false };
         Self { handover, variables, client: None }
     }
@@ -215,8 +215,7 @@ impl Restart {
         if let Some(limit) = fd_limit::raise_limit() {
             setrlimit(Resource::Nofile, limit).unwrap_or_default();
         }
-        // This is the running version, even if its file was replaced or deleted.
-        let (mut command, mut words) = (Command::new("/proc/self/exe"), env::args_os());
+        let (mut command, mut words) = (Command::new(executable::running()), env::args_os());
         command.arg0(words.next().unwrap_or_default()).args(words).envs(variables.set);
         for name in variables.unset {
             command.env_remove(name);

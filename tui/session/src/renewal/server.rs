@@ -168,7 +168,7 @@ impl Drop for Renewals<'_> {
 }
 
 fn bind(dir: &Path) -> io::Result<(UnixListener, u64)> {
-    let (_dir, address) = wire::address(dir)?;
+    let address = wire::address(dir)?;
     // If the old socket is still there, binding reports it.
     drop(fs::remove_file(&address));
     // The directory has mode 0700, so other users cannot connect before the mode is set.

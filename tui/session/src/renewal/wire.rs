@@ -3,14 +3,13 @@
 
 use std::{
     collections::BTreeSet,
-    fs::File,
     io,
-    os::fd::AsRawFd as _,
     path::{Path, PathBuf},
 };
 
 use driver_config::{Startup, delivered::SecretValues};
 use driver_protocol::Refusal;
+use executor_os::sockets::SocketPath;
 use executor_plugin::json_lines;
 use reconciler_core::{desired::SecretRef, id::Fence};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -84,12 +83,9 @@ impl Differences {
 /// The driver closes the connection after this, or when it restarts.
 pub(super) type Reply = Result<Differences, Refusal>;
 
-/// The address of the socket in `dir`, which is valid while the file is open. The length of an
-/// address is limited, and that of a state directory is not.
-pub(super) fn address(dir: &Path) -> io::Result<(File, PathBuf)> {
-    let dir = File::open(dir)?;
-    let address = format!("/proc/self/fd/{}/{SOCKET}", dir.as_raw_fd());
-    Ok((dir, address.into()))
+/// The address of the socket in `dir`.
+pub(super) fn address(dir: &Path) -> io::Result<SocketPath> {
+    SocketPath::new(dir, SOCKET)
 }
 
 pub(super) async fn receive<T: DeserializeOwned>(stream: &mut UnixStream) -> io::Result<T> {

@@ -1,7 +1,8 @@
-//! Finds a run's processes in `/proc` by the run UUID in their environment.
+//! Finds a run's processes by the run UUID in their environment.
 
 use std::{collections::BTreeMap, fs};
 
+use executor_os::table;
 use rustix::process::{Pid, Signal, kill_process};
 
 /// The pids of process group leaders, by slot.
@@ -34,14 +35,12 @@ pub(crate) fn kill_all(run: &str) {
 
 fn processes(run: &str) -> Vec<Process> {
     let wanted = format!("LEVELHEAD_RUN={run}");
-    let entries = fs::read_dir("/proc").unwrap().flatten();
-    let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
-    pids.filter_map(|pid| process(pid, &wanted)).collect()
+    table::processes().unwrap().into_iter().filter_map(|pid| process(pid, &wanted)).collect()
 }
 
-fn process(pid: i32, wanted: &str) -> Option<Process> {
+fn process(pid: Pid, wanted: &str) -> Option<Process> {
     // The process may exit while it is read, and a zombie has no environment.
-    let environ = fs::read(format!("/proc/{pid}/environ")).ok()?;
+    let environ = table::environment(pid)?;
     let variables: Vec<&[u8]> = environ.split(|byte| *byte == 0).collect();
     let is_ours = variables.contains(&wanted.as_bytes());
     let verifies = variables.iter().any(|variable| variable.starts_with(b"LEVELHEAD_VERIFY="));
@@ -50,11 +49,9 @@ fn process(pid: i32, wanted: &str) -> Option<Process> {
     }
     let slot = variables.iter().find_map(|variable| variable.strip_prefix(b"LEVELHEAD_SLOT="))?;
     let slot = String::from_utf8(slot.to_vec()).ok()?;
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    let (_, rest) = stat.rsplit_once(") ")?;
-    let mut fields = rest.split(' ');
-    let (state, group) = (fields.next()?, fields.nth(1)?.parse::<i32>().ok()?);
-    (state != "Z" && state != "X").then_some(Process { pid, slot, is_leader: group == pid })
+    let stat = table::stat(pid).ok()??;
+    let pid = pid.as_raw_pid();
+    (!stat.dead).then_some(Process { pid, slot, is_leader: stat.group == pid })
 }
 
 /// The processes that work in `state`, have a file open there, or name it in a variable. These are the

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use rustix::fs::{CWD, OFlags, RenameFlags, renameat_with};
+use rustix::fs::OFlags;
 
 /// Why a file could not be created.
 #[derive(Debug, thiserror::Error)]
@@ -78,21 +78,11 @@ impl TempFile {
         if !self.is_ours() {
             return Err(PartError::Swapped(self.path.clone()));
         }
-        match renameat_with(CWD, &self.path, CWD, target, RenameFlags::NOREPLACE) {
-            Ok(()) => {}
-            Err(rustix::io::Errno::EXIST) => return Err(PartError::Exists(target.to_owned())),
-            // The file system lacks `RENAME_NOREPLACE`. A hard link also fails if the target
-            // exists.
-            Err(rustix::io::Errno::INVAL | rustix::io::Errno::NOSYS) => {
-                fs::hard_link(&self.path, target).map_err(|error| {
-                    if error.kind() == io::ErrorKind::AlreadyExists {
-                        return PartError::Exists(target.to_owned());
-                    }
-                    PartError::io(target)(error)
-                })?;
-                fs::remove_file(&self.path).map_err(PartError::io(&self.path))?;
+        match checkpoint_os::files::rename_new(&self.path, target) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+                return Err(PartError::Exists(target.to_owned()));
             }
-            Err(error) => return Err(PartError::io(target)(error.into())),
+            renamed => renamed.map_err(PartError::io(target))?,
         }
         self.persisted = true;
         sync_dir_of(target).map_err(PartError::io(target))

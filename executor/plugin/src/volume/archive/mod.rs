@@ -7,7 +7,6 @@
 mod digest;
 pub mod item;
 pub(super) mod manifest;
-pub(super) mod new_file;
 pub(super) mod read;
 pub mod sparse;
 pub mod tar_stream;

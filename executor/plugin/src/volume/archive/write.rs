@@ -7,14 +7,13 @@ use std::{
     sync::atomic::AtomicBool,
 };
 
+use executor_os::files::{NewFile, release_cache};
 use reconciler_core::id::LogicalNodeId;
-use rustix::fs::{Advice, fadvise};
 
 use super::{
     digest::{BUFFER, Digesting},
     item::{Item, Kind},
     manifest::{LENGTH, Manifest, SPARSE_FORMAT},
-    new_file::NewFile,
     read::{Archive, root_of},
 };
 use crate::{
@@ -40,7 +39,7 @@ pub(in crate::volume) fn write(
         file.write_all_at(&header, 0)?;
         file.sync_all()?;
         // Where the system allows it, verify what is on the disk and not what is cached.
-        fadvise(file, 0, None, Advice::DontNeed).unwrap_or(());
+        release_cache(file, 0);
         let verified = Archive::verify(file.try_clone()?, cancelled)?;
         new.publish(target)?;
         Ok(verified.manifest)

@@ -4,7 +4,7 @@ use std::fs;
 
 use reconciler_core::effect::{ExitStatus, WorkloadState};
 
-use super::support::{ESCAPE, parent_of, pid_in, sigkill};
+use super::support::{escape, parent_of, pid_in, sigkill};
 use crate::sandbox::{Sandbox, is_alive, pid_of, script, sleeper, until};
 
 #[tokio::test]
@@ -25,7 +25,8 @@ async fn shim_exits_with_its_last_node() {
     let node = sandbox.node(0, sleeper());
     let (leased, workload) = sandbox.up(&node).await;
     let shim = parent_of(pid_of(&workload));
-    assert_eq!(fs::read_to_string(format!("/proc/{shim}/comm")).unwrap(), "levelhead-shim\n");
+    let shim_pid = rustix::process::Pid::from_raw(shim).unwrap();
+    assert!(executor_os::table::is_named(shim_pid, "levelhead-shim"));
     let cgroups = fs::read_to_string(format!("/proc/{}/cgroup", pid_of(&workload))).unwrap();
     let cgroup = cgroups.lines().find_map(|line| line.strip_prefix("0::/")).unwrap_or_default();
     sandbox.destroy(&node, &leased).await.unwrap();
@@ -41,7 +42,7 @@ async fn shim_exits_with_its_last_node() {
 async fn killed_shim_is_replaced_and_its_node_keeps_running_and_logging() {
     let sandbox = Sandbox::new();
     let text =
-        format!("{ESCAPE}; until [ -e go ]; do sleep 0.01; done; seq 100000; exec sleep 120");
+        format!("{}; until [ -e go ]; do sleep 0.01; done; seq 100000; exec sleep 120", escape());
     let node = sandbox.node(0, script(&text));
     let (leased, workload) = sandbox.up(&node).await;
     let escaped = pid_in(&sandbox, &node, "escaped").await;

@@ -1,6 +1,6 @@
 //! Helpers for the tests of process trees.
 
-use std::{fs, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use executor_plugin::{Leased, Provider as _, Stopped};
 use reconciler_core::{desired::NodeSettings, effect::CommandKind, observed::ProviderMetadata};
@@ -9,10 +9,15 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::sandbox::{Node, Sandbox, is_alive, until};
 
 /// Starts a process that has left its parent, session, environment and output, and writes its id to
-/// `escaped`.
-pub(super) const ESCAPE: &str = "rm -f escaped; \
-    (setsid env -i /bin/sh -c 'echo $$ > escaped; exec /bin/sleep 120' > /dev/null 2>&1 &); \
-    until [ -s escaped ]; do sleep 0.01; done";
+/// `escaped`. With the portable back end it keeps its environment, or it could not be found.
+pub(super) fn escape() -> String {
+    let clear = if executor_os::backend::is_posix() { "" } else { "env -i" };
+    format!(
+        "rm -f escaped; \
+         (setsid {clear} /bin/sh -c 'echo $$ > escaped; exec /bin/sleep 120' > /dev/null 2>&1 &); \
+         until [ -s escaped ]; do sleep 0.01; done"
+    )
+}
 
 /// The process id that a node wrote to `file`.
 pub(super) async fn pid_in(sandbox: &Sandbox, node: &Node, file: &str) -> i32 {
@@ -20,8 +25,7 @@ pub(super) async fn pid_in(sandbox: &Sandbox, node: &Node, file: &str) -> i32 {
 }
 
 pub(super) fn parent_of(pid: i32) -> i32 {
-    let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
-    status.lines().find_map(|line| line.strip_prefix("PPid:")).unwrap().trim().parse().unwrap()
+    executor_os::table::stat(Pid::from_raw(pid).unwrap()).unwrap().unwrap().parent
 }
 
 pub(super) async fn sigkill(pid: i32) {

@@ -8,7 +8,7 @@ use executor_plugin::{
 use reconciler_core::effect::ExitStatus;
 use tokio::{sync::mpsc, time::timeout};
 
-use super::support::{ESCAPE, parent_of, pid_in, sigkill, stop};
+use super::support::{escape, parent_of, pid_in, sigkill, stop};
 use crate::sandbox::{Node, Sandbox, is_alive, pid_of, script, until};
 
 const DEADLINE: Duration = Duration::from_mins(1);
@@ -60,9 +60,10 @@ async fn all_output_is_logged_as_written_before_the_exit_is_reported() {
 async fn a_server_shuts_down_gracefully_after_its_wrapper_and_nothing_is_left() {
     let sandbox = Sandbox::new();
     let text = format!(
-        "exec < /dev/null > /dev/null 2>&1; {ESCAPE}; \
+        "exec < /dev/null > /dev/null 2>&1; {}; \
          (trap 'sleep 0.2; echo yes > saved; exit' TERM; echo yes > serves; \
-         while :; do sleep 0.05; done); true"
+         while :; do sleep 0.05; done); true",
+        escape()
     );
     let node = with_terminal(&sandbox, &text);
     let up = sandbox.up(&node).await;
@@ -120,7 +121,10 @@ async fn a_workload_that_survives_its_shim_has_the_reason_for_its_silence_logged
     let (leased, workload) = sandbox.up(&node).await;
     sandbox.read_output(&node, "stdout.log").await;
     sigkill(parent_of(pid_of(&workload))).await;
-    sandbox.read_output(&node, "hangup").await;
+    // With the portable back end SIGHUP is ignored, and a shell cannot trap it then.
+    if !executor_os::backend::is_posix() {
+        sandbox.read_output(&node, "hangup").await;
+    }
     until("the log explains it", || log(&sandbox, &node).contains("restart this node")).await;
     let refused = attach(&sandbox, &node, &leased, ExecIo::channels().0).await.unwrap_err();
     assert!(refused.to_string().contains("restart the node"), "{refused}");

@@ -62,7 +62,7 @@ pub(crate) fn run(args: &Cp, options: &[OsString]) -> Result<u8, Failure> {
 
 /// `levelhead exec` with `options`, which runs `script` on a path of a node.
 fn exec(options: &[OsString], (node, path): (&str, &str), script: &str) -> Command {
-    let mut command = Command::new("/proc/self/exe");
+    let mut command = Command::new(executor_os::executable::running());
     command.arg("exec").args(options).args(["-T", node, "--", "sh", "-c"]);
     command.arg(format!("{FIND}\n{script}")).args(["cp", path]);
     command

@@ -141,7 +141,7 @@ fn forward(node: &str, port: u16, options: &[OsString], is_json: bool) -> io::Re
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
         .or_else(|_taken| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)))?;
     let address = listener.local_addr()?;
-    let mut command = Command::new("/proc/self/exe");
+    let mut command = Command::new(executor_os::executable::running());
     command.arg("exec").args(options).args(["-T", "--forward-to", &port.to_string(), "--", node]);
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let tunnel = Tunnel::new(child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?);

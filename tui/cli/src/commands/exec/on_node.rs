@@ -55,8 +55,7 @@ fn serve(verb: &OnNode) -> io::Result<()> {
         (&mut io::stdin().lock(), &mut File::from(io::stdout().as_fd().try_clone_to_owned()?));
     match verb {
         OnNode::Send { folder, settle } => {
-            // A larger pipe needs fewer switches between the processes.
-            rustix::pipe::fcntl_setpipe_size(&*to, 1 << 20).map(drop).unwrap_or_default();
+            executor_os::pipes::enlarge(&*to);
             outputs::send_all(&data()?.join(folder), settle.map(Duration::from_millis), from, to)
         }
         OnNode::Receive { folder } => outputs::restore(&data()?, folder.as_ref(), from, to),

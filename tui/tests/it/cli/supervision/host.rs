@@ -74,6 +74,7 @@ impl Host {
         let mut command = Command::new(self.path("levelhead"));
         command.args(words.split(' ')).current_dir(self.dir.path()).stdin(Stdio::null());
         command.env_clear().env("PATH", "/usr/bin:/bin").env("HOME", self.dir.path());
+        command.envs(executor_os::backend::variable());
         if let Some(uid) = self.uid {
             command.uid(uid).gid(uid);
         }

@@ -5,6 +5,8 @@ mod lifetime;
 mod limits;
 mod logs;
 mod merged_logs;
+#[cfg(feature = "posix-on-request")]
+mod portable;
 mod ports;
 mod servers;
 mod system_calls;

@@ -85,6 +85,7 @@ impl Checkout {
         let mut shell = Command::new(&self.prefix[0]);
         shell.args(&self.prefix[1..]).args(["sh", "-c", line]).current_dir(self.path(""));
         shell.env_clear().env("PATH", path).env("USER", self.user).env("HOME", &self.root);
+        shell.envs(executor_os::backend::variable());
         shell.env("XDG_STATE_HOME", self.root.join("state")).stdin(std::process::Stdio::null());
         shell
     }

@@ -6,11 +6,9 @@ use std::{
     mem::MaybeUninit,
     os::{fd::AsFd, unix::ffi::OsStrExt as _},
     path::{Path, PathBuf},
-    pin::pin,
     time::Duration,
 };
 
-use futures_util::future::{Either, select};
 use rustix::fs::{
     inotify,
     inotify::{CreateFlags, ReadFlags, WatchFlags},
@@ -26,13 +24,7 @@ const LINKS_MAX: usize = 40;
 /// An inotify watch, and the directory entry that matters in it. The file's own watch has no entry.
 type Watch = (i32, Option<OsString>);
 
-/// Calls `changed` whenever one of `paths` may have other content, until it returns false.
-///
-/// It is also called once the watches for a new list are in place, so no earlier change is missed.
-///
-/// # Errors
-/// Fails if inotify is not available.
-pub async fn watch_files(
+pub(crate) async fn watch_files(
     mut paths: watch::Receiver<Vec<PathBuf>>,
     changed: impl Fn() -> bool,
 ) -> io::Result<()> {
@@ -56,10 +48,13 @@ pub async fn watch_files(
             return Ok(());
         }
         loop {
-            match select(pin!(inotify.readable()), pin!(paths.changed())).await {
-                Either::Left((readable, _)) => readable?,
-                Either::Right((Ok(()), _)) => break,
-                Either::Right((Err(_closed), _)) => return Ok(()),
+            tokio::select! {
+                biased;
+                readable = inotify.readable() => readable?,
+                list = paths.changed() => match list {
+                    Ok(()) => break,
+                    Err(_closed) => return Ok(()),
+                },
             }
             if drain(&inotify, &watches)? {
                 break;

@@ -24,11 +24,11 @@ const QUOTA_MIN_MICROS: u64 = 1_000;
 
 /// The limits of a node in one hierarchy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Quota {
+pub struct Quota {
     /// The directory in which the node's cgroup is created.
-    pub(crate) parent: PathBuf,
+    pub parent: PathBuf,
     /// True for cgroup v2.
-    pub(crate) is_unified: bool,
+    pub is_unified: bool,
     memory_mib: Option<u32>,
     cpu_millis: Option<u32>,
 }
@@ -38,8 +38,11 @@ impl Quota {
     ///
     /// # Errors
     /// Returns the reason if this user may not set one of the limits.
-    pub(crate) fn find(shape: &DesiredNodeShape) -> Result<Vec<Self>, String> {
+    pub fn find(shape: &DesiredNodeShape) -> Result<Vec<Self>, String> {
         let (mut memory_mib, mut cpu_millis) = (shape.memory_mib, shape.cpu_millis);
+        if crate::backend::is_posix() && (memory_mib.is_some() || cpu_millis.is_some()) {
+            return Err("that needs the cgroups of Linux, which this build does not use".to_owned());
+        }
         let mut quotas = Vec::new();
         let mut legacy = |controller, memory_mib, cpu_millis| {
             let Some(parent) = Cgroup::own_dir_in(Some(controller)) else { return Ok(false) };
@@ -70,7 +73,7 @@ impl Quota {
     }
 
     /// Creates the parent, and makes the controllers available in it.
-    pub(crate) fn prepare_parent(&self) -> io::Result<()> {
+    pub fn prepare_parent(&self) -> io::Result<()> {
         if !self.is_unified {
             return Ok(());
         }
@@ -81,7 +84,7 @@ impl Quota {
     }
 
     /// Sets the limits on a new cgroup.
-    pub(crate) fn apply(&self, cgroup: &Cgroup) -> io::Result<()> {
+    pub fn apply(&self, cgroup: &Cgroup) -> io::Result<()> {
         if let Some(mib) = self.memory_mib {
             let bytes = (u64::from(mib) << 20).to_string();
             let (limit, swap) = if self.is_unified {
@@ -116,7 +119,9 @@ fn delegated<'a>(own: &'a Path, controllers: &[&str]) -> Result<&'a Path, String
         // Only the root, which has no type, may have both processes and controlled children.
         let is_inner = !dir.join("cgroup.type").exists() || read(dir, "cgroup.procs").is_empty();
         is_inner
-            && controllers.iter().all(|name| available.split_whitespace().any(|it| it == *name))
+            && controllers
+                .iter()
+                .all(|name| available.split_whitespace().any(|found| found == *name))
     };
     own.ancestors().take_while(|dir| is_writable(dir)).find(is_suitable).ok_or_else(|| {
         let (names, own) = (controllers.join(" and "), own.display());

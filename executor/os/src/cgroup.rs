@@ -1,4 +1,6 @@
 //! The cgroup of one process tree. It tracks membership, and may carry a `Quota`.
+//!
+//! The portable back end finds no hierarchy, and so never creates one.
 
 use std::{
     fs::{self, File},
@@ -7,22 +9,26 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_os::tag::Tag;
 use rustix::process::Pid;
+
+use crate::{backend::is_posix, tag::Tag};
 
 /// A cgroup that may or may not exist.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Cgroup(PathBuf);
+pub struct Cgroup(PathBuf);
 
 impl Cgroup {
     /// The directory of this process's own cgroup v2, if that hierarchy is mounted.
-    pub(crate) fn own_dir() -> Option<PathBuf> {
+    pub fn own_dir() -> Option<PathBuf> {
         Self::own_dir_in(None)
     }
 
     /// The same in the cgroup v1 hierarchy of a controller, or for `None` in cgroup v2.
     pub(super) fn own_dir_in(controller: Option<&str>) -> Option<PathBuf> {
         // tidy: reads the kernel's files about cgroups
+        if is_posix() {
+            return None;
+        }
         let has = |list: &str| list.split(',').any(|name| name == controller.unwrap_or_default());
         let own = fs::read_to_string("/proc/self/cgroup").ok()?;
         let mut own = own.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
@@ -42,12 +48,12 @@ impl Cgroup {
     }
 
     /// The cgroup for `tag` below `parent`.
-    pub(crate) fn new(parent: &Path, lease: &str, tag: Tag) -> Self {
+    pub fn new(parent: &Path, lease: &str, tag: Tag) -> Self {
         Self(parent.join(format!("levelhead.{lease}.{tag}")))
     }
 
     /// Creates it and opens its directory. Fails if it is still in use.
-    pub(crate) fn create(&self) -> io::Result<OwnedFd> {
+    pub fn create(&self) -> io::Result<OwnedFd> {
         let create = || fs::DirBuilder::new().mode(0o755).create(&self.0);
         create().or_else(|error| if self.remove() { create() } else { Err(error) })?;
         File::open(&self.0).map(OwnedFd::from)
@@ -62,12 +68,12 @@ impl Cgroup {
     }
 
     /// Moves the calling process into it.
-    pub(crate) fn enter(&self) -> io::Result<()> {
+    pub fn enter(&self) -> io::Result<()> {
         self.write("cgroup.procs", "0")
     }
 
     /// True if the kernel killed one of its processes for lack of memory.
-    pub(crate) fn ran_out_of_memory(&self) -> bool {
+    pub fn ran_out_of_memory(&self) -> bool {
         // tidy: reads the kernel's files about cgroups
         let files = ["memory.events", "memory.oom_control"].into_iter();
         let mut texts = files.filter_map(|file| fs::read_to_string(self.0.join(file)).ok());
@@ -77,7 +83,7 @@ impl Cgroup {
     }
 
     /// The CPU time of all processes that are or were in it.
-    pub(super) fn cpu_time(&self) -> Option<std::time::Duration> {
+    pub fn cpu_time(&self) -> Option<std::time::Duration> {
         // tidy: reads the kernel's files about cgroups
         let text = fs::read_to_string(self.0.join("cpu.stat")).ok()?;
         let micros = text.lines().find_map(|line| line.strip_prefix("usage_usec "))?;
@@ -85,7 +91,7 @@ impl Cgroup {
     }
 
     /// The live processes in it and in the cgroups below it.
-    pub(crate) fn processes(&self) -> Vec<Pid> {
+    pub fn processes(&self) -> Vec<Pid> {
         let listed = fs::read_to_string(self.0.join("cgroup.procs")).unwrap_or_default();
         let own = listed.lines().filter_map(|line| Pid::from_raw(line.parse().ok()?));
         own.chain(self.children().flat_map(|child| child.processes())).collect()
@@ -93,12 +99,12 @@ impl Cgroup {
 
     /// Sends SIGKILL to all of them at once, so that none escapes by forking. Does nothing before
     /// Linux 5.14.
-    pub(crate) fn kill(&self) {
+    pub fn kill(&self) {
         drop(self.write("cgroup.kill", "1"));
     }
 
     /// Removes it; returns false while a process is in it.
-    pub(crate) fn remove(&self) -> bool {
+    pub fn remove(&self) -> bool {
         let remove = || match fs::remove_dir(&self.0) {
             Ok(()) => true,
             Err(error) => error.kind() == io::ErrorKind::NotFound,
@@ -114,4 +120,9 @@ impl Cgroup {
         let dirs = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
         dirs.map(|entry| Self(entry.path()))
     }
+}
+
+/// True if the path of one of the cgroups of `pid` contains the name of a systemd unit.
+pub fn is_in_unit(pid: Pid, unit: &str) -> bool {
+    fs::read_to_string(format!("/proc/{pid}/cgroup")).is_ok_and(|cgroups| cgroups.contains(unit))
 }
