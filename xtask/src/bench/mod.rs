@@ -10,6 +10,7 @@ mod peers;
 mod service;
 mod ssh;
 mod timed;
+mod volume_move;
 
 pub(crate) use counts::count;
 pub(crate) use timed::run;

@@ -91,6 +91,7 @@ pub(super) fn run(shell: &Shell, name: &str, binary: Option<&Path>) -> Result<()
         return match name {
             "deploy" => compare_deploys(&binary),
             "outputs" => super::outputs::compare(&binary),
+            "move" => super::volume_move::compare(&binary),
             "peers" => peers::compare(shell, &binary),
             _ => compare_starts(&binary),
         };

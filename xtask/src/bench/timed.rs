@@ -18,7 +18,7 @@ const BENCHES: [(&str, &str, &str); 6] = [
 ];
 
 /// The benchmarks that measure a whole binary.
-const OF_A_BINARY: [&str; 13] = [
+const OF_A_BINARY: [&str; 14] = [
     "supervisors",
     "compose",
     "dev",
@@ -29,6 +29,7 @@ const OF_A_BINARY: [&str; 13] = [
     "deploy",
     "peers",
     "outputs",
+    "move",
     "rented",
     "kubernetes",
     "etcd",
@@ -74,7 +75,7 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     if name.is_none_or(|name| name == "etcd") {
         etcd::run(shell, binary)?;
     }
-    for case in ["ssh", "deploy", "peers", "outputs"]
+    for case in ["ssh", "deploy", "peers", "outputs", "move"]
         .into_iter()
         .filter(|case| name.is_none_or(|name| name == *case))
     {
