@@ -18,7 +18,12 @@ pub mod cli {
 
     /// Runs the command line with the providers of `catalogue`.
     pub fn main(catalogue: &ProviderRegistry) -> ExitCode {
-        tui_cli::main(catalogue, executor::serve_host, env!("LEVELHEAD_COMMIT"))
+        tui_cli::main(
+            catalogue,
+            executor::serve_host,
+            env!("LEVELHEAD_COMMIT"),
+            env!("LEVELHEAD_STAMP"),
+        )
     }
 }
 

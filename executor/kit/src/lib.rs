@@ -10,6 +10,7 @@ pub mod conformance;
 pub mod dns_label;
 pub mod fence_file;
 pub mod file_tree;
+pub mod host_binaries;
 pub mod image_locks;
 pub mod interfaces;
 pub mod ledger;

@@ -149,8 +149,9 @@ fn query(spec: &NodeSpec, reader: &mut OptionReader<'_>, disk_gb: u32) -> Value 
     let shape = &spec.shape;
     let mut query = json!({
         "rentable": {"eq": true}, "rented": {"eq": false}, "external": {"eq": false},
-        // The machine runs a copy of this program, and is reached on a port of its own.
-        "cpu_arch": {"eq": if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" }},
+        // Images are built for this architecture, whatever the client's is.
+        "cpu_arch": {"eq": "amd64"},
+        // The machine is reached on a port of its own.
         "direct_port_count": {"gte": 1},
         "num_gpus": {"eq": shape.gpus.unwrap_or(1)}, "disk_space": {"gte": disk_gb},
         "allocated_storage": disk_gb, "order": [["dph_total", "asc"]], "limit": SEARCH_LIMIT,

@@ -8,6 +8,7 @@ use driver_protocol::{Change, Edit, Plan, Refusal, RefusalCode};
 use driver_runtime::Offline;
 use reconciler_core::id::PlanHash;
 use serde::Serialize;
+use tui_release::Intent;
 use tui_session::{
     args::hash::HashPrefix,
     context::Context,
@@ -20,7 +21,8 @@ use tui_session::{
 
 /// Shows the plan for the file. With `offline`, no provider is contacted.
 pub async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
-    let edit = tui_release::file_edit(context, tui_release::Intent::Plan)?;
+    let intent = if offline { Intent::OfflinePlan } else { Intent::Plan };
+    let edit = tui_release::file_edit(context, intent)?;
     let plan = if offline {
         plan_offline(context, &edit.into())?
     } else {

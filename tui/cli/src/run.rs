@@ -43,8 +43,14 @@ use super::{
 pub type ServeHost = fn() -> std::io::Result<()>;
 
 /// Runs the command line with the providers of `catalogue`.
-pub fn main(catalogue: &ProviderRegistry, serve_host: ServeHost, commit: &str) -> ExitCode {
+pub fn main(
+    catalogue: &ProviderRegistry,
+    serve_host: ServeHost,
+    commit: &str,
+    stamp: &'static str,
+) -> ExitCode {
     tui_session::version::Build::set_own_commit(commit);
+    executor_kit::host_binaries::Installation::set_own(stamp);
     let (mut cli, mut file, mut line) = match parse(std::env::args_os().collect()) {
         Ok(parsed) => parsed,
         Err(error) => return usage(&error),

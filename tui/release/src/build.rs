@@ -24,12 +24,10 @@ use tui_session::{
     },
 };
 
-use crate::working_copy::WorkingCopy;
+use crate::{machines::Machines, working_copy::WorkingCopy};
 
 /// The number of digits of an image's id that its tag has.
 const TAG_LEN: usize = 32;
-/// The platform of the machines of the `vast` provider.
-const RENTED_PLATFORM: &str = "linux/amd64";
 /// How often an image is built while other checkouts move the tags of its bases.
 const TRIES_MAX: usize = 5;
 
@@ -53,6 +51,7 @@ pub(crate) struct Builder<'a> {
     context: &'a Context,
     copy: &'a WorkingCopy,
     mode: Mode,
+    machines: Machines<'a>,
     /// Groups with the same settings share one build.
     done: Vec<(Job, String)>,
     /// The groups that wait for a base. Each needs the next.
@@ -60,14 +59,20 @@ pub(crate) struct Builder<'a> {
 }
 
 impl<'a> Builder<'a> {
-    pub(crate) fn new(context: &'a Context, copy: &'a WorkingCopy, mode: Mode) -> Self {
+    pub(crate) fn new(
+        context: &'a Context,
+        copy: &'a WorkingCopy,
+        mode: Mode,
+        machines: Machines<'a>,
+    ) -> Self {
         let mode = if mode == Mode::Keep { Mode::Index } else { mode };
-        Self { context, copy, mode, done: Vec::new(), waiting: Vec::new() }
+        Self { context, copy, mode, machines, done: Vec::new(), waiting: Vec::new() }
     }
 
     /// The image of `group`, if it was built already, perhaps for another group.
     pub(crate) fn finished(&self, group: &RunNodeGroupSpec, build: &Build) -> Option<String> {
-        let job = self.job(&group.spec, build);
+        // If its build would be refused, it has none.
+        let job = self.job(group, build).ok()?;
         self.done.iter().find(|(done, _)| *done == job).map(|(_, image)| image.clone())
     }
 
@@ -81,7 +86,7 @@ impl<'a> Builder<'a> {
         if let Some(image) = self.finished(group, build) {
             return Ok(image);
         }
-        let job = self.job(&group.spec, build);
+        let job = self.job(group, build)?;
         let name = &group.group;
         let bases = self.bases(name, build, note)?;
         let failed = |doing: &'static str, exit| {
@@ -98,7 +103,8 @@ impl<'a> Builder<'a> {
             }
             content => content.ok(),
         };
-        print::note(format!("building the image of {name}"));
+        let platform = job.platform.as_ref().map(|platform| format!(" for {platform}"));
+        print::note(format!("building the image of {name}{}", platform.unwrap_or_default()));
         // With the containerd image store, the id that a build reports may not name the image.
         let temporary = TemporaryTag::new(&job);
         let id = self
@@ -155,7 +161,7 @@ impl<'a> Builder<'a> {
                 && let Some(group) = context.loaded.shape.group(other)
             {
                 let image = self.image(group, base, note)?;
-                bases.push(Base { job: self.job(&group.spec, base), tag: tag.clone(), image });
+                bases.push(Base { job: self.job(group, base)?, tag: tag.clone(), image });
             }
         }
         self.waiting.pop();
@@ -200,9 +206,8 @@ impl<'a> Builder<'a> {
         format!("{BUILT_REGISTRY}{}", self.context.loaded.shape.uuid)
     }
 
-    fn job(&self, spec: &NodeSpec, build: &Build) -> Job {
-        let provider = self.context.loaded.providers.get(&spec.provider);
-        let rented = provider.filter(|it| it.kind == "vast").map(|_| RENTED_PLATFORM.to_owned());
+    fn job(&self, group: &RunNodeGroupSpec, build: &Build) -> Result<Job, Failure> {
+        let provider = self.context.loaded.providers.get(&group.spec.provider);
         let mut engine = Vec::new();
         if let Some(options) = provider.filter(|it| it.kind == "docker").map(|it| &it.options) {
             engine.extend(
@@ -215,7 +220,7 @@ impl<'a> Builder<'a> {
             }
             engine.extend(options.contains_key("tls").then(|| "--tlsverify".to_owned()));
         }
-        Job { build: build.clone(), platform: spec.container().platform.or(rented), engine }
+        Ok(Job { build: build.clone(), platform: self.machines.platform(group)?, engine })
     }
 
     /// Returns the id of the image.

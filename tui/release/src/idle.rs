@@ -19,7 +19,7 @@ use tui_session::{
     visit,
 };
 
-use crate::{build::Builder, working_copy::WorkingCopy};
+use crate::{build::Builder, machines::Machines, working_copy::WorkingCopy};
 
 /// True if a deploy of `file` does not build the image of `name`.
 pub(crate) fn is_left_out(context: &Context, file: &ClusterShape, name: &GroupId) -> bool {
@@ -53,7 +53,7 @@ pub fn first_node_edit(
     }
     let Some(file) = config.shape_to_apply() else { return Ok(None) };
     let copy = WorkingCopy::of(context);
-    let mut builder = Builder::new(context, &copy, Mode::Keep);
+    let mut builder = Builder::new(context, &copy, Mode::Keep, Machines::of(context));
     let mut note = ReleaseNote::default();
     let mut specs = BTreeMap::new();
     for name in groups.iter().filter(|name| !file.needs_image(name) && !live.needs_image(name)) {

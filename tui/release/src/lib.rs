@@ -4,7 +4,8 @@
 //! sends the driver their ids.
 //!
 //! May depend on: `driver-config`, `driver-protocol`, `driver-runtime`, `executor-os`,
-//! `executor-plugin`, `executor-source`, `reconciler-core`, `tui-session`, `tui-text`.
+//! `executor-plugin`, `executor-remote`, `executor-source`, `reconciler-core`, `tui-session`,
+//! `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod build;
@@ -13,11 +14,13 @@ mod folder;
 mod git;
 pub mod history;
 mod idle;
+mod machines;
 mod ship;
 mod undeployed;
 mod working_copy;
 
 pub use edited::{edited, edited_lines};
 pub use idle::first_node_edit;
+pub use machines::no_binary;
 pub use ship::{Intent, file_edit};
 pub use undeployed::{source_remarks, undeployed, undeployed_lines};

@@ -17,13 +17,15 @@ use tui_session::{
     },
 };
 
-use crate::{build::Builder, git, idle, working_copy::WorkingCopy};
+use crate::{build::Builder, git, idle, machines::Machines, working_copy::WorkingCopy};
 
 /// The purpose of an edit.
 #[derive(Clone, Copy, Debug)]
 pub enum Intent<'a> {
     /// Keeps no snapshot. Images are built, since their ids are part of the plan.
     Plan,
+    /// Like `Plan`, and contacts no host.
+    OfflinePlan,
     Deploy {
         message: Option<&'a str>,
     },
@@ -41,6 +43,12 @@ pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure>
         let text = "this is the server's copy of the file, and has no code beside it";
         return Err(Failure::new(Exit::Refused, text).hint("run this in a checkout of the project"));
     }
+    let machines = Machines::of(context);
+    // With `--attach`, the logins and the binaries are those of the driver's machine.
+    if context.remote.is_none() && !matches!(intent, Intent::OfflinePlan) {
+        machines.survey().map_err(|error| Failure::internal("cannot contact the hosts", &error))?;
+        machines.require_binaries()?;
+    }
     let (copy, mut note) = (WorkingCopy::of(context), ReleaseNote::default());
     let mut mode = Mode::Compare;
     if let Intent::Deploy { message } = intent {
@@ -54,7 +62,7 @@ pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure>
         mode = Mode::Keep;
     }
     let mut specs = snapshots(context, &copy, (shape, mode), &mut note)?;
-    let mut builder = Builder::new(context, &copy, mode);
+    let mut builder = Builder::new(context, &copy, mode, machines);
     specs.extend(images(context, shape, &mut builder, &mut note)?);
     let coded = shape.with_code(|it| specs.get(&it.group).unwrap_or(&it.spec).clone());
     if mode == Mode::Keep {

@@ -79,11 +79,10 @@ fn listed(providers: &Providers) -> impl Iterator<Item = Host> {
     providers.values().filter(|decl| decl.kind == KIND).flat_map(|decl| {
         let mut options = decl.options.clone();
         options.retain(|key, _| SshOptions::KEYS.contains(&key.as_str()));
-        let entries = decl.options.get("hosts").and_then(Value::as_array);
-        entries.into_iter().flatten().filter_map(move |entry| {
-            let target: Target = entry.get("address").unwrap_or(entry).as_str()?.parse().ok()?;
-            let name = entry.get("name").and_then(Value::as_str).unwrap_or(target.host());
-            Some(Host { name: name.to_owned(), target, options: options.clone() })
+        Target::listed(&decl.options).map(move |(name, target)| Host {
+            name,
+            target,
+            options: options.clone(),
         })
     })
 }

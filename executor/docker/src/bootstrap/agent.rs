@@ -1,6 +1,9 @@
 //! Makes the agent the first process of a container, where it runs the node's command.
 
+use std::env::consts;
+
 use bollard::models::{ContainerCreateBody, Mount, MountType};
+use executor_kit::host_binaries::{Installation, Unusable};
 use reconciler_core::desired::Entrypoint;
 
 use crate::{error::Problem, lease::create_request::ContainerSpec};
@@ -67,8 +70,55 @@ fn source(named: Option<&str>) -> Result<String, Problem> {
     if let Some(named) = named {
         return Ok(named.to_owned());
     }
+    if consts::OS != "linux" {
+        return packaged(Installation::own());
+    }
     let own = executor_kit::executable::path().map_err(|error| {
         Problem::Invalid(format!("cannot find the levelhead executable: {error}"))
     })?;
     Ok(own.to_string_lossy().into_owned())
+}
+
+/// The Linux binary for an engine on a Mac, whose virtual machine has the Mac's architecture.
+fn packaged(installation: Option<&Installation>) -> Result<String, Problem> {
+    let need = "a container needs Levelhead's Linux binary";
+    let Some(installation) = installation else {
+        return Err(Problem::Invalid(format!("{need}; set the provider's `agent_source` to it")));
+    };
+    match installation.find(consts::ARCH) {
+        // The agent's protocol is stable, so a driver can go on after its package is upgraded.
+        Ok(path) | Err(Unusable::OtherBuild(path)) => Ok(path.to_string_lossy().into_owned()),
+        Err(reason) => Err(Problem::Invalid(format!(
+            "{need}, but {reason}; run `cargo xtask dist --hosts '{}'` in Levelhead's checkout, or \
+             set the provider's `agent_source`",
+            installation.prefix().display()
+        ))),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn a_mac_mounts_the_packaged_linux_binary_and_never_itself() {
+        let dir = tempfile::tempdir().unwrap();
+        let prefix = dir.path().canonicalize().unwrap();
+        for folder in ["bin", "libexec/levelhead"] {
+            fs::create_dir_all(prefix.join(folder)).unwrap();
+        }
+        let program = prefix.join("bin/levelhead");
+        fs::write(&program, b"\xcf\xfa\xed\xfe levelhead-source:0123456789abcdef;").unwrap();
+        let installation = Installation::of(&program).unwrap();
+        let linux = prefix.join(format!("libexec/levelhead/linux-{}", consts::ARCH));
+        fs::copy(&program, &linux).unwrap();
+        let refusal = packaged(installation.as_ref()).unwrap_err().to_string();
+        assert!(refusal.contains("cargo xtask dist --hosts"), "{refusal}");
+
+        let machine = if consts::ARCH == "aarch64" { 183 } else { 62 };
+        fs::write(&linux, [b"\x7fELF".as_slice(), &[0; 14], &[machine, 0]].concat()).unwrap();
+        assert_eq!(packaged(installation.as_ref()).unwrap(), linux.to_str().unwrap());
+    }
 }

@@ -3,7 +3,7 @@
 use std::{
     fs::{self, File},
     io::{self, BufReader, Read as _},
-    os::unix::fs::{FileExt as _, MetadataExt as _},
+    os::unix::fs::MetadataExt as _,
     path::Path,
     sync::Mutex,
 };
@@ -14,23 +14,10 @@ use ring::digest::{Context, SHA256};
 
 use super::files::short_name;
 
-/// The machine numbers of ELF, with their names in `uname -m`.
-const MACHINES: [(u16, &str); 7] = [
-    (3, "i686"),
-    (21, "ppc64le"),
-    (22, "s390x"),
-    (40, "armv7l"),
-    (62, "x86_64"),
-    (183, "aarch64"),
-    (243, "riscv64"),
-];
-
 /// An open binary. It stays the same if its path is replaced.
 pub(super) struct Binary {
     pub(super) file: File,
     pub(super) size: u64,
-    /// Its architecture, as `uname -m` prints it.
-    pub(super) machine: &'static str,
     pub(super) sha256: String,
 }
 
@@ -40,14 +27,6 @@ impl Binary {
         // Many hosts ask at once, and only the first has to read the file.
         static HASHING: Mutex<()> = Mutex::new(());
         let file = File::open(path)?;
-        let mut header = [0; 20];
-        let is_elf = file.read_exact_at(&mut header, 0).is_ok() && header.starts_with(b"\x7fELF");
-        if !is_elf {
-            return Err(io::Error::other("it is not a Linux executable"));
-        }
-        let [.., low, high] = header;
-        let known = MACHINES.iter().find(|(number, _)| *number == u16::from_le_bytes([low, high]));
-        let machine = known.map_or("an unknown architecture", |(_, name)| name);
         let facts = file.metadata()?;
         let stamp = format!("{:?} ", (facts.dev(), facts.ino(), facts.len(), facts.modified()?));
         let cache = cache_dir.join(format!("{}.sha256", short_name(&path.to_string_lossy())));
@@ -63,7 +42,7 @@ impl Binary {
             drop(fs::write(cache, stamp + &digest));
             digest
         };
-        Ok(Self { file, size: facts.len(), machine, sha256 })
+        Ok(Self { file, size: facts.len(), sha256 })
     }
 
     /// Opens its gzip archive at `path`, and writes that first if it is missing. This blocks.

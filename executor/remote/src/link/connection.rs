@@ -23,7 +23,7 @@ use tokio::{
 use super::{
     error::{LinkError, LinkErrorKind, is_turned_away, reason},
     files::{create_private, short_name},
-    install::Rejected,
+    install::{Rejected, Survey},
     login_budget,
     options::{SshOptions, resolve},
     pin::Pin,
@@ -66,6 +66,7 @@ pub(super) struct Shared {
     pin: Option<Pin>,
     pub(super) commands: Master,
     pub(super) root: OnceLock<String>,
+    pub(super) last_survey: std::sync::Mutex<Option<Survey>>,
     /// Held during an installation. Has the last upload that the host could not use.
     pub(super) installing: Mutex<Option<Rejected>>,
 }
@@ -115,6 +116,7 @@ impl Link {
             dir,
             documents,
             root: OnceLock::new(),
+            last_survey: std::sync::Mutex::default(),
             installing: Mutex::default(),
         }))
     }
@@ -131,6 +133,10 @@ impl Link {
     /// The documents of the provider.
     pub(crate) fn documents(&self) -> &Documents {
         &self.0.documents
+    }
+
+    pub(super) fn is_rented(&self) -> bool {
+        self.0.pin.is_some()
     }
 
     /// True if nodes are reached at the host's address, without tunnels.

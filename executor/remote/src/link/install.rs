@@ -2,16 +2,23 @@
 //!
 //! A file gets that name only after it is complete, has run once and is synced, so its presence is
 //! enough. On a host without `sync`, a power loss may leave it empty, and it is uploaded again.
+//!
+//! A driver's server also gets the binaries for the other architectures, beside its own.
 
 use std::{
     fs::{self, File, TryLockError},
-    io::Seek as _,
-    path::PathBuf,
+    io::{self, Seek as _},
+    path::{Path, PathBuf},
     process::{Output, Stdio},
     time::{Duration, Instant},
 };
 
-use executor_plugin::upload::{self, Progress};
+use executor_kit::host_binaries::{Installation, PACKAGED, runs_on};
+use executor_plugin::{
+    atomic_file,
+    mutex::locked,
+    upload::{self, Progress},
+};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader},
     process::Child,
@@ -19,10 +26,10 @@ use tokio::{
 
 use super::{
     binary::Binary,
+    choice::NoBinary,
     connection::Link,
     error::{LinkError, LinkErrorKind, reason},
     files::short_name,
-    options::resolve,
 };
 
 /// Levelhead's directory on a host, relative to the home directory.
@@ -41,7 +48,7 @@ const REJECTION_LASTS: Duration = Duration::from_mins(5);
 const SURVEY: &str = "umask 077; cd; mkdir -p -- \"$1\" && cd -- \"$1\" || exit 1; echo; \
     echo \"levelhead-platform $(uname -sm)\"; printf 'levelhead-root %s\\n' \"$PWD\"; \
     command -v gzip >/dev/null && echo levelhead-gzip; \
-    for f in bin/*/levelhead; do test -x \"$f\" && test -s \"$f\" && \
+    for f in bin/*/levelhead bin/*/hosts/*/linux-*; do test -x \"$f\" && test -s \"$f\" && \
     echo \"levelhead-has $f\"; done; exit 0";
 
 /// Follows a survey whose shell waits for the path of a program to run.
@@ -50,21 +57,38 @@ const PROMPT: &str = "levelhead-waits";
 /// The most output that is read before [`PROMPT`].
 const SURVEY_MAX: u64 = 1 << 20;
 
-/// Passes its input through the command `$4`. Installs the result in the directory `$1`, if it has
-/// the size `$2` and the digest `$3`.
+/// Passes its input through the command `$4`. Installs the result as `$5` in the directory `$1`, if it
+/// has the size `$2` and the digest `$3`. Only the host's own binary can be tried.
 const UPLOAD: &str = "umask 022; mkdir -p \"$1\" && cd \"$1\" || exit 1; \
     find . -name 'part.*' -mmin +60 -exec rm -f {} + 2>/dev/null; \
     t=./part.$$; trap 'rm -f $t' EXIT; $4 >$t && chmod 755 $t || exit 1; \
     test $(wc -c <$t) -eq $2 || exit 3; \
     if command -v sha256sum >/dev/null; then sha256sum <$t | grep -q $3 || exit 3; fi; \
-    $t --version | grep -q '^levelhead ' || exit 4; \
-    sync $t 2>/dev/null || sync 2>/dev/null; mv -f $t levelhead";
+    test $5 != levelhead || $t --version | grep -q '^levelhead ' || exit 4; \
+    sync $t 2>/dev/null || sync 2>/dev/null; mv -f $t $5";
 
-struct Survey {
+#[derive(Clone, Debug)]
+pub(super) struct Survey {
     platform: String,
     root: String,
     binaries: Vec<String>,
     has_gzip: bool,
+}
+
+impl Survey {
+    /// The architecture, if the host runs Linux.
+    fn machine(&self) -> Option<&str> {
+        // tidy: reads the output of the host's shell
+        self.platform.strip_prefix("Linux ")
+    }
+}
+
+/// The binary for a host.
+struct Chosen {
+    /// Its path below the root.
+    program: String,
+    /// `None` if the host has it.
+    to_upload: Option<Binary>,
 }
 
 /// An upload that failed for a reason which another try does not change.
@@ -105,9 +129,8 @@ impl Link {
         let mut child = self.spawn(&["sh", "-c", &script, "sh", self.remote_dir(), verb]).await?;
         if let Some(survey) = read_to_prompt(&mut child).await.and_then(|it| self.read_survey(&it))
         {
-            let (_, dir) = self.choose_binary(survey.platform).await?;
-            let program = format!("{dir}/levelhead");
-            if survey.binaries.contains(&program)
+            let Chosen { program, to_upload } = self.choose_binary(&survey).await?;
+            if to_upload.is_none()
                 && let Some(stdin) = &mut child.stdin
                 && stdin.write_all(format!("{}/{program}\n", survey.root).as_bytes()).await.is_ok()
             {
@@ -119,26 +142,75 @@ impl Link {
         self.spawn(&[&self.ensure_binary().await?, verb]).await
     }
 
-    /// The binary for `platform`, and its directory below the root.
-    async fn choose_binary(&self, platform: String) -> Result<(Binary, String), LinkError> {
+    /// The architecture that the host has reported to this link.
+    pub fn machine(&self) -> Option<String> {
+        locked(&self.0.last_survey).as_ref()?.machine().map(str::to_owned)
+    }
+
+    /// The architecture that the host has last reported, perhaps to an earlier command.
+    pub fn known_machine(&self) -> Option<String> {
+        let known = self.machine().or_else(|| fs::read_to_string(self.machine_file()).ok())?;
+        // The cache is not synced, so a power loss may have torn it.
+        known.starts_with(char::is_alphabetic).then_some(known)
+    }
+
+    /// Updates [`Self::machine`]. The next use of the host reports a failure.
+    pub async fn ask_machine(&self) {
+        if let Err(error) = self.survey().await {
+            tracing::debug!(%error, "cannot ask a host for its architecture");
+        }
+    }
+
+    fn machine_file(&self) -> PathBuf {
+        self.0.dir.join(format!("{}.machine", short_name(&self.target().to_string())))
+    }
+
+    /// The local binary for `machine`. This blocks.
+    pub fn binary_for(&self, machine: &str) -> Result<PathBuf, NoBinary> {
+        self.0.options.binary_for(machine, &self.0.base_dir)
+    }
+
+    /// Uploads this build's binaries for the other architectures, unless the installed `program` has
+    /// them. A driver there passes them on to its hosts. This blocks while it reads them.
+    pub async fn install_other_binaries(&self, program: &str) -> io::Result<()> {
+        let Some(own) = Installation::own() else { return Ok(()) };
+        let Some(survey) = locked(&self.0.last_survey).clone() else { return Ok(()) };
+        for machine in PACKAGED.into_iter().filter(|machine| survey.machine() != Some(machine)) {
+            let destination = Path::new(program).with_file_name(own.copy_path(machine));
+            let is_in =
+                |survey: &Survey| survey.binaries.iter().any(|path| destination.ends_with(path));
+            if is_in(&survey) {
+                continue;
+            }
+            // A plan that needs a missing one is refused. Those of `binary` travel with the file.
+            let Ok(path) = super::SshOptions::default().binary_for(machine, &self.0.base_dir)
+            else {
+                continue;
+            };
+            let _turn = self.wait_for_other_uploads().await;
+            if !is_in(&self.survey().await?) {
+                let binary = Binary::open(&path, &self.0.dir)?;
+                self.upload(binary, &destination.to_string_lossy(), survey.has_gzip).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn choose_binary(&self, survey: &Survey) -> Result<Chosen, LinkError> {
         let link = self.clone();
-        let chosen = tokio::task::spawn_blocking(move || link.binary_for(&platform)).await;
-        let binary = chosen.map_err(|error| LinkError::unreachable(error.to_string()))??;
-        let dir = format!("bin/{}", binary.sha256.get(..DIGITS).unwrap_or_default());
-        Ok((binary, dir))
+        let survey = survey.clone();
+        let chosen = tokio::task::spawn_blocking(move || link.choose(&survey)).await;
+        chosen.map_err(|error| LinkError::unreachable(error.to_string()))?
     }
 
     async fn install(&self) -> Result<String, LinkError> {
         // Before the lock, so that callers share the failure of one login.
         self.connect(&self.0.commands).await?;
         let mut rejected = self.0.installing.lock().await;
-        let Survey { platform, root, binaries, has_gzip } = self.survey().await?;
-        let (binary, dir) = self.choose_binary(platform).await?;
-        let program = format!("{dir}/levelhead");
-        let installed = Ok(format!("{root}/{program}"));
-        if binaries.contains(&program) {
-            return installed;
-        }
+        let survey = self.survey().await?;
+        let Chosen { program, to_upload } = self.choose_binary(&survey).await?;
+        let path = format!("{}/{program}", survey.root);
+        let Some(binary) = to_upload else { return Ok(path) };
         let sha256 = binary.sha256.clone();
         let applies = |it: &&Rejected| it.sha256 == sha256 && it.at.elapsed() < REJECTION_LASTS;
         if let Some(Rejected { error, .. }) = rejected.as_ref().filter(applies) {
@@ -146,12 +218,12 @@ impl Link {
         }
         let _turn = self.wait_for_other_uploads().await;
         if self.survey().await?.binaries.contains(&program) {
-            return installed;
+            return Ok(path);
         }
-        let uploaded = self.upload(binary, &format!("{root}/{dir}"), has_gzip).await;
+        let uploaded = self.upload(binary, &path, survey.has_gzip).await;
         let lasting = uploaded.clone().err().filter(|it| it.kind == LinkErrorKind::Unusable);
         *rejected = lasting.map(|error| Rejected { sha256, at: Instant::now(), error });
-        uploaded.and(installed)
+        uploaded.map(|()| path)
     }
 
     /// Locks a file, so that a command and the driver do not both send the binary to this host.
@@ -192,34 +264,57 @@ impl Link {
             marked("levelhead-platform ").zip(marked("levelhead-root ")).next()?;
         self.0.root.get_or_init(|| root.clone());
         let has_gzip = marked("levelhead-gzip").next().is_some();
-        Some(Survey { platform, root, binaries: marked("levelhead-has ").collect(), has_gzip })
+        let survey =
+            Survey { platform, root, binaries: marked("levelhead-has ").collect(), has_gzip };
+        if let Some(machine) = survey.machine()
+            && !self.is_rented()
+        {
+            remember(&self.machine_file(), machine);
+        }
+        *locked(&self.0.last_survey) = Some(survey.clone());
+        Some(survey)
     }
 
-    /// The first of the configured binaries that fits `platform`, or else this program.
-    fn binary_for(&self, platform: &str) -> Result<Binary, LinkError> {
-        // tidy: reads the output of the host's shell
-        let target = self.target();
-        let Some(machine) = platform.strip_prefix("Linux ") else {
-            return Err(LinkError::unusable(format!("{target} runs {platform}, and not Linux")));
+    fn choose(&self, survey: &Survey) -> Result<Chosen, LinkError> {
+        let Some(machine) = survey.machine() else {
+            let text = format!("{} runs {}, and not Linux", self.target(), survey.platform);
+            return Err(LinkError::unusable(text));
         };
-        let named = self.0.options.binaries.iter().map(|path| resolve(path, &self.0.base_dir));
-        let mut others = Vec::new();
-        for path in named.chain([PathBuf::from("/proc/self/exe")]) {
-            let binary = Binary::open(&path, &self.0.dir).map_err(|error| {
-                let path = path.display();
-                LinkError::unusable(format!("cannot upload {path}: {error}; check `binary`"))
-            })?;
-            if binary.machine == machine {
-                return Ok(binary);
-            }
-            others.push(binary.machine);
+        let opened = self.binary_for(machine).and_then(|path| {
+            Binary::open(&path, &self.0.dir).map_err(|source| NoBinary::Unreadable { path, source })
+        });
+        // A new package replaces the binaries of a driver that still runs. Its hosts have them, so
+        // the driver only needs to know their paths there.
+        let source = Installation::own().map(Installation::source).unwrap_or_default();
+        let record = self.0.dir.join(format!("{source}-{}.program", short_name(machine)));
+        if matches!(opened, Err(NoBinary::Packaged { .. }))
+            && let Ok(program) = fs::read_to_string(&record)
+            && survey.binaries.contains(&program)
+        {
+            return Ok(Chosen { program, to_upload: None });
         }
-        others.dedup();
-        Err(LinkError::unusable(format!(
-            "{target} is {machine}, but the Levelhead binary is for {}; set the provider's \
-             `binary` to a static build for {machine}",
-            others.join(" or ")
-        )))
+        let binary = opened.map_err(|error| self.no_binary(machine, &error))?;
+        let program = format!("bin/{:.DIGITS$}/levelhead", binary.sha256);
+        if !runs_on(machine) && self.0.options.binaries.is_empty() {
+            remember(&record, &program);
+        }
+        let to_upload = (!survey.binaries.contains(&program)).then_some(binary);
+        Ok(Chosen { program, to_upload })
+    }
+
+    fn no_binary(&self, machine: &str, error: &NoBinary) -> LinkError {
+        let mismatch = format!("{} is {machine}, but {}", self.target(), NoBinary::NotPackaged);
+        LinkError::unusable(match error {
+            NoBinary::Unreadable { .. } => format!("{error}; check `binary`"),
+            NoBinary::NotPackaged => {
+                format!("{mismatch}; set the provider's `binary` to a static build for {machine}")
+            }
+            // This program may be a copy, whose prefix is not that of the user's installation.
+            NoBinary::Packaged { .. } => format!(
+                "{mismatch}; install a package or run `cargo xtask dist --hosts PREFIX`, upgrade \
+                 the driver if it is another build, and run `levelhead up`"
+            ),
+        })
     }
 
     /// Runs `argv` with `input`, and reports how much of that `ssh` has read.
@@ -247,10 +342,16 @@ impl Link {
         }
     }
 
-    async fn upload(&self, binary: Binary, dir: &str, has_gzip: bool) -> Result<(), LinkError> {
+    async fn upload(
+        &self,
+        binary: Binary,
+        destination: &str,
+        has_gzip: bool,
+    ) -> Result<(), LinkError> {
         // tidy: reads the output of the host's shell
         let (target, size, sha256) =
             (self.target(), binary.size.to_string(), binary.sha256.clone());
+        let (dir, name) = destination.rsplit_once('/').unwrap_or((".", destination));
         let archive = self.0.dir.join(format!("{sha256}.gz"));
         let path = archive.clone();
         // If this machine has no room for the archive, the binary goes as it is.
@@ -260,7 +361,7 @@ impl Link {
         });
         let (input, filter) = chosen.await.map_err(|it| LinkError::unreachable(it.to_string()))?;
         let output =
-            self.send(&["sh", "-c", UPLOAD, "sh", dir, &size, &sha256, filter], input).await;
+            self.send(&["sh", "-c", UPLOAD, "sh", dir, &size, &sha256, filter, name], input).await;
         // The other uploads that are in progress have it open.
         drop(fs::remove_file(archive));
         let output = output?;
@@ -280,6 +381,15 @@ impl Link {
                 "cannot write {dir} on {target} ({why}); free some space, or set `remote_dir`"
             )),
         })
+    }
+}
+
+/// Writes a file of the cache, unless it has `text` already.
+fn remember(path: &Path, text: &str) {
+    if !fs::read_to_string(path).is_ok_and(|known| known == text)
+        && let Err(error) = atomic_file::replace_unsynced(path, text.as_bytes())
+    {
+        tracing::debug!(%error, path = %path.display(), "cannot write to the cache");
     }
 }
 

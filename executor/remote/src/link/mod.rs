@@ -2,6 +2,7 @@
 //! agent and jump hosts.
 
 mod binary;
+mod choice;
 mod connection;
 mod error;
 mod files;
@@ -14,6 +15,7 @@ mod quote;
 mod route;
 mod target;
 
+pub use choice::NoBinary;
 pub use connection::Link;
 pub(crate) use error::{LinkError, LinkErrorKind};
 pub(crate) use files::short_name;

@@ -9,6 +9,7 @@ use std::{
 use executor_kit::options::OptionReader;
 use executor_plugin::ProviderOptions;
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 
 use super::{
     connection::Link,
@@ -41,6 +42,18 @@ impl SshOptions {
     /// The SSH options among the valid `options` of a provider.
     pub fn of(options: &ProviderOptions) -> Self {
         Self::read(&mut OptionReader::new(options))
+    }
+}
+
+impl Target {
+    /// The names and addresses among the valid `options` of an `ssh` provider.
+    pub fn listed(options: &ProviderOptions) -> impl Iterator<Item = (String, Self)> {
+        let entries = options.get("hosts").and_then(Value::as_array);
+        entries.into_iter().flatten().filter_map(|entry| {
+            let target: Self = entry.get("address").unwrap_or(entry).as_str()?.parse().ok()?;
+            let name = entry.get("name").and_then(Value::as_str).unwrap_or(target.host());
+            Some((name.to_owned(), target))
+        })
     }
 }
 

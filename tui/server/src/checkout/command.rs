@@ -62,6 +62,13 @@ pub(super) fn person() -> String {
 impl Checkout {
     /// Sends the files that the command reads, and describes the command.
     pub(super) fn visit(&self, server: &mut Server) -> Outcome<Visit> {
+        if let Err(failure) = server.send_host_binaries(self) {
+            // Other commands must work on a full disk.
+            if matches!(self.line.kind, Kind::Deploy { .. }) {
+                return Err(failure);
+            }
+            print::note(format!("warning: {}", failure.message));
+        }
         let mut words = self.line.words.clone();
         for (typed, direction) in &self.line.files {
             let path = absolute_path(typed);

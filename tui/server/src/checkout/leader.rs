@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use tui_session::output::print;
+use tui_session::output::{exit::Exit, print};
 
 use super::{Checkout, Kind, locate::Location, server::Server};
 use crate::{
@@ -52,6 +52,12 @@ impl Checkout {
                     servers.push(*server);
                 }
                 Ok(Location::Here) => {}
+                // That server is up and may lead, but this installation has no binary for it.
+                Err(refusal)
+                    if refusal.exit == Exit::Refused && matches!(place, Place::Server { .. }) =>
+                {
+                    return Err(refusal);
+                }
                 Err(error) => failure = failure.or(Some(error)),
             }
         }

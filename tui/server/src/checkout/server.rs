@@ -8,14 +8,14 @@ use std::{
 };
 
 use executor_plugin::ProviderOptions;
-use executor_remote::link::{Link, Target};
+use executor_remote::link::{Link, NoBinary, Target};
 use serde::de::DeserializeOwned;
 use tracing::debug;
 use tui_session::output::print;
 
 use super::{Checkout, Kind};
 use crate::{
-    error::{Outcome, ServerError},
+    error::{Outcome, ServerError, cannot},
     hosts::{self, Providers},
     journal::Place,
     messages::{Greeting, Hello, Request},
@@ -82,8 +82,16 @@ impl Server {
             return Err(ServerError::Login(io::Error::other(why)).into());
         }
         let (program, root) = checkout.block_on(link.install_program())?.map_err(|error| {
+            // Such a server must not count as lost.
+            if let Some(machine) = link.machine()
+                && let Err(missing @ (NoBinary::Packaged { .. } | NoBinary::NotPackaged)) =
+                    link.binary_for(&machine)
+            {
+                let subject = format!("the driver's server {target}");
+                return tui_release::no_binary(&subject, &machine, &missing);
+            }
             checkout.unreachable.borrow_mut().insert(target.clone(), error.to_string());
-            ServerError::Login(error)
+            ServerError::Login(error).into()
         })?;
         let Session { ssh, stdout, stdin } =
             checkout.block_on(Session::start(&link, &program))?.map_err(ServerError::Login)?;
@@ -103,6 +111,12 @@ impl Server {
         let greeting = wire.call(&hello, Call::receive)?;
         let asked_dir = options.insert("remote_dir".to_owned(), root.into());
         Ok(Self { target, options, asked_dir, link, program, greeting, wire, _ssh: ssh })
+    }
+
+    /// Sends the binaries that a driver there needs for hosts of other architectures.
+    pub(super) fn send_host_binaries(&self, checkout: &Checkout) -> Outcome {
+        let sent = checkout.block_on(self.link.install_other_binaries(&self.program))?;
+        sent.map_err(cannot("send the binary for other architectures"))
     }
 
     /// True if connecting to `host` of `providers` would be the same as this connection.

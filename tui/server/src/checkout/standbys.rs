@@ -186,7 +186,10 @@ impl<'a> Standbys<'a> {
         leader.tell(&Request::SetDrivers(wanted.clone()))?;
         self.connect(&wanted, leader);
         let files: Vec<NamedFile> = leader.ask(&Request::ListShared)?;
-        let ready = self.each(&wanted, |standby| copy_files(leader, standby, &files));
+        let ready = self.each(&wanted, |standby| {
+            standby.send_host_binaries(fleet.checkout)?;
+            copy_files(leader, standby, &files)
+        });
         if ready > 0 {
             print::note(format!(
                 "note: {ready} standby driver(s) have the file, the code and the secrets"

@@ -9,7 +9,6 @@ makes an instance `outbid`, `stopped`, `resumed`, `offline` or `vanished`.
 
 import json
 import operator
-import platform
 import re
 import shutil
 import subprocess
@@ -107,7 +106,7 @@ def offer(index, disk, is_bid):
         "id": 1000 + index, "machine_id": 500 + index, "host_id": 90 + index,
         "gpu_name": "H100 SXM" if large else "RTX 4090", "num_gpus": 2 if large else 1,
         "gpu_ram": 81559 if large else 24564, "cpu_ram": 64300, "cpu_cores_effective": 16.0,
-        "cpu_arch": "arm64" if platform.machine() == "aarch64" else "amd64",
+        "cpu_arch": "amd64",
         "disk_space": 400.0, "geolocation": "Texas, US" if index % 2 else "Bavaria, DE",
         "reliability2": 0.999 - index % 5 / 100, "cuda_max_good": 13.0, "compute_cap": 890, "inet_down": 900.0,
         "duration": 30 * 86400.0, "inet_down_cost": 0.002, "inet_up_cost": 0.004, "cluster_id": index // 6 + 1,
