@@ -11,15 +11,14 @@ use std::{
 use anyhow::{Context, Result, ensure};
 use cargo_metadata::MetadataCommand;
 
-use crate::{
-    dist::STATIC_FLAGS,
-    shell::{Cmd, Shell},
-};
+use crate::shell::{Cmd, Shell};
 
+/// Links the C library statically. Always pass `--target` with it, or it also applies to proc macros.
+pub(crate) const STATIC_FLAGS: &str = "-C target-feature=+crt-static";
 const ON_LINUX: bool = cfg!(target_os = "linux");
 
 /// An architecture that Levelhead is built for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Arch {
     X86_64,
     Aarch64,

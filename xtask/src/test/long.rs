@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use super::{seed, suite::runner};
 use crate::{
-    dist::STATIC_FLAGS,
+    cross::STATIC_FLAGS,
     shell::{Cmd, Shell},
 };
 

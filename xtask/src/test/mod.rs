@@ -4,7 +4,7 @@ pub(crate) mod long;
 pub(crate) mod posix;
 pub(crate) mod quick;
 mod seed;
-mod skipped;
+pub(crate) mod skipped;
 mod suite;
 
 pub(crate) use suite::{Linking, build, run};

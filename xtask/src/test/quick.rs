@@ -41,6 +41,8 @@ const LEFT_OUT: &[&str] = &[
     "_git_",
     "openssl",
     "python",
+    // These need curl.
+    "install_script::",
     // These try every case of something.
     "any_fault_in_the_",
     "deep_nesting_and_thousands_of_errors",

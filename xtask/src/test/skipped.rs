@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The environment variable that names the log.
-pub(super) const LOG_VARIABLE: &str = "LEVELHEAD_SKIP_LOG";
+pub(crate) const LOG_VARIABLE: &str = "LEVELHEAD_SKIP_LOG";
 
 /// Lists the skipped tests in `log` by reason.
 pub(super) fn summary(log: &str) -> String {

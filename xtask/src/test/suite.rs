@@ -7,7 +7,7 @@ use cargo_metadata::MetadataCommand;
 
 use super::{seed, skipped};
 use crate::{
-    dist::STATIC_FLAGS,
+    cross::STATIC_FLAGS,
     shell::{Cmd, Shell},
 };
 
