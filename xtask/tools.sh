@@ -5,7 +5,7 @@
 #   tools.sh cross       downloads what builds for ARM and macOS need where rustup cannot add a target,
 #                        unless it is there, and prints the directories to put first on the PATH
 #   tools.sh path NAME   prints the path of etcd, etcd-current, etcdctl, pebble-current, promtool,
-#                        cosign, uv, a python that has opentelemetry-proto, python-schemas, which has
+#                        actionlint, cosign, uv, a python that has opentelemetry-proto, python-schemas, which has
 #                        validators for JSON Schema and OpenAPI, or python-clouds, which has mypy, moto
 #                        and the clients of examples/providers, or docker-current, a root directory with
 #                        that engine; it waits for an installation that is in progress
@@ -27,6 +27,10 @@ install() {
     if [ ! -x bin/cosign ]; then
         micromamba create -q -y -p "$tools/conda" -c conda-forge cosign
         ln -sf "$tools/conda/bin/cosign" bin/
+    fi
+    if [ ! -x bin/actionlint ]; then
+        micromamba create -q -y -p "$tools/actionlint" -c conda-forge --no-deps actionlint=1.7.12
+        ln -sf "$tools/actionlint/bin/actionlint" bin/
     fi
     if [ ! -x bin/python ]; then
         python3 -m pip install -q --disable-pip-version-check --target packages opentelemetry-proto

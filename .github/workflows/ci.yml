@@ -31,16 +31,23 @@ jobs:
       - uses: taiki-e/install-action@v2
         with:
           tool: cargo-nextest
-      - name: Install the tools that .ci/run expects
-        run: |
-          git config --global --add safe.directory "$PWD"
-          rustup component add clippy rustfmt
-          apt-get update -qq
-          apt-get install -y -qq docker.io python3-pip python3-venv
-      - name: Start a Docker Engine in place of the runner's
-        run: |
-          umount /var/run/docker.sock
-          rm /var/run/docker.sock
-          setsid dockerd >/var/log/dockerd.log 2>&1 &
-          timeout 60 sh -c 'until docker info; do sleep 1; done'
+      - run: xtask/runner.sh ci
       - run: .ci/run
+
+  mac:
+    runs-on: macos-15
+    timeout-minutes: 90
+    env:
+      CARGO_INCREMENTAL: 0
+      CARGO_PROFILE_DEV_DEBUG: 0
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-nextest
+      - run: xtask/runner.sh rust
+      - run: cargo xtask test --quick
+      - run: cargo xtask test xtask install_script
+        if: ${{ !cancelled() }}

@@ -10,20 +10,19 @@ permissions:
   contents: read
 
 jobs:
-  sim:
+  xtask:
+    strategy:
+      fail-fast: false
+      matrix:
+        task:
+          - sim --seeds 2000
+          - test driver/sim same_seed_gives_the_same_trace
+          - fuzz
+          - walk --seeds 20
+          - walk --seeds 10 --hosts
+          - upgrade
     runs-on: ubuntu-24.04
     timeout-minutes: 180
-    container: rust:1.95-bookworm
-    steps:
-      - uses: actions/checkout@v4
-        with:
-          persist-credentials: false
-      - run: cargo xtask sim --seeds 2000
-      - run: cargo test --profile mutants -p driver-sim --all-features same_seed_gives_the_same_trace
-
-  upgrade:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 120
     container:
       image: rust:1.95-bookworm
       options: --privileged --init
@@ -31,18 +30,13 @@ jobs:
       CARGO_INCREMENTAL: 0
       CARGO_PROFILE_DEV_DEBUG: 0
     steps:
-      # The releases are built from their commits.
+      # `upgrade` builds the releases from their commits.
       - uses: actions/checkout@v4
         with:
           fetch-depth: 0
           persist-credentials: false
-      - name: Install the programs that the scenarios run
-        run: |
-          git config --global --add safe.directory "$PWD"
-          apt-get update -qq
-          apt-get install -y -qq --no-install-recommends busybox-static iproute2 jq nginx-light \
-            openssh-server pebble postgresql procps redis-server
-      - run: cargo xtask upgrade
+      - run: xtask/runner.sh hosts
+      - run: cargo xtask ${{ matrix.task }}
 
   advisories:
     runs-on: ubuntu-24.04

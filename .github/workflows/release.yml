@@ -9,9 +9,9 @@ permissions:
   contents: read
 
 jobs:
-  dist:
+  linux:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 150
     container:
       image: rust:1.95-bookworm
       options: --init
@@ -19,19 +19,58 @@ jobs:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
-      - run: git config --global --add safe.directory "$PWD"
-      - name: Check that the tag names the version in Cargo.toml
-        run: grep -Fx "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
-      - run: cargo xtask dist
+      - run: xtask/runner.sh cross
+      - run: cargo xtask dist --tag "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4
         with:
-          name: packages
+          name: linux
+          path: target/packages
+          if-no-files-found: error
+
+  # Tries the ARM binary, which the first job cannot run.
+  arm:
+    needs: linux
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: linux
+          path: target/packages
+      - run: xtask/runner.sh rust
+      - run: tar -xzf target/packages/*-aarch64-linux.tar.gz --strip-components=1 -C "$RUNNER_TEMP"
+      - run: cargo xtask dist --prebuilt "$RUNNER_TEMP/libexec/levelhead"
+
+  # Adds the tarball for Apple silicon, and its checksum.
+  mac:
+    needs: linux
+    runs-on: macos-15
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: linux
+          path: target/packages
+      - run: xtask/runner.sh rust
+      - run: tar -xzf target/packages/*-aarch64-linux.tar.gz --strip-components=1 -C "$RUNNER_TEMP"
+      - run: cargo xtask dist --prebuilt "$RUNNER_TEMP/libexec/levelhead"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: linux-and-mac
           path: target/packages
           if-no-files-found: error
 
   # Only this job may write to the repository, and it runs none of the build's code.
+  # If the Mac job fails, so does the workflow, but the draft still gets the Linux packages.
   draft:
-    needs: dist
+    needs: [arm, mac]
+    if: ${{ !cancelled() && needs.arm.result == 'success' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
@@ -39,9 +78,9 @@ jobs:
     steps:
       - uses: actions/download-artifact@v4
         with:
-          name: packages
-      - run: sha256sum levelhead* >SHA256SUMS
-      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." levelhead* SHA256SUMS
+          name: ${{ needs.mac.result == 'success' && 'linux-and-mac' || 'linux' }}
+      - run: sha256sum --check SHA256SUMS
+      - run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes "See CHANGELOG.md." ./*
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
