@@ -32,12 +32,8 @@ pub(crate) enum Verb {
     Tidy,
     /// Check the dependencies between crates, and the licenses of libraries
     Deps,
-    /// Build a tarball and a Debian package in target/packages, and try both
-    Dist {
-        /// Cargo profile of the binary
-        #[arg(long, default_value = "dist")]
-        profile: String,
-    },
+    /// Build the packages, the install script and their checksums in target/packages, and try them
+    Dist(crate::dist::Args),
     /// Run one benchmark, or all of them
     Bench {
         /// core, journal, loop, processes, docker, console, service, https, logs, ssh, deploy, peers, outputs, move, rented, kubernetes or etcd

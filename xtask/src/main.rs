@@ -53,7 +53,7 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Walk(args) => walk::run(&shell, &args),
         Verb::Tidy => tidy::run(&shell),
         Verb::Deps => deps::run(&shell),
-        Verb::Dist { profile } => dist::run(&shell, &profile),
+        Verb::Dist(args) => dist::run(&shell, &args),
         Verb::Bench { name, counts: true, .. } => bench::count(&shell, name.as_deref()),
         Verb::Bench { name, binary, .. } => bench::run(&shell, name.as_deref(), binary.as_deref()),
         Verb::Mutants { files } => long::mutants(&shell, &files),
