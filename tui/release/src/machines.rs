@@ -146,7 +146,7 @@ impl<'a> Machines<'a> {
 
     fn built_groups(&self) -> impl Iterator<Item = &RunNodeGroupSpec> {
         let names = self.context.config.resolved.iter().flat_map(|file| file.builds.keys());
-        let groups = names.filter_map(|name| self.context.loaded.shape.group(name));
+        let groups = names.filter_map(|name| Some(self.context.loaded.shape.group(name)?.as_ref()));
         groups.filter(|group| group.spec.container().platform.is_none())
     }
 
