@@ -65,7 +65,11 @@ pub(crate) fn require_linux_tools(shell: &Shell, arch: Arch) -> Result<()> {
 /// Builds `levelhead` for `target`, and returns its path. A Linux binary is static.
 pub(crate) fn binary(shell: &Shell, target: &str, profile: &str) -> Result<PathBuf> {
     let mut build = cargo(shell, "build --locked -p tui", target)?.args(["--profile", profile]);
-    if is_linux(target) {
+    if target == "aarch64-unknown-linux-gnu" {
+        // The static glibc reaches only 4,096 entries of the global offset table, which our
+        // position-independent code would exceed. This target links at a fixed address anyway.
+        build = build.env("RUSTFLAGS", format!("{STATIC_FLAGS} -C relocation-model=static"));
+    } else if is_linux(target) {
         build = build.env("RUSTFLAGS", STATIC_FLAGS);
     }
     shell.run(&build)?;
