@@ -125,6 +125,8 @@ pub(crate) enum Verb {
     },
     /// Destroy each of three servers in turn, and recover by the steps of the site tutorial
     Drill,
+    /// Deploy a site to an ARM guest under qemu beside an x86-64 host, with the driver on each; needs root
+    Arm(crate::arm::Args),
     /// Kill, pause and partition three drivers and their etcd while the fleet changes
     Failovers {
         /// Number of faults

@@ -5,6 +5,7 @@
 //!
 //! May depend on: no other crate of the workspace.
 
+mod arm;
 mod bench;
 mod ci;
 mod cli;
@@ -73,6 +74,7 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Replay { file } => long::sim(&shell, "--replay", &file),
         Verb::Sweep { points } => long::repeat(&shell, "sweep", "LEVELHEAD_SWEEP_POINTS", points),
         Verb::Failovers { faults, seed } => long::failovers(&shell, faults, seed),
+        Verb::Arm(args) => arm::run(&shell, &args),
         Verb::Drill => long::drill(&shell),
         Verb::VastCli => long::vast_cli(&shell),
         Verb::Torch => long::torch(&shell),
