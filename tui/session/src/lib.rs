@@ -13,6 +13,7 @@ pub mod config_file;
 pub mod context;
 pub mod driver_gone;
 pub mod known_runs;
+pub mod launchd;
 pub mod logging;
 pub mod output;
 pub mod ping;

@@ -9,15 +9,16 @@ use std::{
 
 use checkpoint::read_journal;
 use driver_controller::StartMode;
-use jiff::SignedDuration;
+use executor_os::{cgroup::is_in_unit, table::stat};
 use reconciler_core::{
     desired::{ClusterShape, HookPoint, RunNodeGroupSpec},
     id::{GroupId, LogicalNodeId, ProviderName},
     observed::NodeRecord,
 };
+use rustix::process::Pid;
 use tui_session::{context::Context, output::print};
 
-use super::manager::Manager;
+use super::{manager::Manager, systemctl::Unit};
 
 const ENGINE: &str = "docker.service";
 /// Seconds that are added to the time that the nodes need, for the driver and the user's other units.
@@ -25,23 +26,35 @@ const MARGIN: u64 = 30;
 
 /// Warns about what would keep the unit from working later.
 pub(super) async fn after_install(context: &Context, manager: &Manager) {
+    let has_env_secrets =
+        fs::read_to_string(&context.file).is_ok_and(|text| text.contains("\"env:"));
+    if matches!(manager, Manager::Launchd(_)) {
+        print::note("note: after a reboot, launchd starts the driver when you log in");
+        if has_env_secrets {
+            print::note(
+                "warning: the LaunchAgent does not get `env:` secrets from this shell; put them in \
+                 an env file, or use `file:` or `cmd:` secrets",
+            );
+        }
+        return;
+    }
     let user = env::var("USER").unwrap_or_default();
     let lingers = !user.is_empty() && Path::new("/var/lib/systemd/linger").join(user).exists();
     // On the server of `[driver] host`, `up` sees to lingering and to the secrets.
     let is_server = context.config.resolved.as_ref().is_some_and(|it| it.driver.is_delivered);
-    if !manager.is_system && !lingers && !is_server {
+    if !manager.is_system() && !lingers && !is_server {
         print::note(
             "warning: systemd stops a user unit and its nodes when you log out; \
              `loginctl enable-linger` prevents that, and starts the unit at boot",
         );
     }
-    if !is_server && fs::read_to_string(&context.file).is_ok_and(|text| text.contains("\"env:")) {
+    if !is_server && has_env_secrets {
         print::note(
             "warning: the unit does not get `env:` secrets from this shell; use `file:` secrets, \
              or add an EnvironmentFile= with `systemctl edit`",
         );
     }
-    if !manager.is_system {
+    if !manager.is_system() {
         check_user_manager(context).await;
     }
 }
@@ -49,7 +62,7 @@ pub(super) async fn after_install(context: &Context, manager: &Manager) {
 /// A user unit stops within the system unit of the user's manager, whose order and timeout only
 /// root can change.
 async fn check_user_manager(context: &Context) -> Option<()> {
-    let system = |name: String| Manager { is_system: true, name };
+    let system = |name: String| Unit { is_system: true, name };
     let host = system(format!("user@{}.service", rustix::process::geteuid().as_raw()));
     let properties = host.properties().await.ok()?;
     let (shape, local) = (&context.loaded.shape, local_providers(context));
@@ -62,13 +75,13 @@ async fn check_user_manager(context: &Context) -> Option<()> {
     };
     let mut groups = shape.groups().filter(|group| local.contains(&group.spec.provider));
     if groups.any(|group| group.spec.shape.image.is_some())
-        && !properties.get("After").split(' ').any(|unit| unit == ENGINE)
+        && !properties.after.iter().any(|unit| unit == ENGINE)
         && system(ENGINE.to_owned()).properties().await.is_ok_and(|engine| engine.is_active())
     {
         let why = format!("at a shutdown, {ENGINE} may stop the containers before the driver can");
         warn(why, "engine", format!("[Unit]\\nAfter={ENGINE}"));
     }
-    let limit = properties.get("TimeoutStopUSec").parse::<SignedDuration>().ok()?;
+    let limit = properties.stop_timeout?;
     let needed = stop_time(shape, &local, context.loaded.parallelism).as_secs();
     let limit = limit.unsigned_abs().as_secs();
     if needed >= limit {
@@ -115,6 +128,10 @@ fn stop_time(shape: &ClusterShape, local: &[ProviderName], parallelism: u32) -> 
 
 /// The process nodes that another driver than the unit's has started.
 pub(super) fn nodes_outside(context: &Context, manager: &Manager) -> Vec<LogicalNodeId> {
+    // launchd does not track the processes that a driver starts.
+    if matches!(manager, Manager::Launchd(_)) {
+        return Vec::new();
+    }
     let journal = read_journal(context.paths.dir()).and_then(|mut journal| journal.recovered());
     let Ok(journal) = journal else { return Vec::new() };
     let local = local_providers(context);
@@ -122,7 +139,7 @@ pub(super) fn nodes_outside(context: &Context, manager: &Manager) -> Vec<Logical
         let is_process = record.spec.shape.image.is_none() && local.contains(&record.spec.provider);
         let workload = record.stage.workload().filter(|_| is_process && record.may_run());
         let pid = workload.and_then(|workload| workload.get("pid"));
-        pid.and_then(|pid| is_of_unit(pid, &manager.name)) == Some(false)
+        pid.and_then(|pid| is_of_unit(pid, manager.name())) == Some(false)
     };
     journal.records.iter().filter(is_outside).map(|record| record.slot.clone()).collect()
 }
@@ -130,11 +147,9 @@ pub(super) fn nodes_outside(context: &Context, manager: &Manager) -> Vec<Logical
 /// Whether a process or its parent is in the cgroup of `unit`; `None` if it is gone. The parent
 /// counts because a node with limits has a cgroup elsewhere.
 fn is_of_unit(pid: &str, unit: &str) -> Option<bool> {
-    let read = |pid: &str, file: &str| fs::read_to_string(format!("/proc/{pid}/{file}")).ok();
-    let is_inside = |pid| read(pid, "cgroup").is_some_and(|cgroups| cgroups.contains(unit));
-    let status = read(pid, "status")?;
-    let parent = status.lines().find_map(|line| line.strip_prefix("PPid:"))?.trim();
-    Some(is_inside(pid) || is_inside(parent))
+    let pid = Pid::from_raw(pid.parse::<i32>().ok()?.max(0))?;
+    let parent = Pid::from_raw(stat(pid).ok()??.parent);
+    Some(is_in_unit(pid, unit) || parent.is_some_and(|parent| is_in_unit(parent, unit)))
 }
 
 /// Says what it means that `slots` run outside the unit, and how to move them.

@@ -71,7 +71,7 @@ impl SystemdVerb {
     pub async fn run(self, context: &Context) -> Outcome {
         match self {
             Self::Install { system, dry_run: true, listening, .. } => {
-                install::preview(context, system, &listening)
+                install::preview(context, system, &listening).await
             }
             Self::Install { start, system, listening, .. } => {
                 install::run(context, system, &listening, start.timeout).await

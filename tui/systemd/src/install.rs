@@ -1,7 +1,8 @@
 //! `levelhead systemd install` and `uninstall`. Every step can be repeated.
 
-use std::{fs, path::Path, time::Duration};
+use std::{fs, time::Duration};
 
+use executor_os::executable;
 use reconciler_core::desired::ClusterShape;
 use tui_session::{
     args::values::ListenFlags,
@@ -14,19 +15,20 @@ use tui_session::{
 
 use super::{
     advice, files,
-    manager::{Manager, unit_path},
+    manager::{Manager, suggest, unit_path},
     service::{self, CURRENT, PREVIOUS, Record, Service},
     status, switch, unit,
 };
 
-/// The binary of this process, even if its file has been replaced.
-pub(super) const OWN_BINARY: &str = "/proc/self/exe";
-
-pub(super) fn preview(context: &Context, is_system: bool, listening: &ListenFlags) -> Outcome {
+pub(super) async fn preview(
+    context: &Context,
+    is_system: bool,
+    listening: &ListenFlags,
+) -> Outcome {
     let unit = unit_path(context, is_system)?;
     let binary = service::system_binaries(&unit, is_system)
         .map_or_else(|| service::path(context, CURRENT), |dir| dir.join(CURRENT));
-    let text = unit::render(context, &binary, is_system, listening)?;
+    let text = unit::render(context, &unit, &binary, listening).await?;
     if context.global.json {
         print::json(&serde_json::json!({ "path": unit, "text": text }))?;
     } else {
@@ -75,17 +77,17 @@ pub(super) async fn write_and_enable<'c>(
         service::move_binaries(context, &dir)?;
     }
     let (binary, unit) = (service.path(CURRENT), service.record.unit.clone());
-    let text = unit::render(context, &binary, is_system, listening)?;
+    let text = unit::render(context, &unit, &binary, listening).await?;
     let written = service.unit_text()?;
     service.require_control().await?;
     if Record::read(context)?.is_none() || !binary.exists() {
-        service::copy_binary(Path::new(OWN_BINARY), &binary)?;
+        service::copy_binary(executable::running(), &binary)?;
         service.save()?;
     }
     if written.as_ref() != Some(&text) {
         // Stopping first lets a repeated command tell that the driver still needs to be started.
-        if service.manager.properties().await?.pid().is_some() {
-            service.manager.call("stop").await?;
+        if service.manager.properties().await?.is_started() {
+            service.manager.stop().await?;
         }
         let dir = unit.parent().unwrap_or(&unit);
         fs::create_dir_all(dir).map_err(files::unwritable(dir))?;
@@ -93,17 +95,17 @@ pub(super) async fn write_and_enable<'c>(
         print::note(format!("wrote {}", unit.display()));
     }
     service.manager.reload().await?;
-    service.manager.call("enable").await?;
+    service.manager.enable().await?;
     Ok(service)
 }
 
 /// Checks that a unit can be installed, and locks the service.
 async fn lock(context: &Context, is_system: bool) -> Result<Service<'_>, Failure> {
+    let unit = unit_path(context, is_system)?;
     if is_system && !rustix::process::geteuid().is_root() {
         let hint = "run `up` and this command as root, or leave out --system for a user unit";
         return Err(Failure::new(Exit::Refused, "only root can install a system unit").hint(hint));
     }
-    let unit = unit_path(context, is_system)?;
     Manager::of(&unit).properties().await?;
     let mut service = Service::lock(context, unit.clone())?;
     if service.manager.is_absent() {
@@ -111,9 +113,9 @@ async fn lock(context: &Context, is_system: bool) -> Result<Service<'_>, Failure
         (service.manager, service.record.unit) = (Manager::of(&unit), unit);
         service.save()?;
     }
-    if service.manager.is_system != is_system {
+    if service.manager.is_system() != is_system {
         let text = format!("the run already has a {} unit", service.manager.scope());
-        return Err(Failure::new(Exit::Refused, text).hint("levelhead systemd uninstall"));
+        return Err(Failure::new(Exit::Refused, text).hint(suggest("uninstall")));
     }
     Ok(service)
 }
@@ -124,7 +126,7 @@ pub(super) async fn remove(context: &Context) -> Outcome {
         print::json(&serde_json::json!({ "removed": null }))?;
     }
     let Some(record) = record else {
-        print::note("this run has no systemd unit");
+        print::note(service::not_installed().message);
         return Ok(Exit::Done);
     };
     let service = Service::lock(context, record.unit)?;
@@ -145,14 +147,12 @@ pub(super) async fn uninstall(service: &Service<'_>) -> Result<(), Failure> {
     let (manager, unit) = (&service.manager, &service.record.unit);
     let exists = service.unit_text()?.is_some();
     service.require_settled()?;
-    if manager.properties().await?.pid().is_some() || exists {
+    if manager.properties().await?.is_started() || exists {
         manager.reload().await?;
-        manager.call("stop").await?;
+        manager.stop().await?;
     }
     if exists {
-        manager.call("disable").await?;
-        // This fails unless the unit has failed.
-        drop(manager.call("reset-failed").await);
+        manager.disable().await?;
         files::remove(unit)?;
     }
     manager.reload().await?;

@@ -1,4 +1,4 @@
-//! Internal: `levelhead systemd`, which runs a driver as a service and upgrades it.
+//! Internal: `levelhead systemd`, which runs a driver under systemd or launchd and upgrades it.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
 //! `driver-runtime`, `executor-os`, `executor-plugin`, `reconciler-core`, `tui-session`,
@@ -10,11 +10,14 @@ mod args;
 mod cron;
 mod files;
 mod install;
+mod launchctl;
 mod manager;
+mod plist;
 mod service;
 pub mod standing;
 mod status;
 mod switch;
+mod systemctl;
 mod unit;
 
 pub use args::SystemdVerb;

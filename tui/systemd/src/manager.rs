@@ -1,129 +1,163 @@
-//! Calls `systemctl` for one unit.
+//! The steps that differ between systemd and launchd. "Unit" also stands for a launch agent.
 
-use std::{
-    collections::BTreeMap,
-    env,
-    path::{Path, PathBuf},
-    process::Stdio,
-};
+use std::path::{Path, PathBuf};
 
-use tokio::process::Command;
+use jiff::SignedDuration;
 use tui_session::{
     context::Context,
+    launchd,
     output::exit::{Exit, Failure},
 };
 
-const SYSTEM_UNITS: &str = "/etc/systemd/system";
+use super::{
+    launchctl::{self, Agent},
+    plist,
+    systemctl::{self, Unit},
+};
 
-/// A unit of the system's or the user's service manager.
-pub(super) struct Manager {
-    pub(super) is_system: bool,
-    pub(super) name: String,
+/// The service manager that runs a driver.
+pub(super) enum Manager {
+    Systemd(Unit),
+    Launchd(Agent),
+    /// A server without systemd runs the driver in the background. Calls for its unit do nothing.
+    Absent,
 }
 
-/// The properties of a unit.
-pub(super) struct Properties(BTreeMap<String, String>);
+/// The properties of a unit, in systemd's words. Those that a manager lacks are empty.
+#[derive(Default)]
+pub(super) struct Properties {
+    /// True if the manager reported anything about the unit.
+    pub(super) is_known: bool,
+    pub(super) state: String,
+    pub(super) enablement: String,
+    /// The driver's process, if it is running.
+    pub(super) pid: Option<u32>,
+    pub(super) loaded_from: PathBuf,
+    pub(super) after: Vec<String>,
+    pub(super) stop_timeout: Option<SignedDuration>,
+}
 
 impl Properties {
-    pub(crate) fn get(&self, name: &str) -> &str {
-        self.0.get(name).map_or("", String::as_str)
+    pub(super) fn is_active(&self) -> bool {
+        self.state == "active"
     }
 
-    pub(crate) fn is_active(&self) -> bool {
-        self.get("ActiveState") == "active"
-    }
-
-    /// The driver's process, if it is running.
-    pub(crate) fn pid(&self) -> Option<u32> {
-        self.get("MainPID").parse().ok().filter(|pid| *pid != 0)
+    /// True if the driver runs, or the manager is about to start it again.
+    pub(super) fn is_started(&self) -> bool {
+        self.pid.is_some() || self.state == "activating"
     }
 }
 
-/// The path for the run's unit.
+/// The path for a new unit of the run, under this machine's service manager.
 pub(super) fn unit_path(context: &Context, is_system: bool) -> Result<PathBuf, Failure> {
     let shape = &context.loaded.shape;
-    let name = format!("levelhead-{}-{:.8}.service", shape.run, shape.uuid.to_string());
-    if is_system {
-        return Ok(Path::new(SYSTEM_UNITS).join(name));
+    let stem = format!("levelhead-{}-{:.8}", shape.run, shape.uuid.to_string());
+    if !launchd::is_present() {
+        return systemctl::unit_path(&stem, is_system);
     }
-    let dir = |variable| env::var_os(variable).map(PathBuf::from).filter(|dir| dir.is_absolute());
-    let config = dir("XDG_CONFIG_HOME").or_else(|| Some(dir("HOME")?.join(".config")));
-    config.map(|config| config.join("systemd/user").join(name)).ok_or_else(|| {
-        Failure::new(Exit::Usage, "cannot find the directory for user units")
-            .hint("set HOME, or pass --system")
-    })
+    if is_system {
+        let text = "--system needs systemd; under launchd, the driver is your own LaunchAgent";
+        return Err(Failure::new(Exit::Refused, text).hint(suggest("install")));
+    }
+    launchctl::agent_path(&stem)
+}
+
+/// The command for a subcommand of this verb.
+pub(super) fn suggest(words: &str) -> String {
+    format!("levelhead {} {words}", launchd::service_verb())
 }
 
 impl Manager {
-    pub(crate) fn of(unit: &Path) -> Self {
-        let name = unit.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        Self { is_system: unit.starts_with(SYSTEM_UNITS), name }
-    }
-
-    /// True for a driver that a server without systemd runs in the background. It has no unit, and
-    /// calls for one do nothing.
-    pub(super) const fn is_absent(&self) -> bool {
-        self.name.is_empty()
-    }
-
-    pub(crate) const fn scope(&self) -> &'static str {
-        if self.is_system { "system" } else { "user" }
-    }
-
-    /// The command that shows the unit's log.
-    pub(super) fn log_command(&self) -> String {
-        if self.is_absent() {
-            return "`levelhead support preview` lists the driver's logs".to_owned();
+    pub(super) fn of(unit: &Path) -> Self {
+        if unit.as_os_str().is_empty() {
+            Self::Absent
+        } else if plist::is_plist(unit) {
+            Self::Launchd(Agent::of(unit))
+        } else {
+            Self::Systemd(Unit::of(unit))
         }
-        format!("journalctl --{} -u {}", self.scope(), self.name)
     }
 
-    /// Runs `systemctl VERB UNIT`.
-    pub(crate) async fn call(&self, verb: &str) -> Result<(), Failure> {
-        self.systemctl(&[verb, &self.name]).await.map(drop)
+    pub(super) const fn is_absent(&self) -> bool {
+        matches!(self, Self::Absent)
     }
 
-    pub(crate) async fn reload(&self) -> Result<(), Failure> {
-        self.systemctl(&["daemon-reload"]).await.map(drop)
+    pub(super) const fn is_system(&self) -> bool {
+        matches!(self, Self::Systemd(Unit { is_system: true, .. }))
+    }
+
+    pub(super) const fn scope(&self) -> &'static str {
+        if self.is_system() { "system" } else { "user" }
+    }
+
+    pub(super) fn name(&self) -> &str {
+        match self {
+            Self::Systemd(unit) => &unit.name,
+            Self::Launchd(agent) => &agent.label,
+            Self::Absent => "",
+        }
+    }
+
+    /// The command that shows the driver's log.
+    pub(super) fn log_command(&self, context: &Context) -> String {
+        match self {
+            Self::Systemd(unit) => unit.log_command(),
+            Self::Launchd(_) => launchctl::log_command(context),
+            Self::Absent => "`levelhead support preview` lists the driver's logs".to_owned(),
+        }
     }
 
     pub(super) async fn properties(&self) -> Result<Properties, Failure> {
-        let names = "--property=ActiveState,After,FragmentPath,LoadState,MainPID,TimeoutStopUSec,\
-                     UnitFileState";
-        let text = self.systemctl(&["show", names, &self.name]).await?;
-        let pairs = text.lines().filter_map(|line| line.split_once('='));
-        Ok(Properties(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()))
+        match self {
+            Self::Systemd(unit) => unit.properties().await,
+            Self::Launchd(agent) => agent.properties().await,
+            Self::Absent => Ok(Properties::default()),
+        }
     }
 
-    async fn systemctl(&self, words: &[&str]) -> Result<String, Failure> {
-        if self.is_absent() {
-            return Ok(String::new());
+    /// Has systemd read the unit's file again. launchd does that at each start.
+    pub(super) async fn reload(&self) -> Result<(), Failure> {
+        let Self::Systemd(unit) = self else { return Ok(()) };
+        unit.reload().await
+    }
+
+    pub(super) async fn enable(&self) -> Result<(), Failure> {
+        match self {
+            Self::Systemd(unit) => unit.call("enable").await,
+            Self::Launchd(agent) => agent.enable().await,
+            Self::Absent => Ok(()),
         }
-        let mut command = Command::new("systemctl");
-        // A login without PAM lacks the variable, although the user's manager runs.
-        let runtime = PathBuf::from(format!("/run/user/{}", rustix::process::geteuid().as_raw()));
-        if env::var_os("XDG_RUNTIME_DIR").is_none() && runtime.is_dir() {
-            command.env("XDG_RUNTIME_DIR", runtime);
+    }
+
+    /// Prepares the removal of the unit's file. launchd needs nothing, and would remember a
+    /// disabled label for ever.
+    pub(super) async fn disable(&self) -> Result<(), Failure> {
+        let Self::Systemd(unit) = self else { return Ok(()) };
+        unit.call("disable").await?;
+        // This fails unless the unit has failed.
+        drop(unit.call("reset-failed").await);
+        Ok(())
+    }
+
+    /// Starts the driver unless it runs, and waits until it is ready. The caller limits the time.
+    pub(super) async fn start(&self, context: &Context) -> Result<(), Failure> {
+        match self {
+            Self::Systemd(unit) => {
+                // This resets the limit on starts. It fails for a unit that is not loaded.
+                drop(unit.call("reset-failed").await);
+                unit.call("start").await
+            }
+            Self::Launchd(agent) => agent.start(context).await,
+            Self::Absent => Ok(()),
         }
-        command.arg(format!("--{}", self.scope())).arg("--no-ask-password").args(words);
-        let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await;
-        let output = output.map_err(|error| {
-            Failure::new(Exit::Unavailable, format!("cannot run systemctl: {error}"))
-                .hint("`levelhead up -d` supervises the run without systemd")
-        })?;
-        if output.status.success() {
-            return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
+    }
+
+    /// Stops the driver, and waits until it has exited.
+    pub(super) async fn stop(&self) -> Result<(), Failure> {
+        match self {
+            Self::Systemd(unit) => unit.call("stop").await,
+            Self::Launchd(agent) => agent.stop().await,
+            Self::Absent => Ok(()),
         }
-        let stderr = String::from_utf8_lossy(&output.stderr);
-        let (verb, why) = (words.first().unwrap_or(&""), stderr.lines().next().unwrap_or_default());
-        let hint = match (*verb, self.is_system) {
-            ("show", false) => "log in as this user, or install with --system as root; \
-                                `levelhead up -d` supervises the run without systemd"
-                .to_owned(),
-            ("show", true) => "`levelhead up -d` supervises the run without systemd".to_owned(),
-            _ => self.log_command(),
-        };
-        let text = format!("`systemctl --{} {verb}` failed: {why}", self.scope());
-        Err(Failure::new(Exit::Unavailable, text).hint(hint))
     }
 }

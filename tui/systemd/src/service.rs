@@ -16,6 +16,7 @@ use tokio::{process::Command, time::timeout};
 use tui_session::{
     background::control::{BackgroundDriver, Request, other_driver},
     context::Context,
+    launchd,
     output::{
         exit::{Exit, Failure},
         print,
@@ -26,7 +27,7 @@ use tui_text::command_hint::quoted;
 
 use super::{
     files,
-    manager::Manager,
+    manager::{Manager, suggest},
     unit::{self, Found},
 };
 
@@ -94,7 +95,7 @@ pub(super) fn path(context: &Context, name: &str) -> PathBuf {
 /// The directory for the binaries of a system unit, if they cannot be in the state directory. `SELinux`
 /// does not let systemd run a program from a home directory or from `/var/lib`.
 pub(super) fn system_binaries(unit: &Path, is_system: bool) -> Option<PathBuf> {
-    let is_confined = is_system && Path::new("/sys/fs/selinux/enforce").exists();
+    let is_confined = is_system && executor_os::machine::has_selinux();
     is_confined.then(|| Path::new("/usr/local/libexec").join(unit.file_stem().unwrap_or_default()))
 }
 
@@ -122,7 +123,7 @@ impl Record {
         };
         read.map(Some).map_err(|error| {
             Failure::new(Exit::Journal, format!("cannot read {}: {error}", path.display()))
-                .hint("move that file away, then run `levelhead systemd install`")
+                .hint(format!("move that file away, then run `{}`", suggest("install")))
         })
     }
 }
@@ -143,7 +144,7 @@ impl<'c> Service<'c> {
         let lock = executor_plugin::lock_file::open(&file).map_err(files::unwritable(&file))?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => {
-                Failure::new(Exit::Refused, "another `systemd` command is changing this run's unit")
+                Failure::new(Exit::Refused, "another command is changing this run's unit")
                     .hint("repeat this command when that one has finished")
             }
             TryLockError::Error(error) => files::unwritable(&file)(error),
@@ -183,11 +184,12 @@ impl<'c> Service<'c> {
         let (why, then) = match unit::inspect(unit, self.context.paths.dir()) {
             Found::Missing => return Ok(None),
             Found::Ours(text) => return Ok(Some(text)),
+            Found::Edited if matches!(self.manager, Manager::Launchd(_)) => ("has been edited", ""),
             Found::Edited => ("has been edited", "; keep your settings with `systemctl edit`"),
             Found::Foreign => ("was not written by Levelhead for this run", ""),
         };
         let text = format!("{} {why}; nothing was changed", unit.display());
-        let hint = format!("move that file away, then run `levelhead systemd install`{then}");
+        let hint = format!("move that file away, then run `{}`{then}", suggest("install"));
         Err(Failure::new(Exit::Refused, text).hint(hint))
     }
 
@@ -195,22 +197,22 @@ impl<'c> Service<'c> {
     pub(super) fn require_settled(&self) -> Result<(), Failure> {
         let Some(verb) = self.record.pending.as_ref().map(Switch::verb) else { return Ok(()) };
         let text = format!("an interrupted {verb} must be finished first; nothing was changed");
-        Err(Failure::new(Exit::Refused, text).hint(format!("levelhead systemd {verb}")))
+        Err(Failure::new(Exit::Refused, text).hint(suggest(verb)))
     }
 
     /// Refuses a driver that belongs to neither the unit nor `up -d`, and a unit of the same name
     /// in another directory.
     pub(super) async fn require_control(&self) -> Result<(), Failure> {
         let properties = self.manager.properties().await?;
-        let loaded = Path::new(properties.get("FragmentPath"));
+        let loaded = &properties.loaded_from;
         if loaded.exists() && fs::canonicalize(loaded).ok() != self.record.unit.canonicalize().ok()
         {
-            let (name, loaded) = (&self.manager.name, loaded.display());
+            let (name, loaded) = (self.manager.name(), loaded.display());
             let text = format!("systemd loads {name} from {loaded}; nothing was changed");
             return Err(Failure::new(Exit::Refused, text).hint("remove or unmask that unit"));
         }
         let is_ours =
-            properties.pid().is_some() || BackgroundDriver::find(&self.context.paths).is_some();
+            properties.pid.is_some() || BackgroundDriver::find(&self.context.paths).is_some();
         if !is_ours && self.context.is_driven()? {
             return Err(other_driver(self.context).await);
         }
@@ -225,23 +227,23 @@ impl<'c> Service<'c> {
                 print::note("stopped the background driver; the unit takes its place");
             }
         }
-        self.manager.call("stop").await
+        self.manager.stop().await
     }
 
     /// Starts the unit, and checks that its driver is ready, stays up and answers.
     pub(crate) async fn start(&self, limit: Duration) -> Result<u32, Failure> {
-        let failure = |exit, text: &str| Failure::new(exit, text).hint(self.manager.log_command());
+        let failure = |exit, text: &str| {
+            Failure::new(exit, text).hint(self.manager.log_command(self.context))
+        };
         let started = async {
             if self.manager.is_absent() {
                 return super::standing::start_in_background(self, SETTLE).await;
             }
-            // This resets the limit on starts. It fails for a unit that is not loaded.
-            drop(self.manager.call("reset-failed").await);
-            self.manager.call("start").await?;
-            let pid = self.manager.properties().await?.pid();
+            self.manager.start(self.context).await?;
+            let pid = self.manager.properties().await?.pid;
             tokio::time::sleep(SETTLE).await;
             let now = self.manager.properties().await?;
-            match pid.filter(|_| now.is_active() && now.pid() == pid) {
+            match pid.filter(|_| now.is_active() && now.pid == pid) {
                 Some(pid) if super::standing::answers(self.context).await? => Ok(pid),
                 Some(_) | None => {
                     Err(failure(Exit::Unavailable, "the driver exited right after it started"))
@@ -273,8 +275,8 @@ impl<'c> Service<'c> {
 }
 
 pub(super) fn not_installed() -> Failure {
-    Failure::new(Exit::Unavailable, "this run has no systemd unit")
-        .hint("levelhead systemd install")
+    let unit = if launchd::is_present() { "LaunchAgent" } else { "systemd unit" };
+    Failure::new(Exit::Unavailable, format!("this run has no {unit}")).hint(suggest("install"))
 }
 
 /// Copies the binary at `source` to `target`.

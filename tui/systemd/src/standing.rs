@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use executor_os::executable;
 use tokio::{process::Command, time::Instant};
 use tui_session::{
     args::values::ListenFlags,
@@ -24,7 +25,6 @@ use tui_session::{
 
 use super::{
     advice, cron, files, install,
-    install::OWN_BINARY,
     manager::{Manager, unit_path},
     service::{self, CURRENT, Record, Service},
     switch,
@@ -66,7 +66,7 @@ pub async fn keep(context: &Context) -> Result<(), Failure> {
     };
     let service = Service::lock(context, PathBuf::new())?;
     if installed.is_none() {
-        service::copy_binary(Path::new(OWN_BINARY), &service.path(CURRENT))?;
+        service::copy_binary(executable::running(), &service.path(CURRENT))?;
         service.save()?;
     }
     if !context.has_driver()? {
@@ -94,7 +94,7 @@ pub async fn stop(context: &Context) -> Result<(), Failure> {
 pub async fn replace_binary(context: &Context) -> Result<(), Failure> {
     stop(context).await?;
     let service = Service::installed(context)?;
-    service::copy_binary(Path::new(OWN_BINARY), &service.path(CURRENT))
+    service::copy_binary(executable::running(), &service.path(CURRENT))
 }
 
 /// True if the driver that was just started leads or stands by.
@@ -122,7 +122,7 @@ pub async fn retire(context: &Context) -> Result<(), Failure> {
 pub async fn is_upgrade_due(context: &Context) -> Result<bool, Failure> {
     let current = service::path(context, CURRENT);
     Ok(Record::read(context)?.is_some()
-        && !files::are_equal(Path::new(OWN_BINARY), &current)
+        && !files::are_equal(executable::running(), &current)
         && service::newer_build(&current).await.is_none())
 }
 
@@ -144,7 +144,7 @@ pub async fn upgrade(context: &Context, is_new: bool) -> Result<(), Failure> {
         // After a crash, the command would otherwise become the driver itself.
         return if context.is_driven()? { Ok(()) } else { keep(context).await };
     }
-    if !is_new || files::are_equal(Path::new(OWN_BINARY), &current) {
+    if !is_new || files::are_equal(executable::running(), &current) {
         return Ok(());
     }
     print::note("upgrading the driver to this program; the nodes keep running");
@@ -156,14 +156,14 @@ async fn with_unit(context: &Context, is_system: bool) -> Result<(), Failure> {
     let existing = Service::installed(context).ok().filter(|it| !it.manager.is_absent());
     let service = if let Some(service) = existing {
         service.manager.reload().await?;
-        service.manager.call("enable").await?;
+        service.manager.enable().await?;
         service
     } else {
         let flags = ListenFlags { listen: None, tls_cert: None, tls_key: None, client_ca: None };
         install::write_and_enable(context, is_system, &flags).await?
     };
     install::start(&service, START_TIMEOUT).await?;
-    let Manager { name, .. } = &service.manager;
+    let name = service.manager.name();
     let scope = service.manager.scope();
     print::note(format!("the driver runs as the {scope} unit {name}, and starts again at boot"));
     advice::warn_of_nodes_outside(context, &advice::nodes_outside(context, &service.manager));
@@ -175,11 +175,11 @@ async fn scope(context: &Context) -> Result<Result<bool, Lacking>, Failure> {
     if let Some(own) = Record::read(context)?.map(|it| Manager::of(&it.unit))
         && !own.is_absent()
     {
-        return Ok(Ok(own.is_system));
+        return Ok(Ok(own.is_system()));
     }
     // In a chroot, `systemctl` succeeds and prints nothing.
     let system = Manager::of(&unit_path(context, true)?).properties().await;
-    if !system.is_ok_and(|it| !it.get("LoadState").is_empty()) {
+    if !system.is_ok_and(|unit| unit.is_known) {
         return Ok(Err(Lacking::Systemd));
     }
     if rustix::process::geteuid().is_root() {
@@ -256,7 +256,7 @@ pub(super) async fn start_in_background(
     command.arg("--state-dir").arg(context.paths.dir()).stdin(Stdio::null()).kill_on_drop(true);
     let failure = |why: &str| {
         Failure::new(Exit::Unavailable, format!("the driver did not start: {why}"))
-            .hint(manager.log_command())
+            .hint(manager.log_command(context))
     };
     let done = command.output().await.map_err(|error| failure(&error.to_string()))?;
     let json = |bytes| serde_json::from_slice::<serde_json::Value>(bytes).unwrap_or_default();

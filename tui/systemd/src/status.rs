@@ -1,7 +1,6 @@
 //! `levelhead systemd status`.
 
-use std::path::Path;
-
+use executor_os::executable;
 use tui_session::{
     context::Context,
     output::{
@@ -12,8 +11,7 @@ use tui_session::{
 
 use super::{
     advice, files,
-    install::OWN_BINARY,
-    manager::Manager,
+    manager::{Manager, suggest},
     service::{self, CURRENT, PREVIOUS, Record, Switch},
     unit::{self, Found},
 };
@@ -26,7 +24,8 @@ pub(crate) async fn run(context: &Context) -> Outcome {
         return in_background(context, &record).await;
     }
     let properties = manager.properties().await?;
-    let (state, enabled) = (properties.get("ActiveState"), properties.get("UnitFileState"));
+    let state = properties.state.as_str();
+    let enabled = properties.enablement.as_str();
     let found = unit::inspect(&record.unit, context.paths.dir());
     let is_outdated = matches!(&found, Found::Ours(text) if unit::is_outdated(text));
     let file = word_for(&found);
@@ -39,8 +38,8 @@ pub(crate) async fn run(context: &Context) -> Outcome {
     let outside = advice::nodes_outside(context, &manager);
     if context.global.json {
         print::json(&serde_json::json!({
-            "unit": manager.name, "scope": manager.scope(), "path": record.unit, "file": file,
-            "state": state, "enabled": enabled == "enabled", "pid": properties.pid(),
+            "unit": manager.name(), "scope": manager.scope(), "path": record.unit, "file": file,
+            "state": state, "enabled": enabled == "enabled", "pid": properties.pid,
             "binary": binary, "version": version, "previous_version": previous,
             "backup": record.backup, "unfinished": pending, "outdated": is_outdated,
             "nodes_outside": outside,
@@ -48,9 +47,13 @@ pub(crate) async fn run(context: &Context) -> Outcome {
         return Ok(exit);
     }
     let row = |name: &str, value: String| print::line(format!("{name:<10}{value}"));
-    let pid = properties.pid().map(|pid| format!(", process {pid}")).unwrap_or_default();
+    let pid = properties.pid.map(|pid| format!(", process {pid}")).unwrap_or_default();
     let enabled = if enabled.is_empty() { "not enabled" } else { enabled };
-    row("unit", format!("{} ({} unit, {enabled})", manager.name, manager.scope()));
+    let kind = match manager {
+        Manager::Launchd(_) => "LaunchAgent".to_owned(),
+        Manager::Systemd(_) | Manager::Absent => format!("{} unit", manager.scope()),
+    };
+    row("unit", format!("{} ({kind}, {enabled})", manager.name()));
     row("state", format!("{state}{pid}"));
     row("file", format!("{} ({file})", record.unit.display()));
     row("binary", format!("{} ({})", binary.display(), version.as_deref().unwrap_or("broken")));
@@ -58,8 +61,8 @@ pub(crate) async fn run(context: &Context) -> Outcome {
         row("previous", version);
     }
     record.backup.iter().for_each(|backup| row("backup", backup.display().to_string()));
-    row("log", manager.log_command());
-    let install = if manager.is_system { "install --system" } else { "install" };
+    row("log", manager.log_command(context));
+    let install = if manager.is_system() { "install --system" } else { "install" };
     let is_newer = service::newer_build(&binary).await.is_some();
     let next = match pending {
         _ if file == "missing" => Some((install, "the unit file is missing")),
@@ -67,14 +70,14 @@ pub(crate) async fn run(context: &Context) -> Outcome {
         None if file != "managed" => None,
         None if !is_well => Some(("restart", "the driver is not running")),
         None if is_newer => None,
-        None if !files::are_equal(Path::new(OWN_BINARY), &binary) => {
+        None if !files::are_equal(executable::running(), &binary) => {
             Some(("upgrade", "the unit runs another binary than this command"))
         }
         None => is_outdated.then_some((install, "the unit is outdated; repeat any --listen flags")),
     };
     advice::warn_of_nodes_outside(context, &outside);
     if let Some((verb, why)) = next {
-        print::line(format!("next: {}   # {why}", context.command(&format!("systemd {verb}"))));
+        print::line(format!("next: {}   # {why}", context.command(&suggest(verb))));
     }
     Ok(exit)
 }

@@ -12,6 +12,7 @@ use std::{
 use checkpoint::local::make_dir;
 use driver_config::absolute_path;
 use driver_runtime::StartError;
+use executor_os::executable;
 use serde_json::Value;
 use tui_session::output::{
     exit::{Exit, Failure, Outcome},
@@ -20,7 +21,7 @@ use tui_session::output::{
 
 use super::{
     files,
-    install::OWN_BINARY,
+    manager::suggest,
     service::{self, CURRENT, PREVIOUS, Service, Step, Switch},
     status,
 };
@@ -44,7 +45,8 @@ pub(super) async fn upgrade(
     binary: Option<PathBuf>,
     limit: Duration,
 ) -> Outcome {
-    let source = binary.map_or_else(|| OWN_BINARY.into(), |binary| absolute_path(&binary));
+    let source =
+        binary.map_or_else(|| executable::running().into(), |binary| absolute_path(&binary));
     service.require_control().await?;
     if let Some(pending) = &service.record.pending {
         if pending.is_rollback {
@@ -88,19 +90,19 @@ pub(super) async fn rollback(
     let backup = service.record.backup.clone().filter(|_| restores_journal);
     if !service.path(PREVIOUS).exists() {
         let text = "there is no upgrade to roll back; nothing was changed";
-        return Err(Failure::new(Exit::Refused, text).hint("levelhead systemd status"));
+        return Err(Failure::new(Exit::Refused, text).hint(suggest("status")));
     }
     if let Some(backup) = &backup {
         service.journal(PREVIOUS, &["verify".as_ref(), backup.as_ref()]).await?;
     } else if restores_journal {
         let text = "the last upgrade made no backup of the journal; nothing was changed";
-        return Err(Failure::new(Exit::Refused, text).hint("levelhead systemd rollback"));
+        return Err(Failure::new(Exit::Refused, text).hint(suggest("rollback")));
     } else if let Err(failure) = service.journal(PREVIOUS, &["verify".as_ref()]).await {
         let text = "the previous binary cannot use the current journal; nothing was changed";
         let lost = "restoring the journal forgets every change since the upgrade".to_owned();
         let refusal = Failure::new(Exit::Refused, text);
         return Err(Failure { details: vec![failure.message, lost], ..refusal }
-            .hint("levelhead systemd rollback --restore-journal"));
+            .hint(suggest("rollback --restore-journal")));
     }
     files::link(&service.path(PREVIOUS), &service.path(NEW))?;
     begin(&mut service, true, backup)?;
@@ -121,7 +123,7 @@ fn begin(
 /// Takes the remaining steps of the pending switch.
 pub(super) async fn finish(service: &mut Service<'_>, limit: Duration) -> Outcome {
     while let Some(mut switch) = service.record.pending.clone() {
-        let again = format!("levelhead systemd {}", switch.verb());
+        let again = suggest(switch.verb());
         service.stop().await?;
         let (result, next, on_failure) = match switch.step {
             Step::BackUp => {
@@ -185,7 +187,8 @@ async fn revert(service: &mut Service<'_>, switch: &Switch, limit: Duration) -> 
         }
     };
     let failure = Failure::new(exit, format!("the {verb} failed and was undone; {state}"));
-    Err(Failure { details: vec![why.to_owned()], ..failure }.hint(service.manager.log_command()))
+    Err(Failure { details: vec![why.to_owned()], ..failure }
+        .hint(service.manager.log_command(service.context)))
 }
 
 fn close(service: &mut Service<'_>) -> Result<(), Failure> {

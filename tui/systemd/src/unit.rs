@@ -10,6 +10,8 @@ use tui_session::{
     output::exit::{Exit, Failure},
 };
 
+use super::{launchctl, manager::Manager, plist};
+
 /// The first line, which ends with the digest of all other lines.
 const MARK: &str = "# Written by `levelhead systemd install`. Checksum: ";
 /// The variables that the unit gets from the installing shell. They hold no credentials.
@@ -64,10 +66,11 @@ pub(super) fn inspect(path: &Path, state: &Path) -> Found {
         Ok(_) | Err(_) => return Found::Foreign,
     }
     let text = fs::read_to_string(path).unwrap_or_default();
-    match text.strip_prefix(MARK).and_then(|rest| rest.split_once('\n')) {
+    let (mark, owner) = header(path, state);
+    match text.strip_prefix(mark).and_then(|rest| rest.split_once('\n')) {
         Some((sum, body)) if sum != checksum(body) => Found::Edited,
-        Some((_, body)) if body.starts_with(&owner_line(state)) => Found::Ours(text),
-        None if text.contains(MARK) => Found::Edited,
+        Some((_, body)) if body.starts_with(&owner) => Found::Ours(text),
+        None if text.contains(mark) => Found::Edited,
         Some(_) | None => Found::Foreign,
     }
 }
@@ -75,6 +78,9 @@ pub(super) fn inspect(path: &Path, state: &Path) -> Found {
 /// True if the `text` of a managed unit lacks settings that this version writes.
 pub(super) fn is_outdated(text: &str) -> bool {
     // tidy: reads a unit file
+    if text.starts_with(plist::MARK) {
+        return !text.contains(plist::SUPERVISION);
+    }
     !text.contains(ORDER_AND_RETRIES) || !text.contains(SUPERVISION)
 }
 
@@ -82,23 +88,42 @@ fn checksum(body: &str) -> String {
     RevisionDigest::of(body.as_bytes()).to_string()
 }
 
-fn owner_line(state: &Path) -> String {
-    format!("# For the run in {}.\n", state.display())
+/// The text before the checksum of the unit at `path`, and the line after it.
+fn header(path: &Path, state: &Path) -> (&'static str, String) {
+    if plist::is_plist(path) {
+        return (plist::MARK, plist::owner_line(state));
+    }
+    (MARK, format!("# For the run in {}.\n", state.display()))
 }
 
-/// The unit that runs `binary` as the driver of the run.
-pub(super) fn render(
+/// The text for the unit at `path` that runs `binary` as the driver of the run.
+pub(super) async fn render(
     context: &Context,
+    path: &Path,
     binary: &Path,
-    is_system: bool,
     listening: &ListenFlags,
 ) -> Result<String, Failure> {
-    let file = absolute_path(&context.file);
-    let program = text(binary)?;
-    if program.contains(['"', '\'', '\\', '$']) {
+    let words = command(context, binary, listening)?;
+    let manager = Manager::of(path);
+    let settings = if let Manager::Launchd(agent) = &manager {
+        let stderr = text(&launchctl::stderr_path(context))?;
+        plist::render(&agent.label, agent.session().await?, &words, &variables(), &stderr)
+    } else if text(binary)?.contains(['"', '\'', '\\', '$']) {
         return Err(unsupported(binary));
-    }
-    let mut words = vec![program, "driver".to_owned(), text(&file)?];
+    } else {
+        systemd_settings(context, &words, manager.is_system())?
+    };
+    let (mark, owner) = header(path, context.paths.dir());
+    let body = owner + &settings;
+    Ok(format!("{mark}{}\n{body}", checksum(&body)))
+}
+
+fn command(
+    context: &Context,
+    binary: &Path,
+    listening: &ListenFlags,
+) -> Result<Vec<String>, Failure> {
+    let mut words = vec![text(binary)?, "driver".to_owned(), text(&absolute_path(&context.file))?];
     words.extend(["--state-dir".to_owned(), text(context.paths.dir())?]);
     words.extend(listening.listen.map(|address| format!("--listen={address}")));
     let ListenFlags { tls_cert, tls_key, client_ca, .. } = listening;
@@ -107,12 +132,23 @@ pub(super) fn render(
             words.push(format!("--{flag}={}", text(&absolute_path(file))?));
         }
     }
+    Ok(words)
+}
+
+fn variables() -> Vec<(&'static str, String)> {
+    let set = PASSED.into_iter().filter_map(|name| Some((name, env::var(name).ok()?)));
+    set.filter(|(_, value)| !value.contains(char::is_control)).collect()
+}
+
+fn systemd_settings(
+    context: &Context,
+    words: &[String],
+    is_system: bool,
+) -> Result<String, Failure> {
+    let file = absolute_path(&context.file);
     let words: Vec<String> = words.iter().map(|word| quote(&word.replace('$', "$$"))).collect();
-    let variable = |name: &str| {
-        let value = env::var(name).ok().filter(|value| !value.contains(char::is_control))?;
-        Some(format!("Environment={}\n", quote(&format!("{name}={value}"))))
-    };
-    let environment: String = PASSED.into_iter().filter_map(variable).collect();
+    let line = |(name, value)| format!("Environment={}\n", quote(&format!("{name}={value}")));
+    let environment: String = variables().into_iter().map(line).collect();
     // `User=` makes systemd set HOME.
     let (after, user, target) = if is_system {
         let after = "Wants=network-online.target\nAfter=network-online.target\n";
@@ -120,18 +156,16 @@ pub(super) fn render(
     } else {
         ("", "", "default.target")
     };
-    let body = format!(
-        "{owner}# Add your own settings with `systemctl edit`. Levelhead does not manage an edited unit.\n\
+    Ok(format!(
+        "# Add your own settings with `systemctl edit`. Levelhead does not manage an edited unit.\n\
          [Unit]\nDescription=Levelhead run {run}\n{after}\
          {ORDER_AND_RETRIES}\n\
          [Service]\nType=notify\nNotifyAccess=main\n{user}WorkingDirectory=-{dir}/\n\
          ExecStart={command}\n{environment}{SUPERVISION}\n[Install]\nWantedBy={target}\n",
-        owner = owner_line(context.paths.dir()),
         run = context.loaded.shape.run,
         dir = text(file.parent().unwrap_or(&file))?.replace('%', "%%"),
         command = words.join(" "),
-    );
-    Ok(format!("{MARK}{}\n{body}", checksum(&body)))
+    ))
 }
 
 fn text(path: &Path) -> Result<String, Failure> {
@@ -140,7 +174,7 @@ fn text(path: &Path) -> Result<String, Failure> {
 }
 
 fn unsupported(path: &Path) -> Failure {
-    Failure::new(Exit::Invalid, format!("a systemd unit cannot use the path {}", path.display()))
+    Failure::new(Exit::Invalid, format!("a unit cannot use the path {}", path.display()))
         .hint("use a path without quotes, backslashes, dollar signs or control characters")
 }
 

@@ -63,6 +63,12 @@ impl Client {
         standby.map_or(Ok(()), |it| Err(not_leader(it.leader.as_ref()).into()))
     }
 
+    /// True if the driver responds, and has listed every provider.
+    #[doc(hidden)]
+    pub async fn is_ready(&self) -> bool {
+        self.fetch(Method::GET, "/v1/ready", Body::empty()).await.is_ok()
+    }
+
     /// Previews the release of a hold, or performs it if `confirm` is the preview's hash.
     ///
     /// # Errors

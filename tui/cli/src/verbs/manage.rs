@@ -59,8 +59,8 @@ pub(crate) enum ManageVerb {
         #[command(flatten)]
         listening: ListenFlags,
     },
-    /// Run the driver as a systemd service, and upgrade it.
-    #[command(subcommand)]
+    /// Run the driver as a service, and upgrade it.
+    #[command(subcommand, visible_alias = "launchd")]
     Systemd(SystemdVerb),
     /// List, back up, restore, move or delete volumes.
     #[command(subcommand)]

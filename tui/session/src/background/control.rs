@@ -98,8 +98,12 @@ impl BackgroundDriver {
     }
 }
 
-pub const STOP_HINT: &str =
-    "stop it where it was started: with Ctrl-C in its terminal, or with systemctl";
+/// How to stop a driver that is not a background driver.
+pub fn stop_hint() -> String {
+    let service =
+        if crate::launchd::is_present() { "`levelhead launchd uninstall`" } else { "systemctl" };
+    format!("stop it where it was started: with Ctrl-C in its terminal, or with {service}")
+}
 
 /// The refusal to replace or stop a driver that is not a background driver.
 pub async fn other_driver(context: &Context) -> Failure {
@@ -107,5 +111,5 @@ pub async fn other_driver(context: &Context) -> Failure {
     let pid = view.ok().flatten().and_then(|view| Some(view.ok()?.driver.as_ref()?.pid));
     let pid = pid.map_or_else(String::new, |pid| format!(" (process {pid})"));
     let text = format!("the run's driver{pid} is not a background driver; nothing was changed");
-    Failure::new(Exit::Refused, text).hint(STOP_HINT)
+    Failure::new(Exit::Refused, text).hint(stop_hint())
 }

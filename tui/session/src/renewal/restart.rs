@@ -133,7 +133,7 @@ fn reap_children() {
 /// The `PATH` and the file of a driver.
 type Place = (Option<String>, PathBuf);
 
-/// The renewal of a driver under systemd. It applies to every start, until the unit is changed.
+/// The renewal of a driver under systemd or launchd. It applies to every start, until the unit is changed.
 #[derive(Serialize, Deserialize)]
 struct UnitRenewal {
     in_unit: Place,
@@ -147,7 +147,7 @@ impl UnitRenewal {
 }
 
 fn is_in_unit() -> bool {
-    env::var_os("NOTIFY_SOCKET").is_some_and(|name| !name.is_empty())
+    crate::launchd::is_agent() || env::var_os("NOTIFY_SOCKET").is_some_and(|name| !name.is_empty())
 }
 
 /// A restart that is due once the driver has shut down.

@@ -16,7 +16,7 @@ use tokio::sync::watch;
 use tui_session::{
     background::{
         claim,
-        control::{BackgroundDriver, Request, Requests, STOP_HINT, other_driver},
+        control::{BackgroundDriver, Request, Requests, other_driver, stop_hint},
         launcher::Launcher,
     },
     context::Context,
@@ -394,7 +394,7 @@ pub(crate) async fn stop(context: &Context) -> Outcome {
         return Err(other_driver(context).await);
     } else if let Some(holder) = claim::holder(&context.paths) {
         let text = format!("{holder} stands by here in the foreground; nothing was changed");
-        return Err(Failure::new(Exit::Refused, text).hint(STOP_HINT));
+        return Err(Failure::new(Exit::Refused, text).hint(stop_hint()));
     } else if context.is_in_etcd() {
         print::note("no driver is running on this machine");
     } else {

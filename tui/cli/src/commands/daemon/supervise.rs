@@ -14,7 +14,7 @@ use tui_session::{
     args::values::{ListenFlags, LogFormat},
     background::claim,
     context::Context,
-    logging,
+    launchd, logging,
     output::{
         exit::{Exit, Failure, Outcome, chain},
         print,
@@ -48,7 +48,9 @@ pub(crate) async fn run(
     if let Some(reason) = wait_for_room(context, &mut stops, &mut notifier).await {
         return Ok(exit_of(reason));
     }
-    let guard = logging::start(&context.paths, &context.loaded.shape, Some(log_format))?;
+    // launchd appends stderr to a file that nothing rotates.
+    let to_stderr = if launchd::is_agent() { None } else { Some(log_format) };
+    let guard = logging::start(&context.paths, &context.loaded.shape, to_stderr)?;
     if let Some(warning) = context.filesystem_warning() {
         tracing::warn!("{warning}");
     }

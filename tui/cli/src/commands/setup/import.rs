@@ -150,7 +150,7 @@ fn steps(imported: &Imported, files: &[PathBuf], args: &Import) -> Vec<(String, 
     steps.push((format!("levelhead up -d{file}"), ""));
     if imported.starts_at_boot {
         steps.push((
-            format!("levelhead systemd install{file}"),
+            format!("levelhead {} install{file}", tui_session::launchd::service_verb()),
             "starts it at boot, as `restart: always` did",
         ));
     }
