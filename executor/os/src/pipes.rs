@@ -72,9 +72,13 @@ fn open_writer(path: &Path) -> io::Result<File> {
 
 /// Creates a named pipe, and returns its non-blocking read end.
 fn named(dir: &Path) -> io::Result<End> {
-    DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
     let mut name = PipeName(dir.join(random_name()));
-    make_fifo(&name.0)?;
+    let create = || {
+        DirBuilder::new().recursive(true).mode(0o700).create(dir)?;
+        make_fifo(&name.0)
+    };
+    // Another process may remove the directory while it is empty.
+    create().or_else(|_removed| create())?;
     let file = open_reader(&name.0)?;
     let path = dir.join(file.metadata()?.ino().to_string());
     fs::rename(&name.0, &path)?;
@@ -143,7 +147,8 @@ fn find_pipe(pid: Pid, inode: u64) -> Option<PathBuf> {
     entries.map(|entry| entry.path()).find(|path| fs::read_link(path).is_ok_and(|to| to == wanted))
 }
 
-/// Removes the named pipes that killed processes left. A pipe in use always has a reader.
+/// Removes the named pipes that killed processes left, and then `dir` if it is empty. A pipe in use
+/// always has a reader.
 pub fn remove_unused(dir: &Path) {
     for entry in fs::read_dir(dir).into_iter().flatten().flatten() {
         let is_complete = entry.file_name().to_string_lossy().parse::<u64>().is_ok();
@@ -152,6 +157,7 @@ pub fn remove_unused(dir: &Path) {
             drop(fs::remove_file(entry.path()));
         }
     }
+    drop(fs::remove_dir(dir));
 }
 
 /// Opens a pseudo-terminal. Returns its master, and the end for a program.

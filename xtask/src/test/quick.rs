@@ -51,6 +51,17 @@ const LEFT_OUT: &[&str] = &[
     "store::size::",
 ];
 
+/// More of them on other systems than Linux. These use `setsid`, or read `/proc` themselves.
+const NEED_LINUX: &[&str] = &[
+    "exit_of_an_adopted_node",
+    "its_record_names_another_process",
+    "reused_pid_is_not_mistaken",
+    "trees::leaks::",
+    "trees::ports::",
+    "trees::shim::",
+    "trees::terminal::",
+];
+
 /// The cases of each property test.
 const CASES: u32 = 8;
 /// As in `.config/nextest.toml`: many tests wait more than they compute.
@@ -69,6 +80,10 @@ fn with_cases(shell: &Shell, cmd: Cmd) -> Result<Cmd> {
     seed::seeded(shell, cmd.env("PROPTEST_CASES", CASES))
 }
 
+fn left_out() -> Vec<&'static str> {
+    if cfg!(target_os = "linux") { LEFT_OUT.to_vec() } else { [LEFT_OUT, NEED_LINUX].concat() }
+}
+
 /// The selection, for nextest.
 fn filterset() -> String {
     let any_of = |parts: &[&str]| {
@@ -76,7 +91,7 @@ fn filterset() -> String {
         terms.extend(parts.iter().map(|part| format!("test({part})")));
         terms.join(" | ")
     };
-    let mut terms = vec![format!("not ({})", any_of(LEFT_OUT))];
+    let mut terms = vec![format!("not ({})", any_of(&left_out()))];
     for Heavy { id, quick } in HEAVY {
         terms.push(format!("(not binary_id({id}) | {})", any_of(quick)));
     }
@@ -90,7 +105,7 @@ fn filters(id: &str) -> Option<Vec<&'static str>> {
         Some(heavy) => heavy.quick.to_vec(),
         None => Vec::new(),
     };
-    filters.extend(LEFT_OUT.iter().flat_map(|part| ["--skip", part]));
+    filters.extend(left_out().into_iter().flat_map(|part| ["--skip", part]));
     Some(filters)
 }
 

@@ -115,6 +115,7 @@ pub(crate) fn serve(thread: SingleThread, recover: bool) -> io::Result<()> {
         server.recover();
     }
     server.run(&listener, &sigchld)?;
+    executor_os::pipes::remove_unused(address::PIPES.as_ref());
     if socket_inode() == own_socket {
         drop(fs::remove_file(&socket));
     }

@@ -6,10 +6,7 @@
 
 use std::{
     env, io,
-    os::{
-        fd::OwnedFd,
-        unix::{net::UnixListener, process::CommandExt as _},
-    },
+    os::{fd::OwnedFd, unix::net::UnixListener},
     path::Path,
     process::{ChildStdout, Stdio},
     sync::atomic::{AtomicBool, Ordering},
