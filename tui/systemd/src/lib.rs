@@ -1,14 +1,15 @@
 //! Internal: `levelhead systemd`, which runs a driver under systemd or launchd and upgrades it.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
-//! `driver-runtime`, `executor-os`, `executor-plugin`, `reconciler-core`, `tui-session`,
-//! `tui-text`.
+//! `driver-runtime`, `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-core`,
+//! `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod advice;
 mod args;
 mod cron;
 mod files;
+mod host_binaries;
 mod install;
 mod launchctl;
 mod manager;
@@ -21,3 +22,4 @@ mod systemctl;
 mod unit;
 
 pub use args::SystemdVerb;
+pub use host_binaries::add_host_binaries;

@@ -282,7 +282,8 @@ pub(super) fn not_installed() -> Failure {
 /// Copies the binary at `source` to `target`.
 pub(super) fn copy_binary(source: &Path, target: &Path) -> Result<(), Failure> {
     let file = File::open(source).ok().filter(|_| source.is_file());
-    files::write(target, file.ok_or_else(|| not_levelhead(source))?, 0o755)
+    files::write(target, file.ok_or_else(|| not_levelhead(source))?, 0o755)?;
+    super::host_binaries::copy(source, target).map_err(files::unwritable(target))
 }
 
 pub(super) fn not_levelhead(binary: &Path) -> Failure {

@@ -157,6 +157,7 @@ impl Server<'_> {
                 Ok(())
             }
         })?;
+        tui_systemd::add_host_binaries(&context);
         builds::note(&self.home, &self.hello.build)?;
         if let Some(run) = KnownRun::read(self.home.state().dir()) {
             let needed: Vec<&NodeSpec> = code::specs(&run.shape).collect();

@@ -30,6 +30,7 @@ pub(crate) struct Confirm {
 
 pub(crate) async fn run(context: &Context, confirm: Confirm, flags: &ApplyFlags) -> Outcome {
     let file_edit = || tui_release::file_edit(context, Intent::Deploy { message: None });
+    tui_systemd::add_host_binaries(context);
     let request = ChangeRequest::new(context, flags);
     let Some(path) = confirm.plan else {
         let how = ConfirmFlags { dry_run: false, confirm: confirm.hash };

@@ -93,6 +93,7 @@ async fn apply(
     let flags = &ApplyFlags { detach: flags.detach || logs, ..flags.clone() };
     let intent = if how.dry_run { Intent::Plan } else { Intent::Deploy { message } };
     let edit = tui_release::file_edit(context, intent)?;
+    tui_systemd::add_host_binaries(context);
     // A dry run ends with the command that confirms it.
     if how.dry_run {
         super::old_code::note_for_up(context, false);
