@@ -14,7 +14,8 @@ use std::{
 
 use checkpoint::local::make_dir;
 use driver_runtime::{DriverClient, StartError};
-use rustix::process::{Pid, geteuid, test_kill_process};
+use executor_os::process_exists;
+use rustix::process::geteuid;
 use tokio::{
     process::Command,
     time::{Instant, sleep},
@@ -176,7 +177,7 @@ impl Agent {
         // `bootout` may return, even with an error, while the driver is still exiting.
         let requested = launchctl(&["bootout", &target]).await;
         let deadline = Instant::now() + STOP_TIMEOUT;
-        while job.pid.is_some_and(is_alive) || self.job().await?.is_some() {
+        while job.pid.is_some_and(process_exists) || self.job().await?.is_some() {
             if Instant::now() >= deadline {
                 requested?;
                 let text = format!("launchd did not stop {} in time", self.label);
@@ -196,10 +197,6 @@ async fn is_ready(context: &Context) -> Result<bool, Failure> {
         return Ok(client.is_ready().await);
     }
     context.is_standing_by()
-}
-
-fn is_alive(pid: u32) -> bool {
-    Pid::from_raw(pid.cast_signed()).is_some_and(|pid| test_kill_process(pid).is_ok())
 }
 
 fn find_job(list: &str, label: &str) -> Option<Job> {
