@@ -13,6 +13,7 @@ pub(crate) mod guides;
 pub(crate) mod import;
 pub(crate) mod inputs;
 pub(crate) mod journal;
+mod mac;
 mod monitoring;
 pub(crate) mod moves;
 mod operator;
