@@ -210,7 +210,6 @@ fn find_job(list: &str, label: &str) -> Option<Job> {
 }
 
 fn is_disabled(overrides: &str, label: &str) -> bool {
-    // tidy: reads the output of `launchctl print-disabled`
     let start = format!("\"{label}\" => ");
     let value = overrides.lines().find_map(|line| line.trim().strip_prefix(&start));
     matches!(value, Some("disabled" | "true"))

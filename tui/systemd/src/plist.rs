@@ -42,7 +42,6 @@ impl Session {
     }
 
     pub(super) fn of_plist(text: &str) -> Option<Self> {
-        // tidy: reads a property list
         Self::ALL.into_iter().find(|session| text.contains(&session.entry()))
     }
 

@@ -59,7 +59,6 @@ pub(super) enum Found {
 
 /// Reads the unit at `path`, which should belong to the run in `state`.
 pub(super) fn inspect(path: &Path, state: &Path) -> Found {
-    // tidy: reads the header of a unit file
     match fs::symlink_metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Found::Missing,
         Ok(found) if found.is_file() => {}
