@@ -216,7 +216,8 @@ impl Link {
     /// Connects to the master process, which is there as long as its connection is open.
     pub(super) async fn control_socket(&self, master: &Master) -> Option<UnixStream> {
         let path = executor_os::sockets::SocketPath::new(&self.0.dir, &master.socket).ok()?;
-        UnixStream::connect(path).await.ok()
+        // Tokio would drop an owned path before it connects, and a long one is valid only until then.
+        UnixStream::connect(&path).await.ok()
     }
 
     async fn log_in(&self, master: &Master) -> Result<(), LinkError> {
