@@ -44,7 +44,7 @@ count = 2
 boot.source = "app"
 boot.setup = "sh setup.sh"
 boot.command = "busybox httpd -f -p 127.0.0.1:{port}"
-policy.probes.readiness = { http = "/", interval = "2s", timeout = "20s" }
+policy.probes.readiness = { http = "/", interval = "10s", timeout = "10s" }
 policy.update = { max_surge = 1, max_unavailable = 0, observation = "1s" }
 
 [service.web]

@@ -119,7 +119,9 @@ impl<'a> Machines<'a> {
 
     /// Refuses a file with a host or a rented machine for which there is no binary.
     pub(crate) fn require_binaries(&self) -> Result<(), Failure> {
-        self.listed().try_for_each(|host| self.require_for(host))?;
+        // A host that is lost must not block a deploy to the others.
+        let mut responding = self.listed().filter(|host| host.link.machine().is_some());
+        responding.try_for_each(|host| self.require_for(host))?;
         let loaded = &self.context.loaded;
         for (name, decl) in loaded.providers.iter().filter(|(_, decl)| decl.kind == "vast") {
             if loaded.shape.groups().any(|group| providers_of(&loaded.shape, group).contains(name))

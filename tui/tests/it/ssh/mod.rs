@@ -1,5 +1,6 @@
 //! Nodes on real sshd hosts, each in a network namespace of its own.
 
+mod architectures;
 mod attach;
 mod clouds;
 #[cfg(feature = "docker")]
