@@ -5,7 +5,7 @@ use std::path::Path;
 use tui_session::launchd::AGENT_VARIABLE;
 
 /// The start of the file, up to its checksum. The owner's line ends the comment.
-pub(super) const MARK: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
+pub(super) const PREAMBLE: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n\
                                <!-- Written by `levelhead launchd install`. Checksum: ";
 pub(super) const EXIT_TIMEOUT_SECS: u64 = 30;
 /// There is no `WorkingDirectory`, because the driver must also start after the project was moved.

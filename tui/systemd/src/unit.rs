@@ -77,7 +77,7 @@ pub(super) fn inspect(path: &Path, state: &Path) -> Found {
 /// True if the `text` of a managed unit lacks settings that this version writes.
 pub(super) fn is_outdated(text: &str) -> bool {
     // tidy: reads a unit file
-    if text.starts_with(plist::MARK) {
+    if text.starts_with(plist::PREAMBLE) {
         return !text.contains(plist::SUPERVISION);
     }
     !text.contains(ORDER_AND_RETRIES) || !text.contains(SUPERVISION)
@@ -90,7 +90,7 @@ fn checksum(body: &str) -> String {
 /// The text before the checksum of the unit at `path`, and the line after it.
 fn header(path: &Path, state: &Path) -> (&'static str, String) {
     if plist::is_plist(path) {
-        return (plist::MARK, plist::owner_line(state));
+        return (plist::PREAMBLE, plist::owner_line(state));
     }
     (MARK, format!("# For the run in {}.\n", state.display()))
 }

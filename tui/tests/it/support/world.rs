@@ -318,7 +318,8 @@ impl World {
         let mut names: Vec<String> = entries
             .filter(|entry| entry.as_ref().unwrap().file_type().unwrap().is_dir())
             .map(|entry| entry.unwrap().file_name().into_string().unwrap())
-            .filter(|name| name != "data" && name != ".shims" && !name.starts_with(".last."))
+            .filter(|name| !["data", ".pipes", ".shims"].contains(&name.as_str()))
+            .filter(|name| !name.starts_with(".last."))
             .collect();
         names.sort();
         names

@@ -188,8 +188,11 @@ fn exit_code_or_signal_is_reported() {
         let mut world = World::new(&web(1, command, restart));
         world.drive();
         until_true("it failed", || !node(&world.status(), "web-0")["hold"].is_null());
+        // The reason is the teardown until the node is destroyed.
+        until_true(&format!("the reason has {logged}"), || {
+            reason(&world, "web-0").contains(logged)
+        });
         let why = reason(&world, "web-0");
-        assert!(why.contains(logged), "{why}");
         assert!(why.contains("last words") || logged.contains("PATH"), "{why}");
     }
 }
