@@ -67,7 +67,8 @@ impl Deref for SocketPath {
     }
 }
 
-impl AsRef<Path> for SocketPath {
+/// Only for a reference, because tokio's `bind` and `connect` drop their argument before they use the path.
+impl AsRef<Path> for &SocketPath {
     fn as_ref(&self) -> &Path {
         &self.path
     }
@@ -177,9 +178,9 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let dir = root.path().join("d".repeat(200));
         fs::create_dir(&dir).unwrap();
-        let listener = UnixListener::bind(SocketPath::new(&dir, "s").unwrap()).unwrap();
+        let listener = UnixListener::bind(&SocketPath::new(&dir, "s").unwrap()).unwrap();
         assert!(dir.join("s").exists());
-        let client = UnixStream::connect(SocketPath::new(&dir, "s").unwrap()).unwrap();
+        let client = UnixStream::connect(&SocketPath::new(&dir, "s").unwrap()).unwrap();
         let (server, _) = listener.accept().unwrap();
         assert_eq!(peer_user(&server).unwrap(), rustix::process::geteuid());
         send_descriptor(&client, listener.as_fd(), b"hi").unwrap();

@@ -24,12 +24,12 @@ pub(crate) fn listen(path: &Path) -> io::Result<UnixListener> {
     }
     let short_path = short_path(path)?;
     // The directory has mode 0700, so other users cannot connect before the mode is set.
-    let listener = UnixListener::bind(short_path)?;
+    let listener = UnixListener::bind(&short_path)?;
     fs::set_permissions(path, fs::Permissions::from_mode(0o600))?;
     Ok(listener)
 }
 
 pub(crate) async fn connect(path: &Path) -> io::Result<UnixStream> {
     let short_path = short_path(path)?;
-    UnixStream::connect(short_path).await
+    UnixStream::connect(&short_path).await
 }

@@ -38,7 +38,7 @@ pub(crate) struct Attachment {
 impl Attachment {
     /// Connects to the workload `pid`, whose shim has `socket` in the provider's directory `dir`.
     pub(crate) fn open(dir: &Path, socket: &Path, pid: i32) -> io::Result<Self> {
-        let mut output = UnixStream::connect(SocketPath::new(dir, socket)?)?;
+        let mut output = UnixStream::connect(&SocketPath::new(dir, socket)?)?;
         output.set_read_timeout(Some(REPLY_TIMEOUT))?;
         // Nothing follows the greeting before a request, so the buffer takes no more than that.
         BufReader::new(&output).skip_until(b'\n')?;

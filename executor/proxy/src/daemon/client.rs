@@ -25,7 +25,7 @@ pub(crate) fn is_absence(error: &io::Error) -> bool {
 /// Connects and sends `request`. Returns `None` if no daemon runs.
 pub async fn begin(dir: &Path, request: &impl Serialize) -> io::Result<Option<UnixStream>> {
     let Some(socket) = if_found(SocketPath::new(dir, SOCKET))? else { return Ok(None) };
-    let mut stream = match UnixStream::connect(socket).await {
+    let mut stream = match UnixStream::connect(&socket).await {
         Ok(stream) => stream,
         Err(error) if is_absence(&error) => return Ok(None),
         Err(error) => return Err(error),

@@ -52,7 +52,7 @@ impl Proxy {
     }
 
     pub(super) fn is_running(&self) -> bool {
-        SocketPath::new(&self.dir, SOCKET).and_then(UnixStream::connect).is_ok()
+        SocketPath::new(&self.dir, SOCKET).is_ok_and(|socket| UnixStream::connect(&socket).is_ok())
     }
 
     /// Kills a proxy that does not answer.

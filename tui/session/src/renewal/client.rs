@@ -111,7 +111,7 @@ fn inheritance(context: &Context) -> Option<Inheritance> {
 async fn ask(context: &Context, request: &Request) -> Result<Differences, Failure> {
     let exchange = async {
         let address = wire::address(context.paths.dir())?;
-        let mut stream = UnixStream::connect(address).await?;
+        let mut stream = UnixStream::connect(&address).await?;
         wire::send(&mut stream, request).await?;
         let reply: Reply = wire::receive(&mut stream).await?;
         drop(stream.read(&mut [0]).await);

@@ -64,7 +64,10 @@ const OTHERS: [&str; 11] = [
 ];
 
 fn trace(is_posix: bool) -> String {
-    let world = World::new(GROUPS);
+    let dir = tempfile::tempdir().unwrap();
+    // The paths of its sockets are too long for their addresses.
+    let state = dir.path().join("long".repeat(30));
+    let world = World::at(dir, state, GROUPS);
     fs::create_dir(world.dir().join("app")).unwrap();
     fs::write(world.dir().join("app/code"), "").unwrap();
     let log = world.dir().join("calls");
