@@ -22,6 +22,7 @@ pub mod identity;
 mod inotify;
 pub mod limits;
 pub mod machine;
+pub mod mark_file;
 pub mod pipes;
 pub mod ports;
 pub mod quota;

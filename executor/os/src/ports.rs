@@ -16,6 +16,7 @@ use std::{
         fd::OwnedFd,
         unix::fs::{DirBuilderExt as _, MetadataExt as _},
     },
+    sync::atomic::{AtomicUsize, Ordering},
 };
 
 use reconciler_core::desired::PortSpec;
@@ -35,6 +36,9 @@ const RANGES: [RangeInclusive<u16>; 2] = [61_000..=65_535, 10_240..=29_999];
 const EPHEMERAL_DEFAULT: RangeInclusive<u16> = 32_768..=60_999;
 /// The default ranges of Linux and macOS together.
 const EPHEMERAL_PORTABLE: RangeInclusive<u16> = 32_768..=65_535;
+
+/// How often the portable back end removes the files of reservations that have ended.
+const CLAIMS_PER_CLEANUP: usize = 128;
 
 /// Reserves a running workload's ports for as long as the returned descriptors are open.
 pub fn hold_for_node(ports: &[u16]) -> Vec<OwnedFd> {
@@ -108,20 +112,39 @@ pub fn claim(port: u16, holder: &str) -> Result<OwnedFd, Errno> {
     };
     match flock(&file, FlockOperation::NonBlockingLockExclusive) {
         Err(Errno::WOULDBLOCK) => Err(Errno::ADDRINUSE),
+        // Another process has just removed it as unused.
+        Ok(()) if rustix::fs::fstat(&file)?.st_nlink == 0 => claim(port, holder),
         locked => locked.map(|()| file),
     }
 }
 
 /// Opens the empty file that stands for a reservation. `TMPDIR` is not the same for all who need it.
 fn lock_file(port: u16, holder: &str) -> io::Result<OwnedFd> {
+    static CLAIMS: AtomicUsize = AtomicUsize::new(0);
     let user = rustix::process::geteuid().as_raw();
     let dir = format!("/tmp/levelhead-ports-{user}");
     DirBuilder::new().recursive(true).mode(0o700).create(&dir)?;
     if fs::symlink_metadata(&dir)?.uid() != user {
         return Err(io::Error::other(format!("{dir} belongs to another user")));
     }
+    if CLAIMS.fetch_add(1, Ordering::Relaxed).is_multiple_of(CLAIMS_PER_CLEANUP) {
+        remove_unlocked(&dir)?;
+    }
     let flags = OFlags::RDWR | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::CLOEXEC;
     Ok(rustix::fs::open(format!("{dir}/{port}.{holder}"), flags, Mode::RUSR | Mode::WUSR)?)
+}
+
+fn remove_unlocked(dir: &str) -> io::Result<()> {
+    for entry in fs::read_dir(dir)? {
+        let path = entry?.path();
+        if let Ok(file) = fs::File::open(&path)
+            && file.try_lock().is_ok()
+            && file.metadata()?.nlink() > 0
+        {
+            fs::remove_file(path)?;
+        }
+    }
+    Ok(())
 }
 
 fn bound(family: AddressFamily, address: &impl net::addr::SocketAddrArg) -> Result<OwnedFd, Errno> {
@@ -142,4 +165,20 @@ pub fn is_in_use(address: IpAddr, port: u16, udp: bool) -> bool {
     // The machine may have no IPv6, or keep it apart from IPv4.
     is_taken(address)
         || (address == PortSpec::EVERY_ADDRESS && is_taken(Ipv4Addr::UNSPECIFIED.into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_files_of_ended_reservations_are_removed() {
+        let dir = tempfile::tempdir().unwrap();
+        let [held, ended] = ["held", "ended"].map(|name| dir.path().join(name));
+        fs::write(&ended, "").unwrap();
+        let reservation = fs::File::create(&held).unwrap();
+        reservation.lock().unwrap();
+        remove_unlocked(dir.path().to_str().unwrap()).unwrap();
+        assert!(held.exists() && !ended.exists());
+    }
 }

@@ -88,15 +88,18 @@ pub(crate) fn open_files(pid: Pid) -> Vec<OpenFile> {
     let mut entries = vec![[0; 2]; list(ptr::null_mut(), 0)];
     let len = size(entries.as_slice());
     let count = list(entries.as_mut_ptr(), len);
+    entries.into_iter().take(count).filter_map(|[fd, _kind]| open_file(pid, fd)).collect()
+}
+
+pub(crate) fn open_file(pid: c_int, fd: c_int) -> Option<OpenFile> {
     // SAFETY: the struct holds only numbers, and the call gets its size.
-    let describe = |[fd, _kind]: [c_int; 2]| unsafe {
+    unsafe {
         let mut info: DescriptorInfo = mem::zeroed();
         let len = size(&info);
         let filled =
             libc::proc_pidfdinfo(pid, fd, PROC_PIDFDVNODEPATHINFO, (&raw mut info).cast(), len);
         (filled == len).then(|| OpenFile { path: path_of(&info.vnode), flags: info.open_flags })
-    };
-    entries.into_iter().take(count).filter_map(describe).collect()
+    }
 }
 
 pub(crate) fn usage(pid: Pid) -> Option<libc::rusage_info_v2> {

@@ -187,6 +187,13 @@ pub fn written_files(pid: Pid) -> Vec<WrittenFile> {
     writing.map(|link| WrittenFile(link.path())).collect()
 }
 
+/// The path of the file that a process has open for writing as `fd`.
+pub fn written_at(pid: Pid, fd: i32) -> Option<PathBuf> {
+    let link = format!("/proc/{pid}/fd/{fd}");
+    let is_writable = fs::symlink_metadata(&link).ok()?.mode() & 0o200 != 0;
+    if is_writable { fs::read_link(link).ok() } else { None }
+}
+
 /// The paths of the standard output and error of a process.
 pub fn output_files(pid: Pid) -> Vec<PathBuf> {
     ["fd/1", "fd/2"].into_iter().filter_map(|fd| fs::read_link(proc_path(pid, fd)).ok()).collect()

@@ -23,6 +23,8 @@ const PID: usize = 40;
 const IGNORED: usize = 232;
 const PARENT: usize = 560;
 const GROUP: usize = 564;
+/// The flag of a file that is open for writing.
+const FWRITE: i32 = 2;
 
 fn field<const LEN: usize>(record: &Record, offset: usize) -> [u8; LEN] {
     std::array::from_fn(|index| record[offset + index])
@@ -118,9 +120,13 @@ impl WrittenFile {
 }
 
 pub fn written_files(pid: Pid) -> Vec<WrittenFile> {
-    const FWRITE: i32 = 2;
     let open = macos::open_files(pid).into_iter();
     open.filter(|file| file.flags & FWRITE != 0).map(WrittenFile).collect()
+}
+
+pub fn written_at(pid: Pid, fd: i32) -> Option<PathBuf> {
+    let file = macos::open_file(pid.as_raw_pid(), fd)?;
+    (file.flags & FWRITE != 0).then_some(file.path)
 }
 
 /// Only needed for the nodes of a release that did not run on macOS.

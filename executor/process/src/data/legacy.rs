@@ -15,7 +15,7 @@ use executor_kit::ledger::names_in;
 use reconciler_core::desired::{HookPoint, ProbeKind};
 
 /// The files that the provider writes in a lease directory, apart from logs.
-const LEASE_FILES: [&str; 9] = [
+const LEASE_FILES: [&str; 10] = [
     "owner.json",
     "starting",
     "process.json",
@@ -25,6 +25,7 @@ const LEASE_FILES: [&str; 9] = [
     "volumes.json",
     "stdout.pipe",
     "stderr.pipe",
+    executor_os::mark_file::NAME,
 ];
 
 /// True for a file that the provider wrote, and not the workload.

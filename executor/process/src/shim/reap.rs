@@ -4,6 +4,7 @@ use std::io::Write as _;
 
 use executor_os::{
     descendants::adopts_orphans,
+    mark_file::MarkFile,
     table::{children, live_processes},
     tag::{Role, Tag},
 };
@@ -115,13 +116,17 @@ impl Server {
     }
 }
 
-/// Searches all processes for those that the `ended` children left, by their tags and sessions.
+/// Searches all processes for those that the `ended` children left, by their tags, sessions and mark files.
 fn search_orphans(ended: &[(Child, ExitStatus)]) -> Option<Vec<Orphan>> {
+    let dir = std::env::current_dir().unwrap_or_default();
     let orphans = live_processes().ok()?.filter_map(|(pid, stat)| {
         let tag = Tag::of(pid);
-        let mut children = ended.iter().map(|(child, _)| child);
-        let origin =
-            children.find(|child| tag == Some(child.tag) || stat.session == child.process.pid)?;
+        let mark_file = MarkFile::of(pid);
+        let lease = mark_file.as_deref().and_then(std::path::Path::parent);
+        let (origin, _) = ended.iter().find(|(child, _)| {
+            let has_file = child.kind == Kind::Workload && lease == Some(&dir.join(&child.lease));
+            has_file || tag == Some(child.tag) || stat.session == child.process.pid
+        })?;
         Some((pid, Some(origin.tag)))
     });
     Some(orphans.collect())

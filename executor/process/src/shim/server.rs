@@ -19,6 +19,7 @@ use executor_os::{
     descendants::adopt_orphans,
     executable, fd_limit,
     limits::Limits,
+    mark_file::MarkFile,
     sockets::peer_user,
     sys::{self, Poller, SingleThread},
     tag::Role,
@@ -71,6 +72,7 @@ pub(crate) struct Server {
     pub(super) limits: Limits,
     /// `/dev/null`, which is its standard input, output and error between starts.
     pub(super) null: fs::File,
+    pub(super) mark_file: Option<MarkFile>,
     /// The path of its socket, which tells its workloads from those of another shim.
     pub(super) socket: PathBuf,
     /// The directory in which cgroups are created; `None` once that has proved impossible.
@@ -130,6 +132,7 @@ impl Server {
             thread,
             pid: process::getpid(),
             limits: Limits::read(None),
+            mark_file: MarkFile::reserve(&null)?,
             null,
             socket,
             cgroups_in: Cgroup::own_dir(),

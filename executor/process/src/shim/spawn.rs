@@ -14,6 +14,7 @@ use std::{
 use executor_os::{
     descendants::adopts_orphans,
     sys::{self, Program},
+    tag::Role,
 };
 use rustix::{
     fs::{Mode, OFlags},
@@ -139,6 +140,11 @@ impl<'a> Spawn<'a> {
             OFlags::WRONLY | OFlags::CREATE | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
         for log in &self.logs {
             rustix::fs::open(log.as_c_str(), flags, Mode::RUSR | Mode::WUSR)?;
+        }
+        if let Some(mark_file) = &shim.mark_file
+            && tag.role() == Role::Workload
+        {
+            mark_file.open_in(self.start.lease.as_ref())?;
         }
         if let Some(paths) = &launch.streams {
             streams::adopt(paths, launch.user.as_ref())?;

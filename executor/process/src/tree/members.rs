@@ -144,9 +144,9 @@ impl<'a> Tree<'a> {
         {
             return Some(entry.markers.role);
         }
-        let writes_log = entry.logs.iter().any(|log| log.parent() == Some(self.dir.path()));
+        let has_file = entry.files.iter().any(|file| file.parent() == Some(self.dir.path()));
         let is_known = self.known.contains(&(entry.pid.as_raw_nonzero().get(), entry.stat.start));
-        (writes_log || is_known).then_some(Role::Workload)
+        (has_file || is_known).then_some(Role::Workload)
     }
 
     /// Sends SIGTERM to the members, and SIGKILL to those that are left at `deadline`. Returns when

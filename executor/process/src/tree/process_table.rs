@@ -10,6 +10,7 @@ use std::{
 };
 
 use executor_os::{
+    mark_file::MarkFile,
     table::{Stat, output_files, processes, settled_environment, stat},
     tag::Tag,
 };
@@ -28,9 +29,9 @@ pub(crate) struct Entry {
     pub(super) stat: Stat,
     pub(super) tag: Option<Tag>,
     pub(super) markers: EnvMarkers,
-    /// The log files that are its standard output or error. Only nodes of release 0.1 write to them
-    /// directly.
-    pub(super) logs: Vec<PathBuf>,
+    /// The files of a lease that only its workload has open: the [`MarkFile`], and for nodes of
+    /// release 0.1 the logs.
+    pub(super) files: Vec<PathBuf>,
 }
 
 /// The live processes at one moment, without this one.
@@ -50,7 +51,7 @@ impl ProcessTable {
         let mark = dir.mark();
         Ok(self.since(moment)?.entries.iter().any(|entry| {
             entry.markers.lease.as_ref() == Some(&mark)
-                || entry.logs.iter().any(|log| log.starts_with(dir.path()))
+                || entry.files.iter().any(|file| file.starts_with(dir.path()))
         }))
     }
 
@@ -81,8 +82,9 @@ impl Snapshot {
             let markers = EnvMarkers::of(&env.unwrap_or_default());
             let is_log =
                 |path: &PathBuf| path.ends_with("stdout.log") || path.ends_with("stderr.log");
-            let logs = output_files(pid).into_iter().filter(is_log).collect();
-            entries.push(Entry { pid, stat, tag: Tag::of(pid), markers, logs });
+            let files =
+                output_files(pid).into_iter().filter(is_log).chain(MarkFile::of(pid)).collect();
+            entries.push(Entry { pid, stat, tag: Tag::of(pid), markers, files });
         }
         Ok(Self { started_at, entries })
     }

@@ -10,14 +10,14 @@ use executor_plugin::{Provider as _, Stopped};
 use reconciler_core::effect::{ExitStatus, WorkloadState};
 use serde_json::json;
 
-use super::support::{escape, pid_in, sigkill, stop};
+use super::support::{ESCAPE, pid_in, sigkill, stop};
 use crate::sandbox::{Sandbox, TIMEOUT, is_alive, pid_of, script, sleeper, start_of, verifying};
 
 #[tokio::test]
 async fn stop_kills_an_escaped_process_and_leaves_other_nodes_alone() {
     let sandbox = Sandbox::new();
     let nodes =
-        [0, 1].map(|index| sandbox.node(index, script(&format!("{}; exec sleep 120", escape()))));
+        [0, 1].map(|index| sandbox.node(index, script(&format!("{ESCAPE}; exec sleep 120"))));
     let ups = [sandbox.up(&nodes[0]).await, sandbox.up(&nodes[1]).await];
     let escaped = [
         pid_in(&sandbox, &nodes[0], "escaped").await,
@@ -33,7 +33,7 @@ async fn stop_kills_an_escaped_process_and_leaves_other_nodes_alone() {
 #[tokio::test]
 async fn program_that_daemonizes_gets_a_hint_and_leaves_no_copy() {
     let sandbox = Sandbox::new();
-    let node = sandbox.node(0, script(&escape()));
+    let node = sandbox.node(0, script(ESCAPE));
     let (leased, _) = sandbox.up(&node).await;
     let (status, tail) = sandbox.exited(&node).await;
     assert_eq!(status, ExitStatus::Code(0));
@@ -50,7 +50,10 @@ async fn program_that_daemonizes_gets_a_hint_and_leaves_no_copy() {
 #[tokio::test]
 async fn verify_command_leaves_no_process() {
     let sandbox = Sandbox::new();
-    let node = sandbox.node(0, verifying(&[(&["sh", "-c", &escape()], 20_000)]));
+    // The portable back end finds the processes of a command only by their session or environment.
+    let text =
+        if executor_os::backend::is_posix() { &ESCAPE.replace("env -i", "") } else { ESCAPE };
+    let node = sandbox.node(0, verifying(&[(&["sh", "-c", text], 20_000)]));
     let (leased, workload) = sandbox.up(&node).await;
     assert!(!is_alive(pid_in(&sandbox, &node, "escaped").await));
     assert!(is_alive(pid_of(&workload)));

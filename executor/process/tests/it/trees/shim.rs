@@ -4,7 +4,7 @@ use std::fs;
 
 use reconciler_core::effect::{ExitStatus, WorkloadState};
 
-use super::support::{escape, parent_of, pid_in, sigkill};
+use super::support::{ESCAPE, parent_of, pid_in, sigkill};
 use crate::sandbox::{Sandbox, is_alive, pid_of, script, sleeper, until};
 
 #[tokio::test]
@@ -42,7 +42,7 @@ async fn shim_exits_with_its_last_node() {
 async fn killed_shim_is_replaced_and_its_node_keeps_running_and_logging() {
     let sandbox = Sandbox::new();
     let text =
-        format!("{}; until [ -e go ]; do sleep 0.01; done; seq 100000; exec sleep 120", escape());
+        format!("{ESCAPE}; until [ -e go ]; do sleep 0.01; done; seq 100000; exec sleep 120");
     let node = sandbox.node(0, script(&text));
     let (leased, workload) = sandbox.up(&node).await;
     let escaped = pid_in(&sandbox, &node, "escaped").await;

@@ -9,15 +9,10 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::sandbox::{Node, Sandbox, is_alive, until};
 
 /// Starts a process that has left its parent, session, environment and output, and writes its id to
-/// `escaped`. With the portable back end it keeps its environment, or it could not be found.
-pub(super) fn escape() -> String {
-    let clear = if executor_os::backend::is_posix() { "" } else { "env -i" };
-    format!(
-        "rm -f escaped; \
-         (setsid {clear} /bin/sh -c 'echo $$ > escaped; exec /bin/sleep 120' > /dev/null 2>&1 &); \
-         until [ -s escaped ]; do sleep 0.01; done"
-    )
-}
+/// `escaped`.
+pub(super) const ESCAPE: &str = "rm -f escaped; \
+    (setsid env -i /bin/sh -c 'echo $$ > escaped; exec /bin/sleep 120' > /dev/null 2>&1 &); \
+    until [ -s escaped ]; do sleep 0.01; done";
 
 /// The process id that a node wrote to `file`.
 pub(super) async fn pid_in(sandbox: &Sandbox, node: &Node, file: &str) -> i32 {

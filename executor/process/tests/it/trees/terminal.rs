@@ -8,7 +8,7 @@ use executor_plugin::{
 use reconciler_core::effect::ExitStatus;
 use tokio::{sync::mpsc, time::timeout};
 
-use super::support::{escape, parent_of, pid_in, sigkill, stop};
+use super::support::{ESCAPE, parent_of, pid_in, sigkill, stop};
 use crate::sandbox::{Node, Sandbox, is_alive, pid_of, script, until};
 
 const DEADLINE: Duration = Duration::from_mins(1);
@@ -60,10 +60,9 @@ async fn all_output_is_logged_as_written_before_the_exit_is_reported() {
 async fn a_server_shuts_down_gracefully_after_its_wrapper_and_nothing_is_left() {
     let sandbox = Sandbox::new();
     let text = format!(
-        "exec < /dev/null > /dev/null 2>&1; {}; \
+        "exec < /dev/null > /dev/null 2>&1; {ESCAPE}; \
          (trap 'sleep 0.2; echo yes > saved; exit' TERM; echo yes > serves; \
-         while :; do sleep 0.05; done); true",
-        escape()
+         while :; do sleep 0.05; done); true"
     );
     let node = with_terminal(&sandbox, &text);
     let up = sandbox.up(&node).await;
