@@ -55,6 +55,7 @@ const LEFT_OUT: &[&str] = &[
 const NEED_LINUX: &[&str] = &[
     "exit_of_an_adopted_node",
     "its_record_names_another_process",
+    "node_starts_with_clean_environment",
     "reused_pid_is_not_mistaken",
     "trees::leaks::",
     "trees::ports::",

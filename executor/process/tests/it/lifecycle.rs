@@ -231,8 +231,10 @@ async fn node_starts_with_clean_environment_signals_and_descriptors() {
     let env = sandbox.read_output(&node, "env").await;
     assert!(!env.contains("CARGO"), "{env}");
     assert!(env.contains(&format!("LEVELHEAD_ATTEMPT={}", node.attempt.uuid)), "{env}");
-    // The three standard streams, plus the one with which `ls` reads the directory.
-    assert_eq!(sandbox.read_output(&node, "fds").await.trim(), "4");
+    // The three standard streams, plus the one with which `ls` reads the directory. The portable back
+    // end adds its mark file.
+    let expected = if executor_os::backend::is_posix() { "5" } else { "4" };
+    assert_eq!(sandbox.read_output(&node, "fds").await.trim(), expected);
     let status = sandbox.read_output(&node, "status").await;
     let field = |name: &str| status.lines().find(|line| line.starts_with(name)).unwrap();
     assert!(field("SigBlk:").ends_with("0000000000000000"), "{status}");
