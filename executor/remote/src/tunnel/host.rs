@@ -272,6 +272,10 @@ impl HostTunnels {
         };
         self.save(attempt).await?;
         let connection = self.forwarder.connect().await?;
+        // Another caller may have opened them meanwhile. A new time would void a probe in progress.
+        if self.open_since(attempt, &connection).is_some() {
+            return Ok(());
+        }
         for tunnel in &record.to_node {
             let refused = |_: &str| {
                 let (port, name) = (tunnel.local, &self.name);

@@ -63,6 +63,9 @@ const OTHERS: [&str; 11] = [
     "pidfd_send_signal(",
 ];
 
+/// Leaves out the most frequent calls, because each one that is traced stops its process.
+const TRACED: &str = "trace=!close,fcntl,futex,read,/^readlink,write,%memory,%%stat";
+
 fn trace(is_posix: bool) -> String {
     let dir = tempfile::tempdir().unwrap();
     // The paths of its sockets are too long for their addresses.
@@ -73,7 +76,7 @@ fn trace(is_posix: bool) -> String {
     let log = world.dir().join("calls");
     let levelhead = world.command(&["-f", "FILE"]);
     let mut strace = world.program("strace");
-    strace.args(["-fqq", "-e", "trace=!futex,read,write,%memory", "-o"]).arg(&log);
+    strace.args(["-fqq", "--seccomp-bpf", "-e", TRACED, "-o"]).arg(&log);
     strace
         .args(["sh", "-ec", SCRIPT, "sh"])
         .arg(levelhead.get_program())
