@@ -4,9 +4,11 @@ use std::{
     borrow::Cow,
     convert::Infallible,
     sync::{Arc, atomic::Ordering},
+    time::Duration,
 };
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use http_body_util::BodyExt as _;
 use hyper::{
     HeaderMap, Method, Request, Response, StatusCode, Version,
     body::{Body as _, Incoming},
@@ -30,6 +32,8 @@ use crate::protocol::Login;
 const CHALLENGES: &str = "/.well-known/acme-challenge/";
 /// The path that a balancer checks, under any host name or none.
 const HEALTH: &str = "/.levelhead/health";
+/// How long the body of a request is still taken after the gateway has answered it.
+const DISCARD_TIME: Duration = Duration::from_secs(2);
 
 pub(super) async fn handle(
     client: Arc<Client>,
@@ -95,17 +99,21 @@ async fn route(
     let origin = Origin::of(client.ip, is_tls, request.headers(), trusted);
     let visit = Visit::new(client, origin.ip, target, &request, authority.as_ref());
     let (Some(target), Some(authority)) = (target, &authority) else {
+        discard_body(*request);
         return visit.of(fault.unwrap_or(Refusal::NoService).response(None));
     };
     let fault =
         fault.or_else(|| routes.may_leave(&host, path, target).then_some(Refusal::MayLeave));
     if let Some(fault) = fault {
+        discard_body(*request);
         return visit.of(fault.response(Some(&target.options)));
     }
     if let Some(response) = redirect(target, &host, authority, origin, &request) {
+        discard_body(*request);
         return visit.of(response);
     }
     if let Err(refusal) = admit(target, &mut request) {
+        discard_body(*request);
         return visit.of(refusal.response(Some(&target.options)));
     }
     let target = Arc::clone(target);
@@ -123,6 +131,16 @@ fn own_path(routes: &Routes, path: &str) -> Option<Response<Download>> {
     } else {
         own(StatusCode::OK, "ok\n")
     })
+}
+
+/// Dropping an unfinished body of HTTP/2 resets its stream. Clients such as curl 7.88 then report that
+/// reset in place of the answer.
+fn discard_body(request: Request<Incoming>) {
+    if request.version() == Version::HTTP_2 && !request.body().is_end_stream() {
+        let mut body = request.into_body();
+        let discard = async move { while let Some(Ok(_)) = body.frame().await {} };
+        tokio::spawn(tokio::time::timeout(DISCARD_TIME, discard));
+    }
 }
 
 /// The one redirect to the main domain and to HTTPS, if either is due. It keeps the method and the body.
