@@ -11,6 +11,8 @@ use crate::{
 };
 
 const TARGET: &str = "aarch64-apple-darwin";
+/// Apart from other builds, because building the standard library makes their macros stale.
+const BUILD_DIR: &str = "target/mac";
 /// The start of a 64-bit Mach-O file for ARM.
 const HEADER: [u8; 8] = [0xcf, 0xfa, 0xed, 0xfe, 0x0c, 0, 0, 1];
 
@@ -21,14 +23,18 @@ const FRAMEWORKS: [(&str, &[&str]); 3] = [
     ("Security", &["security-framework-sys"]),
 ];
 
+fn cargo(shell: &Shell, subcommand: &str) -> Result<Cmd> {
+    Ok(cross::cargo(shell, subcommand, TARGET)?.args(["--target-dir", BUILD_DIR]))
+}
+
 /// The part that `ci` runs: it compiles the binary without generating code.
 pub(crate) fn check(shell: &Shell) -> Result<()> {
-    shell.run(&cross::cargo(shell, "check -p tui", TARGET)?)
+    shell.run(&cargo(shell, "check -p tui")?)
 }
 
 /// Runs clippy on all code, and checks the kernel's structs against Apple's headers.
 pub(crate) fn lint(shell: &Shell) -> Result<()> {
-    let clippy = cross::cargo(shell, "clippy --workspace --all-targets --all-features", TARGET)?;
+    let clippy = cargo(shell, "clippy --workspace --all-targets --all-features")?;
     let out = tempfile::tempdir()?;
     let layout =
         clippy.with_line("cargo-zigbuild zig cc -- -target aarch64-macos -c xtask/mac/layout.c -o");
@@ -39,12 +45,12 @@ pub(crate) fn lint(shell: &Shell) -> Result<()> {
 /// Links the binary. The stubs do not prove that macOS has their names, so the result is only a check.
 pub(crate) fn link(shell: &Shell) -> Result<()> {
     let metadata = MetadataCommand::new().current_dir(shell.root()).exec()?;
-    let dir = metadata.target_directory.join(TARGET);
+    let dir = metadata.workspace_root.join(BUILD_DIR).join(TARGET);
     let stubs = dir.join("frameworks");
     for (framework, crates) in FRAMEWORKS {
         write_stub(stubs.as_std_path(), framework, &declared_names(shell, &metadata, crates)?)?;
     }
-    let build = cross::cargo(shell, "rustc --locked -p tui --bin levelhead", TARGET)?;
+    let build = cargo(shell, "rustc --locked -p tui --bin levelhead")?;
     shell.run(&build.args(["--", "-L", &format!("framework={stubs}")]))?;
     let binary = dir.join("debug/levelhead");
     ensure!(fs::read(&binary)?.starts_with(&HEADER), "{binary} is not a program for {TARGET}");
