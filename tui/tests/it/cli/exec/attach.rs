@@ -8,7 +8,6 @@ use std::{
 
 use rustix::{
     process::Signal,
-    pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt},
     termios::{LocalModes, Winsize, tcgetattr, tcsetwinsize},
 };
 
@@ -36,11 +35,10 @@ struct Attached {
 
 impl Attached {
     fn to(world: &World) -> Self {
-        let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
-        let master = File::from(openpt(flags).unwrap());
-        unlockpt(&master).unwrap();
+        let (master, peer) = executor_os::pipes::terminal().unwrap();
+        let master = File::from(master);
         rustix::io::ioctl_fionbio(&master, true).unwrap();
-        let peer = || ioctl_tiocgptpeer(&master, flags).unwrap();
+        let peer = || peer.file.try_clone().unwrap();
         let mut command = world.command(&["attach", "web"]);
         let child = command.stdin(peer()).stdout(peer()).stderr(peer()).spawn().unwrap();
         let attached = Self { master, child };

@@ -7,7 +7,6 @@ use std::{
 
 use rustix::{
     process::Signal,
-    pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt},
     termios::{Winsize, tcgetattr, tcsetwinsize},
 };
 
@@ -90,11 +89,10 @@ pub(crate) fn clean_up(world: &World) {
 
 /// A shell gets the size and the keys of the terminal, which is restored afterwards.
 pub(crate) fn terminal(world: &World) {
-    let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
-    let master = File::from(openpt(flags).unwrap());
-    unlockpt(&master).unwrap();
+    let (master, peer) = executor_os::pipes::terminal().unwrap();
+    let master = File::from(master);
     rustix::io::ioctl_fionbio(&master, true).unwrap();
-    let peer = File::from(ioctl_tiocgptpeer(&master, flags).unwrap());
+    let peer = peer.file;
     let resize = |ws_row, ws_col| {
         tcsetwinsize(&master, Winsize { ws_row, ws_col, ws_xpixel: 0, ws_ypixel: 0 }).unwrap();
     };

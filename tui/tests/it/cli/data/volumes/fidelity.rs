@@ -7,8 +7,6 @@ use std::{
     process::Command,
 };
 
-use rustix::pty::{OpenptFlags, ioctl_tiocgptpeer, openpt, unlockpt};
-
 use super::support::{directory, fill_with_attributes, idlers, run, snapshot_names, tree};
 use crate::support::world::{World, code, ended, until_true};
 
@@ -79,11 +77,10 @@ fn a_restore_on_a_terminal_shows_its_plan_and_asks() {
     fs::write(&row, "").unwrap();
     for (answer, exit) in [("\n", 71), ("yes\n", 0)] {
         assert!(row.exists() && snapshot_names(&world, "data").len() == 1);
-        let flags = OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC;
-        let mut master = File::from(openpt(flags).unwrap());
-        unlockpt(&master).unwrap();
+        let (master, peer) = executor_os::pipes::terminal().unwrap();
+        let mut master = File::from(master);
         rustix::io::ioctl_fionbio(&master, true).unwrap();
-        let peer = File::from(ioctl_tiocgptpeer(&master, flags).unwrap());
+        let peer = peer.file;
         let mut command = world.command(&["volume", "restore", "data", "empty"]);
         let mut child = command.stdin(peer.try_clone().unwrap()).stderr(peer).spawn().unwrap();
         let mut screen = Vec::new();
