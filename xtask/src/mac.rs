@@ -32,9 +32,10 @@ pub(crate) fn check(shell: &Shell) -> Result<()> {
     shell.run(&cargo(shell, "check -p tui")?)
 }
 
-/// Runs clippy on all code, and checks the kernel's structs against Apple's headers.
+/// Runs clippy on all but the benchmarks, whose baselines use Linux calls.
+/// Also checks the kernel's structs against Apple's headers.
 pub(crate) fn lint(shell: &Shell) -> Result<()> {
-    let clippy = cargo(shell, "clippy --workspace --all-targets --all-features")?;
+    let clippy = cargo(shell, "clippy --workspace --lib --bins --tests --examples --all-features")?;
     let out = tempfile::tempdir()?;
     let layout =
         clippy.with_line("cargo-zigbuild zig cc -- -target aarch64-macos -c xtask/mac/layout.c -o");
