@@ -3,7 +3,7 @@
 //! A package has them in `PREFIX/libexec/levelhead/`. A copy of the program, on a driver's server or
 //! under a service manager, has them beside it in `hosts/SOURCE/`, so several builds can share a folder.
 //!
-//! `SOURCE` is a digest of the source code. Each binary contains it after [`MARK`], where it can be
+//! `SOURCE` is a digest of the source code. Each binary contains it after `MARK`, where it can be
 //! read without running the binary.
 
 use std::{
