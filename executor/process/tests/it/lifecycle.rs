@@ -59,7 +59,8 @@ async fn every_watcher_gets_the_exit_status() {
     let node = sandbox.node(0, script("read line < go; exit 7"));
     let leased = sandbox.create(&node).await.unwrap();
     let fifo = sandbox.data(&node).join("go");
-    rustix::fs::mkfifoat(rustix::fs::CWD, &fifo, rustix::fs::Mode::RWXU).unwrap();
+    executor_os::sys::make_fifo(&fifo).unwrap();
+    rustix::fs::chmod(&fifo, rustix::fs::Mode::RWXU).unwrap();
     let workload = sandbox.start(&node, &leased, 1).await.unwrap();
     let watches: Vec<_> = (0..8)
         .map(|_| tokio::spawn(sandbox.provider.watch(&leased.lease, &workload).unwrap()))
