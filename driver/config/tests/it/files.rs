@@ -42,7 +42,7 @@ fn links_are_followed_and_loops_directories_and_pipes_are_refused() {
     assert!(matches!(read(&cycle), Err(ReadError::Link { .. })));
     assert!(matches!(read(dir.path()), Err(ReadError::NotRegular { .. })));
     let pipe = dir.path().join("pipe");
-    rustix::fs::mkfifoat(rustix::fs::CWD, &pipe, rustix::fs::Mode::RUSR).unwrap();
+    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
     assert!(matches!(read(&pipe), Err(ReadError::NotRegular { .. })));
 }
 

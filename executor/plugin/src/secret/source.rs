@@ -188,8 +188,7 @@ mod tests {
         fs::write(at("real"), "s3cret").unwrap();
         fs::set_permissions(at("real"), fs::Permissions::from_mode(0o600)).unwrap();
         std::os::unix::fs::symlink(at("real"), at("link")).unwrap();
-        let fifo = rustix::fs::FileType::Fifo;
-        rustix::fs::mknodat(rustix::fs::CWD, at("pipe"), fifo, Mode::RUSR, 0).unwrap();
+        executor_os::sys::make_fifo(&at("pipe")).unwrap();
         let refused = |name: &str, part: &str| {
             let found = read_at(&format!("file:{name}"), dir.path());
             assert!(found.as_ref().is_err_and(|why| why.contains(part)), "{name}: {part}");
