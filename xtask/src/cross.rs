@@ -104,10 +104,12 @@ pub(crate) fn cargo(shell: &Shell, subcommand: &str, target: &str) -> Result<Cmd
     ensure!(ON_LINUX && shell.succeeds(&Cmd::new("micromamba --version")), advice);
     let toolchain = shell.read(&Cmd::new("xtask/tools.sh cross")).context(advice)?;
     let path = env::var("PATH").context("could not read PATH")?;
-    // cargo-zigbuild runs `$CARGO`, which would otherwise be the cargo that started xtask.
     Ok(cmd
         .env("PATH", format!("{}:{path}", toolchain.trim()))
+        // cargo-zigbuild would otherwise run the cargo that started xtask.
         .env("CARGO", "cargo")
+        // rustup puts its compiler library there, and rustc takes that library's folder for its own.
+        .env("LD_LIBRARY_PATH", "")
         .env("RUSTC_BOOTSTRAP", 1)
         .args(["-Zbuild-std=std,panic_abort,panic_unwind"]))
 }
