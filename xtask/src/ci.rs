@@ -1,6 +1,10 @@
 //! `cargo xtask ci`: runs every check, cheapest first, and stops at the first failure.
 
-use std::{path::Path, time::Instant};
+use std::{
+    path::Path,
+    thread,
+    time::{Duration, Instant},
+};
 
 use anyhow::Result;
 use cargo_metadata::MetadataCommand;
@@ -14,7 +18,9 @@ use crate::{
 
 type Step = fn(&Shell) -> Result<()>;
 
-const STEPS: [(&str, Step); 11] = [
+type Times = Vec<(&'static str, Duration)>;
+
+const LINTS: [(&str, Step); 6] = [
     ("tidy", tidy::run),
     ("deps", deps::run),
     ("format", |shell| shell.run(&Cmd::new("cargo fmt --all --check"))),
@@ -29,7 +35,9 @@ const STEPS: [(&str, Step); 11] = [
         shell.run(&doc.env("RUSTDOCFLAGS", "-D warnings"))
     }),
     ("core without std", core_without_std),
-    ("macOS", mac::check),
+];
+
+const TESTS: [(&str, Step); 4] = [
     ("build tests", |shell| test::build(shell, Linking::Static)),
     ("walk", walk_on_tested_binary),
     ("portable back end", test::posix::run_short),
@@ -39,18 +47,36 @@ const STEPS: [(&str, Step); 11] = [
 pub(crate) fn run(shell: &Shell) -> Result<()> {
     let mut times = Vec::new();
     let begun = Instant::now();
-    let result = STEPS.iter().try_for_each(|(name, step)| {
-        Shell::log(&format!("# {name}"))?;
-        let started = Instant::now();
-        let result = step(shell);
-        times.push((*name, started.elapsed()));
-        result
-    });
+    let result =
+        run_steps(shell, &LINTS, &mut times).and_then(|()| test_and_check_macos(shell, &mut times));
     times.push(("total", begun.elapsed()));
     for (name, time) in times {
         Shell::log(&format!("{:>6} s  {name}", time.as_secs()))?;
     }
     result
+}
+
+fn run_steps(shell: &Shell, steps: &[(&'static str, Step)], times: &mut Times) -> Result<()> {
+    steps.iter().try_for_each(|(name, step)| {
+        Shell::log(&format!("# {name}"))?;
+        let started = Instant::now();
+        let result = step(shell);
+        times.push((*name, started.elapsed()));
+        result
+    })
+}
+
+/// The check for macOS has a build folder of its own, so it can use the time in which the tests wait.
+fn test_and_check_macos(shell: &Shell, times: &mut Times) -> Result<()> {
+    thread::scope(|scope| {
+        let macos = scope.spawn(|| mac::check(shell));
+        let tested = run_steps(shell, &TESTS, times);
+        Shell::log("# the rest of macOS")?;
+        let started = Instant::now();
+        let checked = macos.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        times.push(("the rest of macOS", started.elapsed()));
+        tested.and(checked)
+    })
 }
 
 /// Uses the static binary that was built with the tests.

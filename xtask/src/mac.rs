@@ -29,7 +29,7 @@ fn cargo(shell: &Shell, subcommand: &str) -> Result<Cmd> {
 
 /// The part that `ci` runs: it compiles the binary without generating code.
 pub(crate) fn check(shell: &Shell) -> Result<()> {
-    shell.run(&cargo(shell, "check -p tui")?)
+    shell.run(&cargo(shell, "check --quiet -p tui")?.with_low_priority())
 }
 
 /// Runs clippy on all but the benchmarks, whose baselines use Linux calls.

@@ -32,6 +32,10 @@ impl Cmd {
         Self { env: self.env.clone(), ..Self::new(line) }
     }
 
+    pub(crate) fn with_low_priority(self) -> Self {
+        self.with_line("nice").args(self.words)
+    }
+
     pub(crate) fn env(mut self, key: &str, value: impl fmt::Display) -> Self {
         self.env.push((key.to_owned(), value.to_string()));
         self
