@@ -131,6 +131,16 @@ fn runs(world: &World) -> String {
     world.status()["groups"][0]["command"][1].as_str().unwrap().to_owned()
 }
 
+/// Kills a command once `is_due`. Returns false if it has ended before that.
+fn kill_once(world: &World, words: &[&str], is_due: impl Fn() -> bool) -> bool {
+    let mut child = world.spawn("broken-off", words);
+    until_true("the kill is due or its command ends", || {
+        is_due() || child.try_wait().unwrap().is_some()
+    });
+    child.kill().unwrap();
+    child.wait().unwrap().code().is_none()
+}
+
 /// Both the update and its `recovery rollback` are killed. The next driver must continue the
 /// rollback and never resume the update.
 #[test]
@@ -142,25 +152,28 @@ fn killed_updates_and_rollbacks_lose_nothing() {
     world.write(&revision(1));
     let takes = timed(&world, &up);
     let (mut killed, mut back) = (0, 0);
-    for point in 0..points {
-        let after = takes * (2 * point + 1) / (2 * points);
+    // If the load changes, all timed kills can miss the update. Further points then wait for it.
+    for point in 0..points + UPDATES_DEFAULT {
+        if point >= points && back > 0 {
+            break;
+        }
+        let after = takes * (2 * (point % points) + 1) / (2 * points);
         let (old, new) = (1 + point % 2, 2 - point % 2);
         world.write(&revision(old));
         world.expect(0, &up);
         world.write(&revision(new));
-        killed += u32::from(kill_after(&world, &up, after));
+        killed += u32::from(if point < points {
+            kill_after(&world, &up, after)
+        } else {
+            kill_once(&world, &up, || leases(&world) > UPDATED)
+        });
         let Some(id) = open(&world) else { continue };
         let rollback = ["recovery", "rollback", &id, "--yes", "--file", "FILE"];
         killed += u32::from(kill_after(&world, &rollback, after));
         let shown = || world.json(&["recovery", "show", &id, "--file", "FILE"]);
         if shown()["direction"] == "forward" && open(&world).is_some() {
             // That kill came before the rollback began, so the next one waits for it.
-            let mut child = world.spawn("broken-off", &rollback);
-            until_true("the rollback begins or its command ends", || {
-                shown()["direction"] != "forward" || child.try_wait().unwrap().is_some()
-            });
-            child.kill().unwrap();
-            child.wait().unwrap();
+            kill_once(&world, &rollback, || shown()["direction"] != "forward");
         }
         if shown()["direction"] == "forward" {
             continue;

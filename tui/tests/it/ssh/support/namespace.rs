@@ -7,12 +7,13 @@ use std::{
 };
 
 /// Holds the namespace. At each line of input and at its end, it kills the other processes there,
-/// all of which the test has started.
+/// all of which the test has started. It freezes them first: as in a power cut, none may see another
+/// die and report that.
 const KEEPER: &str = r#"
     [ /proc/$$/ns/net -ef /proc/$PPID/ns/net ] && exit 1
     clear() {
-        for _ in 1 2 3; do for p in /proc/[0-9]*; do
-            [ "$p" != /proc/$$ ] && [ "$p/ns/net" -ef /proc/$$/ns/net ] && kill -9 "${p#/proc/}"
+        for signal in STOP KILL KILL KILL; do for p in /proc/[0-9]*; do
+            [ "$p" != /proc/$$ ] && [ "$p/ns/net" -ef /proc/$$/ns/net ] && kill -s $signal "${p#/proc/}"
         done; done 2>/dev/null
     }
     trap '' PIPE; hostname "$1" && ip link set lo up && echo ready || exit 1
