@@ -46,6 +46,9 @@ pub fn serve() -> io::Result<()> {
 }
 
 async fn run(bulk: &Handle) -> io::Result<()> {
+    // A pipe of the default size is smaller than one frame of a transfer.
+    executor_os::pipes::enlarge(io::stdin());
+    executor_os::pipes::enlarge(io::stdout());
     let pipes = pipes::accept(io::stdin(), io::stdout()).await?;
     let (peer, outbox) = Peer::new();
     // Every task has a clone of the sender.

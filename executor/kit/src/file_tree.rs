@@ -4,7 +4,7 @@
 use std::{
     collections::{BTreeMap, btree_map::Entry},
     fs::{self, DirBuilder, File, Metadata, Permissions},
-    io::{self, ErrorKind, Read, Seek as _},
+    io::{self, BufReader, BufWriter, ErrorKind, Read, Seek as _, Write as _},
     ops::Range,
     os::unix::fs::{
         DirBuilderExt as _, FileExt as _, FileTypeExt as _, MetadataExt as _, OpenOptionsExt as _,
@@ -14,7 +14,7 @@ use std::{
 };
 
 use executor_os::{
-    files::{exchange, sync_file_system},
+    files::{exchange, release_cache, sync_file_system},
     sys::make_fifo,
 };
 use executor_plugin::volume::{
@@ -37,6 +37,10 @@ use rustix::{
 
 /// Linux limits an attribute's value, and the names of a file's attributes, to this size.
 const ATTRIBUTE_MAX: usize = 64 * 1024;
+/// The most bytes of one read or write.
+const BUFFER: usize = 128 * 1024;
+/// The bytes after which the kernel is asked to begin writing, so that the last sync is short.
+const WRITE_BEHIND: u64 = 16 << 20;
 
 /// The first path of each file that has several, by device and inode.
 type Linked = BTreeMap<(u64, u64), PathBuf>;
@@ -65,12 +69,18 @@ pub fn walk(root: &Path, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> 
         if let (Kind::File(size), Some(file)) = (&item.kind, file) {
             let whole = || std::iter::once(0..*size).collect();
             let mut rest = item.extents.clone().unwrap_or_else(whole).into_iter();
-            sink(&item, &mut Content { file, extent: rest.next().unwrap_or_default(), rest })?;
+            let content = Content { file, extent: rest.next().unwrap_or_default(), rest };
+            sink(&item, &mut BufReader::with_capacity(buffer_for(*size), content))?;
         } else {
             sink(&item, &mut io::empty())?;
         }
     }
     Ok(())
+}
+
+/// A buffer is zeroed before its first use, so a small file gets a small one.
+fn buffer_for(size: u64) -> usize {
+    usize::try_from(size).map_or(BUFFER, |size| size.min(BUFFER))
 }
 
 /// The bytes of the extents of a file.
@@ -283,13 +293,24 @@ fn create(root: &Path, item: &Item, data: &mut dyn Read) -> io::Result<()> {
                     io::copy(&mut data.take(extent.end - extent.start), &mut file)?;
                 }
             } else {
-                io::copy(data, &mut file)?;
+                write_content(data, &file, *size)?;
             }
         }
         Kind::Symlink(target) => symlink(target, &path)?,
         Kind::Fifo => make_fifo(&path)?,
     }
     set_attributes(&path, item)
+}
+
+fn write_content(data: &mut dyn Read, file: &File, size: u64) -> io::Result<()> {
+    let mut buffered = BufWriter::with_capacity(buffer_for(size), file);
+    let mut offset = 0;
+    while io::copy(&mut data.take(WRITE_BEHIND), &mut buffered)? == WRITE_BEHIND {
+        buffered.flush()?;
+        release_cache(file, offset);
+        offset += WRITE_BEHIND;
+    }
+    buffered.flush()
 }
 
 fn set_attributes(path: &Path, item: &Item) -> io::Result<()> {

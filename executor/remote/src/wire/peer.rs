@@ -26,6 +26,8 @@ use super::frame::{self, Header, Refusal};
 /// The size of the items in which files are sent.
 pub const CHUNK: usize = 64 * 1024;
 const WINDOW: usize = 16;
+/// Credits are returned this many at a time, because each write wakes up `ssh`, sshd and the sender.
+const CREDIT_BATCH: usize = WINDOW / 4;
 /// The most unread items of a call. Notes need no credit, so this exceeds the window.
 const BACKLOG_MAX: usize = 1_024;
 const PING_INTERVAL: Duration = Duration::from_secs(2);
@@ -88,6 +90,8 @@ pub struct Receiver {
     peer: Arc<Peer>,
     incoming: mpsc::Receiver<Incoming>,
     cancels: bool,
+    /// The items that were consumed, and for which the sender has no credit yet.
+    consumed: usize,
     /// The result of a call that has ended in the middle of a transfer.
     pub(super) early_end: Option<Result<Value, Refusal>>,
 }
@@ -189,7 +193,14 @@ impl Peer {
         self.routes().as_mut().ok_or_else(lost)?.insert(call, route);
         Ok(Ends {
             sender: Sender { call, peer: Arc::clone(self), credit, has_streamed: Arc::default() },
-            receiver: Receiver { call, peer: Arc::clone(self), incoming, cancels, early_end: None },
+            receiver: Receiver {
+                call,
+                peer: Arc::clone(self),
+                incoming,
+                cancels,
+                consumed: 0,
+                early_end: None,
+            },
             closed,
         })
     }
@@ -270,11 +281,20 @@ impl Receiver {
     pub async fn next(&mut self) -> io::Result<Incoming> {
         let message = self.incoming.recv().await.ok_or_else(lost)?;
         match message {
-            // If this fails, the next call reports it.
-            Incoming::Item(..) => drop(self.peer.post(&Header::Credit(self.call))),
+            Incoming::Item(..) => self.return_credit(),
             Incoming::End(_) => self.cancels = false,
         }
         Ok(message)
+    }
+
+    fn return_credit(&mut self) {
+        self.consumed += 1;
+        if self.consumed == CREDIT_BATCH {
+            for _ in 0..std::mem::take(&mut self.consumed) {
+                // If this fails, the next call reports it.
+                drop(self.peer.post(&Header::Credit(self.call)));
+            }
+        }
     }
 }
 

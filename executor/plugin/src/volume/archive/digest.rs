@@ -5,25 +5,26 @@ use std::{
     sync::atomic::{AtomicBool, Ordering},
 };
 
-use sha2::{Digest as _, Sha256};
+use ring::digest::{Context, SHA256};
 
 /// The size of the buffers between archives and files.
 pub(super) const BUFFER: usize = 256 * 1024;
 
 pub(super) struct Digesting<'a, T> {
     inner: T,
-    pub(super) hasher: Sha256,
+    /// On a CPU without SHA instructions, ring is about twice as fast as the `sha2` crate.
+    pub(super) hasher: Context,
     cancelled: &'a AtomicBool,
 }
 
 impl<'a, T> Digesting<'a, T> {
     pub(super) fn new(inner: T, cancelled: &'a AtomicBool) -> Self {
-        Self { inner, hasher: Sha256::new(), cancelled }
+        Self { inner, hasher: Context::new(&SHA256), cancelled }
     }
 
     /// The SHA-256 of the bytes so far, in hexadecimal.
     pub(super) fn digest(&self) -> String {
-        hex::encode(self.hasher.clone().finalize())
+        hex::encode(self.hasher.clone().finish())
     }
 
     fn check(&self) -> io::Result<()> {

@@ -124,7 +124,7 @@ pub(in crate::volume) fn read_stream(
     let (padding, mut entry) = rest.split_at(end_of_body);
     hasher.update(padding);
     let manifest = Manifest::read(&mut entry)?;
-    if hex::encode(hasher.finalize()) != manifest.sha256 {
+    if hex::encode(hasher.finish()) != manifest.sha256 {
         return Err(io::Error::other("the copy is damaged: it does not match its digest"));
     }
     Ok(manifest)
