@@ -56,6 +56,11 @@ impl Name {
     }
 }
 
+/// It counts instead of stopping early, since a branch on each random digit is slow.
+fn is_hash(text: &str) -> bool {
+    text.len() == 64 && text.bytes().filter(u8::is_ascii_hexdigit).count() == 64
+}
+
 impl Snapshot {
     pub fn id(&self) -> String {
         short_hash(self.encode())
@@ -69,7 +74,6 @@ impl Snapshot {
     pub(crate) fn decode(bytes: &[u8]) -> io::Result<Self> {
         let snapshot: Self = serde_json::from_slice(bytes)?;
         let is_sound = |(name, entry): &(Name, Entry)| {
-            let is_hash = |it: &str| it.len() == 64 && it.bytes().all(|c| c.is_ascii_hexdigit());
             name.path().components().all(|part| matches!(part, Component::Normal(_)))
                 && !matches!(entry, Entry::File { hash, .. } if !is_hash(hash))
         };

@@ -8,7 +8,7 @@
 //! | `lock` | Shared by writers, and exclusive for a prune. |
 
 use std::{
-    collections::BTreeSet,
+    collections::HashSet,
     fs::{self, File, OpenOptions},
     io::{self, Read},
     os::unix::fs::{PermissionsExt as _, symlink},
@@ -64,7 +64,7 @@ impl Store {
 
     /// The positions of the files of `snapshot` that are not here. Equal files count once.
     pub fn missing(&self, snapshot: &Snapshot) -> Vec<usize> {
-        let mut seen = BTreeSet::new();
+        let mut seen = HashSet::new();
         let files = snapshot.files().enumerate();
         let missing = files.filter(|(_, it)| seen.insert(it.0) && !self.has_object(it.0, it.1));
         missing.map(|(position, _)| position).collect()
@@ -225,12 +225,12 @@ impl Store {
             return Ok(());
         }
         gone.into_iter().try_for_each(|id| fs::remove_file(self.list_path(id)))?;
-        let mut used = BTreeSet::new();
+        let mut unused: HashSet<_> = names_in(&self.dir.join("objects"))?.into_iter().collect();
         for id in kept {
-            used.extend(self.read(id)?.unwrap_or_default().files().map(|it| it.0.to_owned()));
+            for (hash, _) in self.read(id)?.unwrap_or_default().files() {
+                unused.remove(hash);
+            }
         }
-        let unused =
-            names_in(&self.dir.join("objects"))?.into_iter().filter(|it| !used.contains(it));
         unused.into_iter().try_for_each(|name| fs::remove_file(self.object(&name)))
     }
 

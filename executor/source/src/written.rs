@@ -1,7 +1,7 @@
 //! Finds the files that nodes wrote into the directory of a release, and keeps them when it goes.
 
 use std::{
-    collections::BTreeSet,
+    collections::HashSet,
     fs::{self, Metadata},
     io,
     os::unix::fs::MetadataExt,
@@ -48,7 +48,7 @@ impl Found {
 pub struct Changes {
     pub(crate) files: Vec<Found>,
     /// The folders that also have code.
-    code_folders: BTreeSet<PathBuf>,
+    code_folders: HashSet<PathBuf>,
 }
 
 impl Changes {
@@ -89,7 +89,7 @@ impl Trees {
         let dir = self.path(key);
         let seal = self.seal(key).metadata()?;
         let listed = if_found(fs::read_to_string(self.beside(key, "files")))?;
-        let listed: Option<BTreeSet<_>> =
+        let listed: Option<HashSet<_>> =
             listed.as_ref().map(|text| text.split_inclusive('\n').collect());
         let mut changes = Changes::default();
         for file in walk(&dir)? {
@@ -107,8 +107,10 @@ impl Trees {
                     .path
                     .file_name()
                     .is_some_and(|name| name.as_encoded_bytes().starts_with(b"."))
+                    && let Some(folder) = file.path.parent()
+                    && !changes.code_folders.contains(folder)
                 {
-                    changes.code_folders.extend(file.path.ancestors().skip(1).map(Path::to_owned));
+                    changes.code_folders.extend(folder.ancestors().map(Path::to_owned));
                 }
             } else if file.metadata.is_file()
                 || fs::read_link(dir.join(&file.path)).is_ok_and(|target| target.is_relative())
@@ -166,8 +168,14 @@ pub(crate) fn walk(dir: &Path) -> io::Result<Vec<Found>> {
             }
         }
     }
-    files.sort_by(|a, b| a.path.cmp(&b.path));
+    files.sort_by_cached_key(|file| sort_key(&file.path));
     Ok(files)
+}
+
+/// Gives the order of `Path`, which would split both paths again for each comparison.
+fn sort_key(path: &Path) -> Vec<u8> {
+    let bytes = path.as_os_str().as_encoded_bytes();
+    bytes.iter().map(|&byte| if byte == b'/' { 0 } else { byte }).collect()
 }
 
 /// One line for each file below `dir`, which changes when that file is written.
@@ -178,4 +186,23 @@ pub(crate) fn listing(dir: &Path) -> io::Result<String> {
 /// The seal of a directory with this listing. An earlier version keeps the directory if that differs.
 pub(crate) fn signature(listing: &str) -> String {
     format!("times {}", short_hash(listing))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The order is part of the seal, which earlier versions check.
+    #[test]
+    fn files_are_listed_in_the_order_of_their_paths() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir(dir.path().join("a")).unwrap();
+        let names = ["a/z", "a b", "a.py", "ab", "é"].map(PathBuf::from);
+        assert!(names.is_sorted());
+        for name in &names {
+            fs::write(dir.path().join(name), "").unwrap();
+        }
+        let found: Vec<_> = walk(dir.path()).unwrap().into_iter().map(|file| file.path).collect();
+        assert_eq!(found, names);
+    }
 }

@@ -39,6 +39,8 @@ pub(crate) struct Survey {
 struct Known {
     in_use: BTreeMap<String, Cached<WrittenFiles>>,
     unused: Vec<String>,
+    /// Those of `unused` that had no written files, which a deploy need not read again.
+    clean: BTreeSet<String>,
     left_behind: Option<Cached<Option<u64>>>,
 }
 
@@ -89,13 +91,22 @@ impl Known {
                 entry.insert(Cached { value, until: began + began.elapsed() * PAUSE_FACTOR });
             }
         }
-        if unused != self.unused
-            || self.left_behind.as_ref().is_none_or(|cached| cached.until <= Instant::now())
-        {
-            let value = written_bytes(trees, &unused)?;
-            self.left_behind = Some(Cached { value, until: Instant::now() + UNUSED_PAUSE });
-            self.unused = unused;
+        self.refresh_unused(trees, unused)
+    }
+
+    fn refresh_unused(&mut self, trees: &Trees, unused: Vec<String>) -> io::Result<()> {
+        let now = Instant::now();
+        let mut until = self.left_behind.as_ref().map_or(now, |cached| cached.until);
+        if until <= now {
+            self.clean.clear();
+            until = now + UNUSED_PAUSE;
+        } else if unused == self.unused {
+            return Ok(());
         }
+        self.clean.retain(|key| unused.contains(key));
+        let value = written_bytes(trees, &unused, &mut self.clean)?;
+        self.left_behind = Some(Cached { value, until });
+        self.unused = unused;
         Ok(())
     }
 }
@@ -108,10 +119,22 @@ fn warning(slot: LogicalNodeId, lease: &str, written: Written) -> Warning {
 }
 
 /// The size of the files in the directories `keys`, and in those that were removed.
-fn written_bytes(trees: &Trees, keys: &[String]) -> io::Result<Option<u64>> {
+/// Skips the directories in `clean`, and adds to it those without such files.
+fn written_bytes(
+    trees: &Trees,
+    keys: &[String],
+    clean: &mut BTreeSet<String>,
+) -> io::Result<Option<u64>> {
     let mut sizes = Vec::from_iter(trees.left_behind()?.bytes());
     for key in keys {
-        sizes.extend(trees.written(key)?.bytes());
+        if clean.contains(key) {
+            continue;
+        }
+        if let Some(bytes) = trees.written(key)?.bytes() {
+            sizes.push(bytes);
+        } else {
+            clean.insert(key.clone());
+        }
     }
     Ok(sizes.into_iter().reduce(u64::saturating_add))
 }
@@ -126,7 +149,8 @@ pub(crate) fn as_data(state_dir: &Path, leases: &[Owner]) -> io::Result<Option<S
     let Some(slot) = any_slot(&trees)? else { return Ok(None) };
     let users = trees.users()?;
     let in_use = leases.iter().any(|owner| users.contains_key(&owner.attempt.to_string()));
-    let bytes = if in_use { None } else { written_bytes(&trees, &trees.sealed()?)? };
+    let bytes =
+        if in_use { None } else { written_bytes(&trees, &trees.sealed()?, &mut BTreeSet::new())? };
     let files =
         bytes.map_or("any files".to_owned(), |bytes| format!("{} of files", byte_size(bytes)));
     let location = format!(
@@ -139,4 +163,35 @@ pub(crate) fn as_data(state_dir: &Path, leases: &[Owner]) -> io::Result<Option<S
         releases: Some(content),
         ..SlotData::new(slot, DATA_ID.to_owned(), location)
     }))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn a_clean_release_is_read_again_after_a_rollback_or_a_pause() {
+        let dir = tempfile::tempdir().unwrap();
+        let trees = Trees::of_sources(dir.path());
+        let [old, new] = ["old", "new"].map(str::to_owned);
+        for key in [&old, &new] {
+            trees.ensure(key, Instant::now(), |_| (), |dir, _| fs::create_dir(dir)).unwrap();
+        }
+        let left_behind = |known: &mut Known, used: &String| {
+            known.refresh(&trees, &[used].into()).unwrap();
+            known.left_behind.as_ref().unwrap().value
+        };
+        let mut known = Known::default();
+        assert_eq!(left_behind(&mut known, &new), None);
+        assert_eq!(left_behind(&mut known, &old), None);
+        fs::write(trees.path(&old).join("upload"), "abc").unwrap();
+        assert_eq!(left_behind(&mut known, &new), Some(3));
+
+        assert_eq!(left_behind(&mut known, &old), None);
+        fs::write(trees.path(&new).join("note"), "a").unwrap();
+        known.left_behind.as_mut().unwrap().until = Instant::now();
+        assert_eq!(left_behind(&mut known, &old), Some(1));
+    }
 }
