@@ -35,6 +35,9 @@ const OF_A_BINARY: [&str; 14] = [
     "etcd",
 ];
 
+/// The benchmarks that measure the compiler.
+const OF_A_BUILD: [&str; 2] = ["install", "rebuild"];
+
 /// Runs the benchmark called `name`, or all of them.
 pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> Result<()> {
     ensure!(
@@ -43,7 +46,7 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
         OF_A_BINARY.join(", ")
     );
     let names: Vec<_> =
-        BENCHES.iter().map(|(name, ..)| *name).chain(OF_A_BINARY).chain(["rebuild"]).collect();
+        BENCHES.iter().map(|(name, ..)| *name).chain(OF_A_BINARY).chain(OF_A_BUILD).collect();
     if let Some(name) = name {
         ensure!(names.contains(&name), "no benchmark `{name}`; choose from {}", names.join(", "));
     }
@@ -57,8 +60,8 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
         let script = Cmd::new(&format!("python3 xtask/bench/{case}.py"));
         shell.run(&script.args([shell.levelhead(binary, "release")?.display()]))?;
     }
-    if name.is_none_or(|name| name == "rebuild") {
-        shell.run(&Cmd::new("python3 xtask/bench/rebuild.py"))?;
+    for case in OF_A_BUILD.into_iter().filter(|case| name.is_none_or(|name| name == *case)) {
+        shell.run(&Cmd::new(&format!("python3 xtask/bench/{case}.py")))?;
     }
     if name.is_none_or(|name| name == "service") {
         service::run(shell, binary)?;
