@@ -74,7 +74,10 @@ impl Daemon {
             )));
         }
         command.stdin(OwnedFd::from(control)).stdout(stdout).stderr(Stdio::null());
-        let mut child = command.spawn()?;
+        let mut child = command.spawn().map_err(|error| {
+            let program = command.get_program().display();
+            io::Error::new(error.kind(), format!("cannot run {program}: {error}"))
+        })?;
         // Until the child is reaped, no other process can have its id.
         let process = identity::identify(Pid::from_child(&child)).map_err(io::Error::other);
         let stdout = child.stdout.take();
