@@ -67,7 +67,9 @@ impl UserCommand<'_> {
     /// Blocks until the command has succeeded, and returns its standard output.
     pub fn run(&self) -> Result<Vec<u8>, CommandError> {
         let (program, arguments) = self.argv.split_first().ok_or(CommandError::Empty)?;
-        let (mut input, output, errors) = (scratch()?, scratch()?, scratch()?);
+        let mut input = scratch()?;
+        let output = scratch()?;
+        let errors = scratch()?;
         input.write_all(self.input)?;
         input.rewind()?;
         let dir = std::path::absolute(self.dir.join("."))?;

@@ -207,7 +207,8 @@ impl<'c> Service<'c> {
         let loaded = &properties.loaded_from;
         if loaded.exists() && fs::canonicalize(loaded).ok() != self.record.unit.canonicalize().ok()
         {
-            let (name, loaded) = (self.manager.name(), loaded.display());
+            let name = self.manager.name();
+            let loaded = loaded.display();
             let text = format!("systemd loads {name} from {loaded}; nothing was changed");
             return Err(Failure::new(Exit::Refused, text).hint("remove or unmask that unit"));
         }
@@ -243,8 +244,9 @@ impl<'c> Service<'c> {
             let pid = self.manager.properties().await?.pid;
             tokio::time::sleep(SETTLE).await;
             let now = self.manager.properties().await?;
-            match pid.filter(|_| now.is_active() && now.pid == pid) {
-                Some(pid) if super::standing::answers(self.context).await? => Ok(pid),
+            let still_runs = now.is_active() && now.pid == pid;
+            match pid {
+                Some(pid) if still_runs && super::standing::answers(self.context).await? => Ok(pid),
                 Some(_) | None => {
                     Err(failure(Exit::Unavailable, "the driver exited right after it started"))
                 }

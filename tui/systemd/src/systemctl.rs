@@ -93,7 +93,8 @@ impl Unit {
             return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
         }
         let stderr = String::from_utf8_lossy(&output.stderr);
-        let (verb, why) = (words.first().unwrap_or(&""), stderr.lines().next().unwrap_or_default());
+        let verb = words.first().unwrap_or(&"");
+        let why = stderr.lines().next().unwrap_or_default();
         let hint = match (*verb, self.is_system) {
             ("show", false) => "log in as this user, or install with --system as root; \
                                 `levelhead up -d` supervises the run without systemd"

@@ -26,7 +26,7 @@ tables! {
     RESTART("`policy.restart`", "[group.NAME.policy.restart]") {
         /// The exits that cause a restart. Default: `always`, or `failure` for a job.
         when: Words(&["always", "failure", "never"]),
-        /// Consecutive failures before a crash loop. Default: 5, or 1 with a `schedule`.
+        /// Failures in a row, or in one run of a job, before a crash loop. Default: 5, or 1 with a `schedule`.
         attempts: Whole(1, 1_000),
         /// The first retry delay. Default: 1s.
         initial: Duration,

@@ -57,12 +57,12 @@ pub(super) fn is_setuid() -> bool {
 pub(super) fn is_in_executable(address: usize) -> bool {
     let contains_it = |line: &&str| {
         let mut bounds = line.split(['-', ' ']).map(|hex| usize::from_str_radix(hex, 16).ok());
-        let (start, end) = (bounds.next().flatten(), bounds.next().flatten());
+        let start = bounds.next().flatten();
+        let end = bounds.next().flatten();
         start.zip(end).is_some_and(|(start, end)| (start..end).contains(&address))
     };
-    let (Ok(maps), Ok(exe)) = (fs::read("/proc/self/maps"), fs::read_link("/proc/self/exe")) else {
-        return false;
-    };
+    let Ok(maps) = fs::read("/proc/self/maps") else { return false };
+    let Ok(exe) = fs::read_link("/proc/self/exe") else { return false };
     let maps = String::from_utf8_lossy(&maps);
     let mapping = maps.lines().find(contains_it);
     mapping.is_some_and(|line| line.ends_with(&*exe.to_string_lossy()))

@@ -48,7 +48,9 @@ fn parse_stat(bytes: &[u8]) -> Option<Stat> {
     let mut fields = rest.split_ascii_whitespace();
     let state = fields.next()?;
     let mut id = || fields.next()?.parse::<i32>().ok();
-    let (parent, group, session) = (id()?, id()?, id()?);
+    let parent = id()?;
+    let group = id()?;
+    let session = id()?;
     let threads: u64 = fields.nth(13)?.parse().ok()?;
     let start = fields.nth(1)?.parse().ok()?;
     // A kernel thread has no memory. A process with memory whose environment has no end address is

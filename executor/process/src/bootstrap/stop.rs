@@ -145,8 +145,11 @@ impl<'a> Stop<'a> {
         let (mut killed, mut was_running) = (false, false);
         if let Liveness::Running(held) = liveness(process, self.attempt)? {
             was_running = true;
-            killed =
-                !self.signal_and_wait(pid, &held, started.map(|it| it.stop).unwrap_or_default())?;
+            killed = !self.signal_and_wait(
+                pid,
+                &held,
+                started.map(|started| started.stop).unwrap_or_default(),
+            )?;
         }
         let is_recent = was_running || self.provider.attempt_lock(self.attempt).has_just_exited();
         self.tree.add_session(pid, is_recent);

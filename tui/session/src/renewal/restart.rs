@@ -215,7 +215,8 @@ impl Restart {
         if let Some(limit) = fd_limit::raise_limit() {
             setrlimit(Resource::Nofile, limit).unwrap_or_default();
         }
-        let (mut command, mut words) = (Command::new(executable::running()), env::args_os());
+        let mut command = Command::new(executable::running());
+        let mut words = env::args_os();
         command.arg0(words.next().unwrap_or_default()).args(words).envs(variables.set);
         for name in variables.unset {
             command.env_remove(name);
