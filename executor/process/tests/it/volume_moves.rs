@@ -66,6 +66,19 @@ fn a_copy_is_replaced_by_the_next_until_it_is_put_to_use() {
     assert!(!target.store.report(&volume).unwrap().incomplete);
 }
 
+/// Files are written in parts of 16 MiB.
+#[test]
+fn files_of_no_part_one_part_and_more_arrive_whole() {
+    let volume = volume(VolumeAccess::Single);
+    let target = Host::new();
+    let rows = "a row. ".repeat(3 << 20);
+    for size in [0, 16 << 20, rows.len()] {
+        let content = &rows[..size];
+        target.store.receive(&volume, None, &mut &*sent(&volume, None, content)).unwrap();
+        assert!(fs::read_to_string(target.path("rows")).unwrap() == content, "{size} bytes");
+    }
+}
+
 #[test]
 fn a_stream_that_is_cut_off_or_damaged_leaves_nothing() {
     let volume = volume(VolumeAccess::Single);
