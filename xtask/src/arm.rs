@@ -30,7 +30,8 @@ pub(crate) fn run(shell: &Shell, args: &Args) -> Result<()> {
     ensure!(rig::is_root() && Arch::X86_64.is_this_linux(), "this needs root on x86-64 Linux");
     let binary = |given: Option<&Path>, arch| match given {
         Some(_) => shell.levelhead(given, "dev"),
-        None => cross::linux_binary(shell, arch, "dev").map(|built| shell.root().join(built)),
+        // The emulated guest takes many minutes to receive a debug build.
+        None => cross::linux_binary(shell, arch, "release").map(|built| shell.root().join(built)),
     };
     let x86 = binary(args.binary.as_deref(), Arch::X86_64)?;
     let arm = binary(args.arm_binary.as_deref(), Arch::Aarch64)?;
