@@ -1,11 +1,17 @@
 //! The volume that a snapshot, backup or restore works on, and the stopping of its nodes.
 
-use std::time::Duration;
+use std::{fs::File, time::Duration};
 
 use clap::Args;
 use driver_protocol::Edit;
-use executor_plugin::volume::{Volume, VolumeError, VolumeStore, VolumeUser};
-use reconciler_core::id::{LogicalNodeId, ResourceName};
+use executor_plugin::{
+    lock_file,
+    volume::{Volume, VolumeError, VolumeStore, VolumeUser},
+};
+use reconciler_core::{
+    desired::ClusterShape,
+    id::{LogicalNodeId, ResourceName},
+};
 use tui_session::{
     args::{
         flags::{ApplyFlags, ConfirmFlags, FileFlag, reason},
@@ -85,15 +91,53 @@ impl Target {
         in_the_way: fn(&VolumeUser) -> bool,
         job: impl FnOnce(Self) -> Result<T, VolumeError> + Send + 'static,
     ) -> Result<T, Failure> {
-        let mut nodes = Vec::new();
-        if self.stop {
-            let this = self.clone();
-            let users =
-                blocking(move || this.store.users(&this.volume, this.slot.as_ref())).await?;
-            let users = users.into_iter().filter(|it| it.is_node && it.running && in_the_way(it));
-            nodes.extend(users.map(|user| user.name));
-            nodes.dedup();
+        if !self.stop {
+            return self.until_signal(job).await;
         }
+        let _lock = self.lock_nodes(context)?;
+        let this = self.clone();
+        let mut users =
+            blocking(move || this.store.users(&this.volume, this.slot.as_ref())).await?;
+        users.retain(|user| user.is_node && in_the_way(user));
+        let running = names(users.iter().filter(|user| user.running));
+        let live = known::live(context)?;
+        let stopped = names(
+            users.iter().filter(|user| !running.contains(&user.name) && is_off(live.shape(), user)),
+        );
+        let done = self.while_stopped(context, running, job).await?;
+        // An earlier command may have stopped them, and been killed.
+        if !stopped.is_empty() {
+            print::note(format!(
+                "stopped before this command, and still stopped: {}",
+                stopped.join(", ")
+            ));
+            print::note(format!(
+                "to undo that, run `{}`",
+                context.command(&format!("start {}", stopped.join(" ")))
+            ));
+        }
+        Ok(done)
+    }
+
+    /// Refuses a second command with `--stop`, which would start the nodes that the first has stopped.
+    fn lock_nodes(&self, context: &Context) -> Result<Option<File>, Failure> {
+        let name = &self.volume.name;
+        match lock_file::try_lock(&context.paths.dir().join(format!("volume-{name}-stop.lock"))) {
+            Ok(Some(lock)) => Ok(Some(lock)),
+            Ok(None) => Err(known::failure(&VolumeError::Busy(format!(
+                "another command is copying or restoring volume `{name}`"
+            )))),
+            // A new run has no directory, and a disk may be full. The store's locks protect the data.
+            Err(_cannot_create) => Ok(None),
+        }
+    }
+
+    async fn while_stopped<T: Send + 'static>(
+        &self,
+        context: &Context,
+        nodes: Vec<String>,
+        job: impl FnOnce(Self) -> Result<T, VolumeError> + Send + 'static,
+    ) -> Result<T, Failure> {
         if nodes.is_empty() {
             return self.until_signal(job).await;
         }
@@ -143,6 +187,18 @@ impl Target {
             }
         }
     }
+}
+
+/// False for a node that has merely ended, such as a finished job.
+fn is_off(shape: &ClusterShape, user: &VolumeUser) -> bool {
+    let Ok(slot) = user.name.parse::<LogicalNodeId>() else { return false };
+    shape.wanted(&slot).is_some_and(|group| group.power.is_off(slot.index))
+}
+
+fn names<'a>(users: impl Iterator<Item = &'a VolumeUser>) -> Vec<String> {
+    let mut names: Vec<_> = users.map(|user| user.name.clone()).collect();
+    names.dedup();
+    names
 }
 
 /// Stops or starts nodes like the verbs of those names, but leaves stdout to this command.
