@@ -72,10 +72,16 @@ pub(crate) fn binary(shell: &Shell, target: &str, profile: &str) -> Result<PathB
     } else if is_linux(target) {
         build = build.env("RUSTFLAGS", STATIC_FLAGS);
     }
-    shell.run(&build)?;
-    let metadata = MetadataCommand::new().current_dir(shell.root()).no_deps().exec()?;
+    let mut dir =
+        MetadataCommand::new().current_dir(shell.root()).no_deps().exec()?.target_directory;
+    if !has_std(shell, target)? {
+        // `RUSTC_BOOTSTRAP` changes the proc macros. In a shared folder, this build and the native
+        // one would therefore outdate each other.
+        dir.push("build-std");
+    }
+    shell.run(&build.args(["--target-dir", dir.as_str()]))?;
     let folder = if profile == "dev" { "debug" } else { profile };
-    Ok(metadata.target_directory.join(target).join(folder).join("levelhead").into())
+    Ok(dir.join(target).join(folder).join("levelhead").into())
 }
 
 /// `cargo SUBCOMMAND --target TARGET`, with a C compiler and a standard library for the target.
