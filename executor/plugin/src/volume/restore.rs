@@ -99,16 +99,17 @@ impl VolumeStore {
             targets.iter().filter(|it| it.was_present).map(|it| it.part).collect();
         let previous = self.set_aside(volume, &present, "before-restore")?;
         let mut losses = Losses::default();
-        if !self.swap(&targets, &archive, &mut losses)? {
+        let failed = |error| unchanged(error, previous.as_ref());
+        if !self.swap(&targets, &archive, &mut losses).map_err(failed)? {
             let changed = |it: &Target<'_>| Changed {
                 slot: it.part.slot.cloned(),
                 was_present: it.was_present,
             };
             let snapshot = previous.as_ref().map(|saved| saved.name.clone());
             let undo = Undo { snapshot, parts: targets.iter().map(changed).collect() };
-            self.record_undo(volume, &undo).map_err(unchanged)?;
+            self.record_undo(volume, &undo).map_err(failed)?;
             if let Err(error) = self.overwrite(volume, &targets, &archive, &mut losses) {
-                return Err(self.undo(volume, &targets, &undo, &error));
+                return Err(self.undo(volume, &targets, &undo, previous.as_ref(), &error));
             }
         }
         targets.iter().try_for_each(|it| self.state(volume).set(Marker::Created, it.part))?;
@@ -149,7 +150,7 @@ impl VolumeStore {
         let [Target { part, from, was_present: true }] = targets else { return Ok(false) };
         let expected = RefCell::default();
         let content = |sink: Sink<'_>| export_noting(archive, *from, &expected, sink);
-        if !self.backend.swap(*part, &content).map_err(unchanged)? {
+        if !self.backend.swap(*part, &content)? {
             return Ok(false);
         }
         // The new content is in place, whatever this finds.
@@ -222,11 +223,12 @@ impl VolumeStore {
         volume: &Volume,
         targets: &[Target<'_>],
         undo: &Undo,
+        snapshot: Option<&SavedCopy>,
         error: &VolumeError,
     ) -> VolumeError {
         let is_whole = |()| targets.iter().try_for_each(|target| self.check_complete(target.part));
         match self.put_back(volume, undo).and_then(is_whole) {
-            Ok(()) => unchanged(error).into(),
+            Ok(()) => unchanged(error, snapshot).into(),
             Err(second) => {
                 VolumeError::Incomplete(format!("{error}; {second}{}", undo.whereabouts()))
             }
@@ -247,8 +249,11 @@ fn export_noting(
     })
 }
 
-fn unchanged(error: impl std::fmt::Display) -> io::Error {
-    io::Error::other(format!("{error}; the volume is as it was before"))
+/// Names the `snapshot` of a failed restore, because it takes room that the next attempt may need.
+fn unchanged(error: impl std::fmt::Display, snapshot: Option<&SavedCopy>) -> io::Error {
+    let kept =
+        snapshot.map(|saved| format!(", and its new snapshot is kept as {}", saved.path.display()));
+    io::Error::other(format!("{error}; the volume is as it was before{}", kept.unwrap_or_default()))
 }
 
 /// The slots of a per-slot volume that get content from `archive`.

@@ -12,6 +12,7 @@ use reconciler_core::{
     desired::ClusterShape,
     id::{LogicalNodeId, ResourceName},
 };
+use tokio::signal::unix::{SignalKind, signal};
 use tui_session::{
     args::{
         flags::{ApplyFlags, ConfirmFlags, FileFlag, reason},
@@ -141,10 +142,16 @@ impl Target {
         if nodes.is_empty() {
             return self.until_signal(job).await;
         }
+        // The command outlives a closed terminal, which would otherwise leave the nodes stopped.
+        let _hangups = signal(SignalKind::hangup())
+            .map_err(|error| Failure::internal("cannot listen for signals", &error))?;
+        let generation = || known::live(context).map(|live| live.shape().generation);
+        let before = generation()?;
         let start = format!("start {}", nodes.join(" "));
         print::note(format!("if this command is killed, run `{}`", context.command(&start)));
         print::note(format!("stopping {}", nodes.join(", ")));
         let stopped = power(context, &self.flags, Edit::Stop { subjects: nodes.clone() }).await;
+        let stop_failed = stopped.is_err();
         let (finished, has_finished) = tokio::sync::oneshot::channel::<()>();
         let work = async {
             let _finished = finished;
@@ -163,6 +170,10 @@ impl Target {
         match tokio::join!(work, restart) {
             (Ok(done), Ok(())) => Ok(done),
             (Err(failure), Ok(())) => Err(failure),
+            // The stop was never recorded, so the nodes still run.
+            (Err(failure), Err(_)) if stop_failed && generation().ok() == Some(before) => {
+                Err(failure)
+            }
             (result, Err(late)) => {
                 let first = result.err().map_or("the data was copied".to_owned(), |it| it.message);
                 let text = format!("{first}, but the nodes are not ready again: {}", late.message);

@@ -79,7 +79,11 @@ fn a_full_disk_or_a_kill_leaves_nothing_half_done() {
     fs::write(spare.join("large"), vec![1; 3 << 20]).unwrap();
     assert!(run(&world, 69, "volume backup spare disk/large.tar").err.contains("No space"));
     run(&world, 0, "volume backup spare large.tar");
-    assert!(run(&world, 69, "volume restore data large.tar").err.contains("as it was before"));
+    let failed = run(&world, 69, "volume restore data large.tar").err;
+    assert!(
+        failed.contains("as it was before") && failed.contains("before-restore-1.tar"),
+        "{failed}"
+    );
     assert_eq!(tree(&disk), content);
 
     fs::remove_file(spare.join("large")).unwrap();

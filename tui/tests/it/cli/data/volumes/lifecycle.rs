@@ -5,7 +5,7 @@ use std::{fs, os::unix::fs::MetadataExt as _, path::Path, process::Command};
 use serde_json::json;
 
 use super::support::{directory, fill_with_everything, idlers, listed, run, snapshot_names, tree};
-use crate::support::world::{World, node, until, until_true};
+use crate::support::world::{World, node, until};
 
 const REDIS: &str = r#"
 [volume.data]
@@ -123,40 +123,4 @@ fn shared_volume_is_still_shared_after_the_rollback_of_an_update_that_dropped_it
     let scaled = world.run(&["scale", "web=3", "--yes"]);
     assert!(!scaled.err.contains("cannot share"), "{scaled:?}");
     assert_eq!(world.status()["want"], 3, "{scaled:?}");
-}
-
-const SLOW_TO_STOP: &str = r#"
-[volume.data]
-[group.db]
-count = 1
-boot.command = ["sh", "-c", "trap 'touch stopping' TERM; touch started; until [ -e may-stop ]; do sleep 0.1; done"]
-boot.volumes = ["data"]
-boot.workdir = "{volume:data}"
-boot.settle = "50ms"
-boot.stop_grace = "90s"
-"#;
-
-#[test]
-fn a_second_restore_leaves_the_nodes_to_the_first_and_reports_those_of_a_killed_one() {
-    let mut world = World::new(SLOW_TO_STOP);
-    world.drive();
-    world.until_state("converged");
-    let dir = directory(&world, "data");
-    until_true("the node handles signals", || dir.join("started").exists());
-    run(&world, 0, "volume snapshot data good");
-    let restore = ["volume", "restore", "data", "good", "--stop"];
-    let mut first = world.spawn("first", &restore);
-    until_true("the node is stopping", || dir.join("stopping").exists());
-
-    let second = world.expect(71, &restore);
-    assert!(second.err.contains("another command"), "{second:?}");
-    assert!(!second.err.contains("db-0"), "{second:?}");
-
-    first.kill().unwrap();
-    first.wait().unwrap();
-    fs::write(dir.join("may-stop"), "").unwrap();
-    world.until_state("converged");
-    let repeated = world.expect(0, &restore);
-    assert!(repeated.err.contains("still stopped: db-0"), "{repeated:?}");
-    assert!(!dir.join("may-stop").exists());
 }

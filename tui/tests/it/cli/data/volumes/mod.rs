@@ -4,4 +4,5 @@ mod declaration;
 mod failures;
 mod fidelity;
 mod lifecycle;
+mod stopping;
 pub(crate) mod support;

@@ -1,0 +1,83 @@
+//! `--stop` beside a second command, after a signal, and on a full disk.
+
+use std::{fs, path::PathBuf, process::Child};
+
+use rustix::process::Signal;
+
+use super::support::{directory, idlers, run};
+use crate::{
+    cli::journal::write_failure::Mount,
+    support::world::{World, ended, send, until_true},
+};
+
+const RESTORE: [&str; 5] = ["volume", "restore", "data", "good", "--stop"];
+const SLOW_TO_STOP: &str = r#"
+[volume.data]
+[group.db]
+count = 1
+boot.command = ["sh", "-c", "trap 'touch stopping' TERM; touch started; until [ -e stopping -a -e may-stop ]; do sleep 0.1; done"]
+boot.volumes = ["data"]
+boot.workdir = "{volume:data}"
+boot.settle = "50ms"
+boot.stop_grace = "90s"
+"#;
+
+/// Returns a restore that waits for its node to stop, and the file whose creation lets the node do so.
+fn start_restore(world: &mut World) -> (Child, PathBuf) {
+    world.drive();
+    world.until_state("converged");
+    let dir = directory(world, "data");
+    until_true("the node handles signals", || dir.join("started").exists());
+    run(world, 0, "volume snapshot data good");
+    let restore = world.spawn("first", &RESTORE);
+    until_true("the node is stopping", || dir.join("stopping").exists());
+    (restore, dir.join("may-stop"))
+}
+
+#[test]
+fn a_restore_finishes_in_spite_of_a_second_one_and_a_hangup() {
+    let mut world = World::new(SLOW_TO_STOP);
+    let (mut first, may_stop) = start_restore(&mut world);
+    let second = world.expect(71, &RESTORE);
+    assert!(second.err.contains("another command"), "{second:?}");
+    assert!(!second.err.contains("db-0"), "{second:?}");
+
+    send(&first, Signal::HUP);
+    fs::write(&may_stop, "").unwrap();
+    assert!(ended(&mut first).success());
+    assert!(!may_stop.exists());
+    assert!(world.alive().contains_key("db-0"));
+    // Otherwise the cleanup waits for the node.
+    fs::write(&may_stop, "").unwrap();
+}
+
+#[test]
+fn a_repeated_restore_names_the_nodes_that_a_killed_one_left_stopped() {
+    let mut world = World::new(SLOW_TO_STOP);
+    let (mut first, may_stop) = start_restore(&mut world);
+    send(&first, Signal::KILL);
+    ended(&mut first);
+    fs::write(&may_stop, "").unwrap();
+    world.until_state("converged");
+    let repeated = world.expect(0, &RESTORE);
+    assert!(repeated.err.contains("still stopped: db-0"), "{repeated:?}");
+    assert!(!may_stop.exists());
+}
+
+#[test]
+fn a_stop_that_cannot_be_journaled_reports_only_the_full_disk() {
+    let dir = tempfile::tempdir().unwrap();
+    let state = dir.path().join("disk");
+    let Some(mount) = Mount::new(&state, "8m") else {
+        return crate::skip::because("needs permission to mount a tmpfs");
+    };
+    let world = World::at(dir, state, &format!("[volume.data]\nmin_free = '1M'\n{}", idlers(1)));
+    run(&world, 0, "up --yes");
+    run(&world, 0, "volume snapshot data good");
+    let pids = world.pids();
+    let filler = mount.fill();
+    let refused = world.expect(66, &RESTORE);
+    fs::remove_file(filler).unwrap();
+    assert!(refused.next().contains("free space"), "{refused:?}");
+    assert_eq!(world.pids(), pids);
+}
