@@ -12,6 +12,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod capture;
+pub mod docker_ignore;
 mod donor;
 mod files;
 mod ignore_file;

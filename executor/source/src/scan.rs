@@ -9,9 +9,9 @@ use std::{
 };
 
 use executor_plugin::boot_files::{BYTES_MAX, SKIPPED};
-use ignore::{WalkBuilder, gitignore::GitignoreBuilder};
+use ignore::WalkBuilder;
 
-use crate::{files::unreadable, ignore_file};
+use crate::{docker_ignore::DockerIgnore, files::unreadable, ignore_file};
 
 /// The most files in a snapshot.
 pub const FILES_MAX: usize = 200_000;
@@ -60,27 +60,53 @@ pub fn walker(root: &Path) -> WalkBuilder {
 /// Lists a build context by its `.dockerignore`. Only Docker knows which of the files it uses.
 pub fn context(dir: &Path, excluded: &[PathBuf]) -> io::Result<Listing> {
     let root = open(dir)?;
-    let mut rules = GitignoreBuilder::new(&root);
-    let file = root.join(".dockerignore");
-    ignore_file::check(&file)?;
-    let content = fs::read(file).unwrap_or_default();
-    let text = String::from_utf8_lossy(&content);
-    let text = text.trim_start_matches('\u{feff}');
-    for line in text.lines().map(str::trim).filter(|it| !it.is_empty() && !it.starts_with('#')) {
-        // Docker's patterns start at the top of the context.
-        let (not, pattern) = line.strip_prefix('!').map_or(("", line), |rest| ("!", rest));
-        let pattern = pattern.trim_start_matches("./").trim_matches('/');
-        rules.add_line(None, &format!("{not}/{pattern}")).map_err(io::Error::other)?;
-    }
-    let rules = rules.build().map_err(io::Error::other)?;
-    let has_exceptions = rules.num_whitelists() > 0;
+    let rules = DockerIgnore::read(&root.join(DockerIgnore::FILE))?;
     let mut walk = WalkBuilder::new(&root);
     walk.standard_filters(false);
-    Listing::empty(root).walk(walk, &[], excluded, move |entry| {
-        let is_dir = entry.file_type().is_some_and(|kind| kind.is_dir());
-        (is_dir && has_exceptions)
-            || !rules.matched_path_or_any_parents(entry.path(), is_dir).is_ignore()
-    })
+    Listing::empty(root.clone()).walk(walk, &[], excluded, move |entry| rules.admits(&root, entry))
+}
+
+/// The files and folders in `root` that are `tracked` or not ignored. It skips unreadable folders,
+/// such as that of a database in a container.
+pub fn not_ignored<'a>(
+    root: &Path,
+    tracked: impl IntoIterator<Item = &'a PathBuf>,
+) -> BTreeSet<PathBuf> {
+    let mut paths = BTreeSet::from([PathBuf::new()]);
+    paths.extend(tracked.into_iter().flat_map(|path| path.ancestors()).map(Path::to_owned));
+    for entry in walker(root).filter_entry(|entry| entry.file_name() != ".git").build().flatten() {
+        paths.extend(entry.path().strip_prefix(root).map(Path::to_owned));
+    }
+    paths
+}
+
+/// Judges by the name alone.
+pub fn looks_secret(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+    let parts: Vec<_> = name.trim_end_matches('~').split('.').collect();
+    if parts.iter().any(|part| ["example", "sample", "template", "dist", "pub"].contains(part)) {
+        return false;
+    }
+    matches!(
+        parts.as_slice(),
+        ["", "env" | "envrc" | "netrc" | "npmrc" | "pgpass" | "pypirc", ..]
+            | [_, .., "env" | "key" | "pem" | "p12" | "pfx" | "tfstate" | "tfvars"]
+            | ["id_rsa" | "id_ecdsa" | "id_ed25519" | "credentials" | "secrets"]
+            | ["credentials" | "secrets", .., "json" | "toml" | "txt" | "yaml" | "yml"]
+    )
+}
+
+/// Removes `.` and resolves `..`, without following links. `.` becomes the empty path.
+pub fn normalized(path: &Path) -> PathBuf {
+    let mut clean = PathBuf::new();
+    for part in path.components().filter(|part| *part != Component::CurDir) {
+        if part == Component::ParentDir && (clean.file_name().is_some() || clean.has_root()) {
+            clean.pop();
+        } else {
+            clean.push(part);
+        }
+    }
+    clean
 }
 
 /// Lists the entries of `boot.files`. Only a link that is itself listed is followed.

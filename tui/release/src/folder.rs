@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_source::scan::{self, IGNORE_FILE, Listing};
+use executor_source::scan::{self, IGNORE_FILE, Listing, looks_secret};
 
 use crate::git::{self, GitError, Tracked};
 
@@ -88,7 +88,7 @@ impl Folder {
 }
 
 /// Like `git status`, this names a folder in place of its files if none of them is tracked.
-fn by_folder(untracked: &[&Path], tracked: &Tracked) -> BTreeSet<PathBuf> {
+pub(crate) fn by_folder(untracked: &[&Path], tracked: &Tracked) -> BTreeSet<PathBuf> {
     let mut known: BTreeSet<_> = tracked.files.iter().flat_map(|path| path.ancestors()).collect();
     known.insert(Path::new(""));
     let shown = |path: &&Path| {
@@ -99,7 +99,7 @@ fn by_folder(untracked: &[&Path], tracked: &Tracked) -> BTreeSet<PathBuf> {
 }
 
 /// `None` without paths.
-fn list(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Option<String> {
+pub(crate) fn list(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Option<String> {
     let mut paths = paths.into_iter();
     let named = paths.by_ref().take(NAMED).map(|path| path.as_ref().display().to_string());
     let named = named.collect::<Vec<_>>().join(", ");
@@ -108,22 +108,6 @@ fn list(paths: impl IntoIterator<Item = impl AsRef<Path>>) -> Option<String> {
         0 => Some(named),
         more => Some(format!("{named} and {more} more")),
     }
-}
-
-/// Judges by the name alone.
-fn looks_secret(path: &Path) -> bool {
-    let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
-    let parts: Vec<_> = name.trim_end_matches('~').split('.').collect();
-    if parts.iter().any(|part| ["example", "sample", "template", "dist", "pub"].contains(part)) {
-        return false;
-    }
-    matches!(
-        parts.as_slice(),
-        ["", "env" | "envrc" | "netrc" | "npmrc" | "pgpass" | "pypirc", ..]
-            | [_, .., "env" | "key" | "pem" | "p12" | "pfx" | "tfstate" | "tfvars"]
-            | ["id_rsa" | "id_ecdsa" | "id_ed25519" | "credentials" | "secrets"]
-            | ["credentials" | "secrets", .., "json" | "toml" | "txt" | "yaml" | "yml"]
-    )
 }
 
 #[cfg(test)]
