@@ -32,7 +32,7 @@ impl BaseImages {
         let mut args = BTreeMap::new();
         let mut is_in_stage = false;
         let target = build.target.as_deref().map(str::to_lowercase);
-        for line in joined(dockerfile).lines() {
+        for line in instructions(dockerfile).lines() {
             let mut words = line.split_whitespace();
             let mut add = |word: &str| {
                 let name =
@@ -72,7 +72,7 @@ impl BaseImages {
 }
 
 /// The text without comments, and with one line for each instruction.
-fn joined(dockerfile: &str) -> String {
+pub fn instructions(dockerfile: &str) -> String {
     let lines = dockerfile.trim_start_matches('\u{feff}').lines().map(str::trim_end);
     let lines = lines.filter(|line| !line.is_empty() && !line.trim_start().starts_with('#'));
     lines.collect::<Vec<_>>().join("\n").replace("\\\n", "")

@@ -37,7 +37,7 @@ mod writeback;
 use driver_syntax::diagnostics;
 
 pub use applied::{absolute_path, keeping_release};
-pub use base_images::BaseImages;
+pub use base_images::{BaseImages, instructions};
 pub use compare::{differs, file_revisions, revised, revisions};
 pub use convert::{
     render::render,

@@ -38,7 +38,7 @@ use super::{
         resources::read::{self as resources, Declarations},
         store::{self, StoreConfig},
     },
-    validate::{claims, provider_errors, provider_support::ProviderSupport},
+    validate::{claims, host_mounts, provider_errors, provider_support::ProviderSupport},
 };
 use crate::sections::agent::AgentListenConfig;
 
@@ -103,6 +103,10 @@ pub struct Resolved {
     pub store: StoreConfig,
     /// The problems that leave the file valid, such as a literal credential.
     pub warnings: Vec<ProblemView>,
+    /// The mounts that expose a server's keys. The file must not be deployed, but stays valid so
+    /// that its run can be inspected, backed up and taken down.
+    #[doc(hidden)]
+    pub exposures: Option<Box<Problems>>,
     /// The `shape.build` of each group that has one.
     #[doc(hidden)]
     pub builds: BTreeMap<GroupId, Build>,
@@ -168,7 +172,7 @@ pub(super) fn validate<'d>(
     registry: &ProviderRegistry,
 ) -> Result<(Resolved, DeTable<'d>), ConfigError> {
     let version = document.version;
-    let ((loaded, on_edit, store, host), tree, out) = document.read(|tree, out| {
+    let ((loaded, on_edit, store, host), tree, mut out) = document.read(|tree, out| {
         let root = Section::root(tree, out);
         let loaded = root_settings(&root, version, source, inputs, registry, out);
         let (on_edit, store) =
@@ -186,6 +190,10 @@ pub(super) fn validate<'d>(
         Some((loaded, ClientKeys { builds, watches }))
             if out.is_empty() && document.syntax.is_empty() =>
         {
+            let root = Section::root(&tree, &mut Report::default());
+            let refused = host_mounts::check(&root, &loaded, &host, registry, &mut out);
+            let exposures = (!refused.is_empty())
+                .then(|| Box::new(Problems::new(files.clone(), refused, Vec::new())));
             Ok((
                 Resolved {
                     loaded: Loaded { digest: document.digest(), ..loaded },
@@ -200,6 +208,7 @@ pub(super) fn validate<'d>(
                     },
                     on_edit,
                     store,
+                    exposures,
                     warnings: Problems::new(files, out.into_warnings(), Vec::new()).views(),
                 },
                 tree,

@@ -149,6 +149,11 @@ impl ConfigFile {
     ) -> Result<&Resolved, Failure> {
         let resolved = self.resolve(file, catalogue)?;
         self.check_name(&resolved.loaded.shape)?;
+        if self.is_being_applied()
+            && let Some(exposures) = resolved.exposures
+        {
+            return Err(ConfigError::Invalid(exposures).into());
+        }
         Ok(self.resolved.insert(resolved))
     }
 
@@ -336,6 +341,9 @@ impl ConfigFile {
         }
         if let Purpose::Apply(_) = self.purpose {
             notes.extend(self.warnings());
+        }
+        if let Some(exposures) = self.resolved.as_ref().and_then(|file| file.exposures.as_ref()) {
+            notes.extend(exposures.views().iter().map(|problem| format!("warning: {problem}")));
         }
         if let (Some((run, _)), Some(_)) = (&self.identity, self.inputs.uuid)
             && global.state_dir.is_none()

@@ -2,6 +2,7 @@
 
 pub mod claims;
 pub(crate) mod credential;
+pub(crate) mod host_mounts;
 pub(crate) mod placeholder;
 pub(crate) mod probe_times;
 pub(crate) mod provider_errors;

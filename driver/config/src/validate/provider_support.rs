@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use executor_plugin::OptionProblem;
 use reconciler_core::{
-    desired::{ClusterShape, Location, RunNodeGroupSpec},
+    desired::{ClusterShape, Location, NodeSpec, RunNodeGroupSpec},
     id::{GroupId, PlanHash, ProviderName},
     observed::{ClusterState, Prices},
 };
@@ -32,7 +32,7 @@ impl ProviderSupport {
         Self { providers: providers.clone(), registry: registry.clone(), is_for_driver: false }
     }
 
-    /// Also reports the groups whose nodes this process could not start.
+    /// Also reports the groups whose nodes this process could not start, or must not.
     #[must_use]
     pub fn for_driver(self) -> Self {
         Self { is_for_driver: true, ..self }
@@ -139,6 +139,14 @@ impl ProviderSupport {
         self.providers.iter().filter_map(loses).collect()
     }
 
+    /// The mounts of `spec` that would expose keys on the hosts of a provider.
+    pub fn exposures(&self, name: &ProviderName, spec: &NodeSpec) -> Vec<OptionProblem> {
+        let on_hosts = self.providers.get(name).filter(|decl| {
+            self.registry.get(&decl.kind).is_some_and(|kind| kind.runs_on_hosts(&decl.options))
+        });
+        on_hosts.map(|decl| super::host_mounts::exposures(&decl.options, spec)).unwrap_or_default()
+    }
+
     /// Returns the problems that groups have on the other providers in their lists.
     pub fn overflow_problems<'s>(
         &self,
@@ -175,6 +183,7 @@ impl ProviderSupport {
             let mut alone = factory.validate_group(&decl.options, group, loopback);
             if self.is_for_driver {
                 alone.extend(factory.validate_for_driver(&decl.options, group));
+                alone.extend(self.exposures(&group.spec.provider, &group.spec));
             }
             let claims = factory.claims(&decl.options, group).into_iter();
             let shared = claims.filter(|_| group.count > 0).filter_map(|claim| {

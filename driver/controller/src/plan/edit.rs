@@ -86,6 +86,8 @@ impl StateRef<'_> {
         // Other edits, and rollbacks in particular, must never be blocked by this check.
         if matches!(edit, Edit::Counts { .. } | Edit::File { .. }) {
             self.refuse_unsupported(&target)?;
+        } else if matches!(edit, Edit::Restore { .. }) {
+            self.refuse_exposure(&target)?;
         }
         live.may_become(&target).map_err(|error| invalid(&error))?;
         let mut origin = target.origin().clone();
@@ -144,6 +146,24 @@ impl StateRef<'_> {
         };
         let message = format!("group `{}`: {}", group.group, problem.message);
         Err(Refusal { hint: problem.hint, ..refuse(RefusalKind::Invalid, message) })
+    }
+
+    /// Refuses to return to a release that mounts a host's keys, which earlier versions deployed.
+    fn refuse_exposure(&self, target: &ClusterShape) -> Result<(), Refusal> {
+        for group in target.groups() {
+            let name = &group.group;
+            if self.shape.group(name).is_some_and(|live| live.revision == group.revision) {
+                continue;
+            }
+            for provider in target.placement().providers_of(name, &group.spec) {
+                if let Some(problem) = self.providers.fit().exposures(provider, &group.spec).pop() {
+                    let message = format!("cannot roll back `{name}`: {}", problem.message);
+                    let hint = "check out the earlier code, and deploy it without that mount";
+                    return Err(refuse(RefusalKind::Invalid, message).with_hint(hint));
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Refuses to change a group that has nodes at an undeclared provider, which could not be
