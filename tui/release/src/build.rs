@@ -3,6 +3,7 @@
 //! An image is tagged with its own id, so a cached build gives the same name and changes nothing.
 
 use std::{
+    collections::BTreeSet,
     fs, io,
     process::{Command, Stdio},
     time::UNIX_EPOCH,
@@ -24,7 +25,7 @@ use tui_session::{
     },
 };
 
-use crate::{machines::Machines, working_copy::WorkingCopy};
+use crate::{build_context::BuildContext, machines::Machines, working_copy::WorkingCopy};
 
 /// The number of digits of an image's id that its tag has.
 const TAG_LEN: usize = 32;
@@ -56,6 +57,8 @@ pub(crate) struct Builder<'a> {
     done: Vec<(Job, String)>,
     /// The groups that wait for a base. Each needs the next.
     waiting: Vec<GroupId>,
+    /// The remarks that were printed. Several builds may share a context.
+    remarks: BTreeSet<String>,
 }
 
 impl<'a> Builder<'a> {
@@ -66,7 +69,15 @@ impl<'a> Builder<'a> {
         machines: Machines<'a>,
     ) -> Self {
         let mode = if mode == Mode::Keep { Mode::Index } else { mode };
-        Self { context, copy, mode, machines, done: Vec::new(), waiting: Vec::new() }
+        Self {
+            context,
+            copy,
+            mode,
+            machines,
+            done: Vec::new(),
+            waiting: Vec::new(),
+            remarks: BTreeSet::new(),
+        }
     }
 
     /// The image of `group`, if it was built already, perhaps for another group.
@@ -124,6 +135,13 @@ impl<'a> Builder<'a> {
         drop(temporary);
         if let Some(wanted) = &job.platform {
             check_platform(&job, &image, wanted).map_err(failed("use", Exit::Refused))?;
+        }
+        // After the build, whose output would bury them.
+        let file = self.context.config.resolved.as_ref();
+        for remark in BuildContext::new(&self.copy.base, build, file).remarks() {
+            if self.remarks.insert(remark.clone()) {
+                print::note(remark);
+            }
         }
         if build.push.is_some() {
             let pushed = show(job.docker().args(["push", &image]));

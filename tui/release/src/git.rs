@@ -54,6 +54,11 @@ impl Tracked {
     }
 }
 
+/// The files below `dir` that git tracks. There are none outside a repository, or without git.
+pub fn tracked_files(dir: &Path) -> Vec<PathBuf> {
+    Vec::from_iter(Tracked::of(&dir.join(".")).unwrap_or_default().files)
+}
+
 /// The tracked entries below `dir` that differ from `HEAD`.
 pub(crate) fn uncommitted(dir: &Path) -> Result<Vec<PathBuf>, GitError> {
     let prefix = git(dir, &["rev-parse", "--show-prefix"])?;

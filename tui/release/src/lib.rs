@@ -9,6 +9,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod build;
+mod build_context;
 mod edited;
 mod folder;
 mod git;
@@ -19,7 +20,9 @@ mod ship;
 mod undeployed;
 mod working_copy;
 
+pub use build_context::keep_out_of_images;
 pub use edited::{edited, edited_lines};
+pub use git::tracked_files;
 pub use idle::first_node_edit;
 pub use machines::no_binary;
 pub use ship::{Intent, file_edit};

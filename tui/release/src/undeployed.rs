@@ -7,7 +7,7 @@ use executor_source::Mode;
 use reconciler_core::{desired::RunNodeGroupSpec, release::FileCounts};
 use tui_session::context::Context;
 
-use crate::working_copy::WorkingCopy;
+use crate::{build_context::BuildContext, working_copy::WorkingCopy};
 
 /// The groups whose working copy differs from their release. A folder that cannot be read, or a
 /// driver on another machine, gives none.
@@ -75,5 +75,9 @@ pub fn source_remarks(context: &Context) -> Vec<String> {
         Ok(folder) => folder.remarks(dir),
         Err(error) => vec![format!("warning: cannot read source `{dir}`: {error}")],
     };
-    dirs.iter().flat_map(remarks).collect()
+    let file = context.config.resolved.as_ref();
+    let builds = file.into_iter().flat_map(|file| file.builds.values());
+    let of_builds: BTreeSet<_> =
+        builds.flat_map(|build| BuildContext::new(&copy.base, build, file).remarks()).collect();
+    dirs.iter().flat_map(remarks).chain(of_builds).collect()
 }
