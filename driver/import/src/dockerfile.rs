@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use driver_config::parse::source::Source;
+use driver_config::{Build, parse::source::Source};
 
 use super::{
     document::{self, Table, Value},
@@ -51,6 +51,7 @@ pub(super) fn convert(source: &Source, directory: &Path, target: Target<'_>) -> 
     Imported {
         text: document::render([root].into_iter().chain(tables)),
         notes: exposed.is_none().then_some(note).into_iter().collect(),
+        contexts: vec![Build { context: ".".to_owned(), ..Build::default() }],
         ..Imported::default()
     }
 }

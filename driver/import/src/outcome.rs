@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use driver_config::parse::source::ReadError;
+use driver_config::{Build, parse::source::ReadError};
 use executor_plugin::variables::EnvFileError;
 use serde::Serialize;
 
@@ -21,6 +21,10 @@ pub struct Imported {
     pub notes: Vec<Note>,
     /// Shell commands that build the images, to be run in the current directory.
     pub builds: Vec<String>,
+    /// The context and the Dockerfile of each image that is built.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub contexts: Vec<Build>,
     /// The Compose project to take down before the new file is applied.
     #[doc(hidden)]
     #[serde(skip)]

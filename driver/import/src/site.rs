@@ -1,6 +1,6 @@
 //! The hosts and domains that `init` deploys a project to.
 
-use std::{fmt, net::Ipv6Addr};
+use std::{fmt, net::Ipv6Addr, path::PathBuf};
 
 use driver_config::ascii_domain;
 use reconciler_core::id::{RunName, Uuid};
@@ -19,13 +19,15 @@ pub struct Target<'a> {
     pub run: Option<&'a RunName>,
     /// Without it, the project runs from its working copy, and each checkout is a run of its own.
     pub site: Option<&'a Site>,
+    /// The files that git tracks in the project, which tell code from data.
+    pub tracked: &'a [PathBuf],
     /// False if the Docker Engine has no volume of that name, so that there is nothing to adopt.
     pub may_have_volume: &'a dyn Fn(&str) -> bool,
 }
 
 impl Default for Target<'_> {
     fn default() -> Self {
-        Self { run: None, site: None, may_have_volume: &|_| true }
+        Self { run: None, site: None, tracked: &[], may_have_volume: &|_| true }
     }
 }
 

@@ -9,6 +9,8 @@ use crate::{outcome::Result, template::Template, yaml::Node};
 pub(super) struct Built<'a> {
     pub(super) service: &'a Service<'a>,
     pub(super) build: &'a Node,
+    /// Its settings, with the current values of the variables.
+    pub(super) settings: Build,
     /// The name that Compose gives its image.
     pub(super) name: Template,
     /// The positions of the services that it is built from.
@@ -24,8 +26,9 @@ pub(super) fn read<'a>(project: &'a Project<'a>) -> Result<Vec<Built<'a>>> {
         let Some(build) = service.node.section(&["build"])? else { continue };
         let name = project.variables.setting(service.node.get("image"))?;
         let name = name.unwrap_or_else(|| default_name(project, service));
-        uses.push(base_images(project, build)?);
-        all.push(Built { service, build, name, bases: Vec::new(), is_base: false });
+        let (settings, used) = read_build(project, build)?;
+        uses.push(used);
+        all.push(Built { service, build, settings, name, bases: Vec::new(), is_base: false });
     }
     for base in 0..all.len() {
         let Built { service, build, .. } = all[base];
@@ -80,7 +83,7 @@ fn default_name(project: &Project<'_>, service: &Service<'_>) -> Template {
     Template::literal(words.collect::<Vec<_>>().join("-"))
 }
 
-fn base_images(project: &Project<'_>, node: &Node) -> Result<BaseImages> {
+fn read_build(project: &Project<'_>, node: &Node) -> Result<(Build, BaseImages)> {
     let variables = project.variables;
     let text = |key| -> Result<Option<String>> {
         let template = node.get(key).map(|value| variables.template(value)).transpose()?;
@@ -101,8 +104,9 @@ fn base_images(project: &Project<'_>, node: &Node) -> Result<BaseImages> {
         };
         build.args.extend(value.map(|value| (entry.key.clone(), value)));
     }
-    Ok(match text("dockerfile_inline")? {
+    let used = match text("dockerfile_inline")? {
         Some(inline) => BaseImages::in_text(&inline, &build),
         None => BaseImages::of(&build, project.directory),
-    })
+    };
+    Ok((build, used))
 }

@@ -1,5 +1,7 @@
 //! The keys `image` and `build`. A build that `shape.build` cannot express becomes a shell command.
 
+use driver_config::Build;
+
 use super::{
     bases::{self, Built},
     project::{Project, Service, rebased},
@@ -47,6 +49,8 @@ impl Image {
 pub(super) struct Images {
     /// In the order of the project's services.
     pub(super) of_services: Vec<Image>,
+    /// The build that makes each of those.
+    pub(super) builds: Vec<Option<Build>>,
     /// The commands for the enabled services without `shape.build`, each after those of its bases.
     pub(super) commands: Vec<String>,
 }
@@ -62,11 +66,13 @@ impl Images {
             values[*at] = None;
         }
         let mut of_services = Vec::new();
+        let mut builds = Vec::new();
         let mut enabled = Vec::new();
         for service in &project.services {
             let (name, builder) = image_of(project, &all, service)?;
             let value = builder.and_then(|at| values[at].clone());
             of_services.push(value.map_or(Image::Named(name), Image::Built));
+            builds.push(builder.map(|at| all[at].settings.clone()));
             if service.count != Some(Value::Number(0)) {
                 enabled.extend(builder);
             }
@@ -89,7 +95,7 @@ impl Images {
                 image.note_as(Rank::Harmless, "the image is named after its id; `tag` in `shape.build` gives it this name too");
             }
         }
-        Ok(Self { of_services, commands })
+        Ok(Self { of_services, builds, commands })
     }
 }
 

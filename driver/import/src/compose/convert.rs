@@ -16,9 +16,8 @@ use crate::{
     variables::Variables,
 };
 
-const ON_HOSTS: &str = "on hosts, containers share no network, publish no fixed port and get no local \
-    files; to reach a group, give it `boot.ports` and a `[service.NAME]`, and use `{service:NAME}` in \
-    place of its name";
+const ON_HOSTS: &str = "on hosts, containers share no network and publish no fixed port; to reach a \
+    group, give it `boot.ports` and a `[service.NAME]`, and use `{service:NAME}` in place of its name";
 
 /// The group that gets the site's requests: of those with ports, `web` or else the first that is built.
 fn front<'a>(project: &'a Project<'_>, site: Option<&Site>) -> Result<Option<&'a String>> {
@@ -55,6 +54,9 @@ pub(crate) fn convert(
     let images = Images::read(&project)?;
     let mut groups = Vec::new();
     let (remote, web) = (site.filter(|site| site.has_hosts()), front(&project, site)?);
+    if remote.is_some() {
+        volumes.move_to_hosts(&images.builds)?;
+    }
     for (service, image) in project.services.iter().zip(&images.of_services) {
         let mut table = Table::new("group", &service.group);
         if let Some(site) = remote {
@@ -70,7 +72,7 @@ pub(crate) fn convert(
         command::write(variables, service.node, &mut table)?;
         let is_private = remote.is_some() || web == Some(&service.group);
         let services = ports::write(&project, service, is_private, &mut table)?;
-        environment::write(&project, service.node, &mut table)?;
+        environment::write(&project, service.node, volumes.take_secrets(service), &mut table)?;
         volumes.mount(service, &mut table)?;
         if remote.is_none() {
             networks.attach(service, &mut table)?;
@@ -110,6 +112,7 @@ pub(crate) fn convert(
         text: document::render([header].into_iter().chain(resources).chain(groups)),
         notes,
         builds: images.commands,
+        contexts: images.builds.into_iter().flatten().collect(),
         project: name,
         starts_at_boot: dependencies.starts_at_boot.get(),
         ..Imported::default()

@@ -23,14 +23,20 @@ use crate::{
 /// The permissions that a secret's file must not have.
 const SECRET_MODE_DENIED: u32 = 0o027;
 
-pub(super) fn write(project: &Project<'_>, service: &Node, table: &mut Table) -> Result<()> {
+/// `secrets` has the entries of `boot.secret_files` that were mounts.
+pub(super) fn write(
+    project: &Project<'_>,
+    service: &Node,
+    mut secrets: BTreeMap<String, Value>,
+    table: &mut Table,
+) -> Result<()> {
     let files = service
         .items_of("env_file")?
         .iter()
         .filter_map(|item| env_file(project, service, item).transpose());
     table.set_list("boot.env_file", files.collect::<Result<_>>()?);
     environment(project, service, table)?;
-    let (mut secrets, mut configs) = (BTreeMap::new(), BTreeMap::new());
+    let mut configs = BTreeMap::new();
     for item in service.items_of("secrets")? {
         let (secret, target) = granted(project, item, "secrets", "/run/secrets")?;
         if is_empty(project, secret)? {
@@ -177,6 +183,16 @@ fn is_empty(project: &Project<'_>, declared: &Node) -> Result<bool> {
     Ok(name.is_some_and(|name| project.variables.get(&name) == Some("")))
 }
 
+/// The reference to the secret in `path`, which `file` names.
+pub(super) fn secret_file(project: &Project<'_>, path: &Template, file: &Node) -> Value {
+    let found = project.directory.join(path.value());
+    if found.metadata().is_ok_and(|file| file.mode() & SECRET_MODE_DENIED != 0) {
+        let quoted = shell_words::quote(&found.to_string_lossy()).into_owned();
+        file.note_as(Rank::Action, format!("other users may access this secret, so Levelhead refuses it; run `chmod 600 {quoted}`"));
+    }
+    Value::Text(format!("file:{}", path.written()))
+}
+
 /// The reference to the content of a declared secret or config.
 fn secret_source(
     project: &Project<'_>,
@@ -186,12 +202,7 @@ fn secret_source(
 ) -> Result<Option<Value>> {
     if let Some(file) = declared.get("file") {
         let path = rebased(&project.variables.template(file)?, file);
-        let found = project.directory.join(path.value());
-        if found.metadata().is_ok_and(|file| file.mode() & SECRET_MODE_DENIED != 0) {
-            let quoted = shell_words::quote(&found.to_string_lossy()).into_owned();
-            file.note_as(Rank::Action, format!("other users may access this secret, so Levelhead refuses it; run `chmod 600 {quoted}`"));
-        }
-        return Ok(Some(Value::Text(format!("file:{}", path.written()))));
+        return Ok(Some(secret_file(project, &path, file)));
     }
     if let Some(variable) = declared.get("environment") {
         let name = project.variables.fixed(variable)?;

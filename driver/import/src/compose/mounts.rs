@@ -2,8 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use driver_config::Build;
+
 use super::{
-    container, environment, networks,
+    container, environment,
+    host_mounts::{Mover, OnHost},
+    networks,
     project::{Project, Service, rebased},
 };
 use crate::{
@@ -24,7 +28,7 @@ const BIND_OPTIONS: [&str; 8] =
     ["z", "Z", "shared", "slave", "private", "rshared", "rslave", "rprivate"];
 
 #[derive(Clone)]
-enum Source {
+pub(super) enum Source {
     /// A top-level volume, by its key.
     Volume(String),
     Bind(Template),
@@ -35,11 +39,13 @@ enum Source {
 }
 
 #[derive(Clone)]
-struct Mount {
-    source: Source,
-    path: Template,
-    read_only: bool,
-    options: Vec<String>,
+pub(super) struct Mount<'a> {
+    /// The entry that declares it.
+    pub(super) item: &'a Node,
+    pub(super) source: Source,
+    pub(super) path: Template,
+    pub(super) read_only: bool,
+    pub(super) options: Vec<String>,
 }
 
 /// The named volumes, and how many containers write to each.
@@ -48,7 +54,9 @@ pub(super) struct Volumes<'a> {
     names: BTreeMap<&'a str, String>,
     writers: BTreeMap<String, usize>,
     /// The mounts in each service's `volumes` and `volumes_from`, by group.
-    known: BTreeMap<&'a str, Vec<Mount>>,
+    known: BTreeMap<&'a str, Vec<Mount<'a>>>,
+    /// For a site on hosts, what became of the mounts of each group.
+    on_hosts: BTreeMap<&'a str, OnHost<'a>>,
 }
 
 impl<'a> Volumes<'a> {
@@ -60,11 +68,11 @@ impl<'a> Volumes<'a> {
             names: names::assign(&keys, &[]),
             writers: BTreeMap::new(),
             known: BTreeMap::new(),
+            on_hosts: BTreeMap::new(),
         })
     }
 
-    /// Writes `boot.volumes` and `boot.mounts`.
-    pub(super) fn mount(&mut self, service: &'a Service<'a>, table: &mut Table) -> Result<()> {
+    fn all_of(&mut self, service: &'a Service<'a>) -> Result<Vec<Mount<'a>>> {
         let mut all = self.mounts_of(service, 0)?;
         for item in service.node.items_of("tmpfs")? {
             all.push(tmpfs(&self.project.variables.template(item)?, item));
@@ -74,6 +82,7 @@ impl<'a> Volumes<'a> {
             if let Some(file) = config.get("file") {
                 let source = bind(self.project.variables.template(file)?, file);
                 all.push(Mount {
+                    item,
                     source,
                     path: Template::literal(target),
                     read_only: true,
@@ -81,8 +90,37 @@ impl<'a> Volumes<'a> {
                 });
             }
         }
+        Ok(last_per_path(all))
+    }
+
+    /// Replaces the mounts of local paths. `builds` has the build of each service.
+    pub(super) fn move_to_hosts(&mut self, builds: &[Option<Build>]) -> Result<()> {
+        let project = self.project;
+        let all = project.services.iter().map(|service| self.all_of(service));
+        let all = all.collect::<Result<Vec<_>>>()?;
+        let mut taken: Vec<&str> = self.names.keys().copied().collect();
+        taken.extend(self.names.values().map(String::as_str));
+        let mover = Mover::new(project, builds, &all, &taken);
+        for ((service, build), mounts) in project.services.iter().zip(builds).zip(all) {
+            self.on_hosts.insert(&service.group, mover.convert(mounts, build.as_ref()));
+        }
+        Ok(())
+    }
+
+    /// The mounts of `service` that became entries of `boot.secret_files`.
+    pub(super) fn take_secrets(&mut self, service: &Service<'_>) -> BTreeMap<String, Value> {
+        let moved = self.on_hosts.get_mut(service.group.as_str());
+        moved.map(|moved| std::mem::take(&mut moved.secrets)).unwrap_or_default()
+    }
+
+    /// Writes `boot.volumes`, `boot.files` and `boot.mounts`.
+    pub(super) fn mount(&mut self, service: &'a Service<'a>, table: &mut Table) -> Result<()> {
+        let OnHost { mounts: all, files, .. } = match self.on_hosts.remove(service.group.as_str()) {
+            Some(moved) => moved,
+            None => OnHost { mounts: self.all_of(service)?, ..OnHost::default() },
+        };
         let (mut volumes, mut mounts, mut written) = (Vec::new(), Vec::new(), BTreeMap::new());
-        for mount in last_per_path(all) {
+        for mount in all {
             if let Source::Volume(key) = &mount.source {
                 *written.entry(key.clone()).or_insert(false) |= !mount.read_only;
                 volumes.push(mount.value(&self.name(key)));
@@ -102,6 +140,10 @@ impl<'a> Volumes<'a> {
                 usize::from(writes) * (1 + usize::from(service.is_replicated));
         }
         table.set_list("boot.volumes", volumes);
+        let outermost =
+            files.iter().filter(|path| !path.ancestors().skip(1).any(|up| files.contains(up)));
+        let entries = outermost.map(|path| Template::literal(path.to_string_lossy()).written());
+        table.set_list("boot.files", entries.map(Value::Text).collect());
         table.set_list("boot.mounts", mounts);
         Ok(())
     }
@@ -133,7 +175,7 @@ impl<'a> Volumes<'a> {
         self.names.get(key).cloned().unwrap_or_else(|| names::valid(key))
     }
 
-    fn mounts_of(&mut self, service: &'a Service<'a>, depth: usize) -> Result<Vec<Mount>> {
+    fn mounts_of(&mut self, service: &'a Service<'a>, depth: usize) -> Result<Vec<Mount<'a>>> {
         if let Some(known) = self.known.get(service.group.as_str()) {
             return Ok(known.clone());
         }
@@ -178,14 +220,15 @@ impl<'a> Volumes<'a> {
 }
 
 /// A later mount replaces an earlier one at the same path.
-fn last_per_path(all: Vec<Mount>) -> Vec<Mount> {
+fn last_per_path(all: Vec<Mount<'_>>) -> Vec<Mount<'_>> {
     let last: BTreeMap<String, usize> =
         all.iter().map(|mount| mount.path.written()).zip(0..).collect();
-    let is_last = |(index, mount): &(usize, Mount)| last.get(&mount.path.written()) == Some(index);
+    let is_last =
+        |(index, mount): &(usize, Mount<'_>)| last.get(&mount.path.written()) == Some(index);
     all.into_iter().enumerate().filter(is_last).map(|(_, mount)| mount).collect()
 }
 
-impl Mount {
+impl Mount<'_> {
     /// An item of `boot.mounts`, or of `boot.volumes` for the named volume `volume`.
     fn value(&self, volume: &str) -> Value {
         let path = self.path.written();
@@ -221,7 +264,7 @@ impl Mount {
     }
 }
 
-fn short(project: &Project<'_>, item: &Node) -> Result<Option<Mount>> {
+fn short<'a>(project: &Project<'_>, item: &'a Node) -> Result<Option<Mount<'a>>> {
     let Some(text) = project.variables.setting(Some(item))? else { return Ok(None) };
     let (source, path, options) =
         match resolved(&text, item, |it| it.value().contains(':')).split(':').as_slice() {
@@ -244,7 +287,7 @@ fn short(project: &Project<'_>, item: &Node) -> Result<Option<Mount>> {
     Ok(checked(source, &path, options.split(',').map(str::to_owned).collect(), item))
 }
 
-fn long(project: &Project<'_>, item: &Node) -> Result<Option<Mount>> {
+fn long<'a>(project: &Project<'_>, item: &'a Node) -> Result<Option<Mount<'a>>> {
     let variables = project.variables;
     let mut options = Vec::from_iter(
         (variables.flag(item.get("read_only"))? == Some(true)).then(|| "ro".to_owned()),
@@ -290,7 +333,7 @@ fn long(project: &Project<'_>, item: &Node) -> Result<Option<Mount>> {
 }
 
 /// An item of `tmpfs`: a path, optionally with a colon and mount options.
-fn tmpfs(text: &Template, item: &Node) -> Mount {
+fn tmpfs<'a>(text: &Template, item: &'a Node) -> Mount<'a> {
     let mut parts = text.split(':').into_iter();
     let path = parts.next().unwrap_or_default();
     let (mut size, mut options) = (None, Vec::new());
@@ -304,7 +347,7 @@ fn tmpfs(text: &Template, item: &Node) -> Mount {
     }
     let read_only = options.iter().any(|option| option == "ro");
     options.retain(|option| !matches!(option.as_str(), "ro" | "rw" | ""));
-    Mount { source: Source::Tmpfs { size }, path, read_only, options }
+    Mount { item, source: Source::Tmpfs { size }, path, read_only, options }
 }
 
 /// A path on the host. Compose cannot start without one, so an empty variable gets a default.
@@ -323,12 +366,12 @@ fn bind(mut source: Template, node: &Node) -> Source {
 }
 
 /// Builds a mount from the options that can be carried over.
-fn checked(
+fn checked<'a>(
     source: Source,
     path: &Template,
     mut options: Vec<String>,
-    item: &Node,
-) -> Option<Mount> {
+    item: &'a Node,
+) -> Option<Mount<'a>> {
     if !path.value().starts_with('/')
         && !path.variables().iter().any(|it| it.operator.ends_with('?'))
     {
@@ -353,5 +396,5 @@ fn checked(
     });
     let path =
         path.edit(|path| if path.len() > 1 { path.trim_end_matches('/') } else { path }.to_owned());
-    Some(Mount { source, path, read_only, options })
+    Some(Mount { item, source, path, read_only, options })
 }

@@ -2,6 +2,7 @@
 #![cfg(test)]
 
 mod compose;
+mod host_mounts;
 mod invalid;
 mod meaning;
 mod start;

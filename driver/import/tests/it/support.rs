@@ -37,8 +37,21 @@ impl Project {
         let owned = |all: &[&str]| all.iter().map(|it| (*it).to_owned()).collect::<Vec<_>>();
         let site = Site::new(Uuid::from_bytes([1; 16]), &owned(hosts), &owned(domains))?;
         let site = (hosts.len() + domains.len() > 0).then_some(&site);
-        let target = Target { run: None, site, may_have_volume: &|name| name == "shop_old" };
+        let target =
+            Target { site, may_have_volume: &|name| name == "shop_old", ..Target::default() };
         start(self.0.path(), target, &Inputs::default()).map(|started| started.text)
+    }
+
+    /// What `init --host` writes and says, if git tracks these files.
+    pub(crate) fn deploy(&self, tracked: &[&str]) -> (toml::Table, String) {
+        let site = Site::new(Uuid::from_bytes([1; 16]), &["a.test".to_owned()], &[]).unwrap();
+        let tracked: Vec<_> = tracked.iter().map(Into::into).collect();
+        let target = Target { site: Some(&site), tracked: &tracked, ..Target::default() };
+        let mut inputs = Inputs::default();
+        inputs.variables.insert("PWD".to_owned(), self.0.path().display().to_string());
+        let Imported { text, notes, .. } = start(self.0.path(), target, &inputs).unwrap();
+        let notes: Vec<_> = notes.iter().map(ToString::to_string).collect();
+        (text.parse().unwrap(), notes.join("\n"))
     }
 
     /// Asserts that `text` is a valid file in this project.

@@ -123,13 +123,19 @@ fn from_project(
     catalogue: &ProviderRegistry,
 ) -> Outcome {
     let file = &args.file.file;
-    let mut started = start(file.parent().unwrap_or(Path::new("")), run, site)?;
+    let directory = file.parent().unwrap_or(Path::new(""));
+    let mut started = start(directory, run, site)?;
     let text = write(args, &started.text, global, catalogue)?;
     let located = ConfigFile::locate(global, file, Purpose::Manage);
+    let resolved = driver_config::resolve(&Source::new(file, text), &located.inputs, catalogue);
+    // An image for the working copy stays on this machine.
+    let contexts = if site.is_some() { started.contexts.as_slice() } else { &[] };
+    let ignored = tui_release::keep_out_of_images(directory, contexts, resolved.as_ref().ok());
     if global.json {
         let uuid = located.identity.map(|(_, uuid)| uuid);
         print::json(&serde_json::json!({
             "file": file, "uuid": uuid, "notes": started.notes, "builds": started.builds,
+            "dockerignore": ignored,
         }))?;
         return Ok(Exit::Done);
     }
@@ -137,10 +143,9 @@ fn from_project(
     for note in &mut started.notes {
         note.message = hints.text(&note.message);
     }
+    ignored.iter().for_each(print::note);
     print_notes(&started.notes);
-    if let Err(problems) =
-        driver_config::resolve(&Source::new(file, text), &located.inputs, catalogue)
-    {
+    if let Err(problems) = resolved {
         print::note("warning: the file is not valid yet:");
         print::notes(problems.render(false).trim_end());
     }

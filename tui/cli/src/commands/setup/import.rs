@@ -76,7 +76,9 @@ pub(crate) fn start(
     site: Option<&Site>,
 ) -> Result<Imported, Failure> {
     let volumes = EngineVolumes::default();
-    let target = Target { run, site, may_have_volume: &|name| volumes.may_have(name) };
+    let tracked = if site.is_some() { tui_release::tracked_files(dir) } else { Vec::new() };
+    let target =
+        Target { run, site, tracked: &tracked, may_have_volume: &|name| volumes.may_have(name) };
     driver_import::start(dir, target, &Inputs::from_environment()).map_err(|error| invalid(&error))
 }
 

@@ -7,7 +7,8 @@ use crate::support::world::World;
 
 const DOCKERFILE: (&str, &str) = ("Dockerfile", "FROM scratch\nEXPOSE 8000\n");
 const PROCFILE: &str = "web: serve --port $PORT\nworker: work\nrelease: migrate\n";
-const COMPOSE: &str = "services:\n  app:\n    build: .\n    ports: ['80:8000']\n    depends_on: [db]\n  \
+const COMPOSE: &str = "services:\n  app:\n    build: .\n    ports: ['80:8000']\n    \
+                       volumes: ['./up:/up', './Dockerfile:/etc/a']\n    depends_on: [db]\n  \
                        db:\n    image: postgres:17\n    volumes: ['data:/data']\nvolumes:\n  data:\n";
 
 #[test]
@@ -70,4 +71,24 @@ fn one_project_gets_both_files_in_either_order() {
         assert_has(&world.expect(0, &advised).err, &[file]);
         world.expect(0, &["validate", file]);
     }
+}
+
+#[test]
+fn a_mount_of_a_hosts_home_stops_a_deploy_but_not_status() {
+    let world = World::new("");
+    let write = |source: &str| {
+        world.write_raw(&format!(
+            "run = 'shop'\nuuid = '{}'\n[provider.own]\nkind = 'ssh'\nhosts = ['a.invalid']\n\
+             [group.web]\nprovider = 'own'\nshape.image = 'a'\nboot.mounts = ['{source}:/app']\n",
+            world.uuid()
+        ));
+    };
+    write(".");
+    for words in [&["validate"][..], &["plan"], &["up", "--yes"]] {
+        assert_has(&world.expect(65, words).err, &["cluster.toml:9:16", "SSH keys"]);
+    }
+    let status = world.run(&["status"]).err;
+    assert!(status.contains("SSH keys") && !status.contains("not valid"), "{status}");
+    write("./data");
+    assert_has(&world.expect(0, &["validate"]).err, &["warning: ", "which all runs share"]);
 }
