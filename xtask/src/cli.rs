@@ -86,7 +86,7 @@ pub(crate) enum Verb {
         #[arg(long, value_name = "PATH")]
         binary: Option<std::path::PathBuf>,
     },
-    /// Open the console on the local example, slowed down
+    /// Run examples/demo.sh: the console on a temporary run, slowed down
     Demo,
     /// Run the console on the shop example, and save its screen as the README's image
     Screenshot(crate::screenshot::Args),

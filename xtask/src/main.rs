@@ -66,7 +66,7 @@ fn dispatch(verb: Verb) -> Result<()> {
         Verb::Kubernetes => long::kubernetes(&shell),
         Verb::Systemd { vm, binary } => long::systemd(&shell, vm, binary),
         Verb::Upgrade(args) => released::upgrade(&shell, &args),
-        Verb::Demo => shell.run(&Cmd::new("cargo run -- console examples/local.toml --pace 500ms")),
+        Verb::Demo => shell.run(&Cmd::new("sh examples/demo.sh")),
         Verb::Screenshot(args) => screenshot::run(&shell, &args),
         Verb::Sim { seed: Some(seed), .. } => long::sim(&shell, "--seed", &seed.to_string()),
         Verb::Sim { seeds, fixed: true, .. } => long::sim(&shell, "--fixed", &seeds.to_string()),

@@ -1,5 +1,6 @@
 //! The console in a real terminal.
 
+mod demo;
 pub(crate) mod disruptions;
 mod edits;
 mod fake_driver;
