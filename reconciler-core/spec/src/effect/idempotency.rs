@@ -2,7 +2,7 @@
 
 use alloc::{format, string::String};
 
-use sha2::block_api::compress256;
+use sha2::{Digest as _, Sha256};
 
 use super::kind::ActionKind;
 use crate::{
@@ -27,40 +27,16 @@ pub fn idempotency_key(attempt: Uuid, kind: impl Into<ActionKind>, detail: &str)
     IdempotencyKey::of(text.as_bytes())
 }
 
-/// The initial hash value of SHA-256 (FIPS 180-4, 5.3.3).
-const INITIAL: [u32; 8] = [
-    0x6a09_e667,
-    0xbb67_ae85,
-    0x3c6e_f372,
-    0xa54f_f53a,
-    0x510e_527f,
-    0x9b05_688c,
-    0x1f83_d9ab,
-    0x5be0_cd19,
-];
-
-/// Fast path for an empty `detail`, which nearly every step has: hashes two blocks on the stack.
+/// The key for an empty `detail`, which nearly every step has. Nothing needs escaping then, so the
+/// text is hashed in pieces, without an allocation.
 fn plain_key(attempt: Uuid, kind: ActionKind) -> IdempotencyKey {
-    let mut text = [0; 128];
-    let mut rest = text.as_mut_slice();
-    let mut put = |part: &[u8]| {
-        if let Some(place) = rest.split_off_mut(..part.len()) {
-            place.copy_from_slice(part);
-        }
-    };
-    put(br#"{"attempt":""#);
-    put(&uuid_digits(attempt.as_bytes()));
-    put(br#"","command":""#);
-    put(kind.as_str().as_bytes());
-    put(br#"","detail":""}"#);
-    // The padding: a one bit, zeros, and the length in bits (FIPS 180-4, 5.1.1).
-    put(&[0x80]);
-    let bits = 127_u64.saturating_sub(rest.len() as u64).saturating_mul(8);
-    text[120..].copy_from_slice(&bits.to_be_bytes());
-    let (mut words, mut key) = (INITIAL, [0; 32]);
-    compress256(&mut words, text.as_chunks().0);
-    key.copy_from_slice(words.map(u32::to_be_bytes).as_flattened());
-    IdempotencyKey::from_bytes(key)
+    let mut hasher = Sha256::new();
+    hasher.update(br#"{"attempt":""#);
+    hasher.update(uuid_digits(attempt.as_bytes()));
+    hasher.update(br#"","command":""#);
+    hasher.update(kind.as_str());
+    hasher.update(br#"","detail":""}"#);
+    IdempotencyKey::from_bytes(hasher.finalize().into())
 }
 
 /// The key of a step in one session. Each start of an attempt is a different request.
