@@ -2,7 +2,7 @@
 //!
 //! A [`LogSource`] names the slots and reads each through its provider. Their chunks are split into
 //! lines, redacted, stripped of every escape sequence but colours, and merged by time. All of that
-//! runs on one blocking thread, and only as fast as the [`LogReader`] is read.
+//! runs on a thread of its own, and only as fast as the [`LogReader`] is read.
 
 mod batch;
 mod escape;

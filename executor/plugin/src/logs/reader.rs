@@ -2,13 +2,12 @@
 
 use std::{
     future::poll_fn,
-    pin::pin,
-    sync::{Arc, Mutex, PoisonError},
-    task::Poll,
+    panic::AssertUnwindSafe,
+    thread::{self, JoinHandle},
     time::{Duration, Instant},
 };
 
-use regex::RegexBuilder;
+use regex::{Regex, RegexBuilder};
 use tokio::{runtime::Handle, sync::mpsc, task::unconstrained, time::timeout};
 
 use super::{
@@ -21,14 +20,14 @@ use super::{
 const REFRESH: Duration = Duration::from_millis(250);
 /// The largest compiled `grep` pattern, in bytes.
 const PATTERN_MAX: usize = 1 << 20;
+/// The most batches that wait to be read.
+const BATCHES_MAX: usize = 4;
 
 /// A stream of merged output. Dropping it stops the reading.
 #[derive(Debug)]
 pub struct LogReader {
     batches: mpsc::Receiver<LogBatch>,
-    /// Locked while the thread works. Once it is set, the thread no longer touches the runtime,
-    /// which may then shut down.
-    is_dropped: Arc<Mutex<bool>>,
+    thread: AssertUnwindSafe<Option<JoinHandle<()>>>,
 }
 
 impl LogReader {
@@ -40,31 +39,23 @@ impl LogReader {
         if query.follow && query.previous {
             return Err("previous attempts cannot be followed".to_owned());
         }
-        let compile = |pattern: &String| {
-            RegexBuilder::new(pattern).size_limit(PATTERN_MAX).build().map_err(|error| {
-                let error = error.to_string();
-                let why = error.rsplit("error: ").next().unwrap_or_default();
-                format!("`{pattern}` is not a valid regular expression: {why}")
-            })
+        let grep = query.grep.as_deref().map(compile).transpose()?;
+        let (out, batches) = mpsc::channel(BATCHES_MAX);
+        let read = async move {
+            tokio::select! {
+                biased;
+                () = out.closed() => {}
+                () = forward(Merge::new(Box::new(source), query, grep), &out) => {}
+            }
         };
-        let grep = query.grep.as_ref().map(compile).transpose()?;
-        let (out, batches) = mpsc::channel(4);
-        let reader = Self { batches, is_dropped: Arc::default() };
-        let (is_dropped, runtime) = (Arc::clone(&reader.is_dropped), Handle::current());
-        drop(tokio::task::spawn_blocking(move || {
-            let mut work = pin!(unconstrained(async {
-                tokio::select! {
-                    biased;
-                    () = out.closed() => {}
-                    () = forward(Merge::new(Box::new(source), query, grep), &out) => {}
-                }
-            }));
-            runtime.block_on(poll_fn(|cx| {
-                let is_dropped = is_dropped.lock().unwrap_or_else(PoisonError::into_inner);
-                if *is_dropped { Poll::Ready(()) } else { work.as_mut().poll(cx) }
-            }));
-        }));
-        Ok(reader)
+        // Providers open connections that outlive a read, so it uses their runtime. No other task
+        // shares the thread, so it need not yield.
+        let runtime = Handle::current();
+        let thread = thread::Builder::new()
+            .name("logs".to_owned())
+            .spawn(move || runtime.block_on(unconstrained(read)))
+            .map_err(|error| format!("cannot start a thread to read the output: {error}"))?;
+        Ok(Self { batches, thread: AssertUnwindSafe(Some(thread)) })
     }
 
     /// Returns the next lines, or `None` after the last. Dropping the future loses nothing.
@@ -74,10 +65,23 @@ impl LogReader {
 }
 
 impl Drop for LogReader {
+    /// Waits for the thread, whose timers would panic if the runtime shut down first.
     fn drop(&mut self) {
         self.batches.close();
-        *self.is_dropped.lock().unwrap_or_else(PoisonError::into_inner) = true;
+        if let Some(thread) = self.thread.take()
+            && thread.join().is_err()
+        {
+            tracing::error!("the thread that reads the output has panicked");
+        }
     }
+}
+
+fn compile(pattern: &str) -> Result<Regex, String> {
+    RegexBuilder::new(pattern).size_limit(PATTERN_MAX).build().map_err(|error| {
+        let error = error.to_string();
+        let why = error.rsplit("error: ").next().unwrap_or_default();
+        format!("`{pattern}` is not a valid regular expression: {why}")
+    })
 }
 
 async fn forward(mut merge: Merge, out: &mpsc::Sender<LogBatch>) {
