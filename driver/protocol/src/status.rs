@@ -153,6 +153,9 @@ pub struct Features {
     /// The size of the files that nodes wrote into releases which no node runs any more.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub left_behind_bytes: Option<u64>,
+    /// The files of removed containers that were deleted, or that their volume lacks.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub missing_files: Vec<executor_plugin::MissingFiles>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub problems: Vec<Problem>,
     /// True if the run has domains, and no gateway serves them.

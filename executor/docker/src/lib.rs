@@ -7,6 +7,7 @@
 //! - `images`, `data` and `logs`: image locks, slot volumes and container output.
 //! - `volume` and `network`: declared volumes and networks.
 //! - `warnings`: conditions that the user should see.
+//! - `written`: the files that containers write outside their mounts.
 //!
 //! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
@@ -28,5 +29,6 @@ mod plugin;
 mod usage;
 mod volume;
 mod warnings;
+mod written;
 
 pub use factory::DockerFactory;

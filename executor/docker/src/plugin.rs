@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
 use executor_plugin::{
     Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
     Fencing, Gpus, ImageRequest, ImageResponse, Images, Leased, LogRequest, LogSender, Logs,
-    NodeRef, ProbeCall, ProviderPlugin, ProvisionPlugin, PullProgress, ResourceDirectory,
+    NodeRef, ProbeCall, ProviderPlugin, ProvisionPlugin, PullProgress, Replaced, ResourceDirectory,
     SessionSink, StartRequest, Stopped, Usage, UsageSample, Warning, Warnings, gpus,
 };
 use reconciler_core::{
@@ -25,7 +25,7 @@ use super::{
     error::Problem,
     lease::{container_state::started_of, inspect, lifecycle, mounts},
     logs::{self, tail::tail},
-    volume, warnings,
+    volume, warnings, written,
 };
 
 /// The interval between routine listings. Exits arrive as engine events.
@@ -341,6 +341,10 @@ impl Images for DockerPlugin {
 impl Warnings for DockerPlugin {
     fn current(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
         Box::pin(async move { warnings::collect(&self.provider, run).await.ok() })
+    }
+
+    fn written(&self, nodes: Vec<Replaced>) -> BoxFuture<'_, Vec<Warning>> {
+        Box::pin(written::of_nodes(&self.provider, nodes))
     }
 
     fn stale(&self) -> Option<Arc<Notify>> {

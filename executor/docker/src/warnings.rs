@@ -15,6 +15,7 @@ use super::{
     error::EngineError,
     images,
     lease::labels::{self, Identity, Role},
+    written::Archives,
 };
 
 /// A plan waits for the warnings, so they get less time than a listing.
@@ -50,6 +51,12 @@ pub(super) async fn collect(
         {
             warnings.push(unreachable_ports(provider, warning(DriftKind::Ports)));
         }
+    }
+    let archives = Archives::new(&provider.env.state_dir);
+    let kept = tokio::task::spawn_blocking(move || archives.warnings()).await;
+    match kept.unwrap_or_else(|crash| Err(crash.into())) {
+        Ok(kept) => warnings.extend(kept),
+        Err(error) => tracing::warn!(%error, "cannot list the files of removed containers"),
     }
     Ok(warnings)
 }

@@ -125,6 +125,9 @@ impl Host {
         self.secrets.receive(supplies.secrets);
         supplies.ticket.into_iter().for_each(|ticket| self.grants.accept(ticket));
         supplies.volumes.into_iter().for_each(|record| self.resources.insert(record));
+        if let Some(mounts) = supplies.mounts {
+            self.resources.set_wanted_mounts(mounts);
+        }
         if let Some((group, grace)) = supplies.stop_grace {
             self.secrets.add_public_names([group.as_str()]);
             self.resources.set_stop_grace(group, grace);

@@ -5,7 +5,9 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use executor_plugin::{AccessError, DataStore, Exit, NodeRef, SlotData, UsageSample, gpus};
+use executor_plugin::{
+    AccessError, DataStore, Exit, NodeRef, Replaced, SlotData, UsageSample, Warning, gpus,
+};
 use executor_remote::wire::{calls::Query, frame::Refusal};
 use reconciler_core::{
     effect::{Inspection, Listing},
@@ -65,6 +67,7 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
             }
             reply(all)
         }
+        Query::Written(nodes) => reply(written(host, nodes).await?),
         Query::ListData => {
             let mut all = Vec::new();
             for runner in host.in_use() {
@@ -90,6 +93,15 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
         }
         Query::InspectVolume(record, name) => reply(volumes::inspect(host, *record, name).await?),
     }
+}
+
+async fn written(host: &Host, mut nodes: Vec<Replaced>) -> io::Result<Vec<Warning>> {
+    for node in &mut nodes {
+        host.unstamp(&mut node.lease)?;
+    }
+    let provider = host.runner(true)?.provider()?;
+    let Some(warnings) = provider.abilities().warnings else { return Ok(Vec::new()) };
+    Ok(warnings.written(nodes).await)
 }
 
 /// Waits for the exit of `workload`, or of the one that a standing order has put in its place.

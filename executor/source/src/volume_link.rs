@@ -12,13 +12,13 @@ use std::{
     time::Instant,
 };
 
-use executor_plugin::volume::error::if_found;
+use executor_plugin::{WrittenFiles, volume::error::if_found};
 use reconciler_core::id::GroupId;
 
 use crate::{
     Trees,
     files::{remove_tree, sync_all},
-    written::{SQLITE_SIDE_FILES, walk},
+    written::walk,
 };
 
 /// A path with one of these extensions is a file, even before it exists.
@@ -111,14 +111,12 @@ impl Trees {
         let is_moved = |file: &PathBuf| with_code || !code.contains(file);
         // A side file must never meet the database of another release.
         let is_taken = |file: &PathBuf| {
-            let name = file.to_string_lossy();
-            let database = SQLITE_SIDE_FILES.iter().find_map(|ending| name.strip_suffix(ending));
-            below(target, database.map_or(file.as_path(), Path::new)).symlink_metadata().is_ok()
+            below(target, WrittenFiles::database_of(file)).symlink_metadata().is_ok()
         };
         let moved: Vec<_> =
             before.iter().filter(|file| is_moved(file) && !is_taken(file)).collect();
         if place.is_file() && !moved.is_empty() {
-            for ending in SQLITE_SIDE_FILES {
+            for ending in WrittenFiles::SQLITE_SIDE_FILES {
                 add(&with_ending(&place, ending), &with_ending(target, ending))?;
             }
         }

@@ -15,15 +15,6 @@ use crate::{
     files::{short_hash, sync_all},
 };
 
-/// A plan does not warn of files in these folders, or with these endings. They are kept all the same.
-const SCRATCH_FOLDERS: [&str; 7] =
-    [".cache", ".next", "cache", "log", "logs", "staticfiles", "tmp"];
-const SCRATCH_ENDINGS: [&str; 4] = [".lock", ".log", ".pid", ".pyc"];
-/// These folders count as a whole, even if files were shipped in them.
-const UPLOAD_FOLDERS: [&str; 2] = ["media", "uploads"];
-/// The files that `SQLite` keeps beside a database.
-pub(crate) const SQLITE_SIDE_FILES: [&str; 3] = ["-journal", "-shm", "-wal"];
-
 /// A file or a link, by its path below the directory that was read.
 pub(crate) struct Found {
     pub(crate) path: PathBuf,
@@ -61,23 +52,17 @@ impl Changes {
     pub fn data(&self) -> WrittenFiles {
         let mut data = WrittenFiles::default();
         for file in &self.files {
-            let name = file.path.to_string_lossy();
-            if SCRATCH_ENDINGS.iter().any(|ending| name.ends_with(ending))
-                || name.split('/').any(|part| SCRATCH_FOLDERS.contains(&part))
-            {
+            if WrittenFiles::is_scratch(&file.path) {
                 continue;
             }
             let folders = file
                 .path
                 .ancestors()
                 .take_while(|path| path.parent().is_some() && !self.code_folders.contains(*path));
-            let uploads = file
-                .path
-                .ancestors()
-                .filter(|path| UPLOAD_FOLDERS.iter().any(|name| path.ends_with(name)));
-            let top = folders.chain(uploads).min().unwrap_or(&file.path).to_string_lossy();
-            let database = SQLITE_SIDE_FILES.iter().find_map(|ending| top.strip_suffix(ending));
-            data.insert(database.unwrap_or(&top).to_owned(), file.metadata.len());
+            let uploads = file.path.ancestors().filter(|path| WrittenFiles::is_for_uploads(path));
+            let top = folders.chain(uploads).min().unwrap_or(&file.path);
+            let name = WrittenFiles::database_of(top).to_string_lossy();
+            data.insert(name.into_owned(), file.metadata.len());
         }
         data
     }

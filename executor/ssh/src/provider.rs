@@ -16,8 +16,8 @@ use executor_kit::{
 use executor_plugin::{
     Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
     ImageStore, Leased, LogRequest, LogSender, Logs, NodeRef, Preparation, Prepare, ProbeCall,
-    Provider, ProviderEnv, ResourceDirectory, SessionSink, Sites, StageSink, StartRequest, Stopped,
-    Usage, UsageSample, Warning, Warnings,
+    Provider, ProviderEnv, Replaced, ResourceDirectory, SessionSink, Sites, StageSink,
+    StartRequest, Stopped, Usage, UsageSample, Warning, Warnings,
     journal_copy::{CopyOutcome, JournalCopy},
     permit::Permit,
     volume::create_private_dir,
@@ -479,12 +479,24 @@ impl Usage for SshProvider {
     }
 }
 
+async fn written_on(host: Host, mut nodes: Vec<Replaced>) -> Vec<Warning> {
+    nodes.retain(|node| host_of(&node.lease) == Some(&*host.name));
+    if nodes.is_empty() { Vec::new() } else { host.remote.written(nodes).await }
+}
+
 impl Warnings for SshProvider {
     fn current(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
         Box::pin(async move {
             let ask = |host: Host| async move { host.provider.warnings(run).await };
             let found = self.hosts.each(ask).await.into_iter();
             Some(found.filter_map(|(_, warnings)| warnings.flatten()).flatten().collect())
+        })
+    }
+
+    fn written(&self, nodes: Vec<Replaced>) -> BoxFuture<'_, Vec<Warning>> {
+        Box::pin(async move {
+            let found = self.hosts.each(|host| written_on(host, nodes.clone())).await;
+            found.into_iter().filter_map(|(_, warnings)| warnings).flatten().collect()
         })
     }
 

@@ -112,6 +112,7 @@ fn features_of(
         outdated_gateways: snapshot.outdated_gateways(),
         update_errors: snapshot.update_errors(),
         left_behind_bytes: snapshot.left_behind_bytes(),
+        missing_files: snapshot.missing_files(),
         problems: problem::present(snapshot.cluster(), snapshot.shape(), now),
         is_site_down: problem::is_site_down(snapshot.cluster()),
         traces,

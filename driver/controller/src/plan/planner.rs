@@ -10,7 +10,9 @@ use driver_protocol::{
     Change, DriftView, Edit, Plan, RecoveryVerb, Refusal, RefusalCode, RefusalKind, Rights,
     plan::bindings::Bindings, refusal::refuse, requester::Frontend,
 };
-use executor_plugin::{ImageRequest, ImageResponse, Preparation, Warning, secret::Secrets};
+use executor_plugin::{
+    ImageRequest, ImageResponse, Preparation, Replaced, Warning, secret::Secrets,
+};
 use reconciler_core::{
     cost::{Forecast, Ledger},
     desired::ClusterShape,
@@ -146,6 +148,14 @@ impl PlanJob {
             self.unchecked.extend(Unchecked::of_ingress(&self.base, &self.target));
         }
         self
+    }
+
+    /// The containers whose files the plan names, by provider. Their reports are warnings.
+    pub fn replaced_containers(&self) -> BTreeMap<ProviderName, Vec<Replaced>> {
+        match self.rights {
+            Rights::Full => release_notes::replaced_containers(&self.cluster, &self.target),
+            Rights::ReadOnly => BTreeMap::new(),
+        }
     }
 
     pub fn add_warnings(&mut self, warnings: Vec<Warning>) {
@@ -328,6 +338,7 @@ impl PlanJob {
         release_notes::add_emptied_secrets(&mut view, &self.base, &self.target);
         release_notes::add_changed_links(&mut view, &self.base, &self.target);
         release_notes::add_written_files(&mut view, &self.warnings, &self.cluster, &self.target);
+        release_notes::add_container_files(&mut view, &self.warnings, &self.cluster, &self.target);
         view.empty &=
             self.forgotten.is_empty() && self.retries.is_empty() && self.new_secrets.is_none();
         // A recovery changes its operation even if no step follows.

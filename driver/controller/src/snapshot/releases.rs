@@ -1,7 +1,7 @@
 //! Lists a run's releases with their results.
 
 use driver_protocol::history::{Deploying, GroupChange, HistoryEntry, Preparation};
-use executor_plugin::Written;
+use executor_plugin::{MissingFiles, Written};
 use reconciler_core::{
     observed::gateways::Machine,
     release::{Kind, Outcome, Release, busy, outcome},
@@ -54,9 +54,21 @@ impl Snapshot {
     pub fn left_behind_bytes(&self) -> Option<u64> {
         let sizes = self.warnings.values().flatten().filter_map(|warning| match warning.written {
             Some(Written::LeftBehind { bytes }) => Some(bytes),
-            Some(Written::InUse(_)) | None => None,
+            Some(Written::InUse(_) | Written::InContainer(_) | Written::Missing(_)) | None => None,
         });
         sizes.reduce(u64::saturating_add)
+    }
+
+    /// The files of removed containers that were deleted, or that their volume lacks.
+    #[doc(hidden)]
+    pub fn missing_files(&self) -> Vec<MissingFiles> {
+        let mut all = Vec::new();
+        for warning in self.warnings.values().flatten() {
+            if let Some(Written::Missing(files)) = &warning.written {
+                all.push(files.clone());
+            }
+        }
+        all
     }
 
     /// The releases that have changed no group.

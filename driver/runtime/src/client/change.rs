@@ -90,6 +90,8 @@ impl Offline {
         {
             job.add_warnings(provider.warnings(options.uuid).await.unwrap_or_default());
         }
+        let replaced = job.replaced_containers();
+        job.add_warnings(crate::requests::handlers::written_files(replaced, &providers).await);
         let (view, (base, target)) = (job.view()?, job.shapes_to_check());
         driver_gateway::check(base, target, &providers, (options.clock)()).await?;
         Ok(view)

@@ -1,6 +1,9 @@
 //! Answers requests to plan and apply. Slow work runs outside the event loop.
 
-use std::collections::BTreeSet;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use checkpoint::{
     local::{make_dir, paths::StatePaths},
@@ -19,7 +22,13 @@ use driver_protocol::{
     refusal::refuse,
     requester::{Consent, Requester},
 };
-use reconciler_core::{desired::ClusterShape, id::GroupId, plan::DeleteVolumes, time::Timestamp};
+use executor_plugin::{Provider, Replaced, Warning};
+use reconciler_core::{
+    desired::ClusterShape,
+    id::{GroupId, ProviderName},
+    plan::DeleteVolumes,
+    time::Timestamp,
+};
 use tokio::sync::oneshot;
 
 use crate::{context::Context, supply::plan_verifier, work::preparations::Preparations};
@@ -53,6 +62,20 @@ pub(crate) fn refresh_backends(cx: &Context, mut request: Request) -> Option<Req
     None
 }
 
+/// Asks the providers for the files in the containers that a plan replaces.
+pub(crate) async fn written_files(
+    replaced: BTreeMap<ProviderName, Vec<Replaced>>,
+    providers: &BTreeMap<ProviderName, Arc<dyn Provider>>,
+) -> Vec<Warning> {
+    let mut all = Vec::new();
+    for (name, nodes) in replaced {
+        if let Some(warnings) = providers.get(&name).and_then(|found| found.abilities().warnings) {
+            all.extend(warnings.written(nodes).await);
+        }
+    }
+    all
+}
+
 /// Plans `change` on a blocking thread, because a large plan must not delay passes.
 pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
     let controller = &cx.controller;
@@ -75,6 +98,7 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
         let (found, warnings) = looked_up.await.map_err(interrupted)?;
         job.add_warnings(warnings);
         job.set_images(found)?;
+        job.add_warnings(written_files(job.replaced_containers(), &access.providers()).await);
 
         let (sender, verdicts) = oneshot::channel();
         verify(job.images.to_verify(), Box::new(|verdicts| drop(sender.send(verdicts))));

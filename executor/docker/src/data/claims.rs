@@ -128,6 +128,18 @@ pub(crate) async fn claim(
     Ok(Claim { data, image_has_check: config.has_check, user, _slot: Some(slot) })
 }
 
+/// The name of the volume that the next container of `slot` would get at `path`. It may not exist.
+pub(crate) fn current_volume(
+    provider: &DockerContext,
+    run: Uuid,
+    slot: &LogicalNodeId,
+    path: &str,
+) -> std::io::Result<String> {
+    let ledger = provider.data.ledgers.read(slot)?;
+    let adopted = ledger.adopted.get(&ledger.current).and_then(|volumes| volumes.get(path));
+    Ok(adopted.cloned().unwrap_or_else(|| volume_name(run, slot, ledger.current, path)))
+}
+
 async fn image_config(
     provider: &DockerContext,
     ctx: &EffectContext,

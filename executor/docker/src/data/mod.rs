@@ -11,7 +11,7 @@ mod node;
 mod release;
 mod store;
 
-pub(super) use claims::{Claim, Claims, claim};
+pub(super) use claims::{Claim, Claims, claim, current_volume};
 pub(super) use node::{NodeData, normalized};
 pub(super) use release::{release, remove_empty};
-pub(super) use store::Store;
+pub(super) use store::{Store, volume_exists};

@@ -1,4 +1,4 @@
-//! Lists and deletes the slot volumes of one run.
+//! Lists and deletes the slot volumes of one run, and the files that its containers wrote.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,7 +7,7 @@ use std::{
 
 use bollard::{Docker, query_parameters::ListVolumesOptions};
 use executor_kit::ledger::DataSet;
-use executor_plugin::{BoxFuture, DataStore, SlotData};
+use executor_plugin::{BoxFuture, DataStore, SlotData, atomic_file::if_found};
 use reconciler_core::id::{LogicalNodeId, Uuid};
 
 use super::release::{anonymous_volumes, remove_volume};
@@ -15,6 +15,7 @@ use crate::{
     context::DockerContext,
     error::EngineError,
     lease::labels::{self, Identity, Role},
+    written::Archives,
 };
 
 /// The slot volumes of `run` on one engine.
@@ -33,25 +34,35 @@ impl DataStore for Store {
             self.provider.data.ledgers.flush().await;
             let mut found = self.adopted().await?;
             found.extend(self.labelled().await.map_err(io::Error::other)?);
-            found.extend(self.in_use().await.map_err(io::Error::other)?);
+            let nodes = self.nodes().await.map_err(io::Error::other)?;
+            found.extend(self.in_use(&nodes).await.map_err(io::Error::other)?);
             let describe = |((slot, name), set): ((_, String), Option<DataSet>)| {
                 let current = self.provider.data.ledgers.read(&slot)?.current;
                 let (in_use, set_aside) = (set.is_none(), set.is_some_and(|set| set != current));
                 let location = format!("volume {name}");
                 Ok(SlotData { in_use, set_aside, ..SlotData::new(slot, name, location) })
             };
-            found.into_iter().map(describe).collect()
+            let mut all = found.into_iter().map(describe).collect::<io::Result<Vec<_>>>()?;
+            let own = nodes.into_values().filter(|node| node.provider == self.provider.name);
+            all.extend(self.archives().as_data(own.map(|node| node.slot).min())?);
+            all.sort_by(|one, other| one.slot.cmp(&other.slot));
+            Ok(all)
         })
     }
 
     fn delete<'a>(&'a self, data: &'a [SlotData]) -> BoxFuture<'a, io::Result<()>> {
         Box::pin(async move {
             for one in data {
+                if let Some(dir) = self.archives().dir_of(one) {
+                    if_found(tokio::fs::remove_dir_all(dir).await)?;
+                    continue;
+                }
                 let removed =
                     remove_volume(&self.provider, &one.id, DockerContext::inspect_deadline()).await;
                 removed.map_err(|error| io::Error::other(format!("{}: {error}", one.location)))?;
             }
-            let staying: BTreeSet<_> = self.list().await?.into_iter().map(|one| one.slot).collect();
+            let rest = self.list().await?.into_iter().filter(|one| one.releases.is_none());
+            let staying: BTreeSet<_> = rest.map(|one| one.slot).collect();
             for emptied in data.iter().filter(|one| !staying.contains(&one.slot)) {
                 self.provider.data.ledgers.remove_async(&emptied.slot).await?;
             }
@@ -61,6 +72,10 @@ impl DataStore for Store {
 }
 
 impl Store {
+    fn archives(&self) -> Archives {
+        Archives::new(&self.provider.env.state_dir)
+    }
+
     /// The volumes that this provider created.
     async fn labelled(&self) -> Result<Found, EngineError> {
         let filters = Some(labels::filter([(labels::RUN, self.run.to_string())]));
@@ -83,7 +98,7 @@ impl Store {
         for slot in ledgers.slots()? {
             for (set, volumes) in ledgers.read(&slot)?.adopted {
                 for name in volumes.into_values() {
-                    if self.exists(&name).await.map_err(io::Error::other)? {
+                    if volume_exists(&self.provider, &name).await.map_err(io::Error::other)? {
                         found.insert((slot.clone(), name), Some(set));
                     }
                 }
@@ -92,37 +107,46 @@ impl Store {
         Ok(found)
     }
 
-    async fn exists(&self, name: &str) -> Result<bool, EngineError> {
-        let inspect = |client: Docker| async move { client.inspect_volume(name).await };
-        match self.provider.engine.call(DockerContext::inspect_deadline(), inspect).await {
-            Err(error) if error.is_absence() => Ok(false),
-            found => found.map(|_| true),
+    /// The containers of the run's nodes, by id.
+    async fn nodes(&self) -> Result<BTreeMap<String, Identity>, EngineError> {
+        let run = [(labels::RUN, self.run.to_string())];
+        let mut nodes = BTreeMap::new();
+        for one in self.provider.list(run, DockerContext::inspect_deadline()).await? {
+            if one.is(Role::Node)
+                && one.is_named_by_us()
+                && let Ok(identity) = Identity::read(&one.labels)
+            {
+                nodes.insert(one.id, identity);
+            }
         }
+        Ok(nodes)
     }
 
-    /// The volumes that the run's nodes mount.
-    async fn in_use(&self) -> Result<Found, EngineError> {
+    /// The volumes that `nodes` mount.
+    async fn in_use(&self, nodes: &BTreeMap<String, Identity>) -> Result<Found, EngineError> {
         let provider = &self.provider;
-        let listed = provider
-            .list([(labels::RUN, self.run.to_string())], DockerContext::inspect_deadline())
-            .await?;
         let mut found = Found::new();
-        for node in listed.iter().filter(|one| one.is(Role::Node) && one.is_named_by_us()) {
-            let Ok(identity) = Identity::read(&node.labels) else { continue };
+        for (id, identity) in nodes {
             let volumes = match &identity.data {
                 Some(data) => data.volumes.clone(),
                 None => {
-                    anonymous_volumes(
-                        provider,
-                        &node.id,
-                        &identity,
-                        DockerContext::inspect_deadline(),
-                    )
-                    .await?
+                    anonymous_volumes(provider, id, identity, DockerContext::inspect_deadline())
+                        .await?
                 }
             };
             found.extend(volumes.into_values().map(|name| ((identity.slot.clone(), name), None)));
         }
         Ok(found)
+    }
+}
+
+pub(crate) async fn volume_exists(
+    provider: &DockerContext,
+    name: &str,
+) -> Result<bool, EngineError> {
+    let inspect = |client: Docker| async move { client.inspect_volume(name).await };
+    match provider.engine.call(DockerContext::inspect_deadline(), inspect).await {
+        Err(error) if error.is_absence() => Ok(false),
+        found => found.map(|_| true),
     }
 }

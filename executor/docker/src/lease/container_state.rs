@@ -11,7 +11,7 @@ use reconciler_core::{
 /// The metadata key for the start time, which tells one run of a container from the next.
 const STARTED: &str = "started";
 /// The timestamp that the engine reports for an event that has not happened.
-const NEVER: &str = "0001-01-01T00:00:00Z";
+pub(crate) const NEVER: &str = "0001-01-01T00:00:00Z";
 /// An exit code above this encodes the signal that killed the process.
 const SIGNAL_BASE: i64 = 128;
 /// The highest signal number.

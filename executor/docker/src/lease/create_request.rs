@@ -58,6 +58,8 @@ impl ContainerSpec<'_> {
         let own = self.request.spec.container();
         let mut labels = self.labels(Role::Node)?;
         labels.insert(labels::KEY.to_owned(), key.to_string());
+        let files: Vec<_> = own.secret_files.keys().chain(own.configs.keys()).cloned().collect();
+        labels.insert(labels::FILES.to_owned(), files.join("\n"));
         if let Some(check) = &own.healthcheck {
             let runs = if check.test.is_empty() { image_has_check } else { !check.is_off() };
             labels.insert(labels::HEALTH.to_owned(), runs.to_string());

@@ -40,6 +40,8 @@ pub(crate) const VOLUMES: &str = "levelhead.volumes";
 pub(crate) const DATA: &str = "levelhead.data";
 /// Set on a node whose group uses its health check, if it has one.
 pub(crate) const HEALTH: &str = "levelhead.health";
+/// The secret files and configs that are copied into a node, one per line.
+pub(crate) const FILES: &str = "levelhead.files";
 /// The hook point, on the container of a hook.
 pub(crate) const HOOK: &str = "levelhead.hook";
 

@@ -1,6 +1,6 @@
 //! Creates or adopts the container of an attempt, and removes it with its helpers and volumes.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bollard::query_parameters::{CreateContainerOptions, RemoveContainerOptions};
 use executor_kit::template::{Values, check, mount_paths, port_names};
@@ -23,6 +23,7 @@ use crate::{
     error::{EngineError, Problem},
     logs,
     network::{Membership, connect_rest, shared},
+    written,
 };
 
 /// The polling interval while the engine is already removing a container.
@@ -204,12 +205,16 @@ async fn connect_networks(
 
 /// Removes everything that was created for an attempt. Succeeds if there is nothing.
 pub(crate) async fn destroy(
-    provider: &DockerContext,
+    provider: &Arc<DockerContext>,
     ctx: &EffectContext,
     lease: &LeaseFacts,
 ) -> Result<(), EffectFailure> {
     let found =
         owned_containers(provider, ctx, lease).await.map_err(|problem| problem.failure())?;
+    for node in found.iter().filter(|one| one.is(Role::Node)) {
+        let saved = written::before_removal(provider, ctx, &node.id).await;
+        saved.map_err(|problem| problem.failure())?;
+    }
     for identity in found.iter().filter_map(|one| Identity::read(&one.labels).ok()) {
         provider.ports.free(&identity.ports);
     }

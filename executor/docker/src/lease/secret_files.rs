@@ -27,7 +27,7 @@ use crate::{
 };
 
 /// Any user of the container may read a secret, as in Docker Swarm.
-const MODE: u32 = 0o444;
+pub(crate) const MODE: u32 = 0o444;
 
 /// The volumes that the secret files of `spec` need.
 pub(crate) fn volumes(

@@ -9,5 +9,6 @@ mod node;
 mod takeover;
 mod transfer;
 
-pub(super) use named::NamedVolumes;
+pub(super) use named::{NamedVolumes, engine_name, wait};
 pub(super) use node::{attach, mount};
+pub(super) use transfer::{Purpose, Transfer, deadline, download};

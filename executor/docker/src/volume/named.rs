@@ -32,13 +32,14 @@ use tokio::runtime::Handle;
 
 use super::{
     takeover,
-    transfer::{self, Transfer},
+    transfer::{self, Purpose, Transfer},
 };
 use crate::{
     context::{DockerContext, ListedContainer},
     engine::Engine,
     error::{EngineError, Problem},
     lease::{fence_file::RecordedFence, labels},
+    written::forget_volume,
 };
 
 /// On a declared volume, its name in the config file.
@@ -55,12 +56,12 @@ pub(crate) struct NamedVolumes {
 }
 
 /// Waits for a request on a blocking thread.
-pub(super) fn wait<T>(request: impl Future<Output = Result<T, EngineError>>) -> io::Result<T> {
+pub(crate) fn wait<T>(request: impl Future<Output = Result<T, EngineError>>) -> io::Result<T> {
     Handle::current().block_on(request).map_err(io::Error::other)
 }
 
 /// The name of a part at the engine.
-pub(super) fn engine_name(part: Part<'_>) -> String {
+pub(crate) fn engine_name(part: Part<'_>) -> String {
     let Volume { run, name, spec, .. } = part.volume;
     let default =
         || if spec.external { name.to_string() } else { format!("levelhead-{run}-volume-{name}") };
@@ -127,8 +128,9 @@ impl NamedVolumes {
         let mut mounts =
             found.mounts.iter().flatten().filter(|mount| mount.name == name).peekable();
         let writes = mounts.peek().is_none() || mounts.any(|mount| mount.rw != Some(false));
-        let found =
-            ListedContainer::of(found).ok().filter(|it| it.name != transfer::name(part.volume))?;
+        let found = ListedContainer::of(found)
+            .ok()
+            .filter(|found| !transfer::is_for(part.volume, &found.name))?;
         let is_node = found.is_named_by_us()
             && found.labels.get(labels::RUN) == Some(&part.volume.run.to_string());
         let slot = found.labels.get(labels::SLOT).filter(|_| is_node);
@@ -215,7 +217,10 @@ impl VolumeBackend for NamedVolumes {
     }
 
     fn delete(&self, part: Part<'_>) -> io::Result<()> {
-        transfer::clean_up(&self.engine, part.volume)?;
+        for purpose in Purpose::ALL {
+            transfer::clean_up(&self.engine, &purpose.tag(part.volume))?;
+        }
+        forget_volume(&self.state_dir, part)?;
         let name = engine_name(part);
         let remove = |client: Docker| async move {
             client.remove_volume(&name, None::<RemoveVolumeOptions>).await
@@ -258,10 +263,12 @@ impl VolumeBackend for NamedVolumes {
 
     /// The engine looks the directory up whenever it starts a container, so it may be a new one.
     fn swap(&self, part: Part<'_>, content: Source<'_>) -> io::Result<bool> {
+        forget_volume(&self.state_dir, part)?;
         self.directory(part)?.map_or(Ok(false), |dir| file_tree::swap(&dir, content))
     }
 
     fn overwrite(&self, part: Part<'_>, content: Source<'_>) -> io::Result<()> {
+        forget_volume(&self.state_dir, part)?;
         if let Some(dir) = self.directory(part)? {
             return file_tree::overwrite(&dir, content);
         }

@@ -1,6 +1,9 @@
 //! Mounts declared volumes in the containers of a node.
 
-use std::io::{self, Read as _};
+use std::{
+    io::{self, Read as _},
+    sync::Arc,
+};
 
 use bollard::{
     Docker, body_full,
@@ -11,7 +14,6 @@ use executor_kit::volumes::{self, Mounted};
 use executor_plugin::volume::{
     Lock, VolumeError,
     archive::item::{BLOCK, Item},
-    backend::Part,
 };
 use reconciler_core::{
     desired::VolumeAccess,
@@ -23,16 +25,16 @@ use super::{
     named::{engine_name, wait},
     transfer::{deadline, download},
 };
-use crate::{context::DockerContext, data::normalized, engine::Engine, error::Problem};
+use crate::{context::DockerContext, data::normalized, engine::Engine, error::Problem, written};
 
 /// The most that is read of a container's `/etc/passwd`.
 const PASSWD_MAX: u64 = 1 << 20;
 
 /// With `seed`, the engine fills an empty volume with the image's files at `path`.
-pub(super) fn mount_of(part: Part<'_>, path: String, read_only: bool, seed: bool) -> Mount {
+pub(super) fn mount_of(volume: String, path: String, read_only: bool, seed: bool) -> Mount {
     Mount {
         typ: Some(MountType::VOLUME),
-        source: Some(engine_name(part)),
+        source: Some(volume),
         target: Some(path),
         read_only: Some(read_only),
         volume_options: (!seed)
@@ -52,7 +54,12 @@ pub(crate) fn mount(
         let Some(path) = mount.path else { continue };
         mounts.retain(|other| other.target.as_deref().is_none_or(|at| normalized(at) != path));
         // Seeding again for a hook would reset the owner of a volume that is still empty.
-        mounts.push(mount_of(volume.part(&request.slot), path, mount.read_only, is_node));
+        mounts.push(mount_of(
+            engine_name(volume.part(&request.slot)),
+            path,
+            mount.read_only,
+            is_node,
+        ));
     }
     Ok(mounts)
 }
@@ -60,7 +67,7 @@ pub(crate) fn mount(
 /// Checks that a node's volumes exist and are complete, since the engine would create a missing one
 /// empty. No restore begins until the locks are dropped. `lease` is `None` before it is created.
 pub(crate) async fn attach(
-    provider: &DockerContext,
+    provider: &Arc<DockerContext>,
     request: &NodeRequest,
     lease: Option<&LeaseFacts>,
 ) -> Result<Vec<Lock>, EffectFailure> {
@@ -73,12 +80,19 @@ pub(crate) async fn attach(
     if mounted.is_empty() {
         return Ok(Vec::new());
     }
-    let (store, slot) = (provider.volumes.store.clone(), request.slot.clone());
-    let (engine, container) =
-        (Engine::new(provider.engine.host.clone()), lease.map(|it| it.id.clone()));
+    let provider = Arc::clone(provider);
+    let slot = request.slot.clone();
+    let container = lease.map(|lease| lease.id.clone());
     let done = tokio::task::spawn_blocking(move || {
-        let locks = volumes::attach(&store, &mounted, &slot, container.is_none())?;
-        container.map_or(Ok(()), |id| make_writable(&engine, id.as_str(), &mounted))?;
+        let locks = volumes::attach(&provider.volumes.store, &mounted, &slot, container.is_none())?;
+        for (mount, volume) in &mounted {
+            if container.is_none() {
+                written::before_create(&provider, volume, &slot)?;
+            } else if !mount.read_only {
+                written::before_start(&provider, volume, &slot)?;
+            }
+        }
+        container.map_or(Ok(()), |id| make_writable(&provider.engine, id.as_str(), &mounted))?;
         Ok(locks)
     });
     done.await.unwrap_or_else(|crash| Err(VolumeError::Io(crash.into()))).map_err(failed)

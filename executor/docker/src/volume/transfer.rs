@@ -31,7 +31,10 @@ use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
 use hyper::body::Bytes;
 use tokio::{runtime::Handle, sync::mpsc};
 
-use super::{named::wait, node::mount_of};
+use super::{
+    named::{engine_name, wait},
+    node::mount_of,
+};
 use crate::{engine::Engine, error::EngineError};
 
 /// The directory of the container at which the volume is mounted.
@@ -43,17 +46,42 @@ const TIMEOUT: Duration = Duration::from_mins(10);
 const PIECE: usize = 256 * 1024;
 const PIECES: usize = 4;
 
-pub(super) fn deadline() -> Instant {
+pub(crate) fn deadline() -> Instant {
     Instant::now() + TIMEOUT
 }
 
-/// The name of the container. One command at a time works on a volume, so it needs only one.
-pub(super) fn name(volume: &Volume) -> String {
-    format!("levelhead-{}", tag(volume))
+/// One task at a time works on a volume for each of these, so each needs only one container.
+#[derive(Clone, Copy)]
+pub(crate) enum Purpose {
+    /// A backup, a restore or a move.
+    Command,
+    /// Giving it the files that containers wrote.
+    Seed,
+    /// Reading those from a slot's volume.
+    SeedSource,
 }
 
-fn tag(volume: &Volume) -> String {
-    format!("{}-transfer-{}", volume.run, volume.name)
+impl Purpose {
+    pub(super) const ALL: [Self; 3] = [Self::Command, Self::Seed, Self::SeedSource];
+
+    pub(super) fn tag(self, volume: &Volume) -> String {
+        let word = match self {
+            Self::Command => "transfer",
+            Self::Seed => "seed",
+            Self::SeedSource => "source",
+        };
+        format!("{}-{word}-{}", volume.run, volume.name)
+    }
+}
+
+/// The name of the container.
+fn name(tag: &str) -> String {
+    format!("levelhead-{tag}")
+}
+
+/// True if `container` exists only to copy the content of `volume`.
+pub(super) fn is_for(volume: &Volume, container: &str) -> bool {
+    Purpose::ALL.iter().any(|purpose| name(&purpose.tag(volume)) == container)
 }
 
 pub(super) async fn unless_absent<T>(
@@ -69,8 +97,8 @@ pub(super) async fn unless_absent<T>(
 }
 
 /// Removes the container and its image, also those of a command that was killed.
-pub(super) fn clean_up(engine: &Engine, volume: &Volume) -> io::Result<()> {
-    let (name, image) = (name(volume), format!("{REPOSITORY}:{}", tag(volume)));
+pub(super) fn clean_up(engine: &Engine, tag: &str) -> io::Result<()> {
+    let (name, image) = (name(tag), format!("{REPOSITORY}:{tag}"));
     let options = Some(RemoveContainerOptions { force: true, ..Default::default() });
     let remove = |client: Docker| async move { client.remove_container(&name, options).await };
     wait(unless_absent(engine.call(deadline(), remove)))?;
@@ -81,25 +109,35 @@ pub(super) fn clean_up(engine: &Engine, volume: &Volume) -> io::Result<()> {
 }
 
 /// A container with one volume. It is removed when this is dropped.
-pub(super) struct Transfer<'a> {
+pub(crate) struct Transfer<'a> {
     engine: &'a Engine,
-    volume: &'a Volume,
+    tag: String,
 }
 
 impl<'a> Transfer<'a> {
     pub(super) fn open(engine: &'a Engine, part: Part<'a>) -> io::Result<Self> {
+        Self::of(engine, part.volume, Purpose::Command, engine_name(part))
+    }
+
+    /// Opens the engine's volume `source` on behalf of `volume`.
+    pub(crate) fn of(
+        engine: &'a Engine,
+        volume: &Volume,
+        purpose: Purpose,
+        source: String,
+    ) -> io::Result<Self> {
         if wait(engine.is_podman())? {
             return Err(io::Error::other(
                 "Podman's API does not keep the owners of files, so its volumes cannot be copied; use `podman volume export` and `podman volume import`",
             ));
         }
-        let volume = part.volume;
-        clean_up(engine, volume)?;
-        let transfer = Self { engine, volume };
+        let tag = purpose.tag(volume);
+        clean_up(engine, &tag)?;
+        let transfer = Self { engine, tag: tag.clone() };
         let options = CreateImageOptions {
             from_src: Some("-".to_owned()),
             repo: Some(REPOSITORY.to_owned()),
-            tag: Some(tag(volume)),
+            tag: Some(tag.clone()),
             ..Default::default()
         };
         let import = |client: Docker| async move {
@@ -108,28 +146,27 @@ impl<'a> Transfer<'a> {
         };
         wait(engine.call(deadline(), import))?;
         let body = ContainerCreateBody {
-            image: Some(format!("{REPOSITORY}:{}", tag(volume))),
+            image: Some(format!("{REPOSITORY}:{tag}")),
             cmd: Some(vec!["never-started".to_owned()]),
             host_config: Some(HostConfig {
-                mounts: Some(vec![mount_of(part, format!("/{ROOT}"), false, false)]),
+                mounts: Some(vec![mount_of(source, format!("/{ROOT}"), false, false)]),
                 network_mode: Some("none".to_owned()),
                 ..Default::default()
             }),
             ..Default::default()
         };
-        let options =
-            Some(CreateContainerOptions { name: Some(name(volume)), ..Default::default() });
+        let options = Some(CreateContainerOptions { name: Some(name(&tag)), ..Default::default() });
         let create = |client: Docker| async move { client.create_container(options, body).await };
         wait(Box::pin(engine.call(deadline(), create)))?;
         Ok(transfer)
     }
 
-    pub(super) fn download(&self, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {
+    pub(crate) fn download(&self, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {
         // Of the extended attributes, the engine sends only capabilities.
         losses.hide(&[FileProperty::Holes, FileProperty::ExtendedAttributes, FileProperty::Acls]);
         let mut below =
             |entry: &Item, data: &mut dyn Read| sink(&entry.below(Path::new(ROOT))?, data);
-        download(self.engine, &name(self.volume), &format!("/{ROOT}"), &mut below, |device| {
+        download(self.engine, &name(&self.tag), &format!("/{ROOT}"), &mut below, |device| {
             losses.add(FileProperty::SpecialFiles, device.strip_prefix(ROOT).unwrap_or(device));
         })
     }
@@ -143,6 +180,16 @@ impl<'a> Transfer<'a> {
         };
         let ended = self.download(&mut take_first, &mut Losses::default());
         root.ok_or_else(|| ended.err().unwrap_or_else(|| io::ErrorKind::UnexpectedEof.into()))
+    }
+
+    pub(crate) fn is_empty(&self) -> io::Result<bool> {
+        let mut has_entry = false;
+        let mut note = |item: &Item, _: &mut dyn Read| {
+            has_entry = !item.path.as_os_str().is_empty();
+            if has_entry { Err(io::Error::other("only one entry is needed")) } else { Ok(()) }
+        };
+        let ended = self.download(&mut note, &mut Losses::default());
+        if has_entry { Ok(false) } else { ended.map(|()| true) }
     }
 
     /// Empties the volume.
@@ -164,8 +211,8 @@ impl<'a> Transfer<'a> {
     }
 
     /// Adds `content` to the volume. Unpacking it in the parent also sets the owner of the root.
-    pub(super) fn upload(&self, content: Source<'_>) -> io::Result<()> {
-        let (client, name) = (wait(self.engine.client())?, name(self.volume));
+    pub(crate) fn upload(&self, content: Source<'_>) -> io::Result<()> {
+        let (client, name) = (wait(self.engine.client())?, name(&self.tag));
         let (sender, mut pieces) = mpsc::channel(PIECES);
         let request = Handle::current().spawn(async move {
             let options = UploadToContainerOptions { path: "/".to_owned(), ..Default::default() };
@@ -188,14 +235,14 @@ impl<'a> Transfer<'a> {
 
 impl Drop for Transfer<'_> {
     fn drop(&mut self) {
-        if let Err(error) = clean_up(self.engine, self.volume) {
-            tracing::warn!(container = name(self.volume), %error, "cannot remove a container");
+        if let Err(error) = clean_up(self.engine, &self.tag) {
+            tracing::warn!(container = name(&self.tag), %error, "cannot remove a container");
         }
     }
 }
 
 /// Passes the file or tree at `path` in a container to `sink`, and its devices to `left_out`.
-pub(super) fn download(
+pub(crate) fn download(
     engine: &Engine,
     container: &str,
     path: &str,

@@ -55,6 +55,10 @@ async fn teardown_makes_only_the_necessary_calls() {
     // The watch inspects once when it starts, and again when the event stream opens.
     until(&proxy, "/containers", &["GET /containers/ID/json 200"; 2]).await;
     proxy.clear();
+    let found = fx.docker.inspect_container(&fx.name(), None).await.unwrap();
+    let has_layer_directory = json!(found)["GraphDriver"]["Data"]["UpperDir"]
+        .as_str()
+        .is_some_and(|dir| std::fs::read_dir(dir).is_ok());
     fx.cancel(&leased.lease).await.unwrap();
     fx.destroy(&leased.lease).await.unwrap();
     assert_eq!(fx.inspect(Some(&leased.lease)).await, Inspection::Absent);
@@ -69,6 +73,10 @@ async fn teardown_makes_only_the_necessary_calls() {
     // Ignore inspections of the container while it still exists.
     let mut requests = proxy.requests("");
     requests.retain(|line| line != "GET /containers/ID/json 200");
+    // A user who cannot read the container's layer has to ask the engine for its changes.
+    if !has_layer_directory {
+        requests.retain(|line| line != "GET /containers/ID/changes 200");
+    }
     assert_eq!(requests, wanted);
     fx.clean().await;
 }

@@ -48,7 +48,8 @@ async fn anonymous_volume_from_release_0_1_stays_with_its_slot() {
     let store = DockerFactory.data_store(&options(&[]), &fx.provider_env, fx.run).unwrap().unwrap();
     let old = as_first_release(&fx, fx.create().await.unwrap().lease).await;
     let anonymous = volume_of(&fx).await;
-    let planned = store.list().await.unwrap();
+    let mut planned = store.list().await.unwrap();
+    planned.retain(|data| data.releases.is_none());
     assert!(matches!(&planned[..], [one] if one.id == anonymous && one.in_use), "{planned:?}");
 
     fx.destroy(&old).await.unwrap();

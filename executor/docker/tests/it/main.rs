@@ -17,3 +17,4 @@ mod probes;
 mod pull;
 mod safety;
 mod support;
+mod written;

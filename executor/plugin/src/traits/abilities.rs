@@ -198,6 +198,12 @@ pub trait Warnings: Send + Sync {
     /// a few seconds.
     fn current(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>>;
 
+    /// Reports the files in these containers. That takes too long to be part of [`Self::current`].
+    #[doc(hidden)]
+    fn written(&self, _nodes: Vec<super::Replaced>) -> BoxFuture<'_, Vec<Warning>> {
+        Box::pin(ready(Vec::new()))
+    }
+
     /// Gets `notify_one` whenever the warnings may have changed. With `None`, the default, they are
     /// read only on request.
     fn stale(&self) -> Option<Arc<Notify>> {

@@ -54,4 +54,7 @@ pub use resource::{ResourceCall, ResourceDirectory, ResourceHandler};
 pub use session::{SessionObservation, SessionSink, StartRequest};
 pub use warning::Warning;
 #[doc(hidden)]
-pub use written::{ReleaseContent, Written, WrittenFiles, byte_size};
+pub use written::{
+    ContainerFiles, MissingFiles, ReleaseContent, Replaced, WantedMount, Written, WrittenFiles,
+    byte_size,
+};

@@ -1,20 +1,89 @@
-//! Reports of the files that nodes wrote into the directories of their releases.
+//! Reports of the files that nodes wrote into the directories of their releases, or into their
+//! containers.
 #![allow(missing_docs, reason = "internal")]
 
 use std::{cmp::Reverse, collections::BTreeMap, fmt, path::Path};
 
+use reconciler_core::{
+    id::{GroupId, LogicalNodeId, ResourceName},
+    observed::LeaseFacts,
+};
 use serde::{Deserialize, Serialize};
 
 /// The most paths that a report has, and the most that its text names.
 const PATHS_MAX: usize = 100;
 const NAMED_MAX: usize = 5;
+const SCRATCH_FOLDERS: [&str; 7] =
+    [".cache", ".next", "cache", "log", "logs", "staticfiles", "tmp"];
+const SCRATCH_ENDINGS: [&str; 4] = [".lock", ".log", ".pid", ".pyc"];
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Written {
     /// The files in the release that a node runs from.
     InUse(WrittenFiles),
     /// The size of those in all releases of a machine that no node runs from.
-    LeftBehind { bytes: u64 },
+    LeftBehind {
+        bytes: u64,
+    },
+    InContainer(ContainerFiles),
+    Missing(MissingFiles),
+}
+
+/// A container that a plan replaces.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Replaced {
+    pub slot: LogicalNodeId,
+    pub lease: LeaseFacts,
+    /// The paths at which its successor has declared volumes.
+    pub volumes: Vec<String>,
+}
+
+/// A volume that the desired containers of a group write to.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct WantedMount {
+    pub group: GroupId,
+    pub is_job: bool,
+    pub volume: ResourceName,
+    pub path: String,
+}
+
+/// The files that a container wrote outside its mounts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ContainerFiles {
+    /// Those at the paths of its successor's volumes.
+    pub for_volumes: WrittenFiles,
+    pub folders: WrittenFiles,
+    pub beside_code: WrittenFiles,
+    /// True if there may be more.
+    pub is_partial: bool,
+}
+
+impl ContainerFiles {
+    /// The most that is kept for a slot, apart from the files that wait for a volume.
+    pub const KEPT_BYTES_MAX: u64 = 1 << 30;
+}
+
+/// The files of a slot's removed containers that are not where a user would expect them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MissingFiles {
+    pub slot: LogicalNodeId,
+    /// The place of the slot's archives, on its machine.
+    pub directory: String,
+    pub deleted: WrittenFiles,
+    pub not_copied: WrittenFiles,
+}
+
+impl fmt::Display for MissingFiles {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut parts = Vec::new();
+        if !self.deleted.is_empty() {
+            parts.push(format!("over the limit and deleted: {}", self.deleted));
+        }
+        if !self.not_copied.is_empty() {
+            parts.push(format!("archived, but not copied to the volume: {}", self.not_copied));
+        }
+        f.write_str(&parts.join("; "))
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +98,44 @@ pub enum ReleaseContent {
 pub struct WrittenFiles(BTreeMap<String, u64>);
 
 impl WrittenFiles {
+    /// The files that `SQLite` keeps beside a database.
+    pub const SQLITE_SIDE_FILES: [&str; 3] = ["-journal", "-shm", "-wal"];
+
+    /// True for caches, logs and temporary files, of which a plan does not warn.
+    pub fn is_scratch(path: &Path) -> bool {
+        let name = path.to_string_lossy();
+        SCRATCH_ENDINGS.iter().any(|ending| name.ends_with(ending))
+            || name.split('/').any(|part| SCRATCH_FOLDERS.contains(&part))
+    }
+
+    /// Such a folder counts as a whole, even if files were shipped in it.
+    pub fn is_for_uploads(folder: &Path) -> bool {
+        ["media", "uploads"].iter().any(|name| folder.ends_with(name))
+    }
+
+    /// The database that `path` is a side file of, or else `path` itself.
+    pub fn database_of(path: &Path) -> &Path {
+        let mut endings = Self::SQLITE_SIDE_FILES.iter();
+        endings.find_map(|ending| path.to_str()?.strip_suffix(ending)).map_or(path, Path::new)
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub fn bytes(&self) -> u64 {
+        self.0.values().sum()
+    }
+
+    /// False if none of the files is in `folder`.
+    pub fn may_have(&self, folder: &Path) -> bool {
+        self.0.len() >= PATHS_MAX
+            || self
+                .0
+                .keys()
+                .any(|path| folder.starts_with(path) || Path::new(path).starts_with(folder))
+    }
+
     pub fn insert(&mut self, path: String, bytes: u64) {
         if self.0.len() < PATHS_MAX || self.0.contains_key(&path) {
             *self.0.entry(path).or_default() += bytes;

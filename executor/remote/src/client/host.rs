@@ -328,7 +328,20 @@ impl Host {
             ticket: grants.map(|grants| grants.ticket(attempt.uuid, address)),
             volumes: spec.volume_mounts().into_iter().filter_map(|it| volume(it.name)).collect(),
             stop_grace: grace.map(|grace| (slot.group.clone(), grace)),
+            mounts: None,
         }
+    }
+
+    /// An effect also gets the desired volumes, to which an old container hands its files.
+    fn effect_supplies(&self, group: &GroupId, effect: &Effect) -> Supplies {
+        let mut supplies = self.supplies(effect.request());
+        let Some(resources) = self.resources.get() else { return supplies };
+        let mounts = resources.wanted_mounts();
+        for mount in mounts.iter().filter(|mount| mount.group == *group) {
+            let record = resources.get(&ResourceId::volume(mount.volume.clone()));
+            supplies.volumes.extend(record.map(Arc::unwrap_or_clone));
+        }
+        Supplies { mounts: Some(mounts), ..supplies }
     }
 
     /// Sends the secrets of a group that has a node on the host, once per session, so that the host
@@ -362,7 +375,7 @@ impl Host {
                 session.begin(Call::Serves(ctx.slot.clone(), attempt), Supplies::default())?;
             }
             let call = Call::Effect(Context::of(ctx), Box::new(effect.clone()));
-            let mut ends = session.begin(call, self.supplies(effect.request()))?;
+            let mut ends = session.begin(call, self.effect_supplies(&ctx.slot.group, &effect))?;
             let report = |item, _| sink.iter().zip(parse(item)).for_each(|(sink, it)| sink(it));
             finish(&mut ends.receiver, report).await
         };

@@ -4,7 +4,7 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use executor_plugin::{
     Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
-    Leased, LogRequest, LogSender, Logs, NodeRef, ProbeCall, Provider, ResourceDirectory,
+    Leased, LogRequest, LogSender, Logs, NodeRef, ProbeCall, Provider, Replaced, ResourceDirectory,
     SessionSink, StartRequest, Stopped, Usage, UsageSample, Warning, Warnings, mutex::locked,
 };
 use reconciler_core::{
@@ -350,5 +350,15 @@ impl Usage for RemoteProvider {
 impl Warnings for RemoteProvider {
     fn current(&self, _run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
         Box::pin(async move { self.0.query(None, Query::Warnings, Supplies::default()).await.ok() })
+    }
+
+    fn written(&self, nodes: Vec<Replaced>) -> BoxFuture<'_, Vec<Warning>> {
+        Box::pin(async move {
+            let found = self.0.query(None, Query::Written(nodes), Supplies::default()).await;
+            found.unwrap_or_else(|failure| {
+                tracing::warn!("cannot list the files of containers: {}", failure.message);
+                Vec::new()
+            })
+        })
     }
 }

@@ -7,8 +7,8 @@ use std::{
 };
 
 use executor_plugin::{
-    EffectContext, ExecCall, LogRequest, NodeRef, ProbeCall, ProviderOptions, SlotData,
-    StartRequest,
+    EffectContext, ExecCall, LogRequest, NodeRef, ProbeCall, ProviderOptions, Replaced, SlotData,
+    StartRequest, WantedMount,
     agent_api::join_token::Ticket,
     journal_copy::{CopyInfo, CopyOutcome},
     secret::Shipped,
@@ -113,6 +113,8 @@ pub struct Supplies {
     pub ticket: Option<Ticket>,
     pub volumes: Vec<ResourceRecord>,
     pub stop_grace: Option<(GroupId, Millis)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mounts: Option<Vec<WantedMount>>,
 }
 
 /// A standing order, with everything that its host needs to carry it out alone.
@@ -210,6 +212,7 @@ pub enum Query {
     Usage(Vec<NodeRef>),
     Gpus,
     Warnings,
+    Written(Vec<Replaced>),
     /// Measures the disks of the run's directory, and of these paths.
     Disks(Vec<PathBuf>),
     /// Returns [`this_machine`].

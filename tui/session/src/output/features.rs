@@ -86,6 +86,13 @@ fn release_lines(features: &Features) -> Vec<String> {
             "old releases: nodes left {size} of files in them; `down --volumes` deletes those"
         ));
     }
+    for files in &features.missing_files {
+        lines.push(format!(
+            "old containers of {}: {files}; see {} on their machine",
+            files.slot,
+            files.directory.escape_debug()
+        ));
+    }
     lines
 }
 

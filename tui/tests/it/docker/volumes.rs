@@ -85,3 +85,34 @@ fn volume_of_an_image_survives_a_crash_and_an_update() {
     let printed_text = delete_all(&fleet, &image);
     assert!(printed_text.contains("delete data of db-0: volume levelhead-"), "{printed_text}");
 }
+
+#[test]
+fn a_new_volume_starts_with_the_files_of_removed_and_serving_containers() {
+    let Some(fleet) = Fleet::new("") else { return };
+    let deploy = |version: &str, more: &str| {
+        // The last writes come after the successor has started.
+        let command = format!(
+            r#"["sh", "-c", """mkdir -p /media; cd /media; \
+                trap 'touch last-{version}; echo -n ! >> rows; exit' TERM; \
+                touch {version}; chown 7:8 {version}; chmod 640 {version}; \
+                echo -n {version} >> rows; sleep 3600 & wait"""]
+            {more}"#
+        );
+        let db = group("db", 1, &command, "") + "update = { max_surge = 1, observation = '0s' }";
+        let volume = "\n[volume.media]\nprovider = 'box'\naccess = 'shared'\n";
+        fleet.world.write(&(provider("networks = ['none']") + &db + volume));
+        fleet.world.expect(0, &["up", "FILE", "--yes"]).err
+    };
+    deploy("a", "");
+    until_rows(&fleet, "/media", "a");
+    let printed = deploy("b", "");
+    assert!(printed.contains("will lack: /media (1 B)"), "{printed}");
+    until_rows(&fleet, "/media", "b");
+    let printed = deploy("c", "volumes = ['media:/media']");
+    assert!(printed.contains("not copied to the volume: /media/rows"), "{printed}");
+    until_rows(&fleet, "/media", "bc");
+    let list = "cd /media; stat -c '%n %u:%g %a' a b; ls last-*";
+    let listed = fleet.world.expect(0, &["exec", "db-0", "--file", "FILE", "--", "sh", "-c", list]);
+    assert_eq!(listed.out, "a 7:8 640\nb 7:8 640\nlast-a\nlast-b\n");
+    delete_all(&fleet, IMAGE);
+}

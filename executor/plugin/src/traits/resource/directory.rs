@@ -6,11 +6,13 @@ use std::{
 };
 
 use reconciler_core::{
-    desired::{ClusterShape, NodeSpec},
+    desired::{ClusterShape, GroupKind, NodeSpec},
     id::{GroupId, ResourceId},
     resource::ResourceRecord,
     time::Millis,
 };
+
+use crate::traits::WantedMount;
 
 /// A shared view of the resource records. Clones see the same records.
 ///
@@ -22,6 +24,8 @@ pub struct ResourceDirectory {
     shape: Arc<RwLock<Option<Arc<ClusterShape>>>>,
     /// On a host, which has no shape: the grace periods that came with its nodes.
     graces: Arc<RwLock<BTreeMap<GroupId, Millis>>>,
+    /// On a host: the mounts that came with the last effect.
+    mounts: Arc<RwLock<Vec<WantedMount>>>,
 }
 
 impl ResourceDirectory {
@@ -59,6 +63,33 @@ impl ResourceDirectory {
     pub fn spec(&self, group: &GroupId) -> Option<Arc<NodeSpec>> {
         let shape = self.shape.read().unwrap_or_else(PoisonError::into_inner);
         Some(Arc::clone(&shape.as_ref()?.group(group)?.spec))
+    }
+
+    /// The volumes that the desired containers write to.
+    #[doc(hidden)]
+    pub fn wanted_mounts(&self) -> Vec<WantedMount> {
+        let Some(shape) = self.live_shape() else {
+            return self.mounts.read().unwrap_or_else(PoisonError::into_inner).clone();
+        };
+        let mut all = Vec::new();
+        for group in shape.groups().filter(|group| group.spec.shape.image.is_some()) {
+            let is_job = group.policy.kind == GroupKind::Job;
+            for mount in group.spec.volume_mounts().into_iter().filter(|mount| !mount.read_only) {
+                let Some(path) = mount.path else { continue };
+                all.push(WantedMount {
+                    group: group.group.clone(),
+                    is_job,
+                    volume: mount.name,
+                    path,
+                });
+            }
+        }
+        all
+    }
+
+    #[doc(hidden)]
+    pub fn set_wanted_mounts(&self, mounts: Vec<WantedMount>) {
+        *self.mounts.write().unwrap_or_else(PoisonError::into_inner) = mounts;
     }
 
     #[doc(hidden)]

@@ -91,6 +91,8 @@ fn settings_and_secret_files_reach_the_container() {
     write_secret(world, "db", "rotated-value");
     world.expect(0, &["restart", "web", "--yes", "--file", "FILE"]);
     assert_eq!(shell(&fleet, "web-0", "cat /run/secrets/db"), "rotated-value");
+    let removed = world.expect(0, &["down", "FILE", "--yes"]).err;
+    assert!(!removed.contains("kept data of job-0"), "its secret file was archived: {removed}");
     down(&fleet);
 }
 

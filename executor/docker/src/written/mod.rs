@@ -1,0 +1,18 @@
+//! Protects the files that a container wrote outside its mounts, such as uploads or a database.
+//!
+//! `layer` finds them, and `selection` tells data from caches. `report` names them for a plan. `save`
+//! copies them to `archives` before the container is removed, and `seed` from there to a new volume,
+//! by the rules of `merge`.
+
+mod archives;
+mod layer;
+mod merge;
+mod report;
+mod save;
+mod seed;
+mod selection;
+
+pub(super) use archives::Archives;
+pub(super) use report::of_nodes;
+pub(super) use save::before_removal;
+pub(super) use seed::{before_create, before_start, forget_volume};
