@@ -11,18 +11,20 @@
 //! their faults, and the seeded bugs in [`Defect`]. [`play`] runs it.
 //!
 //! [`play_handovers`] is a smaller simulation, of how the lead moves between several drivers.
+//! [`play_relocations`] is another, of how a run moves to a new server or is recovered there.
 //!
 //! None of this is part of the `levelhead` program.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
-//! `driver-gateway`, `driver-protocol`, `driver-runtime`, `driver-work`, `executor-gateway`,
-//! `executor-plugin`, `executor-proxy`, `reconciler-core`.
+//! `driver-gateway`, `driver-protocol`, `driver-relocation`, `driver-runtime`, `driver-work`,
+//! `executor-gateway`, `executor-plugin`, `executor-proxy`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod bugs;
 mod driver_process;
 mod handover;
 mod invariants;
+mod relocation;
 mod run;
 mod scenario;
 mod simulation;
@@ -32,6 +34,10 @@ mod world;
 pub use bugs::{catalog::Bug, defects::Defect};
 pub use handover::cluster::{HandoverDefect, play_handovers};
 pub use invariants::registry::{INVARIANTS, Invariant};
+pub use relocation::{
+    faults::{RelocationDefect, StepFault},
+    play::{StepCoverage, play_relocations},
+};
 pub use run::{Outcome, play, run};
 pub use scenario::{
     event::Broken,

@@ -26,6 +26,7 @@ use checkpoint::{
 };
 use driver_config::delivered::SecretValues;
 use driver_controller::{StartMode, system_clock};
+use driver_relocation::steps::directory::{Directory, Lineage};
 use executor_gateway::protocol::{Member, Request};
 use executor_plugin::{
     ProviderOptions,
@@ -117,30 +118,20 @@ impl Standing {
         Ok(Self { has_run, moved_to, fence })
     }
 
+    pub(crate) const fn directory(&self) -> Directory {
+        Directory { has_run: self.has_run, is_marked: self.moved_to.is_some(), fence: self.fence }
+    }
+
     /// True if a driver may run there.
     pub(crate) const fn is_home(&self) -> bool {
-        self.has_run && self.moved_to.is_none()
+        self.directory().is_home()
     }
 }
 
-/// The place of a journal among the backups and copies that have the same origin.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(crate) struct Lineage {
-    id: Option<String>,
-    fence: Fence,
-}
-
-impl Lineage {
-    pub(crate) fn of(paths: &StatePaths) -> Self {
-        Self {
-            id: executor_remote::journal_id(&driver_documents::of(paths)),
-            fence: fence_of(paths),
-        }
-    }
-
-    /// True if this journal was recovered from a copy or a backup of `other`.
-    pub(crate) fn supersedes(&self, other: &Self) -> bool {
-        self.id == other.id && self.fence > other.fence
+pub(crate) fn lineage(paths: &StatePaths) -> Lineage {
+    Lineage {
+        id: executor_remote::journal_id(&driver_documents::of(paths)),
+        fence: fence_of(paths),
     }
 }
 
@@ -149,7 +140,7 @@ pub(crate) fn is_in_etcd(paths: &StatePaths) -> bool {
     matches!(etcd::location(paths.dir()), Ok(etcd::Location::Etcd(_)))
 }
 
-fn has_journal(paths: &StatePaths) -> bool {
+pub(crate) fn has_journal(paths: &StatePaths) -> bool {
     paths.journal().exists() || paths.next_journal().exists()
 }
 

@@ -170,7 +170,7 @@ pub(crate) struct Finished {
 }
 
 /// Precedes the backup of a journal that moves.
-#[derive(Serialize, Deserialize)]
+#[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Parcel {
     /// The private keys, by their names in the state directory.
     pub(crate) keys: BTreeMap<String, Vec<u8>>,
@@ -229,7 +229,7 @@ pub(crate) enum Request {
     Arrive(Place),
     /// Records that the machine which the run came from has been cleared.
     Settled,
-    /// Responds with the [`Lineage`](crate::journal::Lineage) of the journal.
+    /// Responds with the [`Lineage`](driver_relocation::steps::directory::Lineage) of the journal.
     GetLineage,
     /// This host sends the keys and the backup that it keeps for the driver of the run.
     GetCopy(Uuid),

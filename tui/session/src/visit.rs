@@ -12,14 +12,11 @@ use std::{
 use checkpoint::local::paths::StatePaths;
 use driver_config::delivered::{Delivered, SecretValues};
 use driver_protocol::history::Undeployed;
+pub use driver_relocation::steps::recovery::LOST_STARTS_MAX;
 use executor_plugin::secret::Secrets;
 use reconciler_core::desired::{ClusterShape, SecretRef};
 use serde::{Deserialize, Serialize};
 use tui_text::command_hint::CommandHints;
-
-/// The driver of a lost server has raised the fence of the hosts at each start since the backup. A
-/// journal on a new server stays above that for this many starts.
-pub const LOST_STARTS_MAX: u64 = 100_000;
 
 static CURRENT: OnceLock<Visit> = OnceLock::new();
 

@@ -20,6 +20,7 @@ const CORE_SOURCES: &[&str] = &[
     "reconciler-core/spec/",
     "reconciler-core/src/",
     "reconciler-core/state/",
+    "driver/relocation/src/steps/",
 ];
 
 const BANS: [Ban; 12] = [

@@ -5,6 +5,7 @@ mod deploys;
 mod handover;
 mod outages;
 mod recovery;
+mod relocation;
 mod scripts;
 mod seeds;
 mod sites;

@@ -392,10 +392,6 @@ impl Checkout {
             (Found::Lost(loss), Some(host)) => {
                 let mut server = self.connect(&self.providers, host)?;
                 frees_hosts = !self.recover(&loss, &mut server, how)?;
-                if frees_hosts && how == Deploy::Plan {
-                    // The hosts show their nodes to no other journal before they are freed.
-                    return Err(RunError::RecoveryNotConfirmed.into());
-                }
                 Location::On(Box::new(server))
             }
             (Found::Lost(loss), None) => return Err(loss.into_failure()),

@@ -99,11 +99,13 @@ impl Fleet<'_> {
 
     /// Ends a visit, and removes the keys and the copies of the journal that are no longer needed.
     pub(super) fn finish(&self, server: &mut Server) -> Outcome<Ending> {
-        let Finished { has_run, is_committed, public_key, changes } =
+        let Finished { has_run, is_committed, public_key, mut changes } =
             server.ask(&Request::Finish)?;
         let ending = Ending { has_run, is_committed };
         if has_run && is_committed {
-            self.retire_former_servers(server)?;
+            let unfinished = self.retire_old_servers(server, &changes.sweep)?;
+            changes.sweep.retain(|host| !unfinished.contains(host));
+            changes.revoke.retain(|host| !unfinished.contains(host));
         }
         if public_key.is_empty() || (changes.revoke.is_empty() && changes.sweep.is_empty()) {
             return Ok(ending);
@@ -115,21 +117,19 @@ impl Fleet<'_> {
             self.remove_copies(server.options(), &left)?;
         }
         let swept = self.remove(server.options(), &changes.sweep, Keys::Except(&public_key))?;
-        if !swept.is_empty() {
-            self.checkout.retire_predecessors(server, self.checkout.hosts_at(&swept), self)?;
-        }
         let done = KeyChanges { sweep: swept, ..changes };
         server.tell(&Request::Changed(done))?;
         Ok(ending)
     }
 
-    fn retire_former_servers(&self, server: &mut Server) -> Outcome {
-        let former = Checkout::former_servers(server, self.providers);
-        if former.is_empty() {
-            return Ok(());
-        }
-        let retired = self.checkout.retire_predecessors(server, former, self)?;
-        self.remove(server.options(), &retired, Keys::All).map(drop)
+    /// Retires the lost servers that have returned, and any among the hosts that are `unswept`.
+    /// Returns those for which that has failed.
+    fn retire_old_servers(&self, server: &mut Server, unswept: &[Target]) -> Outcome<Vec<Target>> {
+        let mut hosts = Checkout::former_servers(server, self.providers);
+        hosts.extend(self.checkout.hosts_at(unswept));
+        let found = self.checkout.retire_predecessors(server, hosts, self)?;
+        self.remove(server.options(), &found.unlisted, Keys::All)?;
+        Ok(found.unfinished)
     }
 
     fn remove_copies(&self, fallback: &ProviderOptions, targets: &[Target]) -> Outcome {

@@ -3,6 +3,7 @@
 //! That is usually the server which the file names. Otherwise the marks of earlier moves lead to
 //! it, or one of the providers' hosts has it. If it is lost, they have copies.
 
+use driver_relocation::steps::directory;
 use executor_remote::link::Target;
 use tracing::debug;
 use tui_session::{output::exit::Exit, visit::moved_path};
@@ -34,6 +35,14 @@ impl Location {
         match self {
             Self::Here => Standing::of(&checkout.paths),
             Self::On(server) => Ok(server.greeting.standing.clone()),
+        }
+    }
+
+    /// Brings [`Self::standing`] up to date.
+    pub(super) fn refresh(&mut self) -> Outcome {
+        match self {
+            Self::Here => Ok(()),
+            Self::On(server) => server.greet(),
         }
     }
 
@@ -141,20 +150,33 @@ impl Checkout {
         servers
     }
 
-    /// Follows the marks from `start`. A run that has not arrived is still where it was to leave.
+    /// Follows the marks from `start` to the current journal.
     fn follow(&self, start: Location, seen: &mut Vec<String>) -> Outcome<Option<Location>> {
-        let Standing { has_run, moved_to, fence } = start.standing(self)?;
-        let Some(place) = moved_to else { return Ok(has_run.then_some(start)) };
-        if seen.contains(&start.id(self)) {
-            debug!(%place, "this mark has been followed already");
-            return Ok(None);
+        let mut locations = Vec::new();
+        let mut chain = Vec::new();
+        let mut next = Some(start);
+        while let Some(location) = next.take() {
+            let standing = location.standing(self)?;
+            if let Some(place) = &standing.moved_to {
+                if seen.contains(&location.id(self)) {
+                    debug!(%place, "this mark has been followed already");
+                    break;
+                }
+                seen.push(location.id(self));
+                next = Some(self.follow_mark(&standing, place)?);
+            }
+            chain.push(standing.directory());
+            locations.push(location);
         }
-        seen.push(start.id(self));
+        Ok(directory::current(&chain).map(|position| locations.swap_remove(position)))
+    }
+
+    fn follow_mark(&self, from: &Standing, place: &Place) -> Outcome<Location> {
         debug!(%place, "following the mark of a move");
-        let mut next = self.go_to(&place)?;
+        let mut next = self.go_to(place)?;
         // This command may cancel the move, so the run must not arrive there afterwards.
         if let Location::On(server) = &mut next
-            && has_run
+            && from.has_run
             && matches!(
                 self.line.kind,
                 Kind::Deploy { how: Deploy::Ask { .. } | Deploy::Reviewed, .. }
@@ -163,9 +185,6 @@ impl Checkout {
             server.tell(&Request::Supersede)?;
             server.greet()?;
         }
-        let Some(later) = self.follow(next, seen)? else { return Ok(has_run.then_some(start)) };
-        // That may be the journal of an earlier move, which could not be cleared.
-        let theirs = later.standing(self)?;
-        Ok(Some(if has_run && !theirs.is_home() && theirs.fence < fence { start } else { later }))
+        Ok(next)
     }
 }

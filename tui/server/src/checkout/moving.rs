@@ -1,7 +1,11 @@
 //! Moves a run's driver between this machine and a server, or between two servers.
 
-use std::io::{self, BufRead as _};
+use std::{
+    io::{self, BufRead as _},
+    path::Path,
+};
 
+use driver_relocation::steps::moving::{self, Arrival, Backup, Cleanup, Refusal, Step};
 use executor_plugin::{atomic_file::PRIVATE, volume::create_private_dir};
 use executor_remote::wire::code::Parts;
 use executor_source::Store;
@@ -85,35 +89,58 @@ impl Checkout {
         let failed = cannot("use the state directory");
         create_private_dir(self.paths.dir()).map_err(&failed)?;
         let scratch = tempfile::tempdir_in(self.paths.dir()).map_err(failed)?;
-        let backup = scratch.path().join("journal.db");
+        let file = scratch.path().join("journal.db");
+        let mut parcel = Parcel::default();
+        let mut backup = Backup::NotMade;
+        loop {
+            let source = from.standing(self)?.directory();
+            let destination = to.standing(self)?.directory();
+            match moving::next_step(moving::Observed { source, destination, backup }) {
+                Step::Unmark => self.stay(from)?,
+                Step::Leave => {
+                    parcel = self.leave(from, to.place(self), &file)?;
+                    backup = Backup::Held;
+                    from.refresh()?;
+                }
+                Step::Arrive => {
+                    self.arrive(to, from.place(self), &parcel, &file)?;
+                    backup = Backup::Delivered;
+                    to.refresh()?;
+                }
+                Step::Done => return Ok(()),
+                Step::Refuse(Refusal::Occupied) => {
+                    return Err(MoveError::StartedAtDestination.into());
+                }
+                Step::Refuse(Refusal::TakenOver) => return Err(MoveError::Superseded.into()),
+            }
+        }
+    }
+
+    fn leave(&self, from: &mut Location, goal: Place, backup: &Path) -> Outcome<Parcel> {
+        let Location::On(server) = from else {
+            return self.block_on(journal::leave(&self.local_run()?, &goal, backup))?;
+        };
+        let parcel = server.call(&Request::Leave(goal), |call| {
+            let parcel: Parcel = call.receive()?;
+            call.receive_file(backup, PRIVATE)?;
+            Ok(parcel)
+        })?;
         let store = Store::of(self.paths.dir());
-        self.stay(from)?;
-        let origin = from.place(self);
-        let goal = to.place(self);
-        let parcel: Parcel = match from {
-            Location::Here => {
-                self.block_on(journal::leave(&self.local_run()?, &goal, &backup))??
-            }
-            Location::On(server) => {
-                let parcel = server.call(&Request::Leave(goal), |call| {
-                    let parcel: Parcel = call.receive()?;
-                    call.receive_file(&backup, PRIVATE)?;
-                    Ok(parcel)
-                })?;
-                let request = Request::GetCode { ids: parcel.snapshots.clone() };
-                server.call(&request, |call| code::receive(call, &store, Parts::ListAndFiles))?;
-                parcel
-            }
-        };
+        let request = Request::GetCode { ids: parcel.snapshots.clone() };
+        server.call(&request, |call| code::receive(call, &store, Parts::ListAndFiles))?;
+        Ok(parcel)
+    }
+
+    fn arrive(&self, to: &mut Location, origin: Place, parcel: &Parcel, backup: &Path) -> Outcome {
         let Location::On(server) = to else {
-            return journal::arrive(&self.paths, &origin, &parcel, &backup);
+            return journal::arrive(&self.paths, &origin, parcel, backup);
         };
+        let store = Store::of(self.paths.dir());
         server.call(&Request::PutCode, |call| code::send(call, &store, &parcel.snapshots))?;
         server.call(&Request::Arrive(origin), |call| {
-            call.send(&parcel)?;
-            call.send_file(&backup)
-        })?;
-        server.greet()
+            call.send(parcel)?;
+            call.send_file(backup)
+        })
     }
 
     /// Clears the machine that the run has left. A server loses its key for the hosts.
@@ -133,21 +160,43 @@ impl Checkout {
     /// Clears the machine that the run has come to `server` from, unless that is done.
     pub(super) fn finish_move(&self, server: &mut Server, fleet: &Fleet<'_>) -> Outcome {
         let Some(place) = server.greeting.came_from.take() else { return Ok(()) };
-        self.try_to_clear(&place, fleet);
-        server.tell(&Request::Settled)
+        self.clean_up(&place, fleet, || server.tell(&Request::Settled))
     }
 
     /// Like [`Self::finish_move`], for a run that has come to this machine.
     pub(super) fn finish_move_here(&self, fleet: &Fleet<'_>) -> Outcome {
         let path = journal::came_from_path(&self.paths);
-        if let Some(place) = journal::read_json(&path)? {
-            self.try_to_clear(&place, fleet);
-        }
-        fleet.revoke_all()?;
-        journal::remove(&path)
+        // The destination of a cancelled move has a key too.
+        let Some(place) = journal::read_json(&path)? else { return fleet.revoke_all() };
+        self.clean_up(&place, fleet, || {
+            fleet.revoke_all()?;
+            journal::remove(&path)
+        })
     }
 
-    /// The mark at `place` keeps drivers out in any case, so one try is enough.
+    /// `forget` removes the note that the run has come from `source`.
+    fn clean_up(
+        &self,
+        source: &Place,
+        fleet: &Fleet<'_>,
+        mut forget: impl FnMut() -> Outcome,
+    ) -> Outcome {
+        let mut arrival = Arrival { names_source: true, has_tried_source: false };
+        loop {
+            match moving::next_cleanup(arrival) {
+                Cleanup::ClearSource => {
+                    self.try_to_clear(source, fleet);
+                    arrival.has_tried_source = true;
+                }
+                Cleanup::ForgetSource => {
+                    forget()?;
+                    arrival.names_source = false;
+                }
+                Cleanup::Done => return Ok(()),
+            }
+        }
+    }
+
     fn try_to_clear(&self, place: &Place, fleet: &Fleet<'_>) {
         let cleared = self.go_to(place).and_then(|mut left| self.clear(&mut left, fleet));
         if let Err(Failure { message, .. }) = cleared {

@@ -6,12 +6,17 @@
 //!
 //! After an interruption, the new server either has no journal or the whole copy, so `up` can be
 //! repeated. An old server that returns is retired by the next `up` that reaches it, also if the file
-//! no longer lists it.
+//! no longer lists it. If that fails, the `up` after it continues.
 
 use std::{ffi::OsString, path::PathBuf};
 
 use checkpoint::local::paths::StatePaths;
 use driver_controller::system_clock;
+use driver_relocation::steps::{
+    directory::Lineage,
+    recovery::{self, Consent, Refusal, Step},
+    retirement::{self, Rival},
+};
 use executor_remote::link::Target;
 use reconciler_core::{id::Uuid, time::Millis};
 use tracing::debug;
@@ -27,7 +32,7 @@ use super::{
 use crate::{
     error::{MoveError, Outcome, RunError},
     hosts::{self, Host, Providers},
-    journal::{Lineage, Place, Standing, read_json},
+    journal::{Place, Standing, read_json},
     messages::{LostServer, Request, Retirement},
 };
 
@@ -59,11 +64,49 @@ pub(super) fn uuid_path(paths: &StatePaths) -> PathBuf {
     paths.dir().join("uuid-on-server.json")
 }
 
+/// The old servers that a command has found.
+#[derive(Default)]
+pub(super) struct Predecessors {
+    /// Those that are retired now, and are no hosts of the run any more.
+    pub(super) unlisted: Vec<Target>,
+    /// Those that the next `up` tries again. Until then, each needs its own key to log in to itself.
+    pub(super) unfinished: Vec<Target>,
+}
+
+/// True if `server` has noted `old` as lost, and still looks for it.
+fn is_sought(server: &Server, old: &Target) -> bool {
+    let now = system_clock()();
+    server
+        .greeting
+        .lost
+        .iter()
+        .any(|lost| lost.target == *old && now.since(lost.since) < SEARCH_TIME)
+}
+
+/// Has `server` remember one that it replaces.
+fn note_lost(server: &mut Server, target: Target) -> Outcome {
+    let servers = &mut server.greeting.lost;
+    servers.retain(|known| known.target != target);
+    servers.push(LostServer { target, since: system_clock()() });
+    let request = Request::SetLost(servers.clone());
+    server.tell(&request)
+}
+
+fn is_newer(rival: &mut Server, server: &mut Server) -> Outcome<bool> {
+    let theirs: Lineage = rival.ask(&Request::GetLineage)?;
+    Ok(theirs.supersedes(&server.ask(&Request::GetLineage)?))
+}
+
 fn retire(old: &mut Server, successor: &mut Server, is_listed: bool) -> Outcome {
     let own = old.target.clone();
+    if !is_sought(successor, &own) {
+        note_lost(successor, own.clone())?;
+    }
     let known = successor.ask(&Request::ListNodes(own.clone()))?;
     let retirement = Retirement { successor: successor.place(), own, is_listed, known };
-    old.tell(&Request::RetireReturned(retirement))
+    old.tell(&Request::RetireReturned(retirement))?;
+    successor.greeting.lost.retain(|lost| lost.target != old.target);
+    successor.tell(&Request::SetLost(successor.greeting.lost.clone()))
 }
 
 impl Checkout {
@@ -75,45 +118,56 @@ impl Checkout {
             server.greeting.new_uuid = known.ok_or(RunError::UnknownUuid)?;
         }
         self.describe_recovery(loss, &server.target);
-        match how {
-            Deploy::Plan | Deploy::Ask { is_confirmed: true } => {}
-            Deploy::Reviewed => return Err(MoveError::SavedPlan.into()),
-            Deploy::Ask { is_confirmed: false } => {
-                if !is_confirmed_by_person("Recover it?")? {
+        let mut consent = match how {
+            Deploy::Plan => Consent::Preview,
+            Deploy::Reviewed => Consent::SavedPlan,
+            Deploy::Ask { is_confirmed: true } => Consent::Given,
+            Deploy::Ask { is_confirmed: false } => Consent::NotAsked,
+        };
+        let mut unnoted = self.lost_server(loss)?.filter(|old| *old != server.target);
+        let mut tried = 0;
+        loop {
+            let observed = recovery::Observed {
+                consent,
+                destination: server.greeting.standing.directory(),
+                lacks_note: unnoted.is_some(),
+                copies: loss.copies.len(),
+                tried,
+            };
+            match recovery::next_step(observed) {
+                Step::Ask if is_confirmed_by_person("Recover it?")? => consent = Consent::Given,
+                Step::Ask => consent = Consent::Declined,
+                Step::NoteLost => unnoted.take().map_or(Ok(()), |old| note_lost(server, old))?,
+                step @ (Step::Install(position) | Step::Preview(position)) => {
+                    let copy = &loss.copies[position];
+                    let is_preview = matches!(step, Step::Preview(_));
+                    if let Err(failure) = self.bring_copy(copy, server, is_preview) {
+                        print::note(format!(
+                            "warning: cannot use the copy on {}: {}",
+                            copy.host.target, failure.message
+                        ));
+                    }
+                    tried += 1;
+                    server.greet()?;
+                }
+                Step::Deploy => return Ok(true),
+                Step::DeployWithoutJournal => return Ok(false),
+                Step::Refuse(Refusal::SavedPlan) => return Err(MoveError::SavedPlan.into()),
+                Step::Refuse(Refusal::NotConfirmed) => {
                     return Err(RunError::RecoveryNotConfirmed.into());
                 }
+                Step::Refuse(Refusal::NoUsableCopy) => return Err(RunError::NoUsableCopy.into()),
             }
         }
-        if how != Deploy::Plan {
-            self.note_lost(loss, server)?;
-        }
-        for copy in &loss.copies {
-            match self.bring_copy(copy, server, how == Deploy::Plan) {
-                Ok(()) => return server.greet().map(|()| true),
-                Err(failure) => print::note(format!(
-                    "warning: cannot use the copy on {}: {}",
-                    copy.host.target, failure.message
-                )),
-            }
-        }
-        if loss.copies.is_empty() { Ok(false) } else { Err(RunError::NoUsableCopy.into()) }
     }
 
-    /// Has `server` remember the one that it replaces.
-    fn note_lost(&self, loss: &Loss, server: &mut Server) -> Outcome {
+    fn lost_server(&self, loss: &Loss) -> Outcome<Option<Target>> {
         let named = loss.copies.first().and_then(|copy| copy.info.server.as_ref()?.parse().ok());
         let last_seen = match Standing::of(&self.paths)?.moved_to {
             Some(Place::Server { target, .. }) => Some(target),
             Some(Place::Machine { .. }) | None => None,
         };
-        let Some(target) = named.or(last_seen).filter(|old| *old != server.target) else {
-            return Ok(());
-        };
-        let servers = &mut server.greeting.lost;
-        servers.retain(|known| known.target != target);
-        servers.push(LostServer { target, since: system_clock()() });
-        let request = Request::SetLost(servers.clone());
-        server.tell(&request)
+        Ok(named.or(last_seen))
     }
 
     fn describe_recovery(&self, loss: &Loss, to: &Target) {
@@ -181,13 +235,12 @@ impl Checkout {
     /// The servers that `server` has replaced lately, and that `providers` no longer list.
     pub(super) fn former_servers(server: &Server, providers: &Providers) -> Vec<Host> {
         let listed = hosts::targets(providers);
-        let now = system_clock()();
-        let recent = server.greeting.lost.iter().filter(|lost| now.since(lost.since) < SEARCH_TIME);
+        let recent = server.greeting.lost.iter().filter(|lost| is_sought(server, &lost.target));
         let unlisted = recent.filter(|lost| !listed.contains(&lost.target));
         unlisted.map(|lost| Host::former(providers, &lost.target)).collect()
     }
 
-    /// The other servers among `hosts` that have a journal of the run which a driver may use.
+    /// The other servers among `hosts` that have a journal of the run.
     fn rivals(&self, server: &Server, hosts: Vec<Host>, uuid: Uuid) -> Outcome<Vec<Server>> {
         let mut rivals = Vec::new();
         for place in self.servers_of(&self.probe(hosts)?) {
@@ -198,7 +251,7 @@ impl Checkout {
                 Ok(Location::On(other)) => {
                     let greeting = &other.greeting;
                     if greeting.id != server.greeting.id
-                        && greeting.standing.is_home()
+                        && greeting.standing.has_run
                         && !greeting.is_in_etcd
                         && greeting.live.as_ref().is_some_and(|live| live.uuid == uuid)
                     {
@@ -223,8 +276,7 @@ impl Checkout {
             return Ok(None);
         }
         for mut rival in self.rivals(server, self.hosts_at(targets), uuid)? {
-            let theirs: Lineage = rival.ask(&Request::GetLineage)?;
-            if theirs.supersedes(&server.ask(&Request::GetLineage)?) {
+            if rival.greeting.standing.is_home() && is_newer(&mut rival, server)? {
                 return Ok(Some(rival));
             }
         }
@@ -249,28 +301,36 @@ impl Checkout {
     }
 
     /// Stops the drivers of old servers among `hosts`, which have returned with their journals.
-    /// Returns those that are no hosts of the run any more.
     pub(super) fn retire_predecessors(
         &self,
         server: &mut Server,
         hosts: Vec<Host>,
         fleet: &Fleet<'_>,
-    ) -> Outcome<Vec<Target>> {
+    ) -> Outcome<Predecessors> {
         let listed = hosts::targets(fleet.providers);
-        let mut unlisted = Vec::new();
+        let mut found = Predecessors::default();
         for mut rival in self.rivals(server, hosts, fleet.uuid)? {
-            let theirs: Lineage = rival.ask(&Request::GetLineage)?;
-            if theirs.supersedes(&server.ask(&Request::GetLineage)?) {
+            let old = rival.target.clone();
+            let observed = Rival {
+                directory: rival.greeting.standing.directory(),
+                is_noted: is_sought(server, &old),
+                is_newer: is_newer(&mut rival, server)?,
+            };
+            if !retirement::is_due(observed) {
                 continue;
             }
-            let old = rival.target.clone();
             let is_listed = listed.iter().any(|host| host.host() == old.host());
-            retire(&mut rival, server, is_listed)?;
-            if !is_listed {
-                unlisted.push(old.clone());
+            if let Err(failure) = retire(&mut rival, server, is_listed) {
+                print::note(format!(
+                    "warning: the old server {old} is not retired yet ({}); the next `up` tries again",
+                    failure.message
+                ));
+                found.unfinished.push(old);
+                continue;
             }
-            server.greeting.lost.retain(|lost| lost.target != old);
-            server.tell(&Request::SetLost(server.greeting.lost.clone()))?;
+            if !is_listed {
+                found.unlisted.push(old.clone());
+            }
             print::note(format!(
                 "note: {old} has returned; its old driver and the nodes that only that knew are stopped"
             ));
@@ -278,6 +338,6 @@ impl Checkout {
                 "note: volumes on {old} are as it left them, and may be newer than their backups"
             ));
         }
-        Ok(unlisted)
+        Ok(found)
     }
 }

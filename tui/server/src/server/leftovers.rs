@@ -16,10 +16,7 @@ use reconciler_core::{
 };
 use tui_session::{
     context::Context,
-    output::{
-        exit::{Exit, Failure, chain},
-        print,
-    },
+    output::exit::{Exit, Failure, chain},
 };
 
 use super::serve::Server;
@@ -55,15 +52,18 @@ impl Server<'_> {
         let run = context.loaded.shape.uuid;
         // The host may have seen the successor's fence already, and must go on accepting that.
         let KnownNodes { fence, attempts } = &retirement.known;
+        let mut outcome = Ok(());
         for node in journal.records.iter().flat_map(NodeRecord::attempts) {
             let is_here = node.spec.site() == Some(&host) || local.contains(&node.spec.provider);
             if is_here
                 && !attempts.contains(&node.attempt.uuid)
                 && let Err(failure) = self.runtime.block_on(remove(context, node, run, *fence))
             {
-                print::note(format!("warning: {} may still run: {}", node.slot, failure.message));
+                let message = format!("{} may still run: {}", node.slot, failure.message);
+                outcome = Err(Failure { message, ..failure });
             }
         }
+        outcome?;
         if retirement.is_listed {
             return Ok(());
         }

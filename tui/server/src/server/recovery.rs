@@ -4,17 +4,18 @@ use std::{collections::BTreeMap, fs};
 
 use checkpoint::sqlite::maintenance::verify;
 use driver_config::delivered::SecretValues;
+use driver_relocation::steps::{
+    recovery::fence_of_hosts,
+    retirement::{self, Step},
+};
 use executor_plugin::{
     atomic_file::{PRIVATE, if_found},
     journal_copy::CopyDir,
 };
-use reconciler_core::id::{Fence, Uuid};
+use reconciler_core::id::Uuid;
 use tui_session::{
-    output::{
-        exit::{Exit, Failure, chain},
-        print,
-    },
-    visit::{LOST_STARTS_MAX, moved_path},
+    output::exit::{Exit, Failure, chain},
+    visit::moved_path,
 };
 use tui_systemd::standing;
 
@@ -49,7 +50,7 @@ impl Server<'_> {
         let report =
             verify::backup(&backup).map_err(|error| Failure::new(Exit::Journal, chain(&error)))?;
         let copied = report.manifest.map(|manifest| manifest.fence);
-        let seen = Fence::new(copied.unwrap_or_default().get().saturating_add(LOST_STARTS_MAX));
+        let seen = fence_of_hosts(copied.unwrap_or_default());
         if is_preview {
             return journal::install(&Home::preview(&self.dir), &keys, &backup, seen);
         }
@@ -67,25 +68,45 @@ impl Server<'_> {
     pub(super) fn retire(&mut self, successor: &Place, returned: Option<&Retirement>) -> Outcome {
         let _lock = self.home.lock()?;
         self.is_paused = false;
-        if self.home.delivered()?.is_some() {
-            let context = self.context()?;
-            self.runtime.block_on(standing::retire(&context))?;
-            if let Some(returned) = returned
-                && let Err(failure) = self.remove_leftovers(&context, returned)
-            {
-                print::note(format!("warning: its nodes may still run: {}", failure.message));
+        let state = self.home.state();
+        let has_file = self.home.delivered()?.is_some();
+        let mut may_have_driver = has_file;
+        let mut leftovers = if has_file { returned } else { None };
+        let mut may_have_secrets = true;
+        loop {
+            let observed = retirement::Observed {
+                may_have_driver,
+                names_successor: Standing::of(&state)?.moved_to.as_ref() == Some(successor),
+                may_have_nodes: leftovers.is_some(),
+                may_have_secrets,
+                has_journal: journal::has_journal(&state),
+            };
+            match retirement::next_step(observed) {
+                Step::StopDriver => {
+                    self.runtime.block_on(standing::retire(&self.context()?))?;
+                    builds::forget(&self.home)?;
+                    may_have_driver = false;
+                }
+                Step::Mark => write_json(&moved_path(&state), successor)?,
+                Step::RemoveNodes => {
+                    if let Some(returned) = leftovers.take() {
+                        self.remove_leftovers(&self.context()?, returned)?;
+                    }
+                }
+                Step::RemoveSecrets => {
+                    self.remove_secrets()?;
+                    if_found(fs::remove_dir_all(self.home.ssh()))
+                        .map_err(cannot("remove the run's SSH key"))?;
+                    may_have_secrets = false;
+                }
+                Step::SetAside => self.runtime.block_on(journal::clear(&state))?,
+                Step::Done => return Ok(()),
             }
         }
-        write_json(&moved_path(&self.home.state()), successor)?;
-        builds::forget(&self.home)?;
-        self.remove_run()?;
-        if_found(fs::remove_dir_all(self.home.ssh()))
-            .map_err(cannot("remove the run's SSH key"))?;
-        Ok(())
     }
 
-    /// Stops the run's proxies, removes its secrets and private keys, and sets its journal aside.
-    pub(super) fn remove_run(&self) -> Outcome {
+    /// Removes the run's secrets and private keys.
+    pub(super) fn remove_secrets(&self) -> Outcome {
         let state = self.home.state();
         // Only the journal has the names of the keys.
         let keys =
@@ -93,7 +114,6 @@ impl Server<'_> {
         for name in keys.keys() {
             journal::remove(&state.dir().join(name))?;
         }
-        self.runtime.block_on(journal::clear(&state))?;
         SecretValues::remove_from(&self.home.project()).map_err(cannot("remove the secrets"))
     }
 }

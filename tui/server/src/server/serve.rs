@@ -45,7 +45,7 @@ use crate::{
     code,
     error::{MoveError, Outcome, ServerError, cannot},
     hosts,
-    journal::{self, Lineage, Place, Standing, read_json, write_json},
+    journal::{self, Place, Standing, read_json, write_json},
     messages::{
         Finished, Greeting, Hello, KeyChanges, NamedFile, OutputFile, Parcel, Pinned, Request,
         Role, WantedFiles,
@@ -205,7 +205,7 @@ impl Server<'_> {
             }
             Request::Arrive(from) => self.arrive(&from, call),
             Request::Settled => journal::remove(&journal::came_from_path(&state)),
-            Request::GetLineage => call.send(&Lineage::of(&state)),
+            Request::GetLineage => call.send(&journal::lineage(&state)),
             Request::GetCopy(run) => self.send_copy(run, call),
             Request::Recover { is_preview } => self.recover(is_preview, call),
             Request::Retire(successor) => self.retire(&successor, None),
@@ -479,7 +479,8 @@ impl Server<'_> {
         if Standing::of(&state)?.moved_to.is_none() {
             return Ok(());
         }
-        self.remove_run()
+        self.remove_secrets()?;
+        self.runtime.block_on(journal::clear(&state))
     }
 
     fn arrive(&mut self, from: &Place, call: &mut Call) -> Outcome {

@@ -1,0 +1,8 @@
+//! Internal: the rules by which a run changes its server.
+//!
+//! [`steps`] decides how a run moves, how it is recovered, and how its old server is retired.
+//!
+//! May depend on: `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+pub mod steps;
