@@ -1,8 +1,10 @@
 //! Internal: the rules by which a run changes its server.
 //!
 //! [`steps`] decides how a run moves, how it is recovered, and how its old server is retired.
+//! [`keys`] records the hosts that accept a server's SSH key, and revokes it.
 //!
-//! May depend on: `reconciler-core`.
+//! May depend on: `executor-plugin`, `executor-remote`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
+pub mod keys;
 pub mod steps;

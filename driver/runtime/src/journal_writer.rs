@@ -280,6 +280,15 @@ impl JournalWriter {
         Ok(())
     }
 
+    /// Takes the results that have arrived, for an owner that journals no intents.
+    pub(crate) fn settle(&mut self) -> Result<(), StoreError> {
+        while let Some(committed) = self.poll() {
+            committed.result?;
+            self.settled.0 += 1;
+        }
+        Ok(())
+    }
+
     /// Sends `refusal` in place of every deferred reply.
     pub(crate) fn refuse_all(&mut self, refusal: &Refusal) {
         self.replies.refuse_all(refusal);

@@ -5,9 +5,9 @@
 //! through a `context::Context`, and asks for a pass through the `fact_queue::FactQueue`.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
-//! `driver-documents`, `driver-gateway`, `driver-notify`, `driver-protocol`, `driver-work`,
-//! `executor-agent`, `executor-dispatch`, `executor-os`, `executor-plugin`, `executor-proxy`,
-//! `executor-source`, `reconciler-core`.
+//! `driver-documents`, `driver-gateway`, `driver-notify`, `driver-protocol`, `driver-relocation`,
+//! `driver-work`, `executor-agent`, `executor-dispatch`, `executor-os`, `executor-plugin`,
+//! `executor-proxy`, `executor-source`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;
@@ -32,6 +32,7 @@ mod publisher;
 mod reload;
 mod requests;
 mod resources;
+mod retirement;
 mod shared;
 mod shutdown;
 mod standby;
@@ -58,6 +59,7 @@ pub use election::{
     succession::HandedOver,
 };
 pub use event_loop::{DriveError, Ended};
+pub use retirement::{Leftovers, RetireError};
 pub use shared::{applied::Applied, run::Shared};
 pub use standby::driver::Standby;
 pub use start::{

@@ -303,7 +303,7 @@ pub fn start_leading(options: Options, leadership: Leadership) -> Result<Driver,
     })
 }
 
-fn claim(options: &Options) -> OwnerClaim {
+pub(crate) fn claim(options: &Options) -> OwnerClaim {
     OwnerClaim {
         run: options.uuid,
         name: options.run.clone(),

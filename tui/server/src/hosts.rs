@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use driver_config::ProviderDecl;
+use driver_relocation::keys::{CONFIG, KEY, KNOWN_HOSTS};
 use executor_plugin::ProviderOptions;
 use executor_remote::link::{SshOptions, Target};
 use reconciler_core::id::ProviderName;
@@ -13,10 +14,6 @@ use crate::{error::InputError, journal::Place};
 pub(crate) type Providers = BTreeMap<ProviderName, ProviderDecl>;
 
 const KIND: &str = "ssh";
-/// The files of the run in a server's directory `ssh`.
-pub(crate) const KEY: &str = "id_ed25519";
-pub(crate) const CONFIG: &str = "config";
-pub(crate) const KNOWN_HOSTS: &str = "known_hosts";
 /// The settings of `ssh` that describe the user's machine, its keys or its way to the hosts.
 const PERSONAL: [&str; 9] = [
     "CertificateFile",

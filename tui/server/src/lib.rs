@@ -12,9 +12,9 @@
 //! - `journal`: takes a run out of a state directory or puts it into one, on either side.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
-//! `driver-protocol`, `driver-relocation`, `executor-gateway`, `executor-os`, `executor-plugin`,
-//! `executor-proxy`, `executor-remote`, `executor-source`, `reconciler-core`, `tui-release`,
-//! `tui-session`, `tui-systemd`, `tui-text`.
+//! `driver-protocol`, `driver-relocation`, `driver-runtime`, `executor-gateway`, `executor-os`,
+//! `executor-plugin`, `executor-proxy`, `executor-remote`, `executor-source`, `reconciler-core`,
+//! `tui-release`, `tui-session`, `tui-systemd`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod checkout;

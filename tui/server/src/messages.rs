@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, path::PathBuf};
 
 use driver_config::delivered::SecretValues;
+use driver_relocation::keys::KeyChanges;
 use executor_remote::link::{Route, Target};
 use reconciler_core::{
     desired::ClusterShape,
@@ -148,15 +149,6 @@ pub(crate) enum OutputFile {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Pinned {
     pub(crate) public_key: String,
-}
-
-/// The changes that are due in the hosts' `authorized_keys`.
-#[derive(Default, Serialize, Deserialize)]
-pub(crate) struct KeyChanges {
-    /// The hosts that must no longer accept the server's key.
-    pub(crate) revoke: Vec<Target>,
-    /// The hosts that must accept no other key of the run.
-    pub(crate) sweep: Vec<Target>,
 }
 
 /// The response to [`Request::Finish`].

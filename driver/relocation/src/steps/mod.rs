@@ -7,3 +7,4 @@ pub mod directory;
 pub mod moving;
 pub mod recovery;
 pub mod retirement;
+pub mod revocation;

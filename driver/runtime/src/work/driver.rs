@@ -71,6 +71,7 @@ pub(crate) struct WorkState {
     /// True once the hosts were asked for the snapshots that the driver lacks.
     pub(super) has_fetched_code: bool,
     has_forgotten_hosts: bool,
+    pub(super) revocations: super::revocations::Revocations,
 }
 
 impl WorkState {
@@ -114,6 +115,7 @@ impl WorkState {
             etcd: None,
             has_fetched_code: false,
             has_forgotten_hosts: false,
+            revocations: Vec::new(),
         }
     }
 }
@@ -143,6 +145,7 @@ pub(crate) fn runner(cx: &Context) -> Runner<Context> {
     runner.register::<Preparations>();
     runner.register::<StandingOrders>();
     driver_gateway::register(&mut runner);
+    super::revocations::register(&mut runner, cx);
     runner
 }
 

@@ -14,6 +14,7 @@ pub(crate) mod idle_gpus;
 pub(crate) mod journal_copies;
 pub(crate) mod preparations;
 mod results;
+mod revocations;
 pub(crate) mod seals;
 mod standing_orders;
 pub(crate) mod transfer;

@@ -2,6 +2,10 @@
 
 use std::io;
 
+use driver_relocation::keys::{
+    KeyChanges,
+    scripts::{ADD, REMOVE, REMOVE_COPY, RESTRICTIONS, comment},
+};
 use executor_plugin::ProviderOptions;
 use executor_remote::link::{Link, Target};
 use reconciler_core::id::Uuid;
@@ -12,31 +16,8 @@ use super::{Checkout, server::Server};
 use crate::{
     error::Outcome,
     hosts::{self, Providers},
-    messages::{Finished, KeyChanges, Pinned, Request},
+    messages::{Finished, Pinned, Request},
 };
-
-/// Appends the line `$1` unless it is there. A script is one line, for the sake of csh.
-///
-/// The lock is the directory, unless other users can open that and so could hold it.
-const ADD: &str = "umask 077; cd; mkdir -p .ssh && cd .ssh || exit 1; \
-    case $(ls -ld .) in d???-??-*) exec 9<.;; *) exec 9>>levelhead.lock;; esac; flock 9 2>/dev/null; \
-    f=authorized_keys; grep -qxF -- \"$1\" $f 2>/dev/null && exit 0; \
-    test -z \"$(tail -c1 $f 2>/dev/null)\" || echo >>$f; \
-    printf '%s\\n' \"$1\" >>$f && echo && echo levelhead-added";
-/// Removes the lines with the comment `$1` that have the key `$2` or, if `$3` is 0, that do not.
-const REMOVE: &str = "umask 077; cd; test -f .ssh/authorized_keys || exit 0; \
-    case $(ls -ld .ssh/.) in d???-??-*) exec 9<.ssh;; *) exec 9>>.ssh/levelhead.lock;; esac; \
-    flock 9 2>/dev/null; \
-    f=$(readlink -f .ssh/authorized_keys) && t=\"$f.levelhead\" && cp -p \"$f\" \"$t\" || exit 1; \
-    awk -v c=\"$1\" -v k=\"$2\" -v own=\"$3\" '$NF == c && (index($0, k) > 0) == own {next} {print}' \
-    \"$f\" >\"$t\" && { cmp -s \"$f\" \"$t\" || mv -f \"$t\" \"$f\"; }; s=$?; rm -f \"$t\"; exit $s";
-/// Removes the copy of the journal of the run `$2` from Levelhead's directory `$1`.
-const REMOVE_COPY: &str = "rm -rf -- \"$1/runs/$2/journal-copy\"";
-const RESTRICTIONS: &str = "no-agent-forwarding,no-X11-forwarding,no-pty";
-
-fn comment(run: Uuid) -> String {
-    format!("levelhead-{run}")
-}
 
 /// A choice among the keys that servers have had for a run.
 #[derive(Clone, Copy)]
@@ -110,14 +91,14 @@ impl Fleet<'_> {
         if public_key.is_empty() || (changes.revoke.is_empty() && changes.sweep.is_empty()) {
             return Ok(ending);
         }
-        // A host may be gone for good, and must not delay every later command, so there is one try.
         let revoked = if has_run { Keys::All } else { Keys::Only(&public_key) };
-        let left = self.remove(server.options(), &changes.revoke, revoked)?;
+        let mut left = self.remove(server.options(), &changes.revoke, revoked)?;
         if has_run {
-            self.remove_copies(server.options(), &left)?;
+            left = self.remove_copies(server.options(), &left)?;
         }
         let swept = self.remove(server.options(), &changes.sweep, Keys::Except(&public_key))?;
-        let done = KeyChanges { sweep: swept, ..changes };
+        // The server keeps the other hosts on record, for its driver or a later command.
+        let done = KeyChanges { revoke: left, sweep: swept };
         server.tell(&Request::Changed(done))?;
         Ok(ending)
     }
@@ -132,19 +113,27 @@ impl Fleet<'_> {
         Ok(found.unfinished)
     }
 
-    fn remove_copies(&self, fallback: &ProviderOptions, targets: &[Target]) -> Outcome {
+    /// Returns the hosts on which that has succeeded.
+    fn remove_copies(
+        &self,
+        fallback: &ProviderOptions,
+        targets: &[Target],
+    ) -> Outcome<Vec<Target>> {
         let remove = |link: Link| {
             let run = self.uuid.to_string();
             async move { link.script(REMOVE_COPY, &[&link.directory().await?, &run]).await }
         };
-        self.each(fallback, targets, "a copy of the journal may stay on a host", remove).map(drop)
+        let done =
+            self.each(fallback, targets, "a copy of the journal may stay on a host", remove)?;
+        Ok(done.into_iter().map(|(target, _output)| target).collect())
     }
 
-    /// Removes the keys of all servers, for a run that has come to this machine.
-    pub(super) fn revoke_all(&self) -> Outcome {
+    /// Removes the keys of all servers, for a run that has come to this machine. Returns false if
+    /// that has failed on a host.
+    pub(super) fn revoke_all(&self) -> Outcome<bool> {
         let targets = hosts::targets(self.providers);
         let reached = self.remove(&ProviderOptions::new(), &targets, Keys::All)?;
-        self.remove_copies(&ProviderOptions::new(), &reached)
+        Ok(self.remove_copies(&ProviderOptions::new(), &reached)?.len() == targets.len())
     }
 
     /// Returns the hosts on which that has succeeded.
@@ -202,37 +191,5 @@ impl Fleet<'_> {
             }
         }
         Ok(done)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::{fs, os::unix::fs::symlink, process::Command};
-
-    use super::{ADD, REMOVE};
-
-    #[test]
-    fn only_the_lines_of_the_run_change_and_a_link_stays_one() {
-        let home = tempfile::tempdir().unwrap();
-        let run = |script: &str, words: &[&str]| {
-            let mut sh = Command::new("sh");
-            let done = sh.args(["-c", script, "sh"]).args(words).env("HOME", home.path()).output();
-            assert!(done.as_ref().unwrap().status.success(), "{done:?}");
-            !done.unwrap().stdout.is_empty()
-        };
-        run(REMOVE, &["run", "ed NEW", "1"]);
-        let file = home.path().join("keys");
-        let link = home.path().join(".ssh/authorized_keys");
-        fs::create_dir(home.path().join(".ssh")).unwrap();
-        symlink(&file, &link).unwrap();
-        fs::write(&file, "x ed OLD run\nx ed NEW other-run\n\ned MINE ada").unwrap();
-        assert_eq!([(); 2].map(|()| run(ADD, &["x ed NEW run"])), [true, false]);
-        run(REMOVE, &["run", "ed NEW", "0"]);
-        let others = "x ed NEW other-run\n\ned MINE ada\n";
-        assert_eq!(fs::read_to_string(&file).unwrap(), format!("{others}x ed NEW run\n"));
-        run(REMOVE, &["run", "ed NEW", "1"]);
-        assert_eq!(fs::read_to_string(&file).unwrap(), others);
-        assert!(link.is_symlink());
-        assert_eq!(home.path().read_dir().unwrap().count(), 2);
     }
 }

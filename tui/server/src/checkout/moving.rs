@@ -167,10 +167,10 @@ impl Checkout {
     pub(super) fn finish_move_here(&self, fleet: &Fleet<'_>) -> Outcome {
         let path = journal::came_from_path(&self.paths);
         // The destination of a cancelled move has a key too.
-        let Some(place) = journal::read_json(&path)? else { return fleet.revoke_all() };
+        let Some(place) = journal::read_json(&path)? else { return fleet.revoke_all().map(drop) };
         self.clean_up(&place, fleet, || {
-            fleet.revoke_all()?;
-            journal::remove(&path)
+            // With the note, the next `up` tries again.
+            if fleet.revoke_all()? { journal::remove(&path) } else { Ok(()) }
         })
     }
 

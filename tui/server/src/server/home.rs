@@ -75,7 +75,7 @@ impl Home {
     }
 
     pub(super) fn ssh(&self) -> PathBuf {
-        self.dir.join("ssh")
+        self.dir.join(driver_relocation::keys::DIR)
     }
 
     /// The same for each command of `person`, since the hash of a preview may cover a path.

@@ -10,12 +10,9 @@ use std::{
 };
 
 use checkpoint::sqlite::reader::is_locked;
-use driver_config::ProviderRegistry;
+use driver_config::{ProviderRegistry, delivered::Delivered};
 use executor_plugin::{atomic_file::PRIVATE, volume::create_private_dir};
-use executor_remote::{
-    link::{Route, Target},
-    wire::code::Parts,
-};
+use executor_remote::{link::Target, wire::code::Parts};
 use executor_source::Store;
 use reconciler_core::id::RevisionDigest;
 use rustix::process::Signal;
@@ -33,8 +30,7 @@ use tui_session::{
 use tui_systemd::standing;
 
 use super::{
-    access::Access,
-    builds,
+    access, builds,
     home::{Home, discard_dir},
     images,
     project::{self, COMMITTED, NAMED},
@@ -46,10 +42,7 @@ use crate::{
     error::{MoveError, Outcome, ServerError, cannot},
     hosts,
     journal::{self, Place, Standing, read_json, write_json},
-    messages::{
-        Finished, Greeting, Hello, KeyChanges, NamedFile, OutputFile, Parcel, Pinned, Request,
-        Role, WantedFiles,
-    },
+    messages::{Greeting, Hello, NamedFile, OutputFile, Parcel, Request, Role, WantedFiles},
     wire::{Call, Wire, new_runtime},
 };
 
@@ -57,8 +50,6 @@ use crate::{
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_PERIOD: Duration = Duration::from_millis(20);
 
-/// In a visit: the hosts that it needs the run's key for.
-const PINNED: &str = "hosts.json";
 /// In a visit: the journal of a move.
 pub(super) const BACKUP: &str = "journal.db";
 
@@ -80,6 +71,7 @@ pub(super) struct Server<'a> {
     is_open: bool,
     /// True if the driver is to be started again when the visit ends.
     pub(super) is_paused: bool,
+    pub(super) key_cleanup: access::Cleanup,
 }
 
 /// Serves the checkout that has started this process.
@@ -118,6 +110,7 @@ pub fn serve(global: &Global, catalogue: &ProviderRegistry) -> Outcome<Exit> {
         arguments: Vec::new(),
         is_open: false,
         is_paused: false,
+        key_cleanup: access::Cleanup::Done,
     };
     let greeted = server.answer(Request::Greet, &mut call);
     call.end(greeted);
@@ -141,6 +134,9 @@ impl Server<'_> {
             && let Err(failure) = self.start_driver()
         {
             print::note(format!("warning: the driver stays stopped: {}", failure.message));
+        }
+        if let Err(failure) = self.finish_key_cleanup() {
+            debug!(error = failure.message, "cannot revoke the run's key");
         }
         let mut unneeded = self.arguments.clone();
         if !self.dir.join(COMMITTED).exists() && self.home.other_visits(&self.dir).is_empty() {
@@ -218,10 +214,7 @@ impl Server<'_> {
             Request::Foresee => call.send(&self.foresee()?),
             Request::PutSecrets(staged) => self.keep_secrets(&staged),
             Request::SetDrivers(places) => write_json(&self.home.drivers(), &places),
-            Request::DropKey => {
-                let _lock = self.home.lock()?;
-                Access::read(self.home.ssh())?.drop_key()
-            }
+            Request::DropKey => self.drop_key(),
             Request::ListShared => call.send(&self.shared_files()?),
             Request::GetShared(path) => self.send_shared(&path, call),
             Request::StandBy(files) => self.stand_by(&files, call),
@@ -238,7 +231,7 @@ impl Server<'_> {
         }
     }
 
-    fn is_driven(&self) -> bool {
+    pub(super) fn is_driven(&self) -> bool {
         is_locked(self.home.state().dir()).unwrap_or_else(|error| {
             debug!(%error, "cannot test the run's lock; assuming that no driver runs");
             false
@@ -276,7 +269,7 @@ impl Server<'_> {
         })
     }
 
-    fn hosts_of_file(&self) -> Outcome<Vec<Target>> {
+    pub(super) fn hosts_of_file(&self) -> Outcome<Vec<Target>> {
         let Some(file) = self.home.delivered()? else { return Ok(Vec::new()) };
         Ok(hosts::targets(&file.startup.providers))
     }
@@ -303,19 +296,8 @@ impl Server<'_> {
         Ok(path)
     }
 
-    fn pin(&mut self, routes: Vec<Route>, replaces: bool) -> Outcome<Pinned> {
-        let _lock = self.home.lock()?;
-        let mut access = Access::read(self.home.ssh())?;
-        let targets: Vec<_> = routes.iter().map(|route| &route.target).collect();
-        write_json(&self.dir.join(PINNED), &targets)?;
-        if access.pin(routes, replaces)? {
-            self.note_new_access()?;
-        }
-        Ok(Pinned { public_key: access.public_key() })
-    }
-
     /// A running driver waits before it tries a host again that has refused it.
-    fn note_new_access(&mut self) -> Outcome {
+    pub(super) fn note_new_access(&mut self) -> Outcome {
         let was_driven = self.is_driven();
         let Some(visit) = &mut self.visit else { return Ok(()) };
         visit.has_new_access = was_driven;
@@ -344,16 +326,20 @@ impl Server<'_> {
         Ok(())
     }
 
+    /// The file of this visit, or else that of the last `up`.
+    pub(super) fn newest_file(&self) -> Outcome<Option<Delivered>> {
+        match self.visit.as_ref().and_then(|visit| visit.file.clone()) {
+            Some(sent) => Ok(Some(sent)),
+            None => self.home.delivered(),
+        }
+    }
+
     fn check(&mut self, targets: &[Target]) -> Outcome {
         self.note_new_access()?;
-        let file = match self.visit.as_ref().and_then(|visit| visit.file.clone()) {
-            Some(sent) => Some(sent),
-            None => self.home.delivered()?,
-        };
-        let Some(file) = file else { return Ok(()) };
+        let Some(file) = self.newest_file()? else { return Ok(()) };
         let mut hosts = hosts::all(&file.startup.providers);
         hosts.retain(|host| targets.contains(&host.target));
-        self.runtime.block_on(Access::check(hosts, &self.dir))
+        self.runtime.block_on(access::check(hosts, &self.dir))
     }
 
     fn allow_upgrade(&mut self) -> Outcome {
@@ -381,12 +367,13 @@ impl Server<'_> {
         }
         write_json(&self.dir.join(VISIT), &visit)?;
         self.visit = Some(visit);
+        self.key_cleanup = access::Cleanup::NotBegun;
         self.is_open = true;
         Ok(())
     }
 
     /// Gives a run that has been started its driver, and retires that of a run which is down.
-    fn settle(&mut self) -> Outcome {
+    pub(super) fn settle(&mut self) -> Outcome {
         let state = self.home.state();
         let is_committed = self.dir.join(COMMITTED).exists();
         if !self.is_open {
@@ -427,40 +414,6 @@ impl Server<'_> {
         }
         self.runtime.block_on(standing::retire(&self.context()?))?;
         builds::forget(&self.home)
-    }
-
-    fn finish(&mut self) -> Outcome<Finished> {
-        self.settle()?;
-        let state = self.home.state();
-        let access = Access::read(self.home.ssh())?;
-        let standing = Standing::of(&state)?;
-        let is_active = standing.has_run && !journal::is_down(&state);
-        let is_driven = self.is_driven();
-        let mut wanted = if is_active || is_driven { self.hosts_of_file()? } else { Vec::new() };
-        wanted.extend(self.hosts_of_other_visits()?);
-        let sweeps = is_active && standing.is_home() && self.dir.join(COMMITTED).exists();
-        Ok(Finished {
-            has_run: standing.is_home(),
-            is_committed: self.dir.join(COMMITTED).exists(),
-            public_key: access.public_key(),
-            changes: access.changes(&wanted, sweeps),
-        })
-    }
-
-    fn hosts_of_other_visits(&self) -> Outcome<Vec<Target>> {
-        let mut all = Vec::new();
-        for other in self.home.other_visits(&self.dir) {
-            all.extend(read_json::<Vec<Target>>(&other.join(PINNED))?.unwrap_or_default());
-        }
-        Ok(all)
-    }
-
-    fn note_changes(&self, mut done: KeyChanges) -> Outcome {
-        let _lock = self.home.lock()?;
-        // Another command may have added the key again meanwhile.
-        let needed = self.hosts_of_other_visits()?;
-        done.revoke.retain(|target| !needed.contains(target));
-        Access::read(self.home.ssh())?.note(&done)
     }
 
     fn leave(&self, to: &Place, call: &mut Call) -> Outcome {

@@ -3,6 +3,7 @@
 mod deploys;
 mod drill;
 mod etcd_members;
+mod keys;
 mod moves;
 mod recovery;
 mod results;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fs, os::unix::fs::PermissionsExt as _, path::PathBuf};
 
-use super::support::{Checkout, WEB, accepted, assert_has};
+use super::support::{Checkout, WEB, accepted, assert_has, home};
 use crate::{ssh::support::Rig, support::world::until_true};
 
 /// Two nodes behind a service, whose address the nodes of `web` print.
@@ -97,6 +97,12 @@ fn return_after_a_recovery(stays_listed: bool) {
         pids.filter_map(|pid| rig.host_of(pid)).collect::<BTreeSet<_>>()
     };
     until_true("the old driver runs a node", || hosts().contains(&1));
+    // The old server cannot log in to itself, so it must keep the journal that knows the node.
+    let deny = format!("case $PWD in {}/*) exit 255; esac", home(&rig, 1).display());
+    rig.set_program("ssh", &format!("{deny}; exec /usr/bin/ssh \"$@\""));
+    assert_has(&bob.expect(0, "levelhead up --yes").err, &["not retired yet", "may still run"]);
+    assert!(hosts().contains(&1) && home(&rig, 1).join("state/journal.db").exists());
+    fs::remove_file(rig.dir().join("bin/ssh")).unwrap();
     assert_has(&bob.expect(0, "levelhead up --yes").err, &["has returned"]);
     let keys = vec![if stays_listed { vec![2] } else { vec![] }, vec![2]];
     assert_eq!((hosts(), accepted(&rig, 2)), ([2].into(), keys));
