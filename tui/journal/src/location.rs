@@ -69,7 +69,7 @@ impl JournalLocation {
     /// A complete `levelhead journal` command line for this journal.
     pub(crate) fn command(&self, words: &str) -> String {
         if let Some(visit) = visit::current() {
-            return visit.typed.hints().command(&format!("journal {words}"));
+            return tui_session::visit::hints(&visit.typed).command(&format!("journal {words}"));
         }
         let file = self.file.as_deref().map(|file| format!(" --file {}", quoted(file)));
         let dir = self.global.state_dir.as_deref();

@@ -1,31 +1,22 @@
-//! Internal: `[driver] host`, which keeps a run's driver and journal on a server.
+//! Internal: the command line's part in `[driver] host`. It loads files, asks, prints, builds and
+//! installs units for [`driver_server`], which makes all decisions.
 //!
-//! A command in a checkout opens two SSH sessions there. On the first, `levelhead serve-driver`
-//! receives what the command needs. The second runs the command line itself, as a *visit*.
+//! - `checkout`, `terminal`: on the person's machine.
+//! - `serve`, `visit`: on the server, in the two SSH sessions of a command.
+//! - `front_end`: the parts that both machines need.
 //!
-//! - `checkout`: finds the run, sends the file and the code, authorises the run's key, and moves it.
-//!   It also recovers the run of a lost server, and keeps the standbys of a run in etcd current.
-//! - `server`: answers those requests, and keeps the driver running afterwards.
-//! - `wire` and `messages`: the first session. `code` sends snapshots and images over it.
-//! - `mark`: separates the output of the second session from that of the login shell.
-//! - `error`: the failures, each with its exit code and next step.
-//! - `journal`: takes a run out of a state directory or puts it into one, on either side.
-//!
-//! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
-//! `driver-protocol`, `driver-relocation`, `driver-runtime`, `executor-gateway`, `executor-os`,
-//! `executor-plugin`, `executor-proxy`, `executor-remote`, `executor-source`, `reconciler-core`,
-//! `tui-release`, `tui-session`, `tui-systemd`, `tui-text`.
+//! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-protocol`,
+//! `driver-server`, `executor-plugin`, `executor-remote`, `reconciler-core`, `tui-release`,
+//! `tui-session`, `tui-systemd`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod checkout;
-mod code;
-mod error;
-mod hosts;
-mod journal;
-mod mark;
-mod messages;
-mod server;
-mod wire;
+mod front_end;
+mod serve;
+mod terminal;
+mod visit;
 
-pub use checkout::{Checkout, CommandLine, Deploy, Direction, Forwarded, Kind};
-pub use server::{Entered, before_change, enter, restore_images, serve, upgrade_driver};
+pub use checkout::{Checkout, Forwarded};
+pub use driver_server::{CommandLine, Deploy, Direction, Kind, ResetFlags};
+pub use serve::serve;
+pub use visit::{Entered, before_change, enter, restore_images, upgrade_driver};

@@ -2,93 +2,28 @@
 
 use std::{
     borrow::Cow,
-    collections::BTreeSet,
-    ffi::OsString,
     io::{self, IsTerminal as _},
-    path::{Path, PathBuf},
+    path::Path,
     sync::OnceLock,
 };
 
-use checkpoint::local::paths::StatePaths;
-use driver_config::delivered::{Delivered, SecretValues};
-use driver_protocol::history::Undeployed;
+use driver_config::delivered::SecretValues;
 pub use driver_relocation::steps::recovery::LOST_STARTS_MAX;
+pub use driver_server::visit::{Typed, Visit, Zone, moved_path};
 use executor_plugin::secret::Secrets;
-use reconciler_core::desired::{ClusterShape, SecretRef};
-use serde::{Deserialize, Serialize};
 use tui_text::command_hint::CommandHints;
 
 static CURRENT: OnceLock<Visit> = OnceLock::new();
 
-/// Everything that such a command knows from the checkout. It holds secrets, so it has no `Debug`.
-#[derive(Default, Serialize, Deserialize)]
-#[serde(default)]
-#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
-pub struct Visit {
-    pub words: Vec<OsString>,
-    /// The person, as the journal records them.
-    pub who: String,
-    pub typed: Typed,
-    /// Whether the person's stdin and stderr are terminals.
-    pub terminals: (bool, bool),
-    #[serde(default)]
-    pub zone: Zone,
-    /// The folder below which the files of the command line have the paths of the person's machine.
-    pub files_root: String,
-    /// The checkout's file, for a verb that uses it in place of the server's.
-    pub file: Option<Delivered>,
-    pub secrets: SecretValues,
-    /// The secrets that only nodes use. A new value of one belongs to the release.
-    pub node_secrets: BTreeSet<SecretRef>,
-    /// The set of secrets that the release names, if it changes any.
-    pub staged: SecretValues,
-    /// The id of this build, if the command may switch the driver to it once its plan is confirmed.
-    pub build: Option<String>,
-    /// True if that would replace the driver's binary.
-    pub upgrades: bool,
-    /// The name that the server has among the hosts, or else its address.
-    pub server_name: String,
-    /// The shape of that file with the ids of its code, for a verb that plans or applies it.
-    pub release: Option<ClusterShape>,
-    /// True if the server can log in to a host that its running driver could not reach.
-    pub has_new_access: bool,
-    /// Lines to show with the plan.
-    pub notes: Vec<String>,
-    pub undeployed: Vec<Undeployed>,
-    /// True if the run has other servers whose drivers stand by.
-    pub has_standbys: bool,
-    /// True if the file names another server than the one that has the run. Only `up` changes that.
-    pub moves_driver: bool,
+/// Completes suggested commands with the arguments that the person has `typed`.
+pub fn hints(typed: &Typed) -> CommandHints {
+    CommandHints::new(&typed.file, typed.state_dir.as_deref())
+        .with_inputs(&typed.overlays, &typed.env_files)
 }
 
-/// The arguments with which the person selected the run.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub struct Typed {
-    pub file: PathBuf,
-    pub state_dir: Option<PathBuf>,
-    pub overlays: Vec<PathBuf>,
-    pub env_files: Vec<PathBuf>,
-}
-
-impl Typed {
-    pub fn hints(&self) -> CommandHints {
-        CommandHints::new(&self.file, self.state_dir.as_deref())
-            .with_inputs(&self.overlays, &self.env_files)
-    }
-}
-
-impl Visit {
-    /// The secrets that the server takes at once: those of the driver, and those that `kept` lacks.
-    pub fn immediate_secrets(&self, kept: &SecretValues) -> SecretValues {
-        let mut secrets = self.secrets.clone();
-        secrets.retain(|secret| !self.node_secrets.contains(secret) || !kept.has(secret));
-        secrets
-    }
-
-    /// Makes this process run the visit.
-    pub fn begin(self) -> &'static Self {
-        CURRENT.get_or_init(|| self)
-    }
+/// Makes this process run `visit`.
+pub fn begin(visit: Visit) -> &'static Visit {
+    CURRENT.get_or_init(|| visit)
 }
 
 /// The visit that this process runs, if any.
@@ -127,27 +62,9 @@ pub fn secrets(base: &Path) -> Secrets {
     secret_values(base).map_or_else(|| Secrets::new(base.to_owned()), |values| values.vault(base))
 }
 
-/// The file which says that the run of `paths` is on another machine, or on its way there.
-pub fn moved_path(paths: &StatePaths) -> PathBuf {
-    paths.dir().join("moved.json")
-}
-
-/// A time zone, in a form that another machine can use.
-#[derive(Clone, Default, Serialize, Deserialize)]
-pub struct Zone {
-    name: Option<String>,
-    /// Seconds east of UTC, for a machine that does not know the name.
-    offset: i32,
-}
-
-impl Zone {
-    pub fn of_this_machine() -> Self {
-        let now = jiff::ZonedDateTime::now();
-        Self {
-            name: now.time_zone().iana_name().map(str::to_owned),
-            offset: now.offset().seconds(),
-        }
-    }
+pub fn zone_of_this_machine() -> Zone {
+    let now = jiff::ZonedDateTime::now();
+    Zone { name: now.time_zone().iana_name().map(str::to_owned), offset: now.offset().seconds() }
 }
 
 /// The time on the person's clock.

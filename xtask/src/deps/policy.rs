@@ -25,7 +25,7 @@ const PROVIDERS: &[&str] = &[
     "executor-vast",
 ];
 
-pub(super) const BARRIERS: [Barrier; 5] = [
+pub(super) const BARRIERS: [Barrier; 6] = [
     Barrier {
         from: &["driver", "tui-", "executor-agent", "executor-dispatch", "executor-remote"],
         to: PROVIDERS,
@@ -52,6 +52,12 @@ pub(super) const BARRIERS: [Barrier; 5] = [
         from: &["tui-console", "tui-kit", "tui-text"],
         to: &["driver-api", "driver-backend", "driver-controller", "driver-runtime"],
         reason: "the console reaches a driver only through `driver-protocol`",
+    },
+    Barrier {
+        from: &["driver"],
+        // Every other crate of the front ends reaches one of these.
+        to: &["tui-kit", "tui-session", "tui-text"],
+        reason: "the driver reaches a front end only through traits",
     },
     Barrier {
         from: &["checkpoint"],

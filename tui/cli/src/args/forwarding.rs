@@ -8,8 +8,8 @@ use std::{
 };
 
 use clap::ArgMatches;
-use tui_server::{CommandLine, Deploy, Direction, Kind};
-use tui_session::args::{global::OutputFormat, inputs::ResetFlags};
+use tui_server::{CommandLine, Deploy, Direction, Kind, ResetFlags};
+use tui_session::args::global::OutputFormat;
 
 use super::help;
 

@@ -74,7 +74,7 @@ impl Global {
     /// Completes suggested commands with `file` and the flags that select its run.
     pub fn hints(&self, file: &Path) -> CommandHints {
         let typed = visit::current().map_or_else(|| self.typed(file), |it| it.typed.clone());
-        typed.hints().attached(self.driver.flags())
+        visit::hints(&typed).attached(self.driver.flags())
     }
 
     /// The options that give another `levelhead` process these settings and `file`.

@@ -7,6 +7,7 @@ use driver_api::{CallError, RequestError};
 use driver_config::ConfigError;
 use driver_protocol::{Refusal, RefusalCode, RefusalKind, released};
 use driver_runtime::{DriveError, OfflineError, PlanError, StartError};
+pub use driver_server::failure::{DISK_HINT, chain};
 use tui_text::command_hint::CommandHints;
 
 /// The documented exit codes. They report a command's final outcome, not its first error.
@@ -72,10 +73,6 @@ impl Exit {
     }
 }
 
-/// The hint for a journal that cannot be written.
-pub const DISK_HINT: &str =
-    "free space on the disk or make the state directory writable, then try again";
-
 /// A failed command: its exit code, message and suggested fix.
 #[derive(Clone, Debug)]
 pub struct Failure {
@@ -137,26 +134,6 @@ impl Failure {
     pub fn internal(doing: &str, error: &dyn Error) -> Self {
         Self::new(Exit::Internal, format!("{doing}: {}", chain(error)))
     }
-}
-
-/// Formats an error and its causes on one line.
-pub fn chain(error: &dyn Error) -> String {
-    // tidy: reads the messages of libraries, to avoid repeating one
-    let mut text = error.to_string();
-    let mut last = text.clone();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        // Some errors already include their cause in their message, and some causes repeat their
-        // parent.
-        let more = error.to_string().trim_start_matches("I/O error: ").to_owned();
-        if !text.ends_with(&more) && !more.ends_with(&last) {
-            text.push_str(": ");
-            text.push_str(&more);
-            last = more;
-        }
-        cause = error.source();
-    }
-    text
 }
 
 impl From<Refusal> for Failure {

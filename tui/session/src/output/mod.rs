@@ -12,6 +12,7 @@ pub mod plan_text;
 pub mod print;
 pub mod progress;
 pub mod resource_text;
+mod server_error;
 pub(crate) mod setbacks;
 pub mod style;
 pub mod table;

@@ -1,0 +1,16 @@
+//! The side of the server.
+
+mod access;
+mod builds;
+mod home;
+mod images;
+mod leftovers;
+mod project;
+mod recovery;
+mod secrets;
+mod serve;
+mod standby;
+mod visit;
+
+pub use serve::serve;
+pub use visit::RunningVisit;

@@ -1,0 +1,121 @@
+//! The process that runs a person's command line on the server.
+
+use std::{
+    env,
+    fs::{self, File},
+    io::{self, Write as _},
+    path::{Path, PathBuf},
+};
+
+use checkpoint::local::{make_dir, paths::StatePaths};
+use driver_controller::Options;
+use rustix::process::{Pid, Signal, kill_process};
+use tracing::debug;
+
+use super::{
+    builds,
+    home::{Home, is_locked},
+    project, secrets,
+};
+use crate::{
+    error::{MoveError, Outcome, ServerError, cannot},
+    failure::{Exit, Failure, chain},
+    journal::read_json,
+    visit::{Visit, moved_path},
+};
+
+/// The file of a visit's directory with its [`Visit`].
+pub(super) const VISIT: &str = "visit.json";
+/// Has the process ID of the command, and is locked while that runs.
+const PID: &str = "pid";
+
+/// The visit that this process runs.
+pub struct RunningVisit {
+    dir: PathBuf,
+    home: Home,
+    _locked_pid: File,
+}
+
+impl RunningVisit {
+    /// Begins the visit that is prepared in `dir`.
+    pub fn enter(dir: &Path) -> Outcome<(Self, Visit)> {
+        let visit: Visit = read_json(&dir.join(VISIT))?.ok_or(ServerError::VisitEnded)?;
+        let home = Home::of_visit(dir);
+        let begin = || {
+            let mut pid = File::create(dir.join(PID))?;
+            write!(pid, "{}", std::process::id())?;
+            pid.lock()?;
+            fs::create_dir_all(home.project())?;
+            env::set_current_dir(home.project()).map(|()| pid)
+        };
+        let pid = begin().map_err(cannot(format!("use {}", dir.display())))?;
+        if Home::preview(dir).dir().exists() {
+            executor_remote::tunnel::leave_tunnels_alone();
+        }
+        Ok((Self { dir: dir.to_owned(), home, _locked_pid: pid }, visit))
+    }
+
+    pub fn state(&self) -> StatePaths {
+        self.home.state_for(&self.dir)
+    }
+
+    pub fn cluster_file(&self) -> PathBuf {
+        self.home.file()
+    }
+
+    /// Gives the images that the visit has brought their names back.
+    pub fn restore_images(&self) {
+        super::images::restore(&self.dir);
+    }
+
+    /// Keeps other commands from changing the project or the driver. The methods below need it.
+    pub fn lock(&self) -> Outcome<File> {
+        self.home.lock()
+    }
+
+    /// True if the driver has never run `build`.
+    pub fn is_new_build(&self, build: &str) -> Outcome<bool> {
+        Ok(builds::known(&self.home)?.iter().all(|known| known != build))
+    }
+
+    pub fn note_build(&self, build: &str) -> Outcome {
+        builds::note(&self.home, build)
+    }
+
+    /// Makes the file and the secrets of `visit` those of the run, once its plan is confirmed.
+    pub fn commit(&self, visit: &Visit, options: &Options) -> Outcome {
+        if moved_path(&options.paths).exists() {
+            return Err(MoveError::UnderWay.into());
+        }
+        project::commit(&self.dir, visit)?;
+        project::unpack_boot_files(&self.dir, visit, options)?;
+        make_dir(options.paths.dir()).map_err(|error| Failure::new(Exit::Journal, chain(&error)))
+    }
+
+    /// A driver of a release up to 0.1.2 knows no sets of secrets, so all its nodes get the new
+    /// values. Those releases all report the `version` 0.1.0.
+    pub fn adapt_secrets(&self, visit: &Visit, version: &str) -> Outcome {
+        if version == "0.1.0" { secrets::give_to_all(&self.home, visit) } else { Ok(()) }
+    }
+}
+
+/// Signals the command of the visit in `dir`. Returns false if it does not run.
+pub(super) fn signal(dir: &Path, signal: Signal) -> bool {
+    if !is_running(dir) {
+        return false;
+    }
+    let sent = read_pid(dir).and_then(|pid| Ok(kill_process(pid, signal)?));
+    if let Err(error) = &sent {
+        debug!(%error, ?signal, "cannot signal the command");
+    }
+    sent.is_ok()
+}
+
+fn read_pid(dir: &Path) -> io::Result<Pid> {
+    let number = fs::read_to_string(dir.join(PID))?.parse().map_err(io::Error::other)?;
+    Pid::from_raw(number).ok_or_else(|| io::ErrorKind::InvalidData.into())
+}
+
+pub(super) fn is_running(dir: &Path) -> bool {
+    is_locked(&dir.join(PID))
+}

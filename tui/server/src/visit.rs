@@ -1,0 +1,93 @@
+//! The hooks of a person's command line while it runs on the server.
+
+use std::{
+    ffi::OsString,
+    fs::File,
+    io::{self, IsTerminal as _},
+    path::{Path, PathBuf},
+    sync::OnceLock,
+    time::Duration,
+};
+
+use driver_controller::StartMode;
+use driver_protocol::{Edit, query};
+use driver_server::{RunningVisit, cannot, mark::MARK};
+use tui_session::{
+    args::global::Global,
+    context::Context,
+    output::{exit::Failure, print},
+    renewal::lock::announce_plan,
+    visit,
+};
+
+static CURRENT: OnceLock<RunningVisit> = OnceLock::new();
+
+/// A visit that this process has begun.
+pub struct Entered {
+    /// The command line to run.
+    pub words: Vec<OsString>,
+    running: &'static RunningVisit,
+}
+
+impl Entered {
+    /// Points the parsed command line at the run on this server, and returns its cluster file.
+    pub fn select_run(&self, global: &mut Global) -> PathBuf {
+        global.state_dir = Some(self.running.state().dir().to_owned());
+        global.inputs.overlay.clear();
+        global.inputs.env_file.clear();
+        global.driver.attach = None;
+        self.running.cluster_file()
+    }
+}
+
+/// Begins the visit that is prepared in `dir`.
+pub fn enter(dir: &Path) -> Result<Entered, Failure> {
+    if !io::stdout().is_terminal() {
+        print::raw(MARK);
+    }
+    let (running, visit) = RunningVisit::enter(dir)?;
+    Ok(Entered {
+        words: visit::begin(visit).words.clone(),
+        running: CURRENT.get_or_init(|| running),
+    })
+}
+
+/// Call it when the deploy of a visit has its turn. An earlier one may have removed its images.
+pub fn restore_images() {
+    if let Some(running) = CURRENT.get() {
+        running.restore_images();
+    }
+}
+
+/// Switches the driver to this program, if the visit may and a person has confirmed its plan.
+pub async fn upgrade_driver(context: &Context) -> Result<(), Failure> {
+    let Some(running) = CURRENT.get() else { return Ok(()) };
+    let Some(build) = visit::current().and_then(|visit| visit.build.as_ref()) else {
+        return Ok(());
+    };
+    let _lock = running.lock()?;
+    let is_new = running.is_new_build(build)?;
+    tui_systemd::standing::upgrade(context, is_new).await?;
+    Ok(running.note_build(build)?)
+}
+
+/// Call it once a plan for `edit` is confirmed. In a visit that applies the file, it installs that
+/// file and starts the unit, which waits for the plan as long as the result lives.
+pub async fn before_change(context: &Context, edit: &Edit) -> Result<Option<File>, Failure> {
+    let Some(running) = CURRENT.get() else { return Ok(None) };
+    let Some(visit) = visit::current() else { return Ok(None) };
+    if !matches!(edit, Edit::File { .. }) {
+        return Ok(None);
+    }
+    let _lock = running.lock()?;
+    running.commit(visit, &context.options(StartMode::Waiting, Duration::ZERO))?;
+    let announced = announce_plan(&context.paths).map_err(cannot("lock the state directory"))?;
+    tui_systemd::standing::start_unit(context).await?;
+    if visit.staged.references().next().is_some()
+        && context.is_driven()?
+        && let Some(driver) = &context.query(query::Run).await?.driver
+    {
+        running.adapt_secrets(visit, &driver.version)?;
+    }
+    Ok(Some(announced))
+}
