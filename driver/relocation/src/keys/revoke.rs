@@ -116,8 +116,10 @@ impl Revocation {
         link.script(REMOVE, &[&comment(self.run), &key, "1"]).await?;
         let host = self.host.clone();
         let recording = spawn_blocking(move || {
-            let _lock = lock;
-            access.forget(&[host])
+            let recorded = access.forget(&[host]);
+            // The write goes on after a cancellation, so it owns the lock.
+            drop(lock);
+            recorded
         });
         recording.await?.map(|()| Revoked::Now)
     }
