@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// The paths that the engine, the system and package managers write to.
-const SYSTEM_PATHS: [&str; 25] = [
+const SYSTEM_PATHS: [&str; 23] = [
     "/.dockerenv",
     "/bin",
     "/dev",
@@ -36,10 +36,8 @@ const SYSTEM_PATHS: [&str; 25] = [
     "/etc/shadow",
     "/etc/ssl/certs",
     "/lib",
-    "/proc",
     "/run",
     "/sbin",
-    "/sys",
     "/usr/bin",
     "/usr/lib",
     "/usr/local/bin",

@@ -41,8 +41,8 @@ fn archived(fx: &Fixture) -> Vec<String> {
 #[tokio::test]
 async fn data_is_named_and_archived_and_caches_are_not() {
     let Some(mut fx) = Fixture::new(&[]).await else { return };
-    let script = "umask 077; mkdir -p /data/cache /root/.cache; cd /data; echo 1 > /etc/image; \
-                  for f in rows 3.log cache/a /root/.cache/b /tmp/c /out.log; do echo 1 > $f; done; \
+    let script = "umask 077; mkdir -p /data/cache /app/.cache; cd /data; echo 1 > /etc/image; \
+                  for f in rows 3.log cache/a /app/.cache/b /tmp/c /out.log; do echo 1 > $f; done; \
                   chmod 640 /etc/image; chown 7 rows /etc/image";
     let lease = run_to_end(&mut fx, script).await;
     let node = Replaced { slot: fx.slot.clone(), lease: lease.clone(), volumes: Vec::new() };
