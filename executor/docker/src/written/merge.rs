@@ -2,7 +2,7 @@
 
 use std::{
     cell::RefCell,
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     io::{self, Read},
     path::{Path, PathBuf},
 };
@@ -25,6 +25,15 @@ struct Entry {
     digest: [u8; 32],
 }
 
+impl Entry {
+    fn version(&self, path: &Path) -> String {
+        format!("{} {:?} {}", hex::encode(self.digest), self.kind, path.display())
+    }
+}
+
+/// Identifies files by their paths and content.
+pub(super) type Versions = BTreeSet<String>;
+
 /// The entries of a volume that must not be replaced.
 type Content = BTreeMap<PathBuf, Entry>;
 
@@ -38,23 +47,29 @@ pub(super) struct Outcome {
 pub(super) struct Target<'a> {
     transfer: Transfer<'a>,
     content: Content,
+    /// The files that it started with. They count as copied, even if nodes have changed them since.
+    initial: Versions,
 }
 
 impl<'a> Target<'a> {
     /// A volume that has only files of the image, which may be replaced.
     pub(super) const fn unused(transfer: Transfer<'a>) -> Self {
-        Self { transfer, content: Content::new() }
+        Self { transfer, content: Content::new(), initial: Versions::new() }
     }
 
     /// A volume whose present files all stay.
-    pub(super) fn in_use(transfer: Transfer<'a>) -> io::Result<Self> {
+    pub(super) fn in_use(transfer: Transfer<'a>, initial: Versions) -> io::Result<Self> {
         let mut content = Content::new();
         let mut note = |item: &Item, data: &mut dyn Read| {
             content.insert(item.path.clone(), Hashed::new(data).finish(item)?);
             Ok(())
         };
         transfer.download(&mut note, &mut Losses::default())?;
-        Ok(Self { transfer, content })
+        Ok(Self { transfer, content, initial })
+    }
+
+    pub(super) fn versions(&self) -> Versions {
+        self.content.iter().map(|(path, entry)| entry.version(path)).collect()
     }
 
     /// Adds the items of `source` below `root` whose names are free.
@@ -62,6 +77,7 @@ impl<'a> Target<'a> {
         let merge = RefCell::new(Merge {
             root,
             taken: &self.content,
+            initial: &self.initial,
             added: Content::new(),
             outcome: Outcome::default(),
         });
@@ -76,6 +92,7 @@ impl<'a> Target<'a> {
 struct Merge<'a> {
     root: &'a Path,
     taken: &'a Content,
+    initial: &'a Versions,
     added: Content,
     outcome: Outcome,
 }
@@ -92,7 +109,11 @@ impl Merge<'_> {
                 self.added.insert(relative.path.clone(), data.finish(&relative)?);
                 true
             }
-            Ok(relative) => self.taken.get(&relative.path) == Some(&data.finish(&relative)?),
+            Ok(relative) => {
+                let entry = data.finish(&relative)?;
+                self.taken.get(&relative.path) == Some(&entry)
+                    || self.initial.contains(&entry.version(&relative.path))
+            }
             Err(_link_to_outside) => false,
         };
         if item.kind == Kind::Directory {

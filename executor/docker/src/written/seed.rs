@@ -103,7 +103,13 @@ pub(super) fn after_save(
 
 /// Drops the stage of a volume whose content is replaced or deleted.
 pub(crate) fn forget_volume(state_dir: &Path, part: Part<'_>) -> io::Result<()> {
-    if_found(fs::remove_file(stage_file(state_dir, part))).map(drop)
+    if_found(fs::remove_file(stage_file(state_dir, part)))?;
+    if_found(fs::remove_file(versions_file(state_dir, part))).map(drop)
+}
+
+/// Lists the files that the volume was filled with.
+fn versions_file(state_dir: &Path, part: Part<'_>) -> PathBuf {
+    state_dir.join(STAGES).join(format!("{}+files", engine_name(part)))
 }
 
 fn stage_file(state_dir: &Path, part: Part<'_>) -> PathBuf {
@@ -240,6 +246,8 @@ impl<'a> Seed<'a> {
         for old in &jobs {
             self.add_container(&mut target, old)?;
         }
+        let versions = serde_json::to_vec(&target.versions())?;
+        write_private(&versions_file(&self.provider.env.state_dir, self.part), &versions)?;
         self.set_stage(Stage::Filled)?;
         if slot_volume.is_some() {
             let _lock = self.archives.lock(self.slot)?;
@@ -277,7 +285,9 @@ impl<'a> Seed<'a> {
     fn add_missing(&self, pending: &Pending) -> io::Result<Outcome> {
         let attached = self.provider.volumes.store.attach(self.part, true, false);
         let _no_restores = attached.map_err(io::Error::other)?;
-        self.add_archive(&mut Target::in_use(self.open()?)?, pending)
+        let initial = fs::read(versions_file(&self.provider.env.state_dir, self.part))?;
+        let mut target = Target::in_use(self.open()?, serde_json::from_slice(&initial)?)?;
+        self.add_archive(&mut target, pending)
     }
 
     fn add_container(&self, target: &mut Target<'_>, old: &OldContainer) -> io::Result<()> {
