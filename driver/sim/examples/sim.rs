@@ -1,6 +1,7 @@
 //! Simulates seeds or a saved script. `cargo xtask sim` and `cargo xtask replay` run this.
 
 use std::{
+    collections::BTreeMap,
     error::Error,
     fs,
     io::{self, Write as _},
@@ -10,10 +11,13 @@ use std::{
     time::{SystemTime, UNIX_EPOCH},
 };
 
-use driver_sim::{Script, play};
+use driver_sim::{Script, all_invariants, play, play_counted};
 
 const USAGE: &str =
     "usage: sim --seeds N | --fixed N | --range FIRST N | --seed S | --print S | --replay FILE";
+
+/// The seeds that reach an invariant are listed if there are at most this many.
+const RARE: usize = 12;
 
 fn main() -> ExitCode {
     let args: Vec<String> = std::env::args().skip(1).collect();
@@ -57,13 +61,24 @@ fn range(first: &str, n: &str) -> Done {
 fn seeds(seeds: Range<u64>) -> Done {
     let n = seeds.end - seeds.start;
     let mut failed = 0_u64;
+    let mut reached: BTreeMap<&str, Vec<u64>> = BTreeMap::new();
     for seed in seeds {
-        if let Some(broken) = play(&Script::generate(seed)).broken {
+        let (outcome, counts) = play_counted(&Script::generate(seed));
+        for name in counts.into_keys() {
+            reached.entry(name).or_default().push(seed);
+        }
+        if let Some(broken) = outcome.broken {
             failed += 1;
             say(&format!(
                 "seed {seed} violates {} at {} ms: {}",
                 broken.law, broken.at, broken.why
             ))?;
+        }
+    }
+    for invariant in all_invariants() {
+        let seeds = reached.remove(invariant.name).unwrap_or_default();
+        if seeds.len() <= RARE {
+            say(&format!("the precondition of {} held only in {seeds:?}", invariant.name))?;
         }
     }
     if failed > 0 {

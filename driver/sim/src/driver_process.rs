@@ -14,7 +14,7 @@ use tokio::sync::{
 };
 
 use super::{
-    bugs::{catalog::Bug, provider::faulty},
+    bugs::{catalog::Bug, defects::Defect, provider::faulty},
     invariants::{registry, traffic},
     scenario::{
         event::Event,
@@ -79,9 +79,8 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
 fn backends(shared: &SharedSim, number: usize, wake: driver_runtime::StoreWake) -> Backends {
     let (store, recovered) = SimStore::take(shared, number, wake);
     let mine = recovered.fence;
-    let frozen = shared.with(|sim| {
-        sim.bug == Some(Bug::StaleFence) || sim.defect == Some(crate::Defect::PermitUnfenced)
-    });
+    let frozen = shared
+        .with(|sim| sim.bug == Some(Bug::StaleFence) || sim.defect == Some(Defect::PermitUnfenced));
     let reader = shared.clone();
     let fence = Arc::new(move || if frozen { mine } else { reader.with(|sim| sim.disk.fence()) });
     let providers = sim_providers(shared, number).into_iter();
@@ -103,6 +102,10 @@ fn options(shared: &SharedSim) -> Options {
         let shape = reconciler_core::desired::ClusterShape::clone(&shape);
         Ok(Content { shape, providers: in_file.clone(), digest: digest(number), auto })
     };
+    let defect = shared.with(|sim| sim.defect);
+    let only_observes = shared.with(|sim| {
+        sim.recovery.awaits_up || (defect == Some(Defect::PolicyStale) && sim.processes.len() > 1)
+    });
     Options {
         paths: StatePaths::new(PathBuf::from("sim")),
         run: run_name(),
@@ -111,15 +114,11 @@ fn options(shared: &SharedSim) -> Options {
         catalogue,
         base_dir: PathBuf::from("sim"),
         secrets: executor_plugin::secret::Secrets::default(),
-        parallelism: PARALLELISM,
+        parallelism: if defect == Some(Defect::ParallelismIgnored) { 64 } else { PARALLELISM },
         pace: Duration::ZERO,
         agents: None,
         follow: Some(ConfigWatch { path: PathBuf::from("sim.toml"), load: Arc::new(load) }),
-        begin: if shared.with(|sim| sim.recovery.awaits_up) {
-            StartMode::Waiting
-        } else {
-            StartMode::Driving
-        },
+        begin: if only_observes { StartMode::Waiting } else { StartMode::Driving },
         clock: shared.clock(),
     }
 }
@@ -191,6 +190,9 @@ fn stepped(sim: &mut Simulation, number: usize, driver: &EventLoop) {
     let now = sim.now();
     sim.history.stepped(now);
     sim.processes[number].has_listed = driver.first_round_over();
+    if !driver.first_round_over() || driver.is_paused() || sim.recovery.awaits_up {
+        sim.truth.hindered_at = now;
+    }
     registry::check(sim, &Event::Stepped { process: number, driver });
     if sim.broken.is_some() {
         // A spinning driver would keep the simulation from ending.
@@ -200,7 +202,7 @@ fn stepped(sim: &mut Simulation, number: usize, driver: &EventLoop) {
         return;
     };
     // Prefer a moment at which the driver is idle, since only then can the run be settled.
-    let quiescent = driver.is_idle();
+    let quiescent = driver.is_idle() || sim.defect == Some(Defect::PolicyStale);
     if now - last.at < STATUS_PERIOD_MS * if quiescent { 1 } else { 2 } {
         return;
     }

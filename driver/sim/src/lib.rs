@@ -21,6 +21,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod bugs;
+mod coverage;
 mod driver_process;
 mod handover;
 mod invariants;
@@ -32,13 +33,14 @@ mod supervisor;
 mod world;
 
 pub use bugs::{catalog::Bug, defects::Defect};
+pub use coverage::Counts;
 pub use handover::cluster::{HandoverDefect, play_handovers};
-pub use invariants::registry::{INVARIANTS, Invariant};
 pub use relocation::{
     faults::{RelocationDefect, StepFault},
     play::{StepCoverage, play_relocations},
 };
-pub use run::{Outcome, play, run};
+pub use invariants::registry::{INVARIANTS, Invariant, all_invariants};
+pub use run::{Outcome, play, play_counted, run};
 pub use scenario::{
     event::Broken,
     generate::generate,

@@ -3,6 +3,7 @@
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::{
+    coverage::Counts,
     invariants::liveness,
     scenario::{event::Broken, model::Scenario, script::Script},
     simulation::SharedSim,
@@ -30,6 +31,11 @@ pub fn run(scenario: &Scenario) -> Outcome {
 
 /// Like [`run`], for a script.
 pub fn play(script: &Script) -> Outcome {
+    play_counted(script).0
+}
+
+/// Like [`play`], and also counts how often the precondition of each invariant held.
+pub fn play_counted(script: &Script) -> (Outcome, Counts) {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .start_paused(true)
@@ -47,5 +53,8 @@ pub fn play(script: &Script) -> Outcome {
     });
     // Drop the runtime first, so that effects of dead drivers cannot add to the trace.
     drop(runtime);
-    sim.with(|sim| Outcome { trace: std::mem::take(&mut sim.trace), broken: sim.broken.take() })
+    sim.with(|sim| {
+        let outcome = Outcome { trace: std::mem::take(&mut sim.trace), broken: sim.broken.take() };
+        (outcome, std::mem::take(&mut sim.coverage.counts))
+    })
 }

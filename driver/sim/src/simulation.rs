@@ -19,8 +19,10 @@ use tokio::{sync::mpsc::UnboundedSender, time::Instant};
 
 use super::{
     bugs::{catalog::Bug, defects::Defect},
+    coverage::Coverage,
     invariants::{
         history::History,
+        registry::{self, Invariant},
         truth::{self, Truth},
     },
     scenario::{
@@ -194,6 +196,9 @@ pub(crate) struct Simulation {
     pub(crate) over: bool,
     /// When the world last changed, in simulated milliseconds.
     pub(crate) last_activity: u64,
+    /// The invariants that are checked.
+    pub(crate) invariants: Vec<&'static Invariant>,
+    pub(crate) coverage: Coverage,
     pub(crate) history: History,
     pub(crate) truth: Truth,
     pub(crate) trace: String,
@@ -210,7 +215,7 @@ impl SharedSim {
         let Script { scenario, setup, defect, .. } = script;
         let sim = Simulation {
             seed: scenario.seed,
-            bug: scenario.bug,
+            bug: scenario.bug.or(defect.and_then(Defect::bug)),
             defect: *defect,
             config: setup.as_ref().map(|setup| ConfigFile::new(setup, &scenario.groups, *defect)),
             begun: Instant::now(),
@@ -240,6 +245,8 @@ impl SharedSim {
             settles: false,
             over: false,
             last_activity: 0,
+            invariants: registry::of_script(script),
+            coverage: Coverage::default(),
             history: History::default(),
             truth: Truth::default(),
             trace: String::new(),

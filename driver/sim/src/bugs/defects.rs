@@ -1,4 +1,4 @@
-//! The seeded bugs of a [`Script`](crate::Script). [`Bug`](crate::Bug) is released and cannot grow.
+//! The seeded bugs of a [`Script`](crate::Script). [`Bug`] is released and cannot grow.
 //!
 //! Each must violate one particular invariant, so a run with a defect checks no other.
 
@@ -8,213 +8,278 @@ use checkpoint::model::recovered::Recovered;
 use reconciler_core::{
     cost::Ledger,
     desired::{ClusterShape, Scheduled},
+    release::Kind,
 };
 use serde::{Deserialize, Serialize};
 
+use super::catalog::Bug;
 use crate::world::{
     config::CRON,
     hosts::{HOSTS, OWN},
 };
 
-/// A seeded bug.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum Defect {
+/// Declares each defect with the invariant that it violates. `by` names a [`Bug`] that injects it.
+macro_rules! defects {
+    ($($(#[$doc:meta])* $name:ident => $invariant:literal $(by $bug:ident)?,)*) => {
+        /// A seeded bug.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+        #[serde(rename_all = "kebab-case")]
+        pub enum Defect {
+            $($(#[$doc])* $name,)*
+        }
+
+        impl Defect {
+            pub const ALL: &[Self] = &[$(Self::$name,)*];
+            const INVARIANTS: &[&str] = &[$($invariant,)*];
+            const BUGS: &[&[Bug]] = &[$(&[$(Bug::$bug)?],)*];
+        }
+    };
+}
+
+defects! {
     /// A provider does not declare the capacity of its hosts.
-    CapacityDropped,
+    CapacityDropped => "host-capacity",
     /// A provider gives every host the labels of the first.
-    LabelsMixedUp,
+    LabelsMixedUp => "placed-by-rules",
     /// A provider reports the nodes of an unreachable host as gone.
-    OutageIsAbsence,
+    OutageIsAbsence => "unreachable-is-not-gone",
     /// A new driver loses the marks of hosts.
-    MarksForgotten,
+    MarksForgotten => "closed-host-unused",
     /// A drain only cordons.
-    DrainIsCordon,
+    DrainIsCordon => "drained-host-empty",
     /// A single-writer volume is read as a shared one.
-    AccessIgnored,
+    AccessIgnored => "single-writer",
     /// A provider reports a tenth of a lease's price.
-    PriceUnderstated,
+    PriceUnderstated => "hourly-limit",
     /// A new driver loses the spend.
-    SpendForgotten,
+    SpendForgotten => "spend-capped",
     /// A new driver starts each `ttl` again.
-    TtlForgotten,
+    TtlForgotten => "ttl-ends",
     /// A new driver loses the restarts that the budget has counted.
-    RestartsForgotten,
+    RestartsForgotten => "restarts-budgeted",
     /// A new driver loses the failed attempts of a job.
-    AttemptsForgotten,
+    AttemptsForgotten => "attempts-counted",
     /// A missing reading counts as no load.
-    MissingIsZero,
+    MissingIsZero => "count-follows-load",
     /// `down_after` is read as a millisecond.
-    DelaySkipped,
+    DelaySkipped => "count-follows-load",
     /// `together` is read as false.
-    TogetherIgnored,
+    TogetherIgnored => "starts-together",
     /// A fetch reports success, and has brought nothing.
-    FetchFaked,
+    FetchFaked => "outputs-kept",
     /// A window is read as an hour long.
-    WindowMisread,
+    WindowMisread => "disrupts-in-window",
     /// The supply check lets every image pass.
-    VerdictIgnored,
+    VerdictIgnored => "image-verified",
     /// The supply check remembers that an image has passed.
-    VerdictCached,
+    VerdictCached => "update-verified-first",
     /// The provider `rented` reports a workload as running without starting it.
-    StartFaked,
+    StartFaked => "migration-keeps-capacity",
     /// A provider hides a lease instead of destroying it.
-    DestroyFaked,
+    DestroyFaked => "migration-commits-last",
     /// A failed probe counts as passed.
-    ProbeFaked,
+    ProbeFaked => "only-ready-get-traffic",
     /// The table of a service is sent only every ten seconds.
-    TableDelayed,
+    TableDelayed => "unrouted-before-stop",
     /// The journal acknowledges a commit without intents before it has written it.
-    PermitEarly,
+    PermitEarly => "work-follows-journal",
     /// A permit does not notice a takeover.
-    PermitUnfenced,
+    PermitUnfenced => "work-is-fenced",
     /// A backup never ends.
-    BackupHangs,
+    BackupHangs => "backups-end",
     /// A backup does not stop the writers of its volume.
-    BackupStopIgnored,
+    BackupStopIgnored => "backup-stops-writers",
     /// The copy of a moving volume succeeds without its data.
-    CopyFaked,
+    CopyFaked => "moves-keep-data",
     /// A host adds each list of standing orders to those that it has.
-    OrdersNotWithdrawn,
+    OrdersNotWithdrawn => "standing-orders-current",
     /// A new driver does not know which problems were reported.
-    ProblemsForgotten,
+    ProblemsForgotten => "problems-reported-once",
     /// `up` does not adopt the nodes that a copy of the journal lacks.
-    SurvivorsNotAdopted,
+    SurvivorsNotAdopted => "recovery-keeps-nodes",
     /// A driver does not know that it lacks code.
-    MissingCodeIgnored,
+    MissingCodeIgnored => "stop-needs-code",
     /// A failed setup is reported as a success.
-    SetupIgnored,
+    SetupIgnored => "setup-before-commit",
     /// A new driver has lost the results of releases.
-    ResultsForgotten,
+    ResultsForgotten => "results-final",
     /// A new driver takes the secrets of an unfinished deploy as the current ones.
-    SecretsPromoted,
+    SecretsPromoted => "secrets-belong",
     /// The file's `deploy.atomic` is not read.
-    AtomicIgnored,
+    AtomicIgnored => "atomic-goes-back",
     /// A host denies that it reaches a gateway which the driver cannot.
-    DialDenied,
+    DialDenied => "gateway-keeps-node",
     /// A gateway confirms a table, and keeps its old routes.
-    RoutesKept,
+    RoutesKept => "gateways-current",
     /// A gateway confirms the drain of a node that it still routes to.
-    DrainFaked,
+    DrainFaked => "drained-at-gateways",
     /// A gateway ignores the answers to challenges.
-    ChallengeDropped,
+    ChallengeDropped => "challenge-answered",
     /// A new driver loses the count of failed orders.
-    OrdersForgotten,
+    OrdersForgotten => "orders-limited",
     /// A standby takes over with a copy of the journal that lacks the last record.
-    StandbyBehind,
+    StandbyBehind => "failover-is-quiet",
     /// A new driver loses the list of releases.
-    ReleasesForgotten,
+    ReleasesForgotten => "releases-recorded",
     /// A new driver reads the oldest kept revision in place of every other.
-    KeptMixedUp,
+    KeptMixedUp => "rollback-restores",
     /// A new driver does not know that the last firing was handled.
-    FiringForgotten,
+    FiringForgotten => "firing-runs-once",
     /// A new driver starts a schedule from its own time.
-    MissedFiringDropped,
+    MissedFiringDropped => "firing-not-missed",
     /// A new driver loses the run that an attempt belongs to.
-    RunForgotten,
+    RunForgotten => "firing-runs-once",
     /// A group without probes is read as if it had `observation = "0s"`.
-    TrialSkipped,
+    TrialSkipped => "first-node-survives",
     /// `canary` is not read.
-    CanaryIgnored,
+    CanaryIgnored => "canary-pauses",
     /// The gateways count no errors.
-    ErrorsUncounted,
+    ErrorsUncounted => "broken-release-stops",
     /// They count the errors of an outage only for new nodes.
-    OutageMiscounted,
+    OutageMiscounted => "good-release-stays",
     /// The `Retry-After` of the authority does not reach the driver.
-    DeferralDropped,
+    DeferralDropped => "retry-after-obeyed",
     /// Nor does its renewal information.
-    AdviceDropped,
+    AdviceDropped => "revoked-is-ordered",
     /// A fixed port is read as `"auto"`.
-    PortIgnored,
+    PortIgnored => "port-once-per-host",
     /// A default surge is taken for one that the user asked for.
-    FilesIgnored,
+    FilesIgnored => "no-surge-over-data",
     /// A provider does not report the files of a node.
-    FilesUnreported,
+    FilesUnreported => "stays-with-files",
     /// A provider reports twice a lease's price, so that a node waits for money that is there.
-    PriceOverstated,
+    PriceOverstated => "converges",
     /// A destroyed lease is only hidden, so that its group grows beyond its count.
-    LeaseLeaked,
+    LeaseLeaked => "within-count",
     /// A machine confirms its deadline without storing it.
-    DeadlineDropped,
+    DeadlineDropped => "deadline-armed",
     /// A machine that is to stop at its deadline destroys itself.
-    DiskNotKept,
+    DiskNotKept => "machine-keeps-outputs",
     /// A provider reports a machine as stopped without stopping it.
-    StopFaked,
+    StopFaked => "stuck-machine-stops",
     /// A provider does not report that a machine is stopped.
-    StopUnreported,
+    StopUnreported => "settled-services-run",
+    /// A provider sends each effect twice.
+    EffectDoubled => "one-effect",
+    /// `parallelism` is not read.
+    ParallelismIgnored => "parallelism",
+    /// A provider repeats an effect whose response was lost.
+    RetriedBlindly => "doubt-looked-at",
+    /// A new driver does not wait for the end of a backoff.
+    BackoffSkipped => "waits-out" by BackoffForgotten,
+    /// A new driver repeats the first step of the run.
+    CreateReplayed => "attempt-once",
+    /// A new driver reads its records from an old copy of the journal.
+    RecordsRevived => "identity-new",
+    /// A provider addresses each effect to the first lease that it has.
+    LeasesMixedUp => "own-only",
+    /// A destroyed lease is only hidden, and stays beside its successor.
+    OldLeaseLeaked => "one-lease",
+    /// The same for the machine of a completed job.
+    MachineLeaked => "paying-stops",
+    /// The same for the node of a one-off command.
+    OneOffLeaked => "one-off-removed",
+    /// The journal wakes the driver whenever it is polled.
+    JournalAlwaysWakes => "sleeps",
+    /// The journal writes records only together with an intent.
+    RecordsUnwritten => "disk-is-memory",
+    /// A new driver has an old policy in its records, decides nothing, and claims to be idle.
+    PolicyStale => "steady-writes-nothing",
+    /// The journal does not keep the intent of a resource.
+    ResourceIntentUnwritten => "resource-intent-first",
+    /// A handler inspects a resource during an effect on it.
+    ResourceCallDoubled => "resource-one-call",
+    /// A handler reports a resource as created without creating it.
+    EnsureFaked => "created-first",
+    /// A new driver loses the record of a node that uses a resource.
+    UserForgotten => "removed-last",
+    /// The journal marks each volume for deletion.
+    DeletionInvented => "data-kept",
+    /// A handler reports a resource as removed without removing it.
+    RemovalFaked => "resources-accounted",
+    /// The journal reports a full disk for ten seconds too long.
+    RoomUnnoticed => "pauses-while-full",
+    /// A new driver takes each rollback for a deploy.
+    RollbackForgotten => "rollback-unblocks",
+    /// The journal keeps the first revision of each record.
+    RevisionUnwritten => "run-starts-current",
+    /// A new driver does not know that a deploy is in progress.
+    DeployForgotten => "migration-finishes",
+    /// `up` asks to keep the release, and so retries nothing.
+    RetrySkipped => "fix-accepted",
+    /// A new driver loses the revisions that releases have replaced.
+    OldCodeForgotten => "schedule-awaits-migration",
+    /// The writer's mount is read as read-only, so that a backup stops nobody.
+    WriterUnlisted => "backup-stops-writers",
+    /// A new driver does not know which nodes a backup has stopped.
+    BackupStopForgotten => "backup-starts-writers",
+    /// All runs of a job use one folder.
+    RunsMixedUp => "own-checkpoints",
+    /// `outputs.shared` is read as false.
+    SharedIgnored => "ranks-share-files",
+    /// `at_once` is not read.
+    AtOnceIgnored => "trials-take-turns",
+    /// The journal writes only the heir of a machine.
+    GiverUnwritten => "one-owner",
+    /// The fetch before a handover reports success, and has brought nothing.
+    LastFetchFaked => "handover-is-safe",
+    /// A host does not report that it has restarted a node.
+    HostRestartUnreported => "host-restarts-folded",
+    /// A provider does not say that a host is unreachable.
+    OutageUnreported => "problems-reported-once",
+    /// The journal never writes the result of a release.
+    ResultsUnwritten => "results-final",
+    /// A new driver loses the dependencies between groups that are restarting.
+    OrderForgotten => "restarts-in-order" by GatesForgotten,
+
+    // These tie a released bug to one invariant.
+    EffectBeforeIntent => "intent-first" by EffectBeforeIntent,
+    StaleFence => "fresh-fence" by StaleFence,
+    LeaseForgotten => "lease-kept" by LeaseForgotten,
+    ExitInvented => "loss-proven" by ExitInvented,
+    BackoffForgotten => "backoff-kept" by BackoffForgotten,
+    DeletionForgotten => "deletion-final" by DeletionForgotten,
+    PendingForgotten => "one-open-step" by PendingForgotten,
+    TornCommit => "step-backs-record" by TornCommit,
+    GatesForgotten => "gates-shut" by GatesForgotten,
+    UnfencedWrites => "numbers-rise" by UnfencedWrites,
+    PromiseBeforeSync => "promise-kept" by PromiseBeforeSync,
+    RolloutForgotten => "all-taken-over" by RolloutForgotten,
+    OrphansHidden => "all-accounted" by OrphansHidden,
 }
 
 impl Defect {
     /// The invariant that it violates.
     pub const fn invariant(self) -> &'static str {
-        match self {
-            Self::CapacityDropped => "host-capacity",
-            Self::LabelsMixedUp => "placed-by-rules",
-            Self::OutageIsAbsence => "unreachable-is-not-gone",
-            Self::MarksForgotten => "closed-host-unused",
-            Self::DrainIsCordon => "drained-host-empty",
-            Self::AccessIgnored => "single-writer",
-            Self::PriceUnderstated => "hourly-limit",
-            Self::SpendForgotten => "spend-capped",
-            Self::TtlForgotten => "ttl-ends",
-            Self::RestartsForgotten => "restarts-budgeted",
-            Self::AttemptsForgotten => "attempts-counted",
-            Self::MissingIsZero | Self::DelaySkipped => "count-follows-load",
-            Self::TogetherIgnored => "starts-together",
-            Self::FetchFaked => "outputs-kept",
-            Self::WindowMisread => "disrupts-in-window",
-            Self::VerdictIgnored => "image-verified",
-            Self::VerdictCached => "update-verified-first",
-            Self::StartFaked => "migration-keeps-capacity",
-            Self::DestroyFaked => "migration-commits-last",
-            Self::ProbeFaked => "only-ready-get-traffic",
-            Self::TableDelayed => "unrouted-before-stop",
-            Self::PermitEarly => "work-follows-journal",
-            Self::PermitUnfenced => "work-is-fenced",
-            Self::BackupHangs => "backups-end",
-            Self::BackupStopIgnored => "backup-stops-writers",
-            Self::CopyFaked => "moves-keep-data",
-            Self::OrdersNotWithdrawn => "standing-orders-current",
-            Self::ProblemsForgotten => "problems-reported-once",
-            Self::SurvivorsNotAdopted => "recovery-keeps-nodes",
-            Self::MissingCodeIgnored => "stop-needs-code",
-            Self::SetupIgnored => "setup-before-commit",
-            Self::ResultsForgotten => "results-final",
-            Self::SecretsPromoted => "secrets-belong",
-            Self::AtomicIgnored => "atomic-goes-back",
-            Self::DialDenied => "gateway-keeps-node",
-            Self::RoutesKept => "gateways-current",
-            Self::DrainFaked => "drained-at-gateways",
-            Self::ChallengeDropped => "challenge-answered",
-            Self::OrdersForgotten => "orders-limited",
-            Self::StandbyBehind => "failover-is-quiet",
-            Self::FiringForgotten | Self::RunForgotten => "firing-runs-once",
-            Self::ReleasesForgotten => "releases-recorded",
-            Self::KeptMixedUp => "rollback-restores",
-            Self::MissedFiringDropped => "firing-not-missed",
-            Self::TrialSkipped => "first-node-survives",
-            Self::ErrorsUncounted => "broken-release-stops",
-            Self::OutageMiscounted => "good-release-stays",
-            Self::DeferralDropped => "retry-after-obeyed",
-            Self::AdviceDropped => "revoked-is-ordered",
-            Self::CanaryIgnored => "canary-pauses",
-            Self::PortIgnored => "port-once-per-host",
-            Self::FilesIgnored => "no-surge-over-data",
-            Self::FilesUnreported => "stays-with-files",
-            Self::PriceOverstated => "converges",
-            Self::LeaseLeaked => "within-count",
-            Self::DeadlineDropped => "deadline-armed",
-            Self::DiskNotKept => "machine-keeps-outputs",
-            Self::StopFaked => "stuck-machine-stops",
-            Self::StopUnreported => "settled-services-run",
-        }
+        Self::INVARIANTS[self as usize]
+    }
+
+    pub(crate) fn bug(self) -> Option<Bug> {
+        Self::BUGS[self as usize].first().copied()
+    }
+
+    /// True if a provider only hides the leases that it should destroy.
+    pub(crate) const fn leaks_leases(self) -> bool {
+        matches!(
+            self,
+            Self::DestroyFaked
+                | Self::LeaseLeaked
+                | Self::OldLeaseLeaked
+                | Self::MachineLeaked
+                | Self::OneOffLeaked
+        )
     }
 }
 
 /// Corrupts the recovered state as `defect` requires.
 pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
-    if defect == Some(Defect::StandbyBehind) {
+    if matches!(defect, Some(Defect::StandbyBehind | Defect::UserForgotten)) {
         recovered.records.pop();
+    }
+    if defect == Some(Defect::PolicyStale) {
+        for record in &mut recovered.records {
+            Arc::make_mut(&mut record.policy).restart.attempts += 1;
+        }
     }
     if defect == Some(Defect::AttemptsForgotten) {
         recovered.records.iter_mut().for_each(|record| record.backoff.failures = 0);
@@ -225,8 +290,15 @@ pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
     if let Some(row) = &mut recovered.shape {
         let mut origin = row.shape.origin().clone();
         let (releases, oldest) = (&mut origin.releases, row.shape.origin().releases.kept.first());
-        if defect == Some(Defect::ReleasesForgotten) {
+        if matches!(defect, Some(Defect::ReleasesForgotten | Defect::DeployForgotten)) {
             releases.list.clear();
+        } else if defect == Some(Defect::OldCodeForgotten) {
+            releases.kept.clear();
+        } else if defect == Some(Defect::RollbackForgotten) {
+            for release in &mut releases.list {
+                Arc::make_mut(release).kind = Kind::Deploy;
+            }
+            releases.undone.clear();
         } else if defect == Some(Defect::ResultsForgotten) {
             for release in &mut releases.list {
                 Arc::make_mut(release).result = None;
@@ -243,6 +315,8 @@ pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
         row.shape = Arc::new(row.shape.with_origin(origin));
         if defect == Some(Defect::ProblemsForgotten) {
             Arc::make_mut(&mut row.shape).reported.clear();
+        } else if defect == Some(Defect::BackupStopForgotten) {
+            Arc::make_mut(&mut row.shape).timetable.stops.clear();
         }
     }
     let job = Scheduled::Job(CRON.parse().expect("a valid group name"));

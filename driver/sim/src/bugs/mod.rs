@@ -4,3 +4,4 @@ pub(crate) mod catalog;
 pub(crate) mod defects;
 pub(crate) mod provider;
 pub(crate) mod store;
+pub(crate) mod writes;

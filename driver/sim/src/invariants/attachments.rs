@@ -26,6 +26,7 @@ fn effect<'a>(event: &Event<'a>) -> Option<(&'a ResourceRecord, ResourceAction)>
 
 pub(crate) fn intent_first(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::ResourceCalled { call, is_effect: true, .. } = event else { return Ok(()) };
+    sim.coverage.count();
     let (id, sent) = (&call.record.id, &call.record.pending);
     let journaled = stored(sim, id).and_then(|record| record.pending);
     unless(sent.is_none() || *sent != journaled || call.fence != sim.disk.fence(), || {
@@ -36,6 +37,7 @@ pub(crate) fn intent_first(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 pub(crate) fn one_call(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::ResourceCalled { process, call, .. } = event else { return Ok(()) };
     let last = sim.attachments.calls.get(&(*process, call.record.id.clone()));
+    sim.coverage.count_if(last.is_some());
     unless(last.is_some_and(|last| last.strong_count() > 0), || {
         format!("two calls for {} overlap", call.record.id)
     })
@@ -48,6 +50,7 @@ pub(crate) fn created_first(sim: &Simulation, event: &Event<'_>) -> CheckResult 
         let starts = kind == CommandKind::CreateLease || kind == CommandKind::StartBootstrap;
         let record = sim.disk.record(&intent.slot).and_then(|it| it.of_attempt(intent.attempt));
         for id in record.filter(|_| starts).into_iter().flat_map(|it| it.spec.resources()) {
+            sim.coverage.count();
             let known = &sim.attachments;
             let exists = known.existing.contains(&id) || known.vanished.contains(&id);
             let is_ready = stored(sim, &id)
@@ -61,6 +64,7 @@ pub(crate) fn created_first(sim: &Simulation, event: &Event<'_>) -> CheckResult 
 pub(crate) fn removed_last(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let removal = effect(event).filter(|(_, action)| *action != ResourceAction::Ensure);
     let Some((ResourceRecord { id, .. }, _)) = removal else { return Ok(()) };
+    sim.coverage.count();
     let mut attempts = sim.disk.records().flat_map(|record| record.attempts());
     let user = attempts.find(|one| one.may_own() && one.spec.resources().contains(id));
     user.map_or(Ok(()), |user| Err(format!("{id} is removed while {} uses it", user.slot)))
@@ -69,6 +73,7 @@ pub(crate) fn removed_last(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 pub(crate) fn data_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     if let Some((record, action)) = effect(event).filter(|(record, _)| record.holds_data()) {
         let is_harmless = action == ResourceAction::Ensure && record.state != ResourceState::Lost;
+        sim.coverage.count_if(!is_harmless);
         return unless(!is_harmless && record.deletion.is_none(), || {
             format!("{} gets {action:?} in state {:?} without a deletion", record.id, record.state)
         });
@@ -91,6 +96,7 @@ pub(crate) fn no_surge_over_data(sim: &Simulation, event: &Event<'_>) -> CheckRe
         let has_files = sim.setup().is_some_and(|setup| setup.has_files(slot));
         let was_alone = before.is_some_and(|record| record.second.is_none());
         let Some(record) = after.filter(|_| has_files && was_alone) else { return Ok(()) };
+        sim.coverage.count_if(sim.disk.rollouts().any(|(group, _)| *group == slot.group));
         // Files do not follow a migration.
         let stays = record.attempts().all(|it| it.spec.provider_generation().is_none());
         let is_update =
@@ -105,6 +111,7 @@ pub(crate) fn stays_with_files(sim: &Simulation, event: &Event<'_>) -> CheckResu
         let Some((old, new)) = before.zip(after).filter(|_| has_files) else { return Ok(()) };
         let has_run = sim.truth.lives.get(&old.attempt.uuid).is_some_and(|life| life.has_run);
         let Some(host) = old.spec.site().filter(|_| has_run) else { return Ok(()) };
+        sim.coverage.count_if(new.attempt != old.attempt);
         let mut successors = new
             .attempts()
             .filter(|it| old.of_attempt(it.attempt).is_none() && it.deletion.is_none());
@@ -117,6 +124,7 @@ pub(crate) fn stays_with_files(sim: &Simulation, event: &Event<'_>) -> CheckResu
 pub(crate) fn all_accounted(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Settled { driver } = event else { return Ok(()) };
     let (records, controller) = (sim.disk.recovered_resources(), driver.controller());
+    sim.coverage.count_if(!records.is_empty());
     unless(!controller.cluster().resources().map(AsRef::as_ref).eq(&records), || {
         "the resources in memory differ from the journal".to_owned()
     })?;

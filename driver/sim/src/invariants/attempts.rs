@@ -24,6 +24,7 @@ pub(super) fn attempts_counted(sim: &Simulation, event: &Event<'_>) -> CheckResu
         if after.spec.is_together() && !has_ended && !(runs(before) && runs(after)) {
             return Ok(());
         }
+        sim.coverage.count_if(has_ended);
         let least = before.failed_attempts().unwrap_or(0) + u32::from(has_ended);
         let counted = after.failed_attempts().unwrap_or(0);
         unless(counted < least, || {

@@ -53,6 +53,7 @@ pub(crate) fn count_follows_load(sim: &Simulation, event: &Event<'_>) -> CheckRe
     else {
         return Ok(());
     };
+    sim.coverage.count();
     let is_off = old.origin().down
         || old.budget().expiry.groups.keys().any(|expired| expired.as_str() == name);
     let (now, loads) = (written.commit.at, &sim.truth.loads);

@@ -43,6 +43,7 @@ pub(crate) fn disrupts_in_window(sim: &Simulation, event: &Event<'_>) -> CheckRe
     let is_exempt = row.source == ShapeSource::Driver
         || super::autoscale::decision(sim, written).is_some()
         || (row.source == ShapeSource::Cli && (may_disrupt || sim.overrides_maintenance()));
+    sim.coverage.count_if(!is_open && !is_exempt);
     let lives = sim.disk.records().filter_map(|record| healthy(sim, record.attempt.uuid));
     // The node of a one-off command goes when that has ended, at any time.
     let mut protected = lives.filter(|life| !is_open && !is_exempt && !life.spec.is_one_off());
@@ -80,6 +81,7 @@ pub(crate) fn image_verified(sim: &Simulation, event: &Event<'_>) -> CheckResult
         || (call.kind == CommandKind::StartBootstrap && !is_machine);
     let life = sim.truth.lives.get(&call.attempt.uuid).filter(|_| uses);
     let Some(image) = life.and_then(|life| life.spec.shape.image.clone()) else { return Ok(()) };
+    sim.coverage.count();
     let passed = sim.truth.verified.get(&(call.process, image));
     unless(passed.is_none_or(|(at, _)| at + VERIFIED_MS < call.at), || {
         format!("{} of {}, whose image last passed at {passed:?}", call.kind.as_str(), call.slot)
@@ -113,6 +115,7 @@ pub(crate) fn update_verified_first(sim: &Simulation, event: &Event<'_>) -> Chec
     each_replaced(sim, event, |old, wanted| {
         let image = wanted.spec.shape.image.clone().filter(|_| !sim.history.jumped);
         let Some(image) = image else { return Ok(()) };
+        sim.coverage.count();
         let passed = sim.truth.verified.get(&(written.process, image)).map(|(_, at)| at);
         unless(passed < sim.truth.revised_at.get(&wanted.group), || {
             format!("{} is removed before the image of its successor has passed", old.slot)
@@ -148,6 +151,7 @@ pub(crate) fn first_node_survives(sim: &Simulation, event: &Event<'_>) -> CheckR
             .is_some_and(|row| row.shape.origin().groups.contains_key(&wanted.group));
         let applies = is_declared && wanted.policy.probes.is_empty() && !sim.history.jumped;
         let first = new_nodes(sim, wanted).iter().filter_map(|life| life.started_at).min();
+        sim.coverage.count_if(applies && first.is_some());
         unless(applies && first.is_some_and(|at| sim.now() < at + TRIAL_MS), || {
             format!("{} is removed, although no new node has run for five seconds", old.slot)
         })
@@ -166,6 +170,7 @@ pub(crate) fn canary_pauses(sim: &Simulation, event: &Event<'_>) -> CheckResult 
             && !sim.truth.rolled_back.contains(&wanted.group)
             && new.iter().all(|it| Some(&it.requested_at) >= changed_at);
         let is_candidate = new.iter().any(|life| life.slot == old.slot);
+        sim.coverage.count_if(applies);
         unless(applies && !is_candidate && new.len() >= *nodes as usize, || {
             format!("{} is removed, although the canary of {nodes} is complete", old.slot)
         })
@@ -183,6 +188,7 @@ pub(crate) fn migration_keeps_capacity(sim: &Simulation, event: &Event<'_>) -> C
                 new.has_run && (new.has_passed || wanted.policy.probes.readiness.is_none());
             new.slot == old.slot && new.requested_at > old.requested_at && was_ready
         };
+        sim.coverage.count_if(migrates);
         unless(migrates && !sim.truth.lives.values().any(is_successor), || {
             format!(
                 "{} is removed before its successor on {} was ready",
@@ -198,6 +204,7 @@ pub(crate) fn migration_commits_last(sim: &Simulation, event: &Event<'_>) -> Che
     old.open_migrations().try_for_each(|(group, generation)| {
         let migration = row.shape.origin().migrations.get(&group.group);
         let is_committed = migration.is_some_and(|migration| migration.committed >= generation);
+        sim.coverage.count_if(is_committed);
         // Back on `own`, a group overflows as its file says.
         let overflows = group.spec.provider.as_str() == OWN
             && sim
@@ -220,6 +227,7 @@ pub(crate) fn migration_commits_last(sim: &Simulation, event: &Event<'_>) -> Che
 }
 
 pub(crate) fn failover_is_quiet(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    sim.coverage.count_if(matches!(event, Event::Began { .. }) && sim.truth.settled_at.is_some());
     let Event::Entered(call) = event else { return Ok(()) };
     let is_settled =
         sim.disk.shape().is_some_and(|row| Some(row.shape.generation) == sim.truth.settled_at);

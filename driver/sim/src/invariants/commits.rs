@@ -52,6 +52,7 @@ pub(crate) fn lease_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             // A completed trial still names the machine that it has passed on.
             let is_passed_on =
                 record.is_released() && sim.resources.id_of(record.attempt.uuid) != lease;
+            sim.coverage.count_if(there && !is_passed_on && !proven);
             (there && !is_passed_on && !proven && !kept(lease)).then_some(lease)
         });
         lost.map_or(Ok(()), |lease| {
@@ -68,6 +69,7 @@ pub(crate) fn loss_proven(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     each(event, |slot, before, after| {
         let new = attempts(after).find(|one| {
             let was = before.and_then(|record| record.of_attempt(one.attempt));
+            sim.coverage.count_if(failed(one) && !was.is_some_and(failed));
             failed(one)
                 && !was.is_some_and(failed)
                 && !sim.history.causes.contains(&one.attempt.uuid)
@@ -89,6 +91,7 @@ pub(crate) fn backoff_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         let (was, is) =
             (&before.of_attempt(after.attempt).unwrap_or(before).backoff, &after.backoff);
         let Some(due) = was.not_before.filter(|due| *due > wall) else { return Ok(()) };
+        sim.coverage.count_if(is.failures >= was.failures);
         let nearer = is.not_before.is_none_or(|now| now < due);
         unless(nearer && is.failures >= was.failures, || {
             format!("the backoff of {slot} moved from {due:?} to {:?}", is.not_before)
@@ -96,11 +99,12 @@ pub(crate) fn backoff_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     })
 }
 
-pub(crate) fn deletion_final(_scene: &Simulation, event: &Event<'_>) -> CheckResult {
+pub(crate) fn deletion_final(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     each(event, |slot, before, after| {
         let back = attempts(after).find(|one| {
             let was = before.and_then(|record| record.of_attempt(one.attempt));
             let going = was.is_some_and(|was| was.deletion.is_some());
+            sim.coverage.count_if(going);
             going && one.deletion.is_none() && !one.is_destroyed()
         });
         back.map_or(Ok(()), |one| {
@@ -110,7 +114,8 @@ pub(crate) fn deletion_final(_scene: &Simulation, event: &Event<'_>) -> CheckRes
 }
 
 pub(crate) fn identity_new(sim: &Simulation, event: &Event<'_>) -> CheckResult {
-    each(event, |slot, _, after| {
+    each(event, |slot, before, after| {
+        sim.coverage.count_if(before.is_none() && !sim.history.retired.is_empty());
         let back = attempts(after).find(|one| sim.history.retired.contains(&one.attempt.uuid));
         back.map_or(Ok(()), |one| {
             let AttemptId { ordinal, uuid } = one.attempt;
@@ -123,6 +128,7 @@ pub(crate) fn one_open_step(sim: &Simulation, event: &Event<'_>) -> CheckResult 
     let Event::Written(written) = event else { return Ok(()) };
     written.commit.intents.iter().try_for_each(|intent| {
         let open = sim.history.open.get(&intent.attempt.uuid);
+        sim.coverage.count_if(open.is_some());
         let settled =
             |step| written.commit.steps.iter().any(|s| s.step == step && s.finished_at.is_some());
         let other = open.into_iter().flatten().find(|step| !settled(**step));
@@ -134,6 +140,7 @@ pub(crate) fn one_open_step(sim: &Simulation, event: &Event<'_>) -> CheckResult 
 
 pub(crate) fn backed(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     each(event, |slot, _, after| {
+        sim.coverage.count_if(attempts(after).any(|one| one.pending.is_some()));
         let bare = attempts(after)
             .filter_map(|one| one.pending.as_ref())
             .find(|pending| sim.disk.step(pending.step).is_none());
@@ -168,6 +175,7 @@ pub(crate) fn gates_shut(sim: &Simulation, event: &Event<'_>) -> CheckResult {
                 continue;
             }
             let (have, want) = opened(sim, written, &row.shape, on, *condition);
+            sim.coverage.count_if(want > 0);
             unless(have < want, || {
                 format!(
                     "{} proceeds although {on} has {have} of {want} {}",
@@ -208,6 +216,7 @@ pub(crate) fn restarts_in_order(sim: &Simulation, event: &Event<'_>) -> CheckRes
             let may_be_stuck = sim.disk.holds().any(|(group, _)| group == on)
                 || sim.disk.rollouts().any(|(group, _)| group == on)
                 || nodes().flat_map(|other| other.attempts()).any(|one| one.hold.is_some());
+            sim.coverage.count_if(!may_be_stuck);
             unless(!may_be_stuck && nodes().any(|other| is_behind(other)), || {
                 format!("{} restarts before its dependency {on} has", intent.slot)
             })?;
@@ -262,6 +271,7 @@ fn opened(
 
 pub(crate) fn numbers_rise(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Written(written) = event else { return Ok(()) };
+    sim.coverage.count_if(written.process > 0);
     let present = sim.disk.fence();
     unless(written.mine < present, || {
         format!("driver {} writes with fence {} after {present}", written.process, written.mine)

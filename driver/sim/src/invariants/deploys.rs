@@ -102,6 +102,13 @@ pub(super) fn is_migration_open(sim: &Simulation, shape: &ClusterShape) -> bool 
 
 fn results_final(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     if let (Event::Settled { .. }, Some(row)) = (event, sim.disk.shape()) {
+        // The update of a stopped group stays open until that starts, and others may wait for it.
+        let has_stopped_node = row.shape.groups().any(|group| group.count_on() < group.count);
+        for release in &row.shape.origin().releases.list {
+            unless(release.result.is_none() && !has_stopped_node, || {
+                format!("the run has settled, but release {} has no result", release.number)
+            })?;
+        }
         return unless(row.shape.origin().releases.preparing.is_some(), || {
             "a release stays in its preparation".to_owned()
         });
@@ -110,6 +117,7 @@ fn results_final(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let before = &old.origin().releases;
     let after = &new.origin().releases;
     for (earlier, later) in before.list.iter().zip(&after.list) {
+        sim.coverage.count_if(earlier.result.is_some());
         unless(earlier.result.is_some() && earlier.result != later.result, || {
             format!(
                 "release {} was {:?}, and is {:?}",
@@ -139,6 +147,7 @@ fn secrets_belong(sim: &Simulation, event: &Event<'_>) -> CheckResult {
                 && node.slot.index < group.count
                 && !before.on_trial.contains_key(&node.revision)
         }) {
+            sim.coverage.count_if(sim.setup().is_some_and(|setup| setup.secrets));
             unless(before.set_of(node.revision) != releases.values.set_of(node.revision), || {
                 format!("the old node {} gets the secrets of an unfinished deploy", node.slot)
             })?;
@@ -161,6 +170,7 @@ fn migration_finishes(sim: &Simulation, event: &Event<'_>) -> CheckResult {
                 && node.hold.is_none()
                 && node.slot.index < job.count
         });
+        sim.coverage.count_if(is_edited && is_deploy);
         unless(is_edited && is_deploy && runs, || {
             format!("a deploy replaces the running job {}", job.group)
         })?;
@@ -177,6 +187,14 @@ fn fix_accepted(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             refusal.message.clone()
         });
     }
+    // The `up` of an unchanged file writes no shape.
+    if let (Event::Confirmed, Some(row)) = (event, sim.disk.shape()) {
+        sim.coverage
+            .count_if(!sim.truth.stuck_at_up.is_empty() && is_migration_open(sim, &row.shape));
+        let left = failed_migrations(sim, &row.shape)
+            .find(|node| sim.truth.stuck_at_up.contains(&node.attempt.uuid));
+        return left.map_or(Ok(()), |node| Err(format!("`up` does not retry {}", node.slot)));
+    }
     let Event::Written(written) = event else { return Ok(()) };
     let by_person = written
         .commit
@@ -187,15 +205,21 @@ fn fix_accepted(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     if sim.truth.unstored.is_some() {
         return Ok(());
     }
-    for job in migrations(&row.shape) {
-        let mut failed =
-            nodes(sim, &job.group).filter(|node| node.is_stuck() && node.revision == job.revision);
-        unless(
-            failed.any(|node| node.slot.index < job.count && !job.power.is_off(node.slot.index)),
-            || format!("`up` does not retry the job {}", job.group),
-        )?;
-    }
-    Ok(())
+    let left = failed_migrations(sim, &row.shape).next();
+    left.map_or(Ok(()), |node| Err(format!("`up` does not retry {}", node.slot)))
+}
+
+/// The nodes of migrations that should run, and have failed for good.
+fn failed_migrations<'a>(
+    sim: &'a Simulation,
+    shape: &'a ClusterShape,
+) -> impl Iterator<Item = &'a NodeRecord> {
+    migrations(shape).into_iter().flat_map(move |job| {
+        nodes(sim, &job.group).filter(move |node| {
+            let is_wanted = node.slot.index < job.count && !job.power.is_off(node.slot.index);
+            is_wanted && node.is_stuck() && node.revision == job.revision
+        })
+    })
 }
 
 fn schedule_awaits_migration(sim: &Simulation, event: &Event<'_>) -> CheckResult {
@@ -215,6 +239,7 @@ fn schedule_awaits_migration(sim: &Simulation, event: &Event<'_>) -> CheckResult
         let is_new =
             nodes(sim, group).any(|node| node.revision == step.to && node.backoff.failures == 0);
         let is_early = is_migration_open(sim, &row.shape);
+        sim.coverage.count_if(has_old_code && is_early);
         unless(has_old_code && is_new && is_early, || {
             format!("{} runs new code before the migration", intent.slot)
         })?;
@@ -240,6 +265,7 @@ fn atomic_goes_back(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         let is_held =
             sim.status.as_ref().is_some_and(|status| status.held.contains(&name.to_string()));
         let has_moved = new.origin().migrations.contains_key(name);
+        sim.coverage.count_if(is_service && !is_held && !has_moved && failed.groups.len() > 1);
         unless(is_service && step.end.is_none() && !is_held && !has_moved, || {
             format!("{name} stays at release {}, which has failed", failed.number)
         })?;
@@ -256,6 +282,8 @@ fn gateway_keeps_node(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             continue;
         }
         let Some(gateway) = sim.site.gateways.get(host) else { continue };
+        sim.coverage
+            .count_if(sim.disk.rollouts().next().is_some() && gateway.routes().next().is_some());
         let is_routed =
             |node: &NodeRecord| gateway.routes().any(|route| route == node.attempt.uuid);
         for before in

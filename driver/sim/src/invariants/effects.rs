@@ -23,6 +23,7 @@ fn record<'a>(sim: &'a Simulation, call: &Call) -> Option<&'a NodeRecord> {
 
 pub(crate) fn intent_first(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Entered(call) = event else { return Ok(()) };
+    sim.coverage.count();
     let Some(row) = sim.disk.step(call.step) else {
         return Err(format!("step {} of {} is not in the journal", call.step, call.slot));
     };
@@ -57,6 +58,7 @@ pub(crate) fn one_effect(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     }
     // Another observation may settle a step while its effect is still in flight.
     let open = sim.history.open.get(&call.attempt.uuid);
+    sim.coverage.count_if(sim.history.in_flight(call.process).next().is_some());
     let other = sim.history.in_flight(call.process).find(|other| {
         let pending = open.is_some_and(|open| open.contains(&other.step));
         other.attempt == call.attempt && other.deadline > call.at && pending
@@ -75,6 +77,7 @@ pub(crate) fn parallelism(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Entered(call) = event else { return Ok(()) };
     let busy =
         sim.history.in_flight(call.process).filter(|other| other.deadline > call.at).count() + 1;
+    sim.coverage.count_if(busy >= PARALLELISM as usize);
     unless(busy > PARALLELISM as usize, || format!("{busy} effects in flight, limit {PARALLELISM}"))
 }
 
@@ -82,6 +85,7 @@ pub(crate) fn fresh_fence(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Entered(call) = event else { return Ok(()) };
     // A takeover can fall between the fence check and the call, but only within one instant.
     let present = sim.disk.fence();
+    sim.coverage.count_if(sim.processes.iter().filter(|process| !process.dead).count() > 1);
     unless(call.fence < present && sim.taken_at < call.at, || {
         format!(
             "{} of {} is sent with fence {}, but the current one is {present}",
@@ -104,6 +108,7 @@ pub(crate) fn inspected_before_retry(sim: &Simulation, event: &Event<'_>) -> Che
     let cleans_up = matches!(call.kind, CommandKind::CancelBootstrap | CommandKind::DestroyLease)
         && (sim.history.unanswered.get(attempt).is_some_and(|tries| *tries >= 3)
             || sim.truth.lives.get(attempt).is_some_and(|life| life.was_left_behind));
+    sim.coverage.count_if(!stale && sim.history.doubted.contains(attempt));
     unless(doubt.is_some() && !stale && !cleans_up, || {
         let since = doubt.copied().unwrap_or_default();
         format!("{} of {} without an inspection since {since}", call.kind.as_str(), call.slot)
@@ -115,8 +120,15 @@ pub(crate) fn respects_backoff(sim: &Simulation, event: &Event<'_>) -> CheckResu
     if call.kind != CommandKind::CreateLease || sim.history.jumped {
         return Ok(());
     }
-    let until = record(sim, call).and_then(|record| record.backoff.not_before);
+    let mut until = record(sim, call).and_then(|record| record.backoff.not_before);
+    // The second attempt of an update has a backoff of its own.
+    if sim.disk.record(&call.slot).is_some_and(|record| record.attempt == call.attempt)
+        && let Some(last) = sim.history.backoffs.get(&call.slot)
+    {
+        until = until.max(last.not_before);
+    }
     let wall = sim.wall();
+    sim.coverage.count_if(until.is_some());
     unless(until.is_some_and(|until| until > wall), || {
         format!("{} requests a lease at {wall:?}, before {until:?}", call.slot)
     })
@@ -128,6 +140,7 @@ pub(crate) fn attempt_once(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         return Ok(());
     }
     let highest = sim.history.ordinals.get(&call.slot).copied().unwrap_or_default();
+    sim.coverage.count_if(sim.history.ordinals.contains_key(&call.slot));
     unless(sim.history.destroyed.contains(&call.attempt.uuid), || {
         format!("attempt {} of {} was destroyed before", call.attempt.ordinal, call.slot)
     })?;
@@ -139,6 +152,10 @@ pub(crate) fn attempt_once(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 pub(crate) fn own_only(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Entered(call) = event else { return Ok(()) };
     let own = sim.resources.id_of(call.attempt.uuid);
+    sim.coverage.count_if(
+        call.lease.is_some()
+            && sim.resources.leases.values().any(|lease| lease.origin == Origin::Foreign),
+    );
     unless(call.lease.as_ref().is_some_and(|lease| *lease != own), || {
         format!(
             "{} of {} targets the foreign lease {:?}",
@@ -165,6 +182,7 @@ pub(crate) fn one_lease(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     // The count may have dropped to zero since the intent was written.
     let surges = group.is_some_and(|group| group.policy.update.surge(group.count.max(1)) > 0)
         || sim.history.surging.contains(&call.step);
+    sim.coverage.count_if(mine > usize::from(surges));
     unless(mine > 1 + usize::from(surges), || format!("{} has {mine} leases", call.slot))
 }
 
@@ -181,6 +199,7 @@ pub(crate) fn within_count(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let limits = creates.filter_map(|intent| sim.history.bounds.get(&intent.step));
     let most = limits.copied().max().unwrap_or(0);
     let there = of_group.count();
+    sim.coverage.count_if(there >= most as usize);
     unless(there > most as usize, || {
         format!("{} has {there} leases, limit {most}", call.slot.group)
     })

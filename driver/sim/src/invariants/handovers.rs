@@ -65,6 +65,7 @@ fn one_owner(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     if sim.resources.handed_over.is_empty() {
         return Ok(());
     }
+    sim.coverage.count();
     let mut owners = BTreeMap::new();
     for attempt in sim.disk.records().flat_map(|record| record.attempts()) {
         let Some(lease) = attempt.stage.lease().filter(|_lease| attempt.may_own()) else {
@@ -81,6 +82,7 @@ fn handover_is_safe(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Written(_) = event else { return Ok(()) };
     for (slot, giver) in &sim.truth.training.givers {
         let was_misled = sim.truth.lives.get(giver).is_some_and(|life| life.was_misreported);
+        sim.coverage.count_if(!was_misled);
         if sim.truth.training.unfetched.contains(giver) && !was_misled {
             return Err(format!(
                 "{slot} has passed its machine on with outputs that were not fetched"

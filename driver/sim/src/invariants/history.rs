@@ -19,6 +19,7 @@ use reconciler_core::{
         AttemptId, AttemptOrdinal, Fence, Generation, IdempotencyKey, LogicalNodeId, OperationId,
         PassNumber, StepId, Uuid,
     },
+    observed::{Backoff, NodeRecord},
 };
 
 use super::quiescence::Compared;
@@ -57,6 +58,8 @@ pub(crate) struct History {
     pub(crate) causes: BTreeSet<Uuid>,
     /// Attempts with an ambiguous outcome, and since when.
     pub(crate) ambiguous_since: BTreeMap<Uuid, u64>,
+    /// Attempts that have ever had one.
+    pub(crate) doubted: BTreeSet<Uuid>,
     /// How many inspections of each attempt gave no answer.
     pub(crate) unanswered: BTreeMap<Uuid, u32>,
     /// When each attempt was last observed.
@@ -71,6 +74,8 @@ pub(crate) struct History {
     pub(crate) bounds: BTreeMap<StepId, u32>,
     /// The steps whose group allowed a surge when they were journaled.
     pub(crate) surging: BTreeSet<StepId>,
+    /// The last backoff of each slot, until its failures are forgiven.
+    pub(crate) backoffs: BTreeMap<LogicalNodeId, Backoff>,
     /// Every intent, in order.
     pub(crate) intents: Vec<Intent>,
     /// The highest attempt number of each slot for which a lease was requested.
@@ -129,6 +134,7 @@ impl History {
     /// Records that an attempt's outcome is ambiguous from `since` on.
     pub(crate) fn doubt(&mut self, attempt: Uuid, since: u64) {
         self.ambiguous_since.insert(attempt, since);
+        self.doubted.insert(attempt);
         self.causes.insert(attempt);
     }
 
@@ -163,12 +169,14 @@ impl History {
         for write in &commit.records {
             match write {
                 RecordWrite::Put(record) => {
+                    self.note_backoff(record);
                     let had = self.attempts.entry(record.slot.clone()).or_default();
                     had.extend(record.attempts().map(|one| one.attempt.uuid));
                 }
                 RecordWrite::Remove(slot) => {
                     // The slot's next record numbers its attempts from the start, with new UUIDs.
                     self.ordinals.remove(slot);
+                    self.backoffs.remove(slot);
                     self.retired.extend(self.attempts.remove(slot).into_iter().flatten());
                 }
             }
@@ -196,6 +204,16 @@ impl History {
             if let OperationWrite::Open { id, .. } = write {
                 self.newest.1 = self.newest.1.max(*id);
             }
+        }
+    }
+
+    /// A new attempt no longer has the end of the backoff in its record, so that is kept here.
+    fn note_backoff(&mut self, record: &NodeRecord) {
+        let NodeRecord { slot, backoff, .. } = record;
+        if backoff.not_before.is_some() && backoff.failures > 0 {
+            self.backoffs.insert(slot.clone(), backoff.clone());
+        } else if self.backoffs.get(slot).is_some_and(|last| last.failures != backoff.failures) {
+            self.backoffs.remove(slot);
         }
     }
 

@@ -72,6 +72,7 @@ pub(super) const INVARIANTS: [Invariant; 3] = [
 /// No scenario changes only the machine of the job, or asks to resume.
 fn own_checkpoints(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Worked { effect: Effect::Chore(..), .. } = event else { return Ok(()) };
+    sim.coverage.count_if(sim.truth.training.runs.len() > 1);
     let mixed = sim.truth.training.runs.iter().find(|(_, revisions)| revisions.len() > 1);
     mixed.map_or(Ok(()), |(run, revisions)| {
         Err(format!("run {run} has the revisions {revisions:?}"))
@@ -85,6 +86,9 @@ fn ranks_share_files(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     if !sim.setup().is_some_and(is_shared) || !node.request.spec.is_together() {
         return Ok(());
     }
+    sim.coverage.count_if(
+        sim.truth.lives.values().any(|life| life.slot == node.request.slot && life.has_run),
+    );
     let size = sim.disk.shape().and_then(|row| row.shape.wanted(&node.request.slot));
     let mut ranks = sim.disk.records().filter(|record| {
         record.slot.group == node.request.slot.group
@@ -99,9 +103,7 @@ fn ranks_share_files(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 fn trials_take_turns(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Written(written) = event else { return Ok(()) };
     let Some(at_once) = sim.setup().and_then(|setup| setup.at_once) else { return Ok(()) };
-    // The later of two records of one slot wins.
-    let records = sim.disk.records().chain(written.all.iter());
-    let trials = records.filter(|record| record.slot.group.as_str() == TRAIN);
+    let trials = sim.disk.records().filter(|record| record.slot.group.as_str() == TRAIN);
     let trials: BTreeMap<_, _> = trials.map(|record| (record.slot.index, record)).collect();
     let running = trials.values().filter(|record| record.may_run()).count();
     let rented = trials
@@ -111,6 +113,7 @@ fn trials_take_turns(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let intents = written.commit.intents.iter();
     for intent in intents.filter(|intent| intent.slot.group.as_str() == TRAIN) {
         let kind = intent.action.kind();
+        sim.coverage.count_if(kind == CommandKind::StartBootstrap && running >= at_once as usize);
         let is_over = (kind == CommandKind::StartBootstrap && running > at_once as usize)
             || (kind == CommandKind::CreateLease && rented > at_once as usize);
         if is_over {
@@ -153,6 +156,7 @@ pub(super) fn starts_together(sim: &Simulation, event: &Event<'_>) -> CheckResul
     let Some(start) = starts.find(|it| it.slot.group.as_str() == TRAIN) else { return Ok(()) };
     let size =
         sim.disk.shape().and_then(|row| row.shape.wanted(&start.slot)).map_or(0, |it| it.count);
+    sim.coverage.count_if(size > 1);
     let records = written.all.iter().chain(sim.disk.records());
     let set_up =
         records.filter(|it| it.slot.group == start.slot.group && it.stage.endpoint().is_some());
@@ -169,6 +173,9 @@ pub(super) fn outputs_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         && sim.resources.of_attempt(*attempt).is_some();
     let is_excused = sim.history.lacked.contains(attempt)
         || sim.truth.lives.get(attempt).is_some_and(|it| it.was_misreported || it.was_left_behind);
+    sim.coverage.count_if(
+        call.kind == CommandKind::DestroyLease && call.slot.group.as_str() == TRAIN && !is_excused,
+    );
     unless(call.kind == CommandKind::DestroyLease && is_unfetched && !is_excused, || {
         format!("{} is destroyed with outputs that were not fetched", call.slot)
     })
@@ -176,6 +183,11 @@ pub(super) fn outputs_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 
 pub(super) fn paying_stops(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Settled { .. } = event else { return Ok(()) };
+    sim.coverage.count_if(sim.disk.records().any(|record| {
+        record.slot.group.as_str() == TRAIN
+            && record.spec.provider.as_str() == RENTED
+            && record.is_completed()
+    }));
     let rented = sim
         .resources
         .leases

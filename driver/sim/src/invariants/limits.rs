@@ -26,6 +26,7 @@ pub(crate) fn hourly_limit(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let leases = sim.resources.leases.values();
     let rented = leases.filter(|lease| lease.provider == RENTED && lease.origin == Origin::Ours);
     let price = rented.count() as u64 * HOURLY_DOLLARS;
+    sim.coverage.count_if(price >= limit);
     unless(price > limit, || format!("the leases cost ${price} an hour, limit ${limit}"))
 }
 
@@ -72,6 +73,7 @@ fn given_up(
     (limit, end): (&str, u64),
     is_under: impl Fn(&Resource) -> bool,
 ) -> CheckResult {
+    sim.coverage.count_if(sim.now() >= end + STEP_MS);
     let mut leases =
         sim.resources.leases.values().filter(|it| it.origin == Origin::Ours && is_under(it));
     let left = if sim.now() < end + STEP_MS {
@@ -101,6 +103,7 @@ pub(crate) fn restarts_budgeted(sim: &Simulation, event: &Event<'_>) -> CheckRes
     };
     let recent =
         sim.truth.restarts.iter().filter(|at| last.since(**at).get() < seconds * 1_000).count();
+    sim.coverage.count_if(recent >= attempts as usize);
     unless(recent > attempts as usize, || {
         format!("{recent} restarts in {seconds} s, budget {attempts}")
     })

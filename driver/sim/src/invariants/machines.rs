@@ -117,16 +117,19 @@ fn slot_where(sim: &Simulation, is_wrong: impl Fn(Overdue) -> bool) -> Option<&L
 }
 
 fn deadline_armed(sim: &Simulation, _event: &Event<'_>) -> CheckResult {
+    sim.coverage.count_if(sim.machines.by_lease.values().any(|machine| machine.deadline.is_some()));
     let Some(slot) = slot_where(sim, |overdue| overdue.deadline > ARM_MS) else { return Ok(()) };
     Err(format!("the deadline on the machine of {slot} does not match its limits"))
 }
 
 fn stuck_machine_stops(sim: &Simulation, _event: &Event<'_>) -> CheckResult {
+    sim.coverage.count_if(sim.machines.by_lease.values().any(|machine| machine.overdue.stop > 0));
     let Some(slot) = slot_where(sim, |overdue| overdue.stop > PARK_MS) else { return Ok(()) };
     Err(format!("the machine of {slot} keeps running, although its transfers fail"))
 }
 
 fn machine_keeps_outputs(sim: &Simulation, _event: &Event<'_>) -> CheckResult {
+    sim.coverage.count_if(sim.machines.has_ended_with_outputs);
     let Some(slot) = &sim.machines.lost_outputs else { return Ok(()) };
     Err(format!("the machine of {slot} has destroyed itself with outputs that were not fetched"))
 }
@@ -139,6 +142,7 @@ fn settled_services_run(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             let slot = LogicalNodeId::new(group.group.clone(), index);
             let runs =
                 sim.resources.leases.values().any(|lease| lease.slot == slot && lease.runs());
+            sim.coverage.count();
             unless(!runs, || format!("the run has converged, but {slot} does not run"))?;
         }
     }

@@ -41,6 +41,8 @@ fn has_data(sim: &Simulation, slot: &LogicalNodeId) -> bool {
 
 pub(crate) fn one_off_removed(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Settled { .. } = event else { return Ok(()) };
+    sim.coverage
+        .count_if(sim.truth.lives.values().any(|life| original(&life.slot.group).is_some()));
     let mut leases = sim.resources.leases.values();
     let left = leases.find(|it| it.origin == Origin::Ours && original(&it.slot.group).is_some());
     left.map_or(Ok(()), |left| Err(format!("{} outlasts its command", left.slot)))
@@ -51,6 +53,7 @@ pub(crate) fn host_capacity(sim: &Simulation, event: &Event<'_>) -> CheckResult 
     let most = sim.setup().and_then(|setup| setup.host_nodes).unwrap_or(0);
     let leases = sim.resources.leases.values();
     let there = leases.filter(|it| it.host() == Some(host) && sim.truth.counts(it)).count();
+    sim.coverage.count_if(there >= most as usize);
     unless(there > most as usize, || format!("host {host} has {there} nodes, capacity {most}"))
 }
 
@@ -61,6 +64,7 @@ pub(crate) fn port_once_per_host(sim: &Simulation, event: &Event<'_>) -> CheckRe
     let Some(host) = new.host().filter(|_| has_port(new) && sim.truth.counts(new)) else {
         return Ok(());
     };
+    sim.coverage.count();
     let mut there = sim.resources.leases.values().filter(|it| it.host() == Some(host));
     let other = there.find(|it| it.attempt != new.attempt && has_port(it) && sim.truth.counts(it));
     other.map_or(Ok(()), |other| {
@@ -74,6 +78,7 @@ pub(crate) fn placed_by_rules(sim: &Simulation, event: &Event<'_>) -> CheckResul
     let needs_east =
         setup.east.iter().any(|name| name == original(group).unwrap_or(group.as_str()));
     let fits = host.map_or(lease.provider != OWN, |(_, zone)| !needs_east || *zone == "east");
+    sim.coverage.count_if(needs_east);
     unless(!fits, || format!("{} is created on {} at {host:?}", lease.slot, lease.provider))
 }
 
@@ -88,6 +93,7 @@ pub(crate) fn unreachable_is_not_gone(sim: &Simulation, event: &Event<'_>) -> Ch
         let Some((since, host)) = since.zip(host) else { return Ok(()) };
         let is_due = after.is_some_and(|after| sim.now() >= since + after * 1_000);
         let is_asked = changed_at >= since || sim.truth.ever_drained.contains(host);
+        sim.coverage.count_if(!is_asked);
         unless(!is_due && !is_asked, || {
             format!(
                 "{} gets a copy, although it has run on {host}, which is down since {since}",
@@ -104,6 +110,7 @@ pub(crate) fn closed_host_unused(sim: &Simulation, event: &Event<'_>) -> CheckRe
     creates.try_for_each(|intent| {
         let record = sim.disk.record(&intent.slot).and_then(|it| it.of_attempt(intent.attempt));
         let host = record.and_then(|record| record.spec.site());
+        sim.coverage.count_if(host.is_some() && !sim.truth.closed.is_empty());
         let Some(host) = host.filter(|host| sim.truth.closed.contains_key(*host)) else {
             return Ok(());
         };
@@ -115,6 +122,7 @@ pub(crate) fn closed_host_unused(sim: &Simulation, event: &Event<'_>) -> CheckRe
 
 pub(crate) fn drained_host_empty(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Settled { driver } = event else { return Ok(()) };
+    sim.coverage.count_if(sim.truth.closed.values().any(|is_drained| *is_drained));
     sim.resources.leases.values().filter(|it| it.runs()).try_for_each(|lease| {
         let group = driver.controller().shape().group(&lease.slot.group);
         let stays =
@@ -130,5 +138,6 @@ pub(crate) fn single_writer(sim: &Simulation, event: &Event<'_>) -> CheckResult 
     let Event::Applied { .. } = event else { return Ok(()) };
     let leases = sim.resources.leases.values();
     let writers = leases.filter(|it| it.runs() && is_writer(sim, &it.slot.group)).count();
+    sim.coverage.count_if(writers > 0);
     unless(writers > 1, || format!("the volume has {writers} writers"))
 }

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use driver_runtime::event_loop::EventLoop;
 use reconciler_core::{
-    id::LogicalNodeId,
+    id::{Generation, LogicalNodeId},
     observed::{DeadlinePause, NodeRecord, Rollout, Shared},
     reconcile::reconcile,
 };
@@ -17,6 +17,7 @@ pub(crate) fn promise_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Stepped { .. } = event else { return Ok(()) };
     let promised = sim.history.promised;
     let stored = sim.disk.shape().map(|row| row.shape.generation).unwrap_or_default();
+    sim.coverage.count_if(promised > Generation::default());
     if stored < promised {
         return Err(format!("generation {promised} was acknowledged, but {stored} is stored"));
     }
@@ -29,6 +30,7 @@ const STEPS_MAX: u32 = 400;
 
 pub(crate) fn sleeps(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Stepped { driver, .. } = event else { return Ok(()) };
+    sim.coverage.count();
     if sim.history.steps.1 <= STEPS_MAX {
         return Ok(());
     }
@@ -45,6 +47,7 @@ pub(crate) fn pauses_while_full(sim: &Simulation, event: &Event<'_>) -> CheckRes
     if !sim.has_stepped {
         return Ok(());
     }
+    sim.coverage.count_if(sim.is_seen_full && sim.now() < sim.full_until);
     match (sim.now() < sim.full_until, driver.is_paused()) {
         (true, false) if sim.is_seen_full => Err("the driver works on a full disk".to_owned()),
         (false, true) => Err("the driver is paused although the disk has room".to_owned()),
@@ -102,6 +105,7 @@ fn agree(
     driver: &EventLoop,
     normalize: impl Fn(NodeRecord) -> NodeRecord,
 ) -> CheckResult {
+    sim.coverage.count_if(sim.disk.records().next().is_some());
     let state = driver.controller();
     let mut known = state.cluster().groups().flat_map(|(_, group)| group.records());
     let mut stored = sim.disk.records();
@@ -166,6 +170,7 @@ fn differs(known: Option<&Shared<NodeRecord>>, stored: Option<&Shared<NodeRecord
 
 pub(crate) fn all_accounted(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Settled { driver } = event else { return Ok(()) };
+    sim.coverage.count_if(!sim.resources.leases.is_empty());
     let lost = sim.resources.leases.iter().find(|(id, resource)| {
         let record = driver.controller().cluster().record(&resource.slot);
         let mut attempts = record.into_iter().flat_map(|record| record.attempts());
@@ -183,6 +188,7 @@ pub(crate) fn all_accounted(sim: &Simulation, event: &Event<'_>) -> CheckResult 
 
 pub(crate) fn steady(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Settled { driver } = event else { return Ok(()) };
+    sim.coverage.count();
     let state = driver.controller();
     let plan = reconcile(state.cluster(), state.shape(), sim.wall());
     if plan.is_empty() { Ok(()) } else { Err(format!("a settled run still decides {plan:?}")) }

@@ -2,6 +2,13 @@
 //!
 //! A check sees the event, the simulated world, the journal and the history. It sees the driver's
 //! memory only in the events that carry the driver.
+//!
+//! To add an invariant:
+//!
+//! 1. Write its check, and add it to the list in its file. A new list goes in `OF_ANY_SCRIPT`.
+//! 2. Call `sim.coverage.count()` in the check where its precondition holds. If no fixed seed gets
+//!    there, extend a plot in `scenario/plots.rs`.
+//! 3. Add a defect in `bugs/defects.rs`, and a test that calls `assert_found` with it.
 
 use std::fmt;
 
@@ -9,7 +16,10 @@ use super::{
     attachments, changes, commits, effects, limits, placement, quiescence, releases, schedules,
     traffic,
 };
-use crate::{scenario::event::Event, simulation::Simulation};
+use crate::{
+    scenario::{event::Event, script::Script},
+    simulation::Simulation,
+};
 
 /// Checks one event, and describes the violation if there is one.
 pub(crate) type Check = fn(&Simulation, &Event<'_>) -> CheckResult;
@@ -455,37 +465,55 @@ const OF_RELEASES: [Invariant; 8] = [
     ),
 ];
 
+/// Every list of invariants that needs no setup.
+const OF_ANY_SCRIPT: &[&[Invariant]] = &[
+    &INVARIANTS,
+    &OF_NODES,
+    &OF_RESOURCES,
+    &OF_JOURNAL,
+    &OF_TRAFFIC,
+    &super::machines::INVARIANTS,
+    &super::outages::recovery::INVARIANTS,
+    &super::work::INVARIANTS,
+    &super::deploys::INVARIANTS,
+    &super::outages::problems::INVARIANTS,
+    &super::outages::volume_moves::INVARIANTS,
+    &super::sites::INVARIANTS,
+    &super::jobs::INVARIANTS,
+    &super::handovers::INVARIANTS,
+    &super::outages::standing_orders::INVARIANTS,
+];
+
+fn lists(has_setup: bool) -> impl Iterator<Item = &'static Invariant> {
+    let of_setup: &[&[Invariant]] = if has_setup { &[&OF_SETUP, &OF_RELEASES] } else { &[] };
+    OF_ANY_SCRIPT.iter().chain(of_setup).copied().flatten()
+}
+
+/// Every invariant that is checked against events.
+pub fn all_invariants() -> impl Iterator<Item = &'static Invariant> {
+    lists(true)
+}
+
+/// The invariants that a simulation of `script` checks.
+pub(crate) fn of_script(script: &Script) -> Vec<&'static Invariant> {
+    lists(script.setup.is_some())
+        .filter(|invariant| script.defect.is_none_or(|defect| defect.invariant() == invariant.name))
+        .collect()
+}
+
 /// Checks every invariant against an event, and records the first violation.
 pub(crate) fn check(sim: &mut Simulation, event: &Event<'_>) {
     if sim.broken.is_some() {
         return;
     }
-    let broken =
-        |invariant: &Invariant| Some((invariant.name, (invariant.check)(sim, event).err()?));
-    let of_setup = if sim.config.is_some() { &OF_SETUP[..] } else { &[] };
-    let of_releases = if sim.config.is_some() { &OF_RELEASES[..] } else { &[] };
-    let lists = [&INVARIANTS[..], &OF_NODES, &OF_RESOURCES, &OF_JOURNAL, &OF_TRAFFIC, of_setup];
-    let find = |list: &[Invariant]| match sim.defect {
-        None => list.iter().find_map(broken),
-        Some(defect) => list.iter().find(|it| it.name == defect.invariant()).and_then(broken),
-    };
-    if let Some((invariant, why)) = lists
-        .into_iter()
-        .chain([
-            of_releases,
-            &super::machines::INVARIANTS,
-            &super::outages::recovery::INVARIANTS,
-            &super::work::INVARIANTS,
-            &super::deploys::INVARIANTS,
-            &super::outages::problems::INVARIANTS,
-            &super::outages::volume_moves::INVARIANTS,
-            &super::sites::INVARIANTS,
-            &super::jobs::INVARIANTS,
-            &super::handovers::INVARIANTS,
-            &super::outages::standing_orders::INVARIANTS,
-        ])
-        .find_map(find)
-    {
-        sim.fail(invariant, why);
+    let invariants = std::mem::take(&mut sim.invariants);
+    for invariant in &invariants {
+        let result = (invariant.check)(sim, event);
+        sim.coverage.finish(invariant.name);
+        if let Err(why) = result {
+            sim.fail(invariant.name, why);
+            break;
+        }
     }
+    sim.invariants = invariants;
 }

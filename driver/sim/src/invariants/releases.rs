@@ -27,6 +27,7 @@ pub(crate) fn releases_recorded(sim: &Simulation, event: &Event<'_>) -> CheckRes
     let count = row.shape.origin().releases.list.len();
     unless(count != made, || format!("{count} of {made} releases are listed"))?;
     let changed = revised(written.shape, &row.shape);
+    sim.coverage.count_if(!changed.is_empty());
     let listed: Vec<_> = last.iter().flat_map(|release| release.groups.keys()).collect();
     unless(!changed.is_empty() && listed != changed, || {
         format!("release {number} lists {listed:?}, but changes {changed:?}")
@@ -44,6 +45,7 @@ pub(crate) fn rollback_restores(sim: &Simulation, event: &Event<'_>) -> CheckRes
     };
     for group in revised(written.shape, &row.shape).into_iter().filter_map(|it| row.shape.group(it))
     {
+        sim.coverage.count();
         let name = &group.group;
         let runs = group.policy.kind == GroupKind::Job && group.count > 0 && name.as_str() != CRON;
         unless(runs, || format!("the rollback runs the job {name} again"))?;
@@ -77,6 +79,10 @@ pub(crate) fn rollback_unblocks(sim: &Simulation, event: &Event<'_>) -> CheckRes
     }
     shape.groups().filter(|group| sim.truth.rolled_back.contains(&group.group)).try_for_each(
         |group| {
+            sim.coverage.count_if(group.policy.after.keys().any(|job| {
+                went_back_without(sim, &group.group, job)
+                    && sim.disk.records().any(|node| node.slot.group == *job && node.hold.is_some())
+            }));
             held_back(cluster, shape, group).iter().try_for_each(|lack| {
                 let has_failed = lack.condition == GateCondition::Completed && lack.held > 0;
                 unless(has_failed && went_back_without(sim, &group.group, &lack.group), || {

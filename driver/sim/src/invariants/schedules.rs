@@ -33,6 +33,7 @@ pub(crate) fn firing_runs_once(sim: &Simulation, event: &Event<'_>) -> CheckResu
     let others = sim.truth.lives.iter().filter(|(attempt, _)| **attempt != call.attempt.uuid);
     let ran = others.filter(|(_, it)| it.slot == call.slot && it.has_run && !it.was_misreported);
     let (ran, runs) = (ran.count(), sim.truth.runs);
+    sim.coverage.count_if(ran > 0);
     unless(ran >= runs, || format!("{} starts workload {} for {runs} runs", call.slot, ran + 1))
 }
 
@@ -45,6 +46,12 @@ pub(crate) fn run_starts_current(sim: &Simulation, event: &Event<'_>) -> CheckRe
         let first_try = sim.disk.record(&intent.slot).filter(|it| it.backoff.failures == 0);
         let both = first_try.zip(row.shape.group(&intent.slot.group));
         let is_old = both.is_some_and(|(record, group)| record.revision != group.revision);
+        sim.coverage.count_if(both.is_some_and(|(_, group)| {
+            sim.truth
+                .lives
+                .values()
+                .any(|life| life.slot == intent.slot && life.revision != group.revision)
+        }));
         unless(is_old && !super::deploys::is_migration_open(sim, &row.shape), || {
             format!("{} starts a run with a revision that was replaced", intent.slot)
         })
@@ -57,6 +64,7 @@ pub(crate) fn firing_not_missed(sim: &Simulation, event: &Event<'_>) -> CheckRes
     let Some(handled) = handled.filter(|_| sim.has_had_turn(*process, driver)) else {
         return Ok(());
     };
+    sim.coverage.count();
     let due = firing_before(sim, sim.wall().as_millis() - STEP_MS).filter(|due| due > handled);
     due.map_or(Ok(()), |due| Err(format!("the firing at {due} has not been handled")))
 }

@@ -1,6 +1,11 @@
 //! Invariants of a site: the judgement of its updates by their errors, and the orders that its
 //! certificate authority asks for or defers.
 
+use reconciler_core::{
+    desired::{ClusterShape, RunNodeGroupSpec},
+    hold::HoldCode,
+};
+
 use super::{
     changes::each_replaced,
     registry::{CheckResult, Invariant, invariant, unless},
@@ -41,6 +46,7 @@ fn broken_release_stops(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let (Event::Written(written), Some(proof)) = (event, &sim.site.traffic.proof) else {
         return Ok(());
     };
+    sim.coverage.count_if(proof.process == written.process && !sim.history.jumped);
     let is_known = proof.process == written.process
         && written.commit.at.since(proof.reported_at).get() > REPLY_MS
         && !sim.history.jumped;
@@ -61,20 +67,49 @@ fn good_release_stays(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let (Event::Written(written), Some(setup)) = (event, sim.setup()) else { return Ok(()) };
     let (Some(visitors), Some(before)) = (setup.visitors, written.shape) else { return Ok(()) };
     // The shape of the commit may be that of the rollback.
-    let mut served =
-        before.groups().filter(|group| setup.site.as_deref() == Some(group.group.as_str()));
-    let is_good = served.all(|group| !visitors.is_broken(&group.spec));
-    // tidy: reads the event as an operator would
-    let failure =
-        written.commit.events.iter().find(|event| {
-            event.kind == "update" && event.text.as_str().contains("and max_errors is")
-        });
-    unless(is_good && failure.is_some(), || format!("a good release has failed: {failure:?}"))
+    let served = before.groups().find(|group| setup.site.as_deref() == Some(group.group.as_str()));
+    let Some(served) = served.filter(|group| !visitors.is_broken(&group.spec)) else {
+        return Ok(());
+    };
+    let name = &served.group;
+    let mut bound = before.groups().filter(|group| setup.atomic || group.group == *name);
+    if bound.any(|group| has_reason_to_fail(sim, group)) {
+        return Ok(());
+    }
+    let is_in_outage = sim.site.traffic.outages.iter().any(|outage| outage.contains(&sim.now()));
+    sim.coverage.count_if(is_in_outage && sim.disk.rollouts().any(|(group, _)| group == name));
+    let has_failed = |shape: &ClusterShape| shape.failed_updates().any(|(group, _)| group == name);
+    let goes_back = written
+        .commit
+        .shape
+        .as_ref()
+        .is_some_and(|row| has_failed(&row.shape) && !has_failed(before));
+    let is_held = written.commit.groups.iter().any(|write| {
+        write.group == *name
+            && write.hold.as_ref().is_some_and(|hold| hold.code == HoldCode::UpdateStalled)
+    });
+    unless(goes_back || is_held, || {
+        format!("the update of {name} has failed, although nothing is wrong with it")
+    })
+}
+
+/// True if a node of the group's revision was in trouble, or if its update may have run out of time.
+fn has_reason_to_fail(sim: &Simulation, group: &RunNodeGroupSpec) -> bool {
+    let had_trouble = sim.truth.lives.iter().any(|(attempt, life)| {
+        life.slot.group == group.group
+            && life.revision == group.revision
+            && (life.was_troubled || sim.history.causes.contains(attempt))
+    });
+    let revised_at = sim.truth.revised_at.get(&group.group);
+    let is_late =
+        revised_at.is_some_and(|at| sim.wall().since(*at) >= group.policy.update.progress_deadline);
+    had_trouble || is_late || sim.history.jumped || !sim.truth.refused.is_empty()
 }
 
 fn retry_after_obeyed(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Worked { effect: Effect::Order, .. } = event else { return Ok(()) };
     let Some(until) = sim.certificates.deferred else { return Ok(()) };
+    sim.coverage.count_if(!sim.history.jumped);
     unless(sim.now() < until && !sim.history.jumped, || format!("an order before {until}"))
 }
 
@@ -87,6 +122,7 @@ fn revoked_is_ordered(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     };
     // Earlier orders may have begun a pause.
     let is_free = certificate.orders.count == 0 && !sim.history.jumped;
+    sim.coverage.count_if(is_free && told == *process);
     let had_turn = told == *process && driver.is_idle() && sim.now() > at + REPLY_MS;
     unless(is_free && had_turn && certificate.next_order(sim.wall()) > sim.wall(), || {
         "no order is due for the revoked certificate".to_owned()

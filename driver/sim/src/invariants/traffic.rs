@@ -48,6 +48,7 @@ pub(crate) fn only_ready_get_traffic(sim: &Simulation, event: &Event<'_>) -> Che
     for route in table(sim, *process) {
         let life = sim.truth.lives.get(&route.attempt);
         let Some(life) = life.filter(|life| !life.was_misreported) else { continue };
+        sim.coverage.count_if(route.is_probed);
         let was_ready = life.has_run && (life.has_passed || !route.is_probed);
         unless(!was_ready, || format!("{} gets traffic, but was never ready", life.slot))?;
         let Some((_, at)) = life.unready.filter(|(reported_to, _)| reported_to == process) else {
@@ -64,6 +65,7 @@ pub(crate) fn only_ready_get_traffic(sim: &Simulation, event: &Event<'_>) -> Che
 pub(crate) fn unrouted_before_stop(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Entered(call) = event else { return Ok(()) };
     let stops = matches!(call.kind, CommandKind::CancelBootstrap | CommandKind::DestroyLease);
+    sim.coverage.count_if(stops);
     unless(
         stops && table(sim, call.process).iter().any(|it| it.attempt == call.attempt.uuid),
         || format!("{} of {}, which still gets traffic", call.kind.as_str(), call.slot),

@@ -64,6 +64,16 @@ pub(crate) struct Life {
     pub(crate) cut_off_at: Option<u64>,
 }
 
+/// The outages of one host.
+#[derive(Default)]
+pub(crate) struct Outages {
+    pub(crate) count: u32,
+    /// When the last one began.
+    pub(crate) since: u64,
+    /// How often a driver has begun to report one.
+    pub(crate) reports: u32,
+}
+
 /// The true spend.
 #[derive(Default)]
 pub(crate) struct Spend {
@@ -103,6 +113,16 @@ pub(crate) struct Truth {
     pub(crate) is_firing: bool,
     /// The groups whose update an operator has ever asked to resume.
     pub(crate) resumed: BTreeSet<String>,
+    /// The groups that an operator has ever asked to stop or to start, or whose count has changed.
+    pub(crate) switched: BTreeSet<String>,
+    /// The attempts that had failed for good when the operator last sent `up`.
+    pub(crate) stuck_at_up: BTreeSet<Uuid>,
+    /// By host.
+    pub(crate) outages: BTreeMap<String, Outages>,
+    /// When a driver last took a step without being able to act.
+    pub(crate) hindered_at: u64,
+    /// How often its host has restarted each attempt.
+    pub(crate) host_restarts: BTreeMap<Uuid, u32>,
     /// The hosts that an operator has closed, and whether each is drained.
     pub(crate) closed: BTreeMap<String, bool>,
     /// The hosts that an operator has ever asked to drain.
@@ -238,6 +258,10 @@ pub(crate) fn count_spend(sim: &mut Simulation) {
 
 /// Records that a host has gone down.
 pub(crate) fn cut_off(sim: &mut Simulation, host: &str) {
+    let now = sim.now();
+    let outages = sim.truth.outages.entry(host.to_owned()).or_default();
+    outages.count += 1;
+    outages.since = now;
     let there = sim.resources.leases.values().filter(|it| it.host() == Some(host));
     let is_steady = |resource: &Resource| {
         let wanted = sim.disk.shape().and_then(|row| row.shape.wanted(&resource.slot));
@@ -250,7 +274,6 @@ pub(crate) fn cut_off(sim: &mut Simulation, host: &str) {
         })
     };
     let there = there.map(|it| (it.attempt, healthy(sim, it.attempt).is_some() && is_steady(it)));
-    let now = sim.now();
     for (attempt, is_in_order) in there.collect::<Vec<_>>() {
         sim.truth.update(attempt, |life| {
             life.was_troubled = true;
@@ -267,6 +290,12 @@ pub(crate) fn sent(sim: &mut Simulation, command: &Command) {
         command
     {
         sim.truth.resumed.insert(group.clone());
+    } else if let Command::Plain(Input::Stop(subject) | Input::Start(subject)) = command {
+        let group = subject.parse::<LogicalNodeId>().map(|slot| slot.group.to_string());
+        sim.truth.switched.insert(group.unwrap_or_else(|_| subject.clone()));
+    } else if *command == Command::Up {
+        let stuck = sim.disk.records().filter(|record| record.is_stuck());
+        sim.truth.stuck_at_up = stuck.map(|record| record.attempt.uuid).collect();
     } else if let Command::Uncordon(host) = command {
         sim.truth.closed.remove(host);
     } else if let Command::Cordon(host) = command {
@@ -300,6 +329,7 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
     if let Some(row) = &written.commit.shape {
         reshaped(sim, written, &row.shape);
         fired(sim, written, &row.shape);
+        super::outages::problems::count_reports(sim, written, &row.shape);
         if !revised(written.shape, &row.shape).is_empty() {
             sim.truth
                 .releases
@@ -412,6 +442,9 @@ fn reshaped(sim: &mut Simulation, written: &Written<'_>, shape: &ClusterShape) {
             (old.count, old.revision, &old.power) != (group.count, group.revision, &group.power)
         }) {
             sim.truth.changed_at.insert(name.clone(), now);
+        }
+        if old.is_some_and(|old| old.count != group.count) {
+            sim.truth.switched.insert(name.to_string());
         }
         if group.count == 0 {
             sim.truth.first_lease.remove(name);

@@ -81,6 +81,7 @@ fn is_host(machine: &Machine, host: &str) -> bool {
 
 fn work_follows_journal(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Worked { effect, .. } = event else { return Ok(()) };
+    sim.coverage.count();
     let shape = || sim.disk.shape().map(|row| &row.shape).ok_or("the journal has no shape");
     match *effect {
         Effect::Chore(node, chore) => {
@@ -146,6 +147,7 @@ fn work_follows_journal(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 fn work_is_fenced(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Worked { fence, .. } = event else { return Ok(()) };
     let current = sim.disk.fence();
+    sim.coverage.count_if(sim.processes.iter().filter(|process| !process.dead).count() > 1);
     unless(*fence != current, || format!("work starts under fence {fence} instead of {current}"))
 }
 
@@ -153,6 +155,7 @@ fn backups_end(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let (Event::Settled { .. }, Some(row)) = (event, sim.disk.shape()) else { return Ok(()) };
     for volume in row.shape.run_settings().backups.keys() {
         let open = row.shape.firings(&Scheduled::Backup(volume.clone())).and_then(Firings::open);
+        sim.coverage.count();
         unless(open.is_some(), || format!("the backup of {volume} does not end"))?;
     }
     Ok(())
@@ -171,6 +174,14 @@ fn lacks_hosts(sim: &Simulation, group: &RunNodeGroupSpec) -> bool {
 fn setup_before_commit(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Written(written) = event else { return Ok(()) };
     let Some(row) = &written.commit.shape else { return Ok(()) };
+    sim.coverage.count_if(
+        row.shape.origin().releases.preparing.is_some()
+            && sim
+                .file
+                .1
+                .as_ref()
+                .is_some_and(|file| file.groups().any(|group| has_bad_setup(&group.spec))),
+    );
     // A group without nodes has no machine to run the setup on, and a rollback may return to that.
     for group in row.shape.groups().filter(|group| group.count > 0 && has_bad_setup(&group.spec)) {
         let was_accepted = written.shape.is_some_and(|before| {
@@ -197,6 +208,7 @@ fn gateways_current(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let is_on_hosts = nodes.into_iter().all(|record| record.spec.provider.as_str() == OWN);
     let ready: BTreeSet<_> =
         serving(cluster, &service.group).map(|(node, _)| node.attempt.uuid).collect();
+    sim.coverage.count_if(!ready.is_empty());
     let issued = sim.certificates.stored.certificate.as_ref().map(|issued| &issued.pem);
     for host in INGRESS {
         let gateway = sim.site.gateways.get(host).ok_or_else(|| format!("{host} has no table"))?;
@@ -231,6 +243,12 @@ fn drained_at_gateways(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         return Ok(());
     }
     for (host, gateway) in &sim.site.gateways {
+        sim.coverage.count_if(
+            !is_excused(sim, call.process, host)
+                && sim
+                    .setup()
+                    .is_some_and(|setup| setup.site.as_deref() == Some(call.slot.group.as_str())),
+        );
         let is_routed = gateway.routes().any(|attempt| attempt == call.attempt.uuid);
         unless(is_routed && !is_excused(sim, call.process, host), || {
             format!("{} is stopped while the gateway on {host} routes to it", call.slot)
@@ -245,6 +263,7 @@ fn challenge_answered(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         let ingress =
             sim.site.gateways.get(host).and_then(|gateway| gateway.entry.ingress.as_ref());
         let has_answer = ingress.is_some_and(|ingress| ingress.challenges.contains_key(*token));
+        sim.coverage.count();
         unless(!has_answer, || format!("{host} does not answer the challenge"))?;
     }
     Ok(())
@@ -252,6 +271,7 @@ fn challenge_answered(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 
 fn orders_limited(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Worked { effect: Effect::Order, .. } = event else { return Ok(()) };
+    sim.coverage.count_if(!sim.certificates.orders.is_empty() && !sim.history.jumped);
     // The pauses are on the wall clock, because they must outlast a driver.
     let recent = sim.certificates.orders.iter().filter(|at| sim.now() < **at + HOUR_MS);
     unless(recent.count() >= 4 && !sim.history.jumped, || "a fifth order within an hour".to_owned())

@@ -1,4 +1,4 @@
-//! Generates a script from a seed. Every second one has a [`Setup`], with actions that concern it.
+//! Generates a script from a seed. That of an even seed has a random [`Setup`], with actions that concern it.
 
 use reconciler_core::desired::GroupKind;
 
@@ -15,8 +15,11 @@ use crate::world::{
 };
 
 impl Script {
-    /// Generates the script for a seed. That of an odd seed is just its scenario.
+    /// Generates the script for a seed. Odd seeds take turns between a plot and just their scenario.
     pub fn generate(seed: u64) -> Self {
+        if seed % 4 == 1 {
+            return super::plots::generate(seed);
+        }
         let mut script = Self::from(generate(seed));
         if seed % 2 == 1 {
             return script;

@@ -33,6 +33,8 @@ pub(crate) enum Event<'a> {
     Written(&'a Written<'a>),
     /// The driver has refused the operator's oldest request.
     Refused(&'a driver_protocol::Refusal),
+    /// The driver has confirmed it.
+    Confirmed,
     /// A driver took over the run and has not acted yet.
     Began { driver: &'a EventLoop },
     /// A driver finished one step of its event loop.

@@ -87,6 +87,13 @@ pub fn generate(seed: u64) -> Scenario {
     Scenario { seed, bug: None, groups, inputs }
 }
 
+/// A fault of the driver, its disk or its inspections. It changes no node.
+pub(super) fn driver_fault(groups: &[Group], rng: &mut Rng) -> Input {
+    let kind =
+        *rng.pick(&[Kind::Crashes, Kind::Crashes, Kind::Drivers, Kind::Disks, Kind::Inspections]);
+    random_input(kind, groups, rng)
+}
+
 fn fleet(first: &str, rng: &mut Rng) -> Vec<Group> {
     let n = rng.between(1, 3);
     let names = [first, "web", "zip"];

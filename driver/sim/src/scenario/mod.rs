@@ -5,6 +5,7 @@ pub(crate) mod event;
 pub(crate) mod fleet;
 pub(crate) mod generate;
 pub(crate) mod model;
+mod plots;
 pub(crate) mod rng;
 pub(crate) mod script;
 pub(crate) mod shrink;

@@ -25,6 +25,7 @@ use super::{
     volume_moves::{WholeCopies, host_of_copy},
 };
 use crate::{
+    Defect,
     invariants::registry,
     scenario::{event::Event, model::CrashPoint, rng::Rng},
     simulation::{SharedSim, Simulation},
@@ -93,6 +94,12 @@ impl SimHandler {
     /// Creates or removes a resource.
     async fn effect(&self, call: &ResourceCall, exists: bool) -> Result<(), EffectFailure> {
         let (fate, _running) = self.enter(call, true).await;
+        match self.shared.with(|sim| sim.defect) {
+            Some(Defect::ResourceCallDoubled) => drop(self.enter(call, false).await),
+            Some(Defect::EnsureFaked) if exists => return Ok(()),
+            Some(Defect::RemovalFaked) if !exists => return Ok(()),
+            _ => {}
+        }
         let result = self.shared.with(|sim| {
             let (id, verb) = (&call.record.id, if exists { "ensures" } else { "removes" });
             sim.log(&format!("driver {} {verb} {id}: {fate:?}", self.process));

@@ -236,7 +236,9 @@ impl ConfigFile {
         }
         if setup.writer.as_ref() == Some(name) {
             let is_shared = self.defect == Some(Defect::AccessIgnored);
-            add("boot.volumes = ['data']\n[volume.data]");
+            let mount =
+                if self.defect == Some(Defect::WriterUnlisted) { "data:ro" } else { "data" };
+            add(&format!("boot.volumes = ['{mount}']\n[volume.data]"));
             add(if is_shared { "access = 'shared'" } else { "access = 'single'" });
             if provider == OWN {
                 add(&format!("host = '{}'", super::volume_moves::FIRST_HOST));

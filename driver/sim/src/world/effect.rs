@@ -11,6 +11,7 @@ use super::{
     resources::{Origin, Resources},
 };
 use crate::{
+    Defect,
     invariants::{history::Call, registry, truth},
     scenario::{
         event::Event,
@@ -70,6 +71,9 @@ impl SharedSim {
                 Target::New(request) => {
                     sim.truth.requested(request, now);
                     None
+                }
+                Target::Lease(_) if sim.defect == Some(Defect::LeasesMixedUp) => {
+                    sim.resources.leases.keys().next().cloned()
                 }
                 Target::Lease(lease) => Some(lease.id.to_string()),
             };

@@ -49,7 +49,8 @@ impl SimHosts {
 impl Sites for SimHosts {
     fn states(&self) -> BTreeMap<String, Option<Redacted>> {
         self.shared.with(|sim| {
-            let is_honest = sim.defect != Some(Defect::OutageIsAbsence);
+            let is_honest =
+                !matches!(sim.defect, Some(Defect::OutageIsAbsence | Defect::OutageUnreported));
             let is_down = |host| is_honest && sim.resources.down.contains(host);
             HOSTS.map(|(host, _)| (host.to_owned(), is_down(host).then(unreachable))).into()
         })

@@ -41,6 +41,8 @@ const DISK_PRICE: Money = Money::from_micros(HOURLY_DOLLARS * 10_000);
 pub(crate) struct Machines {
     pub(crate) by_lease: BTreeMap<String, Machine>,
     pub(crate) failing_until: BTreeMap<MachineCall, u64>,
+    /// True once a machine has reached its deadline with outputs that were not fetched.
+    pub(crate) has_ended_with_outputs: bool,
     /// A node whose machine destroyed itself with outputs that were not fetched.
     pub(crate) lost_outputs: Option<LogicalNodeId>,
 }
@@ -100,6 +102,8 @@ fn tick(sim: &mut Simulation, stop_after: u64) {
             sim.truth.spend.unseen_ms += TICK_MS;
         }
         if machine.deadline.is_some_and(|at| at <= now) {
+            sim.machines.has_ended_with_outputs |=
+                sim.truth.training.unfetched.contains(&lease.attempt);
             ending.push((id.clone(), machine.keeps_disk));
         } else if now >= machine.used_at + stop_after {
             ending.push((id.clone(), true));

@@ -88,7 +88,12 @@ fn by_owner(sim: &mut Simulation, provider: &str, listing_fault: Option<ListingF
     if has_gaps && sim.defect != Some(Defect::OutageIsAbsence) {
         return Listing::Partial(shown, unreachable());
     }
-    let lacking = sim.resources.leases.values().filter(|resource| resource.provider == provider);
+    // Listings do not excuse a lease that a seeded defect hides.
+    let lacking = sim
+        .resources
+        .leases
+        .values()
+        .filter(|resource| resource.provider == provider && resource.visible_at < u64::MAX);
     let lacking: Vec<Uuid> = lacking.map(|t| t.attempt).filter(|a| !attempts.contains(a)).collect();
     for attempt in lacking {
         sim.history.unlisted(attempt, now);

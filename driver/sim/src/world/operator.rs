@@ -91,6 +91,7 @@ impl Operator {
                     self.shared.with(|sim| {
                         sim.history.promised = sim.history.promised.max(accepted.generation);
                         truth::confirmed(sim);
+                        registry::check(sim, &Event::Confirmed);
                     });
                     self.done("confirmed");
                 }
@@ -204,7 +205,7 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
         Command::Plain(input) | Command::Override(input) => edit(input, state)?,
         Command::OneOff(_) | Command::Interrupt => return None,
         Command::Up => {
-            let shape = Box::new(super::recovery::as_sent(sim, sim.file.1.as_deref()?.clone()));
+            let shape = Box::new(super::recovery::as_sent(sim, sim.file.1.as_deref()?));
             Edit::File { shape, digest: fleet::digest(sim.file.0) }
         }
         Command::Drain(host) if sim.defect != Some(Defect::DrainIsCordon) => {

@@ -132,6 +132,9 @@ impl SimProvider {
         let Some(turn) = self.shared.enter(self.process, ctx, kind, self.name, target) else {
             return std::future::pending().await;
         };
+        if self.defect == Some(Defect::EffectDoubled) {
+            self.shared.enter(self.process, ctx, kind, self.name, target);
+        }
         let act = |resources: &mut Resources, context: &ApplyContext<'_>| {
             if resources.is_down(target.host()) {
                 return Err(refusal(FailureClass::Unavailable));
@@ -189,6 +192,10 @@ impl SimProvider {
         let is_cut_off = self.shared.with(|sim| sim.resources.is_down(target.host()));
         let result = result.and_then(|done| if is_cut_off { Err(doubt()) } else { Ok(done) });
         self.shared.answer(at, &result);
+        if self.defect == Some(Defect::RetriedBlindly) && result.is_err() {
+            tokio::time::sleep(Duration::from_millis(1)).await;
+            self.shared.enter(self.process, ctx, kind, self.name, target);
+        }
         result
     }
 }
@@ -334,7 +341,7 @@ impl Provider for SimProvider {
             |resources, _| {
                 let gone = resources.leases.remove(lease.id.as_str());
                 if let Some(gone) = gone
-                    && matches!(self.defect, Some(Defect::DestroyFaked | Defect::LeaseLeaked))
+                    && self.defect.is_some_and(Defect::leaks_leases)
                 {
                     let hidden = Resource { visible_at: u64::MAX, ..gone };
                     resources.leases.insert(lease.id.to_string(), hidden);

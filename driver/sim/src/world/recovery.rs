@@ -18,7 +18,7 @@ use crate::{
 #[derive(Default)]
 pub(crate) struct Recovery {
     /// Without one, the run continues with an empty journal.
-    copy: MemoryStore,
+    pub(super) copy: MemoryStore,
     /// The number of releases that the copy has.
     releases: usize,
     /// True from the loss until `up` is answered. Drivers only observe meanwhile.
@@ -56,7 +56,7 @@ pub(crate) fn lose_server(sim: &mut Simulation) {
     sim.command(Command::Up);
 }
 
-fn is_declared(lease: &Resource, shape: &ClusterShape) -> bool {
+pub(crate) fn is_declared(lease: &Resource, shape: &ClusterShape) -> bool {
     let Some((group, revision)) = shape.wanted(&lease.slot).zip(lease.revision) else {
         return false;
     };
@@ -74,12 +74,11 @@ fn forget_journal(history: &mut History) {
 }
 
 /// The file as `up` applies it. On a server, it adopts the run's own nodes.
-pub(crate) fn as_sent(sim: &Simulation, shape: ClusterShape) -> ClusterShape {
-    if !sim.recovery.awaits_up || sim.defect == Some(Defect::SurvivorsNotAdopted) {
-        return shape;
-    }
+pub(crate) fn as_sent(sim: &Simulation, shape: &ClusterShape) -> ClusterShape {
     let mut origin = shape.origin().clone();
-    origin.options.adopts = true;
+    origin.options.adopts =
+        sim.recovery.awaits_up && sim.defect != Some(Defect::SurvivorsNotAdopted);
+    origin.options.keeps_release = sim.defect == Some(Defect::RetrySkipped);
     shape.with_origin(origin)
 }
 

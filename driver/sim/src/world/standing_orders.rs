@@ -93,7 +93,10 @@ fn restart_crashed(sim: &mut Simulation) {
         if lease.exit.as_ref().is_some_and(|status| streak.is_due(order, status, now)) {
             streak.note_start(now);
             lease.exit = None;
-            lease.handle = lease.handle.with_host_restarts(lease.handle.host_restarts() + 1);
+            *sim.truth.host_restarts.entry(lease.attempt).or_default() += 1;
+            if sim.defect != Some(Defect::HostRestartUnreported) {
+                lease.handle = lease.handle.with_host_restarts(lease.handle.host_restarts() + 1);
+            }
             restarted.push(lease.slot.clone());
         }
     }

@@ -29,7 +29,7 @@ use super::resources::Origin;
 use crate::{
     bugs::{
         catalog::Bug,
-        defects,
+        defects::{self, Defect},
         store::{acks_early, fake_ack, taken_over, torn},
     },
     invariants::{registry, truth},
@@ -46,6 +46,7 @@ pub(crate) struct SimStore {
     shared: SharedSim,
     process: usize,
     fence: Fence,
+    defect: Option<Defect>,
     last: Ticket,
     queue: Vec<Job>,
     answers: Answers,
@@ -66,6 +67,9 @@ impl SimStore {
         let (fence, bug, recovered) = shared.with(|sim| {
             let (disk, mut recovered) = sim.disk.restart();
             defects::corrupt(sim.defect, &mut recovered);
+            if sim.defect == Some(Defect::RecordsRevived) {
+                recovered.records = sim.recovery.copy.restart().1.records;
+            }
             sim.disk = disk;
             sim.taken_at = sim.now();
             let now = sim.taken_at;
@@ -76,6 +80,7 @@ impl SimStore {
             shared: shared.clone(),
             process,
             fence,
+            defect: shared.with(|sim| sim.defect),
             last: Ticket(0),
             queue: Vec::new(),
             answers: Arc::default(),
@@ -86,14 +91,17 @@ impl SimStore {
         };
         let recovered = taken_over(bug, through_bytes(recovered));
         if bug == Some(Bug::StepReplayed) {
-            store.replay();
+            store.replay(shared.with(|sim| sim.history.replayable(fence)));
+        } else if store.defect == Some(Defect::CreateReplayed)
+            && let Some(first) = shared.with(|sim| sim.history.intents.first().cloned())
+        {
+            store.replay(vec![Intent { fence, ..first }]);
         }
         (store, recovered)
     }
 
-    /// Acknowledges the newest settled intents again, for [`Bug::StepReplayed`].
-    fn replay(&self) {
-        let intents = self.shared.with(|sim| sim.history.replayable(self.fence));
+    /// Acknowledges settled intents again.
+    fn replay(&self, intents: Vec<Intent>) {
         if let Some(answer) = fake_ack(Ticket(0), self.fence, intents) {
             locked(&self.answers).push_back(answer);
         }
@@ -199,12 +207,16 @@ impl Store for SimStore {
 
     fn poll(&mut self) -> Option<Committed> {
         self.flush();
+        if self.defect == Some(Defect::JournalAlwaysWakes) {
+            locked(&self.wake)();
+        }
         locked(&self.answers).pop_front()
     }
 
     fn outage(&self) -> Option<BackendError> {
+        let lag = if self.defect == Some(Defect::RoomUnnoticed) { 10_000 } else { 0 };
         let is_full = self.shared.with(|sim| {
-            sim.now() < if sim.is_seen_full { sim.full_until } else { self.failing_until }
+            sim.now() < lag + if sim.is_seen_full { sim.full_until } else { self.failing_until }
         });
         is_full.then(|| BackendError::new(BackendErrorKind::Full, "the disk is full"))
     }
@@ -214,9 +226,9 @@ impl Store for SimStore {
     }
 }
 
-/// True if the commit is acknowledged before it is written, for [`defects::Defect::PermitEarly`].
+/// True if the commit is acknowledged before it is written, for [`Defect::PermitEarly`].
 fn permits_early(sim: &Simulation, commit: &Commit, writes: &[ResourceWrite]) -> bool {
-    sim.defect == Some(defects::Defect::PermitEarly)
+    sim.defect == Some(Defect::PermitEarly)
         && commit.intents.is_empty()
         && !writes.iter().any(|write| matches!(write, ResourceWrite::Begin(_)))
 }
@@ -240,8 +252,9 @@ fn write(
         return None;
     }
     let mut done = Vec::new();
-    for (ticket, commit, writes) in batch {
+    for (ticket, mut commit, writes) in batch {
         sim.attachments.writes = writes;
+        crate::bugs::writes::corrupt(sim, &mut commit);
         let acked =
             acks_early(sim.bug, &commit) || permits_early(sim, &commit, &sim.attachments.writes);
         let result = commit_fenced(sim, process, fence, commit);

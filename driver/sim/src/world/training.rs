@@ -34,10 +34,11 @@ pub(crate) fn is_shared(setup: &Setup) -> bool {
 
 pub(crate) fn keys(setup: &Setup, defect: Option<Defect>) -> String {
     let together = defect != Some(Defect::TogetherIgnored) && setup.at_once.is_none();
-    let shared = together && is_shared(setup);
+    let shared = together && is_shared(setup) && defect != Some(Defect::SharedIgnored);
     let idle =
         setup.idle_limit.map(|seconds| format!("\nidle_limit = '{seconds}s'")).unwrap_or_default();
-    let turns = setup.at_once.map(|limit| format!("\nat_once = {limit}")).unwrap_or_default();
+    let at_once = if defect == Some(Defect::AtOnceIgnored) { None } else { setup.at_once };
+    let turns = at_once.map(|limit| format!("\nat_once = {limit}")).unwrap_or_default();
     let kept = setup.release_after.map(|seconds| format!("\nrelease_after = '{seconds}s'"));
     let kept = kept.unwrap_or_default();
     format!(
@@ -80,7 +81,10 @@ pub(crate) fn gpu_reader(worker: Worker) -> GpuReader {
 }
 
 pub(crate) fn transport(worker: Worker) -> Transport {
-    Arc::new(move |permit, transfer| {
+    Arc::new(move |permit, mut transfer| {
+        if worker.shared.with(|sim| sim.defect == Some(Defect::RunsMixedUp)) {
+            transfer.run.id.clear();
+        }
         let worker = worker.clone();
         Box::pin(async move {
             worker.shared.with(|sim| sim.truth.training.note_run(&transfer));
@@ -113,7 +117,9 @@ fn finish(
     let Chore::Fetch(before) = transfer.chore else { return Ok(JobChange::Prepared) };
     // The driver may have been told that a running workload has ended.
     let is_misled = before.is_some() && sim.history.causes.contains(&lease.attempt);
-    if (!lease.runs() || is_misled) && sim.defect != Some(Defect::FetchFaked) {
+    if (!lease.runs() || is_misled)
+        && !matches!(sim.defect, Some(Defect::FetchFaked | Defect::LastFetchFaked))
+    {
         sim.truth.training.unfetched.remove(&lease.attempt);
     }
     Ok(JobChange::Fetched { files: 1, bytes: 1, before, warning: None })

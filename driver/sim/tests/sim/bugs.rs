@@ -1,6 +1,6 @@
 //! Tests the simulator itself: it must find every seeded bug.
 
-use driver_sim::{Bug, INVARIANTS, Scenario, generate, run, shrink};
+use driver_sim::{Bug, Scenario, all_invariants, generate, run, shrink};
 
 /// Each bug must be found within this many seeds.
 const SEEDS: u64 = 64;
@@ -65,13 +65,11 @@ fn shrunk_scenario_is_short_and_violates_the_same_invariant() {
 
 #[test]
 fn invariants_have_unique_names_and_descriptions() {
-    let mut names: Vec<&str> = INVARIANTS.iter().map(|invariant| invariant.name).collect();
+    let mut names: Vec<&str> = all_invariants().map(|invariant| invariant.name).collect();
     names.sort_unstable();
     names.dedup();
-    assert_eq!(names.len(), INVARIANTS.len());
+    assert_eq!(names.len(), all_invariants().count());
     assert!(
-        INVARIANTS
-            .iter()
-            .all(|invariant| !invariant.cites.is_empty() && !invariant.says.is_empty())
+        all_invariants().all(|invariant| !invariant.cites.is_empty() && !invariant.says.is_empty())
     );
 }

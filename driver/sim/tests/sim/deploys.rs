@@ -3,9 +3,13 @@
 #![cfg(test)]
 
 use driver_sim::{Script, play};
+use reconciler_core::desired::GateCondition;
 use serde_json::{Value, json};
 
-use crate::scripts::{assert_found, crash, script};
+use crate::{
+    defects::with_dependent,
+    scripts::{assert_all_found, assert_found, crash, script},
+};
 
 /// The node `web-0` fails whenever it runs in these seconds.
 fn failures(seconds: std::ops::Range<u64>) -> impl Iterator<Item = Value> {
@@ -30,7 +34,10 @@ fn assert_shows(script: Script, expected: [&str; 2]) {
 #[test]
 fn a_release_is_journaled_before_its_setup_and_keeps_its_result() {
     let steps = json!([[30, {"revise": ["web", 2]}], [50, crash()], [70, {"revise": ["web", 1]}]]);
-    assert_found("results-forgotten", script(&json!({}), &json!({"shipped": "web"}), &steps));
+    assert_all_found(
+        &["results-forgotten", "results-unwritten"],
+        script(&json!({}), &json!({"shipped": "web"}), &steps),
+    );
 }
 
 #[test]
@@ -61,6 +68,35 @@ fn up_retries_a_failed_migration() {
         migration(failures(10..40).chain(retry)),
         ["confirmed: Up", "release 2 by the config file: deployed"],
     );
+}
+
+/// The migration `web`, the service `api` that waits for it, and the scheduled job get new code.
+fn release_with_migration(then: impl IntoIterator<Item = Value>) -> Script {
+    let mut steps = vec![json!([4, {"exit": ["web-0", 0]}])];
+    steps.extend(["web", "api", "cron"].map(|group| json!([6, {"revise": [group, 1]}])));
+    steps.extend(then);
+    let script =
+        script(&json!({"kind": "job"}), &json!({"schedule": {"every": 60}}), &steps.into());
+    with_dependent(script, GateCondition::Completed)
+}
+
+#[test]
+fn defects_of_a_running_migration_are_found() {
+    let steps =
+        [json!([15, crash()]), json!([30, {"revise": ["web", 2]}]), json!([40, "blind-look"])];
+    assert_all_found(&["old-code-forgotten", "deploy-forgotten"], release_with_migration(steps));
+}
+
+#[test]
+fn defects_of_a_failed_migration_are_found() {
+    let retry = [json!([50, {"command": "up"}])];
+    assert_found("retry-skipped", release_with_migration(failures(12..45).chain(retry)));
+    let rollback = [
+        json!([50, {"command": {"restore": 1}}]),
+        json!([55, crash()]),
+        json!([60, {"scale": ["api", 2]}]),
+    ];
+    assert_found("rollback-forgotten", release_with_migration(failures(12..45).chain(rollback)));
 }
 
 #[test]

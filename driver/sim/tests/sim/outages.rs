@@ -5,7 +5,7 @@
 use driver_sim::play;
 use serde_json::json;
 
-use crate::scripts::{assert_found, crash, script};
+use crate::scripts::{assert_all_found, assert_found, crash, script};
 
 #[test]
 fn an_outage_is_reported_once_across_drivers_and_again_when_it_ends() {
@@ -17,7 +17,7 @@ fn an_outage_is_reported_once_across_drivers_and_again_when_it_ends() {
     {
         assert_eq!(trace.matches(words).count(), 1, "{words}:\n{trace}");
     }
-    assert_found("problems-forgotten", script);
+    assert_all_found(&["problems-forgotten", "outage-unreported"], script);
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn the_next_driver_starts_the_nodes_that_a_backup_has_stopped() {
     let script = script(&json!({}), &setup, &steps.into());
     let trace = play(&script).trace;
     assert!(trace.contains("backup of data: starting web-0"), "{trace}");
-    assert_found("backup-stop-ignored", script);
+    assert_all_found(&["backup-stop-ignored", "writer-unlisted", "backup-stop-forgotten"], script);
 }
 
 /// A script on hosts with standing orders.
@@ -56,6 +56,8 @@ fn a_host_restarts_a_service_without_a_driver_and_the_next_drivers_count_that_on
     assert_eq!(trace.matches("and its host restarted it").count(), 1, "{trace}");
     assert!(trace.contains("restarted it 2 times"), "{trace}");
     assert_found("orders-not-withdrawn", script);
+    let steps = json!([[20, {"crash": ["now", 60_000]}], [25, {"exit": ["web-0", 1]}]]);
+    assert_found("host-restart-unreported", on_server(&json!({"provider": "own"}), &steps));
 }
 
 #[test]

@@ -28,12 +28,24 @@ pub(crate) fn script(group: &Value, setup: &Value, steps: &Value) -> Script {
 /// Asserts that a script violates the invariant of `defect` with it, and none without it.
 #[track_caller]
 pub(crate) fn assert_found(defect: &str, script: Script) {
+    assert_all_found(&[defect], script);
+}
+
+/// Like [`assert_found`], for each of `defects`.
+#[track_caller]
+pub(crate) fn assert_all_found(defects: &[&str], mut script: Script) {
     let outcome = play(&script);
-    assert_eq!(outcome.broken, None, "without {defect}:\n{}", outcome.trace);
-    let defect: driver_sim::Defect = serde_json::from_value(json!(defect)).unwrap();
-    let outcome = play(&Script { defect: Some(defect), ..script });
-    let law = outcome.broken.map(|broken| broken.law);
-    assert_eq!(law, Some(defect.invariant()), "with {defect:?}:\n{}", outcome.trace);
+    assert_eq!(outcome.broken, None, "without {defects:?}:\n{}", outcome.trace);
+    let mut missed = Vec::new();
+    for name in defects {
+        let defect: driver_sim::Defect = serde_json::from_value(json!(name)).unwrap();
+        script.defect = Some(defect);
+        let outcome = play(&script);
+        if outcome.broken.is_none_or(|broken| broken.law != defect.invariant()) {
+            missed.push(format!("{} misses {name}:\n{}", defect.invariant(), outcome.trace));
+        }
+    }
+    assert!(missed.is_empty(), "{}", missed.join("\n"));
 }
 
 pub(crate) fn crash() -> Value {
@@ -148,8 +160,7 @@ fn defects_of_autoscaling_are_found() {
     for words in ["count 1 -> 3 for a load of 9 at 1 per node; budget", "count 3 -> 0"] {
         assert!(trace.contains(words), "{words}:\n{trace}");
     }
-    assert_found("missing-is-zero", script.clone());
-    assert_found("delay-skipped", script);
+    assert_all_found(&["missing-is-zero", "delay-skipped"], script);
 }
 
 #[test]
@@ -158,9 +169,35 @@ fn defects_of_jobs_are_found() {
         json!([[30, {"exit": ["train-1", 1]}], [46, crash()], [200, {"vanish": "train-0"}]]);
     for provider in ["rented", "strict"] {
         let script = script(&json!({}), &json!({"training": [provider, 3]}), &steps);
-        assert_found("together-ignored", script.clone());
-        assert_found("fetch-faked", script);
+        assert_all_found(&["together-ignored", "fetch-faked"], script);
     }
+}
+
+#[test]
+fn defects_of_trials_are_found() {
+    let setup = json!({"training": ["rented", 2], "at-once": 1, "stop-after": 60});
+    let steps = json!([[30, {"exit": ["train-0", 0]}], [60, {"revise": ["train", 1]}]]);
+    let defects = [
+        "at-once-ignored",
+        "giver-unwritten",
+        "last-fetch-faked",
+        "runs-mixed-up",
+        "machine-leaked",
+    ];
+    assert_all_found(&defects, script(&json!({}), &setup, &steps));
+}
+
+#[test]
+fn ranks_get_shared_files_only_after_all_were_fetched_from() {
+    let steps =
+        json!([[30, {"vanish": "train-1"}], [90, {"exit": ["train-0", 1]}], [120, "blind-look"]]);
+    assert_found("shared-ignored", script(&json!({}), &json!({"training": ["rented", 3]}), &steps));
+}
+
+#[test]
+fn a_leaked_one_off_node_is_found() {
+    let steps = json!([[10, {"command": {"one-off": "web"}}], [20, {"command": "interrupt"}]]);
+    assert_found("one-off-leaked", script(&json!({}), &json!({}), &steps));
 }
 
 #[test]
@@ -322,6 +359,8 @@ fn defects_of_schedules_are_found() {
     let (plain, setup) = (json!({}), json!({"schedule": {"every": 20}}));
     let steps = json!([[25, {"exit": ["cron-0", 0]}], [30, crash()]]);
     assert_found("firing-forgotten", script(&plain, &setup, &steps));
+    let steps = json!([[25, {"revise": ["cron", 1]}], [30, {"exit": ["cron-0", 0]}]]);
+    assert_found("revision-unwritten", script(&plain, &setup, &steps));
     assert_found("run-forgotten", script(&plain, &setup, &json!([[30, crash()]])));
     let steps = json!([[25, {"exit": ["cron-0", 1]}], [30, {"crash": ["now", 55_000]}]]);
     assert_found("missed-firing-dropped", script(&plain, &setup, &steps));

@@ -3,69 +3,78 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use driver_sim::{Group, Input, Scenario, Script, Timed, generate, play, run};
+use driver_sim::{
+    Counts, Group, Input, Scenario, Script, Timed, all_invariants, generate, play, play_counted,
+    run,
+};
 use reconciler_core::desired::{GateCondition, GroupKind};
 
-/// Runs these seeds, and returns their traces. Panics at the first violation.
-#[track_caller]
-fn assert_invariants(seeds: impl IntoIterator<Item = u64>) -> String {
-    let mut traces = String::new();
-    for seed in seeds {
-        let outcome = play(&Script::generate(seed));
-        traces.push_str(&outcome.trace);
-        if let Some(broken) = outcome.broken {
-            panic!(
-                "seed {seed} violates {} at {} ms: {}\n`cargo xtask sim --seed {seed}` shrinks it",
-                broken.law, broken.at, broken.why
-            );
+/// Of the seeds 0 to 255, quick ones that together reach every precondition and situation several
+/// times. `cargo xtask sim --fixed` runs all 256, and lists those that reach the rare preconditions.
+const FIXED: [u64; 64] = [
+    5, 9, 13, 21, 22, 29, 33, 37, 38, 44, 45, 49, 54, 57, 69, 73, 77, 80, 88, 89, 90, 93, 94, 104,
+    109, 112, 118, 130, 134, 135, 136, 138, 143, 145, 149, 155, 161, 164, 165, 169, 171, 174, 175,
+    176, 180, 185, 187, 193, 198, 199, 200, 201, 208, 210, 211, 217, 219, 232, 234, 235, 251, 253,
+    254, 255,
+];
+
+/// Texts that the traces of the fixed seeds must have.
+const SITUATIONS: &[&str] = &[
+    "left behind on",
+    "is committed",
+    "max_total",
+    "confirmed: Drain",
+    "restart budget",
+    "maintenance windows block",
+    "refused by [supply]",
+    "volume.data: removed",
+    "network.odd: removed",
+    "Lost(true)",
+    "found by the inspection",
+    "gone, although",
+    "volume.data: updating",
+    "deferred",
+    "> LoseServer",
+    "> CopyJournal",
+    "> CodeMissing",
+    "> Outage",
+    "idle_limit of",
+];
+
+/// Runs a seed, and returns its trace and how often each precondition held. Panics at a violation.
+fn assert_invariants(seed: u64) -> (String, Counts) {
+    let (outcome, counts) = play_counted(&Script::generate(seed));
+    if let Some(broken) = outcome.broken {
+        panic!(
+            "seed {seed} violates {} at {} ms: {}\n`cargo xtask sim --seed {seed}` shrinks it",
+            broken.law, broken.at, broken.why
+        );
+    }
+    (outcome.trace, counts)
+}
+
+#[test]
+fn fixed_seeds_hold_and_reach_the_precondition_of_every_invariant() {
+    let played = FIXED.map(assert_invariants);
+    let mut unreached = SITUATIONS.to_vec();
+    unreached.retain(|text| !played.iter().any(|(trace, _)| trace.contains(text)));
+    for name in all_invariants().map(|invariant| invariant.name) {
+        let by_seed: Vec<u64> =
+            played.iter().filter_map(|(_, counts)| counts.get(name).copied()).collect();
+        println!("{:>3} seeds {:>7} events  {name}", by_seed.len(), by_seed.iter().sum::<u64>());
+        if by_seed.is_empty() {
+            unreached.push(name);
         }
     }
-    traces
-}
-
-/// The fixed seeds are split over tests of this many, which can run side by side.
-const PART: u64 = 64;
-
-/// Runs one part of the seeds 0 to 255, and asserts that their traces have each of `expected`.
-#[track_caller]
-fn assert_part(part: u64, expected: &[&str]) {
-    let traces = assert_invariants(part * PART..(part + 1) * PART);
-    let missing: Vec<_> = expected.iter().filter(|text| !traces.contains(**text)).collect();
-    assert!(missing.is_empty(), "no seed has {missing:?}");
-}
-
-#[test]
-fn fixed_seeds_hold_from_0() {
-    assert_part(0, &["left behind on", "is committed", "max_total", "confirmed: Drain"]);
-}
-
-#[test]
-fn fixed_seeds_hold_from_64() {
-    assert_part(1, &["restart budget", "maintenance windows block", "refused by [supply]"]);
-}
-
-/// Every fourth seed from 131 on has resources. These go through each of their transitions.
-#[test]
-fn fixed_seeds_hold_from_128() {
-    let transitions = [
-        "volume.data: removed",
-        "network.odd: removed",
-        "Lost(true)",
-        "found by the inspection",
-        "gone, although",
-        "volume.data: updating",
-    ];
-    assert_part(2, &transitions);
-}
-
-#[test]
-fn fixed_seeds_hold_from_192() {
-    assert_part(3, &["deferred"]);
+    assert!(
+        unreached.is_empty(),
+        "no fixed seed reaches {unreached:?}; add one that does, or extend src/scenario/plots.rs"
+    );
 }
 
 #[test]
 fn some_fixed_seeds_have_several_groups_with_one_fixed_port() {
-    let setups = (0..4 * PART).filter_map(|seed| Script::generate(seed).setup);
+    let setups = (0..256).filter_map(|seed| Script::generate(seed).setup);
     let groups: Vec<_> = setups.map(|it| it.fixed_port.len()).filter(|count| *count > 0).collect();
     assert!(groups.len() >= 8 && groups.iter().any(|count| *count > 1), "{groups:?}");
 }
@@ -122,7 +131,9 @@ fn invariants_hold_for_fresh_seeds() {
     let given = std::env::var("PROPTEST_RNG_SEED");
     let first = given.map_or_else(|_none| now(), |seed| seed.parse().unwrap());
     println!("fresh seeds {first} to {}", first + 8);
-    assert_invariants(first..first + 8);
+    for seed in first..first + 8 {
+        assert_invariants(seed);
+    }
 }
 
 #[test]

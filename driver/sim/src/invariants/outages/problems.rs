@@ -1,15 +1,30 @@
 //! Invariants of the problems that are reported, and of the nodes that backups stop.
 
-use reconciler_core::{backup, problem::Problem};
+use reconciler_core::{
+    backup,
+    desired::ClusterShape,
+    observed::gateways::Machine,
+    problem::{Problem, ProblemKind},
+};
 
-use crate::invariants::registry::{CheckResult, Invariant, invariant, unless};
-use crate::{scenario::event::Event, simulation::Simulation, world::work::Effect};
+use crate::invariants::{
+    registry::{CheckResult, Invariant, invariant, unless},
+    truth::healthy,
+};
+use crate::{
+    scenario::event::{Event, Written},
+    simulation::Simulation,
+    world::{hosts::OWN, resources::Resource, work::Effect},
+};
+
+/// The time in which a working driver reports an unreachable host, in milliseconds.
+const REPORT_MS: u64 = 30_000;
 
 pub(crate) const INVARIANTS: [Invariant; 3] = [
     invariant(
         "problems-reported-once",
         "durability",
-        "a problem has one event when it begins and one when it ends, whichever driver leads",
+        "a lasting outage is reported, and a problem has one event when it begins and one when it ends",
         problems_reported_once,
     ),
     invariant(
@@ -26,7 +41,59 @@ pub(crate) const INVARIANTS: [Invariant; 3] = [
     ),
 ];
 
-fn problems_reported_once(_: &Simulation, event: &Event<'_>) -> CheckResult {
+fn is_reported(shape: &ClusterShape, host: &str) -> bool {
+    let mut outages =
+        shape.reported.iter().filter(|problem| problem.kind == ProblemKind::HostUnreachable);
+    outages.any(|problem| {
+        let own = OWN.parse().expect("a valid provider name");
+        problem.subject == Machine::Host(own, host.to_owned()).to_string()
+    })
+}
+
+/// Records the outages whose report begins with a commit.
+pub(crate) fn count_reports(sim: &mut Simulation, written: &Written<'_>, shape: &ClusterShape) {
+    for (host, outages) in &mut sim.truth.outages {
+        let was_reported = written.shape.is_some_and(|before| is_reported(before, host));
+        outages.reports += u32::from(!was_reported && is_reported(shape, host));
+    }
+}
+
+/// Compares the reports with the real outages.
+fn outages_reported(sim: &Simulation, process: usize) -> CheckResult {
+    let Some(row) = sim.disk.shape() else { return Ok(()) };
+    if sim.history.jumped || row.shape.origin().down {
+        return Ok(());
+    }
+    let stalled_until = sim.processes[process].stalled_until;
+    let able_since = sim.truth.hindered_at.max(sim.taken_at).max(stalled_until);
+    // The loss of a drained host is no problem.
+    for (host, outages) in
+        sim.truth.outages.iter().filter(|(host, _)| !sim.truth.ever_drained.contains(*host))
+    {
+        let is_due = sim.resources.down.contains(host)
+            && sim.now() > outages.since.max(able_since) + REPORT_MS;
+        sim.coverage.count_if(is_due);
+        unless(is_due && !is_reported(&row.shape, host), || {
+            format!("{host} has been down since {}, and nobody was told", outages.since)
+        })?;
+        unless(outages.reports > outages.count, || {
+            format!("{} reports for {} outages of {host}", outages.reports, outages.count)
+        })?;
+    }
+    Ok(())
+}
+
+fn problems_reported_once(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if let Event::Stepped { process, driver } = event
+        && !sim.truth.outages.is_empty()
+        && sim.has_had_turn(*process, driver)
+    {
+        return outages_reported(sim, *process);
+    }
+    if let (Event::Settled { .. }, Some(row)) = (event, sim.disk.shape()) {
+        let stale = sim.truth.outages.keys().find(|host| is_reported(&row.shape, host));
+        return stale.map_or(Ok(()), |host| Err(format!("{host} is back, and nobody was told")));
+    }
     let Event::Written(written) = event else { return Ok(()) };
     let (Some(before), Some(row)) = (written.shape, &written.commit.shape) else { return Ok(()) };
     let only_in = |list: &[Problem], other: &[Problem]| {
@@ -40,11 +107,34 @@ fn problems_reported_once(_: &Simulation, event: &Event<'_>) -> CheckResult {
     })
 }
 
+/// The group that writes to the volume, if only backups have ever stopped or started it.
+fn writer_left_to_backups(sim: &Simulation) -> Option<&str> {
+    let writer = sim.setup().filter(|setup| setup.backups_stop)?.writer.as_deref()?;
+    (!sim.truth.switched.contains(writer)).then_some(writer)
+}
+
+fn running<'a>(sim: &'a Simulation, group: &'a str) -> impl Iterator<Item = &'a Resource> {
+    sim.resources
+        .leases
+        .values()
+        .filter(move |lease| lease.runs() && lease.slot.group.as_str() == group)
+}
+
 fn backup_stops_writers(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Worked { effect: Effect::Backup(backup), .. } = event else { return Ok(()) };
     let Some(row) = sim.disk.shape() else { return Ok(()) };
     if !sim.setup().is_some_and(|setup| setup.backups_stop) {
         return Ok(());
+    }
+    if let Some(writer) = writer_left_to_backups(sim)
+        && !sim.history.jumped
+    {
+        sim.coverage.count();
+        for lease in running(sim, writer) {
+            unless(healthy(sim, lease.attempt).is_some(), || {
+                format!("{} writes during the backup", lease.slot)
+            })?;
+        }
     }
     let stop = row.shape.timetable.stops.get(&backup.volume).ok_or("the journal has no stop")?;
     for node in stop.slots.iter().filter_map(|slot| sim.disk.record(slot)) {
@@ -57,6 +147,14 @@ fn backup_stops_writers(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 
 fn backup_starts_writers(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let (Event::Settled { .. }, Some(row)) = (event, sim.disk.shape()) else { return Ok(()) };
+    if let Some(writer) = writer_left_to_backups(sim)
+        && !row.shape.origin().down
+    {
+        sim.coverage.count();
+        unless(running(sim, writer).next().is_none(), || {
+            format!("{writer} does not run after its backups")
+        })?;
+    }
     let stopped: Vec<_> = backup::stopped(&row.shape).collect();
     unless(!stopped.is_empty(), || format!("still stopped: {stopped:?}"))
 }

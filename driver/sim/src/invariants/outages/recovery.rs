@@ -3,7 +3,11 @@
 use reconciler_core::effect::CommandKind;
 
 use crate::invariants::registry::{CheckResult, Invariant, invariant, unless};
-use crate::{scenario::event::Event, simulation::Simulation, world::resources::lease_id};
+use crate::{
+    scenario::event::Event,
+    simulation::Simulation,
+    world::{recovery::is_declared, resources::lease_id},
+};
 
 pub(crate) const INVARIANTS: [Invariant; 2] = [
     invariant(
@@ -34,11 +38,13 @@ fn recovery_keeps_nodes(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     if !matches!(event, Event::Waits | Event::Settled { .. }) {
         return Ok(());
     }
+    sim.coverage.count_if(!sim.recovery.survivors.is_empty());
     let unknown = survivors.find(|id| sim.disk.records().all(|node| node.attempt.uuid != **id));
     unknown.map_or(Ok(()), |attempt| Err(format!("{} is not adopted", lease_id(*attempt))))
 }
 
 fn stop_needs_code(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    sim.coverage.count_if(sim.recovery.lacks_code && has_node_to_replace(sim));
     let Event::Entered(call) = event else { return Ok(()) };
     if !sim.recovery.lacks_code || call.kind != CommandKind::CancelBootstrap {
         return Ok(());
@@ -46,5 +52,14 @@ fn stop_needs_code(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let is_wanted = sim.disk.shape().is_some_and(|row| row.shape.wanted(&call.slot).is_some());
     unless(is_wanted && !sim.history.causes.contains(&call.attempt.uuid), || {
         format!("{} is stopped, although no successor can start", call.slot)
+    })
+}
+
+/// True if a node runs on a drained host, or with another revision than the declared one.
+fn has_node_to_replace(sim: &Simulation) -> bool {
+    let Some(row) = sim.disk.shape() else { return false };
+    sim.resources.leases.values().filter(|lease| lease.runs()).any(|lease| {
+        let is_drained = lease.host().is_some_and(|host| sim.truth.closed.get(host) == Some(&true));
+        is_drained || !is_declared(lease, &row.shape)
     })
 }

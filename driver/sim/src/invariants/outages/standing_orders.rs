@@ -60,6 +60,7 @@ fn orders_are_current(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let reachable = sim.keepers.iter().filter(|(host, _)| !sim.resources.down.contains(*host));
     let orders = reachable.flat_map(|(_, keeper)| &keeper.orders);
     let ordered: BTreeSet<_> = orders.map(|(order, _)| order.lease.id.as_str()).collect();
+    sim.coverage.count_if(!running.is_empty());
     unless(ordered != running, || format!("orders for {ordered:?}, but {running:?} run"))
 }
 
@@ -70,8 +71,9 @@ fn restarts_are_folded(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     for lease in sim.resources.leases.values().filter(|one| !sim.resources.is_down(one.host())) {
         let record = sim.disk.record(&lease.slot).filter(|one| one.attempt.uuid == lease.attempt);
         let Some(known) = record.and_then(|record| record.stage.lease()) else { continue };
-        let made = lease.handle.host_restarts();
+        let made = sim.truth.host_restarts.get(&lease.attempt).copied().unwrap_or(0);
         let counted = known.handle.host_restarts();
+        sim.coverage.count_if(made > 0);
         unless(made != counted, || format!("{} had {made} restarts, not {counted}", lease.slot))?;
     }
     Ok(())

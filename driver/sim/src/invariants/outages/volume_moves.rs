@@ -17,6 +17,7 @@ fn moves_keep_data(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let leases = sim.resources.leases.values();
     let mut writers = leases.filter(|lease| lease.runs() && is_writer(sim, &lease.slot.group));
     if let Event::Worked { effect: Effect::Copy(_), .. } = event {
+        sim.coverage.count();
         return writers
             .next()
             .map_or(Ok(()), |lease| Err(format!("{} runs during the copy", lease.slot)));

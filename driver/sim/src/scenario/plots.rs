@@ -1,0 +1,266 @@
+//! Generates scripts for situations that independent random inputs almost never reach.
+//!
+//! A plot fixes the order of its main events, such as a deploy, a failed migration and a rollback.
+//! The seed chooses their times, the size of the fleet, and the faults of the driver in between.
+
+use std::ops::Range;
+
+use reconciler_core::desired::{GateCondition, GroupKind};
+
+use super::{
+    generate::{driver_fault, small},
+    model::{CrashPoint, Group, Input, Scenario, Timed},
+    rng::Rng,
+    script::{Action, Command, MachineCall, Schedule, Script, Setup, Visitors},
+};
+use crate::world::{
+    config::{CRON, RENTED},
+    hosts::{HOSTS, OWN},
+    training::TRAIN,
+    work::BAD_SETUP,
+};
+
+const PLOTS: &[fn(&mut Plot)] = &[
+    lost_server,
+    troubled_hosts,
+    busy_site,
+    failed_migration,
+    backups_and_moves,
+    trials,
+    ranks,
+    atomic_release,
+];
+
+const DB: &str = "db";
+const WEB: &str = "web";
+
+/// Every fourth seed has a plot, and those seeds take the plots in turn.
+pub(super) fn generate(seed: u64) -> Script {
+    let scenario = Scenario { seed, bug: None, groups: Vec::new(), inputs: Vec::new() };
+    let mut plot = Plot {
+        script: scenario.into(),
+        setup: Setup::default(),
+        rng: Rng::new(seed, "plot"),
+        now: 0,
+    };
+    PLOTS[small(seed / 4 % PLOTS.len() as u64) as usize](&mut plot);
+
+    let Plot { mut script, setup, mut rng, now } = plot;
+    let Scenario { groups, inputs, .. } = &mut script.scenario;
+    for _ in 0..rng.between(1, 3) {
+        // A fault just after an event finds its work half done.
+        let after = if rng.one_in(2) { rng.pick(inputs).at } else { rng.below(now) };
+        inputs.push(Timed { at: after + rng.below(3_000), input: driver_fault(groups, &mut rng) });
+    }
+    inputs.sort_by_key(|timed| timed.at);
+    script.actions.sort_by_key(|(at, _)| *at);
+    Script { setup: Some(setup), ..script }
+}
+
+struct Plot {
+    script: Script,
+    setup: Setup,
+    rng: Rng,
+    /// The time of the next event, in milliseconds.
+    now: u64,
+}
+
+impl Plot {
+    fn add_group(&mut self, group: Group) {
+        self.script.scenario.groups.push(group);
+    }
+
+    /// A service of one or two nodes.
+    fn service(&mut self, name: &str, provider: &str) -> Group {
+        Group {
+            name: name.to_owned(),
+            count: small(self.rng.between(1, 2)),
+            provider: provider.to_owned(),
+            kind: GroupKind::Service,
+            surge: small(self.rng.below(2)),
+            after: None,
+            probed: false,
+        }
+    }
+
+    fn wait(&mut self, seconds: Range<u64>) -> &mut Self {
+        self.now += self.rng.between(seconds.start * 1_000, seconds.end * 1_000);
+        self
+    }
+
+    fn input(&mut self, input: Input) {
+        self.script.scenario.inputs.push(Timed { at: self.now, input });
+    }
+
+    fn act(&mut self, action: Action) {
+        self.script.actions.push((self.now, action));
+    }
+
+    fn command(&mut self, command: Command) {
+        self.act(Action::Command(command));
+    }
+
+    fn deploy(&mut self, groups: &[&str], revision: u32) {
+        for group in groups {
+            self.input(Input::Revise((*group).to_owned(), revision));
+        }
+    }
+
+    fn exit(&mut self, slot: &str, code: i32) {
+        self.input(Input::Exit(slot.to_owned(), code));
+    }
+
+    /// Makes `slot` fail whenever it runs, for about this long.
+    fn keep_failing(&mut self, slot: &str, seconds: u64) {
+        for _ in 0..seconds / 2 {
+            self.wait(1..3).exit(slot, 1);
+        }
+    }
+
+    fn remove_driver_for(&mut self, seconds: u64) {
+        self.input(Input::Crash(CrashPoint::Now, seconds * 1_000));
+    }
+}
+
+/// The journal is copied at some time among a few changes, or never, and then the server is lost.
+fn lost_server(plot: &mut Plot) {
+    let web = plot.service(WEB, OWN);
+    plot.add_group(web);
+    plot.setup.host_nodes = Some(3);
+    for revision in 1..=3 {
+        let input = match plot.rng.below(5) {
+            0 => Input::File(WEB.to_owned(), revision),
+            1 => Input::Exit("web-0".to_owned(), 1),
+            2 => Input::Restart(WEB.to_owned()),
+            _ => Input::Revise(WEB.to_owned(), revision),
+        };
+        plot.wait(10..30).input(input);
+    }
+    plot.wait(1..30).act(Action::LoseServer);
+    if !plot.rng.one_in(5) {
+        plot.script.actions.push((plot.rng.below(plot.now), Action::CopyJournal));
+    }
+    let moment =
+        *plot.rng.pick(&[CrashPoint::Now, CrashPoint::BeforeCommit, CrashPoint::AfterCommit]);
+    plot.wait(0..2).input(Input::Crash(moment, 1));
+    plot.wait(10..20).input(Input::BlindLook);
+}
+
+/// One host is lost, another is drained while the code is missing, and a node crashes without a driver.
+fn troubled_hosts(plot: &mut Plot) {
+    let web = plot.service(WEB, OWN);
+    plot.add_group(Group { count: 2, ..web });
+    plot.setup.host_nodes = Some(3);
+    plot.setup.replace_after = Some(20);
+    plot.setup.standing_orders = true;
+    plot.wait(10..20).act(Action::HostDown("b".to_owned()));
+    plot.wait(45..70).act(Action::HostUp("b".to_owned()));
+    plot.wait(20..30).act(Action::CodeMissing(true));
+    plot.wait(1..5).command(Command::Drain("a".to_owned()));
+    plot.wait(10..30).act(Action::CodeMissing(false));
+    plot.wait(20..30).remove_driver_for(60);
+    plot.wait(1..20).exit("web-0", 1);
+}
+
+/// A site gets a good release during an outage, a broken one, and one while a gateway is cut off.
+fn busy_site(plot: &mut Plot) {
+    let web = plot.service(WEB, OWN);
+    // Only old nodes that serve beside the new ones can tell an outage from a broken release.
+    plot.add_group(Group { surge: 1, ..web });
+    plot.setup.host_nodes = Some(3);
+    plot.setup.site = Some(WEB.to_owned());
+    plot.setup.visitors =
+        Some(Visitors { per_second: 80, broken: Some(2), seed: plot.rng.below(1_000_000) });
+    if plot.rng.one_in(2) {
+        plot.act(Action::AuthorityDefers(30_000));
+    }
+    plot.wait(15..20).deploy(&[WEB], 1);
+    plot.wait(3..9).act(Action::Outage(20_000));
+    plot.wait(30..40).deploy(&[WEB], 2);
+    plot.wait(15..20).act(Action::AuthorityRevokes);
+    plot.wait(1..5).remove_driver_for(1);
+    plot.wait(5..10).act(Action::GatewayCutOff("b".to_owned(), 60_000));
+    plot.wait(15..25).deploy(&[WEB], 3);
+    plot.wait(20..30).act(Action::GatewayLost("a".to_owned()));
+}
+
+/// A migration fails, is retried and fails again. Its release is rolled back, and two fixes overlap.
+fn failed_migration(plot: &mut Plot) {
+    let db = plot.service(DB, "strict");
+    plot.add_group(Group { kind: GroupKind::Job, count: 1, surge: 0, ..db });
+    let web = plot.service(WEB, "strict");
+    plot.add_group(Group { after: Some((DB.to_owned(), GateCondition::Completed)), ..web });
+    plot.setup.schedule =
+        Some(Schedule { every: 30, waits: plot.rng.one_in(3), ..Schedule::default() });
+    plot.wait(4..8).exit("db-0", 0);
+    plot.wait(5..10).deploy(&[DB, WEB, CRON], 1);
+    plot.keep_failing("db-0", 40);
+    plot.exit("cron-0", 0);
+    plot.wait(1..5).command(Command::Up);
+    plot.keep_failing("db-0", 34);
+    plot.wait(1..5).command(Command::Restore(Some(1)));
+    plot.wait(10..20).deploy(&[DB, WEB], 2);
+    plot.wait(6..10).deploy(&[DB], 3);
+    plot.wait(6..12).exit("db-0", 0);
+}
+
+/// A volume moves, and its writer is updated, between backups that stop the writer.
+fn backups_and_moves(plot: &mut Plot) {
+    let db = plot.service(DB, OWN);
+    plot.add_group(Group { count: 1, surge: 0, ..db });
+    plot.setup.host_nodes = Some(2);
+    plot.setup.writer = Some(DB.to_owned());
+    plot.setup.backups = true;
+    plot.setup.backups_stop = true;
+    for revision in 1..=3 {
+        let (host, _) = *plot.rng.pick(&HOSTS);
+        plot.wait(20..60).command(Command::MoveVolume(host.to_owned()));
+        plot.wait(20..60).deploy(&[DB], revision);
+    }
+}
+
+/// Adds the job `train`, with three nodes on rented machines.
+fn train(plot: &mut Plot) {
+    let web = plot.service(WEB, "strict");
+    plot.add_group(Group { count: 1, ..web });
+    plot.setup.training = Some((RENTED.to_owned(), 3));
+    plot.setup.stop_after = Some(60);
+}
+
+/// Trials pass a machine on, one of them cannot be fetched from, and then their code changes.
+fn trials(plot: &mut Plot) {
+    train(plot);
+    plot.setup.at_once = Some(1);
+    plot.wait(20..40).exit("train-0", 0);
+    plot.wait(30..40).act(Action::MachinesFail(MachineCall::Transfer, 20_000));
+    plot.wait(0..5).exit("train-1", 0);
+    plot.wait(40..60).deploy(&[TRAIN], 1);
+}
+
+/// The GPUs of ranks that start together fall idle, and later their `ttl` ends without a driver.
+fn ranks(plot: &mut Plot) {
+    train(plot);
+    plot.setup.idle_limit = Some(10);
+    plot.setup.ttl = Some((TRAIN.to_owned(), 150));
+    plot.wait(20..30).act(Action::GpusIdle(Some(true)));
+    let is_idle = *plot.rng.pick(&[Some(false), None]);
+    plot.wait(8..25).act(Action::GpusIdle(is_idle));
+    plot.wait(40..60).remove_driver_for(150);
+}
+
+/// Two services restart during a takeover. Then a release fails in its setup, and one in a node.
+fn atomic_release(plot: &mut Plot) {
+    let db = plot.service(DB, "strict");
+    plot.add_group(db);
+    let web = plot.service(WEB, "strict");
+    plot.add_group(Group { after: Some((DB.to_owned(), GateCondition::Started)), ..web });
+    plot.setup.atomic = true;
+    plot.setup.secrets = true;
+    plot.setup.shipped = Some(WEB.to_owned());
+    plot.wait(20..25).input(Input::Takeover(20_000));
+    plot.input(Input::Restart(DB.to_owned()));
+    plot.wait(0..1).input(Input::Restart(WEB.to_owned()));
+    plot.wait(5..15).deploy(&[WEB], BAD_SETUP);
+    plot.wait(15..20).deploy(&[DB, WEB], 1);
+    plot.wait(12..16).keep_failing("web-0", 24);
+}
