@@ -4,18 +4,23 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
+    inputs:
+      full:
+        type: boolean
+        required: true
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.workflow }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
   ci:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 150
     # The tests need Debian's packages, root, namespaces and a Docker Engine that sees their files.
     container:
       image: rust:1.95-bookworm
@@ -32,9 +37,10 @@ jobs:
         with:
           tool: cargo-nextest
       - run: xtask/runner.sh ci
-      - run: .ci/run
+      - run: .ci/run ${{ inputs.full && '--full' || '' }}
 
   mac:
+    if: ${{ !inputs.full }}
     runs-on: macos-15
     timeout-minutes: 90
     env:

@@ -10,6 +10,11 @@ permissions:
   contents: read
 
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+    with:
+      full: true
+
   xtask:
     strategy:
       fail-fast: false

@@ -9,6 +9,11 @@ permissions:
   contents: read
 
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+    with:
+      full: true
+
   linux:
     runs-on: ubuntu-24.04
     timeout-minutes: 150
@@ -69,8 +74,8 @@ jobs:
   # Only this job may write to the repository, and it runs none of the build's code.
   # If the Mac job fails, so does the workflow, but the draft still gets the Linux packages.
   draft:
-    needs: [arm, mac]
-    if: ${{ !cancelled() && needs.arm.result == 'success' }}
+    needs: [ci, arm, mac]
+    if: ${{ !cancelled() && needs.ci.result == 'success' && needs.arm.result == 'success' }}
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:

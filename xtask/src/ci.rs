@@ -1,4 +1,4 @@
-//! `cargo xtask ci`: runs every check, cheapest first, and stops at the first failure.
+//! `cargo xtask ci`: runs the checks, cheapest first, and stops at the first failure.
 
 use std::{
     path::Path,
@@ -20,13 +20,24 @@ type Step = fn(&Shell) -> Result<()>;
 
 type Times = Vec<(&'static str, Duration)>;
 
-const LINTS: [(&str, Step); 6] = [
+const LINTS: [(&str, Step); 5] = [
     ("tidy", tidy::run),
     ("deps", deps::run),
     ("format", |shell| shell.run(&Cmd::new("cargo fmt --all --check"))),
     ("clippy", |shell| {
         shell.run(&Cmd::new("cargo clippy --workspace --all-targets --all-features -- -D warnings"))
     }),
+    ("core without std", core_without_std),
+];
+
+const TESTS: [(&str, Step); 3] = [
+    ("build tests", |shell| test::build(shell, Linking::Static)),
+    ("walks, doctests and simulator", walk_and_simulate),
+    ("other tests", |shell| test::run_timed(shell, &format!("not {SIMULATOR}"))),
+];
+
+/// The steps that `--full` adds.
+const FULL: [(&str, Step); 3] = [
     ("docs", |shell| {
         // Naming an example turns on the features that dev-dependencies ask for. The libraries that
         // clippy has checked are then reused instead of being checked again.
@@ -34,21 +45,19 @@ const LINTS: [(&str, Step); 6] = [
         let doc = Cmd::new("cargo doc --workspace --all-features --no-deps").args(targets);
         shell.run(&doc.env("RUSTDOCFLAGS", "-D warnings"))
     }),
-    ("core without std", core_without_std),
-];
-
-const TESTS: [(&str, Step); 4] = [
-    ("build tests", |shell| test::build(shell, Linking::Static)),
-    ("walk", walk_on_tested_binary),
     ("portable back end", test::posix::run_short),
-    ("tests", |shell| test::run(shell, Linking::Static, &[])),
+    ("all fixed seeds", |shell| test::long::sim(shell, "--fixed", "256")),
 ];
 
-pub(crate) fn run(shell: &Shell) -> Result<()> {
+const SIMULATOR: &str = "package(driver-sim)";
+
+pub(crate) fn run(shell: &Shell, is_full: bool) -> Result<()> {
     let mut times = Vec::new();
     let begun = Instant::now();
-    let result =
-        run_steps(shell, &LINTS, &mut times).and_then(|()| test_and_check_macos(shell, &mut times));
+    let further: &[_] = if is_full { &FULL } else { &[] };
+    let result = run_steps(shell, &LINTS, &mut times)
+        .and_then(|()| test_and_check_macos(shell, &mut times))
+        .and_then(|()| run_steps(shell, further, &mut times));
     times.push(("total", begun.elapsed()));
     for (name, time) in times {
         Shell::log(&format!("{:>6} s  {name}", time.as_secs()))?;
@@ -76,6 +85,17 @@ fn test_and_check_macos(shell: &Shell, times: &mut Times) -> Result<()> {
         let checked = macos.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
         times.push(("the rest of macOS", started.elapsed()));
         tested.and(checked)
+    })
+}
+
+/// The walks mostly wait, and the doctests and the simulator only compute.
+fn walk_and_simulate(shell: &Shell) -> Result<()> {
+    thread::scope(|scope| {
+        let walks = scope.spawn(|| walk_on_tested_binary(shell));
+        let tested = test::run_doctests(shell, Linking::Static, None)
+            .and_then(|()| test::run_timed(shell, SIMULATOR));
+        let walked = walks.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
+        tested.and(walked)
     })
 }
 

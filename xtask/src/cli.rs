@@ -12,8 +12,12 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// Run every check and test, and print the time of each step
-    Ci,
+    /// Run the checks and tests, and print the time of each step and the slowest tests
+    Ci {
+        /// Also run rustdoc, the tests of the portable back end, and all 256 fixed seeds of the simulator
+        #[arg(long)]
+        full: bool,
+    },
     /// Run all tests, including the simulator's, and list the skipped ones
     Test {
         /// Link statically, as `dist` does; the tests of agents in containers need this
@@ -98,7 +102,7 @@ pub(crate) enum Verb {
         /// Run only this seed
         #[arg(long)]
         seed: Option<u64>,
-        /// Run the seeds from 0 on instead of new ones; the tests run the first 256
+        /// Run the seeds from 0 on instead of new ones; the tests run 64 of the first 256
         #[arg(long, conflicts_with = "seed")]
         fixed: bool,
     },

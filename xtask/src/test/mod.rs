@@ -6,5 +6,6 @@ pub(crate) mod quick;
 mod seed;
 pub(crate) mod skipped;
 mod suite;
+mod times;
 
-pub(crate) use suite::{Linking, build, run};
+pub(crate) use suite::{Linking, build, run, run_doctests, run_timed};

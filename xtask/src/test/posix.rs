@@ -13,7 +13,7 @@ const SHORT: &str = "package(/-os$/) | package(executor-process) | package(execu
     | package(executor-plugin) | package(tui-session) | (package(tui) & test(/^cli::.*sweep/))";
 const TUTORIALS: &str = "test(/^ssh::laptop::|^ssh::site::guide::|^vast::guide::/)";
 
-/// The part that `ci` runs.
+/// The part that `ci --full` runs.
 pub(crate) fn run_short(shell: &Shell) -> Result<()> {
     run_matching(shell, SHORT)
 }

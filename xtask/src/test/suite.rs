@@ -5,7 +5,7 @@ use std::fs;
 use anyhow::Result;
 use cargo_metadata::MetadataCommand;
 
-use super::{seed, skipped};
+use super::{seed, skipped, times};
 use crate::{
     cross::STATIC_FLAGS,
     shell::{Cmd, Shell},
@@ -45,20 +45,47 @@ pub(crate) fn run(shell: &Shell, linking: Linking, args: &[String]) -> Result<()
     let packages = packages(shell)?;
     let package = args.first().and_then(|word| package_named(&packages, word));
     let args = &args[usize::from(package.is_some())..];
-    let log = tempfile::NamedTempFile::new()?;
     let runner = runner(shell);
     // Unlike `cargo test`, nextest does not run doctests.
     if runner != "test" && args.is_empty() && package.is_none_or(|name| name != "xtask") {
-        shell.run(&cargo(shell, "test --doc", linking, package)?)?;
+        run_doctests(shell, linking, package)?;
     }
     let mut tests = cargo(shell, runner, linking, package)?.args(["--no-fail-fast"]).args(args);
     if package.is_some() && runner != "test" {
         tests = tests.args(["--no-tests=warn"]);
     }
+    run_and_list_skipped(shell, tests, args.is_empty() && lacks_tools(shell))
+}
+
+pub(crate) fn run_doctests(shell: &Shell, linking: Linking, package: Option<&str>) -> Result<()> {
+    shell.run(&cargo(shell, "test --doc", linking, package)?)
+}
+
+/// Runs the static tests that match a filterset of nextest, and prints where the time went.
+pub(crate) fn run_timed(shell: &Shell, filterset: &str) -> Result<()> {
+    shell.require_cargo("nextest")?;
+    let profile = std::env::var("NEXTEST_PROFILE").unwrap_or_else(|_| "default".to_owned());
+    let report = shell.root().join("target/nextest").join(profile).join("junit.xml");
+    if report.exists() {
+        fs::remove_file(&report)?;
+    }
+    let tests = cargo(shell, "nextest run --no-fail-fast", Linking::Static, None)?;
+    let result = run_and_list_skipped(shell, tests.args(["-E", filterset]), lacks_tools(shell));
+    match fs::read_to_string(&report) {
+        Ok(junit) => Shell::log(&times::summary(&junit))?,
+        Err(error) => Shell::log(&format!("No test times in {}: {error}", report.display()))?,
+    }
+    result
+}
+
+fn lacks_tools(shell: &Shell) -> bool {
     // The script installs the current Docker last.
-    let lacks_tools = args.is_empty()
-        && std::env::var_os("CI").is_none()
-        && !shell.succeeds(&Cmd::new("xtask/tools.sh path docker-current"));
+    std::env::var_os("CI").is_none()
+        && !shell.succeeds(&Cmd::new("xtask/tools.sh path docker-current"))
+}
+
+fn run_and_list_skipped(shell: &Shell, mut tests: Cmd, lacks_tools: bool) -> Result<()> {
+    let log = tempfile::NamedTempFile::new()?;
     if lacks_tools {
         tests = tests.args(["--"]).args(NEED_TOOLS.map(|name| ["--skip", name]).concat());
     }
