@@ -3,13 +3,14 @@
 //! The driver always serves it on an owner-only Unix socket. It can also serve it over TLS, where
 //! clients authenticate with a token or a certificate.
 //!
-//! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
-//! `driver-gateway`, `driver-protocol`, `executor-agent`, `executor-dispatch`, `executor-kit`,
-//! `executor-os`, `executor-plugin`, `executor-proxy`, `reconciler-core`.
+//! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-doctor`,
+//! `driver-documents`, `driver-gateway`, `driver-protocol`, `executor-agent`, `executor-dispatch`,
+//! `executor-kit`, `executor-os`, `executor-plugin`, `executor-proxy`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;
 mod client;
+mod doctor;
 mod exec;
 mod log_wire;
 pub mod mailbox;

@@ -6,7 +6,7 @@ use checkpoint::etcd::Denials;
 use reconciler_core::{
     backup::NewestBackup,
     desired::{RunOutcome, Scheduled, ScheduledRun},
-    id::{GroupId, LogicalNodeId},
+    id::{GroupId, LogicalNodeId, ProviderName},
     image::ImageLease,
     problem::Problem,
     reconcile::ErrorComparison,
@@ -115,6 +115,17 @@ pub enum MachineState {
     Released,
 }
 
+/// A test by `doctor` whose nodes are not confirmed gone.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct ProviderTestView {
+    pub provider: ProviderName,
+    /// The name of its record in the journal.
+    pub document: String,
+    pub started_at: Timestamp,
+    /// The reason that its nodes could not be destroyed.
+    pub problem: Option<String>,
+}
+
 /// The state of the features that a run may not use.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -135,6 +146,8 @@ pub struct Features {
     /// True if the run has a `[supply]` policy, but no driver that could have verdicts.
     #[serde(skip)]
     pub is_supply_unchecked: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub provider_tests: Vec<ProviderTestView>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub support_bundles: Vec<BundleView>,
     #[serde(skip_serializing_if = "Option::is_none")]

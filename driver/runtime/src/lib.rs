@@ -5,7 +5,7 @@
 //! through a `context::Context`, and asks for a pass through the `fact_queue::FactQueue`.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
-//! `driver-documents`, `driver-gateway`, `driver-notify`, `driver-protocol`, `driver-relocation`,
+//! `driver-doctor`, `driver-documents`, `driver-gateway`, `driver-notify`, `driver-protocol`, `driver-relocation`,
 //! `driver-work`, `executor-agent`, `executor-dispatch`, `executor-os`, `executor-plugin`,
 //! `executor-proxy`, `executor-source`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]

@@ -4,7 +4,7 @@
 //! one file of `verbs/`, or in `commands/inspect/mod.rs` if it only shows a run. Describe it in
 //! `tui/text/src/help.txt`, and implement it under `commands/`.
 //!
-//! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
+//! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`, `driver-doctor`,
 //! `driver-import`, `driver-protocol`, `driver-runtime`, `executor-agent`, `executor-kit`,
 //! `executor-os`, `executor-plugin`, `executor-proxy`, `executor-source`, `reconciler-core`,
 //! `tui-change`, `tui-console`, `tui-dev`, `tui-journal`, `tui-release`, `tui-server`,

@@ -5,7 +5,7 @@ pub(crate) mod error;
 pub(crate) mod http;
 mod leader;
 pub(crate) mod logs;
-mod old_changes;
+pub(crate) mod old_changes;
 mod old_driver;
 mod old_keys;
 mod reads;

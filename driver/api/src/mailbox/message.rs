@@ -126,6 +126,8 @@ pub enum Request {
     Record { subject: Subject, kind: &'static str, text: String, answer: Responder<Permit> },
     /// Adds a one-off group that is made from `of`, for as long as `client` exists.
     OneOff { of: GroupId, who: String, client: Weak<()>, answer: Responder<GroupId> },
+    /// Starts, follows or cancels a test of a provider.
+    Doctor(driver_doctor::Call, Responder<driver_doctor::Progress>),
     /// Checks that the event loop is responsive and not blocked on the journal.
     Ping(Responder<()>),
     /// Inspects a slot or group, and ends its holds if `confirm` is their hash.
@@ -138,6 +140,7 @@ impl Request {
         match self {
             Self::Plan(change, _) | Self::Apply { change, .. } => Some(&change.edit),
             Self::Output(..)
+            | Self::Doctor(..)
             | Self::OneOff { .. }
             | Self::Record { .. }
             | Self::Ping(_)
@@ -150,6 +153,7 @@ impl Request {
         matches!(
             self,
             Self::Apply { .. }
+                | Self::Doctor(driver_doctor::Call::Start(_), _)
                 | Self::OneOff { .. }
                 | Self::Record { .. }
                 | Self::Release { confirm: Some(_), .. }
@@ -163,6 +167,7 @@ impl Request {
             Self::Plan(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Output(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::OneOff { answer, .. } => drop(answer.send(Err(refusal.clone()))),
+            Self::Doctor(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Ping(answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Record { answer, .. } => drop(answer.send(Err(refusal.clone()))),
             Self::Apply { answer, .. } => drop(answer.send(Err(refusal.clone()))),

@@ -55,6 +55,7 @@ fn table() -> Vec<Route> {
     routes.extend([
         ("/metrics", get(metrics)),
         ("/v1/apply", post(apply)),
+        (driver_doctor::ROUTE, post(crate::doctor::serve)),
         ("/v1/endpoints", get(endpoints)),
         ("/v1/exec", crate::exec::server::route()),
         ("/v1/health", get(health)),

@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use driver_api::{CallError, Client, Watch, mailbox::handle::Handle, wire::PruneCall};
+use driver_api::{
+    CallError, Client, RequestError, Watch, mailbox::handle::Handle, wire::PruneCall,
+};
+use driver_doctor::{Call, Progress};
 use driver_protocol::{PrunedView, ReleaseView, RunView, released};
 use reconciler_core::id::{PassNumber, PlanHash};
 
@@ -66,6 +69,14 @@ impl DriverClient {
         match self {
             Self::Embedded(handle) => Ok(handle.release(subject, confirm).await?),
             Self::Attached(client) => client.release(subject, confirm).await,
+        }
+    }
+
+    #[doc(hidden)]
+    pub async fn doctor(&self, call: &Call) -> Result<Progress, RequestError> {
+        match self {
+            Self::Embedded(handle) => Ok(handle.doctor(call.clone()).await?),
+            Self::Attached(client) => client.doctor(call).await,
         }
     }
 

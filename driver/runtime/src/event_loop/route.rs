@@ -235,6 +235,12 @@ impl EventLoop {
                 self.cx.journal.defer_permit(ticket, answer);
                 self.publisher.mark_stale();
             }
+            Request::Doctor(call, responder) => {
+                if matches!(call, driver_doctor::Call::Start(_)) {
+                    self.catch_up();
+                }
+                drop(responder.send(driver_doctor::answer(&mut self.cx, &call)));
+            }
             Request::OneOff { of, who, client, answer } => {
                 self.catch_up();
                 self.one_offs.begin(&mut self.cx, (&of, &who), client, answer);

@@ -71,6 +71,7 @@ impl EventLoop {
         let deliveries = self.start_deliveries();
         crate::work::conditions::register(&mut self.work);
         crate::work::code::register(&mut self.work, &mut self.cx);
+        crate::work::doctor::register(&mut self.work, &mut self.cx);
         crate::work::journal_copies::register(&mut self.work, &self.cx);
         let ended = self.run().await;
         self.work.stop();

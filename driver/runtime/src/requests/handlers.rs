@@ -155,6 +155,9 @@ pub(crate) fn apply(
             {
                 cx.secrets.accept_variables(cx.controller.shape());
             }
+            if change.edit == Edit::Down {
+                cx.work.provider_tests.cancel_all();
+            }
             let discards = change.edit == Edit::Down && change.delete_volumes == DeleteVolumes::All;
             let commit = cx.controller.retry_chores(discards, now);
             if !commit.is_empty() {

@@ -66,6 +66,7 @@ pub(crate) struct WorkState {
     pub(crate) preparations: Preparations,
     pub(crate) gateways: Hub,
     pub(super) copies: Copies,
+    pub(crate) provider_tests: driver_doctor::ProviderTests,
     /// The store of a leader on a server of `[driver]`.
     pub(crate) etcd: Option<checkpoint::etcd::Cluster>,
     /// True once the hosts were asked for the snapshots that the driver lacks.
@@ -112,6 +113,7 @@ impl WorkState {
             preparations: Preparations::default(),
             gateways,
             copies: Copies::default(),
+            provider_tests: driver_doctor::ProviderTests::default(),
             etcd: None,
             has_fetched_code: false,
             has_forgotten_hosts: false,

@@ -9,6 +9,7 @@ pub(crate) mod code;
 pub(crate) mod conditions;
 mod deadlines;
 mod destination;
+pub(crate) mod doctor;
 pub(crate) mod driver;
 pub(crate) mod idle_gpus;
 pub(crate) mod journal_copies;

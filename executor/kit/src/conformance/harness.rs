@@ -4,19 +4,19 @@ use std::{
     future::Future,
     sync::{
         Arc, Mutex, PoisonError,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicBool, AtomicU64, Ordering},
     },
     time::{Duration, Instant},
 };
 
 use executor_plugin::{
-    EffectContext, Leased, Provider, SessionObservation, SessionSink, StartRequest,
+    EffectContext, Leased, Provider, SessionObservation, SessionSink, StartRequest, permit::Permit,
 };
 use reconciler_core::{
     desired::{BootSpec, JoinMode, NodeSpec},
     effect::{
-        ActionKind, CommandKind, EffectFailure, Inspection, Listing, NodeRequest, OwnedLease,
-        idempotency_key,
+        ActionKind, Certainty, CommandKind, EffectFailure, Inspection, Listing, NodeRequest,
+        OwnedLease, idempotency_key,
     },
     id::{
         AttemptId, AttemptOrdinal, Fence, Generation, LogicalNodeId, OperationId, RevisionDigest,
@@ -39,6 +39,17 @@ pub(super) async fn pause(begun: Instant) {
     tokio::time::sleep((begun.elapsed() / 10).clamp(POLL_MIN, POLL_MAX)).await;
 }
 
+/// The spec of a test node with `command` as its workload.
+pub fn node_spec(options: &SuiteOptions, command: &[String]) -> NodeSpec {
+    NodeSpec {
+        role: "conformance".to_owned(),
+        provider: options.provider.clone(),
+        shape: options.shape.clone(),
+        boot: BootSpec { command: command.to_vec(), ..BootSpec::default() },
+        join: JoinMode::None,
+    }
+}
+
 /// One test attempt.
 #[derive(Clone, Debug)]
 pub(super) struct Node {
@@ -51,13 +62,28 @@ pub(super) struct Node {
 pub(super) struct Harness {
     pub(super) provider: Arc<dyn Provider>,
     pub(super) options: SuiteOptions,
+    /// `None` outside a driver.
+    permit: Option<Permit>,
+    /// False while every create has failed for certain.
+    pub(super) may_have_created: AtomicBool,
     steps: AtomicU64,
     reports: Arc<Mutex<Vec<SessionObservation>>>,
 }
 
 impl Harness {
-    pub(super) fn new(provider: Arc<dyn Provider>, options: SuiteOptions) -> Self {
-        Self { provider, options, steps: AtomicU64::new(0), reports: Arc::default() }
+    pub(super) fn new(
+        provider: Arc<dyn Provider>,
+        options: SuiteOptions,
+        permit: Option<Permit>,
+    ) -> Self {
+        Self {
+            provider,
+            options,
+            permit,
+            may_have_created: AtomicBool::new(false),
+            steps: AtomicU64::new(0),
+            reports: Arc::default(),
+        }
     }
 
     /// The attempt for slot `index` of the test group, with `command` as its workload.
@@ -65,13 +91,7 @@ impl Harness {
         let slot = LogicalNodeId::new(self.options.group.clone(), index);
         let attempt =
             AttemptId::derive(self.options.run, &slot, Generation::new(1), AttemptOrdinal::new(1));
-        let spec = NodeSpec {
-            role: "conformance".to_owned(),
-            provider: self.options.provider.clone(),
-            shape: self.options.shape.clone(),
-            boot: BootSpec { command: command.to_vec(), ..BootSpec::default() },
-            join: JoinMode::None,
-        };
+        let spec = node_spec(&self.options, command);
         let revision: RevisionDigest = spec.revision();
         let request = NodeRequest {
             run: self.options.run,
@@ -119,7 +139,12 @@ impl Harness {
         fence: Fence,
     ) -> Verdict<Result<Leased, EffectFailure>> {
         let ctx = self.context(node, CommandKind::CreateLease, fence);
-        self.bounded("create_lease", self.provider.create_lease(&ctx, &node.request)).await
+        let call = self.provider.create_lease(&ctx, &node.request);
+        let result = self.bounded("create_lease", call).await;
+        if !matches!(&result, Ok(Err(failure)) if failure.certainty == Certainty::Definite) {
+            self.may_have_created.store(true, Ordering::Relaxed);
+        }
+        result
     }
 
     pub(super) async fn start(
@@ -254,6 +279,9 @@ impl Harness {
         what: &str,
         call: impl Future<Output = T> + Send,
     ) -> Verdict<T> {
+        if let Some(Err(revoked)) = self.permit.as_ref().map(Permit::check) {
+            return failed(format!("{what} was not called: {revoked}"));
+        }
         let bound = self.options.bound;
         match tokio::time::timeout(bound, call).await {
             Ok(value) => Ok(value),

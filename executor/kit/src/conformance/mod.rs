@@ -5,11 +5,14 @@
 mod harness;
 mod hooks;
 mod leases;
+mod leftovers;
 mod options;
 mod report;
 mod run;
 mod workloads;
 
+pub use harness::node_spec;
+pub use leftovers::destroy_leftovers;
 pub use options::SuiteOptions;
 pub use report::{Check, Outcome, Report};
-pub use run::run;
+pub use run::{Finished, run, run_permitted};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use executor_plugin::Provider;
+use executor_plugin::{Provider, permit::Permit};
 
 use super::{
     harness::{Harness, Observed},
@@ -12,8 +12,31 @@ use super::{
 
 /// Runs the conformance suite against `provider`. It cleans up its test nodes even if checks fail.
 pub async fn run(provider: Arc<dyn Provider>, options: SuiteOptions) -> Report {
-    let kind = provider.capabilities().kind.to_owned();
-    let suite = Harness::new(provider, options);
+    check_all(&Harness::new(provider, options, None)).await
+}
+
+/// A suite that has run to its end.
+#[derive(Debug)]
+pub struct Finished {
+    pub report: Report,
+    /// True unless the suite is known to have left nothing.
+    pub may_have_nodes: bool,
+}
+
+/// Like [`run`], in a driver.
+pub async fn run_permitted(
+    provider: Arc<dyn Provider>,
+    options: SuiteOptions,
+    permit: Permit,
+) -> Finished {
+    let suite = Harness::new(provider, options, Some(permit));
+    let report = check_all(&suite).await;
+    let may_have_nodes = !report.passed() && suite.may_have_created.into_inner();
+    Finished { report, may_have_nodes }
+}
+
+async fn check_all(suite: &Harness) -> Report {
+    let kind = suite.provider.capabilities().kind.to_owned();
     let node = suite.node(0, &suite.options.stays);
     let failing = suite.node(1, &suite.options.fails);
     let unused = suite.node(2, &suite.options.stays);

@@ -16,7 +16,7 @@ use tui_session::{
     driver_gone::{self, DriverError},
     output::{
         exit::{Exit, Failure, Outcome},
-        print,
+        features, print,
         progress::{self, Progress},
         resource_text, style,
     },
@@ -133,8 +133,25 @@ async fn conclude(
     if has_services {
         super::gateways::show_errors(&session.link, edit).await;
     }
+    if *edit == Edit::Down && view.state == RunState::Converged {
+        check_provider_tests(context, session).await?;
+    }
     show_jobs(context, &session.link, view).await;
     summary(context, session, edit, view, &context.hints.resources(resources))
+}
+
+/// Fails if machines that `doctor` rented may still be billed.
+async fn check_provider_tests(context: &Context, session: &Session) -> Result<(), Failure> {
+    // The change has finished even if the driver exits before it answers.
+    let open = session.link.query(driver_protocol::query::Features).await.unwrap_or_default();
+    if open.provider_tests.is_empty() {
+        return Ok(());
+    }
+    for test in &open.provider_tests {
+        print::note(context.hints.text(&features::provider_test_line(test)));
+    }
+    let text = "the run's nodes are gone, but those of a provider test may be left";
+    Err(Failure::new(Exit::Partial, text).hint("levelhead down"))
 }
 
 fn still_waiting(context: &Context, until: Instant) -> String {

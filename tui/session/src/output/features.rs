@@ -5,7 +5,7 @@ use checkpoint::etcd::Denials;
 use driver_protocol::{
     BundleView, Drivers, MaintenanceView, Member, RestartBudgetView, TraceExportView,
     history::Preparation,
-    status::{Features, ScheduleView},
+    status::{Features, ProviderTestView, ScheduleView},
 };
 use reconciler_core::{
     image::ImageLease,
@@ -105,11 +105,34 @@ pub fn briefs(features: &Features) -> Vec<Brief> {
     problems.chain(entries(features).map(|entry| entry.brief)).collect()
 }
 
+fn provider_tests(tests: &[ProviderTestView]) -> Option<Entry> {
+    let brief = format!("test of {}", tests.first()?.provider);
+    let is_problem = tests.iter().any(|test| test.problem.is_some());
+    Some(Entry::new(tests.iter().map(provider_test_line), brief, is_problem))
+}
+
+pub fn provider_test_line(test: &ProviderTestView) -> String {
+    let subject =
+        format!("doctor's test of {} from {}", test.provider, style::time(test.started_at));
+    let Some(problem) = &test.problem else {
+        return format!(
+            "{subject} may have nodes; if it was interrupted, a driver or `down` destroys them"
+        );
+    };
+    format!(
+        "{subject}: cannot destroy its nodes ({}); a driver or `down` tries again. \
+         If you have removed them yourself, run `levelhead journal forget {}`",
+        escape::line(problem),
+        test.document
+    )
+}
+
 fn entries(features: &Features) -> impl Iterator<Item = Entry> + use<> {
     let retention = features.limits.retention.map(|limits| {
         Entry::new([format!("retention: {limits}")], "retention set".to_owned(), false)
     });
     let entries = [
+        provider_tests(&features.provider_tests),
         features.maintenance.as_ref().map(maintenance),
         features.limits.restart_budget.as_ref().map(restart_budget),
         supply(&features.supply, features.is_supply_unchecked),

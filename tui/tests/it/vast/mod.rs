@@ -1,6 +1,7 @@
 //! The provider `vast`, on a mock of the service in a private network namespace.
 
 mod cost;
+mod doctor;
 mod failures;
 mod guide;
 mod images;

@@ -1,29 +1,32 @@
-//! `levelhead doctor`: checks the local setup, or runs the conformance suite on a provider.
+//! `levelhead doctor`: checks the local setup, or has the driver test a provider.
 
 use std::{io, path::Path, time::Duration};
 
 use checkpoint::{etcd::Denials, local::check_modes, store::OpenError};
+use driver_api::StopReason;
+use driver_controller::StartMode;
+use driver_doctor::{Call, Progress, TestRequest, Verdict};
 use driver_runtime::{Offline, StartError};
-use executor_kit::conformance::{self, Outcome as CheckOutcome, Report, SuiteOptions};
 use executor_plugin::{ProviderEnv, secret::Secrets};
-use reconciler_core::{
-    desired::Timeouts,
-    id::{GroupId, ProviderName, Uuid},
-};
+use reconciler_core::id::{ProviderName, Uuid};
 use rustix::{
     fs::{Access, access, statvfs},
     io::Errno,
 };
 use tui_session::{
-    context::Context,
+    attach::Session,
+    context::{Context, who},
+    driver_gone::is_gone,
     output::{
         exit::{Exit, Failure, Outcome},
         features, print,
     },
+    signals::{StopSignals, exit_of},
 };
 
 /// The space that a new journal and its write-ahead log need.
 const MIN_FREE_BYTES: u64 = 256 * 1024;
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 pub(crate) async fn run(context: &Context, provider: Option<&str>) -> Outcome {
     if let Some(name) = provider {
@@ -135,73 +138,92 @@ async fn run_conformance(context: &Context, name: &str) -> Outcome {
         let failure = Failure::new(Exit::Invalid, format!("there is no provider `{name}`"));
         return Err(failure.hint(format!("the providers are: {}", known.join(", "))));
     };
-    let factory = context.catalogue.get(&decl.kind).ok_or_else(|| {
-        Failure::new(
-            Exit::Unavailable,
-            format!("this build has no provider of kind `{}`", decl.kind),
-        )
-    })?;
-    // Use a separate directory, so that the suite cannot touch the run's fence or leases.
-    let scratch = context.paths.dir().join("doctor").join(name.as_str());
-    let (base_dir, secrets) =
-        (context.base_dir(), tui_session::visit::secrets(&context.base_dir()));
-    let place = ProviderEnv { state_dir: scratch, base_dir, secrets };
-    let run = Uuid::from_bytes(*uuid::Uuid::new_v4().as_bytes());
-    let group: GroupId = "doctor".parse().map_err(|error: reconciler_core::id::IdError| {
-        Failure::new(Exit::Internal, error.to_string())
-    })?;
-    let shape = &context.loaded.shape;
-    let placement = &shape.run_settings().placement;
-    let groups =
-        || shape.groups().filter(|it| placement.providers_of(&it.group, &it.spec).contains(&name));
-    let image = groups().find_map(|group| group.spec.shape.image.clone());
-    // A group's table for this kind of provider says which machines may be rented.
-    let example = groups().find(|group| group.spec.provider_settings(&decl.kind).next().is_some());
-    let (mut options, mut declared) =
-        (SuiteOptions::new(name.clone(), group, run), decl.options.clone());
-    let timeouts = groups().map(|group| &group.policy.timeouts);
-    let boot = factory.runs_on_hosts(&declared).then(|| time_for_machine(timeouts));
-    options.bound += factory.boot_time(&declared).or(boot).unwrap_or_default();
-    if let Some(example) = example.filter(|_| factory.rents_machines(&declared)) {
-        options.shape = example.spec.shape.clone();
-        options.shape.labels.retain(|name, _| name.contains(&format!(".for.{}.", decl.kind)));
-    }
-    if image.is_some() {
-        // Use a new revision each time, so that an earlier run of the suite has not locked the
-        // image.
-        options.shape.labels.insert("trial".to_owned(), run.to_string());
-    }
-    options.shape.image = image;
-    factory.configure_for_conformance(&mut declared, &mut options.once);
-    let provider = factory.build(&declared, &place).map_err(|error| {
-        Failure::new(Exit::Unavailable, tui_session::output::exit::chain(&error))
-    })?;
-    let report = conformance::run(provider, options).await;
-    // Volumes that the image declares would outlive the test nodes.
-    if let Ok(Some(store)) = factory.data_store(&declared, &place, run)
-        && let Err(error) = async { store.delete(&store.list().await?).await }.await
+    let request = TestRequest {
+        id: Uuid::from_bytes(*uuid::Uuid::new_v4().as_bytes()),
+        provider: name,
+        declaration: decl.clone(),
+        file: context.loaded.shape.clone(),
+        who: who(),
+    };
+    context.check_may_lead()?;
+    let _log = context.log()?;
+    let mut stops = StopSignals::listen()?;
+    let mut session = Session::open(context, StartMode::Waiting, Duration::ZERO).await?;
+    let outcome = Box::pin(follow_test(context, &mut session, request, &mut stops)).await;
+    let closed = session.close(StopReason::Done).await;
+    for test in
+        driver_doctor::open_tests(&context.options(StartMode::Waiting, Duration::ZERO).documents())
     {
-        print::note(format!("warning: cannot delete the data of the test nodes: {error}"));
+        print::note(
+            context.hints.text(&format!("warning: {}", features::provider_test_line(&test))),
+        );
     }
-    show(context, &report)
+    let exit = outcome?;
+    closed.map(|_| exit)
 }
 
-/// How long a machine may take to boot and receive the binary: as long as a driver would wait.
-fn time_for_machine<'a>(of_groups: impl Iterator<Item = &'a Timeouts>) -> Duration {
-    let longest = of_groups.map(|timeouts| timeouts.endpoint).max();
-    Duration::from_millis(longest.unwrap_or_else(|| Timeouts::default().endpoint).get())
+/// Has the driver run the test. The first signal cancels it, and the second one ends the wait.
+async fn follow_test(
+    context: &Context,
+    session: &mut Session,
+    request: TestRequest,
+    stops: &mut StopSignals,
+) -> Outcome {
+    let id = request.id;
+    let start = Call::Start(Box::new(request));
+    let test = async {
+        session.link.doctor(&start).await?;
+        wait_for_end(context, session, &Call::Poll(id)).await
+    };
+    let reason = tokio::select! {
+        progress = test => return show(context, progress?),
+        reason = stops.requested() => reason,
+    };
+    print::note("interrupted; destroying the test nodes (Ctrl-C leaves that to a driver)");
+    let cancel = Call::Cancel(id);
+    tokio::select! {
+        progress = wait_for_end(context, session, &cancel) => progress.map(|_| exit_of(reason)),
+        reason = stops.requested() => Ok(exit_of(reason)),
+    }
 }
 
-fn show(context: &Context, report: &Report) -> Outcome {
-    let mut failed = 0;
-    for check in &report.checks {
-        let (word, why) = match &check.outcome {
-            CheckOutcome::Passed => ("passed", None),
-            CheckOutcome::Failed(why) => {
-                failed += 1;
-                ("FAILED", Some(why.clone()))
+/// Repeats `call` until the test has ended. If the driver exits, the next one destroys the nodes.
+async fn wait_for_end(
+    context: &Context,
+    session: &mut Session,
+    call: &Call,
+) -> Result<Progress, Failure> {
+    loop {
+        match session.link.doctor(call).await {
+            Ok(progress) if progress.is_running => {}
+            Ok(progress) => return Ok(progress),
+            Err(error) if session.is_own() || !is_gone(&error) => return Err(error.into()),
+            Err(_gone) => {
+                *session = Session::open(context, StartMode::Waiting, Duration::ZERO).await?;
             }
-            CheckOutcome::Skipped(why) => ("skipped", Some(why.clone())),
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+fn show(context: &Context, progress: Progress) -> Outcome {
+    if let Some(error) = progress.error {
+        return Err(Failure::new(Exit::Unavailable, error));
+    }
+    if progress.checks.is_empty() {
+        let text = "the test was cancelled by `down`, or because its driver stopped";
+        return Err(Failure::new(Exit::Unavailable, text).hint("levelhead events"));
+    }
+    let mut failed = 0;
+    for check in progress.checks {
+        let why = check.why;
+        let word = match check.verdict {
+            Verdict::Passed => "passed",
+            Verdict::Failed => {
+                failed += 1;
+                "FAILED"
+            }
+            Verdict::Skipped => "skipped",
         };
         if context.global.json {
             let line = serde_json::json!({"check": check.name, "cites": check.cites, "outcome": word, "why": why.unwrap_or_default()});

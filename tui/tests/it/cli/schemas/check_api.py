@@ -126,6 +126,7 @@ def changes(api):
     upgrade = {"Connection": "upgrade", "Upgrade": "levelhead-exec"}
     command = {"subject": "web-0", "command": ["true"], "who": "test"}
     assert api.call("/v1/exec", command, 101, **upgrade) == ["web-0"]
+    assert not api.call("/v1/doctor", {"poll": "5e0c7a52-91d3-4b68-8f27-3c1a6d9e4b70"})["is_running"]
     api.call("/v1/images/prune", {"hash": api.call("/v1/images")["hash"], "who": "test"})
     assert api.call("/v1/release", {"subject": "broken-0", "confirm": None})["holds"]
     assert api.call("/v1/plan", {"edit": {"edit": "down"}, "delete_volumes": "all"})["resources"]

@@ -1,0 +1,49 @@
+//! Carries the calls of `doctor --provider` to the event loop.
+
+use axum::{Extension, Json, extract::State};
+use driver_doctor::{Call, Progress, ROUTE};
+use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
+
+use crate::{
+    Client, Handle, RequestError,
+    client::old_changes::UPGRADE_HINT,
+    mailbox::message::Request,
+    security::auth::Caller,
+    server::{
+        response::{Body, Refused, body},
+        serve::Api,
+    },
+};
+
+impl Handle {
+    #[doc(hidden)]
+    pub async fn doctor(&self, call: Call) -> Result<Progress, Refusal> {
+        self.request(|answer| Request::Doctor(call, answer)).await
+    }
+}
+
+impl Client {
+    #[doc(hidden)]
+    pub async fn doctor(&self, call: &Call) -> Result<Progress, RequestError> {
+        match self.change(ROUTE, call).await {
+            Err(error) if error.code() == Some(&RefusalCode::NoRoute) => {
+                let text = "the running driver is older than 0.1.4, and cannot test a provider";
+                Err(refuse(RefusalKind::Invalid, text).with_hint(UPGRADE_HINT).into())
+            }
+            response => response,
+        }
+    }
+}
+
+/// A call declares a provider, and so names programs to run. Only the run's owner may send one.
+pub(crate) async fn serve(
+    State(api): State<Api>,
+    network_caller: Option<Extension<Caller>>,
+    call: Body<Call>,
+) -> Result<Json<Progress>, Refused> {
+    if network_caller.is_some() {
+        let text = "providers can be tested only on the driver's machine";
+        return Err(refuse(RefusalKind::Forbidden, text).into());
+    }
+    Ok(Json(api.handle.doctor(body(call)?).await?))
+}

@@ -1,0 +1,22 @@
+//! Internal: runs the conformance suite for `levelhead doctor --provider`, and destroys its nodes.
+//!
+//! ```text
+//! call ─▶ admission ─▶ record in the journal ─▶ suite ─▶ nodes confirmed gone ─▶ record removed
+//! ```
+//!
+//! The suite's nodes belong to a run of their own, which only the `record` names. A driver that finds
+//! a record at its start never resumes the suite. It destroys the nodes.
+//!
+//! May depend on: `driver-backend`, `driver-config`, `driver-protocol`, `driver-work`,
+//! `executor-kit`, `executor-plugin`, `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod admission;
+mod call;
+mod record;
+mod task;
+mod work;
+
+pub use call::{Call, CheckResult, Progress, ROUTE, TestRequest, Verdict};
+pub use record::open_tests;
+pub use work::{DoctorDriver, ProviderTests, answer};
