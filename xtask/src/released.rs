@@ -19,7 +19,7 @@ struct Release {
     driven: &'static [&'static str],
 }
 
-const RELEASES: [Release; 3] = [
+const RELEASES: [Release; 4] = [
     Release { version: "0.1.0", commit: "7a3f68c", upgrades: &["tokens"], driven: &[] },
     Release {
         version: "0.1.1",
@@ -31,6 +31,12 @@ const RELEASES: [Release; 3] = [
         version: "0.1.2",
         commit: "d3b35d42",
         upgrades: &["tokens", "site", "host-binary"],
+        driven: &["changes", "deploys", "routes"],
+    },
+    Release {
+        version: "0.1.3",
+        commit: "b4ef69f0",
+        upgrades: &["tokens", "site", "sweep", "host-binary"],
         driven: &["changes", "deploys", "routes"],
     },
 ];

@@ -1,6 +1,6 @@
-//! Repeats the scenarios of releases 0.1.1 and 0.1.2, and compares exit codes and JSON with what their binaries printed.
+//! Repeats the scenarios of releases 0.1.1 to 0.1.3, and compares exit codes and JSON with what their binaries printed.
 //!
-//! | Folder of `0c5449bb/` and `d3b35d42/` | Content |
+//! | Folder of `0c5449bb/`, `d3b35d42/` and `b4ef69f0/` | Content |
 //! |---|---|
 //! | `scenarios/` | Shell scripts, in the functions of `transcript/steps.sh` |
 //! | `upgrade/` | Scripts that need the released binary too; `cargo xtask upgrade` runs them |
@@ -17,7 +17,7 @@ use crate::{etcd::cluster::tool, skip};
 
 const RUNNER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/it/released/transcript/run.py");
 
-/// Checks a scenario of 0.1.1, also against its record by 0.1.2.
+/// Checks a scenario of 0.1.1, also against its records by later releases.
 fn assert_as_released(scenario: &str, programs: &[&str]) {
     assert_as_in("0c5449bb", scenario, programs);
 }
@@ -121,4 +121,29 @@ fn stored_snapshots_schedules_and_outputs_are_used() {
 #[test]
 fn a_drivers_server_and_its_gateways_come_back() {
     assert_as_in("d3b35d42", "stored-server", &["openssl", "sshd"]);
+}
+
+#[test]
+fn keys_of_installs_gateways_and_sweeps_keep_their_revisions() {
+    assert_as_in("b4ef69f0", "more-keys", &[]);
+}
+
+#[test]
+fn a_stored_sweep_resumes_from_its_checkpoint() {
+    assert_as_in("b4ef69f0", "stored-sweep", &[]);
+}
+
+#[test]
+fn an_open_move_and_an_open_backup_are_finished() {
+    assert_as_in("b4ef69f0", "stored-volumes", &["openssl", "sshd"]);
+}
+
+#[test]
+fn stored_results_secrets_and_installs_are_used() {
+    assert_as_in("b4ef69f0", "stored-site", &["openssl", "sshd"]);
+}
+
+#[test]
+fn a_run_is_recovered_from_a_stored_journal_copy() {
+    assert_as_in("b4ef69f0", "stored-copy", &["openssl", "sshd"]);
 }

@@ -30,6 +30,8 @@ SCHEDULED = {
     "cursor", "due", "effects", "facts", "last_pass", "pass", "passes_kept", "events_kept", "ribbon",
     "ribbon_len", "ribbon_shift", "seq", "step", "transitions", "trigger",
 }  # fmt: skip
+# These are null or not, depending on the moment or on where the binary was built.
+OPTIONAL = {"commit", "committed_at", "cpu_percent"}
 HISTORIES = {"after", "before", "events", "passes"}
 # Sentences for people, which may be reworded.
 PROSE = {
@@ -94,7 +96,7 @@ def loosen(value: Json, begun_ms: int, is_stored: bool, key: str = "") -> Json:
         elements = [loosen(element, begun_ms, is_stored) for element in value]
         is_history = key in HISTORIES and not any(isinstance(element, str) for element in value)
         return each(elements) if is_history and not is_stored and value else elements
-    if key == "cpu_percent" or (key == "due" and not is_stored):
+    if key in OPTIONAL or (key == "due" and not is_stored):
         return "$any"
     if isinstance(value, str) and key not in PROSE and TODAY_OR_PROCESS.search(value):
         return {"$like": masked(value)}

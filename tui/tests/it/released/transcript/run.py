@@ -30,15 +30,19 @@ from pattern import Json, compare, loosen, merge
 
 HERE = Path(__file__).resolve().parent
 TIMEOUT_SECONDS = 900
-# The binaries of all recorded releases print this version.
+# The releases up to 0.1.2 print this version, and all records have it.
 RECORDED_VERSION = "0.1.0"
+LATER_RELEASES = ["0.1.3"]
 VERSION = re.findall(r'^version = "(.+)"', (HERE.parents[4] / "Cargo.toml").read_text(), re.M)[0]
 Steps = dict[str, tuple[str, Json]]
 
 
 def read_output(file: Path) -> str:
-    """The text of a file, with the recorded version in place of this tree's."""
-    return file.read_text().replace(f'"{VERSION}"', f'"{RECORDED_VERSION}"')
+    """The text of a file, with the recorded version in place of a later one."""
+    text = file.read_text()
+    for version in [*LATER_RELEASES, VERSION]:
+        text = text.replace(f'"{version}"', f'"{RECORDED_VERSION}"')
+    return text
 
 
 def parse(file: Path) -> Json:

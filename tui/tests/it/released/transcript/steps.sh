@@ -139,7 +139,7 @@ start_host() {
     eventually test -s $keys/sshd"$1".pid
 }
 
-# Starts host N at 192.0.2.1N, with ports of its own, as its gateway needs.
+# start_server N [WRAPPER...]: starts host N at 192.0.2.1N, with ports of its own, as its gateway needs.
 start_server() {
     if ! ip link show hosts >/dev/null 2>&1; then
         ip link add hosts address 02:00:00:00:00:01 up type bridge
@@ -150,8 +150,12 @@ start_server() {
     ip -n "host$1" address add "192.0.2.1$1/24" dev eth0
     ip -n "host$1" link set eth0 up
     ip -n "host$1" link set lo up
-    start_host "$1" "192.0.2.1$1" nsenter --net="/run/netns/host$1"
+    start_host "$1" "192.0.2.1$1" nsenter --net="/run/netns/host$1" "${@:2}"
 }
+
+# Starts server N with a host name of its own, without which it would keep no copy of the journal.
+# shellcheck disable=SC2016 # the inner shell expands it
+start_machine() { start_server "$1" unshare --uts sh -c 'hostname "$0" && exec "$@"' "host$1"; }
 
 # Ends the SSH server of host N and its connections. Its nodes keep running.
 stop_host() {

@@ -1,10 +1,10 @@
 # shellcheck shell=bash
-# The functions that the scenarios of this release share.
+# The functions that the scenarios of this release and the later ones share.
 
 # Writes the code of the group `web`, which then answers with $1.
 write_app() {
     mkdir -p app
-    cp /mnt/release/files/serve.py app/
+    cp /mnt/tests/released/d3b35d42/files/serve.py app/
     echo "$1" >app/version
 }
 
