@@ -22,3 +22,9 @@ mod v0_1_2 {
 
     include!("../../tui/tests/released_api/d3b35d42/reconciler_core.fixture.in");
 }
+
+mod v0_1_3 {
+    use crate::checks::*;
+
+    include!("../../tui/tests/released_api/b4ef69f0/reconciler_core.fixture.in");
+}

@@ -59,6 +59,8 @@ def call(syntax: Syntax, function: Item, path: str, outer: list[Json], first: li
     try:
         return typed_call(syntax, function, path, outer, first)
     except PrivateTypeError:
+        if any("type" in param["kind"] for param in function.inner["generics"]["params"]):
+            return f"// {path} is generic over a private trait, and cannot be named here."
         return f"exists!({path});"
 
 
