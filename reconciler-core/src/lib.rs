@@ -27,8 +27,8 @@
 //!
 //! This crate is a facade over the internal crates in its folder.
 //!
-//! May depend on: `reconciler-fixture`, `reconciler-plan`, `reconciler-rules`, `reconciler-spec`,
-//! `reconciler-state`.
+//! May depend on: `reconciler-data`, `reconciler-fixture`, `reconciler-plan`, `reconciler-rules`,
+//! `reconciler-spec`, `reconciler-state`.
 //!
 //! ```
 //! # use reconciler_core::{desired::*, observed::ClusterState, reconcile::*, time::Timestamp};
@@ -59,21 +59,23 @@
 //! crates.
 #![no_std]
 
+#[doc(hidden)]
+pub use reconciler_data::{backup, data_task, volume_move};
 #[cfg(feature = "fixture")]
 #[doc(inline)]
 pub use reconciler_fixture::fixture;
 #[doc(inline)]
 pub use reconciler_plan::{drift, orphan, plan, run};
-#[doc(hidden)]
-pub use reconciler_rules::{
-    backup, job, leadership, problem, release, standing_order, volume_move,
-};
 #[doc(inline)]
 pub use reconciler_rules::{cost, image, node_manager, ownership};
+#[doc(hidden)]
+pub use reconciler_rules::{job, leadership, problem, release, standing_order};
 #[doc(inline)]
 pub use reconciler_spec::{canonical, checkpoint, durable, limits, resource, time};
 #[doc(hidden)]
 pub use reconciler_state::certificate;
+#[doc(hidden)]
+pub use reconciler_state::run_record;
 #[doc(inline)]
 pub use reconciler_state::saga;
 

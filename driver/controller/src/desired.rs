@@ -67,6 +67,8 @@ pub struct Desired {
     who: Option<Arc<str>>,
     /// The digest of the file's bytes when it was last applied.
     file_digest: Option<String>,
+    /// True while the journal has the shape in the form of an earlier release.
+    is_migrated: bool,
 }
 
 impl Desired {
@@ -79,6 +81,20 @@ impl Desired {
             source: applied.map(|row| row.source),
             who: applied.map(|row| row.who.as_str().into()),
             file_digest: recovered.file_digest.clone(),
+            is_migrated: false,
+        }
+    }
+
+    /// Replaces the restored shape with its present form, which the next commit stores.
+    pub(crate) fn migrate(&mut self, shape: ClusterShape) {
+        self.shape = Arc::new(shape);
+        self.is_migrated = true;
+    }
+
+    /// Adds a migrated shape to `commit`, once.
+    pub fn store_migration(&mut self, commit: &mut Commit) {
+        if std::mem::take(&mut self.is_migrated) && commit.shape.is_none() {
+            commit.shape = Some(self.row(commit.at));
         }
     }
 

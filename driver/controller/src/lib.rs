@@ -44,7 +44,7 @@ pub mod worklist;
 
 pub use backend::ConfirmedBackend;
 pub use clock::{Clock, system_clock};
-pub use coordinator::{Confirming, Controller, MoveEnd, Pass, Preparing, Setup};
+pub use coordinator::{Archives, Confirming, Controller, MoveEnd, Pass, Preparing, Setup};
 pub use driver_backend::{backend, clock, options};
 pub use options::{ConfigWatch, Content, Load, Options, OptionsBuilder, StartMode};
 pub use past::{explain::explain_past, trace::read_trace};

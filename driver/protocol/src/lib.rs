@@ -7,6 +7,7 @@
 
 mod change;
 pub mod cost;
+pub mod data_task;
 mod delta;
 pub mod difference;
 mod drift;

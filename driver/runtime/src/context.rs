@@ -45,6 +45,7 @@ impl Context {
 
     /// Submits a commit that the controller has just built, with the resources that have changed.
     pub(crate) fn submit(&mut self, mut commit: Commit) -> Ticket {
+        self.controller.desired.store_migration(&mut commit);
         let mut resources = self.controller.take_resource_writes(&mut commit);
         if !resources.is_empty() {
             self.directory.replace(self.controller.cluster().resources().cloned());

@@ -4,7 +4,7 @@
 //! component keeps its state private. It reaches the controller, the journal and the dispatcher
 //! through a `context::Context`, and asks for a pass through the `fact_queue::FactQueue`.
 //!
-//! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
+//! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`, `driver-data`,
 //! `driver-doctor`, `driver-documents`, `driver-gateway`, `driver-notify`, `driver-protocol`, `driver-relocation`,
 //! `driver-work`, `executor-agent`, `executor-dispatch`, `executor-os`, `executor-plugin`,
 //! `executor-proxy`, `executor-source`, `reconciler-core`.
@@ -66,8 +66,6 @@ pub use start::{
     Backends, Driver, LeadError, StartError, StoreWake, start, start_leading, start_on,
 };
 pub use work::{
-    after::AfterError,
-    archive::{Archived, Archiver, BackupError, BackupRun},
     idle_gpus::GpuReader,
     seals::{Sealer, Sealing},
     transfer::{Transfer, TransferError, Transport},

@@ -15,7 +15,7 @@
 //!
 //! None of this is part of the `levelhead` program.
 //!
-//! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
+//! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`, `driver-data`,
 //! `driver-gateway`, `driver-protocol`, `driver-relocation`, `driver-runtime`, `driver-work`,
 //! `executor-gateway`, `executor-plugin`, `executor-proxy`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
@@ -35,11 +35,11 @@ mod world;
 pub use bugs::{catalog::Bug, defects::Defect};
 pub use coverage::Counts;
 pub use handover::cluster::{HandoverDefect, play_handovers};
+pub use invariants::registry::{INVARIANTS, Invariant, all_invariants};
 pub use relocation::{
     faults::{RelocationDefect, StepFault},
     play::{StepCoverage, play_relocations},
 };
-pub use invariants::registry::{INVARIANTS, Invariant, all_invariants};
 pub use run::{Outcome, play, play_counted, run};
 pub use scenario::{
     event::Broken,

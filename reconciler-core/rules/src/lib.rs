@@ -6,8 +6,6 @@
 
 extern crate alloc;
 
-#[doc(hidden)]
-pub mod backup;
 mod compat;
 pub mod cost;
 pub mod image;
@@ -27,8 +25,6 @@ pub mod release;
 #[doc(hidden)]
 pub mod standing_order;
 pub mod supply;
-#[doc(hidden)]
-pub mod volume_move;
 
 use reconciler_spec::{desired, effect, hold, id, limits, money, redact, resource, time, util};
-use reconciler_state::{fold, observed, saga};
+use reconciler_state::{fold, observed, run_record, saga};

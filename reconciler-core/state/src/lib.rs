@@ -16,6 +16,8 @@ pub mod certificate;
 mod compat;
 pub mod fold;
 pub mod observed;
+#[doc(hidden)]
+pub mod run_record;
 pub mod saga;
 
 use reconciler_spec::{

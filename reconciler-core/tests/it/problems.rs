@@ -10,6 +10,7 @@ use reconciler_core::{
         gateways::Machine,
     },
     problem::{Change, Problem, Watch, present},
+    run_record::RunFact,
 };
 
 use crate::support::builders::{T0, at, shape};
@@ -17,7 +18,10 @@ use crate::support::builders::{T0, at, shape};
 const GIB: u64 = 1 << 30;
 
 fn with_disk(shape: &ClusterShape, disk: Disk) -> Vec<Problem> {
-    let mut state = ClusterState::default();
+    measured(ClusterState::default(), shape, disk)
+}
+
+fn measured(mut state: ClusterState, shape: &ClusterShape, disk: Disk) -> Vec<Problem> {
     state.fold_condition(ConditionFact::Disks(Machine::Driver, vec![disk]));
     present(&state, shape, T0)
 }
@@ -28,7 +32,7 @@ fn disk(free_bytes: u64, bytes: u64) -> Disk {
 
 #[test]
 fn a_disk_is_nearly_full_by_its_bytes_or_inodes_until_it_has_clearly_recovered() {
-    let mut shape = shape(&[("web", 1)]);
+    let shape = shape(&[("web", 1)]);
     for (disk, count) in [
         (disk(11, 100), 0),
         (disk(9, 100), 1),
@@ -39,10 +43,12 @@ fn a_disk_is_nearly_full_by_its_bytes_or_inodes_until_it_has_clearly_recovered()
     ] {
         assert_eq!(with_disk(&shape, disk.clone()).len(), count, "{disk:?}");
     }
-    shape.reported = with_disk(&shape, disk(9, 100));
-    assert_eq!(with_disk(&shape, disk(11, 100)).len(), 1);
-    assert_eq!(with_disk(&shape, disk(12, 100)), []);
-    assert_eq!(present(&ClusterState::default(), &shape, T0), shape.reported, "not measured yet");
+    let reported = with_disk(&shape, disk(9, 100));
+    let mut state = ClusterState::default();
+    state.fold_run_record(RunFact::Problems(reported.clone()));
+    assert_eq!(measured(state.clone(), &shape, disk(11, 100)).len(), 1);
+    assert_eq!(measured(state.clone(), &shape, disk(12, 100)), []);
+    assert_eq!(present(&state, &shape, T0), reported, "not measured yet");
 }
 
 #[test]

@@ -14,6 +14,7 @@ struct Ban {
 }
 
 const CORE_SOURCES: &[&str] = &[
+    "reconciler-core/data/",
     "reconciler-core/fixture/",
     "reconciler-core/plan/",
     "reconciler-core/rules/",
@@ -82,7 +83,13 @@ const BANS: [Ban; 12] = [
     },
     Ban {
         within: &["driver/"],
-        except: &["driver/api/", "driver/notify/", "driver/runtime/", "driver/sim/"],
+        except: &[
+            "driver/api/",
+            "driver/data/",
+            "driver/notify/",
+            "driver/runtime/",
+            "driver/sim/",
+        ],
         tests_too: false,
         patterns: &["tokio::spawn", "task::spawn", "select!"],
         reason: "tasks belong to the event loop, the API server or the notifier",

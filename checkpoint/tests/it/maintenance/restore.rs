@@ -22,7 +22,7 @@ use checkpoint::{
         },
         reader::Reader,
     },
-    store::OpenError,
+    store::{Commit, OpenError, ResourceStore as _, ResourceWrite},
 };
 use reconciler_core::{
     id::{Fence, Uuid},
@@ -69,6 +69,23 @@ fn with_backup(home: &Path) -> (PathBuf, PathBuf, Recovered, Recovered) {
     let now = read(&dir);
     assert_ne!(then, now);
     (dir, file, then, now)
+}
+
+#[test]
+fn restored_journal_does_not_repeat_an_open_deletion() {
+    let home = home();
+    let dir = home.path().join("run");
+    let file = home.path().join("copy.db");
+    populate_journal(&dir);
+    let ledger = r#"{"run_record": {"last_task": 1, "tasks": [{"number": 1, "action": {"delete-slot-data": []},
+        "fence": 1, "stage": "queued", "since": 0, "slots": [], "is_cancelled": false}]}}"#;
+    let write = ResourceWrite::Ledger(serde_json::from_str(ledger).unwrap());
+    open(&dir).0.submit_with(Commit::default(), vec![write]);
+    backup::make(&dir, &file, NOW).unwrap();
+    let open_tasks = || open(&dir).0.recovered_ledger().run_record.unwrap().open_tasks().count();
+    assert_eq!(open_tasks(), 1);
+    replace(&replacement(&dir, Source::Backup(file), 0));
+    assert_eq!(open_tasks(), 0);
 }
 
 /// These are the fences of the journal, the backup and the providers.

@@ -4,7 +4,9 @@ use std::{panic::AssertUnwindSafe, sync::Arc};
 
 use driver_controller::snapshot::published::Snapshot;
 use driver_protocol::{
-    Accepted, Change, OutputView, Plan, Refusal, ReleaseView, released,
+    Accepted, Change, OutputView, Plan, Refusal, ReleaseView,
+    data_task::{DataCall, DataProgress},
+    released,
     requester::{Consent, Requester},
 };
 use executor_dispatch::{Access, Pulls};
@@ -101,6 +103,12 @@ impl Handle {
         // On etcd, the providers of an applied file are written beside its commit.
         Documents::of(self.reach.paths.dir()).flush().await;
         Ok(accepted)
+    }
+
+    /// Begins, follows or cancels a backup, a restore or a deletion of slot data.
+    #[doc(hidden)]
+    pub async fn data_task(&self, call: DataCall) -> Result<DataProgress, Refusal> {
+        self.request(|answer| Request::Data(call, answer)).await
     }
 
     /// Inspects a held slot or group and describes its holds. Ends them if `confirm` is their hash.

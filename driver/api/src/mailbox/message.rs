@@ -6,6 +6,7 @@ use checkpoint::model::event::Subject;
 use driver_controller::plan::prerequisites::Checks;
 use driver_protocol::{
     Accepted, Change, Edit, OutputView, Plan, Refusal, ReleaseView,
+    data_task::{DataCall, DataProgress},
     requester::{Consent, Requester},
 };
 use executor_dispatch::Report;
@@ -126,6 +127,8 @@ pub enum Request {
     Record { subject: Subject, kind: &'static str, text: String, answer: Responder<Permit> },
     /// Adds a one-off group that is made from `of`, for as long as `client` exists.
     OneOff { of: GroupId, who: String, client: Weak<()>, answer: Responder<GroupId> },
+    /// Begins, follows or cancels a backup, a restore or a deletion of slot data.
+    Data(DataCall, Responder<DataProgress>),
     /// Starts, follows or cancels a test of a provider.
     Doctor(driver_doctor::Call, Responder<driver_doctor::Progress>),
     /// Checks that the event loop is responsive and not blocked on the journal.
@@ -140,6 +143,7 @@ impl Request {
         match self {
             Self::Plan(change, _) | Self::Apply { change, .. } => Some(&change.edit),
             Self::Output(..)
+            | Self::Data(..)
             | Self::Doctor(..)
             | Self::OneOff { .. }
             | Self::Record { .. }
@@ -153,6 +157,7 @@ impl Request {
         matches!(
             self,
             Self::Apply { .. }
+                | Self::Data(..)
                 | Self::Doctor(driver_doctor::Call::Start(_), _)
                 | Self::OneOff { .. }
                 | Self::Record { .. }
@@ -167,6 +172,7 @@ impl Request {
             Self::Plan(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Output(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::OneOff { answer, .. } => drop(answer.send(Err(refusal.clone()))),
+            Self::Data(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Doctor(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Ping(answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Record { answer, .. } => drop(answer.send(Err(refusal.clone()))),

@@ -11,7 +11,9 @@ use axum::{
     routing::{MethodRouter, get, post},
 };
 use driver_protocol::{
-    Change, HealthView, ReadyView, Refusal, RefusalCode, RefusalKind, Rights, refusal::refuse,
+    Change, HealthView, ReadyView, Refusal, RefusalCode, RefusalKind, Rights,
+    data_task::{self, DataCall},
+    refusal::refuse,
     resource::WithResources,
 };
 use tokio::time::timeout;
@@ -60,6 +62,7 @@ fn table() -> Vec<Route> {
         ("/v1/exec", crate::exec::server::route()),
         ("/v1/health", get(health)),
         ("/v1/images/prune", post(super::images::prune)),
+        (data_task::PATH, post(data_call)),
         ("/v1/logs", get(super::logs::logs)),
         ("/v1/openapi.json", get(openapi)),
         ("/v1/operations", get(history::operations)),
@@ -236,6 +239,18 @@ async fn apply(
         source.who = format!("{caller}: {}", source.who);
     }
     Ok(Json(api.handle.confirm(change, consent, source).await?).into_response())
+}
+
+async fn data_call(
+    State(api): State<Api>,
+    caller: Option<Extension<Caller>>,
+    call: Body<DataCall>,
+) -> Result<Response, Refused> {
+    let mut call = body(call)?;
+    if let Some(Extension(Caller(caller))) = caller {
+        call.source.who = format!("{caller}: {}", call.source.who);
+    }
+    Ok(Json(api.handle.data_task(call).await?).into_response())
 }
 
 async fn release(State(api): State<Api>, call: Body<ReleaseCall>) -> Result<Response, Refused> {

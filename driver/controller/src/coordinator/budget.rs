@@ -7,7 +7,8 @@ use checkpoint::{
     store::{Commit, ResourceWrite},
 };
 use reconciler_core::{
-    cost::Ledger, id::Generation, observed::ClusterState, reconcile::ReconcilePlan, time::Timestamp,
+    cost::Ledger, id::Generation, observed::ClusterState, reconcile::ReconcilePlan,
+    run_record::RunRecord, time::Timestamp,
 };
 
 use super::state::Controller;
@@ -19,6 +20,8 @@ pub struct Spend {
     is_unwritten: bool,
     /// The generation that the cluster's prices are for.
     priced: Option<Generation>,
+    /// The record of the run as the journal has it. It is stored with the ledger.
+    stored_record: Arc<RunRecord>,
 }
 
 impl Spend {
@@ -27,7 +30,12 @@ impl Spend {
         prices.last_orphans = ledger.orphan_prices();
         cluster.set_prices(prices);
         cluster.set_restarts(ledger.restarts().to_vec());
-        Self { ledger, is_unwritten: false, priced: None }
+        Self {
+            ledger,
+            is_unwritten: false,
+            priced: None,
+            stored_record: Arc::clone(cluster.run_record()),
+        }
     }
 }
 
@@ -55,11 +63,20 @@ impl Controller {
         self.spend.is_unwritten
     }
 
-    /// Takes the ledger, if it must be written together with the commit at `now`.
+    /// Takes the ledger with the run's record, if either must be written together with the commit at `now`.
     pub fn take_ledger_write(&mut self, now: Timestamp) -> Option<ResourceWrite> {
         self.update_ledger(now);
         let is_unwritten = std::mem::take(&mut self.spend.is_unwritten);
-        is_unwritten.then(|| ResourceWrite::Ledger(Arc::new(self.ledger().clone())))
+        let record = self.cluster.run_record();
+        if !is_unwritten && *record == self.spend.stored_record {
+            return None;
+        }
+        self.spend.stored_record = Arc::clone(record);
+        let mut ledger = self.spend.ledger.clone();
+        if **record != RunRecord::default() {
+            ledger.run_record = Some(Arc::clone(record));
+        }
+        Some(ResourceWrite::Ledger(Arc::new(ledger)))
     }
 
     /// Counts the restarts of `plan`, and adds an event if they use up the restart budget.

@@ -172,7 +172,6 @@ impl Controller {
         let old = self.desired.replace(edit, &target, plan.hash, source, &mut commit);
         self.desired.note_options(change, &old, &mut commit);
         self.record_release((edit, source), &old, is_prepared, &mut commit);
-        self.overrule_backups(edit, &mut commit);
         let (from, to) = (old.generation, target.generation);
         let has_new_values = old.origin().releases.values != self.shape().origin().releases.values;
         let changes = !plan.is_empty()
@@ -198,6 +197,7 @@ impl Controller {
         for (id, fact) in resources.facts() {
             self.cluster.fold_resource(id, fact.clone(), now);
         }
+        self.overrule_data_tasks(edit);
         let (operations, mut cx) = self.operations_mut();
         if !operations.apply_recovery(&mut cx, edit, plan.hash, source, &mut commit) {
             operations.open_for(&mut cx, edit, plan, &old, &mut commit);

@@ -3,6 +3,7 @@
 use checkpoint::model::recovered::Recovered;
 use reconciler_core::{
     cost::Ledger,
+    data_task,
     fold::Fact,
     id::{Fence, RunName, Uuid},
     observed::ClusterState,
@@ -37,19 +38,20 @@ impl Controller {
     /// because the previous driver may or may not have carried it out.
     pub fn restore(
         setup: Setup,
-        (recovered, resources, ledger): (Recovered, Vec<ResourceRecord>, Ledger),
+        (recovered, resources, mut ledger): (Recovered, Vec<ResourceRecord>, Ledger),
         take_over: bool,
         now: Timestamp,
     ) -> Self {
         let Setup { run, uuid, providers, plan_fence, mode } = setup;
         let holds = group_holds(&recovered, now);
-        let desired = Desired::restore(&recovered, run, uuid);
+        let mut desired = Desired::restore(&recovered, run, uuid);
         let operations = Operations::restore(&recovered);
         let mut recorder = Recorder::restore(&recovered, &holds);
         let mut cluster = ClusterState::restore(recovered.records, holds, now)
             .with_mounts(mounts(providers.capabilities()))
             .with_retries(providers.fit().unlimited_retries(), now)
             .with_resources(resources)
+            .with_run_record(ledger.run_record.take().unwrap_or_default())
             .with_rollouts(recovered.rollouts, now)
             .with_targets_of(recovered.shape.as_ref().map(|row| row.shape.as_ref()));
         note_unreadable(&mut cluster, desired.shape(), &recovered.unreadable, now);
@@ -58,9 +60,17 @@ impl Controller {
             fold(&mut cluster, Fact::Resumed, now);
             recorder.mark_unwritten(cluster.take_dirty().iter());
         }
-        let (worklist, planner) = (Worklist::default(), Planner::new(plan_fence, recovered.serial));
+        let plan_fence = match cluster.run_record().plan_fence {
+            Some(kept) if kept.driver == plan_fence => kept.plans,
+            Some(_) | None => plan_fence,
+        };
+        let worklist = Worklist::default();
+        let planner = Planner::new(plan_fence, recovered.serial);
         let resources = ResourceWork::default();
         let spend = Spend::restore(ledger, &mut cluster);
+        if let Some(shape) = data_task::adopt_old_state(&mut cluster, desired.shape()) {
+            desired.migrate(shape);
+        }
         let mut controller = Self {
             cluster,
             desired,

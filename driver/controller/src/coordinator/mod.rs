@@ -1,10 +1,10 @@
 //! The [`Controller`]. Only these files can reach its fields, and they only call its components.
 
 mod autoscale;
-mod backups;
 mod budget;
 mod confirm;
 mod construct;
+mod data_tasks;
 mod gateways;
 mod hosts;
 mod jobs;
@@ -25,5 +25,6 @@ mod volume_moves;
 pub use confirm::{Confirming, Preparing};
 pub use construct::Setup;
 pub use pass::Pass;
+pub use schedules::Archives;
 pub use state::Controller;
 pub use volume_moves::MoveEnd;

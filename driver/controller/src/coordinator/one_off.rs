@@ -11,7 +11,7 @@ use reconciler_core::{
 };
 
 use super::state::Controller;
-use crate::{state::Mode, worklist::mark_changed};
+use crate::worklist::mark_changed;
 
 /// The part of a group's name that leaves room for `-run` and a number.
 const STEM_MAX: usize = 54;
@@ -32,9 +32,7 @@ impl Controller {
         let name = self.free_name(of)?;
         let next = self.shape().with_one_off(&name, group);
         let next = next.map_err(|error| refuse(RefusalKind::Invalid, error.to_string()))?;
-        if std::mem::replace(&mut self.mode, Mode::Driving) != Mode::Driving {
-            self.mark_all();
-        }
+        self.start_driving();
         let text = format!("by {who}, which adds {name} for a one-off command");
         Ok((name, self.change_aside(next, &text, now)))
     }

@@ -2,9 +2,10 @@
 
 use checkpoint::{model::event::Subject, store::Commit};
 use reconciler_core::{
-    desired::{ClusterShape, NotifyEvent},
+    desired::NotifyEvent,
     observed::conditions::ConditionFact,
     problem::{self, Change, Watch},
+    run_record::RunFact,
     time::Timestamp,
 };
 
@@ -17,7 +18,7 @@ impl Controller {
 
     /// Returns a commit if `watch` has anything to report.
     pub fn report_problems(&mut self, watch: &mut Watch, now: Timestamp) -> Option<Commit> {
-        let reported = &self.shape().reported;
+        let reported = &self.cluster.run_record().problems;
         // The driver of a run that goes down does not stay for a grace period.
         let changes = if self.shape().origin().down {
             *watch = Watch::default();
@@ -28,10 +29,10 @@ impl Controller {
         if changes.is_empty() {
             return None;
         }
-        let mut shape = ClusterShape::clone(self.shape());
+        let mut reported = reported.clone();
         let mut commit = Commit { at: now, ..Commit::default() };
         for change in changes {
-            change.apply_to(&mut shape.reported);
+            change.apply_to(&mut reported);
             let (event, text) = match &change {
                 Change::Began(problem) => (NotifyEvent::Problem, problem.to_string()),
                 Change::Ended(problem) => {
@@ -41,7 +42,7 @@ impl Controller {
             self.recorder.record(Subject::Run, "problem", &text, now, &mut commit);
             self.recorder.notifications.add_problem(event, change.problem(), now);
         }
-        self.desired.set_aside(shape, &mut commit);
+        self.cluster.fold_run_record(RunFact::Problems(reported));
         Some(commit)
     }
 }

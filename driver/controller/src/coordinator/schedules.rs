@@ -6,7 +6,9 @@ use reconciler_core::{
     backup::NewestBackup,
     desired::{BackupFile, RunEnd, RunOutcome, Scheduled, ScheduledRun},
     id::ResourceName,
+    redact::Redacted,
     run::{RunDecision, RunRule, ScheduleChange},
+    run_record::DataOutcome,
     time::Millis,
 };
 
@@ -14,6 +16,14 @@ use super::state::Controller;
 
 /// A run that starts more than this after its firing is reported as made up.
 const LATE: Millis = Millis::from_secs(60);
+
+/// The archives of a schedule after a backup that has written one.
+pub struct Archives {
+    /// Those that `keep` may delete later.
+    pub kept: Vec<BackupFile>,
+    /// The new archive, unless it may be inconsistent.
+    pub newest: Option<NewestBackup>,
+}
 
 impl Controller {
     /// Applies time limits and schedules. `commit` gets their changes together with the records of
@@ -32,30 +42,50 @@ impl Controller {
         }
     }
 
-    /// Ends backup `number` of `volume`, after which its schedule has `archives`. Returns `None` if
-    /// that schedule has been removed in the meantime.
-    pub fn end_backup(
-        &mut self,
-        (volume, number): (&ResourceName, u32),
-        end: RunEnd,
-        archives: Vec<BackupFile>,
-        newest: Option<NewestBackup>,
-    ) -> Option<Commit> {
+    /// Opens a run of the schedule of `volume` on request, unless one is open.
+    pub(super) fn begin_backup(&mut self, volume: &ResourceName, commit: &mut Commit) {
         let of = Scheduled::Backup(volume.clone());
-        let mut firings = self.shape().firings(&of)?.clone();
-        firings.open().filter(|run| run.number == number)?;
-        let mut commit = Commit { at: end.at, ..Commit::default() };
-        let has_failed = end.outcome == RunOutcome::Failed;
-        let run = firings.end(end)?;
-        self.record_end(&of, run, &mut commit);
-        if has_failed {
+        let mut firings = self.shape().firings(&of).cloned().unwrap_or_default();
+        if firings.open().is_some() {
+            return;
+        }
+        // The second of the start names the archive.
+        let last = firings.runs.last().and_then(|run| run.started).unwrap_or_default();
+        firings.begin(None);
+        if let Some(run) = firings.open_mut() {
+            run.started = Some(commit.at.max(last.after(Millis::from_secs(1))));
+        }
+        self.desired.set_firings(&of, Some(firings), commit);
+    }
+
+    /// Ends the open run of the schedule of `volume`, unless that schedule has been removed.
+    pub(super) fn end_backup(
+        &mut self,
+        volume: &ResourceName,
+        outcome: &DataOutcome,
+        archives: Option<Archives>,
+        commit: &mut Commit,
+    ) {
+        let of = Scheduled::Backup(volume.clone());
+        let Some(mut firings) = self.shape().firings(&of).cloned() else { return };
+        let (outcome, detail) = match outcome {
+            DataOutcome::Done(report) => {
+                (RunOutcome::Succeeded, report.archive.as_deref().map(Redacted::new))
+            }
+            DataOutcome::Failed(_, why) => (RunOutcome::Failed, Some(why.clone())),
+            DataOutcome::Cancelled => (RunOutcome::Stopped, None),
+        };
+        let Some(run) = firings.end(RunEnd::new(commit.at, outcome, detail)) else { return };
+        self.record_end(&of, run, commit);
+        if outcome == RunOutcome::Failed {
             let summary = ScheduledRunView::from(run).summary();
             self.recorder.notifications.add_failed_backup(volume, &summary, commit.at);
         }
-        firings.archives = archives;
-        firings.newest = newest.or(firings.newest);
-        self.desired.set_firings(&of, Some(firings), &mut commit);
-        Some(commit)
+        if let Some(Archives { kept, newest }) = archives {
+            firings.archives = kept;
+            firings.newest = newest.or(firings.newest);
+        }
+        self.desired.set_firings(&of, Some(firings), commit);
     }
 
     fn record_firing(&mut self, change: &ScheduleChange, commit: &mut Commit) {

@@ -120,6 +120,13 @@ impl Controller {
         mark_all(&mut self.cluster, self.desired.shape());
     }
 
+    /// Starts to make decisions, for a request that needs no plan.
+    pub(super) fn start_driving(&mut self) {
+        if std::mem::replace(&mut self.mode, Mode::Driving) != Mode::Driving {
+            self.mark_all();
+        }
+    }
+
     /// Stops making decisions, for a shutdown.
     pub const fn stop_driving(&mut self) {
         self.mode = Mode::ObserveOnly;

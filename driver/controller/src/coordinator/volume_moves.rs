@@ -2,10 +2,19 @@
 
 use std::sync::Arc;
 
-use checkpoint::{model::event::Subject, store::Commit};
+use checkpoint::{
+    model::event::{EventData, Subject},
+    store::Commit,
+};
 use reconciler_core::{
-    desired::VolumeMove, id::ResourceName, redact::Redacted, resource::ResourceFact,
-    time::Timestamp, volume_move,
+    desired::VolumeMove,
+    fold::Fact,
+    id::ResourceName,
+    redact::Redacted,
+    resource::ResourceFact,
+    run_record::{Arrival, RunFact},
+    time::{Millis, Timestamp},
+    volume_move::{self, Verdict},
 };
 
 use super::state::Controller;
@@ -25,7 +34,8 @@ impl Controller {
         let (next, texts) = match end {
             MoveEnd::Arrived { notes } => {
                 let next = volume_move::finish(&mut self.cluster, &live, open, now);
-                (next, [vec!["done".to_owned()], notes.clone()].concat())
+                let state = if open.is_restored || open.is_return { "done" } else { "copied" };
+                (next, [vec![state.to_owned()], notes.clone()].concat())
             }
             MoveEnd::Failed { why, copied } => {
                 let next = volume_move::fail(&mut self.cluster, &live, open, copied, why);
@@ -33,16 +43,63 @@ impl Controller {
             }
         };
         let mut commit = Commit { at: now, ..Commit::default() };
-        let names: Vec<_> = open.volumes.iter().map(ResourceName::as_str).collect();
         for text in texts {
-            let text = format!("move of {} to host {}: {text}", names.join(", "), open.to);
-            self.recorder.record(Subject::Run, "resource", &text, now, &mut commit);
+            self.record_move(open, &text, &mut commit);
         }
         self.desired.set_aside(next, &mut commit);
         self.drop_reused_copies(now);
+        if open.is_return {
+            self.release_stuck_slots(open, &mut commit);
+        }
         self.schedule_resources(false, now);
         self.mark_all();
         commit
+    }
+
+    /// Follows the nodes of a move that has been copied, for which this driver has `waited`.
+    pub fn judge_arrival(&mut self, waited: Millis, now: Timestamp) -> Option<Commit> {
+        let arrival = self.cluster.run_record().arrival.clone()?;
+        let mut commit = Commit { at: now, ..Commit::default() };
+        let moved = &arrival.moved;
+        let text = match volume_move::judge_arrival(&self.cluster, self.shape(), &arrival, waited) {
+            Verdict::Wait => return None,
+            Verdict::Served => {
+                let served = Arrival { has_served: true, ..arrival };
+                self.cluster.fold_run_record(RunFact::Arrival(Some(served)));
+                return Some(commit);
+            }
+            Verdict::Done => "done".to_owned(),
+            Verdict::Stay(why) => format!("the data stays there, although {why}"),
+            Verdict::GoBack(why) => {
+                let next = volume_move::go_back(self.shape(), moved, &why);
+                self.desired.set_aside(next, &mut commit);
+                self.release_stuck_slots(moved, &mut commit);
+                self.schedule_resources(false, now);
+                self.mark_all();
+                format!("failed: {why}")
+            }
+        };
+        self.record_move(moved, &text, &mut commit);
+        self.cluster.fold_run_record(RunFact::Arrival(None));
+        Some(commit)
+    }
+
+    fn release_stuck_slots(&mut self, moved: &VolumeMove, commit: &mut Commit) {
+        let slots = volume_move::stuck_slots(&self.cluster, moved);
+        for slot in &slots {
+            self.fold(Fact::ReleasedSlot(slot.clone()), commit.at);
+            let text = "released by the driver, because its volume returns to its old host";
+            self.recorder.record(Subject::Slot(slot.clone()), "hold", text, commit.at, commit);
+            self.recorder.attach(EventData::Released, commit);
+        }
+        self.write_changes(&slots, true, commit);
+    }
+
+    fn record_move(&mut self, open: &VolumeMove, text: &str, commit: &mut Commit) {
+        let names: Vec<_> = open.volumes.iter().map(ResourceName::as_str).collect();
+        let noun = if open.is_return { "return" } else { "move" };
+        let text = format!("{noun} of {} to host {}: {text}", names.join(", "), open.to);
+        self.recorder.record(Subject::Run, "resource", &text, commit.at, commit);
     }
 
     pub(super) fn drop_reused_copies(&mut self, now: Timestamp) {

@@ -43,7 +43,7 @@ pub(crate) fn replaced_copies(
     copies.map(|id| id.name.clone()).collect()
 }
 
-fn wait_for(volume: &ResourceName, to: &str) -> String {
+pub(crate) fn wait_for(volume: &ResourceName, to: &str) -> String {
     format!("wait for that with `levelhead volume move {volume} {to}`, and repeat this")
 }
 

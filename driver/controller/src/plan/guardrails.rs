@@ -4,10 +4,13 @@ use driver_protocol::{
     DemandView, Edit, HostAction, Refusal, RefusalCode, RefusalKind, refusal::refuse,
 };
 use reconciler_core::{
+    data_task,
     desired::ClusterShape,
     id::ResourceId,
-    plan::{Demanded, LifecyclePlan, judge_with_deletions},
+    observed::ClusterState,
+    plan::{Breach, Demanded, LifecyclePlan, judge_actions, judge_with_deletions},
     redact::Redacted,
+    run_record::DataAction,
 };
 
 /// True if guardrails apply to `edit`. They do not apply to edits that only finish, pause or roll
@@ -49,15 +52,30 @@ pub(crate) fn demanded(
     if !edit_is_judged && deleted.is_empty() {
         return Ok(None);
     }
-    judge_with_deletions(plan, deleted, base, target).map_err(|breach| {
-        let text = Redacted::new(&breach.to_string());
-        let hint =
-            "make a smaller change, or first apply a config file that only relaxes the guardrail";
-        Refusal {
-            hint: Some(hint.to_owned()),
-            ..refuse(RefusalKind::Forbidden, text.as_str()).with_code(RefusalCode::Guardrail)
-        }
-    })
+    judge_with_deletions(plan, deleted, base, target).map_err(|breach| forbidden(&breach))
+}
+
+fn forbidden(breach: &Breach) -> Refusal {
+    let text = Redacted::new(&breach.to_string());
+    refuse(RefusalKind::Forbidden, text.as_str()).with_code(RefusalCode::Guardrail).with_hint(
+        "make a smaller change, or first apply a config file that only relaxes the guardrail",
+    )
+}
+
+/// Refuses a data task that a guardrail forbids, or for which `typed` is not confirmation enough.
+pub fn check_data(
+    cluster: &ClusterState,
+    live: &ClusterShape,
+    action: &DataAction,
+    typed: Option<&str>,
+) -> Result<(), Refusal> {
+    let actions = data_task::guarded(cluster, live, action);
+    let demanded = judge_actions(&actions, live).map_err(|breach| forbidden(&breach))?;
+    // The plan that a deletion follows may concern more groups, and then asks for the run's name.
+    if action.on_volume().is_none() && typed == Some(live.run.as_str()) {
+        return Ok(());
+    }
+    check(demanded.as_ref(), typed)
 }
 
 pub(crate) fn demand_view(demanded: &Demanded) -> DemandView {

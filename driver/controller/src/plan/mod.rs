@@ -5,7 +5,7 @@ pub mod deploy;
 pub(crate) mod diff;
 pub(crate) mod edit;
 mod fixed_ports;
-mod guardrails;
+pub mod guardrails;
 pub(crate) mod images;
 mod jobs;
 mod maintenance;

@@ -329,6 +329,7 @@ impl PlanJob {
         let goes_back = self.goes_back || !self.restores.is_empty();
         run_notes::add_timing(&mut view, &self.base, &self.target, goes_back, self.now);
         run_notes::add_autoscale(&mut view, &self.base, &self.target);
+        run_notes::add_restores(&mut view, self.cluster.run_record(), &self.target);
         run_notes::add_expired(&mut view, &self.target);
         run_notes::leave_out_scheduled(&mut view, &self.target);
         run_notes::add_new_sources(&mut view, &self.base, &self.target);
@@ -390,6 +391,10 @@ pub struct Planner {
 impl Planner {
     pub fn new(fence: Fence, serial: PlanSerial) -> Self {
         Self { fence, serial, recent: RecentPlans::default() }
+    }
+
+    pub(crate) const fn fence(&self) -> Fence {
+        self.fence
     }
 
     pub(crate) const fn set_fence(&mut self, fence: Fence) {

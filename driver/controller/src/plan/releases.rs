@@ -72,14 +72,14 @@ impl StateRef<'_> {
 
     /// An update of a group that is stopped would count as done without a start.
     fn refuse_during_backup(&self, target: &ClusterShape) -> Result<(), Refusal> {
-        for (volume, slot) in reconciler_core::backup::stopped(self.shape) {
+        for (task, slot) in self.cluster.run_record().stopped() {
             if let (Some(old), Some(new)) =
                 (self.shape.group(&slot.group), target.group(&slot.group))
                 && old.revision != new.revision
             {
-                let message = format!("{slot} is stopped for a backup of volume `{volume}`");
+                let message = format!("{slot} is stopped for a {}", task.action);
                 let hint =
-                    format!("repeat this after the backup, or after `levelhead start {slot}`");
+                    format!("repeat this when that has ended, or after `levelhead start {slot}`");
                 return Err(refuse(RefusalKind::Busy, message).with_hint(hint));
             }
         }

@@ -4,8 +4,9 @@ use driver_config::cron;
 use driver_protocol::{Plan, PlanGroupView};
 use reconciler_core::{
     desired::{ClusterShape, ExpiryCause},
-    id::GroupId,
+    id::{GroupId, ResourceId},
     run::RunDecision,
+    run_record::{DataTask, RunRecord},
     time::Timestamp,
 };
 
@@ -36,6 +37,21 @@ pub(super) fn add(plan: &mut Plan, decisions: &[RunDecision]) {
                 );
                 add(&orphan.slot.group, note);
             }
+        }
+    }
+}
+
+/// Names the open restores. No plan lists them, but the driver that applies one also finishes them.
+pub(super) fn add_restores(plan: &mut Plan, record: &RunRecord, target: &ClusterShape) {
+    let open = record.open_tasks().filter(|task| task.action.is_restore() && !task.is_cancelled);
+    for volume in open.filter_map(DataTask::volume) {
+        let id = ResourceId::volume(volume.clone());
+        for group in target.groups().filter(|group| group.spec.resources().contains(&id)) {
+            let note = format!(
+                "A restore of volume `{volume}` is not finished, and a driver goes on with it; \
+                 `levelhead volume restore {volume} --cancel` ends it."
+            );
+            add_note(plan, &group.group, note);
         }
     }
 }

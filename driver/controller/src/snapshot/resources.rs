@@ -11,7 +11,7 @@ use reconciler_core::{
 };
 use reconciler_core::{
     desired::{ResourceSpec, ServiceSpec},
-    id::ResourceId,
+    id::{ResourceId, ResourceKind},
     reconcile::{ready_on, resource_demand},
     resource::{ResourceAction, ResourceRecord, ResourceState, ResourceStatus},
 };
@@ -130,11 +130,33 @@ impl Snapshot {
             },
             next: (status == ResourceStatus::Kept).then(delete).or(list),
             spec,
-            warning: failed_move.map(|why| format!("was not moved: {why}")),
+            warning: self
+                .open_request(&record.id)
+                .or(failed_move.map(|why| format!("was not moved: {why}"))),
             unreachable: silent_host.is_some(),
             domains: Vec::new(),
             non_exhaustive: (),
         }
+    }
+
+    /// Describes a person's snapshot, backup or restore that has not ended.
+    fn open_request(&self, id: &ResourceId) -> Option<String> {
+        if id.kind != ResourceKind::Volume {
+            return None;
+        }
+        let mut tasks = self.cluster.run_record().open_tasks_of(&id.name);
+        let task = tasks.find(|task| task.who.is_some())?;
+        let verb = task.action.on_volume()?.action.verb();
+        let who = task.who.as_ref()?;
+        let slots: Vec<_> = task.stopped().iter().map(ToString::to_string).collect();
+        let stops = if slots.is_empty() {
+            String::new()
+        } else {
+            format!(", which stops {}", slots.join(", "))
+        };
+        let state = if self.driver.is_some() { "in progress" } else { "waiting for a driver" };
+        let cancel = format!("levelhead volume {verb} {} --cancel", id.name);
+        Some(format!("has a {verb} by {who} {state}{stops}; to cancel it, run `{cancel}`"))
     }
 
     fn nodes_behind(&self, service: &ServiceSpec) -> ServiceNodesView {

@@ -3,7 +3,6 @@
 use driver_config::cron;
 use driver_protocol::{GroupView, NodeView, status::ScheduleView};
 use reconciler_core::{
-    backup,
     desired::{Firings, JobSchedule, RunOutcome, Scheduled},
     observed::NodeRecord,
     reconcile::held_dependency,
@@ -47,8 +46,14 @@ impl Snapshot {
             },
             runs: firings.runs.iter().rev().map(Into::into).collect(),
             newest_backup: firings.newest.clone(),
-            stopped: backup::stopped(shape)
-                .filter(|(volume, _)| of == Scheduled::Backup((*volume).clone()))
+            stopped: self
+                .cluster
+                .run_record()
+                .stopped()
+                .filter(|(task, _)| task.action.is_scheduled())
+                .filter(|(task, _)| {
+                    task.volume().cloned().map(Scheduled::Backup).as_ref() == Some(&of)
+                })
                 .map(|(_, slot)| slot.clone())
                 .collect(),
             of,

@@ -6,7 +6,11 @@ use driver_api::{
     CallError, Client, RequestError, Watch, mailbox::handle::Handle, wire::PruneCall,
 };
 use driver_doctor::{Call, Progress};
-use driver_protocol::{PrunedView, ReleaseView, RunView, released};
+use driver_protocol::{
+    PrunedView, ReleaseView, RunView,
+    data_task::{self, DataCall, DataProgress},
+    released,
+};
 use reconciler_core::id::{PassNumber, PlanHash};
 
 use super::watcher::Watcher;
@@ -69,6 +73,15 @@ impl DriverClient {
         match self {
             Self::Embedded(handle) => Ok(handle.release(subject, confirm).await?),
             Self::Attached(client) => client.release(subject, confirm).await,
+        }
+    }
+
+    /// Begins, follows or cancels a backup, a restore or a deletion of slot data.
+    #[doc(hidden)]
+    pub async fn data_task(&self, call: DataCall) -> Result<DataProgress, RequestError> {
+        match self {
+            Self::Embedded(handle) => Ok(handle.data_task(call).await?),
+            Self::Attached(client) => client.change(data_task::PATH, &call).await,
         }
     }
 

@@ -246,6 +246,10 @@ impl EventLoop {
                 self.one_offs.begin(&mut self.cx, (&of, &who), client, answer);
                 self.publish();
             }
+            Request::Data(call, responder) => {
+                self.catch_up();
+                crate::work::data_tasks::answer(&mut self.cx, &call, responder);
+            }
             // A hanging journal must look like a hanging driver to the watchdog. A restart does not
             // help with etcd, or with a journal that reports errors.
             Request::Ping(_)

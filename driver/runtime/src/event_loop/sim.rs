@@ -28,9 +28,9 @@ impl EventLoop {
         self.cx.work.gpu_reader = reader;
     }
 
-    /// Replaces the writing of backups.
-    pub fn set_archiver(&mut self, archiver: crate::Archiver) {
-        self.cx.work.archiver = archiver;
+    /// Replaces the work of backups, restores and deletions of slot data.
+    pub fn set_data_worker(&mut self, worker: driver_data::Worker) {
+        self.cx.work.data.worker = worker;
     }
 
     /// Replaces the copying of volumes between hosts, and the sealing of their old copies.

@@ -8,7 +8,6 @@ use driver_api::mailbox::{
 };
 use driver_controller::{options::Options, snapshot::published::Snapshot};
 use driver_work::Runner;
-use reconciler_core::backup;
 use tokio::sync::mpsc;
 
 use crate::{
@@ -184,9 +183,13 @@ impl EventLoop {
             || self.cx.controller.cluster().has_dirty()
     }
 
-    fn is_supervising(&self) -> bool {
+    /// Tells the work whether the driver may act.
+    fn update_activity(&mut self) {
         let goes_on = self.stop.is_none() && !self.shutdown.has_begun() && !self.is_paused();
-        goes_on && self.cx.controller.is_driving() && self.has_current_records
+        let may_act = goes_on && self.has_current_records;
+        let work = &mut self.cx.work;
+        work.is_supervising = may_act && self.cx.controller.is_driving();
+        work.data.is_enabled = work.is_supervising || (may_act && work.data.has_client);
     }
 
     /// True while a command that ends would leave something undone.
@@ -194,7 +197,8 @@ impl EventLoop {
         let controller = &self.cx.controller;
         self.work.delays_exit()
             || self.cx.work.gateways.is_clearing_former_host()
-            || (controller.is_driving() && backup::stopped(controller.shape()).next().is_some())
+            || (controller.is_driving()
+                && controller.cluster().run_record().stopped().next().is_some())
     }
 
     pub(super) fn poll_problems(&mut self) {
@@ -211,7 +215,7 @@ impl EventLoop {
 
     /// Folds the results of the work beside the steps.
     pub(super) fn fold_work(&mut self) {
-        self.cx.work.is_supervising = self.is_supervising();
+        self.update_activity();
         Preparations::poll(&mut self.cx);
         self.work.fold_results(&mut self.cx);
     }
@@ -221,7 +225,7 @@ impl EventLoop {
         let delayed_exit = self.work.delays_exit();
         let has_new_status = driver_gateway::refresh(&mut self.cx);
         self.has_current_records |= self.first_round_over() && self.cx.facts.is_empty();
-        self.cx.work.is_supervising = self.is_supervising();
+        self.update_activity();
         crate::work::driver::forget_former_hosts(&mut self.cx);
         self.work.start_due(&mut self.cx);
         let has_news = std::mem::take(&mut self.cx.work.has_news);

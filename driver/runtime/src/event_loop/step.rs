@@ -8,7 +8,7 @@ use reconciler_core::time::Timestamp;
 use tokio::time::Instant;
 
 use super::{run::DriveError, state::EventLoop};
-use crate::{journal_pause, work::backups, work::preparations::Preparations};
+use crate::{journal_pause, work::data_tasks, work::preparations::Preparations};
 
 /// The longest sleep. A jump of the clock is noticed within this time.
 const MAX_SLEEP: Duration = Duration::from_secs(5);
@@ -190,7 +190,7 @@ impl EventLoop {
         }
         self.answer_releases();
         self.advance_handoffs();
-        backups::switch_writers(&mut self.cx);
+        data_tasks::advance(&mut self.cx);
         crate::work::volume_moves::advance(&mut self.cx);
         self.answer_ready_plans();
     }

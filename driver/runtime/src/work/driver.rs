@@ -1,9 +1,6 @@
 //! Connects the runner to the controller and the journal.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex},
-};
+use std::sync::Arc;
 
 use driver_api::mailbox::message::Message;
 use driver_config::delivered::Delivered;
@@ -13,8 +10,8 @@ use driver_work::{Basis, Driver, Mark, Runner};
 use executor_plugin::permit::Permit;
 use executor_proxy::service::Services;
 use reconciler_core::{
+    id::Generation,
     id::GroupId,
-    id::{Generation, ResourceName},
     job::IdleWatch,
     observed::answers::Reading,
     observed::gateways::{CertificateFact, GatewayFact, Gateways, Machine},
@@ -23,14 +20,14 @@ use reconciler_core::{
 use tokio::sync::mpsc;
 
 use super::{
-    archive::{self, Archiver},
-    backups::Backups,
     chores::Chores,
+    data_tasks::DataTasks,
     deadlines::Deadlines,
     idle_gpus::{self, GpuReader, IdleGpus},
     journal_copies::Copies,
     preparations::Preparations,
     seals::{self, Sealer, Seals},
+    staged_archives::StagedArchives,
     standing_orders::{Given, StandingOrders},
     transfer::{self, Transport},
     volume_moves::{self, Copier, VolumeMoves},
@@ -51,10 +48,8 @@ pub(crate) struct WorkState {
     pub(crate) has_news: bool,
     /// Set by a result that may be a problem, which a command should report before it ends.
     pub(crate) has_new_condition: bool,
-    /// For each volume, the last run of its schedule that has read it.
-    pub(super) read_volumes: Arc<Mutex<BTreeMap<ResourceName, u32>>>,
+    pub(crate) data: DataTasks,
     pub(crate) transport: Transport,
-    pub(crate) archiver: Archiver,
     pub(crate) copier: Copier,
     pub(crate) sealer: Sealer,
     pub(crate) gpu_reader: GpuReader,
@@ -63,6 +58,8 @@ pub(crate) struct WorkState {
     pub(super) move_since: Option<(Generation, Timestamp)>,
     /// The result of a move's copy, until it can be journaled.
     pub(super) move_end: Option<(Generation, MoveEnd)>,
+    /// Since when this driver waits for the nodes of a move.
+    pub(super) arrival_since: Option<Timestamp>,
     pub(crate) preparations: Preparations,
     pub(crate) gateways: Hub,
     pub(super) copies: Copies,
@@ -101,15 +98,15 @@ impl WorkState {
             given_orders: Delivered::is_in(&options.base_dir).then(Given::new),
             has_news: false,
             has_new_condition: false,
-            read_volumes: Arc::default(),
+            data: DataTasks::new(),
             transport: Arc::new(|permit, transfer| Box::pin(transfer::run(permit, transfer))),
-            archiver: Arc::new(|permit, backup| Box::pin(archive::run(permit, backup))),
             copier: Arc::new(|permit, copy| Box::pin(volume_moves::copy(permit, copy))),
             sealer: Arc::new(|permit, sealing| Box::pin(seals::seal(permit, sealing))),
             gpu_reader: Arc::new(idle_gpus::read),
             idle_gpus: IdleWatch::default(),
             move_since: None,
             move_end: None,
+            arrival_since: None,
             preparations: Preparations::default(),
             gateways,
             copies: Copies::default(),
@@ -141,7 +138,8 @@ pub(crate) fn runner(cx: &Context) -> Runner<Context> {
     runner.register::<Deadlines>();
     runner.register::<Chores>();
     runner.register::<IdleGpus>();
-    runner.register::<Backups>();
+    runner.register::<DataTasks>();
+    runner.register::<StagedArchives>();
     runner.register::<VolumeMoves>();
     runner.register::<Seals>();
     runner.register::<Preparations>();

@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use driver_controller::options::Options;
+use driver_data::{DataError, open_store};
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::{permit::Permit, volume::Volume};
 use reconciler_core::{
@@ -12,7 +13,6 @@ use reconciler_core::{
 };
 use tokio::task::spawn_blocking;
 
-use super::archive::{BackupError, open_store};
 use crate::context::Context;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
@@ -20,7 +20,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(10);
 const REPEAT_PAUSE: Duration = Duration::from_hours(24);
 
 /// Seals one copy. The simulator has its own.
-pub type Sealer = Arc<dyn Fn(Permit, Sealing) -> Task<(), BackupError> + Send + Sync>;
+pub type Sealer = Arc<dyn Fn(Permit, Sealing) -> Task<(), DataError> + Send + Sync>;
 
 /// The inputs of one seal.
 pub struct Sealing {
@@ -29,7 +29,7 @@ pub struct Sealing {
     pub seal: Seal,
 }
 
-pub(super) async fn seal(permit: Permit, sealing: Sealing) -> Result<(), BackupError> {
+pub(super) async fn seal(permit: Permit, sealing: Sealing) -> Result<(), DataError> {
     let Sealing { options, shape, seal } = sealing;
     let store = open_store(&options, &shape, &seal.copy.provider)?;
     let copy = Volume::new(shape.uuid, seal.volume, seal.copy);
@@ -42,7 +42,7 @@ impl Work<Context> for Seals {
     type Key = ResourceId;
     type Item = Seal;
     type Output = ();
-    type Error = BackupError;
+    type Error = DataError;
 
     const NAME: &'static str = "seal";
     const BASIS: Basis = Basis::Records;
@@ -53,7 +53,7 @@ impl Work<Context> for Seals {
     }
 
     fn due(cx: &Context) -> Vec<Due<ResourceId, Seal>> {
-        let seals = volume_move::seals(cx.controller.cluster());
+        let seals = volume_move::seals(cx.controller.cluster(), cx.controller.shape());
         seals.into_iter().map(|(copy, seal)| Due::now(copy, seal)).collect()
     }
 
@@ -62,7 +62,7 @@ impl Work<Context> for Seals {
         _: &ResourceId,
         seal: &Seal,
         permit: Permit,
-    ) -> Option<Task<(), BackupError>> {
+    ) -> Option<Task<(), DataError>> {
         let sealing = Sealing {
             options: Arc::clone(&cx.work.options),
             shape: Arc::clone(cx.controller.shape()),
@@ -75,7 +75,7 @@ impl Work<Context> for Seals {
         _: &mut Context,
         _: &ResourceId,
         _: &Seal,
-        result: Result<(), Failure<BackupError>>,
+        result: Result<(), Failure<DataError>>,
     ) -> Duration {
         if result.is_ok() { REPEAT_PAUSE } else { RETRY_PAUSE }
     }

@@ -5,6 +5,7 @@
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use driver_controller::{MoveEnd, options::Options};
+use driver_data::{CancelOnDrop, DataError, open_store};
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::{
     permit::Permit,
@@ -19,14 +20,13 @@ use reconciler_core::{
 };
 use tokio::task::spawn_blocking;
 
-use super::archive::{BackupError, CancelOnDrop, open_store};
 use crate::context::Context;
 
 /// The pause before a copy is repeated because another one, or a node, had not ended yet.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
 /// Copies one volume to another host. The simulator has its own.
-pub type Copier = Arc<dyn Fn(Permit, VolumeCopy) -> Task<Vec<NotKept>, BackupError> + Send + Sync>;
+pub type Copier = Arc<dyn Fn(Permit, VolumeCopy) -> Task<Vec<NotKept>, DataError> + Send + Sync>;
 
 /// The inputs of one copy.
 pub struct VolumeCopy {
@@ -37,7 +37,7 @@ pub struct VolumeCopy {
     pub to: String,
 }
 
-pub(super) async fn copy(permit: Permit, copy: VolumeCopy) -> Result<Vec<NotKept>, BackupError> {
+pub(super) async fn copy(permit: Permit, copy: VolumeCopy) -> Result<Vec<NotKept>, DataError> {
     let store = open_store(&copy.options, &copy.shape, &copy.volume.spec.provider)?;
     let _cancel = CancelOnDrop(store.clone());
     let copying = spawn_blocking(move || {
@@ -51,7 +51,7 @@ pub(super) async fn copy(permit: Permit, copy: VolumeCopy) -> Result<Vec<NotKept
 pub(super) struct Copied {
     volumes: Vec<ResourceName>,
     not_kept: Vec<NotKept>,
-    error: Option<BackupError>,
+    error: Option<DataError>,
 }
 
 fn describe(NotKept { property, count, paths, .. }: &NotKept) -> String {
@@ -84,6 +84,7 @@ pub(crate) fn advance(cx: &mut Context) {
     if !cx.work.is_supervising || cx.journal.has_barrier() {
         return;
     }
+    follow_arrival(cx);
     let Some((open, step)) = next_step(cx) else {
         cx.work.move_end = None;
         return;
@@ -107,6 +108,20 @@ pub(crate) fn advance(cx: &mut Context) {
         (Progress::Copy | Progress::Wait, _) => return,
     };
     let commit = cx.controller.end_volume_move(&open, &end, cx.now());
+    cx.submit(commit);
+    cx.facts.set_trigger("resource");
+    cx.facts.request_pass();
+}
+
+/// Ends a move whose nodes are ready, or takes them back.
+fn follow_arrival(cx: &mut Context) {
+    if cx.controller.cluster().run_record().arrival.is_none() {
+        cx.work.arrival_since = None;
+        return;
+    }
+    let now = cx.now();
+    let since = *cx.work.arrival_since.get_or_insert(now);
+    let Some(commit) = cx.controller.judge_arrival(now.since(since), now) else { return };
     cx.submit(commit);
     cx.facts.set_trigger("resource");
     cx.facts.request_pass();
@@ -157,7 +172,7 @@ impl Work<Context> for VolumeMoves {
             let mut copied = Copied::default();
             let all = async {
                 for (record, copy) in inputs {
-                    guards.admit_resource(&record).await.map_err(BackupError::OtherBackend)?;
+                    guards.admit_resource(&record).await.map_err(DataError::OtherBackend)?;
                     permit.check()?;
                     copied.not_kept.extend(send(permit.clone(), copy).await?);
                     copied.volumes.push(record.id.name.clone());
@@ -184,10 +199,10 @@ impl Work<Context> for VolumeMoves {
                 MoveEnd::Arrived { notes: not_kept.iter().map(describe).collect() }
             }
             Ok(Copied {
-                error: Some(BackupError::Volume(VolumeError::Busy(_) | VolumeError::InUse(_))),
+                error: Some(DataError::Volume(VolumeError::Busy(_) | VolumeError::InUse(_))),
                 ..
             }) if waited(cx, open) <= WAIT_MAX => return RETRY_PAUSE,
-            Ok(Copied { error: Some(BackupError::Revoked(_)), .. }) | Err(Failure::Revoked(_)) => {
+            Ok(Copied { error: Some(DataError::Revoked(_)), .. }) | Err(Failure::Revoked(_)) => {
                 return RETRY_PAUSE;
             }
             Ok(Copied { error: Some(error), volumes, .. }) => failed(error.to_string(), volumes),

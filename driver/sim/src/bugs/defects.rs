@@ -9,6 +9,7 @@ use reconciler_core::{
     cost::Ledger,
     desired::{ClusterShape, Scheduled},
     release::Kind,
+    run_record::{RunRecord, TaskStage},
 };
 use serde::{Deserialize, Serialize};
 
@@ -213,6 +214,14 @@ defects! {
     WriterUnlisted => "backup-stops-writers",
     /// A new driver does not know which nodes a backup has stopped.
     BackupStopForgotten => "backup-starts-writers",
+    /// The archive of a failed backup counts for `keep` like a good one.
+    FailedArchiveCounted => "good-archive-kept",
+    /// A new driver does not know that a restore has begun.
+    RestoreRequeued => "restore-spares-writes",
+    /// The data that is deleted belongs to another slot than the journal says.
+    DataOfOtherSlot => "slot-data-goes-last",
+    /// A new driver does not know that a move waits for its nodes.
+    ArrivalForgotten => "failed-move-returns",
     /// All runs of a job use one folder.
     RunsMixedUp => "own-checkpoints",
     /// `outputs.shared` is read as false.
@@ -313,11 +322,6 @@ pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
                 .for_each(|it| Arc::make_mut(it).spec = Arc::clone(&oldest.spec));
         }
         row.shape = Arc::new(row.shape.with_origin(origin));
-        if defect == Some(Defect::ProblemsForgotten) {
-            Arc::make_mut(&mut row.shape).reported.clear();
-        } else if defect == Some(Defect::BackupStopForgotten) {
-            Arc::make_mut(&mut row.shape).timetable.stops.clear();
-        }
     }
     let job = Scheduled::Job(CRON.parse().expect("a valid group name"));
     if let Some(row) = &mut recovered.shape
@@ -339,8 +343,28 @@ pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
     }
 }
 
+/// Removes from the record of a run what `defect` loses.
+fn forget(record: &mut RunRecord, defect: Defect) {
+    if defect == Defect::ProblemsForgotten {
+        record.problems.clear();
+    } else if defect == Defect::ArrivalForgotten {
+        record.arrival = None;
+    }
+    for task in record.tasks.iter_mut().filter(|task| task.is_open()) {
+        if defect == Defect::BackupStopForgotten {
+            task.slots.clear();
+        } else if defect == Defect::RestoreRequeued {
+            task.stage = TaskStage::Queued;
+        }
+    }
+}
+
 /// Round-trips a ledger through JSON, as a real journal does, without the field that `defect` loses.
 pub(crate) fn recovered_ledger(defect: Option<Defect>, ledger: &Ledger) -> Ledger {
+    let mut ledger = ledger.clone();
+    if let (Some(record), Some(defect)) = (&mut ledger.run_record, defect) {
+        forget(Arc::make_mut(record), defect);
+    }
     let mut stored = serde_json::to_value(ledger).expect("a ledger is written as JSON");
     for (loser, field) in [
         (Defect::SpendForgotten, "groups"),

@@ -2,7 +2,6 @@
 
 use checkpoint::model::record::ShapeSource;
 use reconciler_core::{
-    backup,
     desired::{ClusterShape, GroupKind, Location, RunNodeGroupSpec, SiteMark},
     effect::CommandKind,
     observed::NodeRecord,
@@ -48,8 +47,8 @@ pub(crate) fn disrupts_in_window(sim: &Simulation, event: &Event<'_>) -> CheckRe
     // The node of a one-off command goes when that has ended, at any time.
     let mut protected = lives.filter(|life| !is_open && !is_exempt && !life.spec.is_one_off());
     // A backup with `stop` has a schedule of its own.
-    let is_backed_up =
-        |life: &Life| backup::stopped(&row.shape).any(|(_, slot)| *slot == life.slot);
+    let record = crate::world::data_tasks::stored_record(sim);
+    let is_backed_up = |life: &Life| record.stopped().any(|(_, slot)| *slot == life.slot);
     let hit = protected.find(|life| disrupts(life, old, &row.shape) && !is_backed_up(life));
     hit.map_or(Ok(()), |life| Err(format!("a change disrupts {} outside the window", life.slot)))
 }

@@ -30,7 +30,7 @@ fn original(group: &GroupId) -> Option<&str> {
     group.as_str().trim_end_matches(char::is_numeric).strip_suffix("-run")
 }
 
-pub(super) fn is_writer(sim: &Simulation, group: &GroupId) -> bool {
+pub(crate) fn is_writer(sim: &Simulation, group: &GroupId) -> bool {
     let name = original(group).unwrap_or(group.as_str());
     sim.setup().is_some_and(|setup| setup.writer.as_deref() == Some(name))
 }

@@ -478,6 +478,7 @@ const OF_ANY_SCRIPT: &[&[Invariant]] = &[
     &super::deploys::INVARIANTS,
     &super::outages::problems::INVARIANTS,
     &super::outages::volume_moves::INVARIANTS,
+    &super::outages::data_tasks::INVARIANTS,
     &super::sites::INVARIANTS,
     &super::jobs::INVARIANTS,
     &super::handovers::INVARIANTS,

@@ -232,6 +232,9 @@ pub(crate) fn applied(sim: &mut Simulation, call: &Call, is_new: bool) {
             (life.has_run, life.failures, life.unready) = (true, (call.process, 0), None);
         });
         super::jobs::started(sim, call);
+        if super::placement::is_writer(sim, &call.slot.group) {
+            sim.attachments.data.writer_started = now;
+        }
     }
     let lease = sim.resources.of_attempt(call.attempt.uuid).filter(|_| is_new);
     let is_wanted = sim.disk.shape().is_some_and(|row| row.shape.wanted(&call.slot).is_some());
@@ -326,10 +329,10 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
         return;
     }
     super::handovers::wrote(sim, written);
+    super::outages::problems::count_reports(sim, written);
     if let Some(row) = &written.commit.shape {
         reshaped(sim, written, &row.shape);
         fired(sim, written, &row.shape);
-        super::outages::problems::count_reports(sim, written, &row.shape);
         if !revised(written.shape, &row.shape).is_empty() {
             sim.truth
                 .releases

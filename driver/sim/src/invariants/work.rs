@@ -13,6 +13,7 @@ use reconciler_core::{
         gateways::{Health, Machine},
     },
     reconcile::serving,
+    run_record::TaskStage,
 };
 
 use super::registry::{CheckResult, Invariant, invariant, unless};
@@ -20,6 +21,7 @@ use crate::{
     scenario::event::Event,
     simulation::Simulation,
     world::{
+        data_tasks::stored_record,
         gateways::{DOMAIN, INGRESS},
         hosts::{HOSTS, OWN},
         work::{Effect, has_bad_setup},
@@ -38,7 +40,12 @@ pub(super) const INVARIANTS: [Invariant; 8] = [
         work_follows_journal,
     ),
     invariant("work-is-fenced", "fencing", "no work starts with a stale fence", work_is_fenced),
-    invariant("backups-end", "schedules", "a settled run has no open backup", backups_end),
+    invariant(
+        "backups-end",
+        "schedules",
+        "a settled run has no open backup, restore or deletion",
+        backups_end,
+    ),
     invariant(
         "setup-before-commit",
         "releases",
@@ -102,11 +109,15 @@ fn work_follows_journal(sim: &Simulation, event: &Event<'_>) -> CheckResult {
                 format!("{} gets {limit:?}, but the journal has {due:?}", node.request.slot)
             })
         }
-        Effect::Backup(backup) => {
-            let firings = shape()?.firings(&Scheduled::Backup(backup.volume.clone()));
-            let started = firings.and_then(Firings::open).and_then(|run| run.started);
-            unless(started != Some(backup.started), || "a backup is not in the journal".to_owned())
+        Effect::Data(job) => {
+            let record = stored_record(sim);
+            let mut tasks = record.open_tasks().filter(|task| task.action == job.action);
+            let has_turn =
+                tasks.any(|task| task.volume().is_none() || task.stage != TaskStage::Queued);
+            unless(!has_turn, || format!("the {} is not in the journal", job.action))
         }
+        // It is a part of its backup.
+        Effect::Prune(_) => Ok(()),
         Effect::Copy(copy) => {
             let open = shape()?.volume_moves.of(&copy.volume.name);
             unless(open.is_none_or(|open| open.to != copy.to), || {
@@ -158,7 +169,11 @@ fn backups_end(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         sim.coverage.count();
         unless(open.is_some(), || format!("the backup of {volume} does not end"))?;
     }
-    Ok(())
+    let record = stored_record(sim);
+    record
+        .open_tasks()
+        .next()
+        .map_or(Ok(()), |task| Err(format!("the {} does not end", task.action)))
 }
 
 /// True if no host that a group may use can be reached. Its setup then runs when a node is created.

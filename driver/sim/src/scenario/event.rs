@@ -59,6 +59,8 @@ pub(crate) struct Written<'a> {
     pub(crate) resources: &'a [ResourceRecord],
     /// The previous shape.
     pub(crate) shape: Option<&'a ClusterShape>,
+    /// The previous record of the run.
+    pub(crate) run_record: &'a reconciler_core::run_record::RunRecord,
     /// The previous highest pass, operation and step numbers.
     pub(crate) numbers: (PassNumber, OperationId, StepId),
 }

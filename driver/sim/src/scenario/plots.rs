@@ -11,7 +11,7 @@ use super::{
     generate::{driver_fault, small},
     model::{CrashPoint, Group, Input, Scenario, Timed},
     rng::Rng,
-    script::{Action, Command, MachineCall, Schedule, Script, Setup, Visitors},
+    script::{Action, Command, DataCommand, MachineCall, Schedule, Script, Setup, Visitors},
 };
 use crate::world::{
     config::{CRON, RENTED},
@@ -33,6 +33,7 @@ const PLOTS: &[fn(&mut Plot)] = &[
 
 const DB: &str = "db";
 const WEB: &str = "web";
+const UNFIT: &str = HOSTS[2].0;
 
 /// Every fourth seed has a plot, and those seeds take the plots in turn.
 pub(super) fn generate(seed: u64) -> Script {
@@ -213,10 +214,39 @@ fn backups_and_moves(plot: &mut Plot) {
     plot.setup.backups = true;
     plot.setup.backups_stop = true;
     for revision in 1..=3 {
-        let (host, _) = *plot.rng.pick(&HOSTS);
+        let (host, _) = *plot.rng.pick(&HOSTS[..2]);
         plot.wait(20..60).command(Command::MoveVolume(host.to_owned()));
         plot.wait(20..60).deploy(&[DB], revision);
     }
+    data_requests(plot);
+}
+
+/// After the last scheduled backup, a person's requests meet crashes, and a move goes to an unfit host.
+fn data_requests(plot: &mut Plot) {
+    let web = plot.service(WEB, "strict");
+    plot.add_group(web);
+    plot.now = plot.now.max(330_000);
+    plot.wait(1..10).command(Command::Data(DataCommand::Restore));
+    if plot.rng.one_in(2) {
+        plot.wait(2..3).input(Input::Restart(DB.to_owned()));
+    }
+    plot.wait(4..7).remove_driver_for(1);
+    for _ in 0..3 {
+        let all = [
+            DataCommand::BackUpNow,
+            DataCommand::Snapshot,
+            DataCommand::Restore,
+            DataCommand::Cancel,
+        ];
+        let command = plot.rng.pick(&all).clone();
+        plot.wait(3..15).command(Command::Data(command));
+    }
+    plot.input(Input::Scale(WEB.to_owned(), 0));
+    plot.wait(0..1).command(Command::Data(DataCommand::DeleteSlotData("web-0".to_owned())));
+    plot.setup.unfit_host = Some(UNFIT.to_owned());
+    plot.wait(100..110).command(Command::MoveVolume(UNFIT.to_owned()));
+    plot.wait(5..25).remove_driver_for(1);
+    plot.wait(60..61).input(Input::BlindLook);
 }
 
 /// Adds the job `train`, with three nodes on rented machines.

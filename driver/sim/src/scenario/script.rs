@@ -72,6 +72,8 @@ pub struct Setup {
     pub backups: bool,
     /// True if those backups stop the writer.
     pub backups_stop: bool,
+    /// A host on which no workload can start.
+    pub unfit_host: Option<String>,
     /// A group with `boot.setup`. That of its revision 2 fails.
     pub shipped: Option<String>,
     /// Sets `deploy.atomic`.
@@ -170,6 +172,18 @@ pub enum MachineCall {
     Transfer,
 }
 
+/// A request about the writer's volume, with `--stop`, or about the data of a slot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum DataCommand {
+    BackUpNow,
+    Snapshot,
+    Restore,
+    /// Cancels the oldest open task.
+    Cancel,
+    DeleteSlotData(String),
+}
+
 /// A command of an operator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -190,6 +204,7 @@ pub enum Command {
     Migrate(String, String),
     /// Moves the volume of the writer to a host.
     MoveVolume(String),
+    Data(DataCommand),
     /// `budget clear --reset`.
     ClearExpiry,
     /// `rollback`, with the number of `--to`.

@@ -43,6 +43,7 @@ pub(crate) struct Attachments {
     pub(crate) writes: Vec<ResourceWrite>,
     pub(crate) durable: Vec<Durable<Arc<ResourceRecord>>>,
     pub(crate) whole: WholeCopies,
+    pub(crate) data: super::data_tasks::Data,
     highest: Fence,
     drawn: u64,
 }

@@ -246,7 +246,7 @@ impl ConfigFile {
             if setup.backups {
                 let stop = setup.backups_stop && self.defect != Some(Defect::BackupStopIgnored);
                 add(&format!(
-                    "backup = {{ schedule = '{}', to = 'backups', stop = {stop} }}",
+                    "backup = {{ schedule = '{}', to = 'backups', keep = 1, stop = {stop} }}",
                     cron(30)
                 ));
             }

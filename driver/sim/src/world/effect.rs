@@ -50,6 +50,14 @@ pub(crate) struct CallPlan {
     pub(crate) back: u64,
 }
 
+/// The failure of a start on a host that lacks the program.
+fn unfit_start(sim: &crate::simulation::Simulation, call: &Call) -> Option<EffectFault> {
+    let unfit = sim.setup()?.unfit_host.as_deref()?;
+    let host = sim.resources.of_attempt(call.attempt.uuid)?.host()?;
+    let fails = call.kind == CommandKind::StartBootstrap && host == unfit;
+    fails.then_some(EffectFault::Refused(reconciler_core::effect::FailureClass::Workload))
+}
+
 impl SharedSim {
     /// Records that an effect reaches a provider. Returns `None` if its driver dies first.
     pub(crate) fn enter(
@@ -92,7 +100,7 @@ impl SharedSim {
                 operation: ctx.operation,
                 answered: false,
             };
-            let effect_fault = sim.resources.effect_fault(kind);
+            let effect_fault = sim.resources.effect_fault(kind).or_else(|| unfit_start(sim, &call));
             let (slot, ordinal) = (&call.slot, call.attempt.ordinal);
             let how = effect_fault
                 .map_or(String::new(), |effect_fault| format!(" with fault {effect_fault:?}"));

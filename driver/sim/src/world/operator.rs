@@ -8,6 +8,7 @@ use driver_controller::Controller;
 use driver_protocol::{
     Accepted, Change, Consent, Edit, Frontend, HostAction, Refusal, RefusalCode, RefusalKind,
     ReleaseView, Requester,
+    data_task::{DataCall, DataProgress},
 };
 use driver_runtime::event_loop::EventLoop;
 use reconciler_core::{
@@ -23,7 +24,7 @@ use crate::{
         event::Event,
         fleet,
         model::{Group, Input},
-        script::Command,
+        script::{Command, DataCommand},
     },
     simulation::{SharedSim, Simulation},
 };
@@ -37,6 +38,7 @@ type Reply<T> = oneshot::Receiver<Result<T, Refusal>>;
 enum Pending {
     Change(Reply<Accepted>),
     OneOff(Reply<GroupId>),
+    Data(Reply<DataProgress>),
     Preview(Reply<ReleaseView>),
     Release(Reply<ReleaseView>),
 }
@@ -77,6 +79,8 @@ impl Operator {
             Some(Pending::Preview(self.release(subject, None)))
         } else if let Command::OneOff(group) = &command {
             self.one_off(group).map(Pending::OneOff)
+        } else if let Command::Data(command) = &command {
+            self.data_task(command, driver).map(Pending::Data)
         } else {
             self.change(&command, driver)
         };
@@ -101,6 +105,12 @@ impl Operator {
                 Err(oneshot::error::TryRecvError::Empty) => return Some(Pending::OneOff(reply)),
                 Err(oneshot::error::TryRecvError::Closed) => {}
                 Ok(Ok(_)) => self.done("begun"),
+                Ok(Err(refusal)) => self.refused(&refusal),
+            },
+            Pending::Data(mut reply) => match reply.try_recv() {
+                Err(oneshot::error::TryRecvError::Empty) => return Some(Pending::Data(reply)),
+                Err(oneshot::error::TryRecvError::Closed) => {}
+                Ok(Ok(_)) => self.done("journaled"),
                 Ok(Err(refusal)) => self.refused(&refusal),
             },
             Pending::Preview(mut reply) => match reply.try_recv() {
@@ -157,6 +167,23 @@ impl Operator {
         Some(reply)
     }
 
+    fn data_task(
+        &mut self,
+        command: &DataCommand,
+        driver: &EventLoop,
+    ) -> Option<Reply<DataProgress>> {
+        let order =
+            self.shared.with(|sim| super::data_tasks::order(sim, command, driver.controller()));
+        let Some(order) = order else {
+            self.done("not applicable");
+            return None;
+        };
+        let (answer, reply) = oneshot::channel();
+        let source = Requester { face: Frontend::Cli, who: "somebody".to_owned(), typed: None };
+        drop(self.inbox.send(Message::Request(Request::Data(DataCall { source, order }, answer))));
+        Some(reply)
+    }
+
     fn release(&self, subject: &str, confirm: Option<PlanHash>) -> Reply<ReleaseView> {
         let (answer, reply) = oneshot::channel();
         let subject = subject.to_owned();
@@ -203,7 +230,7 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
     };
     let mut change = Change::from(match command {
         Command::Plain(input) | Command::Override(input) => edit(input, state)?,
-        Command::OneOff(_) | Command::Interrupt => return None,
+        Command::OneOff(_) | Command::Interrupt | Command::Data(_) => return None,
         Command::Up => {
             let shape = Box::new(super::recovery::as_sent(sim, sim.file.1.as_deref()?));
             Edit::File { shape, digest: fleet::digest(sim.file.0) }

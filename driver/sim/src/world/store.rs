@@ -326,6 +326,7 @@ fn commit_atomic(
     let kept = commit.clone();
     let shape_before = sim.disk.shape().map(|row| Arc::clone(&row.shape));
     let resources = &sim.disk.recovered_resources();
+    let run_record = &super::data_tasks::stored_record(sim);
     sim.disk.submit_with(commit, std::mem::take(&mut sim.attachments.writes));
     let result = sim.disk.poll().map_or(Err(StoreError::WriterGone), |done| done.result);
     if result.is_ok() {
@@ -338,6 +339,7 @@ fn commit_atomic(
             all: &all,
             resources,
             shape: shape_before.as_deref(),
+            run_record,
             numbers,
         };
         sim.log(&written.to_string());

@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
-use driver_runtime::{BackupError, Copier, Sealer, Sealing, VolumeCopy};
+use driver_data::DataError;
+use driver_runtime::{Copier, Sealer, Sealing, VolumeCopy};
 use executor_plugin::{
     permit::Permit,
     volume::{NotKept, VolumeError},
@@ -38,7 +39,7 @@ impl Worker {
         Arc::new(move |permit, sealing| Box::pin(self.clone().seal(permit, sealing)))
     }
 
-    async fn seal(self, permit: Permit, Sealing { seal, .. }: Sealing) -> Result<(), BackupError> {
+    async fn seal(self, permit: Permit, Sealing { seal, .. }: Sealing) -> Result<(), DataError> {
         self.enter(&permit, Effect::Seal(&seal)).await;
         let host = seal.copy.site.unwrap_or_default();
         self.shared.with(|sim| {
@@ -50,7 +51,7 @@ impl Worker {
         })
     }
 
-    async fn copy(self, permit: Permit, copy: VolumeCopy) -> Result<Vec<NotKept>, BackupError> {
+    async fn copy(self, permit: Permit, copy: VolumeCopy) -> Result<Vec<NotKept>, DataError> {
         self.enter(&permit, Effect::Copy(&copy)).await;
         let from = copy.volume.spec.site.unwrap_or_default();
         let began = self.shared.with(|sim| {

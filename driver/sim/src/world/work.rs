@@ -1,8 +1,9 @@
-//! The entry of all work beside the steps into the simulated world, and its backups and setups.
+//! The entry of all work beside the steps into the simulated world, and its setups.
 
-use std::{future::pending, io, sync::Arc, time::Duration};
+use std::{future::pending, io, time::Duration};
 
-use driver_runtime::{Archived, Archiver, BackupError, BackupRun, VolumeCopy};
+use driver_data::Job;
+use driver_runtime::VolumeCopy;
 use driver_work::Task;
 use executor_plugin::{
     BoxFuture, MachineLimit, NodeRef, Preparation, Prepare, StageSink, permit::Permit,
@@ -31,7 +32,10 @@ pub(crate) const BAD_SETUP: u32 = 2;
 pub(crate) enum Effect<'a> {
     Chore(&'a NodeRef, Chore),
     Limit(&'a NodeRef, MachineLimit),
-    Backup(&'a BackupRun),
+    /// A backup, a snapshot, a restore or a deletion of slot data.
+    Data(&'a Job),
+    /// The deletion of the archive with this path.
+    Prune(&'a str),
     Copy(&'a VolumeCopy),
     Seal(&'a Seal),
     Setup,
@@ -95,35 +99,6 @@ impl Worker {
                 }
                 write(sim);
                 Ok(())
-            })
-        })
-    }
-
-    pub(crate) fn archiver(self) -> Archiver {
-        Arc::new(move |permit, backup| Box::pin(self.clone().back_up(permit, backup)))
-    }
-
-    async fn back_up(self, permit: Permit, backup: BackupRun) -> Result<Archived, BackupError> {
-        self.enter(&permit, Effect::Backup(&backup)).await;
-        self.delay("backup", 20_000).await;
-        (backup.note_read)();
-        self.delay("transfer", 20_000).await;
-        if self.shared.with(|sim| sim.defect == Some(Defect::BackupHangs)) {
-            return pending().await;
-        }
-        let path = format!("{}-{}.tar", backup.volume, backup.started.as_millis());
-        self.shared.with(|sim| {
-            sim.record_activity();
-            if sim.now() < sim.full_until {
-                let source = io::ErrorKind::StorageFull.into();
-                return Err(BackupError::Write { path: path.into(), source });
-            }
-            Ok(Archived {
-                path,
-                host: None,
-                is_beside_volume: false,
-                archives: Vec::new(),
-                problem: None,
             })
         })
     }

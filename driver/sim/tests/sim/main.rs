@@ -1,6 +1,7 @@
 //! Simulator tests: invariants hold, runs are deterministic, and seeded bugs are found.
 
 mod bugs;
+mod data_tasks;
 mod defects;
 mod deploys;
 mod handover;

@@ -1,8 +1,8 @@
 //! Declared volumes: their lifecycle, and snapshots, backups and restores of their content.
 //!
 //! A [`VolumeStore`] applies the same rules to every provider, through the few operations of a
-//! `VolumeBackend`. It works without a driver. The driver and the command line coordinate through
-//! the locks and markers of `state`, so that no node starts on a volume that is being restored.
+//! `VolumeBackend`. The locks and markers of `state` keep nodes off a volume that is being restored,
+//! whichever process restores it.
 //!
 //! Every call blocks. Make it on a blocking thread of a Tokio runtime.
 

@@ -35,6 +35,13 @@ pub struct SavedCopy {
 }
 
 impl SavedCopy {
+    /// Describes the archive at `path` by its manifest, without verifying it.
+    #[doc(hidden)]
+    pub fn read(path: PathBuf) -> Self {
+        let manifest = File::open(&path).and_then(|mut file| Manifest::read(&mut file));
+        Self::new(path, manifest.ok())
+    }
+
     pub(super) fn new(path: PathBuf, manifest: Option<Manifest>) -> Self {
         let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
         Self { name, path, manifest, not_kept: Vec::new() }
@@ -67,11 +74,7 @@ impl Snapshots {
         let names = names(&self.0.join(volume.as_str()))?;
         let paths =
             names.iter().filter_map(|name| self.path(volume, name.strip_suffix(".tar")?).ok());
-        let read = |path: PathBuf| {
-            let manifest = File::open(&path).and_then(|mut file| Manifest::read(&mut file));
-            SavedCopy::new(path, manifest.ok())
-        };
-        let mut all: Vec<_> = paths.map(read).collect();
+        let mut all: Vec<_> = paths.map(SavedCopy::read).collect();
         all.sort_by_key(|one| (one.manifest.as_ref().map(|it| it.created), one.name.clone()));
         Ok(all)
     }

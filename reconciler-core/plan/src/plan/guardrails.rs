@@ -10,6 +10,7 @@ use alloc::{
     collections::BTreeSet,
     format,
     string::{String, ToString as _},
+    vec::Vec,
 };
 use core::fmt;
 
@@ -115,17 +116,50 @@ pub fn judge_with_deletions(
     if let Some(breach) = rails().find_map(|rail| breach(rail, plan, deletion(rail))) {
         return Err(breach);
     }
-    let is_touched = |rail: &Guardrail| is_touched(rail, plan) || deletion(rail).is_some();
-    let touched = || rails().filter(|rail| rail.confirm.is_some() && is_touched(rail));
-    let Some(demand) = touched().filter_map(|rail| rail.confirm).max() else { return Ok(None) };
-    let strictest = touched().filter(|rail| rail.confirm == Some(demand));
+    let touched = rails().filter(|rail| is_touched(rail, plan) || deletion(rail).is_some());
+    Ok(demanded(&touched.collect::<Vec<_>>(), target))
+}
+
+/// An action that has no plan, such as a restore.
+#[doc(hidden)]
+pub struct Guarded {
+    pub action: GuardedAction,
+    /// The node or the data that it affects.
+    pub subject: String,
+    /// The groups whose guardrails apply, besides those of the run.
+    pub groups: Vec<GroupId>,
+}
+
+/// Like [`judge`], for actions that have no plan.
+#[doc(hidden)]
+pub fn judge_actions(actions: &[Guarded], live: &ClusterShape) -> Result<Option<Demanded>, Breach> {
+    let mut touched = Vec::new();
+    for rail in live.guardrails() {
+        for Guarded { action, subject, groups } in actions {
+            if rail.group.as_ref().is_some_and(|group| !groups.contains(group)) {
+                continue;
+            }
+            if rail.deny.contains(action) {
+                let violation = Forbidden::Action { action: *action, slot: subject.clone() };
+                return Err(Breach::of(rail, violation));
+            }
+            touched.push(rail);
+        }
+    }
+    Ok(demanded(&touched, live))
+}
+
+/// The strictest confirmation that one of `touched` requires.
+fn demanded(touched: &[&Guardrail], shape: &ClusterShape) -> Option<Demanded> {
+    let demand = touched.iter().filter_map(|rail| rail.confirm).max()?;
+    let strictest = touched.iter().filter(|rail| rail.confirm == Some(demand));
     let scope: BTreeSet<Option<&GroupId>> = strictest.map(|rail| rail.group.as_ref()).collect();
     let name = match (scope.len(), scope.first()) {
         (1, Some(Some(group))) => group.to_string(),
-        _ => target.run.to_string(),
+        _ => shape.run.to_string(),
     };
-    let reasons = touched().map(|rail| rail.reason.clone()).collect();
-    Ok(Some(Demanded { demand, name, reasons }))
+    let asking = touched.iter().filter(|rail| rail.confirm.is_some());
+    Some(Demanded { demand, name, reasons: asking.map(|rail| rail.reason.clone()).collect() })
 }
 
 /// True if the plan removes or interrupts a node that the guardrail covers.
@@ -150,7 +184,13 @@ fn breach(rail: &Guardrail, plan: &LifecyclePlan, deleted: Option<&ResourceId>) 
         }
         Forbidden::TooMany { destroyed, max }
     };
-    let scope = rail.group.as_ref().map(|group| format!("group `{group}`"));
-    let scope = scope.unwrap_or_else(|| "the run".to_owned());
-    Some(Breach { scope, violation, reason: rail.reason.clone() })
+    Some(Breach::of(rail, violation))
+}
+
+impl Breach {
+    fn of(rail: &Guardrail, violation: Forbidden) -> Self {
+        let scope = rail.group.as_ref().map(|group| format!("group `{group}`"));
+        let scope = scope.unwrap_or_else(|| "the run".to_owned());
+        Self { scope, violation, reason: rail.reason.clone() }
+    }
 }

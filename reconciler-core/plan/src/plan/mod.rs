@@ -39,3 +39,5 @@ pub use step::{Condition, PlanStep};
 pub use stored::{Specs, StoredPlan, StoredPlanError};
 
 pub use crate::effect::kind::inverse;
+#[doc(hidden)]
+pub use guardrails::{Guarded, judge_actions};

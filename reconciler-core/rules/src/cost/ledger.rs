@@ -26,6 +26,11 @@ pub struct Ledger {
     groups: BTreeMap<GroupId, Meter>,
     orphans: BTreeMap<ProviderName, Meter>,
     unpriced: u32,
+    /// Set only on the way to and from a store. The traits of stores are released, so a store of
+    /// another program would not keep a row of a new kind.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub run_record: Option<alloc::sync::Arc<crate::run_record::RunRecord>>,
     /// When the `ttl` of each group began.
     started: BTreeMap<GroupId, Timestamp>,
     /// The jobs whose `ttl` waits for their outcome, since they may have succeeded before it ended.
@@ -125,6 +130,7 @@ impl Ledger {
             groups,
             orphans,
             unpriced,
+            run_record: None,
             started,
             closing,
             resets,

@@ -16,7 +16,8 @@ use crate::{
 
 /// The reason that a node does not go to a location.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Rejection<'a> {
+#[doc(hidden)]
+pub enum Rejection<'a> {
     /// It is not in the file, or its provider is not in the group's list.
     Unlisted,
     /// It lacks a required label.
@@ -89,7 +90,7 @@ pub(super) fn unmet<'a>(
 
 /// The reason that no node of `group` may start at a listed `location`. A node whose data is there
 /// (`is_home`) ignores labels and a cordon.
-pub(crate) fn barred<'a>(
+pub fn barred<'a>(
     observed: &ClusterState,
     placement: &'a Placement,
     group: &GroupId,

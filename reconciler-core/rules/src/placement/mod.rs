@@ -13,7 +13,8 @@ mod usage;
 
 pub(crate) use data::volume_elsewhere;
 pub use data::{has_data, has_slot_data, remember_data};
-pub(crate) use eligibility::barred;
+#[doc(hidden)]
+pub use eligibility::barred;
 pub use eligibility::is_misplaced;
 pub use eligibility::misplaced;
 pub use forecast::{Forecast, Unplaced};

@@ -5,6 +5,7 @@
 //! so a new driver neither ends nor repeats it.
 #![allow(missing_docs, reason = "internal")]
 
+mod data_tasks;
 mod machines;
 mod outputs;
 mod schedules;

@@ -8,7 +8,6 @@ use alloc::{
 
 use super::{ProblemKind, survey::Survey};
 use crate::{
-    backup,
     desired::{Firings, GroupKind, RunOutcome, Scheduled},
     id::GroupId,
     reconcile::held_back,
@@ -77,7 +76,7 @@ impl Survey<'_> {
 
     /// True for a job that is running, and for a service that is starting or is stopped for a backup.
     fn is_progressing(&self, group: &GroupId) -> bool {
-        if backup::stopped(self.desired).any(|(_, slot)| slot.group == *group) {
+        if self.observed.run_record().stopped().any(|(_, slot)| slot.group == *group) {
             return true;
         }
         let mut records = self.observed.group(group).into_iter().flat_map(|seen| seen.records());

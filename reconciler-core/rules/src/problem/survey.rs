@@ -17,6 +17,7 @@ pub fn present(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) 
     survey.add_machines();
     survey.add_services();
     survey.add_schedules();
+    survey.add_data_tasks();
     survey.add_outputs();
     survey.found.sort_by_key(|problem| problem.kind);
     survey.found
@@ -53,8 +54,9 @@ impl<'a> Survey<'a> {
     }
 
     pub(super) fn reported(&self, kind: ProblemKind, subject: &str) -> Option<&'a Problem> {
-        self.desired
-            .reported
+        self.observed
+            .run_record()
+            .problems
             .iter()
             .find(|problem| problem.kind == kind && problem.subject == subject)
     }

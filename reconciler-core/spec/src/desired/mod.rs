@@ -53,12 +53,12 @@ pub use resources::{
     volume::{Reclaim, VolumeAccess, VolumeSpec},
 };
 pub use run_state::DesiredRunState;
+#[doc(hidden)]
+pub use schedule::{ArchiveQuality, BackupStop, NewestBackup};
 pub use schedule::{
     Backup, BackupFile, Cron, Firings, JobSchedule, Overlap, RunEnd, RunOutcome, Scheduled,
     ScheduledRun,
 };
-#[doc(hidden)]
-pub use schedule::{BackupStop, NewestBackup};
 pub use secret::{SecretRef, SecretRefError, is_variable_name};
 #[doc(hidden)]
 pub use settings::autoscale::{Autoscale, ScaleLimit, Scaling};

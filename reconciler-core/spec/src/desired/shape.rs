@@ -47,7 +47,7 @@ pub struct ClusterShape {
     #[serde(default, skip_serializing_if = "compact_serde::is_default")]
     #[doc(hidden)]
     pub timetable: Timetable,
-    /// The problems that were reported and have not ended. Not part of the shape's content.
+    /// The problems that a driver of 0.1.3 has reported. A later one takes them into the run's record.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[doc(hidden)]
     pub reported: Vec<super::problem::Problem>,

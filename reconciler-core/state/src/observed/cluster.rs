@@ -32,6 +32,7 @@ use crate::{
     id::{GroupId, LogicalNodeId, ProviderName, RevisionDigest},
     observed::image_checks::ImageChecks,
     redact::Redacted,
+    run_record::{RunFact, RunRecord},
     time::Timestamp,
     util::list::emplace,
 };
@@ -81,6 +82,7 @@ pub struct ClusterState {
     pub(super) resources: ResourceTable,
     pub(super) gateways: Arc<super::gateways::Gateways>,
     pub(crate) conditions: Arc<super::conditions::Conditions>,
+    run_record: Arc<RunRecord>,
     pub(super) due: TimerQueue,
     /// The slots that changed.
     pub(super) dirty: Marks,
@@ -159,6 +161,22 @@ impl ClusterState {
         Self { mounts: Arc::new(mounts), ..self }
     }
 
+    #[doc(hidden)]
+    pub const fn run_record(&self) -> &Arc<RunRecord> {
+        &self.run_record
+    }
+
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_run_record(self, run_record: Arc<RunRecord>) -> Self {
+        Self { run_record, ..self }
+    }
+
+    #[doc(hidden)]
+    pub fn fold_run_record(&mut self, fact: RunFact) {
+        Arc::make_mut(&mut self.run_record).fold(fact);
+    }
+
     /// A cheap copy of the observed facts for publishing, without timers or change marks.
     #[must_use]
     pub fn snapshot(&self) -> Self {
@@ -179,6 +197,7 @@ impl ClusterState {
             resources: self.resources.snapshot(),
             gateways: Arc::clone(&self.gateways),
             conditions: Arc::clone(&self.conditions),
+            run_record: Arc::clone(&self.run_record),
             due: TimerQueue::default(),
             dirty: Marks::default(),
             dirty_groups: BTreeSet::new(),

@@ -1,6 +1,7 @@
 //! Placement of nodes on providers and sites.
 
 mod choices;
+mod data_tasks;
 mod fleet;
 mod gpus;
 mod model;

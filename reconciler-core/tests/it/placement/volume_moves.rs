@@ -7,8 +7,9 @@ use reconciler_core::{
     reconcile::{resource_steps, standing},
     redact::Redacted,
     resource::{ResourceFact, ResourceState, ResourceStep},
+    run_record::{Arrival, RunFact},
     time::Millis,
-    volume_move::{self, MoveFailure, MoveRefusal, MoveRequest, Progress},
+    volume_move::{self, MoveFailure, MoveRefusal, MoveRequest, Progress, Verdict},
 };
 
 use super::fleet::{Fleet, Group, Host, file, name};
@@ -16,12 +17,12 @@ use crate::support::builders::{FENCE, T0, slot};
 
 const HOSTS: &[Host<'_>] = &[("a", "east", 4), ("b", "east", 4), ("c", "west", 4)];
 
-fn volume(text: &str) -> ResourceName {
+pub(super) fn volume(text: &str) -> ResourceName {
     text.parse().expect("a volume name")
 }
 
 /// Three nodes with the volumes `data` and `dumps`.
-fn database() -> Group {
+pub(super) fn database() -> Group {
     let mounts = ["data", "dumps"].map(|text| VolumeMount::new(volume(text), None));
     Group::new("db", 3).with(|db| db.spec = db.spec.clone().with_volume_mounts(&mounts))
 }
@@ -46,7 +47,7 @@ fn settle(fleet: &mut Fleet) {
     fleet.settle();
 }
 
-fn on_a(group: Group) -> Fleet {
+pub(super) fn on_a(group: Group) -> Fleet {
     let mut fleet = Fleet::empty();
     fleet.apply(&file_with(group, "a"));
     settle(&mut fleet);
@@ -54,7 +55,7 @@ fn on_a(group: Group) -> Fleet {
     fleet
 }
 
-fn running(fleet: &Fleet) -> String {
+pub(super) fn running(fleet: &Fleet) -> String {
     let nodes = fleet.records().filter(|node| node.may_run());
     nodes.filter_map(|node| node.spec.site()).collect::<Vec<_>>().join(" ")
 }
@@ -70,10 +71,22 @@ fn progress(fleet: &Fleet, waited: Millis) -> Progress {
     volume_move::progress(&fleet.state, &fleet.shape, open, waited)
 }
 
-fn finish(fleet: &mut Fleet) {
+fn copy(fleet: &mut Fleet) {
     let open = fleet.shape.volume_moves.open.clone().expect("a move");
     fleet.shape = volume_move::finish(&mut fleet.state, &fleet.shape, &open, T0);
     settle(fleet);
+}
+
+fn finish(fleet: &mut Fleet) {
+    copy(fleet);
+    if let Some(arrival) = &fleet.state.run_record().arrival {
+        assert_eq!(verdict(fleet, arrival), Verdict::Done);
+        fleet.state.fold_run_record(RunFact::Arrival(None));
+    }
+}
+
+fn verdict(fleet: &Fleet, arrival: &Arrival) -> Verdict {
+    volume_move::judge_arrival(&fleet.state, &fleet.shape, arrival, Millis::from_secs(3_600))
 }
 
 /// Each record of a volume as `NAME on HOST`.
@@ -110,7 +123,7 @@ fn all_nodes_are_gone_before_the_copy_and_start_only_after_it() {
 #[test]
 fn old_copies_are_sealed_with_the_host_that_has_the_volume() {
     let seals = |fleet: &Fleet| -> Vec<String> {
-        let seals = volume_move::seals(&fleet.state).into_iter();
+        let seals = volume_move::seals(&fleet.state, &fleet.shape).into_iter();
         let of_data = seals.filter(|(_, seal)| seal.volume == volume("data"));
         of_data
             .map(|(_, seal)| format!("{} -> {}", seal.copy.site.unwrap(), seal.current))
@@ -207,4 +220,25 @@ fn nodes_wait_until_every_volume_of_a_forgotten_host_is_restored() {
     finish(&mut fleet);
     assert_eq!(running(&fleet), "b b b");
     assert_eq!(records(&fleet), ["data on b", "dumps on b"]);
+}
+
+#[test]
+fn nodes_that_do_not_get_ready_go_back_unless_a_writer_has_served() {
+    let mut fleet = on_a(database());
+    fleet.change(begin(&fleet, "b", false).unwrap());
+    let open = fleet.shape.volume_moves.open.clone().unwrap();
+    fleet.shape = volume_move::finish(&mut fleet.state, &fleet.shape, &open, T0);
+    let arrival = fleet.state.run_record().arrival.clone().unwrap();
+    assert_eq!(volume_move::seals(&fleet.state, &fleet.shape), []);
+    let served = Arrival { has_served: true, ..arrival.clone() };
+    assert!(matches!(verdict(&fleet, &served), Verdict::Stay(_)));
+
+    let Verdict::GoBack(why) = verdict(&fleet, &arrival) else { panic!("no return") };
+    fleet.state.fold_run_record(RunFact::Arrival(None));
+    fleet.change(volume_move::go_back(&fleet.shape, &open, &why));
+    assert_eq!(volume_move::seals(&fleet.state, &fleet.shape), []);
+    assert_eq!(progress(&fleet, Millis::ZERO), Progress::Finish, "nothing is copied");
+    copy(&mut fleet);
+    assert_eq!(running(&fleet), "a a a");
+    assert!(records(&fleet).contains(&"data-old-2 on b".to_owned()), "{:?}", records(&fleet));
 }

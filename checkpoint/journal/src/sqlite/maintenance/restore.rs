@@ -32,7 +32,7 @@ use crate::{
         journal::lock,
         open::Sidecars,
         open_read_only::{open_file, open_reading},
-        rows::event,
+        rows::{event, ledger},
         schema,
         schema::SchemaError,
     },
@@ -245,6 +245,7 @@ impl Replacement<'_> {
         }
         schema::migrate(&tx).map_err(|error| OpenError::schema(temp.path(), error))?;
         carry_over::documents(&StatePaths::new(self.dir), &tx).map_err(sql)?;
+        ledger::distrust(&tx).map_err(sql)?;
         self.claim(&tx, preview).map_err(sql)?;
         tx.commit().map_err(sql)?;
         conn.close().map_err(|(_conn, error)| sql(error))?;

@@ -99,7 +99,10 @@ const TABLES: [Table; 13] = [
         name: "ledger",
         key: "id",
         read: |row| ledger::read(row).map(drop),
-        bad: (Integrity::Degraded, "the spend and each ttl count from zero again"),
+        bad: (
+            Integrity::Degraded,
+            "the spend and each ttl count from zero again, and open restores and backups are forgotten",
+        ),
     },
     Table { name: "event", key: "seq", read: |row| EventRow::read(row).map(drop), bad: HISTORY },
     Table { name: "pass", key: "number", read: |row| PassRow::read(row).map(drop), bad: HISTORY },

@@ -1,10 +1,15 @@
-//! Reads the spend of the run.
+//! The row that has the spend and the record of the run.
+
+use std::sync::Arc;
 
 use reconciler_core::cost::Ledger;
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
 use super::recovered::checked_json;
-use crate::sqlite::codec::{is_row_error, why};
+use crate::sqlite::{
+    checksum::sum,
+    codec::{is_row_error, why},
+};
 
 /// The key of the row. The others have [the data of events](super::event_data) and
 /// [documents](super::document).
@@ -27,4 +32,15 @@ pub(crate) fn find(conn: &Connection) -> rusqlite::Result<Ledger> {
 
 pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Ledger> {
     checked_json(row, "id", "record")
+}
+
+/// Keeps a journal that was restored from a backup from repeating the data tasks that were open in it.
+pub(crate) fn distrust(conn: &Connection) -> rusqlite::Result<()> {
+    let mut ledger = find(conn)?;
+    let Some(record) = &mut ledger.run_record else { return Ok(()) };
+    Arc::make_mut(record).distrust();
+    let json = serde_json::to_vec(&ledger)
+        .map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
+    let values = rusqlite::params![ID, json, sum(&[ID.as_bytes(), &json])];
+    conn.execute("UPDATE ledger SET record = ?2, sum = ?3 WHERE id = ?1", values).map(drop)
 }

@@ -1,5 +1,6 @@
 //! Invariants of a site that loses a server, or leaves one.
 
+pub(super) mod data_tasks;
 pub(super) mod problems;
 pub(super) mod recovery;
 pub(super) mod standing_orders;

@@ -1,10 +1,9 @@
 //! Invariants of the problems that are reported, and of the nodes that backups stop.
 
 use reconciler_core::{
-    backup,
-    desired::ClusterShape,
     observed::gateways::Machine,
     problem::{Problem, ProblemKind},
+    run_record::RunRecord,
 };
 
 use crate::invariants::{
@@ -14,7 +13,7 @@ use crate::invariants::{
 use crate::{
     scenario::event::{Event, Written},
     simulation::Simulation,
-    world::{hosts::OWN, resources::Resource, work::Effect},
+    world::{data_tasks::stored_record, hosts::OWN, resources::Resource, work::Effect},
 };
 
 /// The time in which a working driver reports an unreachable host, in milliseconds.
@@ -41,9 +40,9 @@ pub(crate) const INVARIANTS: [Invariant; 3] = [
     ),
 ];
 
-fn is_reported(shape: &ClusterShape, host: &str) -> bool {
+fn is_reported(record: &RunRecord, host: &str) -> bool {
     let mut outages =
-        shape.reported.iter().filter(|problem| problem.kind == ProblemKind::HostUnreachable);
+        record.problems.iter().filter(|problem| problem.kind == ProblemKind::HostUnreachable);
     outages.any(|problem| {
         let own = OWN.parse().expect("a valid provider name");
         problem.subject == Machine::Host(own, host.to_owned()).to_string()
@@ -51,10 +50,11 @@ fn is_reported(shape: &ClusterShape, host: &str) -> bool {
 }
 
 /// Records the outages whose report begins with a commit.
-pub(crate) fn count_reports(sim: &mut Simulation, written: &Written<'_>, shape: &ClusterShape) {
+pub(crate) fn count_reports(sim: &mut Simulation, written: &Written<'_>) {
+    let record = stored_record(sim);
     for (host, outages) in &mut sim.truth.outages {
-        let was_reported = written.shape.is_some_and(|before| is_reported(before, host));
-        outages.reports += u32::from(!was_reported && is_reported(shape, host));
+        let was_reported = is_reported(written.run_record, host);
+        outages.reports += u32::from(!was_reported && is_reported(&record, host));
     }
 }
 
@@ -73,7 +73,7 @@ fn outages_reported(sim: &Simulation, process: usize) -> CheckResult {
         let is_due = sim.resources.down.contains(host)
             && sim.now() > outages.since.max(able_since) + REPORT_MS;
         sim.coverage.count_if(is_due);
-        unless(is_due && !is_reported(&row.shape, host), || {
+        unless(is_due && !is_reported(&stored_record(sim), host), || {
             format!("{host} has been down since {}, and nobody was told", outages.since)
         })?;
         unless(outages.reports > outages.count, || {
@@ -90,20 +90,20 @@ fn problems_reported_once(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     {
         return outages_reported(sim, *process);
     }
-    if let (Event::Settled { .. }, Some(row)) = (event, sim.disk.shape()) {
-        let stale = sim.truth.outages.keys().find(|host| is_reported(&row.shape, host));
+    if let Event::Settled { .. } = event {
+        let stale = sim.truth.outages.keys().find(|host| is_reported(&stored_record(sim), host));
         return stale.map_or(Ok(()), |host| Err(format!("{host} is back, and nobody was told")));
     }
     let Event::Written(written) = event else { return Ok(()) };
-    let (Some(before), Some(row)) = (written.shape, &written.commit.shape) else { return Ok(()) };
+    let before = written.run_record;
     let only_in = |list: &[Problem], other: &[Problem]| {
         list.iter().filter(|one| !other.iter().any(|known| known.is_same(one))).count()
     };
-    let after = &row.shape.reported;
-    let changes = only_in(&before.reported, after) + only_in(after, &before.reported);
+    let after = &stored_record(sim).problems;
+    let changes = only_in(&before.problems, after) + only_in(after, &before.problems);
     let events = written.commit.events.iter().filter(|event| event.kind == "problem").count();
     unless(changes != events, || {
-        format!("{events} events for the change from {:?} to {after:?}", before.reported)
+        format!("{events} events for the change from {:?} to {after:?}", before.problems)
     })
 }
 
@@ -121,9 +121,8 @@ fn running<'a>(sim: &'a Simulation, group: &'a str) -> impl Iterator<Item = &'a 
 }
 
 fn backup_stops_writers(sim: &Simulation, event: &Event<'_>) -> CheckResult {
-    let Event::Worked { effect: Effect::Backup(backup), .. } = event else { return Ok(()) };
-    let Some(row) = sim.disk.shape() else { return Ok(()) };
-    if !sim.setup().is_some_and(|setup| setup.backups_stop) {
+    let Event::Worked { effect: Effect::Data(job), .. } = event else { return Ok(()) };
+    if !job.action.only_reads() || !sim.setup().is_some_and(|setup| setup.backups_stop) {
         return Ok(());
     }
     if let Some(writer) = writer_left_to_backups(sim)
@@ -136,7 +135,11 @@ fn backup_stops_writers(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             })?;
         }
     }
-    let stop = row.shape.timetable.stops.get(&backup.volume).ok_or("the journal has no stop")?;
+    let record = stored_record(sim);
+    let stop = record
+        .open_tasks()
+        .find(|task| task.action == job.action)
+        .ok_or("the journal has no stop")?;
     for node in stop.slots.iter().filter_map(|slot| sim.disk.record(slot)) {
         // The backup gives up on a node that cannot be stopped, and then counts as failed.
         let is_stuck = node.is_cut_off() || node.hold.is_some() || sim.history.jumped;
@@ -155,6 +158,7 @@ fn backup_starts_writers(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             format!("{writer} does not run after its backups")
         })?;
     }
-    let stopped: Vec<_> = backup::stopped(&row.shape).collect();
+    let record = stored_record(sim);
+    let stopped: Vec<_> = record.stopped().collect();
     unless(!stopped.is_empty(), || format!("still stopped: {stopped:?}"))
 }

@@ -6,12 +6,29 @@ use crate::invariants::{
 };
 use crate::{scenario::event::Event, simulation::Simulation, world::work::Effect};
 
-pub(crate) const INVARIANTS: [Invariant; 1] = [invariant(
-    "moves-keep-data",
-    "placement",
-    "a volume is copied or sealed only without a writer, a writer runs only on a whole and current copy, and a move ends",
-    moves_keep_data,
-)];
+pub(crate) const INVARIANTS: [Invariant; 2] = [
+    invariant(
+        "moves-keep-data",
+        "placement",
+        "a volume is copied or sealed only without a writer, a writer runs only on a whole and current copy, and a move ends",
+        moves_keep_data,
+    ),
+    invariant(
+        "failed-move-returns",
+        "placement",
+        "a move to a host on which the writer cannot start never becomes final",
+        failed_move_returns,
+    ),
+];
+
+fn failed_move_returns(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Some(unfit) = sim.setup().and_then(|setup| setup.unfit_host.as_ref()) else {
+        return Ok(());
+    };
+    let Event::Worked { effect: Effect::Seal(seal), .. } = event else { return Ok(()) };
+    sim.coverage.count_if(seal.copy.site.as_ref() == Some(unfit));
+    unless(seal.current == *unfit, || format!("the volume stays on {unfit}"))
+}
 
 fn moves_keep_data(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let leases = sim.resources.leases.values();

@@ -5,6 +5,7 @@ use crate::{
     id::ProviderName,
     observed::{ClusterState, GroupState, NodeRecord, NodeStage, ProviderState, StageName},
     placement::misplaced,
+    reconcile::resources::outlook::busy_volumes,
     reconcile::{
         dependencies::held_back, resources::demand::resource_steps, rollout::caution::is_unproven,
     },
@@ -135,5 +136,6 @@ pub fn standing(observed: &ClusterState, desired: &ClusterShape) -> ConvergenceS
     // A dry run takes no steps for resources. Whether one is steady does not depend on the time.
     status.converged = status.converged
         && (observed.is_dry_run() || resource_steps(observed, desired, Timestamp::ZERO).is_empty());
+    status.converged &= observed.is_dry_run() || busy_volumes(observed).is_empty();
     status
 }

@@ -57,6 +57,9 @@ pub(crate) fn awaited(
 }
 
 fn admits(observed: &ClusterState, desired: &ClusterShape, id: &ResourceId) -> bool {
+    if observed.run_record().restoring().any(|name| *id == ResourceId::volume(name.clone())) {
+        return false;
+    }
     observed.resource(id).is_some_and(|record| match declared(desired, id) {
         Some(wanted) => record.is_ready(wanted) || record.serves_until_replaced_by(wanted),
         // It is not removed while a slot may need it.

@@ -9,7 +9,7 @@ use alloc::{
 use super::demand::{declared, is_on_lost_host, resource_demand, resource_steps};
 use crate::{
     desired::ClusterShape,
-    id::ResourceId,
+    id::{ResourceId, ResourceName},
     observed::ClusterState,
     reconcile::explain::cluster::WaitsFor,
     resource::{ResourceRecord, ResourceState, ResourceStep},
@@ -61,7 +61,29 @@ pub fn resource_outlook(
         };
         OutstandingResource { id, why, waits_for, way_out }
     };
-    resource_steps(observed, desired, now).into_iter().map(row).collect()
+    let mut rows = busy_volumes(observed);
+    for (id, step) in resource_steps(observed, desired, now) {
+        if rows.iter().all(|busy| busy.id != id) {
+            rows.push(row((id, step)));
+        }
+    }
+    rows
+}
+
+/// The volumes that are being restored, and those whose move waits for its nodes.
+pub(crate) fn busy_volumes(observed: &ClusterState) -> Vec<OutstandingResource> {
+    let record = observed.run_record();
+    let mut rows: Vec<_> = record.restoring().map(|name| busy(name, "being restored")).collect();
+    if let Some(arrival) = &record.arrival {
+        let why = format!("waiting for its nodes on host {}", arrival.moved.to);
+        rows.extend(arrival.moved.volumes.iter().map(|name| busy(name, &why)));
+    }
+    rows
+}
+
+fn busy(volume: &ResourceName, why: &str) -> OutstandingResource {
+    let id = ResourceId::volume(volume.clone());
+    OutstandingResource { id, why: why.into(), waits_for: WaitsFor::Itself, way_out: None }
 }
 
 fn explain(

@@ -37,6 +37,9 @@ pub struct VolumeMove {
     pub to: String,
     /// True if the volume is lost and a backup has been restored on `to`, so that nothing is copied.
     pub is_restored: bool,
+    /// True if the nodes did not get ready after a move, and return to the copies that it left on `to`.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub is_return: bool,
 }
 
 impl VolumeMoves {

@@ -6,5 +6,6 @@ mod timetable;
 pub use settings::{Backup, Cron, JobSchedule, Overlap};
 pub(crate) use timetable::Timetable;
 pub use timetable::{
-    BackupFile, BackupStop, Firings, NewestBackup, RunEnd, RunOutcome, Scheduled, ScheduledRun,
+    ArchiveQuality, BackupFile, BackupStop, Firings, NewestBackup, RunEnd, RunOutcome, Scheduled,
+    ScheduledRun,
 };

@@ -73,7 +73,7 @@ pub struct NewestBackup {
     pub is_beside_volume: bool,
 }
 
-/// The nodes that the driver has stopped for a backup. It outlives a schedule that is removed.
+/// The nodes that a driver of 0.1.3 has stopped for a backup. A later one makes a data task of it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[doc(hidden)]
 pub struct BackupStop {
@@ -162,12 +162,28 @@ pub struct BackupFile {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub quality: ArchiveQuality,
+}
+
+/// The result of the backup that wrote an archive, from worst to best.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[doc(hidden)]
+pub enum ArchiveQuality {
+    /// A writer that should have been stopped ran during the copy.
+    Inconsistent,
+    /// The `after` command failed.
+    AfterFailed,
+    #[default]
+    Good,
 }
 
 impl BackupFile {
     /// Describes an archive.
     pub const fn new(path: String, bytes: u64) -> Self {
-        Self { path, bytes, host: None }
+        Self { path, bytes, host: None, quality: ArchiveQuality::Good }
     }
 }
 
@@ -280,7 +296,6 @@ impl ClusterShape {
     #[must_use]
     pub fn with_firings_of(mut self, live: &Self) -> Self {
         self.timetable = live.timetable.clone();
-        self.reported.clone_from(&live.reported);
         self.volume_moves.clone_from(&live.volume_moves);
         self
     }

@@ -143,6 +143,8 @@ def changes(api):
     api.call("/v1/apply", change)
     api.call("/v1/apply", change, 409)
     assert any(line["type"] == "delta" for _, line in zip(range(10), watch))
+    order = {"begin": {"action": {"delete-slot-data": []}}}
+    assert api.call("/v1/internal/data", {"source": source, "order": order})["task"]["number"]
     api.call("/v1/status")
 
 

@@ -42,16 +42,31 @@ pub fn copies_in_the_way<'a>(
     observed: &'a ClusterState,
     open: &'a VolumeMove,
 ) -> impl Iterator<Item = &'a ResourceId> {
-    let is_in_the_way = |copy: &VolumeSpec| {
-        !open.is_restored
-            && copy.copy_of.as_ref().is_some_and(|name| open.volumes.contains(name))
-            && copy.provider == open.provider
-            && copy.site.as_ref() == Some(&open.to)
-    };
-    let records = observed.resources().filter(|record| record.state != ResourceState::Absent);
-    records
-        .filter(move |record| record.spec.as_volume().is_some_and(is_in_the_way))
+    let is_copied = !open.is_restored && !open.is_return;
+    copies_on(observed, open, &open.to)
+        .filter(move |record| is_copied && record.state != ResourceState::Absent)
         .map(|record| &record.id)
+}
+
+/// True if `host` has an intact old copy of each volume of `moved`.
+pub(super) fn has_all_copies(observed: &ClusterState, moved: &VolumeMove, host: &str) -> bool {
+    let copies = copies_on(observed, moved, host);
+    copies.filter(|record| !record.is_gone() && record.deletion.is_none()).count()
+        == moved.volumes.len()
+}
+
+fn copies_on<'a>(
+    observed: &'a ClusterState,
+    moved: &'a VolumeMove,
+    host: &'a str,
+) -> impl Iterator<Item = &'a Arc<ResourceRecord>> {
+    observed.resources().filter(move |record| {
+        record.spec.as_volume().is_some_and(|copy| {
+            copy.copy_of.as_ref().is_some_and(|name| moved.volumes.contains(name))
+                && copy.provider == moved.provider
+                && copy.site.as_deref() == Some(host)
+        })
+    })
 }
 
 /// The copies whose place their volume has taken again, as after a restore there. Deleting one would
@@ -79,7 +94,8 @@ pub struct Seal {
 }
 
 /// The seal of each old copy, by its record. A lost volume has none, because it may be restored over its copy.
-pub fn seals(observed: &ClusterState) -> Vec<(ResourceId, Seal)> {
+/// Nor has one whose nodes may still return to it.
+pub fn seals(observed: &ClusterState, desired: &ClusterShape) -> Vec<(ResourceId, Seal)> {
     let mut seals = Vec::new();
     for record in observed.resources().filter(|record| !record.is_gone()) {
         let Some(copy) = record.spec.as_volume() else { continue };
@@ -91,7 +107,9 @@ pub fn seals(observed: &ClusterState) -> Vec<(ResourceId, Seal)> {
         let is_cut_off = [copy, spec].iter().any(|place| {
             observed.is_unreachable(&Location::new(place.provider.clone(), place.site.clone()))
         });
-        if is_elsewhere && !live.is_gone() && !is_cut_off {
+        let may_return = observed.run_record().arrival_of(&volume).is_some()
+            || desired.volume_moves.of(&volume).is_some_and(|open| open.is_return);
+        if is_elsewhere && !live.is_gone() && !is_cut_off && !may_return {
             seals.push((record.id.clone(), Seal { volume, copy: copy.clone(), current }));
         }
     }

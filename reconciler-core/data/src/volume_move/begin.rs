@@ -8,7 +8,7 @@ use alloc::{
 use super::progress::{attempts_with, mounts_any, undone};
 use crate::{
     backup,
-    desired::{ClusterShape, GroupKind, Location, Scheduled, VolumeMove},
+    desired::{ClusterShape, GroupKind, Location, VolumeMove},
     id::{GroupId, LogicalNodeId, ResourceId, ResourceName},
     observed::ClusterState,
     placement::{barred, has_slot_data},
@@ -58,7 +58,7 @@ pub enum MoveRefusal {
     OtherMove { volume: ResourceName, to: String },
     #[error("a deploy is in progress")]
     Deploy,
-    #[error("volume `{0}` is being backed up")]
+    #[error("volume `{0}` is being backed up or restored")]
     Backup(ResourceName),
     #[error("{0} is a job or a command that has not finished")]
     Job(LogicalNodeId),
@@ -87,6 +87,11 @@ pub fn begin(
             Some(_) | None => Err(other_move(open, volume)),
         };
     }
+    if let Some(arrival) = &observed.run_record().arrival
+        && !arrival.moved.volumes.contains(volume)
+    {
+        return Err(other_move(&arrival.moved, volume));
+    }
     if live.origin().down {
         return Err(MoveRefusal::Down);
     }
@@ -109,6 +114,7 @@ pub fn begin(
         from,
         to: to.clone(),
         is_restored: *is_restored,
+        is_return: false,
     };
     check_volumes(observed, live, &open)?;
     check_hosts(observed, live, &open)?;
@@ -180,9 +186,7 @@ fn check_volumes(
         if !is_settled || host != Some(&open.from) || live.volume(name).is_none() {
             return Err(not_ready());
         }
-        let firings = live.firings(&Scheduled::Backup(name.clone()));
-        if firings.is_some_and(|firings| firings.open().is_some())
-            || backup::stopped(live).any(|(volume, _)| volume == name)
+        if backup::is_open(live, name) || observed.run_record().open_tasks_of(name).next().is_some()
         {
             return Err(MoveRefusal::Backup(name.clone()));
         }

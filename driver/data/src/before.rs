@@ -2,15 +2,14 @@
 
 use std::{sync::Arc, time::Duration};
 
+use driver_controller::Controller;
 use executor_plugin::{AccessError, ExecCall, ExecIo, ExecOutput, NodeRef, Provider};
 use reconciler_core::{
     backup,
     desired::VolumeAccess,
     effect::ExitStatus,
-    id::{LogicalNodeId, ResourceName},
+    id::{LogicalNodeId, ProviderName, ResourceName},
 };
-
-use crate::context::Context;
 
 /// The command is ended after this time, so that it cannot end all later backups.
 const TIMEOUT: Duration = Duration::from_hours(6);
@@ -37,24 +36,25 @@ fn ending(status: &ExitStatus) -> String {
     }
 }
 
-pub(super) struct Before {
+pub struct Before {
     provider: Arc<dyn Provider>,
     call: ExecCall,
 }
 
 impl Before {
-    /// The command for one node, or for each if they have their own copies. None if `argv` is empty.
-    pub(super) fn all(
-        cx: &Context,
+    /// The command for one node, or for each if they have their own copies. None if the volume declares none.
+    pub fn all(
+        controller: &Controller,
         volume: &ResourceName,
-        argv: &[String],
+        provider_of: impl Fn(&ProviderName) -> Result<Arc<dyn Provider>, AccessError>,
     ) -> Result<Vec<Self>, BeforeError> {
-        if argv.is_empty() {
-            return Ok(Vec::new());
-        }
-        let shape = cx.controller.shape();
+        let shape = controller.shape();
+        let argv = match shape.run_settings().backups.get(volume) {
+            Some(backup) if !backup.before.is_empty() => &backup.before,
+            Some(_) | None => return Ok(Vec::new()),
+        };
         let mut nodes: Vec<_> =
-            backup::writing_nodes(cx.controller.cluster(), shape, volume).collect();
+            backup::writing_nodes(controller.cluster(), shape, volume).collect();
         if shape.volume(volume).is_none_or(|spec| spec.access != VolumeAccess::PerSlot) {
             nodes.retain(|node| node.is_ready());
             nodes.truncate(1);
@@ -64,17 +64,17 @@ impl Before {
         }
         let mut all = Vec::new();
         for node in nodes {
-            let provider = cx.dispatcher.access().provider(&node.spec.provider)?;
+            let provider = provider_of(&node.spec.provider)?;
             let node = NodeRef::of(node, shape.uuid).ok_or(BeforeError::NoNode)?;
             all.push(Self {
                 provider,
-                call: ExecCall { has_placeholders: true, ..ExecCall::new(node, argv.to_vec()) },
+                call: ExecCall { has_placeholders: true, ..ExecCall::new(node, argv.clone()) },
             });
         }
         Ok(all)
     }
 
-    pub(super) async fn run(self) -> Result<(), BeforeError> {
+    pub async fn run(self) -> Result<(), BeforeError> {
         let slot = self.call.node.request.slot.clone();
         let (io, input, mut output) = ExecIo::channels();
         drop(input);

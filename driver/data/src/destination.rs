@@ -6,20 +6,20 @@ use executor_plugin::{
     permit::Permit,
     volume::{ArchiveInfo, HostPath, Volume, VolumeError, VolumeStore, create_private_dir},
 };
-use reconciler_core::desired::BackupFile;
+use reconciler_core::{backup, desired::BackupFile};
 
-use super::archive::BackupError;
+use crate::error::DataError;
 
 #[derive(Clone)]
-pub(super) struct Destination {
-    pub(super) volume: Volume,
-    pub(super) store: VolumeStore,
+pub(crate) struct Destination {
+    pub(crate) volume: Volume,
+    pub(crate) store: VolumeStore,
     /// `None` for the driver's machine.
-    pub(super) host: Option<String>,
+    pub(crate) host: Option<String>,
 }
 
 impl Destination {
-    pub(super) fn save(&self, path: &Path) -> Result<(), BackupError> {
+    pub(crate) fn save(&self, path: &Path) -> Result<(), DataError> {
         if let Some(target) = self.on_host(path) {
             return Ok(self.store.hosts()?.save_on_host(
                 &self.volume,
@@ -28,12 +28,12 @@ impl Destination {
             )?);
         }
         let made = path.parent().map_or(Ok(()), create_private_dir);
-        made.map_err(|source| BackupError::Write { path: path.to_owned(), source })?;
+        made.map_err(|source| DataError::Write { path: path.to_owned(), source })?;
         self.store.save(&self.volume, None, path)?;
         Ok(())
     }
 
-    pub(super) fn find(&self, path: &Path) -> Result<Option<ArchiveInfo>, VolumeError> {
+    pub(crate) fn find(&self, path: &Path) -> Result<Option<ArchiveInfo>, VolumeError> {
         match self.on_host(path) {
             Some(at) => self.store.hosts()?.find_archive(at),
             None => Ok(ArchiveInfo::of(path)?),
@@ -41,31 +41,30 @@ impl Destination {
     }
 
     /// True if the volume is on an SSH host that is this destination.
-    pub(super) fn is_host_of_volume(&self) -> bool {
+    pub(crate) fn is_host_of_volume(&self) -> bool {
         if self.host.is_some() {
             return self.host == self.volume.spec.site;
         }
         self.store.hosts().is_ok_and(|hosts| hosts.is_here(&self.volume))
     }
 
-    /// Deletes the oldest of `archives` until `keep` are left. A file that is gone or has been changed
+    /// Deletes those of `archives` that are beyond `keep`. A file that is gone or has been changed
     /// is forgotten first, and so does not count.
-    pub(super) fn prune(
+    pub(crate) fn prune(
         &self,
         permit: &Permit,
         archives: &mut Vec<BackupFile>,
         keep: u32,
-    ) -> Result<(), BackupError> {
+    ) -> Result<(), DataError> {
         archives.retain(|archive| match self.find(Path::new(&archive.path)) {
             Ok(found) => found.is_some_and(|found| found.bytes == archive.bytes),
             Err(_unknown) => true,
         });
-        while archives.len() > keep as usize {
+        for BackupFile { path, .. } in backup::expired(archives, keep) {
             permit.check()?;
-            let oldest = &archives[0].path;
-            self.delete(Path::new(oldest))
-                .map_err(|source| BackupError::Delete { path: oldest.clone(), source })?;
-            archives.remove(0);
+            self.delete(Path::new(&path))
+                .map_err(|source| DataError::Delete { path: path.clone(), source })?;
+            archives.retain(|archive| archive.path != path);
         }
         Ok(())
     }

@@ -2,13 +2,14 @@
 
 use alloc::{collections::BTreeSet, string::String, sync::Arc};
 
-use super::copies::{copies_in_the_way, keep_copy};
+use super::copies::{copies_in_the_way, has_all_copies, keep_copy};
 use crate::{
     desired::{ClusterShape, Location, NodeSpec, ResourceSpec, VolumeMove},
     id::{LogicalNodeId, ResourceId, ResourceName},
     observed::{ClusterState, NodeRecord, ProviderMetadata},
     redact::Redacted,
     resource::ResourceFact,
+    run_record::{Arrival, RunFact},
     time::{Millis, Timestamp},
 };
 
@@ -33,6 +34,8 @@ pub enum MoveFailure {
     Unreachable(String),
     #[error("volume `{0}` is lost or being deleted")]
     Gone(ResourceName),
+    #[error("the old copy is lost or being deleted")]
+    NoOldCopy,
     #[error("{0} was not removed in time")]
     NodeStays(LogicalNodeId),
     #[error("{0} did not finish its last step in time")]
@@ -51,6 +54,9 @@ pub fn progress(
     }
     if let Some(host) = unreachable_host(observed, open) {
         return Progress::Fail(MoveFailure::Unreachable(host.clone()));
+    }
+    if open.is_return && !has_all_copies(observed, open, &open.to) {
+        return Progress::Fail(MoveFailure::NoOldCopy);
     }
     let mut awaited = None;
     for name in &open.volumes {
@@ -74,7 +80,7 @@ pub fn progress(
     match awaited {
         Some(failure) if waited > WAIT_MAX => Progress::Fail(failure),
         Some(_) => Progress::Wait,
-        None if open.is_restored => Progress::Finish,
+        None if open.is_restored || open.is_return => Progress::Finish,
         None => Progress::Copy,
     }
 }
@@ -95,6 +101,10 @@ pub fn finish(
         }
         let moved = Arc::new(ResourceSpec::Volume(volume.on_host(&open.to)));
         observed.fold_resource(&id, ResourceFact::Moved(moved), now);
+    }
+    if !open.is_restored && !open.is_return {
+        let arrival = Arrival { moved: open.clone(), has_served: false };
+        observed.fold_run_record(RunFact::Arrival(Some(arrival)));
     }
     let mut next = desired.clone();
     next.volume_moves.open = None;

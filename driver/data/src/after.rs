@@ -68,7 +68,7 @@ impl Watchdog {
     }
 }
 
-pub(super) async fn run(mut command: Command) -> Result<(), AfterError> {
+pub(crate) async fn run(mut command: Command) -> Result<(), AfterError> {
     let watchdog = Watchdog::start();
     if let Some(watchdog) = &watchdog {
         command.process_group(watchdog.group);

@@ -1,0 +1,149 @@
+//! One scheduled backup: writes the archive, runs `after`, and deletes the archives beyond `keep`.
+
+use std::{
+    io::ErrorKind,
+    path::{Path, PathBuf},
+};
+
+use driver_controller::Archives;
+use driver_protocol::utc_second;
+use executor_plugin::{permit::Permit, volume::ArchiveInfo};
+use reconciler_core::{
+    backup::{ArchiveQuality, NewestBackup},
+    desired::{Backup, BackupFile, ClusterShape, Scheduled},
+    id::ResourceName,
+    run_record::{CopyReport, VolumeWork},
+    time::Timestamp,
+};
+use tokio::{process::Command, task::spawn_blocking};
+
+use crate::{
+    after::{self, AfterError},
+    destination::Destination,
+    error::DataError,
+    job::{Done, Job},
+    store::CancelOnDrop,
+};
+
+/// A schedule of backups with an open run.
+pub struct Schedule<'a> {
+    pub settings: &'a Backup,
+    /// The archives that `keep` may delete.
+    pub archives: &'a [BackupFile],
+    /// The journaled start of the run, which names its archive.
+    pub started: Timestamp,
+}
+
+impl<'a> Schedule<'a> {
+    pub fn of(shape: &'a ClusterShape, volume: &ResourceName) -> Option<Self> {
+        let firings = shape.firings(&Scheduled::Backup(volume.clone()))?;
+        Some(Self {
+            settings: shape.run_settings().backups.get(volume)?,
+            archives: &firings.archives,
+            started: firings.open()?.started.unwrap_or_default(),
+        })
+    }
+}
+
+pub(crate) async fn run(permit: Permit, job: &Job, work: &VolumeWork) -> Result<Done, DataError> {
+    let Schedule { settings, archives, started } =
+        Schedule::of(&job.shape, &work.volume).ok_or(DataError::Undeclared)?;
+    let time = utc_second(started).to_string().replace(['-', ':'], "");
+    let name = format!("{}-{}-{time}.tar", job.shape.run, work.volume);
+    let (store, volume) = job.open(work)?;
+    let _cancel = CancelOnDrop(store.clone());
+    let destination = Destination { volume, store, host: settings.host.clone() };
+    let (saved, is_beside) = save(job, &destination, directory(job, settings)?.join(name)).await?;
+    let mut archive = BackupFile::new(saved.path, saved.bytes);
+    archive.host.clone_from(&destination.host);
+    let path = archive
+        .host
+        .as_ref()
+        .map_or(archive.path.clone(), |host| format!("{host}:{}", archive.path));
+
+    // The copy may have taken hours, in which another driver may have taken over.
+    permit.check()?;
+    let mut problem = None;
+    if let Err(source) = run_after(job, settings, &work.volume, &path).await {
+        archive.quality = ArchiveQuality::AfterFailed;
+        problem = Some(DataError::After { archive: path.clone(), source });
+    }
+    let mut newest = None;
+    if work.stop && !saved.writers_stopped {
+        archive.quality = ArchiveQuality::Inconsistent;
+        problem.get_or_insert(DataError::NotStopped(path.clone()));
+    } else {
+        newest = Some(NewestBackup {
+            at: started,
+            archive: path.clone(),
+            host: archive.host.clone(),
+            is_beside_volume: is_beside && settings.after.is_empty(),
+        });
+    }
+    let mut kept = archives.to_vec();
+    if let Some(keep) = settings.keep {
+        // An earlier `to` has archives that the user has moved on from.
+        kept.retain(|old| {
+            old.host == archive.host
+                && Path::new(&old.path).parent() == Path::new(&archive.path).parent()
+        });
+        kept.push(archive);
+        let pruning = spawn_blocking(move || (destination.prune(&permit, &mut kept, keep), kept));
+        let pruned;
+        (pruned, kept) = pruning.await?;
+        problem = problem.or(pruned.err());
+    }
+    let report = CopyReport { archive: Some(path), ..CopyReport::default() };
+    Ok(Done { report, archives: Some(Archives { kept, newest }), problem })
+}
+
+fn directory(job: &Job, settings: &Backup) -> Result<PathBuf, DataError> {
+    let to = Path::new(&settings.to);
+    if settings.host.is_some() {
+        return Ok(to.to_owned());
+    }
+    let dir = match to.strip_prefix("~") {
+        Ok(rest) => std::env::home_dir().ok_or(DataError::NoHome)?.join(rest),
+        Err(_) => job.options.base_dir.join(to),
+    };
+    let dir = std::path::absolute(dir).map_err(DataError::Directory)?;
+    Ok(dir.components().collect())
+}
+
+/// Returns the archive, and whether it is on the volume's machine.
+async fn save(
+    job: &Job,
+    destination: &Destination,
+    path: PathBuf,
+) -> Result<(ArchiveInfo, bool), DataError> {
+    let own = destination.clone();
+    let is_resumed = job.is_resumed;
+    let is_local = job.options.machine_local().contains(&own.volume.spec.provider);
+    let saving = job.copy(&destination.store, move || {
+        // An archive appears only once it is complete and verified.
+        if !(is_resumed && own.find(&path)?.is_some()) {
+            own.save(&path)?;
+        }
+        let saved = own
+            .find(&path)?
+            .ok_or(DataError::Write { path, source: ErrorKind::NotFound.into() })?;
+        Ok((saved, is_local || own.is_host_of_volume()))
+    });
+    saving.await
+}
+
+async fn run_after(
+    job: &Job,
+    settings: &Backup,
+    volume: &ResourceName,
+    archive: &str,
+) -> Result<(), AfterError> {
+    let Some((program, arguments)) = settings.after.split_first() else { return Ok(()) };
+    let mut command = Command::new(program);
+    command
+        .args(arguments.iter().map(|word| word.replace("{archive}", archive)))
+        .env("LEVELHEAD_ARCHIVE", archive)
+        .env("LEVELHEAD_VOLUME", volume.as_str())
+        .current_dir(&job.options.base_dir);
+    after::run(command).await
+}

@@ -1,0 +1,184 @@
+//! Runs the action of one task. Each is safe to repeat, as long as no node has started in between.
+
+use std::{path::PathBuf, sync::Arc, time::Duration};
+
+use driver_controller::{Archives, options::Options};
+use driver_work::{Task, Wake};
+use executor_plugin::{
+    permit::Permit,
+    volume::{SavedCopy, Volume, VolumeError, VolumeStore},
+};
+use reconciler_core::{
+    desired::ClusterShape,
+    run_record::{CopyReport, DataAction, VolumeAction, VolumeWork},
+};
+use tokio::{sync::Notify, task::spawn_blocking, time::Instant};
+
+use crate::{
+    archive,
+    error::DataError,
+    report::{file_path, lost_properties, path_of},
+    slot_data,
+    store::{CancelOnDrop, open_store},
+};
+
+/// How long a job waits for the lock of a copy that was just cancelled.
+const BUSY_WAIT: Duration = Duration::from_secs(5);
+/// The same for the work of an earlier driver, which a host may still be undoing.
+const BUSY_WAIT_RESUMED: Duration = Duration::from_mins(10);
+const BUSY_PAUSE: Duration = Duration::from_secs(1);
+
+/// Runs a job. The simulator has its own.
+pub type Worker = Arc<dyn Fn(Permit, Job) -> Task<Done, DataError> + Send + Sync>;
+
+pub struct Job {
+    pub options: Arc<Options>,
+    pub shape: Arc<ClusterShape>,
+    pub action: DataAction,
+    /// True if an earlier driver may have done all or part of it.
+    pub is_resumed: bool,
+    /// A copy calls it once the volume is read. The nodes that were stopped then start again.
+    pub note_read: Wake,
+    /// Makes a copy or a restore undo its work and fail, unless it is nearly done.
+    pub cancel: Arc<Notify>,
+}
+
+#[derive(Default)]
+pub struct Done {
+    pub report: CopyReport,
+    /// Set by a scheduled backup.
+    pub archives: Option<Archives>,
+    /// The reason that a scheduled backup has failed although its archive was written.
+    pub problem: Option<DataError>,
+}
+
+pub fn worker() -> Worker {
+    Arc::new(|permit, job| Box::pin(run(permit, job)))
+}
+
+async fn run(permit: Permit, job: Job) -> Result<Done, DataError> {
+    permit.check()?;
+    match job.action.on_volume() {
+        Some(work) if work.is_scheduled() => archive::run(permit, &job, work).await,
+        Some(_) | None => Ok(Done { report: job.run_requested().await?, ..Done::default() }),
+    }
+}
+
+/// Runs `job` in a command's own process, as releases up to 0.1.3 did. This is only for a request that no
+/// driver can journal, such as one to a driver of those releases.
+pub async fn run_without_journal(job: &Job) -> Result<CopyReport, DataError> {
+    job.run_requested().await
+}
+
+impl Job {
+    async fn run_requested(&self) -> Result<CopyReport, DataError> {
+        let work = match &self.action {
+            DataAction::DeleteSlotData(sets) => {
+                slot_data::delete(&self.options, sets).await?;
+                return Ok(CopyReport::default());
+            }
+            DataAction::Volume(work) => work,
+        };
+        match &work.action {
+            VolumeAction::ScheduledBackup => Err(DataError::Undeclared),
+            VolumeAction::Backup(path) | VolumeAction::Snapshot(path) => {
+                self.save(work, path_of(path)).await
+            }
+            VolumeAction::Restore { archive, sha256, name, .. } => {
+                let path = path_of(archive);
+                let found = spawn_blocking(move || SavedCopy::read(path)).await?;
+                if found.manifest.is_none_or(|manifest| manifest.sha256 != *sha256) {
+                    return Err(DataError::ArchiveChanged(name.clone()));
+                }
+                self.restore(work, found.path).await
+            }
+        }
+    }
+
+    pub(crate) fn open(&self, work: &VolumeWork) -> Result<(VolumeStore, Volume), DataError> {
+        let shape = work.file.as_deref().unwrap_or(&self.shape);
+        let store = open_store(&self.options, shape, &work.spec.provider)?;
+        // The old copy of a volume has that volume's name on its host.
+        let name = work.spec.copy_of.as_ref().unwrap_or(&work.volume);
+        Ok((store, Volume::new(self.options.uuid, name.clone(), work.spec.clone())))
+    }
+
+    async fn save(&self, work: &VolumeWork, path: PathBuf) -> Result<CopyReport, DataError> {
+        let (store, volume) = self.open(work)?;
+        let guard = CancelOnDrop(store.clone());
+        let slot = work.slot.clone();
+        let is_resumed = self.is_resumed;
+        let saving = self.copy(&guard.0, move || {
+            // An archive appears only once it is complete and verified.
+            if is_resumed
+                && let Some(found) = SavedCopy::read(path.clone()).manifest
+                && found.run == volume.run
+                && found.volume == volume.name
+            {
+                return Ok(Vec::new());
+            }
+            Ok(store.save(&volume, slot.as_ref(), &path)?.not_kept)
+        });
+        Ok(CopyReport { not_kept: lost_properties(&saving.await?), ..CopyReport::default() })
+    }
+
+    async fn restore(&self, work: &VolumeWork, archive: PathBuf) -> Result<CopyReport, DataError> {
+        let (store, volume) = self.open(work)?;
+        let guard = CancelOnDrop(store.clone());
+        let slot = work.slot.clone();
+        let restoring =
+            self.call(&guard.0, move || Ok(store.restore(&volume, slot.as_ref(), &archive)?));
+        let restored = restoring.await?;
+        let mut report = CopyReport {
+            slots: restored.slots,
+            not_kept: lost_properties(&restored.not_kept),
+            was_resumed: self.is_resumed,
+            ..CopyReport::default()
+        };
+        if let Some(previous) = restored.previous {
+            report.previous = Some(file_path(&previous.path));
+            report.not_saved = lost_properties(&previous.not_kept);
+        }
+        Ok(report)
+    }
+
+    /// Like [`Self::call`], for a copy. It is still transferred and verified while the nodes start.
+    pub(crate) async fn copy<T: Send + 'static>(
+        &self,
+        store: &VolumeStore,
+        save: impl FnOnce() -> Result<T, DataError> + Clone + Send + 'static,
+    ) -> Result<T, DataError> {
+        let mut saving = std::pin::pin!(self.call(store, save));
+        let saved = tokio::select! {
+            saved = &mut saving => Some(saved),
+            () = store.until_read() => None,
+        };
+        (self.note_read)();
+        if let Some(saved) = saved { saved } else { saving.await }
+    }
+
+    /// Makes a blocking call of `store`, and repeats it while the volume is locked.
+    async fn call<T: Send + 'static>(
+        &self,
+        store: &VolumeStore,
+        call: impl FnOnce() -> Result<T, DataError> + Clone + Send + 'static,
+    ) -> Result<T, DataError> {
+        let deadline = Instant::now() + if self.is_resumed { BUSY_WAIT_RESUMED } else { BUSY_WAIT };
+        loop {
+            let mut running = spawn_blocking(call.clone());
+            let result = tokio::select! {
+                biased;
+                () = self.cancel.notified() => {
+                    store.cancel();
+                    return running.await?;
+                }
+                result = &mut running => result?,
+            };
+            let is_busy = matches!(result, Err(DataError::Volume(VolumeError::Busy(_))));
+            if !is_busy || Instant::now() >= deadline {
+                return result;
+            }
+            tokio::time::sleep(BUSY_PAUSE).await;
+        }
+    }
+}

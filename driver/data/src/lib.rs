@@ -1,0 +1,28 @@
+//! Internal: carries out backups, snapshots, restores and deletions of slot data.
+//!
+//! Only this crate opens the stores of providers. The driver runs a [`Job`] with a permit, and a front end
+//! gets a [`VolumeReader`] and [`list_slot_data`], which change nothing.
+//!
+//! May depend on: `driver-controller`, `driver-protocol`, `driver-work`, `executor-plugin`,
+//! `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod after;
+mod archive;
+mod before;
+mod destination;
+mod error;
+mod job;
+mod reader;
+mod report;
+mod slot_data;
+mod store;
+
+pub use archive::Schedule;
+pub use before::{Before, BeforeError};
+pub use error::DataError;
+pub use job::{Done, Job, Worker, run_without_journal, worker};
+pub use reader::VolumeReader;
+pub use report::{file_path, not_kept, path_of};
+pub use slot_data::list_slot_data;
+pub use store::{CancelOnDrop, open_store};

@@ -1,0 +1,167 @@
+//! The archives of the writer's volume, its restores, and the requests for both.
+
+use std::{collections::BTreeMap, future::pending, io, sync::Arc, time::Duration};
+
+use checkpoint::store::ResourceStore as _;
+use driver_controller::{Archives, Controller};
+use driver_data::{DataError, Done, Job, Schedule};
+use driver_protocol::data_task::{DataOrder, DataRequest};
+use executor_plugin::{permit::Permit, volume::VolumeError};
+use reconciler_core::{
+    backup::{self, ArchiveQuality},
+    desired::BackupFile,
+    id::LogicalNodeId,
+    run_record::{DataAction, FilePath, RunRecord, SlotDataSet, VolumeAction, VolumeWork},
+};
+
+use super::{
+    resources::Resource,
+    work::{Effect, Worker},
+};
+use crate::{
+    Defect,
+    invariants::placement::is_writer,
+    scenario::{rng::Rng, script::DataCommand},
+    simulation::Simulation,
+};
+
+/// The time for which a restore writes.
+const RESTORE_TIME: Duration = Duration::from_secs(10);
+
+#[derive(Default)]
+pub(crate) struct Data {
+    /// The archives that exist, each with whether it is consistent.
+    pub(crate) archives: BTreeMap<String, bool>,
+    /// The time at which each restore first wrote, by the name of its archive.
+    pub(crate) restores: BTreeMap<String, u64>,
+    /// The last time that a writer was started.
+    pub(crate) writer_started: u64,
+}
+
+/// The record of the run in the journal.
+pub(crate) fn stored_record(sim: &Simulation) -> Arc<RunRecord> {
+    sim.disk.recovered_ledger().run_record.unwrap_or_default()
+}
+
+pub(crate) fn running_writers(sim: &Simulation) -> impl Iterator<Item = &Resource> {
+    sim.resources.leases.values().filter(|lease| lease.runs() && is_writer(sim, &lease.slot.group))
+}
+
+/// Converts a command into an order. Returns `None` if it has no subject.
+pub(crate) fn order(
+    sim: &Simulation,
+    command: &DataCommand,
+    state: &Controller,
+) -> Option<DataOrder> {
+    let name = format!("{}.tar", sim.now());
+    let archive = FilePath(name.clone().into_bytes());
+    let action = match command {
+        DataCommand::Cancel => {
+            return Some(DataOrder::Cancel(
+                state.cluster().run_record().open_tasks().next()?.number,
+            ));
+        }
+        DataCommand::BackUpNow => on_volume(state, VolumeAction::ScheduledBackup)?,
+        DataCommand::Snapshot => on_volume(state, VolumeAction::Snapshot(archive))?,
+        DataCommand::Restore => {
+            let sha256 = String::new();
+            on_volume(state, VolumeAction::Restore { archive, sha256, name, is_staged: false })?
+        }
+        DataCommand::DeleteSlotData(id) => {
+            let mut slot: LogicalNodeId = id.parse().ok()?;
+            if sim.defect == Some(Defect::DataOfOtherSlot) {
+                slot.index += 100;
+            }
+            let provider = state.shape().group(&slot.group)?.spec.provider.clone();
+            let set =
+                SlotDataSet { provider, id: id.clone(), location: name, slot, is_shared: false };
+            DataAction::DeleteSlotData(vec![set])
+        }
+    };
+    Some(DataOrder::Begin(DataRequest { action, override_maintenance: None }))
+}
+
+fn on_volume(state: &Controller, action: VolumeAction) -> Option<DataAction> {
+    let volume = "data".parse().ok()?;
+    let spec = state.shape().volume(&volume)?.clone();
+    let work = VolumeWork { volume, spec, file: None, slot: None, stop: true, action };
+    Some(DataAction::Volume(Box::new(work)))
+}
+
+impl Worker {
+    pub(crate) fn data_worker(self) -> driver_data::Worker {
+        Arc::new(move |permit, job| Box::pin(self.clone().run_job(permit, job)))
+    }
+
+    async fn run_job(self, permit: Permit, job: Job) -> Result<Done, DataError> {
+        // Like a real store, it refuses to restore beneath a running node.
+        if job.action.is_restore() && self.shared.with(|sim| running_writers(sim).next().is_some())
+        {
+            return Err(VolumeError::InUse("the volume is in use".to_owned()).into());
+        }
+        self.enter(&permit, Effect::Data(&job)).await;
+        let Some(work) = job.action.on_volume() else { return Ok(Done::default()) };
+        if let VolumeAction::Restore { name, .. } = &work.action {
+            return self.restore(&job, name).await;
+        }
+        self.delay("backup", 20_000).await;
+        (job.note_read)();
+        self.delay("transfer", 20_000).await;
+        if self.shared.with(|sim| sim.defect == Some(Defect::BackupHangs)) {
+            return pending().await;
+        }
+        let is_full = self.shared.with(|sim| {
+            sim.record_activity();
+            sim.now() < sim.full_until
+        });
+        if is_full {
+            return Err(VolumeError::Io(io::ErrorKind::StorageFull.into()).into());
+        }
+        match Schedule::of(&job.shape, &work.volume) {
+            Some(schedule) if work.is_scheduled() => Ok(self.add_archive(&permit, schedule).await),
+            Some(_) | None => Ok(Done::default()),
+        }
+    }
+
+    async fn restore(&self, job: &Job, name: &str) -> Result<Done, DataError> {
+        self.shared.with(|sim| {
+            sim.log(&format!("driver {} restores the volume", self.process));
+            let now = sim.now();
+            sim.attachments.data.restores.entry(name.to_owned()).or_insert(now);
+        });
+        let is_cancelled = tokio::time::timeout(RESTORE_TIME, job.cancel.notified()).await.is_ok();
+        self.delay("restore", 2_000).await;
+        self.shared.with(Simulation::record_activity);
+        if is_cancelled {
+            return Err(VolumeError::Io(io::ErrorKind::Interrupted.into()).into());
+        }
+        Ok(Done::default())
+    }
+
+    /// A writer that the driver cannot stop spoils half of the backups that have `stop`.
+    async fn add_archive(&self, permit: &Permit, schedule: Schedule<'_>) -> Done {
+        let started = schedule.started.as_millis();
+        let path = format!("data-{started}.tar");
+        let mut archive = BackupFile::new(path.clone(), 1);
+        let mut kept = schedule.archives.to_vec();
+        let is_spoiled = self.shared.with(|sim| {
+            let is_spoiled =
+                schedule.settings.stop && Rng::new(sim.seed, ("spoiled", started)).one_in(2);
+            if is_spoiled && sim.defect != Some(Defect::FailedArchiveCounted) {
+                archive.quality = ArchiveQuality::Inconsistent;
+            }
+            let archives = &mut sim.attachments.data.archives;
+            kept.retain(|old| archives.contains_key(&old.path));
+            archives.insert(path.clone(), !is_spoiled);
+            is_spoiled
+        });
+        kept.push(archive);
+        for old in backup::expired(&kept, schedule.settings.keep.unwrap_or(u32::MAX)) {
+            self.enter(permit, Effect::Prune(&old.path)).await;
+            self.shared.with(|sim| sim.attachments.data.archives.remove(&old.path));
+            kept.retain(|archive| *archive != old);
+        }
+        let problem = is_spoiled.then_some(DataError::NotStopped(path));
+        Done { archives: Some(Archives { kept, newest: None }), problem, ..Done::default() }
+    }
+}

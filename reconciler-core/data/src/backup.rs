@@ -1,0 +1,130 @@
+//! The rules of scheduled backups: when one may stop its writers, and which archives `keep` deletes.
+
+use alloc::{boxed::Box, vec::Vec};
+
+pub use crate::desired::{ArchiveQuality, NewestBackup};
+use crate::{
+    desired::{BackupFile, ClusterShape, GroupKind, RunNodeGroupSpec, Scheduled},
+    id::{ProviderName, ResourceName},
+    observed::{ClusterState, NodeRecord},
+    release,
+    run_record::{DataAction, VolumeAction, VolumeWork},
+};
+
+/// The archives that `keep` deletes. `archives` has the oldest first.
+///
+/// Failed backups must not push out the good ones. So an archive goes only once `keep` newer ones are
+/// at least as good. With `keep = 2`, two good archives stay however many backups fail after them.
+pub fn expired(archives: &[BackupFile], keep: u32) -> Vec<BackupFile> {
+    let mut expired = Vec::new();
+    let mut rest = archives;
+    while let Some((archive, newer)) = rest.split_first() {
+        let successors = newer.iter().filter(|other| other.quality >= archive.quality).count();
+        if successors >= keep.max(1) as usize {
+            expired.push(archive.clone());
+        }
+        rest = newer;
+    }
+    expired
+}
+
+/// The action that the schedule of `volume` declares.
+pub(crate) fn action(desired: &ClusterShape, volume: &ResourceName) -> Option<DataAction> {
+    Some(DataAction::Volume(Box::new(VolumeWork {
+        volume: volume.clone(),
+        spec: desired.volume(volume)?.clone(),
+        file: None,
+        slot: None,
+        stop: desired.run_settings().backups.get(volume)?.stop,
+        action: VolumeAction::ScheduledBackup,
+    })))
+}
+
+/// True if the schedule of `volume` has a run that has not ended.
+pub(crate) fn is_open(desired: &ClusterShape, volume: &ResourceName) -> bool {
+    let firings = desired.firings(&Scheduled::Backup(volume.clone()));
+    desired.run_settings().backups.contains_key(volume)
+        && firings.is_some_and(|firings| firings.open().is_some())
+}
+
+/// False while a stop of the writers would disturb a deploy, or might be in vain.
+pub(crate) fn may_stop(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    volume: &ResourceName,
+) -> bool {
+    // A new driver may not have tried the host yet.
+    destination(desired, volume).is_none_or(|(provider, _)| observed.knows_sites_of(provider))
+        && release::busy(observed, desired).is_none()
+        && !writers(desired, volume).any(|group| is_updating(observed, group))
+}
+
+/// The provider and the host that keep the backups of `volume`, unless the driver's machine does.
+fn destination<'a>(
+    desired: &'a ClusterShape,
+    volume: &ResourceName,
+) -> Option<(&'a ProviderName, &'a str)> {
+    let host = desired.run_settings().backups.get(volume)?.host.as_deref()?;
+    Some((&desired.volume(volume)?.provider, host))
+}
+
+/// That host, if it is unreachable.
+pub(crate) fn unreachable_destination<'a>(
+    observed: &ClusterState,
+    desired: &'a ClusterShape,
+    volume: &ResourceName,
+) -> Option<&'a str> {
+    let (provider, host) = destination(desired, volume)?;
+    observed.outages().contains_key(&(provider, host)).then_some(host)
+}
+
+/// True if `before` needs a node that is still starting. A backup may fire during a deploy, or be made up
+/// for while a server boots.
+pub(crate) fn awaits_node(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    volume: &ResourceName,
+) -> bool {
+    desired.run_settings().backups.get(volume).is_some_and(|backup| !backup.before.is_empty())
+        && writing_nodes(observed, desired, volume)
+            .any(|node| !node.is_ready() && node.hold.is_none())
+}
+
+/// The reachable nodes of services that write to `volume` and should run.
+pub fn writing_nodes<'a>(
+    observed: &'a ClusterState,
+    desired: &'a ClusterShape,
+    volume: &'a ResourceName,
+) -> impl Iterator<Item = &'a NodeRecord> {
+    writers(desired, volume).flat_map(|group| {
+        let records = observed.group(&group.group).into_iter().flat_map(|seen| seen.records());
+        records.map(AsRef::as_ref).filter(|node: &&NodeRecord| {
+            node.slot.index < group.count
+                && !group.power.is_off(node.slot.index)
+                && !node.is_cut_off()
+        })
+    })
+}
+
+fn writers<'a>(
+    desired: &'a ClusterShape,
+    volume: &'a ResourceName,
+) -> impl Iterator<Item = &'a RunNodeGroupSpec> {
+    desired.groups().map(AsRef::as_ref).filter(|group: &&RunNodeGroupSpec| {
+        group.policy.kind == GroupKind::Service
+            && !group.spec.is_one_off()
+            && group
+                .spec
+                .volume_mounts()
+                .iter()
+                .any(|mount| mount.name == *volume && !mount.read_only)
+    })
+}
+
+/// An update must be able to verify its nodes. One that is paused or held may last for days.
+fn is_updating(observed: &ClusterState, group: &RunNodeGroupSpec) -> bool {
+    observed.rollout(&group.group).is_some_and(|update| !update.paused)
+        && observed
+            .group(&group.group)
+            .is_some_and(|seen| seen.hold().is_none() && seen.held() == 0)
+}

@@ -1,0 +1,18 @@
+//! Takes each backup, snapshot, restore and deletion of slot data from its request to its result.
+//!
+//! A task is journaled with the slots that it stops. Whichever driver leads therefore finishes it, and starts
+//! exactly those slots again, also if it has failed or its command is gone.
+//!
+//! ```text
+//! queued ── stop nodes ──▶ active ── start nodes ──▶ read (only a copy) ──▶ ended
+//! ```
+
+mod nodes;
+mod request;
+mod step;
+
+pub use nodes::{Restart, nodes_in_the_way, restart_of};
+pub use request::{
+    Admission, TaskRefusal, admit, adopt_old_state, fired, guarded, left_to_person, relocation,
+};
+pub use step::{DriverFacts, Step, Switch, next_step, switch};

@@ -1,0 +1,17 @@
+//! Internal: the rules for backups, restores, moves and deletions of data.
+//!
+//! May depend on: `reconciler-plan`, `reconciler-rules`, `reconciler-spec`, `reconciler-state`.
+#![no_std]
+#![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
+#![allow(missing_docs, reason = "internal")]
+
+extern crate alloc;
+
+pub mod backup;
+pub mod data_task;
+pub mod volume_move;
+
+use reconciler_plan::plan;
+use reconciler_rules::{placement, reconcile, release};
+use reconciler_spec::{desired, id, redact, resource, time};
+use reconciler_state::{observed, run_record};

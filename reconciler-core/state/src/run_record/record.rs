@@ -1,0 +1,134 @@
+//! The record of a run, and the facts that change it.
+
+use alloc::{boxed::Box, vec::Vec};
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    action::DataAction,
+    task::{DataTask, TaskStage},
+};
+use crate::{
+    desired::{VolumeMove, problem::Problem},
+    id::{Fence, LogicalNodeId, ResourceName},
+};
+
+/// The number of ended tasks that are kept for their clients.
+const ENDED_KEPT: usize = 16;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RunRecord {
+    /// The problems that were reported and have not ended.
+    pub problems: Vec<Problem>,
+    /// The open data tasks and the latest ended ones, oldest first.
+    pub tasks: Vec<DataTask>,
+    /// The highest number that a task has had.
+    pub last_task: u64,
+    pub arrival: Option<Arrival>,
+    pub plan_fence: Option<PlanFence>,
+}
+
+/// A move whose volumes are on the new host, while their nodes are not ready yet.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Arrival {
+    pub moved: VolumeMove,
+    /// True once a writer has served there, which makes the old copies out of date.
+    pub has_served: bool,
+}
+
+/// Keeps plans valid across a driver that ran only for a data task.
+///
+/// A plan's hash covers the fence, which each driver raises. Without this, a snapshot between `plan` and
+/// `apply` would make the plan stale.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PlanFence {
+    pub driver: Fence,
+    /// The fence that plans have in place of `driver`.
+    pub plans: Fence,
+}
+
+#[derive(Clone, Debug)]
+pub enum RunFact {
+    Problems(Vec<Problem>),
+    /// A task is new or has changed.
+    Task(Box<DataTask>),
+    Arrival(Option<Arrival>),
+    PlanFence(PlanFence),
+}
+
+impl RunRecord {
+    pub fn fold(&mut self, fact: RunFact) {
+        match fact {
+            RunFact::Problems(problems) => self.problems = problems,
+            RunFact::Task(task) => self.put_task(*task),
+            RunFact::Arrival(arrival) => self.arrival = arrival,
+            RunFact::PlanFence(fence) => self.plan_fence = Some(fence),
+        }
+    }
+
+    fn put_task(&mut self, mut task: DataTask) {
+        // These can be large, and the record is written often.
+        if !task.is_open() {
+            match &mut task.action {
+                DataAction::Volume(work) => work.file = None,
+                DataAction::DeleteSlotData(sets) => sets.clear(),
+            }
+        }
+        let number = task.number;
+        self.last_task = self.last_task.max(number);
+        match self.tasks.iter_mut().find(|known| known.number == number) {
+            Some(known) => *known = task,
+            None => self.tasks.push(task),
+        }
+        // A schedule keeps its own results.
+        self.tasks.retain(|task| task.is_open() || task.who.is_some());
+        if self.tasks.iter().filter(|task| !task.is_open()).count() > ENDED_KEPT
+            && let Some(oldest) =
+                self.tasks.iter().position(|task| !task.is_open() && task.number != number)
+        {
+            self.tasks.remove(oldest);
+        }
+    }
+
+    /// Prepares the record of a journal's backup for use. Since that was made, a restore, a deletion or a
+    /// move in it may have ended, and nodes may have written data that a repetition would destroy.
+    pub fn distrust(&mut self) {
+        for task in self.tasks.iter_mut().filter(|task| task.is_open()) {
+            task.is_cancelled |= !task.action.is_scheduled();
+        }
+        self.tasks.retain(|task| task.volume().is_some());
+        if let Some(arrival) = &mut self.arrival {
+            arrival.has_served = true;
+        }
+    }
+
+    pub fn task(&self, number: u64) -> Option<&DataTask> {
+        self.tasks.iter().find(|task| task.number == number)
+    }
+
+    pub fn open_tasks(&self) -> impl Iterator<Item = &DataTask> {
+        self.tasks.iter().filter(|task| task.is_open())
+    }
+
+    pub fn open_tasks_of(&self, volume: &ResourceName) -> impl Iterator<Item = &DataTask> {
+        self.open_tasks().filter(move |task| task.volume() == Some(volume))
+    }
+
+    /// The slots that are stopped for a task, each with that task.
+    pub fn stopped(&self) -> impl Iterator<Item = (&DataTask, &LogicalNodeId)> {
+        self.tasks.iter().flat_map(|task| task.stopped().iter().map(move |slot| (task, slot)))
+    }
+
+    /// The volumes that are being restored. No node may start on one: if the driver dies before it has
+    /// journaled the end, the next one restores again, over whatever the node has written.
+    pub fn restoring(&self) -> impl Iterator<Item = &ResourceName> {
+        let active = self.tasks.iter().filter(|task| task.stage == TaskStage::Active);
+        active.filter(|task| task.action.is_restore()).filter_map(DataTask::volume)
+    }
+
+    /// The move that waits for the nodes of `volume`.
+    pub fn arrival_of(&self, volume: &ResourceName) -> Option<&Arrival> {
+        self.arrival.as_ref().filter(|arrival| arrival.moved.volumes.contains(volume))
+    }
+}
