@@ -1,28 +1,39 @@
 //! Slot data on the command line: `--volumes` deletes it, and without that flag a command says what
 //! it kept.
 //!
-//! The driver never deletes data. With `--volumes` the command lists the data with the plan, binds
-//! the list into the plan's hash, and deletes exactly that list after the nodes are gone.
+//! With `--volumes` the command lists the data with the plan, and binds the list into the plan's hash. Once
+//! the change is accepted, it asks the driver to delete exactly that list after the nodes are gone.
 
-use std::{collections::BTreeSet, fs, io};
+use std::{collections::BTreeSet, io, time::Duration};
 
-use driver_protocol::{Edit, Plan};
-use executor_plugin::{
-    DataStore, ProviderEnv, ProviderOptions, ReleaseContent, SlotData, secret::Secrets,
+use driver_controller::StartMode;
+use driver_protocol::{
+    Edit, Plan,
+    data_task::{DataOrder, DataRequest},
 };
-use reconciler_core::id::{GroupId, LogicalNodeId, PlanHash, ProviderName};
+use executor_plugin::{ReleaseContent, SlotData};
+use reconciler_core::{
+    id::{GroupId, LogicalNodeId, PlanHash, ProviderName},
+    run_record::{DataAction, DataOutcome, SlotDataSet},
+};
 use serde_json::{Value, json};
 use tui_session::{
+    attach::Session,
     context::Context,
     output::{
         exit::{Exit, Failure, Outcome},
         plan_text, print,
     },
+    signals::StopSignals,
 };
+
+use crate::data_task;
+
+const AGAIN: &str = "fix that and run the command again";
 
 /// The data of one provider.
 struct Listed {
-    store: Box<dyn DataStore>,
+    provider: ProviderName,
     data: Vec<SlotData>,
 }
 
@@ -42,7 +53,7 @@ impl Deletion {
         for (name, listed) in list(context, |data| deletes(edit, data)).await {
             all.push(listed.map_err(|error| {
                 let text = format!("cannot list the data of provider `{name}`: {error}");
-                Failure::new(Exit::Unavailable, text).hint("fix that and run the command again")
+                Failure::new(Exit::Unavailable, text).hint(AGAIN)
             })?);
         }
         Ok(Self(Some(all)))
@@ -91,39 +102,71 @@ impl Deletion {
         Ok(Exit::Done)
     }
 
-    /// Deletes the data if the change succeeded. Then reports the data that no node uses any more.
-    pub(crate) async fn finish(&self, context: &Context, edit: &Edit, outcome: Exit) -> Outcome {
-        if let Some(all) = &self.0 {
-            self.delete(all, outcome).await?;
+    fn action(&self) -> DataAction {
+        let mut sets = Vec::new();
+        for Listed { provider, data } in self.0.iter().flatten() {
+            sets.extend(data.iter().map(|data| SlotDataSet {
+                provider: provider.clone(),
+                id: data.id.clone(),
+                location: data.location.clone(),
+                slot: data.slot.clone(),
+                is_shared: data.releases.is_some(),
+            }));
         }
-        if matches!(outcome, Exit::Done | Exit::Partial) && context.remote.is_none() {
-            report_kept(context, edit).await;
-        }
-        Ok(outcome)
+        DataAction::DeleteSlotData(sets)
     }
 
-    async fn delete(&self, all: &[Listed], outcome: Exit) -> Result<(), Failure> {
-        // tidy: reads a released type that has no other field for it, to word a note
-        let mut failed = Vec::new();
-        for Listed { store, data } in all.iter().filter(|listed| !listed.data.is_empty()) {
-            // Another group may be on hold although these nodes are gone.
-            let is_gone = |now: Vec<SlotData>| {
-                !now.iter().any(|one| one.in_use && data.iter().any(|it| it.id == one.id))
-            };
-            let may_delete = outcome == Exit::Done
-                || (outcome == Exit::Partial && store.list().await.is_ok_and(is_gone));
-            if !may_delete {
-                print::note("the data was not deleted, because the change did not finish");
-                return Ok(());
+    /// Has the deletion journaled; see [`data_task::begin`].
+    pub(crate) async fn begin(
+        &self,
+        session: &mut Session,
+        typed: Option<String>,
+    ) -> Result<Option<u64>, Failure> {
+        let request = DataRequest { action: self.action(), override_maintenance: None };
+        data_task::begin(session, request, typed).await.map_err(|mut failure| {
+            failure.details.push("The change was accepted, but the slot data is kept.".to_owned());
+            failure
+        })
+    }
+
+    /// Waits for the deletion once the change has its `outcome`. If nodes are left, their data stays.
+    pub(crate) async fn finish(
+        &self,
+        context: &Context,
+        session: &mut Session,
+        task: Option<u64>,
+        outcome: &Outcome,
+        stops: &mut StopSignals,
+    ) -> Result<(), Failure> {
+        let ended = match (task, outcome) {
+            (Some(number), _) => {
+                data_task::follow(context, session, DataOrder::Cancel(number), stops).await?.outcome
             }
-            failed.extend(store.delete(data).await.err().map(|error| error.to_string()));
+            // The provider refuses data that a node on hold still uses.
+            (None, Ok(Exit::Done | Exit::Partial)) => {
+                let report = data_task::run_here(context, self.action(), stops).await;
+                DataOutcome::Done(report.map_err(|failure| failure.hint(AGAIN))?)
+            }
+            (None, _) => DataOutcome::Cancelled,
+        };
+        match ended {
+            DataOutcome::Done(_) => self.report_deleted(),
+            DataOutcome::Cancelled if matches!(outcome, Ok(Exit::Done)) => {
+                let text = "the data was not deleted, because its slots are in use again";
+                return Err(Failure::new(Exit::Partial, text).hint("levelhead status"));
+            }
+            DataOutcome::Cancelled => {
+                print::note("the data was not deleted, because the change did not finish");
+            }
+            DataOutcome::Failed(kind, why) => {
+                return Err(data_task::failure(kind, why.as_str()).hint(AGAIN));
+            }
         }
-        if !failed.is_empty() {
-            let text = format!("cannot delete all data: {}", failed.join("; "));
-            return Err(
-                Failure::new(Exit::Partial, text).hint("fix that and run the command again")
-            );
-        }
+        Ok(())
+    }
+
+    fn report_deleted(&self) {
+        // tidy: reads a released type that has no other field for it, to word a note
         let (links, others): (Vec<_>, Vec<_>) =
             self.locations().into_iter().partition(|(_, location)| location.starts_with("link "));
         for (_, link) in links {
@@ -136,7 +179,6 @@ impl Deletion {
                 print::note(format!("deleted the slot data in {count} directories or volumes"));
             }
         }
-        Ok(())
     }
 
     fn data(&self) -> impl Iterator<Item = &SlotData> {
@@ -182,7 +224,10 @@ fn removes(edit: &Edit, slot: &LogicalNodeId) -> bool {
 }
 
 /// Says where the data is that `edit` leaves without a node.
-async fn report_kept(context: &Context, edit: &Edit) {
+pub(crate) async fn report_kept(context: &Context, edit: &Edit, outcome: Exit) {
+    if !matches!(outcome, Exit::Done | Exit::Partial) || context.remote.is_some() {
+        return;
+    }
     let is_removed = |slot: &LogicalNodeId| {
         removes(edit, slot)
             || matches!(edit, Edit::File { shape, .. } if shape.wanted(slot).is_none())
@@ -228,39 +273,13 @@ async fn list(
     wanted: impl Fn(&SlotData) -> bool,
 ) -> Vec<(ProviderName, io::Result<Listed>)> {
     let mut all = Vec::new();
-    for (name, kind, options) in providers(context) {
-        let Some(factory) = context.catalogue.get(&kind) else { continue };
-        let (state_dir, base_dir) = (context.paths.provider(&name), context.base_dir());
-        let env = ProviderEnv { state_dir, base_dir, secrets: Secrets::default() };
-        let listed = match factory.data_store(&options, &env, context.loaded.shape.uuid) {
-            Ok(Some(store)) => store.list().await.map(|mut data| {
-                data.retain(&wanted);
-                Listed { store, data }
-            }),
-            Ok(None) => continue,
-            Err(error) => Err(io::Error::other(error)),
-        };
+    let options = context.options(StartMode::Waiting, Duration::ZERO);
+    for (name, found) in driver_data::list_slot_data(&options).await {
+        let listed = found.map(|mut data| {
+            data.retain(&wanted);
+            Listed { provider: name.clone(), data }
+        });
         all.push((name, listed));
     }
     all
-}
-
-/// Name, kind and options of each provider that may have data.
-///
-/// The data directories of a process provider are still found after it was taken out of the file.
-fn providers(context: &Context) -> Vec<(ProviderName, String, ProviderOptions)> {
-    let declared = &context.loaded.providers;
-    let dirs = fs::read_dir(context.paths.providers()).into_iter().flatten().flatten();
-    let names = dirs.filter_map(|dir| dir.file_name().to_str()?.parse().ok());
-    let former: BTreeSet<ProviderName> =
-        names.filter(|name| !declared.contains_key(name)).collect();
-    // A built-in provider is named after its kind.
-    let kind_of = |name: &ProviderName| {
-        if name.as_str() == "docker" { name.to_string() } else { "process".to_owned() }
-    };
-    let former =
-        former.into_iter().map(|name| (name.clone(), kind_of(&name), ProviderOptions::new()));
-    let declared =
-        declared.iter().map(|(name, it)| (name.clone(), it.kind.clone(), it.options.clone()));
-    declared.chain(former).collect()
 }

@@ -43,7 +43,7 @@ pub fn notes() -> &'static [String] {
 }
 
 /// `text` with the paths that the files of the command line have on the person's machine.
-pub(crate) fn shown(text: &str) -> Cow<'_, str> {
+pub fn shown(text: &str) -> Cow<'_, str> {
     current().map_or_else(|| text.into(), |visit| text.replace(&visit.files_root, "").into())
 }
 

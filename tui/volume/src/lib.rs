@@ -1,9 +1,9 @@
 //! Internal: the verbs of `levelhead volume`.
 //!
-//! May depend on: `driver-config`, `driver-controller`, `driver-protocol`, `driver-runtime`,
+//! May depend on: `driver-api`, `driver-controller`, `driver-data`, `driver-protocol`, `driver-runtime`,
 //! `executor-plugin`, `reconciler-core`, `tui-change`, `tui-session`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod volume;
 
-use tui_change::{change, provider};
+use tui_change::{change, data_task, provider};

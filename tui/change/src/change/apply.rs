@@ -29,7 +29,10 @@ use super::{
     turn::{Turn, yield_to_newer},
     wait,
 };
-use crate::{other_folder, plan, volumes::Deletion};
+use crate::{
+    other_folder, plan,
+    volumes::{Deletion, report_kept},
+};
 
 /// The plan that the user confirmed. With `since` (set by `--yes`), a newer plan for the same edit
 /// is confirmed too, as long as the run is still at that generation.
@@ -126,7 +129,9 @@ pub async fn change(
             may_upgrade,
             fence: Some(plan.bound.fence),
         };
-        let outcome = execute(&confirmed_request, edit.clone(), shown, (&mut log, &mut turn)).await;
+        let outcome =
+            execute(&confirmed_request, edit.clone(), shown, &deletion, (&mut log, &mut turn))
+                .await;
         yield_to_newer(&mut edit);
         if let Err(failure) = &outcome
             && let Some(RefusalCode::DeployInProgress { deploying }) = failure.refusal.as_deref()
@@ -144,7 +149,11 @@ pub async fn change(
                 }
                 print::note("the desired state has changed; planning again");
             }
-            outcome => return deletion.finish(request.context, &edit, outcome?).await,
+            outcome => {
+                let exit = outcome?;
+                report_kept(request.context, &edit, exit).await;
+                return Ok(exit);
+            }
         }
     }
 }
@@ -208,8 +217,9 @@ pub(crate) async fn confirmed_deleting(
         may_upgrade: false,
         fence: None,
     };
-    let outcome = execute(request, edit.clone(), shown, (&mut None, &mut turn)).await?;
-    deletion.finish(request.context, &edit, outcome).await
+    let outcome = execute(request, edit.clone(), shown, deletion, (&mut None, &mut turn)).await?;
+    report_kept(request.context, &edit, outcome).await;
+    Ok(outcome)
 }
 
 /// Connects to a driver, applies the plan and waits. `log` is kept across retries, because logging
@@ -218,6 +228,7 @@ async fn execute(
     request: &ChangeRequest<'_>,
     edit: Edit,
     mut shown: ConfirmedPlan,
+    deletion: &Deletion,
     (log, turn): (&mut Option<logging::Guard>, &mut Turn),
 ) -> Outcome {
     let ChangeRequest { context, flags, deadline, .. } = request;
@@ -259,7 +270,8 @@ async fn execute(
     let mut session = deadline.wait("the driver's response", opening).await??;
     let mut stops = StopSignals::listen()?;
     let outcome =
-        apply_and_wait(request, &mut session, edit, shown, (renewed, turn), &mut stops).await;
+        apply_and_wait(request, &mut session, edit, shown, deletion, (renewed, turn), &mut stops)
+            .await;
     turn.stops = Some(stops);
     finish(session, outcome).await
 }
@@ -269,6 +281,7 @@ async fn apply_and_wait(
     session: &mut Session,
     edit: Edit,
     shown: ConfirmedPlan,
+    deletion: &Deletion,
     (renewed, turn): (Renewed, &mut Turn),
     stops: &mut StopSignals,
 ) -> Outcome {
@@ -325,7 +338,17 @@ async fn apply_and_wait(
     {
         return Ok(exit);
     }
-    wait::run(request, session, &edit, generation, stops, kills).await
+    if deletion.is_empty() {
+        return wait::run(request, session, &edit, generation, stops, kills).await;
+    }
+    let task = Box::pin(deletion.begin(session, flags.confirmation())).await;
+    let outcome = wait::run(request, session, &edit, generation, stops, kills).await;
+    let deleted = match task {
+        Ok(task) => Box::pin(deletion.finish(context, session, task, &outcome, stops)).await,
+        Err(failure) => Err(failure),
+    };
+    let exit = outcome?;
+    deleted.map(|()| exit)
 }
 
 /// Submits the confirmed plan, and fails over to the next driver if this one exits.

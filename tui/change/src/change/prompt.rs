@@ -29,10 +29,15 @@ pub(crate) async fn ask(plan: &Plan, deletes_data: bool) -> Result<Option<String
     Ok(yes.then(|| "yes".to_owned()))
 }
 
+/// True if the user answers `question` with `word`.
+pub async fn ask_for(question: &str, word: &str) -> Result<bool, Failure> {
+    let answer = read(question.to_owned()).await?;
+    Ok(answer.is_some_and(|answer| answer.trim().eq_ignore_ascii_case(word)))
+}
+
 /// True if the user answers `question` with `yes`.
 pub async fn ask_yes(question: &str) -> Result<bool, Failure> {
-    let answer = read(question.to_owned()).await?;
-    Ok(answer.is_some_and(|answer| answer.trim().eq_ignore_ascii_case("yes")))
+    ask_for(question, "yes").await
 }
 
 /// The answer to `question`, or `None` if stdin is not a terminal.

@@ -19,7 +19,7 @@ pub enum VolumeVerb {
     },
     /// Save a named copy of a volume, kept with the run.
     Snapshot(super::save::SnapshotArgs),
-    /// Write a volume to a new archive file.
+    /// Write a volume to a new archive file, or run its scheduled backup now.
     Backup(super::save::BackupArgs),
     /// Replace a volume's content with a snapshot or a backup.
     Restore(super::restore::RestoreArgs),
@@ -35,8 +35,8 @@ pub enum VolumeVerb {
 pub async fn run(context: &Context, verb: VolumeVerb) -> Outcome {
     match verb {
         VolumeVerb::List { .. } => list::run(context).await,
-        VolumeVerb::Snapshot(args) => save::snapshot(context, args).await,
-        VolumeVerb::Backup(args) => save::backup(context, args).await,
+        VolumeVerb::Snapshot(args) => Box::pin(save::snapshot(context, args)).await,
+        VolumeVerb::Backup(args) => Box::pin(save::backup(context, args)).await,
         VolumeVerb::Restore(args) => Box::pin(restore::run(context, args)).await,
         VolumeVerb::Move(args) => Box::pin(relocate::run(context, args)).await,
         VolumeVerb::Delete(args) => Box::pin(delete::named(context, &args)).await,

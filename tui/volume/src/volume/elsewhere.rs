@@ -9,7 +9,10 @@ use reconciler_core::{
     volume_move::{self, MoveRefusal, MoveRequest},
 };
 use tui_session::{
-    args::{flags::ConfirmFlags, global::Global},
+    args::{
+        flags::{ApplyFlags, ConfirmFlags},
+        global::Global,
+    },
     context::Context,
     output::exit::{Exit, Failure, Outcome},
 };
@@ -25,12 +28,12 @@ pub(super) fn request(
     host: Option<&str>,
 ) -> Result<Option<MoveRequest>, Failure> {
     let live = known::live(context)?;
-    let name = &target.volume.name;
+    let name = &target.reader.volume.name;
     let record = live.cluster().resource(&ResourceId::volume(name.clone()));
     let is_lost = record.is_some_and(|record| record.state == ResourceState::Lost);
     let declared = live.shape().volume(name).and_then(|volume| volume.site.as_deref());
     let to = host.or(if is_lost { declared } else { None });
-    let Some(to) = to.filter(|to| target.volume.spec.site.as_deref() != Some(to)) else {
+    let Some(to) = to.filter(|to| target.reader.volume.spec.site.as_deref() != Some(to)) else {
         return Ok(None);
     };
     let request = MoveRequest {
@@ -53,14 +56,22 @@ pub(super) fn request(
     Err(Failure::new(Exit::Refused, text).hint(hint))
 }
 
-/// Gives the run the restored volume, and waits for its nodes. It leaves stdout to the restore.
+/// Waits for the nodes of the restored volume. Only a driver before 0.1.4 needs the edit to begin the move.
+/// It leaves stdout to the restore.
 pub(super) async fn switch(context: &Context, target: &Target, request: &MoveRequest) -> Outcome {
     let global = Global { json: false, ..context.global.clone() };
     let context = Context::open(&global, &context.catalogue, &context.file)?;
     let how = ConfirmFlags { dry_run: false, confirm: None };
     let words = format!("volume restore {} --host {}", request.volume, request.to);
     let moving = Edit::MoveVolume(request.clone());
-    let exit = Box::pin(entry::run(&context, moving, &words, &how, &target.flags)).await?;
+    let exit = Box::pin(entry::run(
+        &context,
+        moving,
+        &words,
+        &how,
+        &ApplyFlags { yes: true, ..target.flags.clone() },
+    ))
+    .await?;
     if matches!(exit, Exit::Done | Exit::Partial) {
         relocate::conclude(&context, request, &format!("{words} BACKUP")).await?;
     }

@@ -1,14 +1,11 @@
 //! Finds the volumes of a run in its file and its journal, and their snapshots on disk.
 
-use std::{collections::BTreeMap, fs};
+use std::{collections::BTreeMap, fs, time::Duration};
 
-use driver_controller::{snapshot::published::Snapshot, system_clock};
+use driver_controller::{StartMode, snapshot::published::Snapshot, system_clock};
+use driver_data::VolumeReader;
 use driver_runtime::Offline;
-use executor_plugin::{
-    ProviderEnv,
-    secret::Secrets,
-    volume::{SavedCopy, Snapshots, Volume, VolumeError, VolumeStore},
-};
+use executor_plugin::volume::{SavedCopy, Snapshots, Volume, VolumeError};
 use reconciler_core::{
     desired::ResourceSpec,
     id::{ResourceId, ResourceName},
@@ -21,6 +18,8 @@ use tui_session::{
         print,
     },
 };
+
+use crate::data_task::failure_of;
 
 /// A volume that is declared or has a record.
 pub(super) struct Known {
@@ -55,27 +54,14 @@ pub(super) fn volumes(context: &Context) -> Result<BTreeMap<ResourceName, Known>
     Ok(declared.chain(created.filter_map(|it| known(&it.id, &it.spec, Some(it)))).collect())
 }
 
-/// The store of the provider that holds `volume`.
-pub(super) fn store(context: &Context, volume: &Volume) -> Result<VolumeStore, Failure> {
-    let (name, provider) = (&volume.name, &volume.spec.provider);
-    let unusable = |why: &dyn std::fmt::Display| {
-        Failure::new(Exit::Invalid, format!("volume `{name}` is on provider `{provider}`: {why}"))
+pub(super) fn reader(context: &Context, volume: Volume) -> Result<VolumeReader, Failure> {
+    let options = context.options(StartMode::Waiting, Duration::ZERO);
+    let name = volume.name.clone();
+    let provider = volume.spec.provider.clone();
+    VolumeReader::open(&options, &context.loaded.shape, volume).map_err(|error| {
+        Failure::new(Exit::Invalid, format!("cannot open volume `{name}`: {error}"))
             .hint(format!("declare [provider.{provider}] as it was when the volume was created"))
-    };
-    // The built-in provider for containers is not among the file's once nothing uses it.
-    let (kind, options) = (provider.to_string(), executor_plugin::ProviderOptions::new());
-    let built_in =
-        (kind == "docker").then_some(driver_config::ProviderDecl { kind, options, capacity: None });
-    let declared = context.loaded.providers.get(provider).or(built_in.as_ref());
-    let declared = declared.ok_or_else(|| unusable(&"it is not in the file"))?;
-    let (state_dir, base_dir) = (context.paths.provider(provider), context.base_dir());
-    let env = ProviderEnv { state_dir, base_dir, secrets: Secrets::default() };
-    let store =
-        context.catalogue.get(&declared.kind).map(|it| it.volume_store(&declared.options, &env));
-    let store = store.transpose().map_err(|error| unusable(&error))?;
-    let store = store.flatten().ok_or_else(|| unusable(&"its volumes cannot be read"))?;
-    store.backend.set_shape(&context.loaded.shape);
-    Ok(store)
+    })
 }
 
 /// The snapshots by volume. Those at every provider count, because a volume may have moved.
@@ -85,8 +71,9 @@ pub(super) fn snapshots(
     let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
     let dirs = fs::read_dir(context.paths.providers()).into_iter().flatten().flatten();
     for snapshots in dirs.filter(|dir| dir.path().is_dir()).map(|dir| Snapshots::new(&dir.path())) {
-        for volume in snapshots.volumes().map_err(|error| failure(&error.into()))? {
-            let of_volume = snapshots.of(&volume).map_err(|error| failure(&error.into()))?;
+        for volume in snapshots.volumes().map_err(|error| failure_of(VolumeError::Io(error)))? {
+            let of_volume =
+                snapshots.of(&volume).map_err(|error| failure_of(VolumeError::Io(error)))?;
             all.entry(volume).or_default().extend(of_volume);
         }
     }
@@ -106,23 +93,5 @@ pub(super) async fn blocking<T: Send + 'static>(
     job: impl FnOnce() -> Result<T, VolumeError> + Send + 'static,
 ) -> Result<T, Failure> {
     let done = tokio::task::spawn_blocking(job).await;
-    done.map_err(|error| Failure::internal("a task failed", &error))?.map_err(|it| failure(&it))
-}
-
-pub(super) fn failure(error: &VolumeError) -> Failure {
-    let (exit, hint) = match error {
-        VolumeError::Invalid(_) | VolumeError::Missing(_) => {
-            (Exit::Invalid, "levelhead volume list")
-        }
-        VolumeError::InUse(_) => (
-            Exit::Refused,
-            "add --stop to stop the nodes that mount it and start them again; stop other containers yourself",
-        ),
-        VolumeError::Busy(_) => (Exit::Refused, "try again when it has finished"),
-        VolumeError::Incomplete(_) => (Exit::Partial, "levelhead volume list"),
-        VolumeError::NoSpace(_) | VolumeError::Io(_) | _ => {
-            (Exit::Unavailable, "fix that and run the command again")
-        }
-    };
-    Failure::new(exit, error.to_string()).hint(hint)
+    done.map_err(|error| Failure::internal("a task failed", &error))?.map_err(failure_of)
 }

@@ -117,8 +117,8 @@ pub(super) async fn run(context: &Context) -> Outcome {
 }
 
 async fn inspect(context: &Context, known: &Known) -> Result<VolumeReport, Failure> {
-    let (store, volume) = (known::store(context, &known.volume)?, known.volume.clone());
-    blocking(move || store.report(&volume)).await
+    let reader = known::reader(context, known.volume.clone())?;
+    blocking(move || reader.report()).await
 }
 
 /// The status of the record, corrected by what was just seen: no driver may be watching.

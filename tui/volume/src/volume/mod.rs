@@ -6,9 +6,12 @@ mod elsewhere;
 mod known;
 mod list;
 mod relocate;
+mod request;
 mod restore;
 mod save;
+mod source;
 mod target;
+mod unjournaled;
 
 pub use args::VolumeVerb;
 pub use args::run;

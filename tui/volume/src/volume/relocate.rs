@@ -42,6 +42,10 @@ pub(super) async fn run(context: &Context, args: MoveArgs) -> Outcome {
     let has_waited = !change.how.dry_run && !change.flags.detach;
     if has_waited && matches!(exit, Exit::Done | Exit::Partial) {
         conclude(context, &request, &words).await?;
+        if exit == Exit::Partial {
+            let back = context.command(&format!("volume move {} HOST", request.volume));
+            print::note(format!("if its nodes cannot run there, take it back with `{back}`"));
+        }
     }
     Ok(exit)
 }

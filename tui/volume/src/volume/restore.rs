@@ -6,12 +6,13 @@ use std::{
 };
 
 use clap::Args;
-use driver_controller::StartMode;
-use driver_protocol::Edit;
-use executor_plugin::volume::{HostPath, Manifest, NewArchive, VolumeError, create_private_dir};
-use reconciler_core::{desired::Scheduled, id::ResourceName, resource::ResourceState};
+use driver_controller::{StartMode, plan::guardrails};
+use driver_data::{not_kept, path_of};
+use driver_protocol::{Edit, Refusal, RefusalCode};
+use executor_plugin::volume::{Manifest, NotKept, SavedCopy, VolumeError};
+use reconciler_core::{id::LogicalNodeId, resource::ResourceState, run_record::DataAction};
+use serde::Serialize;
 use tui_session::{
-    absolute_path::absolute,
     context::Context,
     output::{
         exit::{Exit, Failure, Outcome},
@@ -22,17 +23,19 @@ use tui_session::{
 use super::{
     elsewhere,
     known::{self, blocking},
+    request::{self, Succeeded},
     save::{describe, note_losses, size},
+    source::{self, Source},
     target::{Target, TargetArgs},
 };
-use crate::change::prompt;
+use crate::{change::prompt, data_task::failure_of};
 
 #[derive(Debug, Args)]
 pub struct RestoreArgs {
     #[command(flatten)]
     pub(super) of: TargetArgs,
     /// The name of one of the volume's snapshots, the path of a backup, or `HOST:PATH`.
-    #[arg(value_name = "SNAPSHOT|BACKUP", required_unless_present = "latest")]
+    #[arg(value_name = "SNAPSHOT|BACKUP", required_unless_present_any = ["latest", "cancel"])]
     source: Option<PathBuf>,
     /// Restore the newest scheduled backup.
     #[arg(long, conflicts_with = "source")]
@@ -42,36 +45,30 @@ pub struct RestoreArgs {
     host: Option<String>,
 }
 
+/// The output of `--json`.
+#[derive(Serialize)]
+struct Restored {
+    from: SavedCopy,
+    previous: Option<SavedCopy>,
+    slots: Vec<LogicalNodeId>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    not_kept: Vec<NotKept>,
+}
+
 pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     let name = &args.of.volume;
+    if args.of.cancel {
+        return request::cancel(context, name, "restore").await;
+    }
     let mut target = Target::open(context, &args.of).await?;
+    target.flags.yes = args.of.yes;
     let relocation = elsewhere::request(context, &target, args.host.as_deref())?;
     if let Some(request) = &relocation {
-        target.volume.spec = target.volume.spec.on_host(&request.to);
+        target.reader.volume.spec = target.reader.volume.spec.on_host(&request.to);
     }
     check_leader(context, &target)?;
-    let named = args.source.clone().map_or_else(|| latest(context, name), Ok)?;
-    let fetched = fetch(context, &target, &named).await?;
-    let source = match &fetched {
-        Some(archive) => archive.temporary_path(),
-        None => source(context, name, &named)?,
-    };
-    let shown = if fetched.is_some() { named } else { source.clone() };
-    let asks = !args.of.yes && tui_session::visit::terminals() == (true, true);
-    if asks || args.of.stop {
-        // No node should stop, and nobody be asked, for an archive that cannot be restored.
-        let (it, path) = (target.clone(), source.clone());
-        let manifest =
-            blocking(move || it.store.verify(&it.volume, it.slot.as_ref(), &path)).await?;
-        if asks {
-            confirm(&target, args.of.stop, &shown, &manifest).await?;
-        }
-    }
-    let job = move |it: Target| it.store.restore(&it.volume, it.slot.as_ref(), &source);
-    let mut restored = target.run(context, |_| true, job).await?;
-    restored.from.name = shown.file_stem().unwrap_or_default().to_string_lossy().into_owned();
-    restored.from.path = shown;
-    let mut exit = Exit::Done;
+    let source = Source::find(context, &target, args.source).await?;
+    let (restored, mut exit) = Box::pin(restore(context, &mut target, source)).await?;
     if let Some(request) = &relocation {
         exit = elsewhere::switch(context, &target, request).await?;
     } else if let Ok(Some(driver)) = context.attached().await {
@@ -103,22 +100,70 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     Ok(exit)
 }
 
-/// The path, or `HOST:PATH`, of the newest archive that the volume's schedule has written.
-fn latest(context: &Context, volume: &ResourceName) -> Result<PathBuf, Failure> {
+async fn restore(
+    context: &Context,
+    target: &mut Target,
+    source: Source,
+) -> Result<(Restored, Exit), Failure> {
+    // No node should stop, and nobody be asked, for an archive that cannot be restored.
+    let Target { reader, slot, .. } = target.clone();
+    let path = source.readable();
+    let manifest = blocking(move || reader.verify(slot.as_ref(), &path)).await?;
+    let restoring = source.action(&manifest.sha256);
+    let action = target.action(context, restoring.clone());
+    if let Some(word) = word_to_ask_for(context, target, &action)? {
+        confirm(target, &source.shown, &manifest, &word).await?;
+        target.flags.typed.get_or_insert(word);
+    }
+    let mut from = SavedCopy::read(source.shown.clone());
+    from.manifest = Some(manifest);
+    let staged = blocking(move || source.stage()).await?;
+    let result = request::run(context, target, action).await;
+    if let Some(staged) = staged {
+        source::discard(context, &staged, &restoring);
+    }
+    let Succeeded { report, exit } = result?;
+    if report.was_resumed {
+        print::note(
+            "note: the restore was interrupted and repeated, so the original content may be in an earlier `before-restore` snapshot",
+        );
+    }
+    let mut previous = report.previous.map(|path| SavedCopy::read(path_of(&path)));
+    if let Some(previous) = &mut previous {
+        previous.not_kept = not_kept(&report.not_saved);
+    }
+    Ok((
+        Restored { from, previous, slots: report.slots, not_kept: not_kept(&report.not_kept) },
+        exit,
+    ))
+}
+
+/// The word that the user must type, if anybody is asked. Fails where the driver's guardrails would.
+fn word_to_ask_for(
+    context: &Context,
+    target: &Target,
+    action: &DataAction,
+) -> Result<Option<String>, Failure> {
+    let asks = !target.flags.yes && tui_session::visit::terminals() == (true, true);
     let live = known::live(context)?;
-    let firings = live.shape().firings(&Scheduled::Backup(volume.clone()));
-    let Some(newest) = firings.and_then(|firings| firings.newest.as_ref()) else {
-        let text = format!("the journal knows no scheduled backup of volume `{volume}`");
-        return Err(Failure::new(Exit::Invalid, text).hint("name a backup in place of --latest"));
-    };
-    Ok(newest.archive.clone().into())
+    let typed = target.flags.confirmation();
+    match guardrails::check_data(live.cluster(), live.shape(), action, typed.as_deref()) {
+        Ok(()) => Ok(asks.then(|| "yes".to_owned())),
+        Err(Refusal {
+            code: RefusalCode::ConfirmationRequired { typed: word }, message, ..
+        }) if asks && typed.is_none() => {
+            print::note(message);
+            Ok(Some(word))
+        }
+        Err(refusal) => Err(refusal.into()),
+    }
 }
 
 /// Fails if a leader on another machine could start a node on the volume during the restore. The
 /// locks that prevent that hold back only this machine's driver, unless they are on an SSH host.
 fn check_leader(context: &Context, target: &Target) -> Result<(), Failure> {
     let local = || context.options(StartMode::Waiting, Duration::ZERO).machine_local();
-    if target.store.is_remote() || local().contains(&target.volume.spec.provider) {
+    if target.reader.is_remote() || local().contains(&target.reader.volume.spec.provider) {
         return Ok(());
     }
     context.check_may_lead().map_err(|failure| {
@@ -132,21 +177,20 @@ fn check_leader(context: &Context, target: &Target) -> Result<(), Failure> {
 /// Shows what the restore will do, and fails unless the user agrees.
 async fn confirm(
     target: &Target,
-    may_stop: bool,
     source: &Path,
     manifest: &Manifest,
+    word: &str,
 ) -> Result<(), Failure> {
-    let it = target.clone();
-    let (report, mut users) = blocking(move || {
-        Ok((it.store.report(&it.volume)?, it.store.users(&it.volume, it.slot.as_ref())?))
-    })
-    .await?;
+    let Target { reader, slot, .. } = target.clone();
+    let (report, mut users) =
+        blocking(move || Ok((reader.report()?, reader.users(slot.as_ref())?))).await?;
     users.retain(|user| user.running);
     let names = users.iter().map(|user| user.name.as_str()).collect::<Vec<_>>().join(", ");
-    let (name, made) = (&target.volume.name, style::time(manifest.created));
-    if users.iter().any(|user| !may_stop || !user.is_node) {
+    let name = &target.name;
+    let made = style::time(manifest.created);
+    if users.iter().any(|user| !target.stop || !user.is_node) {
         let in_use = VolumeError::InUse(format!("volume `{name}` is in use by {names}"));
-        return Err(known::failure(&in_use));
+        return Err(failure_of(in_use));
     }
     let slot = target.slot.as_ref().map(|slot| format!(" of {slot}")).unwrap_or_default();
     print::note(format!("Plan: restore volume `{name}`{slot} from {}", source.display()));
@@ -166,52 +210,11 @@ async fn confirm(
     } else {
         print::note(format!("  create {}", report.location));
     }
-    if prompt::ask_yes("This replaces the volume's data. Continue? Type yes: ").await? {
+    if prompt::ask_for(&format!("This replaces the volume's data. Continue? Type {word}: "), word)
+        .await?
+    {
         return Ok(());
     }
     let failure = Failure::new(Exit::Refused, "not confirmed; nothing was changed");
-    Err(failure.hint("answer yes, or add --yes"))
-}
-
-/// Copies the archive to this machine if `source` is `HOST:PATH`. The copy has no name, so nothing is left of it.
-async fn fetch(
-    context: &Context,
-    target: &Target,
-    source: &Path,
-) -> Result<Option<NewArchive>, Failure> {
-    let pool = context.loaded.shape.placement().pools.get(&target.volume.spec.provider);
-    let found = pool.iter().flat_map(|pool| pool.sites.keys()).find_map(|host| {
-        let path = source.to_str()?.strip_prefix(host)?.strip_prefix(':')?;
-        Some((host.clone(), PathBuf::from(path)))
-    });
-    let Some((host, path)) = found else { return Ok(None) };
-    if source.exists() {
-        return Ok(None);
-    }
-    print::note(format!("fetching the archive from {host}"));
-    let dir = context.paths.dir().to_owned();
-    let target = target.clone();
-    blocking(move || {
-        create_private_dir(&dir)?;
-        let archive = NewArchive::create(&dir.join("fetched.tar"))?;
-        let at = HostPath { run: target.volume.run, host: &host, path: &path };
-        target.store.hosts()?.fetch_archive(at, archive.file())?;
-        Ok(Some(archive))
-    })
-    .await
-}
-
-/// The newest snapshot with the given name, or else the file.
-fn source(context: &Context, volume: &ResourceName, source: &Path) -> Result<PathBuf, Failure> {
-    let snapshots = known::snapshots(context)?.remove(volume).unwrap_or_default();
-    let named = snapshots.into_iter().filter(|one| source.as_os_str() == one.name.as_str());
-    if let Some(snapshot) = named.max_by_key(|one| one.manifest.as_ref().map(|it| it.created)) {
-        return Ok(snapshot.path);
-    }
-    if source.symlink_metadata().is_ok() {
-        return absolute(source);
-    }
-    let source = source.display();
-    let text = format!("`{source}` is neither a snapshot of volume `{volume}` nor a file");
-    Err(Failure::new(Exit::Invalid, text).hint("levelhead volume list"))
+    Err(failure.hint(format!("answer {word}, or add --yes")))
 }

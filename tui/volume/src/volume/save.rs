@@ -3,8 +3,9 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use executor_plugin::volume::{Manifest, NotKept};
-use reconciler_core::desired::VolumeAccess;
+use driver_data::{file_path, not_kept};
+use executor_plugin::volume::{Manifest, NotKept, SavedCopy};
+use reconciler_core::{desired::VolumeAccess, run_record::VolumeAction};
 use tui_session::{
     absolute_path::absolute,
     context::Context,
@@ -16,9 +17,10 @@ use tui_session::{
 };
 
 use super::{
-    known::failure,
+    request::{self, Succeeded},
     target::{Target, TargetArgs},
 };
+use crate::data_task::failure_of;
 
 #[derive(Debug, Args)]
 pub struct SnapshotArgs {
@@ -32,19 +34,29 @@ pub struct SnapshotArgs {
 pub struct BackupArgs {
     #[command(flatten)]
     pub(super) of: TargetArgs,
-    /// The archive to create, such as `data.tar`. It must not exist.
+    /// The archive to create, such as `data.tar`. It must not exist. Without it, the volume's scheduled
+    /// backup runs now.
     #[arg(value_name = "BACKUP")]
-    path: PathBuf,
+    path: Option<PathBuf>,
 }
 
 pub(super) async fn snapshot(context: &Context, args: SnapshotArgs) -> Outcome {
+    if args.of.cancel {
+        return request::cancel(context, &args.of.volume, "snapshot").await;
+    }
     let target = open(context, &args.of).await?;
-    let path = target.store.new_snapshot(&target.volume, args.name.as_deref());
-    save(context, &target, path.map_err(|error| failure(&error))?, true).await
+    let path = target.reader.new_snapshot(args.name.as_deref()).map_err(failure_of)?;
+    let path = absolute(&path)?;
+    save(context, &target, VolumeAction::Snapshot(file_path(&path)), path).await
 }
 
 pub(super) async fn backup(context: &Context, args: BackupArgs) -> Outcome {
-    let (target, path) = (open(context, &args.of).await?, absolute(&args.path)?);
+    if args.of.cancel {
+        return request::cancel(context, &args.of.volume, "backup").await;
+    }
+    let target = open(context, &args.of).await?;
+    let Some(path) = &args.path else { return scheduled(context, &target).await };
+    let path = absolute(path)?;
     // Both are checked again when the file is written, but no node should stop in vain.
     let problem = if path.symlink_metadata().is_ok() {
         Some("it exists, and a backup never replaces a file")
@@ -57,22 +69,61 @@ pub(super) async fn backup(context: &Context, args: BackupArgs) -> Outcome {
             Failure::new(Exit::Invalid, text).hint("name a new file in an existing directory")
         );
     }
-    save(context, &target, path, false).await
+    save(context, &target, VolumeAction::Backup(file_path(&path)), path).await
+}
+
+/// Runs the backup that the volume declares.
+async fn scheduled(context: &Context, target: &Target) -> Outcome {
+    let name = &target.name;
+    let declared = context.loaded.shape.run_settings().backups.get(name);
+    let problem = match declared {
+        None => Some(format!("volume `{name}` has no scheduled backup, so name a file")),
+        Some(backup) if target.slot.is_some() || (target.stop && !backup.stop) => Some(format!(
+            "the scheduled backup runs as [volume.{name}.backup] declares it; name a file to use --stop or --slot"
+        )),
+        Some(_) => None,
+    };
+    if let Some(problem) = problem {
+        let stop = if target.stop { " --stop" } else { "" };
+        let hint = format!("levelhead volume backup {name} {name}.tar{stop}");
+        return Err(Failure::new(Exit::Usage, problem).hint(hint));
+    }
+    let action = target.action(context, VolumeAction::ScheduledBackup);
+    let Succeeded { report, exit } = request::run(context, target, action).await?;
+    let archive = report.archive.unwrap_or_default();
+    if context.global.json {
+        print::json(&serde_json::json!({ "volume": name, "path": archive }))?;
+    } else {
+        print::line(format!("verified backup {archive} of volume `{name}`"));
+    }
+    Ok(exit)
 }
 
 async fn open(context: &Context, args: &TargetArgs) -> Result<Target, Failure> {
     let target = Target::open(context, args).await?;
-    if args.slot.is_some() && target.volume.spec.access != VolumeAccess::PerSlot {
+    if args.slot.is_some() && target.reader.volume.spec.access != VolumeAccess::PerSlot {
         let text = format!("volume `{}` is not per-slot", args.volume);
         return Err(Failure::new(Exit::Invalid, text).hint("remove --slot"));
     }
     Ok(target)
 }
 
-async fn save(context: &Context, target: &Target, path: PathBuf, is_snapshot: bool) -> Outcome {
-    let job = move |it: Target| it.store.save(&it.volume, it.slot.as_ref(), &path);
-    let saved = target.run(context, |user| user.writes, job).await?;
-    let (volume, summary) = (&target.volume.name, describe(saved.manifest.as_ref()));
+async fn save(context: &Context, target: &Target, action: VolumeAction, path: PathBuf) -> Outcome {
+    let is_snapshot = matches!(action, VolumeAction::Snapshot(_));
+    let Succeeded { report, exit } =
+        request::run(context, target, target.action(context, action)).await?;
+    let mut saved = SavedCopy::read(path);
+    if saved.manifest.is_none() {
+        let text = format!(
+            "the driver has written {}, but this command cannot read it",
+            saved.path.display()
+        );
+        let hint = "name a directory that the driver and this command share";
+        return Err(Failure::new(Exit::Unavailable, text).hint(hint));
+    }
+    saved.not_kept = not_kept(&report.not_kept);
+    let volume = &target.name;
+    let summary = describe(saved.manifest.as_ref());
     if context.global.json {
         print::json(&saved)?;
     } else if is_snapshot {
@@ -89,7 +140,12 @@ async fn save(context: &Context, target: &Target, path: PathBuf, is_snapshot: bo
             "warning: the files were copied while they could change, so they may be inconsistent; --stop prevents that",
         );
     }
-    Ok(Exit::Done)
+    if report.skipped_before && !is_snapshot {
+        print::note(
+            "warning: the volume's `before` did not run, because it needs a ready node; the backup has only what was there already",
+        );
+    }
+    Ok(exit)
 }
 
 /// Warns about each property of files that `subject`, a copy or a restored volume, lacks.

@@ -95,12 +95,23 @@ fn a_full_disk_or_a_kill_leaves_nothing_half_done() {
     assert_eq!((tree(&disk), marker.exists()), (content.clone(), false));
     interrupt(Signal::KILL);
     assert_eq!(listed(&world, "data")["status"], "incomplete");
+    run(&world, 0, "volume restore data --cancel");
     run(&world, 0, "start db --yes");
     assert_eq!((tree(&disk), marker.exists()), (content.clone(), false));
+
+    // Unless it is cancelled, the next driver finishes it before a node starts.
+    run(&world, 0, "stop db --yes");
+    interrupt(Signal::KILL);
+    assert!(
+        run(&world, 0, "start db --yes").err.contains("restore of volume `data` is not finished")
+    );
+    assert_eq!((tree(&disk), marker.exists()), (tree(&spare), false));
+    run(&world, 0, "volume restore data before-restore-1 --stop");
 
     // Without the snapshot nothing can be put back, so no node starts.
     run(&world, 0, "stop db --yes");
     interrupt(Signal::KILL);
+    run(&world, 0, "volume restore data --cancel");
     let last = snapshot_names(&world, "data").pop().unwrap();
     let snapshot = world.state().join(format!("providers/process/snapshots/data/{last}.tar"));
     fs::remove_file(snapshot).unwrap();

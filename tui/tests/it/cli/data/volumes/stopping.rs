@@ -52,16 +52,34 @@ fn a_restore_finishes_in_spite_of_a_second_one_and_a_hangup() {
 }
 
 #[test]
-fn a_repeated_restore_names_the_nodes_that_a_killed_one_left_stopped() {
+fn the_driver_finishes_a_restore_whose_command_was_killed() {
     let mut world = World::new(SLOW_TO_STOP);
     let (mut first, may_stop) = start_restore(&mut world);
     send(&first, Signal::KILL);
     ended(&mut first);
+    assert!(world.run(&["status"]).out.contains("has a restore by"));
     fs::write(&may_stop, "").unwrap();
+    until_true("the restore is done", || {
+        run(&world, 0, "events").out.contains("restore of data: done")
+    });
     world.until_state("converged");
-    let repeated = world.expect(0, &RESTORE);
-    assert!(repeated.err.contains("still stopped: db-0"), "{repeated:?}");
-    assert!(!may_stop.exists());
+    assert!(!may_stop.exists() && world.alive().contains_key("db-0"));
+    fs::write(&may_stop, "").unwrap();
+}
+
+#[test]
+fn a_backup_on_request_runs_before_and_keeps_a_saved_plan_valid() {
+    let backup = "schedule = '0 0 29 2 *', to = 'archives', before = ['sh', '-c', 'echo row >> {volume:data}/dump']";
+    let world = World::new(&format!("[volume.data]\nbackup = {{ {backup} }}\n{}", idlers(1)));
+    run(&world, 0, "up --yes");
+    let plan = world.json(&["scale", "db=0", "--dry-run"]);
+    assert_eq!(world.json(&["volume", "snapshot", "data"])["bytes"], 0);
+    assert_eq!(world.json(&["volume", "backup", "data", "data.tar"])["bytes"], 4);
+    let scheduled = world.json(&["volume", "backup", "data"]);
+    world.expect(0, &["scale", "db=0", "--confirm", plan["hash"].as_str().unwrap()]);
+    let restored = world.json(&["volume", "restore", "data", "--latest"]);
+    assert_eq!(restored["from"]["path"], scheduled["path"]);
+    assert_eq!(restored["from"]["bytes"], 8);
 }
 
 #[test]

@@ -1,0 +1,164 @@
+//! Finds the archive of a restore, and puts it where a driver can read it after this command has ended.
+
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    sync::atomic::AtomicBool,
+};
+
+use driver_controller::system_clock;
+use executor_plugin::{
+    atomic_file::if_found,
+    volume::{NewArchive, VolumeError, create_private_dir},
+};
+use reconciler_core::{desired::Scheduled, id::ResourceName, run_record::VolumeAction};
+use tui_session::{
+    absolute_path::absolute,
+    context::Context,
+    output::{
+        exit::{Exit, Failure},
+        print,
+    },
+    visit,
+};
+
+use super::{
+    known::{self, blocking},
+    target::Target,
+};
+
+pub(super) struct Source {
+    /// The archive as the user knows it.
+    pub(super) shown: PathBuf,
+    /// The file for the driver.
+    pub(super) path: PathBuf,
+    origin: Origin,
+}
+
+enum Origin {
+    /// The user's own file, or a snapshot.
+    InPlace,
+    /// A file that was sent to the driver's server, which removes it when the connection ends.
+    Sent,
+    /// A copy from a host. It has no name yet, so nothing is left of it if the user declines.
+    Fetched(NewArchive),
+}
+
+impl Source {
+    /// Without `named`, it is the newest scheduled backup.
+    pub(super) async fn find(
+        context: &Context,
+        target: &Target,
+        named: Option<PathBuf>,
+    ) -> Result<Self, Failure> {
+        let named = named.map_or_else(|| latest(context, &target.name), Ok)?;
+        let dir = context.paths.dir().to_owned();
+        let time = system_clock()().as_millis();
+        let staged = absolute(&dir.join(format!("restore-{}-{time}.tar", target.name)))?;
+        if let Some((host, path)) = on_host(context, target, &named) {
+            print::note(format!("fetching the archive from {host}"));
+            let reader = target.reader.clone();
+            return blocking(move || {
+                create_private_dir(&dir)?;
+                let archive = NewArchive::create(&staged)?;
+                reader.fetch(&host, &path, &archive)?;
+                Ok(Self { shown: named, path: staged, origin: Origin::Fetched(archive) })
+            })
+            .await;
+        }
+        let shown = snapshot_or_file(context, &target.name, &named)?;
+        if visit::current().is_some_and(|visit| shown.starts_with(&visit.files_root)) {
+            return Ok(Self { shown, path: staged, origin: Origin::Sent });
+        }
+        // A path such as `/dev/stdin` means another file to the driver. Reading it reports any error.
+        let path = fs::canonicalize(&shown).unwrap_or_else(|_unreadable| shown.clone());
+        Ok(Self { shown, path, origin: Origin::InPlace })
+    }
+
+    /// The path at which this command can read the archive.
+    pub(super) fn readable(&self) -> PathBuf {
+        if let Origin::Fetched(archive) = &self.origin {
+            archive.temporary_path()
+        } else {
+            self.shown.clone()
+        }
+    }
+
+    pub(super) fn action(&self, sha256: &str) -> VolumeAction {
+        VolumeAction::Restore {
+            archive: driver_data::file_path(&self.path),
+            sha256: sha256.to_owned(),
+            name: visit::shown(&self.shown.to_string_lossy()).into_owned(),
+            is_staged: !matches!(self.origin, Origin::InPlace),
+        }
+    }
+
+    /// Makes [`Self::path`] exist, and returns it if it is a copy.
+    pub(super) fn stage(self) -> Result<Option<PathBuf>, VolumeError> {
+        match self.origin {
+            Origin::InPlace => return Ok(None),
+            Origin::Sent => {
+                self.path.parent().map_or(Ok(()), create_private_dir)?;
+                fs::hard_link(&self.shown, &self.path)
+                    .or_else(|_other_disk| fs::copy(&self.shown, &self.path).map(drop))?;
+            }
+            Origin::Fetched(archive) => drop(archive.publish(&AtomicBool::new(false))?),
+        }
+        Ok(Some(self.path))
+    }
+}
+
+/// Removes a staged copy, unless a restore that needs it is still open. A driver then removes it.
+pub(super) fn discard(context: &Context, staged: &Path, action: &VolumeAction) {
+    let is_needed = known::live(context).map_or(true, |live| {
+        let mut open = live.cluster().run_record().open_tasks();
+        open.any(|task| task.action.on_volume().is_some_and(|work| work.action == *action))
+    });
+    if !is_needed && let Err(error) = if_found(fs::remove_file(staged)) {
+        print::note(format!("warning: cannot remove {}: {error}", staged.display()));
+    }
+}
+
+/// The host and the path, if `named` is `HOST:PATH`.
+fn on_host(context: &Context, target: &Target, named: &Path) -> Option<(String, PathBuf)> {
+    if named.exists() {
+        return None;
+    }
+    let pool = context.loaded.shape.placement().pools.get(&target.reader.volume.spec.provider)?;
+    pool.sites.keys().find_map(|host| {
+        let path = named.to_str()?.strip_prefix(host)?.strip_prefix(':')?;
+        Some((host.clone(), PathBuf::from(path)))
+    })
+}
+
+/// The path, or `HOST:PATH`, of the newest archive that the volume's schedule has written.
+fn latest(context: &Context, volume: &ResourceName) -> Result<PathBuf, Failure> {
+    let live = known::live(context)?;
+    let firings = live.shape().firings(&Scheduled::Backup(volume.clone()));
+    let Some(newest) = firings.and_then(|firings| firings.newest.as_ref()) else {
+        let text = format!("the journal knows no scheduled backup of volume `{volume}`");
+        return Err(Failure::new(Exit::Invalid, text).hint("name a backup in place of --latest"));
+    };
+    Ok(newest.archive.clone().into())
+}
+
+/// The newest snapshot with the given name, or else the file.
+fn snapshot_or_file(
+    context: &Context,
+    volume: &ResourceName,
+    source: &Path,
+) -> Result<PathBuf, Failure> {
+    let snapshots = known::snapshots(context)?.remove(volume).unwrap_or_default();
+    let named = snapshots.into_iter().filter(|one| source.as_os_str() == one.name.as_str());
+    if let Some(snapshot) =
+        named.max_by_key(|one| one.manifest.as_ref().map(|manifest| manifest.created))
+    {
+        return Ok(snapshot.path);
+    }
+    if source.symlink_metadata().is_ok() {
+        return absolute(source);
+    }
+    let source = source.display();
+    let text = format!("`{source}` is neither a snapshot of volume `{volume}` nor a file");
+    Err(Failure::new(Exit::Invalid, text).hint("levelhead volume list"))
+}
