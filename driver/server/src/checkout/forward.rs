@@ -213,6 +213,11 @@ impl Checkout {
             (Kind::Providers, Found::Nothing, Some(host)) => {
                 self.run_on(&mut self.connect(&self.providers, host)?)
             }
+            // Only the server knows the UUID that `up` will give the run.
+            (_, Found::Nothing, Some(host)) if self.line.uses_volumes => {
+                self.refuse_if_lost()?;
+                self.run_on(&mut self.connect(&self.providers, host)?)
+            }
             (_, Found::Run(Location::Here) | Found::Nothing | Found::Lost(_), _) => {
                 Ok(Forwarded::Local)
             }
@@ -260,6 +265,7 @@ impl Checkout {
         let mut visit = self.visit(server)?;
         let is_journal = matches!(kind, Kind::Journal | Kind::Restore);
         let needs_file = matches!(kind, Kind::Providers | Kind::MoveJournal)
+            || (self.line.uses_volumes && !server.greeting.standing.has_run)
             || (!server.greeting.has_file && (self.is_in_etcd || !is_journal));
         if needs_file {
             let context = self.open(server, Purpose::Manage)?;

@@ -10,6 +10,8 @@ pub struct CommandLine {
     pub files: Vec<(PathBuf, Direction)>,
     /// True if it may read stdin. Any other command must leave that to the rest of a pipeline.
     pub reads_input: bool,
+    /// True if it reads or restores volumes, which may exist before the first `up`.
+    pub uses_volumes: bool,
 }
 
 /// Whether a command reads a file or creates it.

@@ -47,7 +47,8 @@ pub(crate) fn describe(mut words: Vec<OsString>, matches: &ArgMatches) -> Option
     let may_ask = value(args, "yes") == Some(&false) && !is_set(args, "dry_run");
     let reads_input = matches!(names[..], ["attach" | "console" | "exec" | "fetch" | "run"])
         || (may_ask && io::stdin().is_terminal());
-    Some(CommandLine { words, kind, files, reads_input })
+    let uses_volumes = matches!(names[..], ["volume", "backup" | "list" | "restore" | "snapshot"]);
+    Some(CommandLine { words, kind, files, reads_input, uses_volumes })
 }
 
 /// The value of the argument `id` of the innermost verb, if that is a file.
