@@ -14,8 +14,7 @@ use reconciler_core::{
     id::ResourceId,
     redact::Redacted,
     run_record::{
-        DataAction, DataFailure, DataOutcome, DataTask, PlanFence, RunFact, TaskEnd, TaskStage,
-        VolumeAction,
+        DataAction, DataFailure, DataOutcome, DataTask, RunFact, TaskEnd, TaskStage, VolumeAction,
     },
     time::Timestamp,
     volume_move,
@@ -33,10 +32,7 @@ impl Controller {
     ) -> Result<(DataProgress, Option<Commit>), Refusal> {
         let before = Arc::clone(self.cluster.run_record());
         let mut commit = Commit { at: now, ..Commit::default() };
-        if !self.is_driving() {
-            let kept = PlanFence { driver: self.fence(), plans: self.planner.fence() };
-            self.cluster.fold_run_record(RunFact::PlanFence(kept));
-        }
+        self.keep_plans_valid();
         let mut task = match order {
             DataOrder::Begin(request) => self.begin_data_task(request, source, &mut commit)?,
             DataOrder::Follow(number) | DataOrder::Cancel(number) => {

@@ -11,6 +11,7 @@ use reconciler_core::{
     id::{Fence, LogicalNodeId, ProviderName},
     observed::ClusterState,
     reconcile::Shutdown,
+    run_record::{PlanFence, RunFact},
     time::{Millis, Timestamp},
 };
 
@@ -150,6 +151,14 @@ impl Controller {
     /// Puts `fence` in plan hashes, so that a plan which was made under it stays valid.
     pub const fn plan_under(&mut self, fence: Fence) {
         self.planner.set_fence(fence);
+    }
+
+    /// Lets earlier plans outlast a driver that only observes. The next commit stores that.
+    pub fn keep_plans_valid(&mut self) {
+        if !self.is_driving() {
+            let kept = PlanFence { driver: self.fence(), plans: self.planner.fence() };
+            self.cluster.fold_run_record(RunFact::PlanFence(kept));
+        }
     }
 
     /// Makes the next pass journal the record of `slot` again.

@@ -42,6 +42,7 @@ impl DoctorDriver for Context {
     }
 
     fn report(&mut self, provider: &ProviderName, text: &str) {
+        self.controller.keep_plans_valid();
         let subject = Subject::Provider(provider.clone());
         let commit = self.controller.record_alone(subject, "doctor", text, self.now());
         self.submit(commit);

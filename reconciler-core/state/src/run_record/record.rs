@@ -37,7 +37,7 @@ pub struct Arrival {
     pub has_served: bool,
 }
 
-/// Keeps plans valid across a driver that ran only for a data task.
+/// Keeps plans valid across a driver that ran only for a data task or a provider test.
 ///
 /// A plan's hash covers the fence, which each driver raises. Without this, a snapshot between `plan` and
 /// `apply` would make the plan stale.
