@@ -24,7 +24,7 @@ const CORE_SOURCES: &[&str] = &[
     "driver/relocation/src/steps/",
 ];
 
-const BANS: [Ban; 12] = [
+const BANS: [Ban; 14] = [
     Ban {
         within: CORE_SOURCES,
         except: &[],
@@ -110,6 +110,29 @@ const BANS: [Ban; 12] = [
         reason: "printing would corrupt the console's screen",
     },
     Ban {
+        within: &["tui/"],
+        except: &[],
+        tests_too: false,
+        patterns: &[
+            "EffectContext",
+            "Permit",
+            "DataStore",
+            "VolumeStore",
+            "conformance",
+            "open_store",
+            ".data_store",
+            ".volume_store",
+        ],
+        reason: "a front end changes no node and no data; send the driver a request",
+    },
+    Ban {
+        within: &[""],
+        except: &["driver/data/", "tui/change/src/data_task.rs"],
+        tests_too: false,
+        patterns: &["run_without_journal"],
+        reason: "it is only for the requests that no driver can journal",
+    },
+    Ban {
         within: &["driver/", "tui/"],
         except: &["tui/src/main.rs"],
         tests_too: false,
@@ -191,5 +214,12 @@ mod tests {
     fn finding_names_its_line() {
         let found = findings("driver/tests/a.rs", "#[test]\n#[ignore = \"slow\"]\nfn f() {}");
         assert!(found[0].starts_with("driver/tests/a.rs:2: "), "{found:?}");
+    }
+
+    #[test]
+    fn a_front_end_cannot_open_a_store() {
+        let code = "fn f() { factory.volume_store(&options, &env); }";
+        assert_eq!(findings("tui/volume/src/a.rs", code).len(), 1);
+        assert_eq!(findings("driver/data/src/a.rs", code), [""; 0]);
     }
 }

@@ -9,7 +9,7 @@ use syn::{
 use super::files::File;
 
 /// A path such as `tokio::spawn`, or one of the keywords `static` and `async`. Macros
-/// appear as `name!` and attributes as `#[name]`.
+/// appear as `name!`, method calls as `.name`, and attributes as `#[name]`.
 pub(super) struct Use {
     pub(super) path: String,
     pub(super) line: usize,
@@ -98,6 +98,11 @@ impl Visit<'_> for Collector {
 
     fn visit_use_tree(&mut self, tree: &UseTree) {
         self.add_tree("", tree);
+    }
+
+    fn visit_expr_method_call(&mut self, call: &syn::ExprMethodCall) {
+        self.add(format!(".{}", call.method), call.method.span());
+        visit::visit_expr_method_call(self, call);
     }
 
     fn visit_path(&mut self, path: &syn::Path) {
