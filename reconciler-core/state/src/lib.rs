@@ -14,6 +14,7 @@ extern crate std;
 #[doc(hidden)]
 pub mod certificate;
 mod compat;
+mod exit_text;
 pub mod fold;
 pub mod observed;
 #[doc(hidden)]

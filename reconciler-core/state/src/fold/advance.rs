@@ -9,6 +9,7 @@ use super::{
 };
 use crate::{
     effect::{Certainty, FailureClass},
+    exit_text,
     hold::HoldCode,
     observed::{FailureFacts, NodeStage, Remains},
     redact::Redacted,
@@ -37,7 +38,7 @@ pub(super) fn advance(f: &mut NodeUpdate<'_>, transition: &Transition) -> Verdic
                 }
                 NodeStage::BootstrapRunning { lease, session, .. } => {
                     let output = f.record.said.take().unwrap_or_default();
-                    let message = classify::with_output("it did not join in time", &output);
+                    let message = exit_text::with_output("it did not join in time", &output);
                     (message, Remains::Session { lease, session })
                 }
                 NodeStage::New

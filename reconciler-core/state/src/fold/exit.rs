@@ -12,6 +12,7 @@ use super::{
 use crate::{
     desired::GroupKind,
     effect::{ExitStatus, FailureClass},
+    exit_text,
     hold::HoldCode,
     observed::{FailureFacts, LeaseFacts, NodeStage, ProviderMetadata, Remains},
     redact::Redacted,
@@ -36,7 +37,7 @@ pub(super) fn fold_exit(
     }
     let lease = lease.clone();
     f.preempt("the workload exited before the step finished");
-    ended(f, lease, status, classify::exit_text(f.record, status, tail));
+    ended(f, lease, status, exit_text::of_workload(f.record, status, tail));
     Verdict::Applied
 }
 

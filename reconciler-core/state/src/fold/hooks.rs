@@ -18,6 +18,7 @@ use crate::{
         ActionKind, Certainty, ExitStatus, FailureClass, HookSight, HookState, Inspection,
         idempotency::session_key,
     },
+    exit_text,
     hold::HoldCode,
     observed::{Ambiguity, DeleteReason, FailureFacts, HookMark, NodeStage, Remains},
     redact::Redacted,
@@ -165,7 +166,7 @@ fn remains(stage: &NodeStage) -> Remains {
 }
 
 fn exit_text(point: HookPoint, status: &ExitStatus, tail: &Redacted) -> Redacted {
-    let how = classify::describe_exit(status);
+    let how = exit_text::describe_exit(status);
     let text = format!("the {} hook {how}: {tail}", point.as_str());
     Redacted::new(text.trim_end_matches([':', ' ']))
 }

@@ -17,9 +17,9 @@ pub(crate) fn restart_or_fail(f: &mut NodeUpdate<'_>, failure: FailureFacts, rem
     if !may_restart(f.record) {
         return classify::fail(f, failure, remains);
     }
-    let was_dormant = classify::end_attempt(f, &failure);
+    let next = classify::end_attempt(f, &failure);
     crash_loop::note_failure(f, failure.class, true);
-    classify::count(f, &failure, was_dormant);
+    classify::count_failure(f, &failure, next);
     f.record.restarts = f.record.restarts.saturating_add(1);
     let (tries, at) = (1, f.record.backoff.not_before.take().unwrap_or(f.now));
     f.record.retry = Some(Box::new(Retry { tries, at, message: failure.message }));

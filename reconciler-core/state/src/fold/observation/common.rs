@@ -5,6 +5,7 @@ use alloc::boxed::Box;
 use super::adopt_workload;
 use crate::{
     effect::{CommandKind, ExitStatus, FailureClass, WorkloadState},
+    exit_text,
     fold::{EventKind, Verdict, exit, failure::classify, node_update::NodeUpdate},
     observed::{
         Ambiguity, Endpoint, FailureFacts, LeaseFacts, NodeStage, ProviderMetadata, Remains, delay,
@@ -49,7 +50,7 @@ pub(crate) fn present(
     let runs = f.record.stage.has_workload() && !failed && f.record.deletion.is_none();
     let end = match workload {
         WorkloadState::Exited { status, tail } => {
-            let message = classify::exit_text(f.record, &status, &tail);
+            let message = exit_text::of_workload(f.record, &status, &tail);
             Some((status, message))
         }
         WorkloadState::Absent => {

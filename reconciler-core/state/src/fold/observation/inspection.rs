@@ -6,6 +6,7 @@ use super::{adopt_workload, common::present, verify};
 use crate::{
     desired::HookPoint,
     effect::{ActionKind, CommandKind, ExitStatus, FailureClass, Inspection, WorkloadState},
+    exit_text,
     fold::{
         EventKind, StepEnd, Verdict, exit,
         failure::{classify, stalled},
@@ -115,7 +116,7 @@ fn absent_after_effect(f: &mut NodeUpdate<'_>, mut open: Ambiguity, visibility: 
         if creates {
             // The lease was never created, so retry with the same attempt and idempotency key.
             f.record.retry = None;
-            classify::charge(f, &lost, false);
+            classify::charge(f, &lost);
             f.enter(NodeStage::New);
         } else {
             classify::fail(f, lost, Remains::Nothing);
@@ -175,7 +176,7 @@ fn resolve(f: &mut NodeUpdate<'_>, open: &Ambiguity, command: CommandKind, seen:
             // The exit may belong to an earlier session of this attempt, so the status is unknown.
             let again = f.record.next_session > SessionId::new(1);
             let status = if again { ExitStatus::Unknown } else { status };
-            let message = classify::exit_text(f.record, &status, &tail);
+            let message = exit_text::of_workload(f.record, &status, &tail);
             exit::ended_at_start(f, lease, &status, message);
         }
         (
