@@ -207,8 +207,8 @@ impl<D: DoctorDriver> Work<D> for ProviderTests {
                     test.progress.error = Some(why);
                     test.stage = FIRST_CLEANUP;
                 } else if mem::take(&mut test.progress.is_running) {
-                    let text = format!("cannot destroy the nodes of test {id}: {why}");
-                    driver.report(&test.record.provider, &text);
+                    let message = format!("cannot destroy the nodes of test {id}: {why}");
+                    driver.report(&test.record.provider, &message);
                 }
             }
         }

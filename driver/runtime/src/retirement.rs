@@ -249,7 +249,7 @@ async fn remove(
         let stop = effect(permit, run, node, CommandKind::CancelBootstrap, limit)?;
         let stopped =
             timeout(limit, provider.cancel_bootstrap(&stop, lease, workload, grace)).await;
-        if !matches!(stopped, Ok(Ok(_))) {
+        if !matches!(stopped, Ok(Ok(()))) {
             tracing::debug!(?stopped, slot = %node.slot, "cannot stop a node in order");
         }
     }

@@ -26,8 +26,8 @@ pub(super) fn read<'a>(project: &'a Project<'a>) -> Result<Vec<Built<'a>>> {
         let Some(build) = service.node.section(&["build"])? else { continue };
         let name = project.variables.setting(service.node.get("image"))?;
         let name = name.unwrap_or_else(|| default_name(project, service));
-        let (settings, used) = read_build(project, build)?;
-        uses.push(used);
+        let (settings, images) = read_build(project, build)?;
+        uses.push(images);
         all.push(Built { service, build, settings, name, bases: Vec::new(), is_base: false });
     }
     for base in 0..all.len() {

@@ -187,7 +187,7 @@ impl Fleet<'_> {
             match result {
                 Ok(value) => done.push((target, value)),
                 Err(error) => {
-                    self.checkout.front_end.note(&format!("warning: {warning} ({error})"))
+                    self.checkout.front_end.note(&format!("warning: {warning} ({error})"));
                 }
             }
         }

@@ -121,7 +121,7 @@ impl Simulation {
             let destination = self.directory(to);
             match moving::next_step(moving::Observed { source, destination, backup }) {
                 moving::Step::Unmark => {
-                    self.perform("unmark", from, |_| vec![Write::Mark(None)])?
+                    self.perform("unmark", from, |_| vec![Write::Mark(None)])?;
                 }
                 moving::Step::Leave => {
                     self.perform("leave", from, |_| {
@@ -163,7 +163,7 @@ impl Simulation {
                     }
                 }
                 Cleanup::ForgetSource => {
-                    self.perform("forget", host, |_| vec![Write::CameFrom(None)])?
+                    self.perform("forget", host, |_| vec![Write::CameFrom(None)])?;
                 }
                 Cleanup::Done => return Ok(()),
             }

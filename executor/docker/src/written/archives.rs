@@ -163,9 +163,9 @@ impl Archives {
             if index.archives.is_empty() && missing.is_none() {
                 continue;
             }
-            let note = missing.as_ref().map(|files| format!("; {files}")).unwrap_or_default();
+            let remark = missing.as_ref().map(|files| format!("; {files}")).unwrap_or_default();
             let location =
-                format!("directory {} (files that its containers wrote{note})", dir.display());
+                format!("directory {} (files that its containers wrote{remark})", dir.display());
             let data = SlotData::new(slot.clone(), format!("{NAME}/{slot}"), location);
             all.push(SlotData { set_aside: missing.is_some(), ..data });
         }

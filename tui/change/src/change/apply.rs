@@ -150,9 +150,9 @@ pub async fn change(
                 print::note("the desired state has changed; planning again");
             }
             outcome => {
-                let exit = outcome?;
-                report_kept(request.context, &edit, exit).await;
-                return Ok(exit);
+                let outcome = outcome?;
+                report_kept(request.context, &edit, outcome).await;
+                return Ok(outcome);
             }
         }
     }
@@ -347,8 +347,8 @@ async fn apply_and_wait(
         Ok(task) => Box::pin(deletion.finish(context, session, task, &outcome, stops)).await,
         Err(failure) => Err(failure),
     };
-    let exit = outcome?;
-    deleted.map(|()| exit)
+    let outcome = outcome?;
+    deleted.map(|()| outcome)
 }
 
 /// Submits the confirmed plan, and fails over to the next driver if this one exits.

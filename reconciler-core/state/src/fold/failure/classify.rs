@@ -106,7 +106,7 @@ pub(super) fn count_failure(node: &mut NodeUpdate<'_>, failure: &FailureFacts, n
     let failures = backoff.failures;
     match failure.class {
         FailureClass::Auth | FailureClass::Invalid => {
-            hold(node, HoldCode::Refused, &failure.message)
+            hold(node, HoldCode::Refused, &failure.message);
         }
         FailureClass::Fenced => hold(node, HoldCode::NewerFence, &failure.message),
         FailureClass::Quota
