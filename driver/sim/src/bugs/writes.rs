@@ -18,7 +18,7 @@ pub(crate) fn corrupt(sim: &mut Simulation, commit: &mut Commit) {
     match sim.defect {
         Some(Defect::RecordsUnwritten) if commit.intents.is_empty() => commit.records.clear(),
         Some(Defect::GiverUnwritten) if commit.records.iter().any(is_heir) => {
-            commit.records.retain(is_heir)
+            commit.records.retain(is_heir);
         }
         Some(Defect::RevisionUnwritten) => {
             for write in &mut commit.records {
@@ -38,10 +38,10 @@ pub(crate) fn corrupt(sim: &mut Simulation, commit: &mut Commit) {
             row.shape = Arc::new(row.shape.with_origin(origin));
         }
         Some(Defect::ResourceIntentUnwritten) => {
-            overwrite_begun(sim, |record| record.pending = None)
+            overwrite_begun(sim, |record| record.pending = None);
         }
         Some(Defect::DeletionInvented) => {
-            overwrite_begun(sim, |record| record.deletion = Some(ResourceAction::Remove))
+            overwrite_begun(sim, |record| record.deletion = Some(ResourceAction::Remove));
         }
         _ => {}
     }
