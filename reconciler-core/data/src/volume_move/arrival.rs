@@ -70,12 +70,18 @@ fn unready_slots(
         }
         for index in (0..group.count).filter(|index| !group.power.is_off(*index)) {
             let slot = LogicalNodeId { group: group.group.clone(), index };
-            if !observed.record(&slot).is_some_and(|node| node.is_ready()) {
+            let record = observed.record(&slot);
+            if !record.is_some_and(|node| node.is_ready() || is_held_on_old_host(node, moved)) {
                 slots.push(slot);
             }
         }
     }
     slots
+}
+
+/// A hold from before the move waits for a person, and says nothing about the new host.
+fn is_held_on_old_host(node: &NodeRecord, moved: &VolumeMove) -> bool {
+    node.is_stuck() && !node.is_retrying() && node.spec.site() == Some(moved.from.as_str())
 }
 
 /// True if a later change decides about the volumes or their nodes.
