@@ -27,8 +27,8 @@
 //!
 //! This crate is a facade over the internal crates in its folder.
 //!
-//! May depend on: `reconciler-data`, `reconciler-fixture`, `reconciler-plan`, `reconciler-rules`,
-//! `reconciler-spec`, `reconciler-state`.
+//! May depend on: `reconciler-data`, `reconciler-fixture`, `reconciler-model`, `reconciler-plan`,
+//! `reconciler-rules`, `reconciler-spec`, `reconciler-state`.
 //!
 //! ```
 //! # use reconciler_core::{desired::*, observed::ClusterState, reconcile::*, time::Timestamp};
@@ -64,12 +64,16 @@ pub use reconciler_data::{backup, data_task, volume_move};
 #[cfg(feature = "fixture")]
 #[doc(inline)]
 pub use reconciler_fixture::fixture;
+#[doc(hidden)]
+pub use reconciler_model::leadership;
+#[doc(inline)]
+pub use reconciler_model::{image, ownership};
 #[doc(inline)]
 pub use reconciler_plan::{drift, orphan, plan, run};
 #[doc(inline)]
-pub use reconciler_rules::{cost, image, node_manager, ownership};
+pub use reconciler_rules::{cost, node_manager};
 #[doc(hidden)]
-pub use reconciler_rules::{job, leadership, problem, release, standing_order};
+pub use reconciler_rules::{job, problem, release, standing_order};
 #[doc(inline)]
 pub use reconciler_spec::{canonical, checkpoint, durable, limits, resource, time};
 #[doc(hidden)]

@@ -1,6 +1,6 @@
 //! Internal: the election, and the log in etcd that each copy of the journal follows.
 //!
-//! May depend on: `checkpoint-journal`, `checkpoint-os`, `reconciler-core`.
+//! May depend on: `checkpoint-journal`, `checkpoint-os`, `reconciler-model`.
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 pub mod etcd;

@@ -3,7 +3,7 @@
 //! Each module here is re-exported, hidden from the docs, by the public module of the same name, so
 //! that programs written against the release still compile. New code uses the new names.
 
-use reconciler_core::{id::OperationId, redact::Redacted};
+use reconciler_model::{id::OperationId, redact::Redacted};
 
 use crate::{sqlite::reader::Reader, store::OpenError};
 

@@ -8,7 +8,7 @@ use std::{
     process::{Child, Command},
 };
 
-use reconciler_core::effect::ExitStatus;
+use reconciler_model::effect::ExitStatus;
 use rustix::{
     io::Errno,
     process::{

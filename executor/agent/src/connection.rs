@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use reconciler_core::id::{Fence, SessionId};
+use reconciler_model::id::{Fence, SessionId};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use tokio::{
     io::{AsyncRead, AsyncWrite},

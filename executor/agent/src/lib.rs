@@ -3,7 +3,7 @@
 //! [`run()`] is the agent's main loop, configured by [`Settings`] from the environment.
 //! `reconciler-core` decides whether an agent may join, and the listener is in `driver-api`.
 //!
-//! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-core`.
+//! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod children;

@@ -5,7 +5,7 @@
 
 use executor_os::sys::signal_from;
 use executor_plugin::agent_api::workload_env::{STDIN_VAR, STOP_SIGNAL_VAR, STOP_TARGET_VAR};
-use reconciler_core::desired::{StopSignal, StopTarget};
+use reconciler_model::desired::{StopSignal, StopTarget};
 use rustix::process::Signal;
 
 /// How the workload is started and stopped.

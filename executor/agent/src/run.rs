@@ -6,7 +6,7 @@
 use std::{ffi::OsString, io, time::Duration};
 
 use executor_os::descendants::{DAEMONIZED, adopt_orphans, descendants};
-use reconciler_core::{desired::ProbeOptions, effect::ExitStatus, observed::SessionStage};
+use reconciler_model::{desired::ProbeOptions, effect::ExitStatus, observed::SessionStage};
 use rustix::process::{Signal, getpid, kill_process};
 use tokio::{
     signal::unix::{Signal as Signals, SignalKind, signal},

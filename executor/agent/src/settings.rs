@@ -15,7 +15,7 @@ use executor_plugin::{
     placeholder,
     secret::{Secret, SecretEnv},
 };
-use reconciler_core::{
+use reconciler_model::{
     id::{Fence, LogicalNodeId, Uuid},
     observed::Endpoint,
 };

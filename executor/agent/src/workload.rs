@@ -19,7 +19,7 @@ use executor_os::{
     tag::{Role, Tag},
 };
 use executor_plugin::agent_api::workload_env;
-use reconciler_core::{desired::ProbeCheck, effect::ExitStatus, observed::ProbeAnswer};
+use reconciler_model::{desired::ProbeCheck, effect::ExitStatus, observed::ProbeAnswer};
 use rustix::process::{Signal, getpid, kill_process};
 use tokio::{sync::oneshot, task::JoinSet, time::timeout};
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{ActionKind, EffectReport, Intent},
     id::{AttemptId, IdempotencyKey, LogicalNodeId, ProviderName, StepId},
 };
@@ -98,7 +98,7 @@ impl Ledger {
 
 #[cfg(test)]
 mod tests {
-    use reconciler_core::{
+    use reconciler_model::{
         effect::{ActionKind, CommandKind, EffectOutcome, EffectReport, idempotency_key},
         id::{AttemptId, AttemptOrdinal, Generation, StepId, Uuid},
     };

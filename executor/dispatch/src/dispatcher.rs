@@ -13,7 +13,7 @@ use std::{
 };
 
 use executor_plugin::{Preflight, Provider, mutex::locked, secret::Secrets};
-use reconciler_core::{
+use reconciler_model::{
     desired::EffectLimits,
     durable::Durable,
     effect::{EffectFailure, EffectReport, EffectResult, FailureClass, Inspection, Intent},

@@ -5,7 +5,7 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use executor_proxy::service::Services;
-use reconciler_core::effect::Intent;
+use reconciler_model::effect::Intent;
 
 use super::{dispatcher::Dispatcher, shared::Shared};
 

@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{Inspection, Listing},
     id::{AttemptId, LogicalNodeId, SessionId},
     observed::LeaseFacts,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{ActionKind, CommandKind, Intent},
     id::{AttemptId, LogicalNodeId, SessionId},
     observed::LeaseFacts,

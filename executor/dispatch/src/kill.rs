@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use executor_plugin::{BoxFuture, Stopped};
-use reconciler_core::{effect::EffectFailure, id::GroupId};
+use reconciler_model::{effect::EffectFailure, id::GroupId};
 use tokio::sync::watch;
 
 use super::dispatcher::Dispatcher;

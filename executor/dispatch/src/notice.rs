@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use executor_plugin::mutex::locked;
 use executor_proxy::service::{CutOff, Services};
-use reconciler_core::id::LogicalNodeId;
+use reconciler_model::id::LogicalNodeId;
 
 use super::dispatcher::Dispatcher;
 

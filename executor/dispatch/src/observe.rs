@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{Inspection, Listing},
     id::{AttemptId, Fence, LogicalNodeId, ProviderName, SessionId},
     observed::{LeaseFacts, ProviderMetadata},

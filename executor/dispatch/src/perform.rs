@@ -8,7 +8,7 @@ use std::{
 
 use executor_plugin::{EffectContext, Provider, SessionSink, StartRequest, mutex::locked};
 use executor_proxy::service::has_addresses;
-use reconciler_core::{
+use reconciler_model::{
     effect::{
         Action, ActionKind, Certainty, CommandKind, EffectFailure, EffectOutcome, EffectResult,
         FailureClass, Inspection, Intent, NodeManagerCommand,

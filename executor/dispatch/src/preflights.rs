@@ -6,7 +6,7 @@ use executor_plugin::{
     BoxFuture, Preflight, Provider,
     secret::{Missing, Secrets},
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::{BootSpec, DesiredNodeShape},
     effect::{
         Action, CommandKind, EffectFailure, FailureClass, Intent, NodeManagerCommand, NodeRequest,

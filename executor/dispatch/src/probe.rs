@@ -12,7 +12,7 @@ use executor_plugin::{
     FailedProbe, INDIRECT_PORTS, ProbeCall,
     secret::{Missing, Secrets},
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::{BootSpec, Probe, ProbeCheck, ProbeKind, ProbeOptions},
     effect::NodeRequest,
     id::{ProviderName, SessionId},

@@ -1,7 +1,7 @@
 //! Redacts secret values from reports before they leave the dispatcher.
 
 use executor_plugin::{SessionObservation, secret::Secrets};
-use reconciler_core::{effect::EffectReport, observed::ProbeAnswer};
+use reconciler_model::{effect::EffectReport, observed::ProbeAnswer};
 
 use super::report::Report;
 

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use executor_plugin::{Exit, SessionObservation};
-use reconciler_core::{
+use reconciler_model::{
     desired::{Probe, ProbeKind},
     effect::{EffectReport, Inspection, Listing},
     id::{AttemptId, LogicalNodeId, ProviderName, SessionId},

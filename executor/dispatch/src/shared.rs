@@ -11,7 +11,7 @@ use std::{
 
 use executor_plugin::Preflight;
 use executor_proxy::service::Services;
-use reconciler_core::{
+use reconciler_model::{
     id::{Fence, ProviderName, Uuid},
     observed::ProviderMetadata,
 };

@@ -1,7 +1,7 @@
 //! Identifies a Docker Engine, so that another engine's "no such container" is not believed.
 
 use executor_plugin::{Backend, BoxFuture, mutex::locked};
-use reconciler_core::{effect::EffectFailure, id::Uuid};
+use reconciler_model::{effect::EffectFailure, id::Uuid};
 
 use super::{
     context::DockerContext,

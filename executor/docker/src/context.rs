@@ -12,7 +12,7 @@ use executor_kit::{fence_file::check_fence, volumes::Volumes};
 use executor_plugin::{
     EffectContext, ProviderEnv, ResourceDirectory, mutex::locked, volume::VolumeStore,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::{PortSpec, ProbeKind},
     id::{IdempotencyKey, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},

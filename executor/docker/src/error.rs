@@ -2,7 +2,7 @@
 
 use executor_kit::{fence_file::StaleFence, template::TemplateError};
 use executor_plugin::volume::{VolumeError, error::class_of};
-use reconciler_core::{
+use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass},
     redact::Redacted,
     time::Millis,

@@ -7,7 +7,7 @@ use executor_plugin::{
     BoxFuture, BuildError, Capabilities, CompositeProvider, DataStore, OptionProblem,
     OutputRequest, OutputSink, Provider, ProviderEnv, ProviderFactory, ProviderOptions,
 };
-use reconciler_core::{desired::RunNodeGroupSpec, id::Uuid, redact::Redacted};
+use reconciler_model::{desired::RunNodeGroupSpec, id::Uuid, redact::Redacted};
 
 use super::{
     config::{options, validate},

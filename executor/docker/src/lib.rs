@@ -9,7 +9,7 @@
 //! - `warnings`: conditions that the user should see.
 //! - `written`: the files that containers write outside their mounts.
 //!
-//! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-core`.
+//! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod backend;

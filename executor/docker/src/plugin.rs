@@ -8,7 +8,7 @@ use executor_plugin::{
     NodeRef, ProbeCall, ProviderPlugin, ProvisionPlugin, PullProgress, Replaced, ResourceDirectory,
     SessionSink, StartRequest, Stopped, Usage, UsageSample, Warning, Warnings, gpus,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, RevisionDigest, Uuid},

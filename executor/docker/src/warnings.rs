@@ -8,7 +8,7 @@ use std::{
 
 use bollard::models::{ContainerSummary, HealthStatusEnum};
 use executor_plugin::Warning;
-use reconciler_core::{drift::DriftKind, id::Uuid, observed::LeaseId};
+use reconciler_model::{drift::DriftKind, id::Uuid, observed::LeaseId};
 
 use super::{
     context::{DockerContext, ListedContainer},

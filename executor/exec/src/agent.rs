@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use executor_plugin::{agent_api::protocol::TOKEN_VAR, secret::Secret};
-use reconciler_core::desired::NodeSpec;
+use reconciler_model::desired::NodeSpec;
 
 use super::request::SecretVars;
 

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, sync::Mutex, time::Instant};
 
 use executor_plugin::{Backend, BoxFuture, ProviderPlugin as _, mutex::locked};
-use reconciler_core::{
+use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass, Listing},
     id::Uuid,
     redact::arguments,

@@ -9,7 +9,7 @@ use std::{
 };
 
 use executor_plugin::{EffectContext, json_lines, secret::Missing};
-use reconciler_core::{
+use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     redact::Redacted,
 };

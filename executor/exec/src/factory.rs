@@ -8,7 +8,7 @@ use executor_plugin::{
     ProviderFactory, ProviderOptions,
 };
 use executor_remote::rented;
-use reconciler_core::{cost::Money, desired::NodeSpec};
+use reconciler_model::{cost::Money, desired::NodeSpec};
 
 use super::{
     backend::Identity,

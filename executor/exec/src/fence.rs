@@ -13,7 +13,7 @@ use std::{
 };
 
 use executor_kit::fence_file::{FenceError, FenceFile, check_fence};
-use reconciler_core::{
+use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass},
     id::Fence,
 };

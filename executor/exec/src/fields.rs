@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use reconciler_core::{cost::Money, observed::LeaseFacts};
+use reconciler_model::{cost::Money, observed::LeaseFacts};
 use serde::{Serialize as _, Serializer};
 use serde_json::{Map, Value};
 

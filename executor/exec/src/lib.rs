@@ -1,6 +1,6 @@
 //! Internal: the `exec` provider, which calls a user's program with JSON for each request.
 //!
-//! May depend on: `executor-kit`, `executor-plugin`, `executor-remote`, `reconciler-core`.
+//! May depend on: `executor-kit`, `executor-plugin`, `executor-remote`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agent;

@@ -10,7 +10,7 @@ use std::{
 use executor_kit::options::OptionReader;
 use executor_plugin::{OptionProblem, ProviderOptions, Rate};
 use executor_remote::link::SshOptions;
-use reconciler_core::{cost::Money, redact::is_secret_key};
+use reconciler_model::{cost::Money, redact::is_secret_key};
 use serde_json::Value;
 
 use super::fields;

@@ -8,7 +8,7 @@ use executor_plugin::{
     LogSender, Logs, ProviderPlugin, ProvisionPlugin, SessionObservation, SessionSink,
     StartRequest, Stopped,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::JoinMode,
     effect::{
         Certainty, EffectFailure, FailureClass, HookRun, Inspection, LeaseRevision, Listing,

@@ -14,7 +14,7 @@ use std::{
 };
 
 use executor_plugin::secret::{Needles, Secrets};
-use reconciler_core::effect::FailureClass;
+use reconciler_model::effect::FailureClass;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::{
     process::{Child, Command},

@@ -7,7 +7,7 @@ use executor_plugin::{
     EffectContext, placeholder,
     secret::{Secret, SecretEnv},
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::LeaseRevision,
     id::{AttemptId, Fence, IdempotencyKey, LogicalNodeId, SessionId, Uuid},

@@ -7,7 +7,7 @@
 //! as they are.
 
 use executor_plugin::{Leased, Stopped};
-use reconciler_core::{
+use reconciler_model::{
     effect::{
         Certainty, EffectFailure, ExitStatus, FailureClass, HookSight, HookState, Inspection,
         Listing, OwnedLease, Site, WorkloadState,

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 
 /// Attempts within the visibility window of their creation.
 #[derive(Debug)]

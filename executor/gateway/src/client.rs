@@ -15,7 +15,7 @@ use executor_proxy::{
     daemon::client::{exchange, with_retries},
     parts::bind,
 };
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 use tokio::{
     task::spawn_blocking,
     time::{sleep, timeout},

@@ -50,7 +50,7 @@ pub(crate) async fn serve(stream: TcpStream, shared: Arc<Shared>) -> io::Result<
 async fn greet(
     stream: TcpStream,
     shared: &Shared,
-) -> io::Result<(TlsStream<TcpStream>, reconciler_core::id::Uuid, String)> {
+) -> io::Result<(TlsStream<TcpStream>, reconciler_model::id::Uuid, String)> {
     let begun = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
     let run = begun
         .client_hello()

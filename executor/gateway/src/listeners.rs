@@ -10,7 +10,7 @@ use std::{
 
 use executor_plugin::mutex::locked;
 use executor_proxy::parts::{ACCEPT_PAUSE, bind, log, receive_socket, send_socket};
-use reconciler_core::desired::PortSpec;
+use reconciler_model::desired::PortSpec;
 use tokio::{
     io::AsyncWriteExt as _,
     net::{TcpListener, TcpStream, UnixStream},

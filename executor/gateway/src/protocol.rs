@@ -14,7 +14,7 @@ use executor_proxy::{
     gateway_status::Counts,
     parts::{Route, Table},
 };
-use reconciler_core::{
+use reconciler_model::{
     id::{Fence, PlanHash, RevisionDigest, Uuid},
     observed::answers::{Answers, Update},
 };

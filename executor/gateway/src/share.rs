@@ -6,7 +6,7 @@ use executor_proxy::{
     gateway_status::Counts,
     parts::{Node, Pool, Route, Table, Way, log},
 };
-use reconciler_core::{id::Uuid, observed::answers::Answers};
+use reconciler_model::{id::Uuid, observed::answers::Answers};
 use rustls::{ServerConfig, sign::CertifiedKey};
 use tokio::{
     runtime::Handle,

@@ -14,7 +14,7 @@ use executor_plugin::{
     mutex::locked,
 };
 use executor_proxy::parts::log;
-use reconciler_core::id::{Fence, PlanHash, Uuid};
+use reconciler_model::id::{Fence, PlanHash, Uuid};
 use serde::{Deserialize, Serialize};
 use tokio::{io::AsyncReadExt as _, net::UnixStream, runtime::Handle, sync::watch, time::timeout};
 

@@ -2,7 +2,7 @@
 
 use std::{io, sync::Arc};
 
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 use rustls::{
     ClientConfig, RootCertStore, ServerConfig,
     crypto::{CryptoProvider, ring},

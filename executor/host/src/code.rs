@@ -16,7 +16,7 @@ use executor_remote::wire::{
     peer::{Receiver, Sender},
 };
 use executor_source::{id_of, tree_of};
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, FailureClass},
 };

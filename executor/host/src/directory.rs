@@ -23,7 +23,7 @@ use executor_plugin::{
     volume::error::{cannot, if_found},
 };
 use executor_remote::wire::calls::not_begun;
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, FailureClass},
     id::Fence,
 };

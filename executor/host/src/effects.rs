@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use executor_plugin::{EffectContext, Leased, SessionSink, boot_files};
 use executor_remote::wire::{calls::Effect, frame::Refusal, peer::Sender};
-use reconciler_core::effect::EffectFailure;
+use reconciler_model::effect::EffectFailure;
 use serde::Serialize;
 use serde_json::Value;
 
@@ -92,7 +92,7 @@ pub(super) async fn perform(
 async fn create(
     host: &Host,
     ctx: &EffectContext,
-    request: &reconciler_core::effect::NodeRequest,
+    request: &reconciler_model::effect::NodeRequest,
 ) -> Result<Leased, EffectFailure> {
     let runner = host.runner_of(&request.spec).map_err(unavailable)?;
     host.begin_to_use(runner).await.map_err(unavailable)?;

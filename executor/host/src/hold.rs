@@ -19,7 +19,7 @@ use executor_plugin::{
     volume::error::{cannot, if_found},
 };
 use executor_remote::wire::calls::Operator;
-use reconciler_core::id::Fence;
+use reconciler_model::id::Fence;
 use serde::{Deserialize, Serialize};
 
 use super::directory::read_fence;

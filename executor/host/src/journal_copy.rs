@@ -20,7 +20,7 @@ use executor_remote::wire::{
     transfer::{self, receive_json, send_json},
 };
 use executor_source::Store;
-use reconciler_core::effect::FailureClass;
+use reconciler_model::effect::FailureClass;
 use tokio::task::spawn_blocking;
 
 use super::providers::Host;

@@ -5,7 +5,7 @@
 //!
 //! May depend on: `executor-docker`, `executor-gateway`, `executor-kit`, `executor-os`,
 //! `executor-plugin`, `executor-process`, `executor-proxy`, `executor-remote`, `executor-source`,
-//! `reconciler-core`.
+//! `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod archives;

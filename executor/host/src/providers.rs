@@ -20,7 +20,7 @@ use executor_remote::wire::{
     frame::Refusal,
 };
 use executor_source::{Store, Trees};
-use reconciler_core::{
+use reconciler_model::{
     desired::{DesiredNodeShape, NodeSpec},
     effect::{Listing, NodeRequest},
     id::LogicalNodeId,

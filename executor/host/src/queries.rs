@@ -9,7 +9,7 @@ use executor_plugin::{
     AccessError, DataStore, Exit, NodeRef, Replaced, SlotData, UsageSample, Warning, gpus,
 };
 use executor_remote::wire::{calls::Query, frame::Refusal};
-use reconciler_core::{
+use reconciler_model::{
     effect::{Inspection, Listing},
     id::{AttemptId, LogicalNodeId},
     image::StoredImage,

@@ -17,7 +17,7 @@ use executor_remote::wire::{
     peer::{Receiver, Sender},
     transfer,
 };
-use reconciler_core::{
+use reconciler_model::{
     effect::EffectFailure,
     id::{Fence, LogicalNodeId, ResourceKind, RunName},
     observed::ProviderMetadata,

@@ -17,7 +17,7 @@ use std::{
 };
 
 use executor_plugin::{FENCE_FILE, atomic_file::write_private, mutex::locked};
-use reconciler_core::id::Fence;
+use reconciler_model::id::Fence;
 
 /// The width of any `u64`, so that one write replaces the whole number.
 const DIGITS: usize = 20;

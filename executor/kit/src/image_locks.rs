@@ -5,7 +5,7 @@ use std::{io, path::Path, sync::Arc};
 use executor_plugin::{
     BoxFuture, ImageRequest, ImageResponse, ImageWant, Images, documents::Documents,
 };
-use reconciler_core::{
+use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     id::RevisionDigest,
     release::BUILT_REGISTRY,

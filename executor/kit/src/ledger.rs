@@ -21,7 +21,7 @@ use executor_plugin::{
     documents::{Documents, Queued},
     mutex::locked,
 };
-use reconciler_core::{
+use reconciler_model::{
     effect::LeaseRevision,
     id::{LogicalNodeId, OperationId, RevisionDigest, Uuid},
 };

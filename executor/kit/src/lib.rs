@@ -3,7 +3,7 @@
 //! It has option readers, fence files, templates, network probes, copies of directory trees, the
 //! client for image registries and the conformance suite.
 //!
-//! May depend on: `executor-os`, `executor-plugin`, `reconciler-core`.
+//! May depend on: `executor-os`, `executor-plugin`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod conformance;

@@ -13,7 +13,7 @@ use executor_plugin::{
     placeholder::{self, BRACE, DATA, EMBEDDED_PREFIX, PORT, Placeholder},
     secret::SecretEnv,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::{BootSpec, NodeSpec},
     id::{LogicalNodeId, Uuid},
 };

@@ -6,7 +6,7 @@ use executor_plugin::{
     BoxFuture, ResourceCall, ResourceDirectory, ResourceHandler,
     volume::{Lock, Volume, VolumeError, VolumeStore, error::class_of},
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::{NodeSpec, VolumeMount},
     effect::{Certainty, EffectFailure, FailureClass},
     id::{LogicalNodeId, ResourceId, Uuid},

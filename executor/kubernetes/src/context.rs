@@ -13,7 +13,7 @@ use executor_kit::{
     image_locks::Locks,
 };
 use executor_plugin::{Backend, BoxFuture, ProviderEnv, ResourceDirectory};
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, FailureClass},
     id::{Fence, ResourceId, Uuid},
 };

@@ -7,7 +7,7 @@ use executor_plugin::{
     BuildError, Capabilities, CompositeProvider, OptionProblem, Provider, ProviderEnv,
     ProviderFactory, ProviderOptions, volume::VolumeStore,
 };
-use reconciler_core::desired::RunNodeGroupSpec;
+use reconciler_model::desired::RunNodeGroupSpec;
 
 use super::{
     api::connect::Target,

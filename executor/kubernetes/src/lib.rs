@@ -12,7 +12,7 @@
 //! - `access` serves logs, commands, probes, port forwards and usage.
 //! - `resource` maps volumes to claims, and networks and services to Services.
 //!
-//! May depend on: `executor-kit`, `executor-plugin`, `reconciler-core`.
+//! May depend on: `executor-kit`, `executor-plugin`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod access;

@@ -1,7 +1,7 @@
 //! The names and labels of the objects that the provider creates.
 
 use executor_kit::dns_label;
-use reconciler_core::id::{LogicalNodeId, Uuid};
+use reconciler_model::id::{LogicalNodeId, Uuid};
 use sha2::{Digest as _, Sha256};
 
 pub(super) const RUN: &str = "levelhead/run";

@@ -9,7 +9,7 @@ use executor_plugin::{
     ProvisionPlugin, ResourceDirectory, SessionSink, StartRequest, Stopped, Usage, UsageSample,
     Warning, Warnings, output::Archive,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, Uuid},

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, io, path::PathBuf, sync::OnceLock};
 
-use reconciler_core::{effect::HandleFacts, observed::ProviderMetadata};
+use reconciler_model::{effect::HandleFacts, observed::ProviderMetadata};
 use rustix::process::Pid;
 use serde::{Deserialize, Serialize};
 

@@ -4,7 +4,7 @@
 //! epoll and a subreaper. The portable one uses POSIX, and reads only the process [`table`] and a few
 //! facts about the machine in each kernel's own way. Unsafe code is in [`sys`].
 //!
-//! May depend on: `checkpoint-os`, `reconciler-core`.
+//! May depend on: `checkpoint-os`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 #![cfg_attr(
     not(target_os = "linux"),

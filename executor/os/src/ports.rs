@@ -19,7 +19,7 @@ use std::{
     sync::atomic::{AtomicUsize, Ordering},
 };
 
-use reconciler_core::desired::PortSpec;
+use reconciler_model::desired::PortSpec;
 use rustix::{
     fs::{FlockOperation, Mode, OFlags, flock},
     io::Errno,

@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use reconciler_core::desired::DesiredNodeShape;
+use reconciler_model::desired::DesiredNodeShape;
 use rustix::fs::{Access, access};
 use serde::{Deserialize, Serialize};
 

@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 use rustix::process::Pid;
 #[cfg(target_os = "linux")]
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};

@@ -8,7 +8,7 @@ use std::{
     path::Path,
 };
 
-use reconciler_core::desired::NodeSpec;
+use reconciler_model::desired::NodeSpec;
 use sha2::{Digest as _, Sha256};
 use tar::EntryType;
 

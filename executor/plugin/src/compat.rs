@@ -1,6 +1,6 @@
 //! Methods of release 0.1 that have since been renamed.
 
-use reconciler_core::{effect::Inspection, id::GroupId};
+use reconciler_model::{effect::Inspection, id::GroupId};
 
 use crate::secret::{Missing, Secrets};
 

@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use reconciler_core::observed::conditions::Disk;
+use reconciler_model::observed::conditions::Disk;
 use rustix::fs::{StatVfs, StatVfsMountFlags, fstatvfs, statvfs};
 
 use crate::byte_size;

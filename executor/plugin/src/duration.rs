@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use reconciler_core::time::Millis;
+use reconciler_model::time::Millis;
 
 /// Shows `length` as a file would have it, such as `1m 30s`.
 pub fn shown(length: Duration) -> Millis {

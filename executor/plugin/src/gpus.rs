@@ -2,7 +2,7 @@
 
 use std::{io, path::Path, time::Duration};
 
-use reconciler_core::observed::GpuSurvey;
+use reconciler_model::observed::GpuSurvey;
 
 use crate::{
     traits::{NodeRef, UsageSample},

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use reconciler_core::{
+use reconciler_model::{
     id::{Fence, Generation, RunName, Uuid},
     time::Timestamp,
 };

@@ -3,7 +3,7 @@
 //! The traits are at the root of the crate. Beside them are secrets, the output and logs of nodes,
 //! volume archives, documents, placeholders and the agent's protocol.
 //!
-//! May depend on: `executor-os`, `reconciler-core`.
+//! May depend on: `executor-os`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod agent_api;

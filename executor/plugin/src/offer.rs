@@ -1,6 +1,6 @@
 //! A machine that a provider has for rent.
 
-use reconciler_core::cost::Money;
+use reconciler_model::cost::Money;
 
 /// A machine that matches a group. Its texts come from the provider's backend.
 #[derive(Clone, Debug, Default, PartialEq)]

@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass},
     id::Fence,
     redact::Redacted,

@@ -7,7 +7,7 @@
 
 use std::ops::Range;
 
-use reconciler_core::desired::BootSpec;
+use reconciler_model::desired::BootSpec;
 
 /// The placeholders that every node can fill.
 const ALWAYS: [&str; 5] = ["slot", "group", "index", "attempt", "levelhead"];
@@ -150,7 +150,7 @@ pub fn embedded_secrets(text: &str) -> impl Iterator<Item = (Range<usize>, &str)
 }
 
 /// True if a label of `spec` refers to a credential.
-pub fn has_secret_label(spec: &reconciler_core::desired::NodeSpec) -> bool {
+pub fn has_secret_label(spec: &reconciler_model::desired::NodeSpec) -> bool {
     spec.declared_labels().any(|(_, value)| embedded_secrets(value).next().is_some())
 }
 

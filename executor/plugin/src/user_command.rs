@@ -58,8 +58,8 @@ impl CommandError {
         let Some(line) = errors.lines().map(str::trim).rfind(|line| !line.is_empty()) else {
             return self.to_string();
         };
-        let line = reconciler_core::redact::Redacted::new(line);
-        format!("{self}; it said {:?}", reconciler_core::redact::excerpt(line.as_str()))
+        let line = reconciler_model::redact::Redacted::new(line);
+        format!("{self}; it said {:?}", reconciler_model::redact::excerpt(line.as_str()))
     }
 }
 

@@ -18,7 +18,7 @@ use executor_kit::{
 use executor_os::held::Held;
 use executor_plugin::{EffectContext, ProviderEnv, mutex::locked, volume::VolumeStore};
 use executor_source::{Store, Trees};
-use reconciler_core::{
+use reconciler_model::{
     id::{AttemptId, Fence, LogicalNodeId, Uuid},
     observed::ProviderMetadata,
 };

@@ -7,7 +7,7 @@ use executor_kit::{
     template::TemplateError,
 };
 use executor_os::identity::ProcError;
-use reconciler_core::{
+use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass},
     redact::Redacted,
 };

@@ -10,7 +10,7 @@ use executor_plugin::{
     BuildError, Capabilities, DataStore, OptionProblem, Provider, ProviderEnv, ProviderFactory,
     ProviderOptions, output::LOG_BYTES_DEFAULT, volume::VolumeStore,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::RunNodeGroupSpec,
     id::{LogicalNodeId, Uuid},
 };

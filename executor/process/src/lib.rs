@@ -11,7 +11,7 @@
 //! - `os`: the identity, exit status and user of a workload.
 //!
 //! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `executor-source`,
-//! `reconciler-core`.
+//! `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod bootstrap;

@@ -12,7 +12,7 @@ use executor_plugin::{
     ProviderEnv, ProviderPlugin, ProvisionPlugin, ResourceDirectory, SessionSink, StageSink,
     StartRequest, Stopped, Usage, UsageSample, Warning, Warnings, gpus, permit::Permit,
 };
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, Uuid},
     observed::{Endpoint, GpuSurvey, GpuSurveys, LeaseFacts, ProbeAnswer, ProviderMetadata},

@@ -11,7 +11,7 @@ use executor_plugin::{
     Abilities, Backend, BoxFuture, Capabilities, CompositeProvider, EffectContext, Exit, Leased,
     ProbeCall, Provider, ProviderEnv, ResourceDirectory, SessionSink, StartRequest, Stopped,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, Uuid},

@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, fs, io, path::Path};
 
 use executor_plugin::atomic_file;
-use reconciler_core::time::Timestamp;
+use reconciler_model::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// No service has a name with a dot.

@@ -12,7 +12,7 @@ use std::{
     time::Duration,
 };
 
-use reconciler_core::desired::PortSpec;
+use reconciler_model::desired::PortSpec;
 use rustix::{
     net::sockopt,
     process::{Resource, getrlimit},

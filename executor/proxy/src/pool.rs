@@ -13,7 +13,7 @@ use std::{
 };
 
 use executor_kit::probe::{Target, is_loopback};
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 use tokio::{
     io::AsyncWriteExt as _,
     net::TcpStream,

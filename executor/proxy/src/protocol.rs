@@ -8,7 +8,7 @@ use std::{
     net::{IpAddr, SocketAddr},
 };
 
-use reconciler_core::id::{Fence, Uuid};
+use reconciler_model::id::{Fence, Uuid};
 use serde::{Deserialize, Serialize};
 
 /// The nodes that get new connections.

@@ -9,7 +9,7 @@ use std::{
 };
 
 use executor_plugin::{atomic_file, json_lines};
-use reconciler_core::id::Fence;
+use reconciler_model::id::Fence;
 use serde::{Deserialize, Serialize};
 use tokio::{
     io::AsyncReadExt as _,

@@ -10,7 +10,7 @@
 //! - `rented`: the SSH bootstrap for providers that only rent machines.
 //!
 //! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `executor-source`,
-//! `reconciler-core`.
+//! `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod client;

@@ -10,7 +10,7 @@ use std::{
 };
 
 use executor_plugin::{atomic_file, boot_files, volume::create_private_dir};
-use reconciler_core::desired::NodeSpec;
+use reconciler_model::desired::NodeSpec;
 
 use crate::{
     files::{copy_hashing, short_hash, unreadable},

@@ -9,7 +9,7 @@ use std::{
 };
 
 use executor_plugin::boot_files;
-use reconciler_core::{desired::NodeSpec, release::FileCounts};
+use reconciler_model::{desired::NodeSpec, release::FileCounts};
 use serde::{Deserialize, Serialize};
 
 use crate::files::short_hash;

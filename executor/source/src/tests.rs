@@ -13,7 +13,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 use tempfile::{TempDir, tempdir};
 
 use crate::{Mode, Snapshot, Store, Trees, image::Saved, pack, scan};

@@ -24,7 +24,7 @@ use std::{
 };
 
 use executor_plugin::{atomic_file, lock_file, volume::error::if_found};
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     id::GroupId,
     release::{Install, KEPT},

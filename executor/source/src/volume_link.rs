@@ -13,7 +13,7 @@ use std::{
 };
 
 use executor_plugin::{WrittenFiles, volume::error::if_found};
-use reconciler_core::id::GroupId;
+use reconciler_model::id::GroupId;
 
 use crate::{
     Trees,

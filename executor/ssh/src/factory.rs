@@ -9,7 +9,7 @@ use executor_plugin::{
     ProviderOptions, SiteDecl, volume::VolumeStore,
 };
 use executor_remote::RemoteProvider;
-use reconciler_core::{desired::RunNodeGroupSpec, id::Uuid};
+use reconciler_model::{desired::RunNodeGroupSpec, id::Uuid};
 
 use super::{
     hosts::Hosts,

@@ -10,7 +10,7 @@ use std::{
 
 use executor_plugin::{ProviderEnv, documents::Documents, mutex::locked};
 use executor_remote::link::Target;
-use reconciler_core::{id::RevisionDigest, redact::Redacted};
+use reconciler_model::{id::RevisionDigest, redact::Redacted};
 
 use super::{hosts::Host, options::Options};
 

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use executor_plugin::{AccessError, LogRequest, LogSender, NodeRef, UsageSample};
 use executor_remote::host_of;
-use reconciler_core::{
+use reconciler_model::{
     effect::{Inspection, Listing},
     id::{AttemptId, LogicalNodeId, Uuid},
     redact::Redacted,

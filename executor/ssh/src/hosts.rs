@@ -15,7 +15,7 @@ use executor_remote::{
     link::{Link, Target},
     tunnel::Tunnelled,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     id::Uuid,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use executor_kit::image_locks::Locks;
 use executor_plugin::AccessError;
-use reconciler_core::{id::Uuid, image::StoredImage};
+use reconciler_model::{id::Uuid, image::StoredImage};
 
 use super::hosts::{Host, Hosts};
 

@@ -11,7 +11,7 @@ use executor_remote::{
     RemoteOptions,
     link::{SshOptions, Target},
 };
-use reconciler_core::ownership::Capacity;
+use reconciler_model::ownership::Capacity;
 use serde_json::{Map, Value};
 
 const KEYS: [&str; 6] =

@@ -23,7 +23,7 @@ use executor_plugin::{
     volume::create_private_dir,
 };
 use executor_remote::host_of;
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{
         Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing,

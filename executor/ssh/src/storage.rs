@@ -10,7 +10,7 @@ use executor_plugin::{
     },
 };
 use executor_remote::{RemoteProvider, VolumeCall};
-use reconciler_core::{
+use reconciler_model::{
     effect::EffectFailure,
     id::{Fence, LogicalNodeId, Uuid},
     observed::ProviderMetadata,

@@ -2,7 +2,7 @@
 //!
 //! Use it only as a dev-dependency.
 //!
-//! May depend on: `executor-plugin`, `reconciler-core`.
+//! May depend on: `executor-plugin`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod skip;
@@ -10,7 +10,7 @@ pub mod skip;
 use std::{path::Path, sync::Arc};
 
 use executor_plugin::{OptionProblem, ProviderEnv, ProviderOptions, secret::Secrets};
-use reconciler_core::{
+use reconciler_model::{
     desired::{BootSpec, DesiredNodeShape, JoinMode, NodeSpec},
     effect::NodeRequest,
     id::{

@@ -8,7 +8,7 @@ use executor_plugin::{
     ProviderOptions,
 };
 use executor_remote::rented;
-use reconciler_core::{
+use reconciler_model::{
     cost::Money,
     desired::{NodeSpec, RunNodeGroupSpec},
 };

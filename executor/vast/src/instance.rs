@@ -5,7 +5,7 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use reconciler_core::{
+use reconciler_model::{
     cost::Money,
     effect::{HandleFacts, LeaseRevision},
     id::{AttemptOrdinal, Fence, LogicalNodeId, Uuid},

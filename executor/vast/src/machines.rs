@@ -14,7 +14,7 @@ use executor_kit::{
     image_locks::Locks,
 };
 use executor_plugin::mutex::locked;
-use reconciler_core::{id::Fence, redact::Redacted};
+use reconciler_model::{id::Fence, redact::Redacted};
 
 use super::{
     api::{Api, ApiError, Kind},

@@ -8,7 +8,7 @@ use std::{
 };
 
 use executor_plugin::offer::Offer;
-use reconciler_core::cost::Money;
+use reconciler_model::cost::Money;
 use serde_json::Value;
 use tokio::sync::Mutex;
 

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use executor_plugin::documents::Documents;
-use reconciler_core::effect::LeaseRevision;
+use reconciler_model::effect::LeaseRevision;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tokio::time::{sleep, timeout};

@@ -5,7 +5,7 @@ use std::{net::IpAddr, time::Duration};
 use executor_kit::{image_locks, options::OptionReader};
 use executor_plugin::{Capabilities, Fencing, OptionProblem, ProviderOptions};
 use executor_remote::link::SshOptions;
-use reconciler_core::desired::SecretRef;
+use reconciler_model::desired::SecretRef;
 use reqwest::Url;
 use serde_json::Value;
 

@@ -8,7 +8,7 @@ use std::{
 };
 
 use executor_plugin::{BoxFuture, ResourceCall, ResourceHandler};
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, NodeRequest},
     id::{PlanHash, ResourceName, Uuid},
     observed::ProviderMetadata,

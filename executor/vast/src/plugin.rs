@@ -6,7 +6,7 @@ use executor_plugin::{
     Abilities, Backend, BoxFuture, Capabilities, EffectContext, Leased, Offers, ProviderPlugin,
     offer::Offer,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{
         EffectFailure, ExitStatus, HookSight, Inspection, Listing, NodeRequest, OwnedLease, Site,

@@ -10,7 +10,7 @@ use executor_plugin::{
     BoxFuture, MachineLimit, NodeRef, RentedMachines, documents::Documents, permit::Permit,
 };
 use executor_remote::rented::watchdog;
-use reconciler_core::{effect::LeaseRevision, redact::Redacted};
+use reconciler_model::{effect::LeaseRevision, redact::Redacted};
 use serde_json::json;
 
 use super::{

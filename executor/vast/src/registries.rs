@@ -7,7 +7,7 @@ use executor_kit::{
     options::OptionReader,
     registry::reference::{DOCKER_HUB, Reference},
 };
-use reconciler_core::desired::SecretRef;
+use reconciler_model::desired::SecretRef;
 use serde_json::{Map, Value};
 
 use super::api::{Api, ApiError, Kind};

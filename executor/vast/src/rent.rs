@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant, SystemTime};
 
 use executor_plugin::{EffectContext, mutex::locked};
-use reconciler_core::effect::{LeaseRevision, NodeRequest};
+use reconciler_model::effect::{LeaseRevision, NodeRequest};
 use serde_json::{Value, json};
 
 use super::{

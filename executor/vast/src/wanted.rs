@@ -2,7 +2,7 @@
 
 use executor_kit::options::OptionReader;
 use executor_plugin::{OptionProblem, ProviderOptions};
-use reconciler_core::{cost::Money, desired::NodeSpec};
+use reconciler_model::{cost::Money, desired::NodeSpec};
 use serde_json::{Value, json};
 
 use super::{

@@ -1,6 +1,6 @@
 //! Internal: plans, drift, and the decisions about a whole run and its orphans.
 //!
-//! May depend on: `reconciler-rules`, `reconciler-spec`, `reconciler-state`.
+//! May depend on: `reconciler-model`, `reconciler-rules`, `reconciler-spec`, `reconciler-state`.
 #![no_std]
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 

@@ -13,10 +13,6 @@ use crate::{
     reconcile::{Reason, Rule},
 };
 
-pub(crate) mod ownership {
-    pub use crate::ownership::{OwnershipState as Tenure, ResourceStatus as Standing};
-}
-
 pub(crate) mod reconcile {
     pub use crate::reconcile::{ConvergenceStatus as Standing, Rule as Rung};
 }

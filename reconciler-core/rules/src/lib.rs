@@ -1,6 +1,6 @@
 //! Internal: the rules that decide the next step of each node, and its placement and cost.
 //!
-//! May depend on: `reconciler-spec`, `reconciler-state`.
+//! May depend on: `reconciler-model`, `reconciler-spec`, `reconciler-state`.
 #![no_std]
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -8,14 +8,10 @@ extern crate alloc;
 
 mod compat;
 pub mod cost;
-pub mod image;
 #[doc(hidden)]
 pub mod job;
-#[doc(hidden)]
-pub mod leadership;
 pub mod maintenance;
 pub mod node_manager;
-pub mod ownership;
 pub mod placement;
 #[doc(hidden)]
 pub mod problem;
@@ -26,5 +22,6 @@ pub mod release;
 pub mod standing_order;
 pub mod supply;
 
+use reconciler_model::ownership;
 use reconciler_spec::{desired, effect, hold, id, limits, money, redact, resource, time, util};
 use reconciler_state::{fold, observed, run_record, saga};

@@ -2,39 +2,16 @@
 //!
 //! A host does not decide. [`due`] says which started workloads have an order, and [`Streak`] when the
 //! host carries it out. A listing reports the restarts, and the fold counts them.
-#![allow(missing_docs, reason = "internal")]
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
-use serde::{Deserialize, Serialize};
+pub use reconciler_model::standing_order::{Order, RENEWAL_PERIOD, SILENCE, Streak};
 
 use crate::{
-    desired::{ClusterShape, GroupKind, JoinMode, RestartPolicy},
-    effect::{ExitStatus, NodeRequest},
-    id::SessionId,
-    observed::{ClusterState, LeaseFacts, NodeRecord, delay, gateways::Machine},
+    desired::{ClusterShape, GroupKind, JoinMode},
+    observed::{ClusterState, NodeRecord, gateways::Machine},
     problem::watched_machines,
-    time::{Millis, Timestamp},
 };
-
-/// How often a driver renews its orders, which tells a host that it supervises the run.
-pub const RENEWAL_PERIOD: Millis = Millis::from_secs(3);
-/// A host carries out its orders once they have not been renewed for this long.
-pub const SILENCE: Millis = Millis::from_secs(10);
-/// The backoff begins again after a workload has run for this long.
-const STABLE_AFTER: Millis = Millis::from_secs(10);
-
-/// The order to start one workload again on its lease.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Order {
-    pub request: NodeRequest,
-    pub lease: LeaseFacts,
-    /// The session that the driver started.
-    pub session: SessionId,
-    restart: RestartPolicy,
-    /// True for a service that is restarted only after a failure.
-    may_complete: bool,
-}
 
 /// The orders of each host. Every declared host has an entry, since it may have a gateway, or orders to
 /// withdraw.
@@ -70,32 +47,4 @@ fn order_of(record: &NodeRecord, desired: &ClusterShape) -> Option<Order> {
         restart: record.policy.restart.clone(),
         may_complete: record.may_complete(),
     })
-}
-
-/// A host's recent restarts of one workload, from which the backoff follows.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Streak {
-    restarts: u32,
-    started_at: Timestamp,
-    /// Set from the first sight of an exit until the restart.
-    due_at: Option<Timestamp>,
-}
-
-impl Streak {
-    /// Notes that the workload of `order` has exited, and returns true once it is to be started.
-    pub fn is_due(&mut self, order: &Order, status: &ExitStatus, now: Timestamp) -> bool {
-        if order.may_complete && *status == ExitStatus::Code(0) {
-            return false;
-        }
-        if self.due_at.is_none() && now.since(self.started_at) >= STABLE_AFTER {
-            self.restarts = 0;
-        }
-        let backoff = delay(&order.restart, self.restarts, order.request.attempt);
-        now >= *self.due_at.get_or_insert(now.after(backoff))
-    }
-
-    /// Notes the end of a start, whether or not it has succeeded.
-    pub const fn note_start(&mut self, now: Timestamp) {
-        *self = Self { restarts: self.restarts.saturating_add(1), started_at: now, due_at: None };
-    }
 }

@@ -25,7 +25,12 @@ const PROVIDERS: &[&str] = &[
     "executor-vast",
 ];
 
-pub(super) const BARRIERS: [Barrier; 6] = [
+pub(super) const BARRIERS: [Barrier; 7] = [
+    Barrier {
+        from: &["checkpoint", "executor"],
+        to: &["reconciler-rules"],
+        reason: "an edit to a rule must not rebuild the journal or the providers",
+    },
     Barrier {
         from: &["driver", "tui-", "executor-agent", "executor-dispatch", "executor-remote"],
         to: PROVIDERS,

@@ -7,7 +7,7 @@ use std::{
     time::Instant,
 };
 
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 
 use super::{
     denials::Denials,

@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, atomic::Ordering};
 
-use reconciler_core::time::Timestamp;
+use reconciler_model::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::{

@@ -1,6 +1,6 @@
 //! Errors of the etcd store.
 
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 
 use crate::store::OpenError;
 

@@ -6,7 +6,7 @@
 
 use std::sync::atomic::Ordering;
 
-use reconciler_core::leadership::Obstacles;
+use reconciler_model::leadership::Obstacles;
 use serde::{Deserialize, Serialize};
 
 use super::{

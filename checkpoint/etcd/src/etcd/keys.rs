@@ -12,7 +12,7 @@
 //! PREFIX/files/NAME                 shared files
 //! ```
 
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{error::EtcdError, gateway::wire::KeyValue};

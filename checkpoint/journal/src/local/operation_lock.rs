@@ -14,7 +14,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use reconciler_core::id::{OperationId, StepId};
+use reconciler_model::id::{OperationId, StepId};
 use rustix::{
     fs::{FlockOperation, OFlags, flock},
     io::Errno,

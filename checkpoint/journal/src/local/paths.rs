@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use reconciler_core::id::{OperationId, ProviderName, RunName, Uuid};
+use reconciler_model::id::{OperationId, ProviderName, RunName, Uuid};
 
 /// Why the default state directory could not be determined.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]

@@ -6,7 +6,7 @@ use std::{
     path::PathBuf,
 };
 
-use reconciler_core::time::Timestamp;
+use reconciler_model::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::paths::StatePaths;

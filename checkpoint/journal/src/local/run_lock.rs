@@ -14,7 +14,7 @@ use std::{
     time::Duration,
 };
 
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 use rustix::{
     fs::{FlockOperation, OFlags, flock},
     io::Errno,

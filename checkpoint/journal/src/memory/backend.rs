@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use reconciler_core::{
+use reconciler_model::{
     cost::Ledger,
     durable::Durable,
     id::{OperationId, PlanHash},

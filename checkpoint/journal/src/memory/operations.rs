@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use reconciler_core::{
+use reconciler_model::{
     checkpoint::{Direction, OperationCheckpoint, OperationMarks, StepCheckpoint},
     effect::{ActionKind, Intent},
     id::{GroupId, OperationId, PlanHash, StepId},

@@ -1,6 +1,6 @@
 //! The ownership rows of the in-memory store.
 
-use reconciler_core::{
+use reconciler_model::{
     id::{LogicalNodeId, ProviderName},
     ownership::{Demand, Identity, Ownership},
 };

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use reconciler_core::{
+use reconciler_model::{
     checkpoint::Direction,
     cost::Ledger,
     hold::Hold,

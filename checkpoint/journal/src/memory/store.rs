@@ -6,7 +6,7 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use reconciler_core::{
+use reconciler_model::{
     cost::Ledger,
     durable::Durable,
     effect::Intent,

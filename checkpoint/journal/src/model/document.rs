@@ -1,6 +1,6 @@
 //! Documents: small named values, such as image locks, whose content the journal does not interpret.
 
-use reconciler_core::time::Timestamp;
+use reconciler_model::time::Timestamp;
 
 /// The document that exists once the journal has all others. Until then they are files in the state
 /// directory. Its content identifies the journal and its backups.

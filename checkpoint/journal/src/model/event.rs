@@ -5,7 +5,7 @@
 
 use std::{borrow::Cow, collections::BTreeMap, fmt, str::FromStr};
 
-use reconciler_core::{
+use reconciler_model::{
     desired::ProbeKind,
     hold::HoldCode,
     id::{GroupId, IdError, LogicalNodeId, PassNumber, ProviderName},

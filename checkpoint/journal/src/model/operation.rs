@@ -3,7 +3,7 @@
 //! The store derives an open operation's checkpoint in the transaction that writes its steps;
 //! callers cannot set it. A closed operation never changes.
 
-use reconciler_core::{
+use reconciler_model::{
     checkpoint::{CheckpointError, Direction, OperationCheckpoint, OperationMarks},
     id::{Fence, GroupId, OperationId, PlanHash},
     saga::Compensation,

@@ -1,6 +1,6 @@
 //! Operation leases, which record the controller that is responsible for each open operation.
 
-use reconciler_core::{
+use reconciler_model::{
     id::{GroupId, OperationId, PlanHash},
     ownership::{Claimed, HandoffTarget, OperationLease},
 };

@@ -1,6 +1,6 @@
 //! The owner of a run: the driver process that writes its journal.
 
-use reconciler_core::{
+use reconciler_model::{
     id::{Fence, RunName, Uuid},
     ownership::ControllerId,
     time::Timestamp,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use reconciler_core::{
+use reconciler_model::{
     id::ProviderName,
     ownership::{Demand, Ownership},
 };

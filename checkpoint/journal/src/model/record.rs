@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use reconciler_core::{
+use reconciler_model::{
     desired::ClusterShape,
     hold::Hold,
     id::{GroupId, LogicalNodeId, PlanHash, PlanSerial},

@@ -1,6 +1,6 @@
 //! The state that a driver loads from the journal at startup.
 
-use reconciler_core::{
+use reconciler_model::{
     hold::Hold,
     id::{Fence, GroupId, OperationId, PassNumber, PlanSerial, StepId},
     observed::{NodeRecord, Rollout},

@@ -5,7 +5,7 @@
 //! rest scale with the fleet, which keeps a journal below 4 KiB per node from a few hundred nodes
 //! upwards.
 
-use reconciler_core::{desired::Retention, time::Millis};
+use reconciler_model::{desired::Retention, time::Millis};
 
 /// A kind of history row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,10 +1,10 @@
 //! Steps. Each is one effect, written before it is dispatched and updated when its result is known.
 
-use reconciler_core::{
+use reconciler_model::{
     checkpoint::{CheckpointError, Direction, StepCheckpoint, StepMark},
+    effect::kind::inverse,
     effect::{ActionKind, CommandKind, FailureKind, Intent},
     id::{AttemptId, Fence, IdempotencyKey, LogicalNodeId, OperationId, ProviderName, StepId},
-    plan::inverse,
     redact::Redacted,
     saga::WrittenStep,
     time::Timestamp,

@@ -1,6 +1,6 @@
 //! Rows that are corrupt, or that this version cannot parse.
 
-use reconciler_core::{id::OperationId, redact::Redacted};
+use reconciler_model::{id::OperationId, redact::Redacted};
 
 /// The table that an unreadable row is in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

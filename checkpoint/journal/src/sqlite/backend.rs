@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use reconciler_core::{
+use reconciler_model::{
     cost::Ledger,
     id::{OperationId, PlanHash},
     redact::Redacted,

@@ -3,7 +3,7 @@
 
 use std::{error::Error, str::FromStr};
 
-use reconciler_core::{checkpoint::Direction, id::Uuid, time::Timestamp};
+use reconciler_model::{checkpoint::Direction, id::Uuid, time::Timestamp};
 use rusqlite::{Row, RowIndex, types::Type};
 
 /// Reinterprets a `u64` as a column value, without loss.

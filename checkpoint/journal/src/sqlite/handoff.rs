@@ -7,7 +7,7 @@
 
 use std::{path::Path, time::Duration};
 
-use reconciler_core::{
+use reconciler_model::{
     id::{Fence, OperationId},
     ownership::{
         Claimed, ControllerId, HandoffRefusal, HandoffTarget, LeaseLength, OperationLease, hand_off,

@@ -13,7 +13,7 @@ use std::{
     thread::JoinHandle,
 };
 
-use reconciler_core::{
+use reconciler_model::{
     cost::Ledger,
     durable::Durable,
     id::{Fence, PlanHash},

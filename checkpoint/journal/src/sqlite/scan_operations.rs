@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use reconciler_core::{id::OperationId, redact::Redacted};
+use reconciler_model::{id::OperationId, redact::Redacted};
 use rusqlite::{Connection, OptionalExtension, Row, types::ValueRef};
 
 use super::{codec::num, rows::unreadable::read_all};

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
-use reconciler_core::{
+use reconciler_model::{
     cost::Ledger,
     id::{Fence, PlanHash},
     resource::ResourceRecord,

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use reconciler_core::id::Fence;
+use reconciler_model::id::Fence;
 
 use super::{backend_error::BackendError, read::ReadStore, write::Store};
 use crate::model::{owner::OwnerClaim, recovered::Recovered};

@@ -1,6 +1,6 @@
 //! A commit: the writes of one pass.
 
-use reconciler_core::{effect::Intent, time::Timestamp};
+use reconciler_model::{effect::Intent, time::Timestamp};
 
 use crate::model::{
     event::{EventWrite, PassRow},

@@ -2,7 +2,7 @@
 
 use std::{io, sync::Arc};
 
-use reconciler_core::{
+use reconciler_model::{
     desired::ShapeError,
     id::{Fence, LogicalNodeId, OperationId, PlanHash, ProviderName, StepId},
     ownership::{OwnershipError, Resource},

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 
 use crate::model::{operation_lease::LeaseRow, owner::OwnerRecord};
 

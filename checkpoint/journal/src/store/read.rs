@@ -1,6 +1,6 @@
 //! The [`ReadStore`] trait, through which clients read a journal.
 
-use reconciler_core::{
+use reconciler_model::{
     cost::Ledger,
     id::{OperationId, PlanHash},
     redact::Redacted,

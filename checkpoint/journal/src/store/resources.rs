@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use reconciler_core::{cost::Ledger, durable::Durable, id::ResourceId, resource::ResourceRecord};
+use reconciler_model::{cost::Ledger, durable::Durable, id::ResourceId, resource::ResourceRecord};
 
 use super::{commit::Commit, write::Ticket};
 use crate::model::event::EventData;

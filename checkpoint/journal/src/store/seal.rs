@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use reconciler_core::{
+use reconciler_model::{
     durable::Durable,
     effect::Intent,
     id::{OperationId, StepId},

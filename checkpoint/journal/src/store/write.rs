@@ -1,6 +1,6 @@
 //! The [`Store`] trait, through which the driver writes its journal.
 
-use reconciler_core::{durable::Durable, effect::Intent, id::PlanHash};
+use reconciler_model::{durable::Durable, effect::Intent, id::PlanHash};
 
 use super::{
     backend_error::BackendError, commit::Commit, error::StoreError, resources::ResourceStore,

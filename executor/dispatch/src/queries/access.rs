@@ -4,7 +4,7 @@
 use std::sync::{Arc, Weak};
 
 use executor_plugin::{AccessError, BoxFuture, ExecCall, ExecIo, Provider};
-use reconciler_core::{
+use reconciler_model::{
     desired::ClusterShape,
     effect::ExitStatus,
     id::{ProviderName, Uuid},

@@ -6,7 +6,7 @@ use std::{
 };
 
 use executor_plugin::{ImageRequest, ImageResponse, PullProgress, mutex::locked};
-use reconciler_core::id::RevisionDigest;
+use reconciler_model::id::RevisionDigest;
 
 use crate::{dispatcher::Dispatcher, shared::Shared};
 

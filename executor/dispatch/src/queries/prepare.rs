@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex};
 
 use executor_plugin::{Preparation, Preparing, Stage, StageSink, mutex::locked, permit::Permit};
-use reconciler_core::effect::EffectFailure;
+use reconciler_model::effect::EffectFailure;
 use tokio::task::JoinSet;
 
 use crate::{dispatcher::Dispatcher, shared::Shared};

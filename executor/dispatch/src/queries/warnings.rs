@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use executor_plugin::{BoxFuture, ImageRequest, ImageResponse, Warning};
-use reconciler_core::id::ProviderName;
+use reconciler_model::id::ProviderName;
 
 use crate::dispatcher::Dispatcher;
 

@@ -3,7 +3,7 @@
 use std::{ffi::OsString, io, path::Path, process::Stdio, sync::Arc, time::Duration};
 
 use executor_kit::registry::{reference::Reference, settings::Settings};
-use reconciler_core::supply::{Claim, Evidence, Identity, SignedBy, Supply};
+use reconciler_model::supply::{Claim, Evidence, Identity, SignedBy, Supply};
 use tokio::{
     process::Command,
     sync::Semaphore,

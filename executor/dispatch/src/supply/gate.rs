@@ -10,7 +10,7 @@ use std::{
 use executor_plugin::{
     BoxFuture, ImageRequest, ImageWant, Preflight, Provider, ResourceDirectory, mutex::locked,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::{ClusterShape, HookPoint},
     effect::{
         Action, Certainty, EffectFailure, FailureClass, Intent, NodeManagerCommand, NodeRequest,

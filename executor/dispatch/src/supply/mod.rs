@@ -1,4 +1,4 @@
-//! Checks images against the run's [supply policy](reconciler_core::supply::Supply).
+//! Checks images against the run's [supply policy](reconciler_model::supply::Supply).
 //!
 //! The program `cosign` verifies all signatures. Its exit status alone is never trusted: its output
 //! is parsed, and `reconciler-core` judges that.

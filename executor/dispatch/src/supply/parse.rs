@@ -1,7 +1,7 @@
 //! Reads the output of `cosign`. Anything that cannot be read is left out, and so proves nothing.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use reconciler_core::{
+use reconciler_model::{
     supply::{Claim, SbomFormat, Severity, Statement},
     time::Timestamp,
 };

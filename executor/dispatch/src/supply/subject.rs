@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use executor_kit::registry::reference::Reference;
 use executor_plugin::{ImageRequest, ImageResponse, ImageWant};
-use reconciler_core::{
+use reconciler_model::{
     desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
     id::{GroupId, RevisionDigest},
 };

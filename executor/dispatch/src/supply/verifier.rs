@@ -8,7 +8,7 @@ use std::{
 
 use executor_kit::registry::reference::Reference;
 use executor_plugin::{ImageRequest, Preflight, Provider, mutex::locked};
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, FailureClass},
     id::ProviderName,
     supply::{Finding, ImageVerdict, Supply},

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use reconciler_core::{desired::EffectLimits, id::ProviderName};
+use reconciler_model::{desired::EffectLimits, id::ProviderName};
 
 /// A snapshot of the free effect permits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -9,7 +9,7 @@ use std::{
 };
 
 use executor_plugin::BoxFuture;
-use reconciler_core::redact::Redacted;
+use reconciler_model::redact::Redacted;
 
 /// Upper bound on the timeout of any call.
 pub(crate) const TIMEOUT_MAX: Duration = Duration::from_hours(24);

@@ -9,7 +9,7 @@ use std::{
 };
 
 use executor_plugin::Provider;
-use reconciler_core::id::{GroupId, ProviderName};
+use reconciler_model::id::{GroupId, ProviderName};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{queue::Queue, rate_limit::RateLimiter};

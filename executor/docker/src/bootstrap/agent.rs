@@ -4,7 +4,7 @@ use std::env::consts;
 
 use bollard::models::{ContainerCreateBody, Mount, MountType};
 use executor_kit::host_binaries::{Installation, Unusable};
-use reconciler_core::desired::Entrypoint;
+use reconciler_model::desired::Entrypoint;
 
 use crate::{error::Problem, lease::create_request::ContainerSpec};
 

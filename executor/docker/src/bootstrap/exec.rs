@@ -17,7 +17,7 @@ use bollard::{
 use executor_kit::unique::unique_name;
 use executor_plugin::{AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, TerminalSize};
 use futures_util::StreamExt as _;
-use reconciler_core::effect::ExitStatus;
+use reconciler_model::effect::ExitStatus;
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncWrite, AsyncWriteExt as _},

@@ -11,7 +11,7 @@ use std::{
 
 use bollard::models::{Health, HealthStatusEnum};
 use executor_plugin::{ProbeCall, mutex::locked};
-use reconciler_core::{
+use reconciler_model::{
     observed::{ProbeAnswer, ProviderMetadata},
     redact::Redacted,
 };

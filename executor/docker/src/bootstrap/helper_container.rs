@@ -10,7 +10,7 @@ use bollard::query_parameters::{
     CreateContainerOptions, KillContainerOptions, WaitContainerOptions,
 };
 use futures_util::StreamExt as _;
-use reconciler_core::{effect::ExitStatus, redact::Redacted};
+use reconciler_model::{effect::ExitStatus, redact::Redacted};
 
 use crate::{
     context::DockerContext,

@@ -6,7 +6,7 @@
 use std::time::{Duration, Instant};
 
 use executor_plugin::EffectContext;
-use reconciler_core::effect::{EffectFailure, ExitStatus, HookRun, HookSight, HookState};
+use reconciler_model::effect::{EffectFailure, ExitStatus, HookRun, HookSight, HookState};
 
 use super::helper_container::{create_helper, run_to_end};
 use crate::{

@@ -14,7 +14,7 @@ use executor_plugin::{
     secret::{Missing, redact::log_tail::clean},
 };
 use futures_util::StreamExt as _;
-use reconciler_core::{
+use reconciler_model::{
     effect::NodeRequest,
     observed::{LeaseFacts, ProbeAnswer},
     redact::Redacted,

@@ -6,7 +6,7 @@ use bollard::query_parameters::StopContainerOptions;
 use executor_plugin::{
     EffectContext, SessionObservation, SessionSink, StartRequest, Stopped, secret::Missing,
 };
-use reconciler_core::{
+use reconciler_model::{
     effect::{Certainty, EffectFailure, ExitStatus},
     id::SessionId,
     observed::{LeaseFacts, ProviderMetadata, SessionStage},

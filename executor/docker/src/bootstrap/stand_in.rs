@@ -8,7 +8,7 @@ use bollard::{
 };
 use executor_kit::unique::unique_name;
 use executor_plugin::{AccessError, ExecCall, ExecIo};
-use reconciler_core::{effect::ExitStatus, observed::LeaseId};
+use reconciler_model::{effect::ExitStatus, observed::LeaseId};
 
 use super::{agent, exec};
 use crate::{

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use bollard::{Docker, query_parameters::InspectNetworkOptions};
-use reconciler_core::{desired::NodeSpec, id::ResourceId};
+use reconciler_model::{desired::NodeSpec, id::ResourceId};
 
 use crate::{context::DockerContext, error::Problem};
 

@@ -1,7 +1,7 @@
 //! Finds the address at which a probe reaches a container port that it names by number.
 
 use bollard::models::NetworkSettings;
-use reconciler_core::{
+use reconciler_model::{
     observed::{Endpoint, LeaseFacts},
     redact::Redacted,
 };

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use executor_plugin::{OptionProblem, placeholder::below_data};
-use reconciler_core::desired::{Entrypoint, JoinMode, ProbeCheck, RunNodeGroupSpec, StopTarget};
+use reconciler_model::desired::{Entrypoint, JoinMode, ProbeCheck, RunNodeGroupSpec, StopTarget};
 
 use super::options::Options;
 use crate::{

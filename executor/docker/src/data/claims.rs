@@ -9,7 +9,7 @@ use std::{
 use bollard::{Docker, models::VolumeCreateRequest};
 use executor_kit::ledger::{DataSet, Holder, Ledger, Ledgers};
 use executor_plugin::{EffectContext, mutex::locked};
-use reconciler_core::{
+use reconciler_model::{
     desired::{HealthCheck, MountSource},
     effect::NodeRequest,
     id::{LogicalNodeId, Uuid},

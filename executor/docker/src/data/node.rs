@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bollard::models::{Mount, MountType, MountVolumeOptions};
 use executor_kit::ledger::DataSet;
-use reconciler_core::id::{LogicalNodeId, PlanHash, Uuid};
+use reconciler_model::id::{LogicalNodeId, PlanHash, Uuid};
 use serde::{Deserialize, Serialize};
 
 /// Where the volume for `{data}` is mounted. The engine cannot set the owner of a volume's root, so

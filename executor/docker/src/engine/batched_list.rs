@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use bollard::models::ContainerSummary;
 use executor_plugin::mutex::locked;
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 
 use crate::{
     context::{DockerContext, ListedContainer},

@@ -13,7 +13,7 @@ use std::{
 use bollard::query_parameters::EventsOptions;
 use executor_plugin::Exit;
 use futures_util::StreamExt as _;
-use reconciler_core::{effect::ExitStatus, redact::Redacted};
+use reconciler_model::{effect::ExitStatus, redact::Redacted};
 use tokio::task::AbortHandle;
 
 use super::exit_waiters::Waiter;

@@ -7,7 +7,7 @@ use std::{
 
 use bollard::models::ContainerSummary;
 use executor_plugin::mutex::locked;
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 
 use crate::error::EngineError;
 

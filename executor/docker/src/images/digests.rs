@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use executor_kit::registry::{client, reference::Reference};
 use executor_plugin::ImageRequest;
-use reconciler_core::effect::EffectFailure;
+use reconciler_model::effect::EffectFailure;
 
 use super::locks::inspect;
 use crate::{engine::Engine, error::Problem};

@@ -13,7 +13,7 @@ use bollard::{
 };
 use executor_plugin::{BoxFuture, ImageLoader};
 use futures_util::{TryStreamExt as _, stream};
-use reconciler_core::effect::EffectFailure;
+use reconciler_model::effect::EffectFailure;
 use tokio::sync::mpsc;
 
 use super::locks::inspect;

@@ -14,7 +14,7 @@ use std::{
 
 use bollard::models::ImageInspect;
 use executor_plugin::{ImageRequest, ImageWant, PullProgress, documents::Documents, mutex::locked};
-use reconciler_core::{effect::NodeRequest, release::BUILT_REGISTRY};
+use reconciler_model::{effect::NodeRequest, release::BUILT_REGISTRY};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex as Turn;
 

@@ -35,7 +35,7 @@ impl Login {
     pub(super) fn hide(&self, text: String) -> String {
         let secrets = self.found.iter().flat_map(|it| it.password.iter().chain(&it.identitytoken));
         let hide =
-            |text: String, secret: &String| text.replace(secret, reconciler_core::redact::MARK);
+            |text: String, secret: &String| text.replace(secret, reconciler_model::redact::MARK);
         secrets.filter(|secret| !secret.is_empty()).fold(text, hide)
     }
 

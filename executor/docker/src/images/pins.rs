@@ -15,7 +15,7 @@ use bollard::{
     query_parameters::{ListImagesOptions, RemoveImageOptions, TagImageOptions},
 };
 use executor_plugin::mutex::locked;
-use reconciler_core::id::{RevisionDigest, Uuid};
+use reconciler_model::id::{RevisionDigest, Uuid};
 
 use crate::{context::DockerContext, engine::Engine, error::Problem};
 

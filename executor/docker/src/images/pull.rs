@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use bollard::{errors::Error, query_parameters::CreateImageOptions};
 use futures_util::StreamExt as _;
-use reconciler_core::redact::is_secret_key;
+use reconciler_model::redact::is_secret_key;
 
 use super::{login::Login, progress::Pulling};
 use crate::{

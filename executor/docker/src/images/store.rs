@@ -12,7 +12,7 @@ use bollard::{
 };
 use executor_kit::registry::reference::Reference;
 use executor_plugin::{AccessError, BoxFuture, ImageStore};
-use reconciler_core::{
+use reconciler_model::{
     id::Uuid,
     image::{ImageOrigin, StoredImage},
 };

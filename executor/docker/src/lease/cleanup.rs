@@ -11,7 +11,7 @@ use bollard::{
     query_parameters::{ListVolumesOptions, RemoveContainerOptions, RemoveVolumeOptions},
 };
 use executor_plugin::EffectContext;
-use reconciler_core::{effect::NodeRequest, id::Uuid};
+use reconciler_model::{effect::NodeRequest, id::Uuid};
 
 use super::{
     labels::{self, Role},

@@ -3,7 +3,7 @@
 use bollard::models::{
     ContainerInspectResponse, ContainerState, ContainerStateStatusEnum as Status,
 };
-use reconciler_core::{
+use reconciler_model::{
     effect::{ExitStatus, HandleFacts},
     observed::ProviderMetadata,
 };

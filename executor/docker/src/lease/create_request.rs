@@ -13,7 +13,7 @@ use bollard::models::{
 };
 use executor_kit::template::{DATA_VAR, Values, mount_paths};
 use executor_plugin::secret::Missing;
-use reconciler_core::{
+use reconciler_model::{
     desired::{
         Entrypoint, HealthCheck, HookPoint, JoinMode, NodeSpec, Policy, StopSignal, StopTarget,
     },

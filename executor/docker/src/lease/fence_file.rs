@@ -4,7 +4,7 @@ use std::{path::Path, sync::Mutex};
 
 use executor_kit::fence_file::FenceFile;
 use executor_plugin::{FENCE_FILE, atomic_file::write_private, mutex::locked};
-use reconciler_core::id::Fence;
+use reconciler_model::id::Fence;
 
 use crate::error::Problem;
 

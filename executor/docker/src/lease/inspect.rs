@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{Inspection, Listing, OwnedLease, Site, WorkloadState},
     id::{AttemptId, LogicalNodeId, Uuid},
     observed::{LeaseFacts, ProviderMetadata},

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{LeaseRevision, NodeRequest},
     id::{AttemptId, AttemptOrdinal, Fence, IdempotencyKey, LogicalNodeId, Uuid},
 };

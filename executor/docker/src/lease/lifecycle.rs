@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use bollard::query_parameters::{CreateContainerOptions, RemoveContainerOptions};
 use executor_kit::template::{Values, check, mount_paths, port_names};
 use executor_plugin::{EffectContext, Leased};
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, NodeRequest},
     observed::LeaseFacts,
 };
@@ -77,7 +77,7 @@ pub(crate) async fn create(
         }
         Err(error) => {
             let failure = create_failure(provider, ctx, request, &name, error).await.failure();
-            if failure.certainty == reconciler_core::effect::Certainty::Definite {
+            if failure.certainty == reconciler_model::effect::Certainty::Definite {
                 provider.ports.free(&ports);
             }
             Err(failure)

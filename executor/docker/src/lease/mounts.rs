@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use bollard::models::{Mount, MountType, MountVolumeOptions};
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 
 use crate::{
     config::{options::Options, volumes::Volume},

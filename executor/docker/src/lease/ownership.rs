@@ -3,7 +3,7 @@
 
 use executor_kit::fence_file::check_fence;
 use executor_plugin::EffectContext;
-use reconciler_core::observed::LeaseFacts;
+use reconciler_model::observed::LeaseFacts;
 
 use super::labels::{Identity, Role};
 use crate::{

@@ -12,7 +12,7 @@ use std::{
 
 use bollard::models::PortBinding;
 use executor_os::ports::is_in_use;
-use reconciler_core::{
+use reconciler_model::{
     desired::{NodeSpec, PortSpec},
     id::Uuid,
 };
@@ -157,7 +157,7 @@ impl Iterator for Candidates {
 
 #[cfg(test)]
 mod tests {
-    use reconciler_core::desired::{BootSpec, DesiredNodeShape, JoinMode};
+    use reconciler_model::desired::{BootSpec, DesiredNodeShape, JoinMode};
     use serde_json::Value;
 
     use super::*;

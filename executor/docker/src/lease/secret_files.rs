@@ -14,7 +14,7 @@ use std::{
 
 use bollard::{Docker, body_full, query_parameters::UploadToContainerOptions};
 use executor_plugin::secret::Missing;
-use reconciler_core::{
+use reconciler_model::{
     desired::{ContainerSettings, NodeSpec},
     effect::NodeRequest,
 };

@@ -10,7 +10,7 @@ use bollard::models::{
     MountType, ResourcesUlimits,
 };
 use executor_plugin::{placeholder::embedded_secrets, secret::SecretEnv};
-use reconciler_core::{
+use reconciler_model::{
     desired::{ContainerSettings, HealthCheck, MountSource},
     time::Millis,
 };

@@ -17,7 +17,7 @@ use executor_plugin::{
     secret::Secrets,
 };
 use futures_util::StreamExt as _;
-use reconciler_core::{desired::HookPoint, id::LogicalNodeId};
+use reconciler_model::{desired::HookPoint, id::LogicalNodeId};
 
 use crate::{
     context::{DockerContext, ListedContainer},

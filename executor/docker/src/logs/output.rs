@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 use bollard::query_parameters::LogsOptions;
 use executor_plugin::{OutputRequest, OutputSink};
 use futures_util::StreamExt as _;
-use reconciler_core::redact::Redacted;
+use reconciler_model::redact::Redacted;
 
 use crate::{
     context::{DockerContext, ListedContainer},

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use bollard::Docker;
 use executor_kit::fence_file::check_fence;
 use executor_plugin::{BoxFuture, ResourceCall, ResourceHandler};
-use reconciler_core::{
+use reconciler_model::{
     desired::NetworkSpec,
     effect::EffectFailure,
     id::{Fence, PlanHash},

@@ -9,7 +9,7 @@ use bollard::{
         NetworkingConfig,
     },
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::{ContainerSettings, NetworkAttachment},
     effect::NodeRequest,
     id::ResourceId,

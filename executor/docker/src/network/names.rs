@@ -16,7 +16,7 @@ use std::{
 use bollard::{Docker, exec::CreateExecOptions, models::ContainerSummary};
 use executor_plugin::{BoxFuture, Names, atomic_file};
 use futures_util::{StreamExt as _, stream};
-use reconciler_core::{
+use reconciler_model::{
     id::{GroupId, LogicalNodeId, ResourceId, Uuid},
     observed::LeaseId,
 };

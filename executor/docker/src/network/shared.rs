@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use bollard::{Docker, models::ContainerCreateBody, query_parameters::StopContainerOptions};
 use executor_plugin::ResourceDirectory;
-use reconciler_core::{
+use reconciler_model::{
     desired::{ContainerSettings, GroupKind},
     effect::NodeRequest,
     id::LogicalNodeId,

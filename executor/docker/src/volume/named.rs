@@ -23,7 +23,7 @@ use executor_plugin::volume::{
     backend::{Found, Part, VolumeBackend},
     losses::Losses,
 };
-use reconciler_core::{
+use reconciler_model::{
     effect::EffectFailure,
     id::{Fence, LogicalNodeId},
 };

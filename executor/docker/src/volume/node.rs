@@ -15,7 +15,7 @@ use executor_plugin::volume::{
     Lock, VolumeError,
     archive::item::{BLOCK, Item},
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::VolumeAccess,
     effect::{Certainty, EffectFailure, NodeRequest},
     observed::LeaseFacts,

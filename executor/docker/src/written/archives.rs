@@ -14,7 +14,7 @@ use executor_plugin::{
     lock_file,
     volume::create_private_dir,
 };
-use reconciler_core::{drift::DriftKind, id::LogicalNodeId, observed::LeaseId};
+use reconciler_model::{drift::DriftKind, id::LogicalNodeId, observed::LeaseId};
 use serde::{Deserialize, Serialize};
 
 /// The name of the directory, and its id among the slot data.

@@ -8,7 +8,7 @@ use std::{
 
 use executor_plugin::{ContainerFiles, Replaced, Warning, Written, volume::archive::item::Kind};
 use futures_util::{StreamExt as _, stream};
-use reconciler_core::drift::DriftKind;
+use reconciler_model::drift::DriftKind;
 
 use super::{
     layer::Layer,

@@ -17,7 +17,7 @@ use executor_plugin::{
     atomic_file::{if_found, write_private},
     volume::{Volume, archive::tar_stream::read_tar, backend::Part, losses::Losses},
 };
-use reconciler_core::id::{LogicalNodeId, ResourceId, ResourceName};
+use reconciler_model::id::{LogicalNodeId, ResourceId, ResourceName};
 use serde::{Deserialize, Serialize};
 
 use super::{

@@ -20,7 +20,7 @@ use executor_proxy::{
     parts::Node,
 };
 use hyper::{Method, Request, Response, Uri, Version, http::uri::Authority};
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 
 use super::{bodies::Download, connection::Client, routes::Target};
 use crate::{protocol::Access, share::Service};
@@ -237,7 +237,7 @@ pub(crate) fn read(dir: &Path, run: Uuid, after: u64, limit: usize) -> io::Resul
 mod tests {
     use std::fmt::Write as _;
 
-    use reconciler_core::id::Uuid;
+    use reconciler_model::id::Uuid;
 
     #[test]
     fn log_is_read_back_across_blocks_and_files_without_a_gap() {

@@ -16,7 +16,7 @@ use hyper::{
     upgrade::OnUpgrade,
 };
 use hyper_util::rt::TokioIo;
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 
 use super::{
     access::Visit,

@@ -16,7 +16,7 @@ use hyper::{
     Request, StatusCode,
     header::{CONTENT_TYPE, HeaderName},
 };
-use reconciler_core::{
+use reconciler_model::{
     id::{RevisionDigest, Uuid},
     observed::answers::Answers,
 };

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use ipnet::IpNet;
-use reconciler_core::desired::HttpRoute;
+use reconciler_model::desired::HttpRoute;
 use rustls::sign::CertifiedKey;
 
 use super::{
@@ -146,7 +146,7 @@ mod tests {
     use std::sync::Arc;
 
     use proptest::{collection, prelude::*};
-    use reconciler_core::id::Uuid;
+    use reconciler_model::id::Uuid;
 
     use super::{Routes, Target};
     use crate::{http::access::AccessLog, share::Service};

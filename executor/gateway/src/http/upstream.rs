@@ -18,7 +18,7 @@ use hyper::{
     client::conn::{TrySendError, http1, http2},
 };
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{

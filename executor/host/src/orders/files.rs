@@ -13,7 +13,7 @@ use executor_plugin::{
     atomic_file::{self, if_found},
     volume::create_private_dir,
 };
-use reconciler_core::{
+use reconciler_model::{
     effect::{OwnedLease, WorkloadState},
     observed::{LeaseId, ProviderMetadata},
 };

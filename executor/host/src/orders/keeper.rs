@@ -15,7 +15,7 @@ use executor_proxy::{
     parts::log,
 };
 use executor_remote::wire::calls::{Hello, SuppliedOrder};
-use reconciler_core::{
+use reconciler_model::{
     effect::{CommandKind, EffectFailure, ExitStatus, Inspection, WorkloadState, idempotency_key},
     id::{Fence, OperationId, StepId},
     observed::Endpoint,

@@ -15,7 +15,7 @@ use executor_os::sockets::SocketPath;
 use executor_plugin::{atomic_file::if_found, volume::create_private_dir};
 use executor_proxy::daemon::{SOCKET, client::exchange};
 use executor_remote::wire::calls::{Hello, SuppliedOrder};
-use reconciler_core::id::Fence;
+use reconciler_model::id::Fence;
 use tokio::time::timeout;
 
 use super::keeper::{self, Request, Table};

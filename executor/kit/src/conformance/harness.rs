@@ -12,7 +12,7 @@ use std::{
 use executor_plugin::{
     EffectContext, Leased, Provider, SessionObservation, SessionSink, StartRequest, permit::Permit,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::{BootSpec, JoinMode, NodeSpec},
     effect::{
         ActionKind, Certainty, CommandKind, EffectFailure, Inspection, Listing, NodeRequest,

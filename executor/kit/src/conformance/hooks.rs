@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use executor_plugin::{EffectContext, Fencing};
-use reconciler_core::{
+use reconciler_model::{
     desired::{Hook, HookPoint},
     effect::{
         ActionKind, Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, HookSight,

@@ -2,7 +2,7 @@
 //! final.
 
 use executor_plugin::Fencing;
-use reconciler_core::{
+use reconciler_model::{
     effect::{Certainty, CommandKind, EffectFailure, FailureClass, Inspection, LeaseRevision},
     id::Fence,
 };

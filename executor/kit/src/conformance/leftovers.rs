@@ -6,7 +6,7 @@ use std::{
 };
 
 use executor_plugin::{Provider, permit::Permit};
-use reconciler_core::{effect::Inspection, id::Fence, observed::LeaseFacts, redact::Redacted};
+use reconciler_model::{effect::Inspection, id::Fence, observed::LeaseFacts, redact::Redacted};
 
 use super::{
     harness::{Harness, Node, must},

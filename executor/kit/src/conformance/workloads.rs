@@ -1,6 +1,6 @@
 //! Workload checks: starting is idempotent, the state can be inspected, and stopping works.
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{ExitStatus, Inspection, WorkloadState},
     id::SessionId,
     observed::{LeaseFacts, ProviderMetadata},
@@ -46,7 +46,7 @@ impl Harness {
     /// `complete_bootstrap` closes the session and leaves the workload running.
     pub(super) async fn complete_keeps_running(&self, node: &Node, observed: &Observed) -> Verdict {
         let (lease, workload) = (observed.lease()?, observed.workload()?);
-        let kind = reconciler_core::effect::CommandKind::BootstrapConvergenceObserved;
+        let kind = reconciler_model::effect::CommandKind::BootstrapConvergenceObserved;
         let ctx = self.context(node, kind, self.options.fence);
         let call = self.provider.complete_bootstrap(&ctx, lease, workload);
         must("complete_bootstrap", self.bounded("complete_bootstrap", call).await?)?;

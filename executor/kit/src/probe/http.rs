@@ -15,7 +15,7 @@ use hyper::{
     http::{response::Parts, uri::Authority},
 };
 use hyper_util::rt::TokioIo;
-use reconciler_core::{desired::ProbeOptions, observed::ProbeAnswer};
+use reconciler_model::{desired::ProbeOptions, observed::ProbeAnswer};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::{

@@ -2,7 +2,7 @@
 
 use std::{net::IpAddr, time::Duration};
 
-use reconciler_core::{
+use reconciler_model::{
     desired::{ProbeCheck, ProbeOptions},
     observed::{Endpoint, ProbeAnswer},
 };

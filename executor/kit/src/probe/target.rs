@@ -8,7 +8,7 @@ use std::{
     net::{IpAddr, Ipv4Addr, Ipv6Addr},
 };
 
-use reconciler_core::{observed::ProbeAnswer, redact::Redacted};
+use reconciler_model::{observed::ProbeAnswer, redact::Redacted};
 use tokio::net::TcpStream;
 
 /// Where a probe connects.

@@ -14,7 +14,7 @@ use executor_plugin::{
     logs::filter_once,
     output::{Archive, time_entry, times_file},
 };
-use reconciler_core::effect::ExitStatus;
+use reconciler_model::effect::ExitStatus;
 use tokio::time::timeout;
 
 use super::logs::{self, timed};

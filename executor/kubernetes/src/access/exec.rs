@@ -10,7 +10,7 @@ use executor_plugin::{ExecInput, ExecIo, ExecOutput, TerminalSize};
 use futures_util::SinkExt as _;
 use k8s_openapi::{api::core::v1::Pod, apimachinery::pkg::apis::meta::v1::Status};
 use kube::api::{AttachParams, AttachedProcess};
-use reconciler_core::effect::ExitStatus;
+use reconciler_model::effect::ExitStatus;
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWriteExt as _},
     sync::{Notify, mpsc},

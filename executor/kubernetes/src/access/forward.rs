@@ -12,7 +12,7 @@ use std::{
 use executor_plugin::mutex::locked;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::Portforwarder;
-use reconciler_core::observed::LeaseFacts;
+use reconciler_model::observed::LeaseFacts;
 use tokio::{
     io::AsyncWriteExt as _,
     net::{TcpListener, TcpStream},

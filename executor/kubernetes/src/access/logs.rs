@@ -9,7 +9,7 @@ use executor_plugin::{
     secret::redact::log_tail::{TAIL_LINES, clean},
 };
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
-use reconciler_core::{id::AttemptOrdinal, redact::Redacted};
+use reconciler_model::{id::AttemptOrdinal, redact::Redacted};
 use tokio::time::{sleep, timeout};
 
 use super::archive::Capture;

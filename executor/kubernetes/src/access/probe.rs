@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use executor_plugin::{ExecCall, ExecIo, ExecOutput, ProbeCall, secret::redact::log_tail::clean};
-use reconciler_core::{effect::ExitStatus, observed::ProbeAnswer, redact::Redacted};
+use reconciler_model::{effect::ExitStatus, observed::ProbeAnswer, redact::Redacted};
 use tokio::time::timeout;
 
 use super::exec::{self, Command};

@@ -1,6 +1,6 @@
 //! Failed requests, and what they mean for an effect.
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass},
     redact::Redacted,
     time::Millis,

@@ -4,7 +4,7 @@ use executor_plugin::placeholder::has_secret_label;
 use std::collections::BTreeMap;
 
 use executor_plugin::OptionProblem;
-use reconciler_core::desired::{
+use reconciler_model::desired::{
     Entrypoint, JoinMode, MountSource, NodeSpec, StopSignal, StopTarget,
 };
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
@@ -231,7 +231,7 @@ fn gaps(spec: &NodeSpec) -> [Gap; 12] {
 #[cfg(test)]
 mod tests {
     use executor_testing::{assert_problem, options, spec_for, words};
-    use reconciler_core::desired::{ContainerMount, ContainerSettings, NodeSettings};
+    use reconciler_model::desired::{ContainerMount, ContainerSettings, NodeSettings};
     use serde_json::json;
 
     use super::*;

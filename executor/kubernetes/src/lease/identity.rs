@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use executor_kit::{fence_file::check_fence, template::port_names};
 use executor_plugin::{EffectContext, INDIRECT_PORTS};
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, FailureClass, LeaseRevision, NodeRequest},
     id::{AttemptOrdinal, Fence, LogicalNodeId, ResourceId, Uuid},

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use executor_plugin::Warning;
 use futures_util::StreamExt as _;
-use reconciler_core::{
+use reconciler_model::{
     drift::DriftKind,
     effect::{ExitStatus, HookSight, Inspection, Listing, OwnedLease, Site, WorkloadState},
     id::{LogicalNodeId, Uuid},

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use executor_plugin::{EffectContext, Leased};
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, FailureClass, NodeRequest},
     observed::LeaseFacts,
 };

@@ -7,7 +7,7 @@ use executor_plugin::{
     agent_api::workload_env::settings_env,
     secret::{Missing, Secret},
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::{Entrypoint, HookPoint, JoinMode},
     effect::{EffectFailure, FailureClass, NodeRequest},
 };

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use executor_plugin::{EffectContext, Stopped};
-use reconciler_core::effect::EffectFailure;
+use reconciler_model::effect::EffectFailure;
 
 use super::state::Run;
 use crate::{

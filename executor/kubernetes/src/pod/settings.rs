@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use executor_kit::template::Values;
-use reconciler_core::{
+use reconciler_model::{
     desired::{ContainerSettings, DesiredNodeShape, MountSource, NodeSpec},
     effect::{EffectFailure, NodeRequest},
     time::Millis,

@@ -1,6 +1,6 @@
 //! Reads the state of a Pod's container, and the cause of its failure.
 
-use reconciler_core::{effect::ExitStatus, observed::ProviderMetadata, redact::Redacted};
+use reconciler_model::{effect::ExitStatus, observed::ProviderMetadata, redact::Redacted};
 
 use crate::{
     api::objects::{Condition, ContainerStatus, Pod},

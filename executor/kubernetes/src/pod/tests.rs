@@ -6,7 +6,7 @@ use executor_plugin::ResourceDirectory;
 use executor_testing::{
     FENCE, RUN, name, options, provider_env, request_with, slot, spec_for, words,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::{
         ContainerMount, ContainerSettings, Entrypoint, HealthCheck, HookPoint, JoinMode,
         MountSource, NetworkAttachment, NetworkSpec, NodeSettings, NodeSpec, PortSpec,

@@ -1,7 +1,7 @@
 //! Builds the Pod that copies a claim, in the forms that a guarded namespace may ask for.
 
 use executor_plugin::ResourceDirectory;
-use reconciler_core::{desired::NodeSpec, id::ResourceName};
+use reconciler_model::{desired::NodeSpec, id::ResourceName};
 use serde_json::{Value, json};
 
 use crate::{

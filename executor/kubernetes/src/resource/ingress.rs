@@ -1,7 +1,7 @@
 //! The domains of a service are an Ingress, which the cluster's own controller serves.
 
 use executor_plugin::ResourceCall;
-use reconciler_core::{
+use reconciler_model::{
     desired::{HttpRoute, Tls},
     effect::EffectFailure,
     resource::ResourceAction,

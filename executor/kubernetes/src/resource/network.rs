@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use executor_plugin::{BoxFuture, ResourceCall, ResourceHandler};
-use reconciler_core::{
+use reconciler_model::{
     desired::NetworkSpec, effect::EffectFailure, observed::ProviderMetadata,
     resource::ResourceInspection,
 };

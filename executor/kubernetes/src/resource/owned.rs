@@ -6,7 +6,7 @@ use std::{
 };
 
 use executor_plugin::ResourceCall;
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, FailureClass},
     id::{ResourceId, Uuid},
     observed::ProviderMetadata,

@@ -3,7 +3,7 @@
 use std::{net::SocketAddr, sync::Arc};
 
 use executor_plugin::{BoxFuture, ResourceCall, ResourceHandler};
-use reconciler_core::{
+use reconciler_model::{
     effect::EffectFailure,
     id::{GroupId, Uuid},
     observed::{LeaseFacts, ProviderMetadata},

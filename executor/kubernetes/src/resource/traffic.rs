@@ -8,7 +8,7 @@ use std::{
 
 use executor_plugin::mutex::locked;
 use futures_util::future::try_join_all;
-use reconciler_core::{
+use reconciler_model::{
     id::{GroupId, Uuid},
     observed::LeaseFacts,
 };

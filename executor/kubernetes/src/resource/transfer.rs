@@ -19,7 +19,7 @@ use executor_plugin::{
         losses::Losses,
     },
 };
-use reconciler_core::{effect::ExitStatus, id::ResourceName};
+use reconciler_model::{effect::ExitStatus, id::ResourceName};
 use serde::Deserialize as _;
 use serde_json::Value;
 use tokio::{runtime::Handle, sync::mpsc};

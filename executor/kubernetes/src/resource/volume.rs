@@ -10,7 +10,7 @@ use executor_plugin::volume::{
     error::class_of,
     losses::Losses,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::{ClusterShape, VolumeAccess},
     effect::{EffectFailure, FailureClass, NodeRequest},
     id::{Fence, LogicalNodeId, ResourceId, ResourceName},

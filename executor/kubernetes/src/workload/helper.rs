@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use executor_plugin::EffectContext;
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, ExitStatus, FailureClass},
     redact::Redacted,
 };

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use executor_plugin::EffectContext;
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, ExitStatus, HookRun, HookSight, HookState},
     id::IdempotencyKey,
     redact::Redacted,

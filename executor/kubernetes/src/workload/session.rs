@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use executor_plugin::{EffectContext, SessionObservation, SessionSink, StartRequest};
-use reconciler_core::{
+use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass},
     observed::{ProviderMetadata, SessionStage},
     redact::Redacted,

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use executor_plugin::Exit;
-use reconciler_core::{effect::ExitStatus, id::Uuid};
+use reconciler_model::{effect::ExitStatus, id::Uuid};
 
 use crate::{
     access::{archive::Capture, logs},

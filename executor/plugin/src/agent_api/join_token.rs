@@ -8,7 +8,7 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use reconciler_core::{
+use reconciler_model::{
     desired::BootSpec,
     id::{AgentSeal, Fence, LogicalNodeId, Uuid},
 };

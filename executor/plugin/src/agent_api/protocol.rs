@@ -5,7 +5,7 @@
 
 use std::io;
 
-use reconciler_core::{
+use reconciler_model::{
     desired::{ProbeCheck, ProbeOptions},
     effect::ExitStatus,
     id::{Fence, LogicalNodeId, SessionId, Uuid},

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use reconciler_core::desired::NodeSpec;
+use reconciler_model::desired::NodeSpec;
 
 pub const STOP_SIGNAL_VAR: &str = "LEVELHEAD_AGENT_STOP_SIGNAL";
 pub const STOP_TARGET_VAR: &str = "LEVELHEAD_AGENT_STOP_TARGET";

@@ -2,7 +2,7 @@
 
 use std::{ops::Range, sync::Arc};
 
-use reconciler_core::id::LogicalNodeId;
+use reconciler_model::id::LogicalNodeId;
 use serde::{Deserialize, Serialize};
 
 /// The log that lines come from.

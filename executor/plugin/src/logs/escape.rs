@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use reconciler_core::redact::shows;
+use reconciler_model::redact::shows;
 
 use crate::progress_bar::last_drawing;
 

@@ -9,7 +9,7 @@ use std::{
 };
 
 use memchr::{memchr, memchr_iter, memrchr};
-use reconciler_core::redact::output_line;
+use reconciler_model::redact::output_line;
 use regex::Regex;
 
 use super::{
@@ -224,7 +224,7 @@ fn without_open_account(line: &str) -> &str {
 
 /// Filters a whole log that is in one chunk.
 pub fn filter_once(
-    slot: reconciler_core::id::LogicalNodeId,
+    slot: reconciler_model::id::LogicalNodeId,
     chunk: LogChunk,
     secrets: Secrets,
 ) -> VecDeque<LogRun> {
@@ -282,7 +282,7 @@ fn safe(line: &str, needles: &Needles) -> String {
 
 #[cfg(test)]
 mod tests {
-    use reconciler_core::redact::ends_as_secret;
+    use reconciler_model::redact::ends_as_secret;
 
     use super::*;
 

@@ -1,6 +1,6 @@
 //! What to read, and where from.
 
-use reconciler_core::id::{LogicalNodeId, ProviderName, Uuid};
+use reconciler_model::id::{LogicalNodeId, ProviderName, Uuid};
 
 use crate::{
     secret::Secrets,

@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use reconciler_core::id::{AttemptOrdinal, LogicalNodeId};
+use reconciler_model::id::{AttemptOrdinal, LogicalNodeId};
 
 /// The number of previous attempts whose output is kept.
 const ATTEMPTS: usize = 3;

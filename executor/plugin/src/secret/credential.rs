@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use reconciler_core::{
+use reconciler_model::{
     desired::BootSpec,
     redact::{ends_as_secret, is_secret_key},
 };

@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use reconciler_core::desired::SecretRef;
+use reconciler_model::desired::SecretRef;
 use rustix::{
     fs::{Mode, OFlags},
     io::Errno,

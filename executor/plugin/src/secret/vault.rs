@@ -9,7 +9,7 @@ use std::{
     time::Instant,
 };
 
-use reconciler_core::{
+use reconciler_model::{
     desired::{BootSpec, ClusterShape, NodeSpec, SecretRef},
     id::{GroupId, RevisionDigest},
 };

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use reconciler_core::{
+use reconciler_model::{
     desired::{ClusterShape, SecretRef},
     id::RevisionDigest,
     release::ValuesInUse,

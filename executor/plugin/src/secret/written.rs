@@ -1,6 +1,6 @@
 //! Finds the credentials that a file writes out in its commands, which may repeat them in output.
 
-use reconciler_core::{
+use reconciler_model::{
     desired::{ClusterShape, NodeSpec, ProbeCheck, SecretRef},
     redact::{MARK, arguments},
 };
@@ -72,7 +72,7 @@ pub fn shown(reference: &SecretRef) -> String {
 
 #[cfg(test)]
 mod tests {
-    use reconciler_core::desired::{BootSpec, DesiredNodeShape, JoinMode};
+    use reconciler_model::desired::{BootSpec, DesiredNodeShape, JoinMode};
 
     use super::*;
 

@@ -6,7 +6,7 @@ use std::{
     sync::Arc,
 };
 
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus},
     id::{GroupId, ResourceKind, RevisionDigest, Uuid},

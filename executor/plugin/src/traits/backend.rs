@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use reconciler_core::{effect::EffectFailure, id::Uuid};
+use reconciler_model::{effect::EffectFailure, id::Uuid};
 
 use super::BoxFuture;
 

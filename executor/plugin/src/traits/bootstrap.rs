@@ -2,7 +2,7 @@
 
 use std::{future::ready, time::Duration};
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, ExitStatus, HookRun, HookSight, WorkloadState},
     id::{AttemptId, Fence, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata},

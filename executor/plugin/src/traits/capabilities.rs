@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use reconciler_core::ownership::Capacity;
+use reconciler_model::ownership::Capacity;
 
 /// Whether a provider rejects the effects of a driver that has been superseded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,7 +102,7 @@ impl Capabilities {
 }
 
 /// A place that a provider's options declare, such as an SSH host. The driver chooses one for each
-/// attempt, and the provider reads it from [`NodeSpec::site`](reconciler_core::desired::NodeSpec::site).
+/// attempt, and the provider reads it from [`NodeSpec::site`](reconciler_model::desired::NodeSpec::site).
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SiteDecl {
     /// Its name, which is unique within the provider.

@@ -2,7 +2,7 @@
 
 use std::io;
 
-use reconciler_core::id::LogicalNodeId;
+use reconciler_model::id::LogicalNodeId;
 use serde::{Deserialize, Serialize};
 
 use super::provider::BoxFuture;

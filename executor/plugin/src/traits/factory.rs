@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
-use reconciler_core::{
+use reconciler_model::{
     cost::Money,
     desired::{NodeSpec, RunNodeGroupSpec},
     id::{LogicalNodeId, Uuid},

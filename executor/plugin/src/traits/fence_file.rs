@@ -2,7 +2,7 @@
 
 use std::{fs, io, path::Path};
 
-use reconciler_core::id::Fence;
+use reconciler_model::id::Fence;
 
 /// The file in a provider's state directory that holds the highest fence it has seen, as a decimal
 /// number.

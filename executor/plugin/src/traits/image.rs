@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{Certainty, EffectFailure, FailureClass},
     id::{GroupId, ProviderName, RevisionDigest},

@@ -1,6 +1,6 @@
 //! Checks that run right before an effect is sent, including one that is resumed by a new driver.
 
-use reconciler_core::effect::{EffectFailure, Intent};
+use reconciler_model::effect::{EffectFailure, Intent};
 
 use super::{BoxFuture, Provider};
 

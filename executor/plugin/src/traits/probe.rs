@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use reconciler_core::{
+use reconciler_model::{
     desired::ProbeKind,
     effect::NodeRequest,
     observed::{LeaseFacts, ProviderMetadata},

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{
         Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing,

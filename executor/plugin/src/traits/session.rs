@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use reconciler_core::{
+use reconciler_model::{
     effect::NodeRequest,
     id::SessionId,
     observed::{Endpoint, LeaseFacts, SessionStage},

@@ -1,6 +1,6 @@
 //! A condition that a provider reports for the user to see.
 
-use reconciler_core::{drift::DriftKind, id::LogicalNodeId, observed::LeaseId};
+use reconciler_model::{drift::DriftKind, id::LogicalNodeId, observed::LeaseId};
 use serde::{Deserialize, Serialize};
 
 /// A condition of one node that changes no decision, such as a failing container health check.

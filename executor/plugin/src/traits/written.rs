@@ -4,7 +4,7 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, fmt, path::Path};
 
-use reconciler_core::{
+use reconciler_model::{
     id::{GroupId, LogicalNodeId, ResourceName},
     observed::LeaseFacts,
 };

@@ -7,7 +7,7 @@ use std::{
     sync::Arc,
 };
 
-use reconciler_core::release::KeptVariable;
+use reconciler_model::release::KeptVariable;
 
 use super::{
     env_file::{self, EnvFileError, EnvFormat},

@@ -8,7 +8,7 @@ use std::{
     io::{self, Read},
 };
 
-use reconciler_core::id::LogicalNodeId;
+use reconciler_model::id::LogicalNodeId;
 
 use super::{
     archive::{

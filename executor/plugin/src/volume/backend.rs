@@ -2,7 +2,7 @@
 
 use std::{fmt, io};
 
-use reconciler_core::{
+use reconciler_model::{
     desired::{VolumeAccess, VolumeSpec},
     effect::EffectFailure,
     id::{Fence, LogicalNodeId, ResourceName, Uuid},
@@ -94,7 +94,7 @@ pub trait VolumeBackend: Send + Sync + fmt::Debug {
     fn admit(&self, fence: Fence) -> Result<(), EffectFailure>;
 
     /// Gives a backend that has no driver the groups that mount its volumes.
-    fn set_shape(&self, _shape: &reconciler_core::desired::ClusterShape) {}
+    fn set_shape(&self, _shape: &reconciler_model::desired::ClusterShape) {}
 
     /// The directory, or the name at the backend.
     fn location(&self, part: Part<'_>) -> String;

@@ -2,7 +2,7 @@
 
 use std::{io, path::Path};
 
-use reconciler_core::id::LogicalNodeId;
+use reconciler_model::id::LogicalNodeId;
 
 use super::{
     archive::{

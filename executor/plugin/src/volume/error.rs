@@ -2,7 +2,7 @@
 
 use std::{io, path::Path};
 
-use reconciler_core::effect::FailureClass;
+use reconciler_model::effect::FailureClass;
 
 pub use crate::atomic_file::if_found;
 

@@ -3,7 +3,7 @@
 
 use std::{fmt, fs::File, io, path::Path, sync::atomic::AtomicBool};
 
-use reconciler_core::{
+use reconciler_model::{
     effect::EffectFailure,
     id::{Fence, LogicalNodeId, Uuid},
 };

@@ -7,7 +7,7 @@
 
 use std::{cell::RefCell, io, path::Path};
 
-use reconciler_core::id::LogicalNodeId;
+use reconciler_model::id::LogicalNodeId;
 use serde::Serialize;
 
 use super::{

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use reconciler_core::id::ResourceName;
+use reconciler_model::id::ResourceName;
 use serde::Serialize;
 
 use super::{

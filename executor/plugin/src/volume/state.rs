@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use reconciler_core::id::LogicalNodeId;
+use reconciler_model::id::LogicalNodeId;
 
 use super::{
     backend::{Part, Volume},

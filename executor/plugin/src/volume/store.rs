@@ -9,7 +9,7 @@ use std::{
     },
 };
 
-use reconciler_core::id::LogicalNodeId;
+use reconciler_model::id::LogicalNodeId;
 use serde::{Deserialize, Serialize};
 
 use super::{

@@ -5,7 +5,7 @@
 
 use std::{fs, io, sync::atomic::AtomicBool};
 
-use reconciler_core::id::LogicalNodeId;
+use reconciler_model::id::LogicalNodeId;
 use serde::{Deserialize, Serialize};
 
 use super::{

@@ -9,7 +9,7 @@ use executor_plugin::{
     logs::{LogRun, filter_once},
     secret::Secrets,
 };
-use reconciler_core::effect::{ExitStatus, NodeRequest};
+use reconciler_model::effect::{ExitStatus, NodeRequest};
 use rustix::termios::tcsetwinsize;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},

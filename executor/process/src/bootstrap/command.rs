@@ -6,7 +6,7 @@ use std::{path::Path, sync::Arc, time::Instant};
 
 use executor_os::{identity::Process, tag::Role};
 use executor_plugin::secret::Secrets;
-use reconciler_core::{effect::ExitStatus, id::Uuid};
+use reconciler_model::{effect::ExitStatus, id::Uuid};
 use rustix::process::Signal;
 
 use super::launch::Launch;

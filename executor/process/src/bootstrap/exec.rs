@@ -8,7 +8,7 @@ use std::{sync::Arc, thread, time::Duration};
 use executor_kit::program::LookupError;
 use executor_os::held::Held;
 use executor_plugin::{AccessError, ExecCall, ExecIo, ExecOutput};
-use reconciler_core::effect::ExitStatus;
+use reconciler_model::effect::ExitStatus;
 use rustix::process::{Pid, Signal};
 use tokio::{sync::oneshot, time::timeout};
 

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use executor_os::{identity::Process, tag::Role};
 use executor_plugin::EffectContext;
-use reconciler_core::{
+use reconciler_model::{
     desired::HookPoint,
     effect::{EffectFailure, ExitStatus, HookRun, HookSight, HookState},
 };

@@ -22,7 +22,7 @@ use executor_kit::{
     template::{DATA_VAR, Values},
 };
 use executor_plugin::{ExecCall, ProviderEnv, placeholder, secret::Missing};
-use reconciler_core::{
+use reconciler_model::{
     desired::{BootSpec, HookPoint, JoinMode, NodeSpec},
     effect::NodeRequest,
     id::Fence,

@@ -8,7 +8,7 @@ use std::fs;
 
 use executor_os::tag::Role;
 use executor_plugin::{ProbeCall, mutex::locked};
-use reconciler_core::{desired::ProbeKind, observed::ProbeAnswer};
+use reconciler_model::{desired::ProbeKind, observed::ProbeAnswer};
 
 use super::{
     command::{Run, failure},

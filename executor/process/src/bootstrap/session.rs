@@ -15,7 +15,7 @@ use executor_os::{
     tag::Role,
 };
 use executor_plugin::{EffectContext, SessionObservation, SessionSink, StartRequest};
-use reconciler_core::{
+use reconciler_model::{
     desired::JoinMode,
     effect::EffectFailure,
     id::Uuid,

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use executor_os::{held::Held, identity::Process, tag::Role};
 use executor_plugin::{EffectContext, Stopped};
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, ExitStatus},
     id::Uuid,
 };

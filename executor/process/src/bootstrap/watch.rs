@@ -4,7 +4,7 @@ use std::{future::Future, sync::Arc};
 
 use executor_os::{held::Held, identity::Process};
 use executor_plugin::Exit;
-use reconciler_core::{
+use reconciler_model::{
     effect::ExitStatus,
     id::Uuid,
     observed::{LeaseFacts, ProviderMetadata},

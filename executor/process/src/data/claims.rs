@@ -8,7 +8,7 @@ use std::{
 
 use executor_kit::ledger::{DataSet, Holder, Ledgers, names_in};
 use executor_plugin::{EffectContext, mutex::locked};
-use reconciler_core::{
+use reconciler_model::{
     effect::{Inspection, WorkloadState},
     id::{AttemptId, AttemptOrdinal, LogicalNodeId, RevisionDigest, Uuid},
 };

@@ -18,7 +18,7 @@ use std::{
 };
 
 use executor_kit::file_tree::remove_tree;
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     id::{PlanHash, Uuid},
 };

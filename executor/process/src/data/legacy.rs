@@ -12,7 +12,7 @@ use std::{
 };
 
 use executor_kit::ledger::names_in;
-use reconciler_core::desired::{HookPoint, ProbeKind};
+use reconciler_model::desired::{HookPoint, ProbeKind};
 
 /// The files that the provider writes in a lease directory, apart from logs.
 const LEASE_FILES: [&str; 10] = [

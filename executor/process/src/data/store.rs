@@ -9,7 +9,7 @@ use std::{
 use executor_kit::ledger::{DataSet, Ledgers, at, names_in};
 use executor_plugin::{BoxFuture, DataStore, SlotData};
 use executor_source::Trees;
-use reconciler_core::id::LogicalNodeId;
+use reconciler_model::id::LogicalNodeId;
 
 use super::directory;
 use crate::{

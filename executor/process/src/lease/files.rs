@@ -30,7 +30,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use reconciler_core::{
+use reconciler_model::{
     desired::HookPoint,
     effect::LeaseRevision,
     id::{AttemptOrdinal, Fence, IdempotencyKey, LogicalNodeId, Uuid},

@@ -4,7 +4,7 @@
 //! lease whose directory has disappeared is absent only once no process carries its UUID, unless
 //! this process destroyed it.
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{ExitStatus, HookSight, Inspection, Listing, OwnedLease, Site, WorkloadState},
     id::{AttemptId, LogicalNodeId, Uuid},
     redact::Redacted,

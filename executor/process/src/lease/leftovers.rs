@@ -8,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use reconciler_core::id::Fence;
+use reconciler_model::id::Fence;
 
 use super::owners::is_leftover;
 use crate::context::ProcessContext;

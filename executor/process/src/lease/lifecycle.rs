@@ -13,7 +13,7 @@ use std::{
 
 use executor_kit::template::{self, Values};
 use executor_plugin::{EffectContext, Leased};
-use reconciler_core::effect::{EffectFailure, LeaseRevision, NodeRequest};
+use reconciler_model::effect::{EffectFailure, LeaseRevision, NodeRequest};
 
 use super::{
     cleanup::remove_tree,

@@ -6,7 +6,7 @@ use std::{collections::BTreeMap, net::Ipv4Addr, os::fd::OwnedFd, path::Path, syn
 
 use executor_os::ports::{candidates, claim, is_in_use, try_port};
 use executor_plugin::mutex::locked;
-use reconciler_core::desired::{NodeSpec, PortSpec};
+use reconciler_model::desired::{NodeSpec, PortSpec};
 use rustix::io::Errno;
 
 use super::owners::owners;

@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 
 use executor_os::{identity::Process, sys::signal_from};
-use reconciler_core::{
+use reconciler_model::{
     desired::{HookPoint, JoinMode, NodeSpec, StopSignal, StopTarget},
     effect::ExitStatus,
     id::{Fence, IdempotencyKey, SessionId},

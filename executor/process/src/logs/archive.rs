@@ -3,7 +3,7 @@
 use std::{fs, io, path::Path};
 
 use executor_plugin::output::{Archive, older, times_file, turn_file};
-use reconciler_core::id::{AttemptOrdinal, LogicalNodeId};
+use reconciler_model::id::{AttemptOrdinal, LogicalNodeId};
 
 use super::files::log_names;
 use crate::{

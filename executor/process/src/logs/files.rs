@@ -17,7 +17,7 @@ use executor_plugin::{
         redact::log_tail::{clean, lines},
     },
 };
-use reconciler_core::{desired::HookPoint, id::LogicalNodeId, redact::Redacted};
+use reconciler_model::{desired::HookPoint, id::LogicalNodeId, redact::Redacted};
 
 use crate::lease::files::{LeaseDir, STREAMS, hook_log_name, parse_lease_name};
 

@@ -11,7 +11,7 @@ use executor_os::{
     identity::Process,
 };
 use executor_plugin::{Exit, secret::Secrets};
-use reconciler_core::{effect::ExitStatus, redact::Redacted};
+use reconciler_model::{effect::ExitStatus, redact::Redacted};
 use rustix::process::{Pid, Signal};
 
 use crate::{

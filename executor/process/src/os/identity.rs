@@ -11,7 +11,7 @@ use executor_os::{
     table::environment,
     tag::Role,
 };
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 
 use crate::error::Problem;
 

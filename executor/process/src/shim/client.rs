@@ -30,7 +30,7 @@ use executor_os::{
     tag::{Role, Tag},
 };
 use executor_plugin::mutex::locked;
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 use rustix::{
     io::Errno,
     process::{Pid, WaitOptions, waitpid},

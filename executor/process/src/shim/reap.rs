@@ -9,7 +9,7 @@ use executor_os::{
     tag::{Role, Tag},
 };
 use executor_plugin::output::open_log;
-use reconciler_core::effect::ExitStatus;
+use reconciler_model::effect::ExitStatus;
 use rustix::process::{self, Pid, Signal, WaitOptions, WaitStatus};
 
 use super::{

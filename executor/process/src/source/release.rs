@@ -10,7 +10,7 @@ use std::{
 
 use executor_plugin::{Preparation, Stage, StageSink, permit::Permit, volume::create_private_dir};
 use executor_source::{Snapshot, install_key, tree_of};
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::NodeRequest,
     id::{GroupId, LogicalNodeId},

@@ -29,7 +29,7 @@ use executor_plugin::{
     volume::create_private_dir,
     watchdog::Watchdog,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::ExitStatus,
     id::{LogicalNodeId, Uuid},

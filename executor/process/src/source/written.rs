@@ -12,7 +12,7 @@ use executor_plugin::{
     ReleaseContent, SlotData, Warning, Written, WrittenFiles, byte_size, mutex::locked,
 };
 use executor_source::Trees;
-use reconciler_core::{drift::DriftKind, id::LogicalNodeId, observed::LeaseId};
+use reconciler_model::{drift::DriftKind, id::LogicalNodeId, observed::LeaseId};
 use tokio::sync::Notify;
 
 use crate::lease::{

@@ -12,7 +12,7 @@ use executor_os::{
     tag::{Role, Tag},
 };
 use executor_plugin::Stopped;
-use reconciler_core::{desired::ProbeKind, id::Uuid};
+use reconciler_model::{desired::ProbeKind, id::Uuid};
 use rustix::process::{Pid, Signal};
 
 use super::process_table::{Entry, ProcessTable};

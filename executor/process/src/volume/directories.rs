@@ -30,7 +30,7 @@ use executor_plugin::{
         losses::Losses,
     },
 };
-use reconciler_core::{
+use reconciler_model::{
     effect::EffectFailure,
     id::{Fence, LogicalNodeId},
 };

@@ -12,7 +12,7 @@ use executor_plugin::{
     atomic_file,
     volume::{Lock, VolumeUser, backend::Part},
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     id::{LogicalNodeId, Uuid},
 };

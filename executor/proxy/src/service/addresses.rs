@@ -10,7 +10,7 @@ use executor_plugin::{
     INDIRECT_PORTS,
     placeholder::{Address, find},
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::{NodeSpec, RunNodeGroupSpec},
     effect::{EffectFailure, FailureClass, NodeRequest},
     id::{LogicalNodeId, ResourceId},
@@ -74,7 +74,7 @@ impl View {
                 .to_owned()
         } else {
             let later =
-                FailureClass::RateLimited { retry_after: reconciler_core::time::Millis::ZERO };
+                FailureClass::RateLimited { retry_after: reconciler_model::time::Millis::ZERO };
             return Err(failure(
                 later,
                 &format!("`{{nodes:{name}}}` waits for the address of {slot}"),
@@ -242,9 +242,9 @@ mod tests {
     use std::sync::Arc;
 
     use executor_testing::{FENCE, RUN, request_with, spec, words};
-    use reconciler_core::{
+    use reconciler_core::fixture::{self, Catalogue};
+    use reconciler_model::{
         desired::{ClusterShape, NetworkAttachment, Policy, PortSpec, ResourceSpec, ServiceSpec},
-        fixture::{self, Catalogue},
         id::Generation,
         observed::ProviderMetadata,
         resource::ResourceRecord,

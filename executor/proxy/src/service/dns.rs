@@ -3,7 +3,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use executor_plugin::{BoxFuture, ResourceCall, ResourceHandler};
-use reconciler_core::{
+use reconciler_model::{
     desired::DnsSpec,
     effect::{EffectFailure, FailureClass},
     observed::{Endpoint, NodeRecord, ProviderMetadata},

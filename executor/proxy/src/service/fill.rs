@@ -5,7 +5,7 @@ use std::{cell::Cell, collections::BTreeSet, net::Ipv4Addr, sync::Arc, time::Dur
 
 use executor_kit::probe::is_loopback;
 use executor_plugin::{BoxFuture, mutex::locked, placeholder::Address};
-use reconciler_core::{
+use reconciler_model::{
     desired::{BootSpec, ClusterShape},
     effect::{Action, EffectFailure, FailureClass, Intent, NodeManagerCommand, NodeRequest},
     id::Fence,
@@ -83,7 +83,7 @@ impl Services {
         }
         let mut filled = action.clone();
         match &mut filled {
-            Action::Hook(run) if run.point == reconciler_core::desired::HookPoint::PreStart => {
+            Action::Hook(run) if run.point == reconciler_model::desired::HookPoint::PreStart => {
                 self.fill_whole(&mut run.request, &mut run.hook.argv, false).await?;
             }
             Action::Hook(run) => self.fill(&mut run.request, &mut run.hook.argv).await?,

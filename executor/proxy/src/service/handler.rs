@@ -4,7 +4,7 @@ use std::{fs, io, net::SocketAddr, time::Instant};
 
 use executor_os::ports::free_ports;
 use executor_plugin::{BoxFuture, ResourceCall, ResourceHandler};
-use reconciler_core::{
+use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass},
     id::{Fence, ResourceName},
     observed::ProviderMetadata,

@@ -1,6 +1,6 @@
 //! Counts the open connections and requests of a group, at all proxies and gateways.
 
-use reconciler_core::{
+use reconciler_model::{
     id::{GroupId, ResourceName},
     observed::LoadReading,
 };

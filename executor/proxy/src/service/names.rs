@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use reconciler_core::{
+use reconciler_model::{
     id::{GroupId, ProviderName},
     observed::{LeaseId, NodeRecord, Shared},
-    reconcile::serving,
+    routing::serving,
 };
 
 use super::routes::{Services, View};

@@ -6,13 +6,13 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use executor_plugin::{INDIRECT_PORTS, ResourceCall, ResourceHandler};
-use reconciler_core::{
+use reconciler_model::{
     desired::ResourceSpec,
     effect::EffectFailure,
     id::{GroupId, ProviderName, ResourceId, ResourceKind, ResourceName},
     observed::{NodeRecord, ProviderMetadata},
-    reconcile::serving,
     resource::{ResourceInspection, ResourceRecord},
+    routing::serving,
 };
 
 use super::routes::{Services, View};

@@ -7,7 +7,7 @@ use std::{
 };
 
 use executor_plugin::{BoxFuture, placeholder::Address};
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     id::{GroupId, ResourceName, Uuid},
     observed::LoadReading,

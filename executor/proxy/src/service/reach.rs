@@ -11,11 +11,11 @@ use std::{
 };
 
 use executor_plugin::{INDIRECT_PORTS, NodeRef, Provider};
-use reconciler_core::{
+use reconciler_model::{
     effect::Inspection,
     id::{GroupId, ProviderName, Uuid},
     observed::{ClusterState, Endpoint, NodeRecord},
-    reconcile::serving,
+    routing::serving,
 };
 use tokio::{
     task::JoinSet,

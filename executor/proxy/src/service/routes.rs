@@ -10,13 +10,13 @@ use std::{
 };
 
 use executor_plugin::{BoxFuture, Provider, ResourceHandler, mutex::locked};
-use reconciler_core::{
+use reconciler_model::{
     desired::{ClusterShape, ProbeCheck, ServiceSpec},
     effect::{CommandKind, Intent},
     id::{Fence, GroupId, LogicalNodeId, ProviderName, ResourceId, ResourceName, Uuid},
     observed::{ClusterState, Endpoint, NodeRecord, Shared},
-    reconcile::{connection_wait, serving},
     resource::ResourceAction,
+    routing::{connection_wait, serving},
 };
 use tokio::{sync::watch, task::JoinSet};
 
@@ -373,7 +373,7 @@ impl Services {
             })
         });
         let wait_ms = connection_wait(&view.observed, &view.desired, &spec.group).get();
-        let idle_ms = spec.idle_timeout.map(reconciler_core::time::Millis::get);
+        let idle_ms = spec.idle_timeout.map(reconciler_model::time::Millis::get);
         Some(Table {
             version: view.version,
             wait_ms,

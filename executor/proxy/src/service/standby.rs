@@ -12,7 +12,7 @@ use std::{
 };
 
 use executor_plugin::Provider;
-use reconciler_core::{
+use reconciler_model::{
     desired::ClusterShape,
     id::{Fence, ProviderName, ResourceId, ResourceName, Uuid},
     observed::ClusterState,

@@ -3,7 +3,7 @@
 use std::{fs, path::Path};
 
 use executor_plugin::mutex::locked;
-use reconciler_core::id::{ResourceId, ResourceName};
+use reconciler_model::id::{ResourceId, ResourceName};
 
 use super::{
     control::Proxy,

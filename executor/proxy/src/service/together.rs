@@ -10,7 +10,7 @@ use executor_plugin::{
     NodeRef,
     placeholder::{Address, find},
 };
-use reconciler_core::{
+use reconciler_model::{
     effect::NodeRequest,
     id::{LogicalNodeId, PlanHash},
     observed::{Endpoint, NodeRecord},

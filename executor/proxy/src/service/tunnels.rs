@@ -8,7 +8,7 @@ use std::{
 };
 
 use executor_plugin::{Tunnels, mutex::locked};
-use reconciler_core::effect::{EffectFailure, NodeRequest};
+use reconciler_model::effect::{EffectFailure, NodeRequest};
 
 use super::{
     addresses::Addresses,

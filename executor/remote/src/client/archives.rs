@@ -12,7 +12,7 @@ use executor_plugin::{
     disk::LeavingReserve,
     volume::{ArchiveInfo, HostPath, NotKept, Signals, Streamed, Volume, VolumeError},
 };
-use reconciler_core::id::{Fence, LogicalNodeId, Uuid};
+use reconciler_model::id::{Fence, LogicalNodeId, Uuid};
 
 use super::{
     host::RemoteProvider,

@@ -4,7 +4,7 @@ use std::{fs::File, io, sync::Arc};
 
 use executor_plugin::{Preparation, StageSink, permit::Permit};
 use executor_source::{Store, id_of};
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, FailureClass},
 };

@@ -8,7 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 use tokio::{sync::watch, task::AbortHandle};
 
 use super::session::Session;

@@ -12,7 +12,7 @@ use executor_plugin::{
     Capabilities, EffectContext, Fencing, ProviderEnv, ProviderOptions, ResourceDirectory,
     SessionSink, StageSink, mutex::locked,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::JoinMode,
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     id::{AttemptId, GroupId, LogicalNodeId, ResourceId, Uuid},

@@ -8,7 +8,7 @@ use executor_plugin::{
     permit::Permit,
 };
 use executor_source::Store;
-use reconciler_core::{id::Uuid, redact::Redacted};
+use reconciler_model::{id::Uuid, redact::Redacted};
 
 use super::{
     host::RemoteProvider,

@@ -1,7 +1,7 @@
 //! Sends standing orders to a host.
 
 use executor_plugin::{mutex::locked, permit::Permit};
-use reconciler_core::{id::Uuid, redact::Redacted, standing_order::Order};
+use reconciler_model::{id::Uuid, redact::Redacted, standing_order::Order};
 
 use super::{
     host::{Host, RemoteProvider},

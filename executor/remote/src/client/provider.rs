@@ -7,7 +7,7 @@ use executor_plugin::{
     Leased, LogRequest, LogSender, Logs, NodeRef, ProbeCall, Provider, Replaced, ResourceDirectory,
     SessionSink, StartRequest, Stopped, Usage, UsageSample, Warning, Warnings, mutex::locked,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, Uuid},

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use reconciler_core::id::GroupId;
+use reconciler_model::id::GroupId;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::{

@@ -5,7 +5,7 @@ use std::{io, time::Duration};
 use executor_plugin::{
     AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, LogChunk, LogRequest, LogSender,
 };
-use reconciler_core::effect::ExitStatus;
+use reconciler_model::effect::ExitStatus;
 
 use super::{
     host::Host,

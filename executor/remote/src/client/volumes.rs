@@ -11,7 +11,7 @@ use executor_plugin::{
     AccessError, BoxFuture, ResourceCall, ResourceHandler, SlotData,
     volume::{Volume, VolumeError},
 };
-use reconciler_core::{
+use reconciler_model::{
     effect::EffectFailure,
     id::{LogicalNodeId, Uuid},
     image::StoredImage,

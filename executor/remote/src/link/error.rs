@@ -1,6 +1,6 @@
 //! Classifies the failures of `ssh`, whose exit code is 255 for all of them.
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass},
     redact::Redacted,
 };

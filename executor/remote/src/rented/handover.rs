@@ -5,7 +5,7 @@
 //! translated back. The old node and its `{data}` are removed when the new node is created.
 
 use executor_plugin::{EffectContext, NodeRef, Provider as _};
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, FailureClass, LeaseRevision, OwnedLease},
     id::Uuid,
     observed::{LeaseFacts, ProviderMetadata},

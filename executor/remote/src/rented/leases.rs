@@ -13,7 +13,7 @@ use executor_plugin::{
     Abilities, Backend, BoxFuture, Capabilities, EffectContext, Leased, Provider as _,
     ProviderPlugin, ResourceDirectory, Warning, Warnings, mutex::locked,
 };
-use reconciler_core::{
+use reconciler_model::{
     drift::DriftKind,
     effect::{
         Certainty, EffectFailure, FailureClass, HookSight, Inspection, Listing, NodeRequest,
@@ -74,7 +74,7 @@ async fn peer_address(
 }
 
 fn is_stopped(lease: &LeaseFacts) -> bool {
-    lease.handle.get(reconciler_core::observed::ProviderMetadata::STOPPED).is_some()
+    lease.handle.get(reconciler_model::observed::ProviderMetadata::STOPPED).is_some()
 }
 
 /// The machine exists, whatever it says about its node.

@@ -5,7 +5,7 @@ use std::{fs, path::PathBuf, time::Duration};
 use executor_plugin::{
     AccessError, LogChunk, LogRequest, LogSender, Provider as _, atomic_file::write_private,
 };
-use reconciler_core::id::LogicalNodeId;
+use reconciler_model::id::LogicalNodeId;
 use tokio::sync::mpsc;
 
 use super::{machine::Machine, machines::Machines};

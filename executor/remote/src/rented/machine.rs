@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use executor_plugin::{NodeRef, Provider as _, ProviderEnv};
-use reconciler_core::{
+use reconciler_model::{
     effect::{Inspection, NodeRequest, WorkloadState},
     id::{AttemptId, LogicalNodeId, RevisionDigest, Uuid},
     observed::{LeaseFacts, LeaseId, ProviderMetadata},

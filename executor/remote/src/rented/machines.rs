@@ -14,7 +14,7 @@ use executor_plugin::{
     documents::{Document, Documents},
     mutex::locked,
 };
-use reconciler_core::{
+use reconciler_model::{
     effect::NodeRequest,
     id::Uuid,
     observed::{LeaseFacts, LeaseId, ProviderMetadata},

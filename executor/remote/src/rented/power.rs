@@ -6,7 +6,7 @@ use executor_plugin::{
     BoxFuture, MachineLimit, NodeRef, ProviderPlugin as _, RentedMachines, mutex::locked,
     permit::Permit,
 };
-use reconciler_core::{
+use reconciler_model::{
     effect::{Inspection, WorkloadState},
     observed::Endpoint,
     redact::Redacted,

@@ -7,7 +7,7 @@ use executor_plugin::{
     FailedProbe, LogRequest, LogSender, Logs, NodeRef, ProbeCall, Provider as _, ProvisionPlugin,
     SessionSink, StartRequest, Stopped, Tunnels, Usage, UsageSample,
 };
-use reconciler_core::{
+use reconciler_model::{
     effect::{Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, NodeRequest},
     id::{Fence, LogicalNodeId},
     observed::{LeaseFacts, ProbeAnswer, ProviderMetadata},

@@ -7,7 +7,7 @@ use executor_plugin::{
     ExecIo, Exit, Leased, ProbeCall, Provider, ResourceDirectory, SessionSink, StartRequest,
     Stopped,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, Uuid},

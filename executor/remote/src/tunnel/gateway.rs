@@ -2,7 +2,7 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use reconciler_core::{
+use reconciler_model::{
     id::Uuid,
     observed::{Endpoint, LeaseFacts},
     redact::Redacted,

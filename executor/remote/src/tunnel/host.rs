@@ -13,7 +13,7 @@ use std::{
 
 use executor_os::ports::free_ports;
 use executor_plugin::{mutex::locked, secret::Secrets};
-use reconciler_core::{
+use reconciler_model::{
     id::Uuid,
     observed::{LeaseFacts, LeaseId},
 };

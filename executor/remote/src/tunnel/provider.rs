@@ -10,7 +10,7 @@ use std::{
 use executor_plugin::{
     BoxFuture, EffectContext, FailedProbe, Leased, NodeRef, Provider, ProviderEnv, Tunnels,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::JoinMode,
     effect::{Certainty, EffectFailure, Listing, NodeRequest, WorkloadState},
     id::Uuid,

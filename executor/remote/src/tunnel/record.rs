@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use reconciler_core::{
+use reconciler_model::{
     id::Uuid,
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
 };

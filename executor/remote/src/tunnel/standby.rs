@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use executor_plugin::NodeRef;
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 use tokio::sync::Mutex;
 
 use super::{

@@ -14,7 +14,7 @@ use executor_plugin::{
     secret::Shipped,
     volume::Volume,
 };
-use reconciler_core::{
+use reconciler_model::{
     desired::{HookPoint, NodeSpec},
     effect::{Certainty, EffectFailure, FailureClass, HookRun, NodeRequest},
     id::{

@@ -10,7 +10,7 @@ use std::{
 
 use executor_plugin::{ImageLoader, Stage, StageSink};
 use executor_source::{Store, image::Saved, pack};
-use reconciler_core::effect::EffectFailure;
+use reconciler_model::effect::EffectFailure;
 use serde::{Deserialize, Serialize};
 use tokio::{
     sync::{Mutex, mpsc},

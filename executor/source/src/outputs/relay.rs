@@ -11,7 +11,7 @@ use std::{
 };
 
 use executor_plugin::atomic_file::if_found;
-use reconciler_core::id::LogicalNodeId;
+use reconciler_model::id::LogicalNodeId;
 use serde::{Deserialize, Serialize};
 
 use super::{

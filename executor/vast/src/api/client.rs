@@ -11,7 +11,7 @@ use executor_plugin::{
     mutex::locked,
     secret::{Missing, Secret, Secrets},
 };
-use reconciler_core::desired::{BootSpec, SecretRef};
+use reconciler_model::desired::{BootSpec, SecretRef};
 use reqwest::{Client, Method, RequestBuilder, Response, Url, redirect::Policy};
 use serde_json::Value;
 use tokio::time::sleep_until;

@@ -25,10 +25,10 @@ pub use explain::{
 };
 pub use node::rules::reconcile_node;
 pub use pass::{Pass, ReconcilePlan, Start, decide, decide_some, reconcile, reconcile_some};
+pub use reconciler_model::routing::{connection_wait, serving, serving_without_ssh};
 pub use resources::{
     demand::{resource_demand, resource_steps},
     outlook::{OutstandingResource, resource_outlook},
-    routing::{connection_wait, serving, serving_without_ssh},
 };
 pub use rollout::caution::{completes_canary, is_unproven};
 #[doc(hidden)]

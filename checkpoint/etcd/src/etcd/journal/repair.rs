@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use reconciler_core::id::PlanHash;
+use reconciler_model::id::PlanHash;
 
 use super::replace::Kept;
 use crate::{

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use reconciler_core::{id::Uuid, time::Timestamp};
+use reconciler_model::{id::Uuid, time::Timestamp};
 use rusqlite::{Connection, OpenFlags, backup::Backup, ffi};
 
 use super::{

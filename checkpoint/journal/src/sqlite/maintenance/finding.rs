@@ -1,6 +1,6 @@
 //! The problems that verification finds, and their severity.
 
-use reconciler_core::redact::Redacted;
+use reconciler_model::redact::Redacted;
 use serde::Serialize;
 
 /// The health of a journal.

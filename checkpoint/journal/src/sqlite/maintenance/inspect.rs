@@ -5,7 +5,7 @@ use std::{
     path::Path,
 };
 
-use reconciler_core::{
+use reconciler_model::{
     id::Uuid,
     redact::{MARK, Redacted, arguments, is_secret_key},
 };

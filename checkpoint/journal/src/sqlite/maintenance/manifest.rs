@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use reconciler_core::{
+use reconciler_model::{
     id::{Fence, Generation, RunName, Uuid},
     time::Timestamp,
 };

@@ -5,7 +5,7 @@
 
 use std::path::{Path, PathBuf};
 
-use reconciler_core::{
+use reconciler_model::{
     desired::{ClusterShape, GroupKind},
     id::{Generation, LogicalNodeId, PlanHash, Uuid},
     observed::{Backoff, NodeRecord},

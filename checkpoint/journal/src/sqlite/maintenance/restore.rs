@@ -7,7 +7,7 @@
 
 use std::path::{Path, PathBuf};
 
-use reconciler_core::{
+use reconciler_model::{
     id::{Fence, IdError, PlanHash, RunName, Uuid},
     time::Timestamp,
 };

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use reconciler_core::redact::Redacted;
+use reconciler_model::redact::Redacted;
 use rusqlite::Connection;
 use serde::Serialize;
 
@@ -104,7 +104,7 @@ pub(crate) fn check(
         objects(&tx, &mut findings).map_err(|error| OpenError::schema(file, error))?;
         verify_rows::check(&tx, &mut findings).map_err(sql)?;
         verify_references::check(&tx, &mut findings).map_err(sql)?;
-        Manifest::of(&tx, reconciler_core::time::Timestamp::default()).map_err(sql)
+        Manifest::of(&tx, reconciler_model::time::Timestamp::default()).map_err(sql)
     };
     match all() {
         Ok(manifest) => Ok(Report::new(file, manifest, findings)),

@@ -1,6 +1,6 @@
 //! Verifies the invariants between rows: rising fences, valid references and unique serials.
 
-use reconciler_core::{id::Uuid, observed::NodeRecord, redact::Redacted};
+use reconciler_model::{id::Uuid, observed::NodeRecord, redact::Redacted};
 use rusqlite::Connection;
 
 use super::finding::{Finding, Integrity};

@@ -1,6 +1,6 @@
 //! Decodes every row, and reports each bad one with its consequence for a driver.
 
-use reconciler_core::{checkpoint::StepMark, effect::Action, redact::Redacted};
+use reconciler_model::{checkpoint::StepMark, effect::Action, redact::Redacted};
 use rusqlite::{Connection, Row, types::Type};
 
 use super::finding::{Finding, Integrity};

@@ -4,7 +4,7 @@
 
 use std::sync::{Arc, atomic::AtomicBool};
 
-use reconciler_core::id::Fence;
+use reconciler_model::id::Fence;
 use rusqlite::{Connection, params_from_iter, types::ToSqlOutput};
 
 use super::{

@@ -5,7 +5,7 @@ use std::{
     os::unix::fs::OpenOptionsExt as _,
 };
 
-use reconciler_core::id::Fence;
+use reconciler_model::id::Fence;
 use rusqlite::{Connection, TransactionBehavior, config::DbConfig};
 
 use super::{

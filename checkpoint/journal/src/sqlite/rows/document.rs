@@ -5,7 +5,7 @@
 use std::io;
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use reconciler_core::time::Timestamp;
+use reconciler_model::time::Timestamp;
 use rusqlite::{Connection, OptionalExtension as _, Row, params, types::Type};
 use serde::{Deserialize, Serialize};
 

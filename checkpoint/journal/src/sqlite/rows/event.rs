@@ -1,6 +1,6 @@
 //! Rows of the `event` and `pass` tables.
 
-use reconciler_core::{id::PassNumber, redact::Redacted, time::Timestamp};
+use reconciler_model::{id::PassNumber, redact::Redacted, time::Timestamp};
 use rusqlite::{Connection, Row, params};
 
 use crate::{

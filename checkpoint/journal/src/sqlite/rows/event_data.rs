@@ -7,7 +7,7 @@
 //!
 //! One row has the data of one commit. Its key ends with the number of its last event.
 
-use reconciler_core::time::Timestamp;
+use reconciler_model::time::Timestamp;
 use rusqlite::{Connection, Row};
 use serde::{Deserialize, Serialize};
 

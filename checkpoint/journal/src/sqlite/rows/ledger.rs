@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use reconciler_core::cost::Ledger;
+use reconciler_model::cost::Ledger;
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
 use super::recovered::checked_json;

@@ -1,6 +1,6 @@
 //! Rows of the `operation` table.
 
-use reconciler_core::{
+use reconciler_model::{
     id::{Fence, OperationId},
     saga::Compensation,
     time::Timestamp,

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use reconciler_core::{
+use reconciler_model::{
     id::{Fence, OperationId},
     ownership::{ControllerId, HandoffTarget, HolderLife, LeaseLength, OperationLease, reclaim},
     time::{Millis, Timestamp},

@@ -1,6 +1,6 @@
 //! The single row of the `owner` table, which holds the fence.
 
-use reconciler_core::{id::Fence, time::Timestamp};
+use reconciler_model::{id::Fence, time::Timestamp};
 use rusqlite::{Connection, OptionalExtension, Row, params};
 
 use crate::{

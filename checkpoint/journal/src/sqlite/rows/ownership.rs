@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use reconciler_core::{
+use reconciler_model::{
     id::{AttemptId, AttemptOrdinal, Fence, LogicalNodeId, OperationId, ProviderName},
     observed::NodeRecord,
     ownership::{

@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use reconciler_core::{
+use reconciler_model::{
     hold::Hold,
     id::{
         Fence, GroupId, LogicalNodeId, OperationId, PassNumber, PlanHash, PlanSerial,

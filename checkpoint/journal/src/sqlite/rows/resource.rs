@@ -1,6 +1,6 @@
 //! Reads the records of volumes, networks and services.
 
-use reconciler_core::{id::ResourceId, resource::ResourceRecord};
+use reconciler_model::{id::ResourceId, resource::ResourceRecord};
 use rusqlite::{Connection, Row, types::Type};
 
 use super::recovered::{check_structure, checked_json};

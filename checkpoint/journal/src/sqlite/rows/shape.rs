@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use reconciler_core::{desired::ClusterShape, redact::Redacted, time::Timestamp};
+use reconciler_model::{desired::ClusterShape, redact::Redacted, time::Timestamp};
 use rusqlite::{Row, types::Type};
 
 use crate::{

@@ -1,6 +1,6 @@
 //! Rows of the `step` table.
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{ActionKind, CommandKind},
     id::{AttemptId, AttemptOrdinal, Fence, OperationId, StepId},
     redact::Redacted,

@@ -1,6 +1,6 @@
 //! Reads a table past its unreadable rows, and reports them.
 
-use reconciler_core::{id::OperationId, redact::Redacted};
+use reconciler_model::{id::OperationId, redact::Redacted};
 use rusqlite::{Connection, Row};
 
 use crate::{

@@ -4,7 +4,7 @@
 //! ordinary history. Identifying columns (id, group, plan and fence; a step's slot, attempt and
 //! key) are never invented. A row in which those are unreadable stays until compaction deletes it.
 
-use reconciler_core::{
+use reconciler_model::{
     checkpoint::{
         Direction, OperationCheckpoint, OperationMarks, StepCheckpoint, StepMark, derive_operation,
     },
@@ -56,7 +56,7 @@ impl Apply<'_> {
             let read = OperationRow::read(row);
             let is_intact = read.as_ref().is_ok_and(|operation| operation.checkpoint.is_ok());
             let target_ok = compensation(row).is_ok();
-            let plan_ok = parsed_if_any::<reconciler_core::id::PlanHash>(row, "rollback_plan");
+            let plan_ok = parsed_if_any::<reconciler_model::id::PlanHash>(row, "rollback_plan");
             let checkpoint: Result<OperationCheckpoint, _> =
                 row.get_ref("checkpoint")?.as_str().unwrap_or_default().parse();
             Ok((

@@ -3,7 +3,7 @@
 //! A rejected commit may be partly applied, and the writer must roll it back. A database error
 //! stops the store.
 
-use reconciler_core::{
+use reconciler_model::{
     id::{LogicalNodeId, OperationId, ProviderName},
     ownership::{Demand, Identity, Ownership},
     time::Timestamp,

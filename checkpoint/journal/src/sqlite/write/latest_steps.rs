@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use reconciler_core::{
+use reconciler_model::{
     checkpoint::{CheckpointClass, Direction, StepCheckpoint, StepMark},
     effect::{ActionKind, CommandKind},
     id::{LogicalNodeId, OperationId, StepId},

@@ -1,6 +1,6 @@
 //! The SQL for operations, steps and operation leases.
 
-use reconciler_core::{
+use reconciler_model::{
     checkpoint::{Direction, OperationCheckpoint, OperationMarks, StepCheckpoint},
     effect::{ActionKind, CommandKind, Intent},
     id::{GroupId, OperationId, PlanHash, StepId},

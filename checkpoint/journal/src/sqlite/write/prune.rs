@@ -3,7 +3,7 @@
 //! Open operations and steps with an unknown outcome are never pruned. Neither is the newest row of
 //! a table, so that no id is reused.
 
-use reconciler_core::{
+use reconciler_model::{
     desired::Retention,
     time::{Millis, Timestamp},
 };

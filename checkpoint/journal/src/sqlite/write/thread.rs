@@ -15,7 +15,7 @@ use std::{
     time::Duration,
 };
 
-use reconciler_core::id::{Fence, OperationId, PlanHash};
+use reconciler_model::id::{Fence, OperationId, PlanHash};
 use rusqlite::ErrorCode;
 
 use super::transaction::{Database, Written};

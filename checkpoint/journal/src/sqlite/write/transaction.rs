@@ -9,7 +9,7 @@ use std::{
     sync::{Arc, atomic::AtomicBool},
 };
 
-use reconciler_core::{id::OperationId, time::Timestamp};
+use reconciler_model::{id::OperationId, time::Timestamp};
 use rusqlite::{Connection, ErrorCode};
 
 use super::{

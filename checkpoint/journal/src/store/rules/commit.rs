@@ -1,6 +1,6 @@
 //! The order of a commit's writes, and the rules for shapes and plans.
 
-use reconciler_core::{id::Fence, ownership::ControllerId, time::Timestamp};
+use reconciler_model::{id::Fence, ownership::ControllerId, time::Timestamp};
 
 use super::{operations, operations::OperationRows, ownership};
 use crate::{

@@ -3,7 +3,7 @@
 //! Operations are opened and turned first. Then the steps are written, the checkpoints are derived
 //! from them, and operations are closed.
 
-use reconciler_core::{
+use reconciler_model::{
     checkpoint::{
         Direction, OperationCheckpoint, OperationMarks, StepCheckpoint, StepMark, derive_operation,
     },

@@ -3,7 +3,7 @@
 //! A row is written together with the intent to create a lease, before the provider is called. It
 //! is deleted once the lease is confirmed gone. `reconciler-core` defines the transitions.
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{CommandKind, Intent},
     id::{Fence, LogicalNodeId, ProviderName},
     observed::NodeRecord,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use hyper::{Method, http::request::Builder};
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::support::{Node, Protocol, Site, entry, get, rule, stream, text};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use reconciler_core::id::Uuid;
+use reconciler_model::id::Uuid;
 
 use super::support::{Node, Site, entry, get, rule};
 use crate::protocol::{Login, Options};

@@ -2,7 +2,7 @@
 
 use std::sync::atomic::Ordering;
 
-use reconciler_core::{
+use reconciler_model::{
     observed::answers::{Period, Tally, Update},
     time::Timestamp,
 };

@@ -10,7 +10,7 @@ use base64::{
     Engine as _,
     engine::general_purpose::{GeneralPurpose, STANDARD, URL_SAFE},
 };
-use reconciler_core::redact::shows;
+use reconciler_model::redact::shows;
 
 /// Shorter values are not redacted, because they would match ordinary words.
 const LEN_MIN: usize = 6;

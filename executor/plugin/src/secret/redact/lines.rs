@@ -3,7 +3,7 @@
 //! Output is released in whole lines, so that a chunk boundary cannot separate a key from its
 //! value.
 
-use reconciler_core::redact::output_line;
+use reconciler_model::redact::output_line;
 
 use super::stream::Cleaner;
 

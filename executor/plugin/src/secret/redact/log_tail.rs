@@ -1,6 +1,6 @@
 //! Extracts the last lines of a workload's output, safe to store and show.
 
-use reconciler_core::redact::{LINE_BREAK, Redacted};
+use reconciler_model::redact::{LINE_BREAK, Redacted};
 
 use crate::progress_bar::last_drawing;
 
@@ -10,7 +10,7 @@ pub const TAIL_LINES: usize = 20;
 pub const TAIL_LINES_READ: usize = 400;
 /// Maximum bytes in a tail. It leaves room for a prefix about the exit status within the limit on
 /// free text, so that the last line is never truncated.
-const TAIL_BYTES: usize = reconciler_core::limits::TEXT_LEN_MAX - 128;
+const TAIL_BYTES: usize = reconciler_model::limits::TEXT_LEN_MAX - 128;
 
 /// The last lines of `text`, from which known secret values must already be removed. `whole` is
 /// true if `text` starts at the beginning of the output.

@@ -2,7 +2,7 @@
 
 use std::{fmt, ops::Range};
 
-use reconciler_core::redact::MARK;
+use reconciler_model::redact::MARK;
 
 use super::{
     encodings,

@@ -4,7 +4,7 @@
 //! Providers already redact output before they truncate it. This is a second pass, applied to
 //! everything on its way out.
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{HookSight, HookState, Inspection, Listing, OwnedLease, WorkloadState},
     id::GroupId,
     redact::Redacted,

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use reconciler_core::redact::shows;
+use reconciler_model::redact::shows;
 
 use super::encodings::{Form, is_base64};
 

@@ -119,7 +119,7 @@ impl Cleaner {
 
 #[cfg(test)]
 mod tests {
-    use reconciler_core::redact::MARK;
+    use reconciler_model::redact::MARK;
 
     use super::*;
 

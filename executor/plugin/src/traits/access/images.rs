@@ -1,6 +1,6 @@
 //! Access to the images that a provider keeps on its engines.
 
-use reconciler_core::{id::Uuid, image::StoredImage};
+use reconciler_model::{id::Uuid, image::StoredImage};
 
 use super::node::AccessError;
 use crate::traits::BoxFuture;

@@ -1,6 +1,6 @@
 //! The output of a slot, as a provider reads it.
 
-use reconciler_core::id::{LogicalNodeId, Uuid};
+use reconciler_model::id::{LogicalNodeId, Uuid};
 use serde::{Deserialize, Serialize};
 use tokio::sync::mpsc;
 

@@ -1,6 +1,6 @@
 //! Names the attempt that a call is about.
 
-use reconciler_core::{
+use reconciler_model::{
     effect::NodeRequest,
     id::Uuid,
     observed::{Endpoint, LeaseFacts, NodeRecord, ProviderMetadata},

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use reconciler_core::{observed::Endpoint, redact::Redacted};
+use reconciler_model::{observed::Endpoint, redact::Redacted};
 
 use super::NodeRef;
 use crate::{BoxFuture, permit::Permit};

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use reconciler_core::{
+use reconciler_model::{
     id::{AttemptId, Uuid},
     observed::conditions::Disk,
     redact::Redacted,

@@ -2,7 +2,7 @@
 
 use std::{net::SocketAddr, time::Instant};
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, NodeRequest},
     observed::LeaseFacts,
     redact::Redacted,

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, future::ready, net::IpAddr, sync::Arc, time::Duration};
 
-use reconciler_core::{
+use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, ResourceKind, RevisionDigest, Uuid},

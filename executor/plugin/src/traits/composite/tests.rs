@@ -2,7 +2,7 @@
 
 use std::{future::ready, sync::Arc, time::Duration};
 
-use reconciler_core::{
+use reconciler_model::{
     effect::{EffectFailure, HookSight, Inspection, Listing, NodeRequest, WorkloadState},
     id::{AttemptId, AttemptOrdinal, Fence, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},

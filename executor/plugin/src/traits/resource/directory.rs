@@ -5,7 +5,7 @@ use std::{
     sync::{Arc, PoisonError, RwLock},
 };
 
-use reconciler_core::{
+use reconciler_model::{
     desired::{ClusterShape, GroupKind, NodeSpec},
     id::{GroupId, ResourceId},
     resource::ResourceRecord,

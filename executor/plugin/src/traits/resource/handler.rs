@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use reconciler_core::{
+use reconciler_model::{
     effect::EffectFailure,
     id::{Fence, GroupId, RunName, Uuid},
     observed::{LeaseFacts, ProviderMetadata},

@@ -5,7 +5,7 @@ use std::{
     time::UNIX_EPOCH,
 };
 
-use reconciler_core::{
+use reconciler_model::{
     id::{ResourceName, Uuid},
     time::Timestamp,
 };

@@ -9,7 +9,7 @@ use std::{
     sync::atomic::AtomicBool,
 };
 
-use reconciler_core::id::LogicalNodeId;
+use reconciler_model::id::LogicalNodeId;
 use sha2::{Digest as _, Sha256};
 
 use super::{
@@ -173,7 +173,7 @@ pub(in crate::volume) fn key(path: &Path) -> [u8; 16] {
 
 #[cfg(test)]
 mod tests {
-    use reconciler_core::{desired::VolumeSpec, id::Uuid};
+    use reconciler_model::{desired::VolumeSpec, id::Uuid};
 
     use super::*;
     use crate::volume::Volume;

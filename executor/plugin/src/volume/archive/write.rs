@@ -8,7 +8,7 @@ use std::{
 };
 
 use executor_os::files::{NewFile, release_cache};
-use reconciler_core::id::LogicalNodeId;
+use reconciler_model::id::LogicalNodeId;
 
 use super::{
     digest::{BUFFER, Digesting},

@@ -5,4 +5,3 @@
 pub(super) mod demand;
 pub(super) mod gate;
 pub(super) mod outlook;
-pub(super) mod routing;

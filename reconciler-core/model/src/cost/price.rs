@@ -8,7 +8,7 @@ use crate::{
 
 /// The hourly price of an attempt's lease: the reported one, or else the highest that it can have.
 /// `None` if neither is known.
-pub(super) fn of_attempt(record: &NodeRecord, prices: &Prices) -> Option<Money> {
+pub fn of_attempt(record: &NodeRecord, prices: &Prices) -> Option<Money> {
     let reported = record.stage.lease().and_then(LeaseFacts::price);
     reported.or_else(|| prices.highest(&record.spec.provider, record.revision))
 }

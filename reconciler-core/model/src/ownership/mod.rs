@@ -13,8 +13,9 @@ pub use finalizer::{Finalizer, FinalizerState, Finalizers, ResourceStatus, holds
 pub use handoff::{Claimed, HandoffRefusal, HandoffTarget, Mismatch, hand_off, reclaim};
 pub use row::{Identity, Ownership, OwnershipError, OwnershipState, is_unremarkable};
 
+// The names of release 0.1.
 #[doc(hidden)]
-pub use crate::compat::ownership::*;
+pub use self::{OwnershipState as Tenure, ResourceStatus as Standing};
 pub use crate::{
     desired::placement::capacity::{Capacity, Demand, Resource},
     effect::admission::Admission,

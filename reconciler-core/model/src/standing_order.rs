@@ -1,0 +1,59 @@
+//! A host's order to restart a crashed service while no driver supervises it, and its backoff.
+#![allow(missing_docs, reason = "internal")]
+
+use serde::{Deserialize, Serialize};
+
+use crate::{
+    desired::RestartPolicy,
+    effect::{ExitStatus, NodeRequest},
+    id::SessionId,
+    observed::{LeaseFacts, delay},
+    time::{Millis, Timestamp},
+};
+
+/// How often a driver renews its orders, which tells a host that it supervises the run.
+pub const RENEWAL_PERIOD: Millis = Millis::from_secs(3);
+/// A host carries out its orders once they have not been renewed for this long.
+pub const SILENCE: Millis = Millis::from_secs(10);
+/// The backoff begins again after a workload has run for this long.
+const STABLE_AFTER: Millis = Millis::from_secs(10);
+
+/// The order to start one workload again on its lease.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Order {
+    pub request: NodeRequest,
+    pub lease: LeaseFacts,
+    /// The session that the driver started.
+    pub session: SessionId,
+    pub restart: RestartPolicy,
+    /// True for a service that is restarted only after a failure.
+    pub may_complete: bool,
+}
+
+/// A host's recent restarts of one workload, from which the backoff follows.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Streak {
+    restarts: u32,
+    started_at: Timestamp,
+    /// Set from the first sight of an exit until the restart.
+    due_at: Option<Timestamp>,
+}
+
+impl Streak {
+    /// Notes that the workload of `order` has exited, and returns true once it is to be started.
+    pub fn is_due(&mut self, order: &Order, status: &ExitStatus, now: Timestamp) -> bool {
+        if order.may_complete && *status == ExitStatus::Code(0) {
+            return false;
+        }
+        if self.due_at.is_none() && now.since(self.started_at) >= STABLE_AFTER {
+            self.restarts = 0;
+        }
+        let backoff = delay(&order.restart, self.restarts, order.request.attempt);
+        now >= *self.due_at.get_or_insert(now.after(backoff))
+    }
+
+    /// Notes the end of a start, whether or not it has succeeded.
+    pub const fn note_start(&mut self, now: Timestamp) {
+        *self = Self { restarts: self.restarts.saturating_add(1), started_at: now, due_at: None };
+    }
+}
