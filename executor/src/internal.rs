@@ -4,7 +4,7 @@
 /// a host.
 #[doc(hidden)]
 pub mod boot_files {
-    pub use executor_plugin::boot_files::{BYTES_MAX, digest};
+    pub use executor_util::boot_files::{BYTES_MAX, digest};
 }
 
 /// Tests whether a port of this machine is taken.
@@ -17,7 +17,7 @@ pub mod host_port {
 /// file that validates also starts.
 #[doc(hidden)]
 pub mod placeholder {
-    pub use executor_plugin::placeholder::{
+    pub use executor_util::placeholder::{
         Address, BRACE, DATA, EMBEDDED_PREFIX, PORT, PREFIXES, Placeholder, below_data,
         below_volume, find, uses_data, uses_port, words,
     };
@@ -39,7 +39,7 @@ pub mod token_bucket {
 /// Variables for `${NAME}`, from the environment and from env files.
 #[doc(hidden)]
 pub mod variables {
-    pub use executor_plugin::variables::{
+    pub use executor_secret::variables::{
         EnvFileError, EnvReference, ExpandError, Piece, Variable, Variables, expand,
     };
 }

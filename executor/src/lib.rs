@@ -21,9 +21,11 @@
 //!
 //! The features `docker`, `kubernetes` and `vast` enable the providers of those names.
 //!
-//! May depend on: `executor-agent`, `executor-dispatch`, `executor-docker`, `executor-exec`,
-//! `executor-gateway`, `executor-host`, `executor-kit`, `executor-kubernetes`, `executor-os`,
-//! `executor-plugin`, `executor-process`, `executor-proxy`, `executor-ssh`, `executor-vast`.
+//! May depend on: `executor-agent`, `executor-agent-api`, `executor-dispatch`, `executor-docker`,
+//! `executor-exec`, `executor-gateway`, `executor-host`, `executor-kit`, `executor-kubernetes`,
+//! `executor-logs`, `executor-os`, `executor-output`, `executor-plugin`, `executor-process`,
+//! `executor-proxy`, `executor-secret`, `executor-ssh`, `executor-util`, `executor-vast`,
+//! `executor-volume`.
 
 mod compat;
 mod internal;
@@ -49,7 +51,7 @@ pub mod agent {
     pub use executor_agent::{
         AgentError, Ended, Settings, SettingsError, exec_as_agent_child, run,
     };
-    pub use executor_plugin::agent_api::join_token::Grants;
+    pub use executor_agent_api::join_token::Grants;
 
     pub mod protocol {
         //! The protocol between an agent and its driver: newline-delimited JSON over TLS.
@@ -57,7 +59,7 @@ pub mod agent {
         //! The agent sends a [`Greeting`] first. A frame that cannot be parsed ends the connection, and the
         //! agent reconnects.
 
-        pub use executor_plugin::agent_api::protocol::{
+        pub use executor_agent_api::protocol::{
             ATTEMPT_VAR, Answer, CERT_VAR, DRIVER_NAME, DRIVER_VAR, FENCE_VAR, Frames, FromAgent,
             Greeting, Hello, PORTS_VAR, ProbeRequest, RUN_VAR, SLOT_VAR, TAIL_BYTES, TOKEN_VAR,
             ToAgent, VERSION, Welcome, send,
@@ -94,7 +96,7 @@ pub mod dispatch {
 pub mod logs {
     //! Merges the output of many slots into one stream of lines that are safe to show.
 
-    pub use executor_plugin::logs::{
+    pub use executor_logs::{
         LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery, LogReader, LogRun,
         LogSlot, LogSource, from_factory, from_tail, without_colours,
     };
@@ -110,9 +112,7 @@ pub mod output {
     //! Output files on this machine: rotation, reading across rotations, and the archive of previous
     //! attempts.
 
-    pub use executor_plugin::output::{
-        More, OutputReader, older, prune_archives, prune_daily_logs,
-    };
+    pub use executor_output::{More, OutputReader, older, prune_archives, prune_daily_logs};
 }
 
 pub mod plugin {
@@ -145,13 +145,13 @@ pub mod plugin {
 pub mod secret {
     //! Reads the secrets of nodes, and redacts their values from all text that is stored or shown.
 
-    pub use executor_plugin::secret::{Lines, Missing, Secret, SecretEnv, Secrets};
+    pub use executor_secret::{Lines, Missing, Secret, SecretEnv, Secrets};
 
     #[doc(hidden)]
     pub mod credential {
         //! Detects plaintext credentials in commands and values.
 
-        pub use executor_plugin::secret::credential::{
+        pub use executor_secret::credential::{
             any_in, find, has_token, is_credential_variable, is_in_header, is_setting, values,
         };
     }
@@ -172,7 +172,7 @@ pub mod supply {
 pub mod volume {
     //! Declared volumes: their lifecycle, and snapshots, backups and restores of their content.
 
-    pub use executor_plugin::volume::{
+    pub use executor_volume::{
         FileProperty, Manifest, NotKept, Restored, SavedCopy, Snapshots, Volume, VolumeError,
         VolumeReport, VolumeStore, VolumeUser,
     };

@@ -5,7 +5,8 @@
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-doctor`,
 //! `driver-documents`, `driver-gateway`, `driver-protocol`, `executor-agent`, `executor-dispatch`,
-//! `executor-kit`, `executor-os`, `executor-plugin`, `executor-proxy`, `reconciler-core`.
+//! `executor-kit`, `executor-logs`, `executor-os`, `executor-plugin`, `executor-proxy`,
+//! `executor-secret`, `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;

@@ -2,7 +2,7 @@
 
 use std::{borrow::Cow, fmt::Write as _};
 
-use executor_plugin::logs::{LogNotice, LogOrigin, LogQuery};
+use executor_logs::{LogNotice, LogOrigin, LogQuery};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Default, Deserialize)]

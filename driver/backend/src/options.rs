@@ -10,8 +10,10 @@ use driver_config::{
 };
 use executor_plugin::{
     BuildError, Capabilities, OptionProblem, Provider, ProviderEnv, ProviderFactory,
-    ProviderOptions, documents::Documents, secret::Secrets,
+    ProviderOptions,
 };
+use executor_secret::Secrets;
+use executor_util::documents::Documents;
 use reconciler_core::{
     desired::ClusterShape,
     id::{ProviderName, RunName, Uuid},

@@ -5,7 +5,7 @@ use std::{
     path::Path,
 };
 
-use executor_plugin::variables::{Piece, expand};
+use executor_secret::variables::{Piece, expand};
 
 use crate::{Build, parse::source};
 

@@ -9,11 +9,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::{
-    atomic_file::{if_found, write_private},
-    secret::{Secrets, Shipped},
-    volume::create_private_dir,
-};
+use executor_secret::{Secrets, Shipped};
+use executor_util::atomic_file::{if_found, write_private};
+use executor_volume::create_private_dir;
 use reconciler_core::desired::{BootSpec, ClusterShape, SecretRef};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -142,8 +140,8 @@ impl SecretValues {
         let secrets = Secrets::new(base.to_owned());
         let read = |reference: SecretRef| {
             let secret_env = BTreeMap::from([(String::new(), reference.clone())]);
-            let text = |env: executor_plugin::secret::SecretEnv| {
-                env.values().map(executor_plugin::secret::Secret::expose).collect::<String>()
+            let text = |env: executor_secret::SecretEnv| {
+                env.values().map(executor_secret::Secret::expose).collect::<String>()
             };
             let boot = BootSpec { secret_env: secret_env.clone(), ..BootSpec::default() };
             let value = secrets.resolve(&boot).map(text);

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fmt, path::PathBuf};
 
-use executor_plugin::variables::Variables;
+use executor_secret::variables::Variables;
 use reconciler_core::{id::Uuid, release::EnvFiles};
 
 /// The overlays, env files and variables with which a config file is loaded.

@@ -4,8 +4,8 @@
 //! module that parses the user's TOML. `reconciler-core` decides what a shape means, and the event
 //! loop decides when to apply it.
 //!
-//! May depend on: `checkpoint`, `driver-syntax`, `executor-plugin`, `executor-source`,
-//! `reconciler-core`.
+//! May depend on: `checkpoint`, `driver-syntax`, `executor-plugin`, `executor-secret`,
+//! `executor-source`, `executor-util`, `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod applied;

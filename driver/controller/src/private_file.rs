@@ -3,7 +3,7 @@
 use std::{io, path::Path};
 
 use checkpoint::local::make_dir;
-use executor_plugin::atomic_file;
+use executor_util::atomic_file;
 
 /// Creates or replaces the file at `path`. The content is synced before it is renamed into place.
 ///

@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use driver_config::ProviderSupport;
-use executor_plugin::{Capabilities, secret::Secrets};
+use executor_plugin::Capabilities;
+use executor_secret::Secrets;
 use reconciler_core::{
     id::{AttemptId, LogicalNodeId, ProviderName},
     limits,

@@ -7,7 +7,8 @@ use std::{
 
 use driver_controller::Archives;
 use driver_protocol::utc_second;
-use executor_plugin::{permit::Permit, volume::ArchiveInfo};
+use executor_plugin::permit::Permit;
+use executor_volume::ArchiveInfo;
 use reconciler_core::{
     backup::{ArchiveQuality, NewestBackup},
     desired::{Backup, BackupFile, ClusterShape, Scheduled},

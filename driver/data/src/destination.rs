@@ -2,9 +2,9 @@
 
 use std::{fs, path::Path};
 
-use executor_plugin::{
-    permit::Permit,
-    volume::{ArchiveInfo, HostPath, Volume, VolumeError, VolumeStore, create_private_dir},
+use executor_plugin::permit::Permit;
+use executor_volume::{
+    ArchiveInfo, HostPath, Volume, VolumeError, VolumeStore, create_private_dir,
 };
 use reconciler_core::{backup, desired::BackupFile};
 

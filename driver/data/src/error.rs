@@ -2,7 +2,8 @@
 
 use std::{io, path::PathBuf};
 
-use executor_plugin::{BuildError, permit::Revoked, volume::VolumeError};
+use executor_plugin::{BuildError, permit::Revoked};
+use executor_volume::VolumeError;
 use reconciler_core::{id::ProviderName, redact::Redacted, run_record::DataFailure};
 use tokio::task::JoinError;
 

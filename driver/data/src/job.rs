@@ -4,10 +4,8 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use driver_controller::{Archives, options::Options};
 use driver_work::{Task, Wake};
-use executor_plugin::{
-    permit::Permit,
-    volume::{SavedCopy, Volume, VolumeError, VolumeStore},
-};
+use executor_plugin::permit::Permit;
+use executor_volume::{SavedCopy, Volume, VolumeError, VolumeStore};
 use reconciler_core::{
     desired::ClusterShape,
     run_record::{CopyReport, DataAction, VolumeAction, VolumeWork},

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use driver_controller::options::Options;
-use executor_plugin::volume::{
+use executor_volume::{
     HostPath, Manifest, NewArchive, Volume, VolumeError, VolumeReport, VolumeStore, VolumeUser,
 };
 use reconciler_core::{desired::ClusterShape, id::LogicalNodeId};

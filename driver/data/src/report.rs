@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::volume::NotKept;
+use executor_volume::NotKept;
 use reconciler_core::run_record::{FilePath, LostProperty};
 use serde::{Serialize, de::DeserializeOwned};
 

@@ -1,7 +1,8 @@
 //! Opens the stores of a run's providers.
 
 use driver_controller::options::Options;
-use executor_plugin::{DataStore, ProviderEnv, ProviderOptions, volume::VolumeStore};
+use executor_plugin::{DataStore, ProviderEnv, ProviderOptions};
+use executor_volume::VolumeStore;
 use reconciler_core::{desired::ClusterShape, id::ProviderName};
 
 use crate::error::DataError;

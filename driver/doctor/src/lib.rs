@@ -8,7 +8,7 @@
 //! a record at its start never resumes the suite. It destroys the nodes.
 //!
 //! May depend on: `driver-backend`, `driver-config`, `driver-protocol`, `driver-work`,
-//! `executor-kit`, `executor-plugin`, `reconciler-core`.
+//! `executor-kit`, `executor-plugin`, `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod admission;

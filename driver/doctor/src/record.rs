@@ -2,7 +2,7 @@
 
 use driver_config::ProviderDecl;
 use driver_protocol::status::ProviderTestView;
-use executor_plugin::documents::Documents;
+use executor_util::documents::Documents;
 use reconciler_core::{
     id::{ProviderName, Uuid},
     time::Timestamp,

@@ -4,11 +4,10 @@ use std::{error::Error as _, fs, io, path::PathBuf, sync::Arc};
 
 use driver_backend::options::Options;
 use executor_kit::conformance::{self, Report, SuiteOptions};
-use executor_plugin::{
-    BuildError, ProviderEnv, ProviderFactory, ProviderOptions,
+use executor_plugin::{BuildError, ProviderEnv, ProviderFactory, ProviderOptions, permit::Permit};
+use executor_util::{
     atomic_file::if_found,
     documents::{Attachment, Documents, Files, attach},
-    permit::Permit,
 };
 use reconciler_core::{id::IdError, redact::Redacted};
 use tokio::task::spawn_blocking;

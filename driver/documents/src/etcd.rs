@@ -22,7 +22,7 @@ use checkpoint::{
     },
     store::OpenError,
 };
-use executor_plugin::documents::{Attachment, attach};
+use executor_util::documents::{Attachment, attach};
 
 use crate::{
     inbox, keys,

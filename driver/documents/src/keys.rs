@@ -10,7 +10,7 @@ use checkpoint::{
     model::document::DocumentWrite,
     sqlite::documents::DocumentReader,
 };
-use executor_plugin::documents::{DocumentStore as _, Files};
+use executor_util::documents::{DocumentStore as _, Files};
 
 use crate::{legacy::names, seal, time::now};
 
@@ -63,7 +63,7 @@ const IDENTITY: &str = "gateways/identity.pem";
 /// of the gateways, the hosts would refuse each other until all have a new one.
 pub fn of_driver(dir: &Path) -> io::Result<BTreeMap<String, Vec<u8>>> {
     let mut keys = files(dir)?;
-    let identity = executor_plugin::atomic_file::if_found(std::fs::read(dir.join(IDENTITY)))?;
+    let identity = executor_util::atomic_file::if_found(std::fs::read(dir.join(IDENTITY)))?;
     keys.extend(identity.map(|identity| (IDENTITY.to_owned(), identity)));
     Ok(keys)
 }

@@ -11,7 +11,7 @@
 //! Private keys are files, of which the journal has at most an encrypted copy ([`keys`]). Earlier
 //! releases kept all documents in files, which the first driver imports (`legacy`).
 //!
-//! May depend on: `checkpoint`, `executor-plugin`, `reconciler-core`.
+//! May depend on: `checkpoint`, `executor-util`, `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod etcd;
@@ -37,7 +37,7 @@ use checkpoint::{
     },
 };
 pub use etcd::{EtcdDocuments, Sharing};
-use executor_plugin::documents::{Attachment, Documents, attach, attach_default};
+use executor_util::documents::{Attachment, Documents, attach, attach_default};
 pub use legacy::{export::to_files, tokens::TOKEN_FILES};
 
 use crate::{

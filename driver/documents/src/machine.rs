@@ -5,11 +5,11 @@
 
 use std::{fs, io, path::Path};
 
-use executor_plugin::{
+use executor_util::{
     atomic_file::write_private,
     documents::{Change, Documents},
-    volume::error::if_found,
 };
+use executor_volume::error::if_found;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use serde::{Deserialize, Serialize};
 

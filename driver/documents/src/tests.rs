@@ -16,7 +16,7 @@ use checkpoint::{
         },
     },
 };
-use executor_plugin::documents::{Attachment, Documents, Files};
+use executor_util::documents::{Attachment, Documents, Files};
 use reconciler_core::id::{Fence, Uuid};
 use tempfile::TempDir;
 

@@ -12,11 +12,11 @@ use std::{
 
 use driver_work::Wake;
 use executor_gateway::protocol::{Entry, Pem, Report};
-use executor_plugin::secret::Secrets;
 use executor_proxy::{
     gateway_status::GatewayStatus,
     service::{Services, View},
 };
+use executor_secret::Secrets;
 use reconciler_core::{
     desired::SecretRef,
     id::{ResourceName, Uuid},

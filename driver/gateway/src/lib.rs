@@ -10,7 +10,7 @@
 //! - `status` sums up for `levelhead status`, and `requests` serves plans and `logs`.
 //!
 //! May depend on: `driver-protocol`, `driver-work`, `executor-gateway`, `executor-plugin`,
-//! `executor-proxy`, `reconciler-core`.
+//! `executor-proxy`, `executor-secret`, `executor-util`, `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod certificates;

@@ -4,7 +4,8 @@ use std::{io, time::Duration};
 
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_gateway::protocol::Login;
-use executor_plugin::{permit::Permit, secret::Secrets};
+use executor_plugin::permit::Permit;
+use executor_secret::Secrets;
 use reconciler_core::{desired::SecretRef, id::PlanHash, time::Timestamp};
 
 use crate::{driver::GatewayDriver, storage::blocking, stored::READ_MAX};

@@ -4,8 +4,9 @@ use std::{collections::BTreeMap, io, path::PathBuf};
 
 use driver_work::Task;
 use executor_gateway::protocol::Pem;
-use executor_plugin::{documents::Documents, permit::Permit};
+use executor_plugin::permit::Permit;
 use executor_proxy::gateway_status::GatewayStatus;
+use executor_util::documents::Documents;
 use reconciler_core::id::Uuid;
 
 use crate::{certificates, machine::Machine};

@@ -9,8 +9,9 @@ use std::{
 
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_gateway::protocol::Pem;
-use executor_plugin::{mutex::locked, permit::Permit};
+use executor_plugin::permit::Permit;
 use executor_proxy::gateway_status::GatewayStatus;
+use executor_util::mutex::locked;
 
 use crate::{
     driver::GatewayDriver,

@@ -3,7 +3,8 @@
 //! A Compose file is read into a tree whose nodes record that they were used. Whatever the
 //! conversion did not use becomes a [`Note`], so an unknown key cannot be dropped silently.
 //!
-//! May depend on: `driver-config`, `executor-plugin`, `executor-source`, `reconciler-core`.
+//! May depend on: `driver-config`, `executor-secret`, `executor-source`, `executor-util`,
+//! `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod compose;

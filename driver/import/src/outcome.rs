@@ -6,7 +6,7 @@ use std::{
 };
 
 use driver_config::{Build, parse::source::ReadError};
-use executor_plugin::variables::EnvFileError;
+use executor_secret::variables::EnvFileError;
 use serde::Serialize;
 
 /// A converted file.

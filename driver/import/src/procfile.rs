@@ -7,7 +7,7 @@ use std::{
 };
 
 use driver_config::parse::{command_line, source::Source};
-use executor_plugin::variables::Variables;
+use executor_secret::variables::Variables;
 use reconciler_core::desired::is_variable_name;
 
 use super::{

@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use executor_plugin::placeholder::{self, Placeholder};
+use executor_util::placeholder::{self, Placeholder};
 
 /// Stands for one variable in [`Template::masked`]. The input cannot contain it.
 const MARK: char = '\0';

@@ -8,7 +8,7 @@ use std::{
 };
 
 use driver_config::inputs::Inputs;
-use executor_plugin::variables::EnvFormat;
+use executor_secret::variables::EnvFormat;
 use reconciler_core::redact::ends_as_secret;
 
 use super::{
@@ -51,7 +51,7 @@ fn read_file(
     file: &str,
     outer: impl IntoIterator<Item = (String, String)>,
 ) -> Result<Values> {
-    let mut all = executor_plugin::variables::Variables::new(outer);
+    let mut all = executor_secret::variables::Variables::new(outer);
     let listed = all.read_as(directory, file, EnvFormat::Compose);
     let listed = listed.map_err(|error| ImportError::env_file(&directory.join(file), &error))?;
     let value = |name: String| {

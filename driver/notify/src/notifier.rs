@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
 
 use driver_controller::notifications::Notification;
-use executor_plugin::{documents::Documents, mutex::locked};
+use executor_util::{documents::Documents, mutex::locked};
 use reconciler_core::desired::Notify;
 use tokio::{
     sync::{broadcast, watch},

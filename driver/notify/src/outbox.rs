@@ -3,7 +3,7 @@
 use std::io;
 
 use driver_controller::notifications::Notification;
-use executor_plugin::documents::Documents;
+use executor_util::documents::Documents;
 use reconciler_core::{
     desired::{Notify, NotifyEvent},
     id::Fence,

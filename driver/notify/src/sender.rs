@@ -3,7 +3,8 @@
 use std::{error::Error, net::IpAddr, path::PathBuf, time::Duration};
 
 use driver_controller::notifications::Notification;
-use executor_plugin::{secret::Secrets, user_command::UserCommand};
+use executor_secret::Secrets;
+use executor_util::user_command::UserCommand;
 use reconciler_core::{
     desired::{NotifyEvent, Webhook},
     id::{RunName, Uuid},

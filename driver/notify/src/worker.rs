@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use executor_plugin::{documents::Documents, mutex::locked};
+use executor_util::{documents::Documents, mutex::locked};
 use reconciler_core::{desired::Notify, redact::Redacted};
 use tokio::{
     sync::watch,

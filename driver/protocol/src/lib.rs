@@ -2,7 +2,7 @@
 //!
 //! They are plain data with stable JSON names. Free text in them is already redacted.
 //!
-//! May depend on: `checkpoint`, `executor-plugin`, `reconciler-core`.
+//! May depend on: `checkpoint`, `executor-logs`, `executor-plugin`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod change;
@@ -55,9 +55,7 @@ pub use delta::RunDelta;
 pub use delta::WatchLine;
 pub use difference::{Difference, diff};
 pub use drift::DriftView;
-pub use executor_plugin::logs::{
-    LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery, LogRun,
-};
+pub use executor_logs::{LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogQuery, LogRun};
 pub use explain::{BlockerView, ExplainView, FactValue, FactView, Moment, PastView};
 pub use health::{HealthView, ReadyView};
 pub use journal::content::{EventsView, OperationStepView, OperationView};

@@ -3,7 +3,8 @@
 //! [`steps`] decides how a run moves, how it is recovered, and how its old server is retired.
 //! [`keys`] records the hosts that accept a server's SSH key, and revokes it.
 //!
-//! May depend on: `executor-plugin`, `executor-remote`, `reconciler-core`.
+//! May depend on: `executor-plugin`, `executor-remote`, `executor-secret`, `executor-util`,
+//! `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod keys;

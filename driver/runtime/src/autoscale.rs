@@ -7,8 +7,9 @@ use std::{
 };
 
 use driver_api::mailbox::message::Message;
-use executor_plugin::{secret::Secrets, user_command::UserCommand};
 use executor_proxy::service::Services;
+use executor_secret::Secrets;
+use executor_util::user_command::UserCommand;
 use reconciler_core::{desired::Autoscale, id::GroupId, observed::LoadReading};
 use tokio::{
     sync::mpsc::UnboundedSender,

@@ -31,7 +31,7 @@ pub(crate) struct Context {
     pub(crate) work: crate::work::driver::WorkState,
     /// The resource records as of the last commit, shared with the providers.
     pub(crate) directory: ResourceDirectory,
-    pub(crate) secrets: executor_plugin::secret::Secrets,
+    pub(crate) secrets: executor_secret::Secrets,
     /// Lets background work send its result to the event loop.
     pub(crate) mailbox: mpsc::UnboundedSender<Message>,
     pub(crate) clock: Clock,
@@ -54,7 +54,7 @@ impl Context {
         if self.directory.live_shape().is_none_or(|known| !Arc::ptr_eq(&known, shape)) {
             self.secrets.set_public_names(shape);
             self.secrets.follow(shape);
-            self.secrets.hide(executor_plugin::secret::written::in_shape(shape));
+            self.secrets.hide(executor_secret::written::in_shape(shape));
             if let Some(known) = self.directory.live_shape()
                 && shape.origin().kept_logs.is_empty()
             {

@@ -5,9 +5,10 @@
 //! through a `context::Context`, and asks for a pass through the `fact_queue::FactQueue`.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`, `driver-data`,
-//! `driver-doctor`, `driver-documents`, `driver-gateway`, `driver-notify`, `driver-protocol`, `driver-relocation`,
-//! `driver-work`, `executor-agent`, `executor-dispatch`, `executor-os`, `executor-plugin`,
-//! `executor-proxy`, `executor-source`, `reconciler-core`.
+//! `driver-doctor`, `driver-documents`, `driver-gateway`, `driver-notify`, `driver-protocol`,
+//! `driver-relocation`, `driver-work`, `executor-agent`, `executor-dispatch`, `executor-logs`,
+//! `executor-os`, `executor-output`, `executor-plugin`, `executor-proxy`, `executor-secret`,
+//! `executor-source`, `executor-util`, `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;

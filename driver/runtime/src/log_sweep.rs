@@ -6,7 +6,7 @@ use std::{
 };
 
 use checkpoint::local::paths::StatePaths;
-use executor_plugin::output::{prune_archives, prune_daily_logs};
+use executor_output::{prune_archives, prune_daily_logs};
 use reconciler_core::{
     desired::{Retention, RetentionLimit},
     time::Millis,

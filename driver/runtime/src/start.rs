@@ -31,7 +31,8 @@ use executor_dispatch::{
     Dispatcher, FenceReader, Settings,
     supply::{SupplyGate, Verifier},
 };
-use executor_plugin::{BuildError, Preflight, Provider, ResourceDirectory, documents::Attachment};
+use executor_plugin::{BuildError, Preflight, Provider, ResourceDirectory};
+use executor_util::documents::Attachment;
 use reconciler_core::{
     cost::Ledger,
     id::{Fence, ProviderName},

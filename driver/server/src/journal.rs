@@ -28,14 +28,11 @@ use driver_config::delivered::SecretValues;
 use driver_controller::system_clock;
 use driver_relocation::steps::directory::{Directory, Lineage};
 use executor_gateway::protocol::{Member, Request};
-use executor_plugin::{
-    ProviderOptions,
-    atomic_file::{if_found, write_private},
-    highest_fence,
-    volume::create_private_dir,
-};
+use executor_plugin::{ProviderOptions, highest_fence};
 use executor_proxy::service::Services;
 use executor_remote::link::Target;
+use executor_util::atomic_file::{if_found, write_private};
+use executor_volume::create_private_dir;
 use reconciler_core::{
     desired::ClusterShape,
     id::{Fence, ResourceName},

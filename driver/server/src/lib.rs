@@ -14,7 +14,8 @@
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
 //! `driver-protocol`, `driver-relocation`, `driver-runtime`, `executor-gateway`, `executor-os`,
-//! `executor-plugin`, `executor-proxy`, `executor-remote`, `executor-source`, `reconciler-core`.
+//! `executor-plugin`, `executor-proxy`, `executor-remote`, `executor-secret`, `executor-source`,
+//! `executor-util`, `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod checkout;

@@ -12,13 +12,14 @@ use std::{
     sync::Arc,
 };
 
-use executor_plugin::{atomic_file, volume::create_private_dir};
 use executor_remote::wire::{
     frame::Refusal,
     peer::{Ends, Incoming, Peer, Receiver, Sender, parse},
     pipes::{self, Pipes},
     transfer::{self, TransferError},
 };
+use executor_util::atomic_file;
+use executor_volume::create_private_dir;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use serde_json::Value;
 use tokio::{

@@ -113,7 +113,7 @@ fn options(shared: &SharedSim) -> Options {
         providers,
         catalogue,
         base_dir: PathBuf::from("sim"),
-        secrets: executor_plugin::secret::Secrets::default(),
+        secrets: executor_secret::Secrets::default(),
         parallelism: if defect == Some(Defect::ParallelismIgnored) { 64 } else { PARALLELISM },
         pace: Duration::ZERO,
         agents: None,

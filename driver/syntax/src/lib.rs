@@ -2,7 +2,7 @@
 //!
 //! `driver-config` gives the values their meaning.
 //!
-//! May depend on: `executor-plugin`, `reconciler-core`.
+//! May depend on: `executor-secret`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod diagnostics;

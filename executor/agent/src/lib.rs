@@ -3,7 +3,8 @@
 //! [`run()`] is the agent's main loop, configured by [`Settings`] from the environment.
 //! `reconciler-core` decides whether an agent may join, and the listener is in `driver-api`.
 //!
-//! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-model`.
+//! May depend on: `executor-agent-api`, `executor-kit`, `executor-os`, `executor-secret`,
+//! `executor-util`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod children;
@@ -14,7 +15,7 @@ mod run;
 mod settings;
 mod workload;
 
-pub use executor_plugin::agent_api::{join_token::Grants, protocol};
+pub use executor_agent_api::{join_token::Grants, protocol};
 pub use run::{AgentError, Ended, run};
 pub use settings::{Settings, SettingsError};
 pub use workload::exec_as_agent_child;

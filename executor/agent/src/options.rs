@@ -3,8 +3,8 @@
 //! Providers always stop an agent with SIGTERM, and the agent sends the configured signal in its
 //! place.
 
+use executor_agent_api::workload_env::{STDIN_VAR, STOP_SIGNAL_VAR, STOP_TARGET_VAR};
 use executor_os::sys::signal_from;
-use executor_plugin::agent_api::workload_env::{STDIN_VAR, STOP_SIGNAL_VAR, STOP_TARGET_VAR};
 use reconciler_model::desired::{StopSignal, StopTarget};
 use rustix::process::Signal;
 

@@ -11,10 +11,8 @@ use executor_kit::{
     program::{self, DIRS_VAR},
     template::{DATA_VAR, Values, VolumePaths},
 };
-use executor_plugin::{
-    placeholder,
-    secret::{Secret, SecretEnv},
-};
+use executor_secret::{Secret, SecretEnv};
+use executor_util::placeholder;
 use reconciler_model::{
     id::{Fence, LogicalNodeId, Uuid},
     observed::Endpoint,
@@ -151,7 +149,7 @@ impl Settings {
                 endpoint,
                 first_port,
                 data: variable(DATA_VAR),
-                volumes: variable(executor_plugin::agent_api::workload_env::VOLUMES_VAR)
+                volumes: variable(executor_agent_api::workload_env::VOLUMES_VAR)
                     .and_then(|paths| serde_json::from_str(&paths).ok())
                     .unwrap_or_default(),
                 program_dirs,

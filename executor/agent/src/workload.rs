@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use executor_agent_api::workload_env;
 use executor_kit::{
     pause,
     probe::{Route, over_network, with_secrets},
@@ -18,7 +19,6 @@ use executor_os::{
     executable,
     tag::{Role, Tag},
 };
-use executor_plugin::agent_api::workload_env;
 use reconciler_model::{desired::ProbeCheck, effect::ExitStatus, observed::ProbeAnswer};
 use rustix::process::{Signal, getpid, kill_process};
 use tokio::{sync::oneshot, task::JoinSet, time::timeout};
@@ -208,7 +208,7 @@ fn kill_tagged(tag: Tag) {
 }
 
 fn timed_out(time: Duration) -> Answer {
-    Answer::Failed(format!("timed out after {}", executor_plugin::duration::shown(time)))
+    Answer::Failed(format!("timed out after {}", executor_util::duration::shown(time)))
 }
 
 fn to_answer(answer: ProbeAnswer) -> Answer {

@@ -12,7 +12,9 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::{Preflight, Provider, mutex::locked, secret::Secrets};
+use executor_plugin::{Preflight, Provider};
+use executor_secret::Secrets;
+use executor_util::mutex::locked;
 use reconciler_model::{
     desired::EffectLimits,
     durable::Durable,

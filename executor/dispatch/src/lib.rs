@@ -2,7 +2,8 @@
 //!
 //! See [`Dispatcher`]. [`supply`] checks the signatures and attestations of images.
 //!
-//! May depend on: `executor-kit`, `executor-plugin`, `executor-proxy`, `reconciler-model`.
+//! May depend on: `executor-kit`, `executor-plugin`, `executor-proxy`, `executor-secret`,
+//! `executor-util`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod compat;

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use executor_plugin::mutex::locked;
 use executor_proxy::service::{CutOff, Services};
+use executor_util::mutex::locked;
 use reconciler_model::id::LogicalNodeId;
 
 use super::dispatcher::Dispatcher;

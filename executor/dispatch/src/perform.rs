@@ -6,8 +6,9 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::{EffectContext, Provider, SessionSink, StartRequest, mutex::locked};
+use executor_plugin::{EffectContext, Provider, SessionSink, StartRequest};
 use executor_proxy::service::has_addresses;
+use executor_util::mutex::locked;
 use reconciler_model::{
     effect::{
         Action, ActionKind, Certainty, CommandKind, EffectFailure, EffectOutcome, EffectResult,
@@ -134,7 +135,7 @@ async fn effect(
             // Let the call finish in the background, since cancelling could leave it half done. Its
             // result is dropped.
             tokio::spawn(rest);
-            let text = format!("timed out after {}", executor_plugin::duration::shown(timeout));
+            let text = format!("timed out after {}", executor_util::duration::shown(timeout));
             Err(ambiguous(FailureClass::TimedOut, &text))
         }
         Finish::Crashed(message) => {

@@ -2,10 +2,8 @@
 
 use std::{collections::BTreeSet, future::ready, sync::Arc};
 
-use executor_plugin::{
-    BoxFuture, Preflight, Provider,
-    secret::{Missing, Secrets},
-};
+use executor_plugin::{BoxFuture, Preflight, Provider};
+use executor_secret::{Missing, Secrets};
 use reconciler_model::{
     desired::{BootSpec, DesiredNodeShape},
     effect::{

@@ -8,10 +8,8 @@ use std::{
 };
 
 use executor_kit::probe::{Route, over_network, port_number, secret_names, with_secrets};
-use executor_plugin::{
-    FailedProbe, INDIRECT_PORTS, ProbeCall,
-    secret::{Missing, Secrets},
-};
+use executor_plugin::{FailedProbe, INDIRECT_PORTS, ProbeCall};
+use executor_secret::{Missing, Secrets};
 use reconciler_model::{
     desired::{BootSpec, Probe, ProbeCheck, ProbeKind, ProbeOptions},
     effect::NodeRequest,
@@ -162,7 +160,7 @@ async fn network_probe(
     let answer = if let Some(answer) = answer {
         answer?.ok_or_else(|| Redacted::new("the probe has no network check"))?
     } else {
-        let text = format!("timed out after {}", executor_plugin::duration::shown(timeout));
+        let text = format!("timed out after {}", executor_util::duration::shown(timeout));
         ProbeAnswer::Failed(Redacted::new(&text))
     };
     if let (ProbeAnswer::Failed(_), Some(tunnels)) = (&answer, throttled.provider.tunnels()) {

@@ -1,6 +1,7 @@
 //! Redacts secret values from reports before they leave the dispatcher.
 
-use executor_plugin::{SessionObservation, secret::Secrets};
+use executor_plugin::SessionObservation;
+use executor_secret::Secrets;
 use reconciler_model::{effect::EffectReport, observed::ProbeAnswer};
 
 use super::report::Report;

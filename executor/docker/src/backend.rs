@@ -1,6 +1,7 @@
 //! Identifies a Docker Engine, so that another engine's "no such container" is not believed.
 
-use executor_plugin::{Backend, BoxFuture, mutex::locked};
+use executor_plugin::{Backend, BoxFuture};
+use executor_util::mutex::locked;
 use reconciler_model::{effect::EffectFailure, id::Uuid};
 
 use super::{

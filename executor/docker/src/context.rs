@@ -9,9 +9,9 @@ use std::{
 
 use bollard::models::{ContainerInspectResponse, ContainerSummary};
 use executor_kit::{fence_file::check_fence, volumes::Volumes};
-use executor_plugin::{
-    EffectContext, ProviderEnv, ResourceDirectory, mutex::locked, volume::VolumeStore,
-};
+use executor_plugin::{EffectContext, ProviderEnv, ResourceDirectory};
+use executor_util::mutex::locked;
+use executor_volume::VolumeStore;
 use reconciler_model::{
     desired::{PortSpec, ProbeKind},
     id::{IdempotencyKey, LogicalNodeId, Uuid},

@@ -1,7 +1,7 @@
 //! The errors of the Docker provider, and their conversion to effect failures.
 
 use executor_kit::{fence_file::StaleFence, template::TemplateError};
-use executor_plugin::volume::{VolumeError, error::class_of};
+use executor_volume::{VolumeError, error::class_of};
 use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass},
     redact::Redacted,

@@ -130,7 +130,7 @@ impl ProviderFactory for DockerFactory {
         &self,
         options: &ProviderOptions,
         env: &ProviderEnv,
-    ) -> Result<Option<executor_plugin::volume::VolumeStore>, BuildError> {
+    ) -> Result<Option<executor_volume::VolumeStore>, BuildError> {
         Ok(Some(context(options, env)?.volumes.store))
     }
 

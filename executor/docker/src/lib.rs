@@ -9,7 +9,9 @@
 //! - `warnings`: conditions that the user should see.
 //! - `written`: the files that containers write outside their mounts.
 //!
-//! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-model`.
+//! May depend on: `executor-agent-api`, `executor-kit`, `executor-logs`, `executor-os`,
+//! `executor-output`, `executor-plugin`, `executor-secret`, `executor-util`, `executor-volume`,
+//! `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod backend;

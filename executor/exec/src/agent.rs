@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use executor_plugin::{agent_api::protocol::TOKEN_VAR, secret::Secret};
+use executor_agent_api::protocol::TOKEN_VAR;
+use executor_secret::Secret;
 use reconciler_model::desired::NodeSpec;
 
 use super::request::SecretVars;
@@ -17,7 +18,7 @@ pub(super) fn wrap_in_agent(
 ) -> NodeSpec {
     for (name, value) in agent_env
         .into_iter()
-        .chain(executor_plugin::agent_api::workload_env::settings_env(&spec, &[].into()))
+        .chain(executor_agent_api::workload_env::settings_env(&spec, &[].into()))
     {
         if name == TOKEN_VAR {
             secrets.0.insert(name.to_owned(), Secret::new(value));

@@ -3,7 +3,8 @@
 
 use std::{collections::BTreeMap, sync::Mutex, time::Instant};
 
-use executor_plugin::{Backend, BoxFuture, ProviderPlugin as _, mutex::locked};
+use executor_plugin::{Backend, BoxFuture, ProviderPlugin as _};
+use executor_util::mutex::locked;
 use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass, Listing},
     id::Uuid,

@@ -8,7 +8,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{EffectContext, json_lines, secret::Missing};
+use executor_plugin::EffectContext;
+use executor_secret::Missing;
+use executor_util::json_lines;
 use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     redact::Redacted,

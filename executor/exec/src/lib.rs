@@ -1,6 +1,7 @@
 //! Internal: the `exec` provider, which calls a user's program with JSON for each request.
 //!
-//! May depend on: `executor-kit`, `executor-plugin`, `executor-remote`, `reconciler-model`.
+//! May depend on: `executor-agent-api`, `executor-kit`, `executor-output`, `executor-plugin`,
+//! `executor-remote`, `executor-secret`, `executor-util`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agent;

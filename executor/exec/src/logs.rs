@@ -2,9 +2,8 @@
 
 use std::time::{Duration, SystemTime};
 
-use executor_plugin::{
-    AccessError, ChunkStart, LogChunk, LogRequest, LogSender, NodeRef, output::micros,
-};
+use executor_output::micros;
+use executor_plugin::{AccessError, ChunkStart, LogChunk, LogRequest, LogSender, NodeRef};
 use serde::{Deserialize, Serialize};
 
 use super::{

@@ -13,7 +13,7 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::secret::{Needles, Secrets};
+use executor_secret::{Needles, Secrets};
 use reconciler_model::effect::FailureClass;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::{
@@ -66,7 +66,7 @@ impl Program {
         let mut env: BTreeMap<_, _> = ENV_ALWAYS.iter().filter_map(|name| value(name)).collect();
         env.extend(listed);
         let words: Vec<_> = argv.iter().map(|word| word.to_string_lossy()).collect();
-        secrets.hide(executor_plugin::secret::written::in_command(&words));
+        secrets.hide(executor_secret::written::in_command(&words));
         Self { argv, directory, env, passed, secrets }
     }
 
@@ -117,7 +117,7 @@ impl Program {
                 FailureClass::TimedOut,
                 format!(
                     "the program did not respond within {}",
-                    executor_plugin::duration::shown(limit)
+                    executor_util::duration::shown(limit)
                 ),
             ),
         };

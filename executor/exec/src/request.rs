@@ -3,10 +3,9 @@
 #![expect(clippy::ref_option_ref, reason = "serde passes a field by reference")]
 
 use executor_kit::template::{TemplateError, Values, filled};
-use executor_plugin::{
-    EffectContext, placeholder,
-    secret::{Secret, SecretEnv},
-};
+use executor_plugin::EffectContext;
+use executor_secret::{Secret, SecretEnv};
+use executor_util::placeholder;
 use reconciler_model::{
     desired::NodeSpec,
     effect::LeaseRevision,

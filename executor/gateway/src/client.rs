@@ -10,11 +10,12 @@ use std::{
 };
 
 use executor_os::sockets::SocketPath;
-use executor_plugin::{atomic_file::if_found, volume::create_private_dir};
 use executor_proxy::{
     daemon::client::{exchange, with_retries},
     parts::bind,
 };
+use executor_util::atomic_file::if_found;
+use executor_volume::create_private_dir;
 use reconciler_model::id::Uuid;
 use tokio::{
     task::spawn_blocking,
@@ -170,7 +171,7 @@ async fn ensure(path: &Path, upgrades: bool) -> io::Result<()> {
     }
     create_private_dir(path)?;
     // Two runs must not both start one. The lock ends with the file.
-    let dir = executor_plugin::lock_file::open_dir(path)?;
+    let dir = executor_util::lock_file::open_dir(path)?;
     let dir = spawn_blocking(move || dir.lock().map(|()| dir)).await??;
     if is_good(path, upgrades).await? {
         return dir.unlock();

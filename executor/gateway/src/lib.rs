@@ -13,7 +13,8 @@
 //! - `state` holds the entries, and `share` is what one of them becomes.
 //! - `listeners` has the ports, and passes them to a newer gateway.
 //!
-//! May depend on: `executor-os`, `executor-plugin`, `executor-proxy`, `reconciler-model`.
+//! May depend on: `executor-os`, `executor-plugin`, `executor-proxy`, `executor-util`,
+//! `executor-volume`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod client;

@@ -8,8 +8,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use executor_plugin::mutex::locked;
 use executor_proxy::parts::{ACCEPT_PAUSE, bind, log, receive_socket, send_socket};
+use executor_util::mutex::locked;
 use reconciler_model::desired::PortSpec;
 use tokio::{
     io::AsyncWriteExt as _,

@@ -10,8 +10,9 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::{BoxFuture, mutex::locked};
+use executor_plugin::BoxFuture;
 use executor_proxy::parts::{Route, Stream, Way, keep_alive, log};
+use executor_util::mutex::locked;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,

@@ -6,8 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::{atomic_file::if_found, lock_file};
 use executor_proxy::relay::gateway_dir;
+use executor_util::{atomic_file::if_found, lock_file};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::entry::GATEWAY;

@@ -9,11 +9,11 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::{
+use executor_proxy::parts::log;
+use executor_util::{
     atomic_file::{self, if_found},
     mutex::locked,
 };
-use executor_proxy::parts::log;
 use reconciler_model::id::{Fence, PlanHash, Uuid};
 use serde::{Deserialize, Serialize};
 use tokio::{io::AsyncReadExt as _, net::UnixStream, runtime::Handle, sync::watch, time::timeout};

@@ -7,16 +7,14 @@ use std::{
     sync::atomic::AtomicBool,
 };
 
-use executor_plugin::{
-    disk::LeavingReserve,
-    volume::{ArchiveInfo, NewArchive, create_private_dir, error::cannot},
-};
 use executor_remote::wire::{
     calls::ArchiveCall,
     frame::Refusal,
     peer::{Receiver, Sender},
     transfer,
 };
+use executor_util::disk::LeavingReserve;
+use executor_volume::{ArchiveInfo, NewArchive, create_private_dir, error::cannot};
 use serde_json::Value;
 use tokio::{
     fs::{self, File},

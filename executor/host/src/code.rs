@@ -7,8 +7,7 @@ use std::{
 };
 
 use executor_plugin::{
-    ImageLoader, ImageRequest, ImageWant, Preparation, StageSink, boot_files::bundle_id,
-    permit::Permit,
+    ImageLoader, ImageRequest, ImageWant, Preparation, StageSink, permit::Permit,
 };
 use executor_remote::wire::{
     calls::not_begun,
@@ -16,6 +15,7 @@ use executor_remote::wire::{
     peer::{Receiver, Sender},
 };
 use executor_source::{id_of, tree_of};
+use executor_util::boot_files::bundle_id;
 use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, FailureClass},

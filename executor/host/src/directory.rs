@@ -18,11 +18,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{
-    atomic_file, lock_file,
-    volume::error::{cannot, if_found},
-};
 use executor_remote::wire::calls::not_begun;
+use executor_util::{atomic_file, lock_file};
+use executor_volume::error::{cannot, if_found};
 use reconciler_model::{
     effect::{EffectFailure, FailureClass},
     id::Fence,

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use executor_plugin::{EffectContext, Leased, SessionSink, boot_files};
+use executor_plugin::{EffectContext, Leased, SessionSink};
 use executor_remote::wire::{calls::Effect, frame::Refusal, peer::Sender};
+use executor_util::boot_files;
 use reconciler_model::effect::EffectFailure;
 use serde::Serialize;
 use serde_json::Value;

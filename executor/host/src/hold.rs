@@ -14,11 +14,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::{
-    atomic_file, lock_file,
-    volume::error::{cannot, if_found},
-};
 use executor_remote::wire::calls::Operator;
+use executor_util::{atomic_file, lock_file};
+use executor_volume::error::{cannot, if_found};
 use reconciler_model::id::Fence;
 use serde::{Deserialize, Serialize};
 

@@ -9,9 +9,7 @@ use std::{
 
 use executor_plugin::{
     StageSink,
-    atomic_file::{self, PRIVATE, write_private},
     journal_copy::{CopyDir, CopyOutcome},
-    volume::{create_private_dir, error::cannot},
 };
 use executor_remote::wire::{
     calls::{CopyOffer, CopyReply, this_machine},
@@ -20,6 +18,8 @@ use executor_remote::wire::{
     transfer::{self, receive_json, send_json},
 };
 use executor_source::Store;
+use executor_util::atomic_file::{self, PRIVATE, write_private};
+use executor_volume::{create_private_dir, error::cannot};
 use reconciler_model::effect::FailureClass;
 use tokio::task::spawn_blocking;
 

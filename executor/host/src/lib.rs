@@ -3,8 +3,9 @@
 //! It builds an ordinary `process` provider, and a `docker` provider if that is needed. It uses only
 //! their factories. The same program runs as the keeper of the host's standing `orders`.
 //!
-//! May depend on: `executor-docker`, `executor-gateway`, `executor-kit`, `executor-os`,
-//! `executor-plugin`, `executor-process`, `executor-proxy`, `executor-remote`, `executor-source`,
+//! May depend on: `executor-agent-api`, `executor-docker`, `executor-gateway`, `executor-kit`,
+//! `executor-os`, `executor-output`, `executor-plugin`, `executor-process`, `executor-proxy`,
+//! `executor-remote`, `executor-secret`, `executor-source`, `executor-util`, `executor-volume`,
 //! `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 

@@ -7,9 +7,9 @@ use std::{
     sync::{Arc, OnceLock},
 };
 
+use executor_agent_api::join_token::Grants;
 use executor_plugin::{
     NodeRef, Provider, ProviderEnv, ProviderFactory, ProviderOptions, ResourceDirectory,
-    agent_api::join_token::Grants, secret::Secrets, volume::create_private_dir,
 };
 use executor_process::ProcessFactory;
 use executor_remote::wire::{
@@ -19,7 +19,9 @@ use executor_remote::wire::{
     },
     frame::Refusal,
 };
+use executor_secret::Secrets;
 use executor_source::{Store, Trees};
+use executor_volume::create_private_dir;
 use reconciler_model::{
     desired::{DesiredNodeShape, NodeSpec},
     effect::{Listing, NodeRequest},
@@ -203,7 +205,7 @@ impl Host {
         {
             tracing::warn!(%error, "cannot let `boot.user` reach Levelhead's directory");
         }
-        if let Some(id) = executor_plugin::boot_files::bundle_id(&spec) {
+        if let Some(id) = executor_util::boot_files::bundle_id(&spec) {
             if !self.files.is_ready(&id) {
                 return Err(Refusal::NeedsFiles);
             }

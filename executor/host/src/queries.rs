@@ -53,7 +53,7 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
             paths.splice(..0, own.map(Into::into));
             paths.push("/var/lib/docker".into());
             reply(
-                tokio::task::spawn_blocking(move || executor_plugin::disk::measure(&paths))
+                tokio::task::spawn_blocking(move || executor_util::disk::measure(&paths))
                     .await
                     .map_err(io::Error::from)?,
             )
@@ -87,7 +87,7 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
         Query::PruneOutput(age) => {
             let before = SystemTime::now().checked_sub(Duration::from_millis(age.get()));
             for (runner, before) in host.in_use().zip(before.into_iter().cycle()) {
-                executor_plugin::output::prune_archives(&runner.env.state_dir, before)?;
+                executor_output::prune_archives(&runner.env.state_dir, before)?;
             }
             reply(())
         }

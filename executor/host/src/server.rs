@@ -176,7 +176,7 @@ async fn execute(
         Call::RenewOrders(fence) => reply(relay::renew(host, fence).await?),
         Call::Wipe => {
             let root = host.directory.root();
-            executor_plugin::volume::error::if_found(fs::remove_dir_all(root))?;
+            executor_volume::error::if_found(fs::remove_dir_all(root))?;
             host.hold.wipe()?;
             // Another provider of the run may still have a directory there.
             drop(root.parent().map(fs::remove_dir));

@@ -6,16 +6,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{
-    ResourceCall, ResourceHandler,
-    disk::has_ample_room,
-    volume::{NotKept, RemoteRestore, Volume, VolumeError, VolumeStore, create_private_dir},
-};
+use executor_plugin::{ResourceCall, ResourceHandler};
 use executor_remote::wire::{
     calls::{ResourceStep, STREAMED, VolumeCall},
     frame::Refusal,
     peer::{Receiver, Sender},
     transfer,
+};
+use executor_util::disk::has_ample_room;
+use executor_volume::{
+    NotKept, RemoteRestore, Volume, VolumeError, VolumeStore, create_private_dir,
 };
 use reconciler_model::{
     effect::EffectFailure,

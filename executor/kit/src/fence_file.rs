@@ -16,7 +16,8 @@ use std::{
     sync::Mutex,
 };
 
-use executor_plugin::{FENCE_FILE, atomic_file::write_private, mutex::locked};
+use executor_plugin::FENCE_FILE;
+use executor_util::{atomic_file::write_private, mutex::locked};
 use reconciler_model::id::Fence;
 
 /// The width of any `u64`, so that one write replaces the whole number.

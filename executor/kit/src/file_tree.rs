@@ -17,7 +17,7 @@ use executor_os::{
     files::{exchange, release_cache, sync_file_system},
     sys::make_fifo,
 };
-use executor_plugin::volume::{
+use executor_volume::{
     FileProperty,
     archive::{
         item::{Attributes, Item, Kind, Sink, Source, is_copied},

@@ -17,7 +17,7 @@ use std::{
     time::SystemTime,
 };
 
-use executor_plugin::{atomic_file, mutex::locked};
+use executor_util::{atomic_file, mutex::locked};
 
 /// The architectures that a package has, as `uname -m` prints them.
 pub const PACKAGED: [&str; 2] = ["x86_64", "aarch64"];

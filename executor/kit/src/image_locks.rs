@@ -2,9 +2,8 @@
 
 use std::{io, path::Path, sync::Arc};
 
-use executor_plugin::{
-    BoxFuture, ImageRequest, ImageResponse, ImageWant, Images, documents::Documents,
-};
+use executor_plugin::{BoxFuture, ImageRequest, ImageResponse, ImageWant, Images};
+use executor_util::documents::Documents;
 use reconciler_model::{
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     id::RevisionDigest,

@@ -16,8 +16,8 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use executor_plugin::{
-    EffectContext,
+use executor_plugin::EffectContext;
+use executor_util::{
     documents::{Documents, Queued},
     mutex::locked,
 };

@@ -3,7 +3,8 @@
 //! It has option readers, fence files, templates, network probes, copies of directory trees, the
 //! client for image registries and the conformance suite.
 //!
-//! May depend on: `executor-os`, `executor-plugin`, `reconciler-model`.
+//! May depend on: `executor-os`, `executor-plugin`, `executor-secret`, `executor-util`,
+//! `executor-volume`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod conformance;

@@ -9,10 +9,8 @@
 
 use std::collections::BTreeMap;
 
-use executor_plugin::{
-    placeholder::{self, BRACE, DATA, EMBEDDED_PREFIX, PORT, Placeholder},
-    secret::SecretEnv,
-};
+use executor_secret::SecretEnv;
+use executor_util::placeholder::{self, BRACE, DATA, EMBEDDED_PREFIX, PORT, Placeholder};
 use reconciler_model::{
     desired::{BootSpec, NodeSpec},
     id::{LogicalNodeId, Uuid},

@@ -2,10 +2,8 @@
 
 use std::sync::OnceLock;
 
-use executor_plugin::{
-    BoxFuture, ResourceCall, ResourceDirectory, ResourceHandler,
-    volume::{Lock, Volume, VolumeError, VolumeStore, error::class_of},
-};
+use executor_plugin::{BoxFuture, ResourceCall, ResourceDirectory, ResourceHandler};
+use executor_volume::{Lock, Volume, VolumeError, VolumeStore, error::class_of};
 use reconciler_model::{
     desired::{NodeSpec, VolumeMount},
     effect::{Certainty, EffectFailure, FailureClass},

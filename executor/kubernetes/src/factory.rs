@@ -5,8 +5,9 @@ use std::sync::Arc;
 use executor_kit::options::reject_invalid;
 use executor_plugin::{
     BuildError, Capabilities, CompositeProvider, OptionProblem, Provider, ProviderEnv,
-    ProviderFactory, ProviderOptions, volume::VolumeStore,
+    ProviderFactory, ProviderOptions,
 };
+use executor_volume::VolumeStore;
 use reconciler_model::desired::RunNodeGroupSpec;
 
 use super::{

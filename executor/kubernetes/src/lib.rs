@@ -12,7 +12,8 @@
 //! - `access` serves logs, commands, probes, port forwards and usage.
 //! - `resource` maps volumes to claims, and networks and services to Services.
 //!
-//! May depend on: `executor-kit`, `executor-plugin`, `reconciler-model`.
+//! May depend on: `executor-agent-api`, `executor-kit`, `executor-logs`, `executor-output`,
+//! `executor-plugin`, `executor-secret`, `executor-util`, `executor-volume`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod access;

@@ -3,11 +3,12 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use executor_kit::volumes::Volumes;
+use executor_output::Archive;
 use executor_plugin::{
     Abilities, AccessError, Backend, BoxFuture, Capabilities, EffectContext, Exec, ExecCall,
     ExecIo, Exit, Leased, LogRequest, LogSender, Logs, NodeRef, ProbeCall, ProviderPlugin,
     ProvisionPlugin, ResourceDirectory, SessionSink, StartRequest, Stopped, Usage, UsageSample,
-    Warning, Warnings, output::Archive,
+    Warning, Warnings,
 };
 use reconciler_model::{
     desired::NodeSpec,

@@ -2,12 +2,10 @@
 
 use std::{io, path::Path, time::Duration};
 
+use executor_util::user_command::{CommandError, UserCommand};
 use reconciler_model::observed::GpuSurvey;
 
-use crate::{
-    traits::{NodeRef, UsageSample},
-    user_command::{CommandError, UserCommand},
-};
+use crate::traits::{NodeRef, UsageSample};
 
 const QUERY: [&str; 3] = [
     "nvidia-smi",

@@ -16,8 +16,10 @@ use executor_kit::{
     volumes::Volumes,
 };
 use executor_os::held::Held;
-use executor_plugin::{EffectContext, ProviderEnv, mutex::locked, volume::VolumeStore};
+use executor_plugin::{EffectContext, ProviderEnv};
 use executor_source::{Store, Trees};
+use executor_util::mutex::locked;
+use executor_volume::VolumeStore;
 use reconciler_model::{
     id::{AttemptId, Fence, LogicalNodeId, Uuid},
     observed::ProviderMetadata,

@@ -36,7 +36,7 @@ pub(crate) enum Problem {
     #[error(transparent)]
     Template(#[from] TemplateError),
     #[error(transparent)]
-    Volume(#[from] executor_plugin::volume::VolumeError),
+    Volume(#[from] executor_volume::VolumeError),
     #[error("{0}")]
     Secrets(String),
     #[error("{0}")]
@@ -71,7 +71,7 @@ impl Problem {
                 FailureClass::Invalid
             }
             Self::Io { source, .. } => class_of(source),
-            Self::Volume(error) => executor_plugin::volume::error::class_of(error),
+            Self::Volume(error) => executor_volume::error::class_of(error),
             Self::Secrets(_) => FailureClass::Auth,
             Self::Workload(_) => FailureClass::Workload,
             Self::NoAgents | Self::ShimLost(_) => FailureClass::Unavailable,

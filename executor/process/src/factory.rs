@@ -6,10 +6,12 @@
 use std::{path::PathBuf, sync::Arc};
 
 use executor_kit::options::{OptionReader, reject_invalid};
+use executor_output::LOG_BYTES_DEFAULT;
 use executor_plugin::{
     BuildError, Capabilities, DataStore, OptionProblem, Provider, ProviderEnv, ProviderFactory,
-    ProviderOptions, output::LOG_BYTES_DEFAULT, volume::VolumeStore,
+    ProviderOptions,
 };
+use executor_volume::VolumeStore;
 use reconciler_model::{
     desired::RunNodeGroupSpec,
     id::{LogicalNodeId, Uuid},

@@ -10,8 +10,9 @@
 //! - `volume`: the directories of declared volumes.
 //! - `os`: the identity, exit status and user of a workload.
 //!
-//! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `executor-source`,
-//! `reconciler-model`.
+//! May depend on: `executor-agent-api`, `executor-kit`, `executor-logs`, `executor-os`,
+//! `executor-output`, `executor-plugin`, `executor-secret`, `executor-source`, `executor-util`,
+//! `executor-volume`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod bootstrap;

@@ -339,9 +339,7 @@ impl Logs for ProcessPlugin {
     ) -> BoxFuture<'a, Result<(), AccessError>> {
         let state_dir = &self.provider.env.state_dir;
         let list = || files::log_paths(state_dir, &request.slot);
-        Box::pin(
-            async move { executor_plugin::logs::send_files(state_dir, list, request, &sink).await },
-        )
+        Box::pin(async move { executor_logs::send_files(state_dir, list, request, &sink).await })
     }
 
     fn tail<'a>(&'a self, lease: &'a LeaseFacts) -> BoxFuture<'a, Redacted> {

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, fs, io, path::Path};
 
-use executor_plugin::atomic_file;
+use executor_util::atomic_file;
 use reconciler_model::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -57,7 +57,7 @@ impl GatewayStatus {
         if *self == Self::default() {
             return atomic_file::if_found(fs::remove_file(dir.join(FILE))).map(drop);
         }
-        executor_plugin::volume::create_private_dir(dir)?;
+        executor_volume::create_private_dir(dir)?;
         atomic_file::replace_unsynced(&dir.join(FILE), &serde_json::to_vec(self)?)
     }
 }

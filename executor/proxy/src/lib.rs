@@ -11,7 +11,8 @@
 //! - `upstream` is the connection to a node, and `relay` the way from an SSH host to a service.
 //! - `dns` is what the process does instead if it is the run's DNS server.
 //!
-//! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-model`.
+//! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `executor-util`,
+//! `executor-volume`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod daemon;

@@ -27,7 +27,7 @@ use std::{
 };
 
 use executor_os::{fd_limit, ports::free_ports};
-use executor_plugin::lock_file;
+use executor_util::lock_file;
 use tokio::{
     io::{AsyncReadExt as _, copy_bidirectional},
     net::{TcpStream, UnixStream},
@@ -60,7 +60,7 @@ pub fn gateway_dir(root: &Path) -> PathBuf {
 #[doc(hidden)]
 pub fn offer_as(dir: &Path, destination: &str) -> io::Result<()> {
     fs::create_dir_all(dir)?;
-    executor_plugin::atomic_file::replace_unsynced(&dir.join(DESTINATION), destination.as_bytes())
+    executor_util::atomic_file::replace_unsynced(&dir.join(DESTINATION), destination.as_bytes())
 }
 
 /// Points the relay in `dir` to `socket`, starts it unless it runs, and returns its address.

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::{atomic_file, json_lines};
+use executor_util::{atomic_file, json_lines};
 use reconciler_model::id::Fence;
 use serde::{Deserialize, Serialize};
 use tokio::{

@@ -2,7 +2,7 @@
 
 use std::{fmt, fs, net::SocketAddr, path::Path, time::Duration};
 
-use executor_plugin::atomic_file;
+use executor_util::atomic_file;
 use serde::{Deserialize, Serialize};
 
 use crate::log::log;

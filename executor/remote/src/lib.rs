@@ -9,7 +9,8 @@
 //! - `tunnel`: carries the traffic of nodes to and from the driver's machine.
 //! - `rented`: the SSH bootstrap for providers that only rent machines.
 //!
-//! May depend on: `executor-kit`, `executor-os`, `executor-plugin`, `executor-source`,
+//! May depend on: `executor-agent-api`, `executor-kit`, `executor-os`, `executor-output`,
+//! `executor-plugin`, `executor-secret`, `executor-source`, `executor-util`, `executor-volume`,
 //! `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 

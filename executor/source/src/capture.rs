@@ -9,7 +9,8 @@ use std::{
     time::SystemTime,
 };
 
-use executor_plugin::{atomic_file, boot_files, volume::create_private_dir};
+use executor_util::{atomic_file, boot_files};
+use executor_volume::create_private_dir;
 use reconciler_model::desired::NodeSpec;
 
 use crate::{

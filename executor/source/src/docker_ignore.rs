@@ -11,7 +11,7 @@ use std::{
     str::Chars,
 };
 
-use executor_plugin::{atomic_file::if_found, boot_files::SKIPPED};
+use executor_util::{atomic_file::if_found, boot_files::SKIPPED};
 use ignore::WalkBuilder;
 
 use crate::{files::unreadable, ignore_file, scan::normalized};

@@ -7,7 +7,7 @@ use std::{
     path::Path,
 };
 
-use executor_plugin::volume::error::if_found;
+use executor_volume::error::if_found;
 use ring::digest::{Context, SHA256, digest};
 
 /// Copies `from` to `to`, and returns the SHA-256 and the size of what it copied.

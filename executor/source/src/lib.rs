@@ -8,7 +8,8 @@
 //! - `watch` names the files whose edits concern a group.
 //! - `outputs` copies the results of a job the other way.
 //!
-//! May depend on: `executor-os`, `executor-plugin`, `reconciler-model`.
+//! May depend on: `executor-os`, `executor-plugin`, `executor-util`, `executor-volume`,
+//! `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod capture;

@@ -8,7 +8,7 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-use executor_plugin::boot_files::{BYTES_MAX, SKIPPED};
+use executor_util::boot_files::{BYTES_MAX, SKIPPED};
 use ignore::WalkBuilder;
 
 use crate::{docker_ignore::DockerIgnore, files::unreadable, ignore_file};

@@ -8,7 +8,7 @@ use std::{
     path::{Component, Path},
 };
 
-use executor_plugin::boot_files;
+use executor_util::boot_files;
 use reconciler_model::{desired::NodeSpec, release::FileCounts};
 use serde::{Deserialize, Serialize};
 

@@ -16,12 +16,8 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use executor_plugin::{
-    atomic_file,
-    documents::Documents,
-    lock_file,
-    volume::{create_private_dir, error::if_found},
-};
+use executor_util::{atomic_file, documents::Documents, lock_file};
+use executor_volume::{create_private_dir, error::if_found};
 use tempfile::NamedTempFile;
 
 use crate::{

@@ -23,7 +23,8 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use executor_plugin::{atomic_file, lock_file, volume::error::if_found};
+use executor_util::{atomic_file, lock_file};
+use executor_volume::error::if_found;
 use reconciler_model::{
     desired::NodeSpec,
     id::GroupId,

@@ -12,7 +12,8 @@ use std::{
     time::Instant,
 };
 
-use executor_plugin::{WrittenFiles, volume::error::if_found};
+use executor_plugin::WrittenFiles;
+use executor_volume::error::if_found;
 use reconciler_model::id::GroupId;
 
 use crate::{

@@ -8,7 +8,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::{WrittenFiles, volume::error::if_found};
+use executor_plugin::WrittenFiles;
+use executor_volume::error::if_found;
 
 use crate::{
     Trees,

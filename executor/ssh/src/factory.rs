@@ -6,9 +6,10 @@ use executor_host::containers;
 use executor_kit::{image_locks::Locks, options::reject_invalid};
 use executor_plugin::{
     BuildError, Capabilities, DataStore, OptionProblem, Provider, ProviderEnv, ProviderFactory,
-    ProviderOptions, SiteDecl, volume::VolumeStore,
+    ProviderOptions, SiteDecl,
 };
 use executor_remote::RemoteProvider;
+use executor_volume::VolumeStore;
 use reconciler_model::{desired::RunNodeGroupSpec, id::Uuid};
 
 use super::{

@@ -8,8 +8,9 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use executor_plugin::{ProviderEnv, documents::Documents, mutex::locked};
+use executor_plugin::ProviderEnv;
 use executor_remote::link::Target;
+use executor_util::{documents::Documents, mutex::locked};
 use reconciler_model::{id::RevisionDigest, redact::Redacted};
 
 use super::{hosts::Host, options::Options};

@@ -7,14 +7,14 @@ use std::{
 };
 
 use executor_plugin::{
-    BoxFuture, FailedProbe, Gateways, Gpus, Provider, ProviderEnv, Tunnels, mutex::locked,
-    permit::Permit,
+    BoxFuture, FailedProbe, Gateways, Gpus, Provider, ProviderEnv, Tunnels, permit::Permit,
 };
 use executor_remote::{
     RemoteProvider, host_of,
     link::{Link, Target},
     tunnel::Tunnelled,
 };
+use executor_util::mutex::locked;
 use reconciler_model::{
     desired::NodeSpec,
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},

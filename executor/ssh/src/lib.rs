@@ -1,7 +1,7 @@
 //! Internal: the `ssh` provider, which runs nodes on a list of hosts.
 //!
 //! May depend on: `executor-host`, `executor-kit`, `executor-plugin`, `executor-remote`,
-//! `reconciler-model`.
+//! `executor-util`, `executor-volume`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod factory;

@@ -20,9 +20,9 @@ use executor_plugin::{
     StartRequest, Stopped, Usage, UsageSample, Warning, Warnings,
     journal_copy::{CopyOutcome, JournalCopy},
     permit::Permit,
-    volume::create_private_dir,
 };
 use executor_remote::host_of;
+use executor_volume::create_private_dir;
 use reconciler_model::{
     desired::NodeSpec,
     effect::{

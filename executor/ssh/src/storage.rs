@@ -2,14 +2,12 @@
 
 use std::{fmt, fs::File, io, sync::atomic::AtomicBool};
 
-use executor_plugin::{
-    BoxFuture, DataStore, ResourceCall, ResourceHandler, SlotData,
-    volume::{
-        ArchiveInfo, HostPath, NotKept, RemoteRestore, RemoteVolumes, Signals, Volume, VolumeError,
-        VolumeReport, VolumeUser,
-    },
-};
+use executor_plugin::{BoxFuture, DataStore, ResourceCall, ResourceHandler, SlotData};
 use executor_remote::{RemoteProvider, VolumeCall};
+use executor_volume::{
+    ArchiveInfo, HostPath, NotKept, RemoteRestore, RemoteVolumes, Signals, Volume, VolumeError,
+    VolumeReport, VolumeUser,
+};
 use reconciler_model::{
     effect::EffectFailure,
     id::{Fence, LogicalNodeId, Uuid},

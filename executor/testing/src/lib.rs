@@ -2,14 +2,15 @@
 //!
 //! Use it only as a dev-dependency.
 //!
-//! May depend on: `executor-plugin`, `reconciler-model`.
+//! May depend on: `executor-plugin`, `executor-secret`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod skip;
 
 use std::{path::Path, sync::Arc};
 
-use executor_plugin::{OptionProblem, ProviderEnv, ProviderOptions, secret::Secrets};
+use executor_plugin::{OptionProblem, ProviderEnv, ProviderOptions};
+use executor_secret::Secrets;
 use reconciler_model::{
     desired::{BootSpec, DesiredNodeShape, JoinMode, NodeSpec},
     effect::NodeRequest,

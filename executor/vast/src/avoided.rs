@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
-use executor_plugin::documents::{Document, Documents};
+use executor_util::documents::{Document, Documents};
 
 const AVOID_FOR: Duration = Duration::from_hours(24);
 

@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use serde_json::{Value, json};
 
 use super::{

@@ -3,7 +3,8 @@
 //! The service has no idempotency keys. Each instance is therefore labelled with its attempt, and a
 //! create whose outcome is unclear is resolved by looking for that label.
 //!
-//! May depend on: `executor-kit`, `executor-plugin`, `executor-remote`, `reconciler-model`.
+//! May depend on: `executor-kit`, `executor-plugin`, `executor-remote`, `executor-secret`,
+//! `executor-util`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod api;

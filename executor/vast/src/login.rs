@@ -12,7 +12,7 @@ use std::{
 };
 
 use executor_kit::unique::unique_name;
-use executor_plugin::documents::Documents;
+use executor_util::documents::Documents;
 use serde_json::json;
 use tokio::{process::Command, sync::OnceCell};
 

@@ -13,7 +13,7 @@ use executor_kit::{
     fence_file::{FenceError, FenceFile},
     image_locks::Locks,
 };
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use reconciler_model::{id::Fence, redact::Redacted};
 
 use super::{

@@ -167,7 +167,7 @@ fn no_offer(wanted: &Wanted) -> ApiError {
 
 #[cfg(test)]
 mod tests {
-    use executor_plugin::secret::Secrets;
+    use executor_secret::Secrets;
     use executor_testing::spec_for;
     use serde_json::json;
 

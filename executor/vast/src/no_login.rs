@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use executor_plugin::documents::Documents;
+use executor_util::documents::Documents;
 use reconciler_model::effect::LeaseRevision;
 use serde::{Deserialize, Serialize};
 use serde_json::json;

@@ -6,10 +6,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{
-    BoxFuture, MachineLimit, NodeRef, RentedMachines, documents::Documents, permit::Permit,
-};
+use executor_plugin::{BoxFuture, MachineLimit, NodeRef, RentedMachines, permit::Permit};
 use executor_remote::rented::watchdog;
+use executor_util::documents::Documents;
 use reconciler_model::{effect::LeaseRevision, redact::Redacted};
 use serde_json::json;
 

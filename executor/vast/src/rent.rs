@@ -2,7 +2,8 @@
 
 use std::time::{Duration, Instant, SystemTime};
 
-use executor_plugin::{EffectContext, mutex::locked};
+use executor_plugin::EffectContext;
+use executor_util::mutex::locked;
 use reconciler_model::effect::{LeaseRevision, NodeRequest};
 use serde_json::{Value, json};
 

@@ -133,7 +133,7 @@ fn forward(
     let found = |line| Checkout::find(&cli.global, catalogue, file, line);
     let Some(checkout) = line.filter(|_| has_run).and_then(found) else { return Ok(None) };
     tui_session::background::launcher::withhold_descriptors();
-    executor_plugin::upload::report_to(super::change::pulls::report_upload);
+    executor_util::upload::report_to(super::change::pulls::report_upload);
     let forwarded = checkout.forward();
     match forwarded.map_err(|failure| failure.with_run_flags(&cli.global.hints(file)))? {
         Forwarded::Ended(code) => return Ok(Some(code.into())),
@@ -270,7 +270,7 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
     let has_own_output = matches!(&verb, RunVerb::Inspect(InspectVerb::Console { .. }))
         || matches!(&verb, RunVerb::Manage(verb) if verb.logs_json());
     if !has_own_output {
-        executor_plugin::upload::report_to(super::change::pulls::report_upload);
+        executor_util::upload::report_to(super::change::pulls::report_upload);
     }
     let may_leave_run = match &verb {
         RunVerb::Change(_) => true,

@@ -10,8 +10,9 @@ use std::{
 };
 
 use driver_config::{BaseImages, Build};
-use executor_plugin::{secret::Secrets, watchdog::Watchdog};
+use executor_secret::Secrets;
 use executor_source::Mode;
+use executor_util::watchdog::Watchdog;
 use reconciler_core::{
     desired::{BootSpec, NodeSpec, RunNodeGroupSpec},
     id::GroupId,
@@ -260,8 +261,8 @@ impl<'a> Builder<'a> {
         docker.args(build.args.iter().map(|(name, value)| format!("--build-arg={name}={value}")));
         let references = BootSpec { secret_env: build.secrets.clone(), ..BootSpec::default() };
         let secrets = Secrets::new(self.copy.base.clone()).resolve(&references);
-        let secrets = secrets
-            .map_err(|it| io::Error::other(executor_plugin::secret::Missing::summary(&it)))?;
+        let secrets =
+            secrets.map_err(|it| io::Error::other(executor_secret::Missing::summary(&it)))?;
         for (nth, (id, value)) in secrets.iter().enumerate() {
             let variable = format!("LEVELHEAD_BUILD_SECRET_{nth}");
             docker.arg(format!("--secret=id={id},env={variable}")).env(variable, value.expose());

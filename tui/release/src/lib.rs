@@ -4,8 +4,8 @@
 //! sends the driver their ids.
 //!
 //! May depend on: `driver-config`, `driver-protocol`, `driver-runtime`, `executor-os`,
-//! `executor-plugin`, `executor-remote`, `executor-source`, `reconciler-core`, `tui-session`,
-//! `tui-text`.
+//! `executor-plugin`, `executor-remote`, `executor-secret`, `executor-source`, `executor-util`,
+//! `reconciler-core`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod build;

@@ -9,8 +9,9 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::{ProviderEnv, secret::Secrets};
+use executor_plugin::ProviderEnv;
 use executor_remote::link::{Link, NoBinary, SshOptions, Target};
+use executor_secret::Secrets;
 use reconciler_core::{
     desired::{ClusterShape, Location, RunNodeGroupSpec},
     id::{GroupId, ProviderName},

@@ -14,7 +14,8 @@ use driver_server::{
     Outcome, failure,
     front_end::{Control, FrontEnd, Intent, OpenRun, Pending},
 };
-use executor_plugin::{Stage, StageSink, mutex::locked};
+use executor_plugin::{Stage, StageSink};
+use executor_util::mutex::locked;
 use reconciler_core::desired::ClusterShape;
 use tui_session::{
     args::global::Global,

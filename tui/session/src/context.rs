@@ -17,7 +17,7 @@ use driver_config::{Loaded, ProviderRegistry, delivered::SecretValues};
 use driver_controller::{Options, StartMode, system_clock};
 use driver_protocol::Edit;
 use driver_runtime::{Driver, DriverClient, Offline, start, start_leading};
-use executor_plugin::secret::Secrets;
+use executor_secret::Secrets;
 use reconciler_core::id::ProviderName;
 use tokio::time::Instant;
 use tui_text::command_hint::CommandHints;

@@ -10,7 +10,7 @@ use std::{
 use driver_config::delivered::SecretValues;
 pub use driver_relocation::steps::recovery::LOST_STARTS_MAX;
 pub use driver_server::visit::{Typed, Visit, Zone, moved_path};
-use executor_plugin::secret::Secrets;
+use executor_secret::Secrets;
 use tui_text::command_hint::CommandHints;
 
 static CURRENT: OnceLock<Visit> = OnceLock::new();

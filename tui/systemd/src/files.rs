@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::atomic_file;
+use executor_util::atomic_file;
 use tui_session::output::exit::{DISK_HINT, Exit, Failure};
 
 /// Reports an error in changing `path`.

@@ -1,7 +1,7 @@
 //! Internal: `levelhead systemd`, which runs a driver under systemd or launchd and upgrades it.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
-//! `driver-runtime`, `executor-kit`, `executor-os`, `executor-plugin`, `reconciler-core`,
+//! `driver-runtime`, `executor-kit`, `executor-os`, `executor-util`, `reconciler-core`,
 //! `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 

@@ -141,7 +141,7 @@ impl<'c> Service<'c> {
     pub(crate) fn lock(context: &'c Context, unit: PathBuf) -> Result<Self, Failure> {
         let file = path(context, "lock");
         make_dir(&context.paths.dir().join("systemd")).map_err(StartError::Journal)?;
-        let lock = executor_plugin::lock_file::open(&file).map_err(files::unwritable(&file))?;
+        let lock = executor_util::lock_file::open(&file).map_err(files::unwritable(&file))?;
         lock.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => {
                 Failure::new(Exit::Refused, "another command is changing this run's unit")

@@ -66,7 +66,7 @@ pub(super) const BARRIERS: [Barrier; 7] = [
     },
     Barrier {
         from: &["checkpoint"],
-        to: &["executor-plugin"],
+        to: &["executor-plugin", "executor-util"],
         reason: "the journal stores only the core's types",
     },
 ];

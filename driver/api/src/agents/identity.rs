@@ -7,7 +7,7 @@
 use std::{io, net::SocketAddr, path::Path};
 
 use executor_agent::protocol::DRIVER_NAME;
-use executor_plugin::documents::Documents;
+use executor_util::documents::Documents;
 use rcgen::{CertificateParams, KeyPair};
 use serde::{Deserialize, Serialize};
 use tokio_rustls::rustls::crypto::SecureRandom;

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, io};
 
 use driver_protocol::Refusal;
 use driver_protocol::RefusalCode;
-use executor_plugin::logs::{LogBatch, LogQuery, LogRun};
+use executor_logs::{LogBatch, LogQuery, LogRun};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
 use reconciler_core::id::LogicalNodeId;

@@ -12,7 +12,8 @@ use std::{
 use checkpoint::{local::paths::StatePaths, model::event::Subject};
 use driver_controller::snapshot::published::Snapshot;
 use driver_protocol::{ExecRequest, Refusal, RefusalKind, refusal::refuse};
-use executor_plugin::{AccessError, ExecCall, ExecIo, NodeRef, lock_file};
+use executor_plugin::{AccessError, ExecCall, ExecIo, NodeRef};
+use executor_util::lock_file;
 use reconciler_core::id::LogicalNodeId;
 
 use super::{

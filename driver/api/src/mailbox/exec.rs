@@ -5,7 +5,8 @@ use std::{sync::Arc, time::Duration};
 use checkpoint::model::event::Subject;
 use driver_controller::snapshot::published::Snapshot;
 use driver_protocol::{ExecRequest, Refusal, RefusalKind, refusal::refuse};
-use executor_plugin::{AccessError, BoxFuture, ExecCall, ExecIo, NodeRef, secret::Secrets};
+use executor_plugin::{AccessError, BoxFuture, ExecCall, ExecIo, NodeRef};
+use executor_secret::Secrets;
 use reconciler_core::{
     effect::ExitStatus,
     id::{GroupId, LogicalNodeId},

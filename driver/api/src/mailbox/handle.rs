@@ -10,7 +10,8 @@ use driver_protocol::{
     requester::{Consent, Requester},
 };
 use executor_dispatch::{Access, Pulls};
-use executor_plugin::{PullProgress, documents::Documents};
+use executor_plugin::PullProgress;
+use executor_util::documents::Documents;
 use reconciler_core::id::{LogicalNodeId, PlanHash};
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -36,7 +37,7 @@ pub struct Reach {
     pub paths: checkpoint::local::paths::StatePaths,
     pub pulls: Pulls,
     pub access: Access,
-    pub secrets: executor_plugin::secret::Secrets,
+    pub secrets: executor_secret::Secrets,
     pub usage: Arc<UsageSampler>,
     /// Set if the run is in etcd.
     pub cluster: Option<checkpoint::etcd::Cluster>,

@@ -5,11 +5,9 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use driver_controller::snapshot::published::Snapshot;
 use driver_protocol::{OutputView, Refusal, RefusalKind, refusal::refuse};
-use executor_plugin::{
-    AccessError, BoxFuture, LogRequest, LogSender, NodeRef,
-    logs::{LogQuery, LogReader, LogSlot, LogSource, from_tail},
-    secret::Secrets,
-};
+use executor_logs::{LogQuery, LogReader, LogSlot, LogSource, from_tail};
+use executor_plugin::{AccessError, BoxFuture, LogRequest, LogSender, NodeRef};
+use executor_secret::Secrets;
 use reconciler_core::id::{LogicalNodeId, ProviderName, Uuid};
 use tokio::sync::watch;
 

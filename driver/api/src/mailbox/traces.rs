@@ -6,7 +6,7 @@ use std::{
 };
 
 use driver_protocol::{ExplainView, FactView, TraceExportView, TraceView};
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use reconciler_core::id::GroupId;
 
 /// A shared record of the export. Its lock is never held during I/O.

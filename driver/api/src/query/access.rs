@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use driver_protocol::query::AccessPage;
-use executor_plugin::secret::{Needles, Secrets};
+use executor_secret::{Needles, Secrets};
 use reconciler_core::{
     desired::ClusterShape,
     redact::{MARK, output_line},

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc};
 use checkpoint::{etcd::Cluster, local::paths::StatePaths};
 use driver_controller::{backend::Providers, clock::Clock, snapshot::published::Snapshot};
 use driver_protocol::{BundleView, Drivers, ExplainView, NodeView, Refusal, RunView, UsageView};
-use executor_plugin::secret::Secrets;
+use executor_secret::Secrets;
 use reconciler_core::{
     drift::DriftKind,
     effect::OwnedLease,

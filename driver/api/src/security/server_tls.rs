@@ -8,7 +8,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use tokio_rustls::{
     TlsAcceptor,
     rustls::{

@@ -15,7 +15,7 @@ use std::{
 };
 
 use axum::body::Body;
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use hyper::body::{Bytes, Frame, SizeHint};
 use tokio::{
     sync::{Notify, OwnedSemaphorePermit, Semaphore, oneshot},

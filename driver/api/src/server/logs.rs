@@ -9,7 +9,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use driver_protocol::{RefusalKind, refusal::refuse};
-use executor_plugin::logs::{LogBatch, LogQuery, LogReader};
+use executor_logs::{LogBatch, LogQuery, LogReader};
 use http_body_util::channel::{Channel, Sender};
 use tokio::{sync::Semaphore, time::timeout};
 

@@ -12,7 +12,8 @@ use std::{
 };
 
 use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
-use executor_plugin::{Provider, documents::Documents};
+use executor_plugin::Provider;
+use executor_util::documents::Documents;
 use reconciler_core::{
     effect::{Inspection, Listing},
     id::{ProviderName, Uuid},

@@ -6,7 +6,8 @@
 use std::{io, path::PathBuf};
 
 use driver_documents::machine::{self, Machine};
-use executor_plugin::{FENCE_FILE, documents::Documents};
+use executor_plugin::FENCE_FILE;
+use executor_util::documents::Documents;
 use reconciler_core::id::ProviderName;
 
 use crate::options::Options;

@@ -4,7 +4,8 @@
 
 use std::{fmt, io};
 
-use executor_plugin::{Backend, Provider, documents::Documents};
+use executor_plugin::{Backend, Provider};
+use executor_util::documents::Documents;
 use reconciler_core::{
     id::{PlanHash, ProviderName},
     observed::{LeaseFacts, ProviderMetadata},

@@ -47,7 +47,7 @@ impl Cloud {
     fn guarded(self: &Arc<Self>, dir: &Path) -> (Guarded, NodeRef) {
         let provider: Arc<dyn Provider> =
             Arc::new(CompositeProvider::new(Arc::clone(self), Arc::clone(self)));
-        let documents = executor_plugin::documents::Documents::files(&dir.join(self.address));
+        let documents = executor_util::documents::Documents::files(&dir.join(self.address));
         let guard = Guard::new((name("cloud"), provider), RUN, documents, (Vec::new(), &[]), false);
         let mut node = NodeRef::new(request(&slot(0)), lease());
         guard.bind().unwrap().stamp(&mut node.lease);

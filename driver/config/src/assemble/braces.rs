@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use executor_plugin::placeholder::{self, BRACE, EMBEDDED_PREFIX, PREFIXES, Placeholder};
+use executor_util::placeholder::{self, BRACE, EMBEDDED_PREFIX, PREFIXES, Placeholder};
 
 use crate::diagnostics::suggest::nearest;
 

@@ -6,7 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::variables::Variables;
+use executor_secret::variables::Variables;
 use reconciler_core::release::EnvFiles;
 use sha2::{Digest as _, Sha256};
 use toml::de::{DeTable, DeValue};
@@ -65,7 +65,7 @@ impl<'a> Texts<'a> {
         let env_file = |path: &PathBuf| EnvFile {
             path: relative(path, &source.path),
             is_required: true,
-            format: executor_plugin::variables::EnvFormat::Strict,
+            format: executor_secret::variables::EnvFormat::Strict,
             span: files.add(path, ""),
         };
         let env_files = inputs.env_files.iter().map(env_file).collect();

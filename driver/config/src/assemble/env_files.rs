@@ -2,7 +2,7 @@
 
 use std::{io, ops::Range, path::Path};
 
-use executor_plugin::variables::{EnvFileError, EnvFormat, Variables};
+use executor_secret::variables::{EnvFileError, EnvFormat, Variables};
 use reconciler_core::release::EnvFiles;
 
 use super::tree::Value;

@@ -5,11 +5,11 @@
 
 use std::{ops::Range, path::PathBuf};
 
-use executor_plugin::{
-    placeholder::EMBEDDED_PREFIX,
-    secret::credential,
+use executor_secret::{
+    credential,
     variables::{EnvReference, ExpandError, Piece, expand},
 };
+use executor_util::placeholder::EMBEDDED_PREFIX;
 use reconciler_core::redact::ends_as_secret;
 use toml::de::DeValue;
 

@@ -5,10 +5,8 @@ use std::{
     ops::Range,
 };
 
-use executor_plugin::{
-    placeholder,
-    variables::{EnvFormat, EnvReference, Piece},
-};
+use executor_secret::variables::{EnvFormat, EnvReference, Piece};
+use executor_util::placeholder;
 use toml::{
     Spanned,
     de::{DeTable, DeValue},

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use executor_plugin::variables::{EnvReference, Piece};
+use executor_secret::variables::{EnvReference, Piece};
 use reconciler_core::desired::is_variable_name;
 
 use super::{

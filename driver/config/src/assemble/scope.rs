@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use executor_plugin::{
-    secret::credential::{find, has_token, is_credential_variable},
+use executor_secret::{
+    credential::{find, has_token, is_credential_variable},
     variables::{Variable, Variables},
 };
 use reconciler_core::redact::MARK;

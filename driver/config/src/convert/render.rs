@@ -1,8 +1,6 @@
 //! Prints a config file with its overlays merged and its variables filled.
 
-use executor_plugin::secret::credential::{
-    has_token, is_credential_variable, is_in_header, values,
-};
+use executor_secret::credential::{has_token, is_credential_variable, is_in_header, values};
 use reconciler_core::redact::MARK;
 use toml::Value;
 

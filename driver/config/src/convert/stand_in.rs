@@ -10,7 +10,7 @@ use std::{
 };
 
 use checkpoint::local::paths::StatePaths;
-use executor_plugin::atomic_file::if_found;
+use executor_util::atomic_file::if_found;
 use sha2::{Digest as _, Sha256};
 
 use crate::{ReadError, Source, absolute_path};

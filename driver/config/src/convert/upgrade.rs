@@ -1,6 +1,6 @@
 //! Converts a version 1 file to version 2 without changing what it declares.
 
-use executor_plugin::placeholder;
+use executor_util::placeholder;
 use reconciler_core::desired::{JoinMode, Origin, RunNodeGroupSpec};
 use toml_edit::{DocumentMut, Formatted, Item, Table, Value, visit_mut::VisitMut};
 

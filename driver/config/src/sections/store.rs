@@ -7,7 +7,7 @@ use std::{
 };
 
 use checkpoint::etcd::{EncryptionKey, Location, Login, Settings};
-use executor_plugin::secret::Secrets;
+use executor_secret::Secrets;
 use reconciler_core::desired::SecretRef;
 
 use super::{agent::is_host_and_port, keys};

@@ -1,6 +1,6 @@
 //! Reports plaintext credentials in commands and values.
 
-pub(crate) use executor_plugin::secret::credential::{find, is_in_header, is_setting};
+pub(crate) use executor_secret::credential::{find, is_in_header, is_setting};
 
 use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},

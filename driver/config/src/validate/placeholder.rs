@@ -1,9 +1,7 @@
 //! Rejects placeholders that cannot be filled when a node starts.
 
-use executor_plugin::{
-    Capabilities,
-    placeholder::{BRACE, DATA, PORT, Placeholder, below_data, below_volume, find},
-};
+use executor_plugin::Capabilities;
+use executor_util::placeholder::{BRACE, DATA, PORT, Placeholder, below_data, below_volume, find};
 
 use crate::{
     diagnostics::{

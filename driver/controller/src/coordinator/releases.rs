@@ -10,7 +10,7 @@ use driver_protocol::{
     Edit, RecoveryVerb, Refusal,
     requester::{Frontend, Requester},
 };
-use executor_plugin::secret::document::place_in;
+use executor_secret::document::place_in;
 use reconciler_core::{
     desired::{ClusterShape, Origin},
     fold::Fact,

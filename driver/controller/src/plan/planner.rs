@@ -10,9 +10,8 @@ use driver_protocol::{
     Change, DriftView, Edit, Plan, RecoveryVerb, Refusal, RefusalCode, RefusalKind, Rights,
     plan::bindings::Bindings, refusal::refuse, requester::Frontend,
 };
-use executor_plugin::{
-    ImageRequest, ImageResponse, Preparation, Replaced, Warning, secret::Secrets,
-};
+use executor_plugin::{ImageRequest, ImageResponse, Preparation, Replaced, Warning};
+use executor_secret::Secrets;
 use reconciler_core::{
     cost::{Forecast, Ledger},
     desired::ClusterShape,

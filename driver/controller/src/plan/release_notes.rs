@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use driver_protocol::Plan;
-use executor_plugin::{ContainerFiles, Replaced, Warning, Written, WrittenFiles, byte_size};
+use executor_plugin::{ContainerFiles, Replaced, Warning, Written, WrittenFiles};
+use executor_util::disk::byte_size;
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec},
     fold::Fact,

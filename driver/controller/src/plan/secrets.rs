@@ -8,7 +8,7 @@ use std::{
 
 use checkpoint::model::recovered::Recovered;
 use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
-use executor_plugin::secret::{Missing, Secrets, credential, written};
+use executor_secret::{Missing, Secrets, credential, written};
 use reconciler_core::{
     desired::{BootSpec, ClusterShape},
     effect::{ActionKind, CommandKind},

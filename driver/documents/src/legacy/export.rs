@@ -6,7 +6,7 @@ use checkpoint::{
     model::document::{DocumentWrite, ORIGIN},
     sqlite::documents::{self, DocumentReader},
 };
-use executor_plugin::documents::Files;
+use executor_util::documents::Files;
 
 use super::{names, tokens};
 

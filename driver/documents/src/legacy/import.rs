@@ -6,7 +6,7 @@ use checkpoint::{
     model::document::{DocumentWrite, ORIGIN},
     sqlite::documents::DocumentReader,
 };
-use executor_plugin::documents::{DocumentStore as _, Files};
+use executor_util::documents::{DocumentStore as _, Files};
 
 use super::names;
 use crate::{

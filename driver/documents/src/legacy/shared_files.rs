@@ -10,11 +10,11 @@ use std::{
 };
 
 use checkpoint::etcd::{Cluster, EtcdError, Leadership, SharedFile};
-use executor_plugin::{
+use executor_util::{
     documents::{DocumentStore as _, Files},
     mutex::locked,
-    volume::{create_private_dir, error::if_found},
 };
+use executor_volume::{create_private_dir, error::if_found};
 
 use super::names;
 use crate::{etcd::local, seal};

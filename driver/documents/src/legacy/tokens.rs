@@ -9,7 +9,7 @@
 use std::{fs::File, io, os::unix::fs::OpenOptionsExt as _, path::Path};
 
 use checkpoint::sqlite::documents::DocumentReader;
-use executor_plugin::{
+use executor_util::{
     atomic_file::PRIVATE,
     documents::{Change, DocumentStore as _, Files},
 };

@@ -3,7 +3,7 @@
 use std::{io, path::Path};
 
 use checkpoint::{model::document::DocumentWrite, sqlite::documents::DocumentReader};
-use executor_plugin::documents::{Change, Document, DocumentStore as _, Files};
+use executor_util::documents::{Change, Document, DocumentStore as _, Files};
 
 use crate::{
     legacy::tokens,

@@ -12,7 +12,7 @@ use checkpoint::{
     local::make_dir,
     sqlite::documents::{self, DocumentReader},
 };
-use executor_plugin::{
+use executor_util::{
     documents::{Change, Document, DocumentStore, Files},
     mutex::locked,
 };

@@ -4,7 +4,7 @@
 use std::{io, path::Path, sync::Arc};
 
 use checkpoint::{etcd::Leadership, sqlite::documents::DocumentReader};
-use executor_plugin::documents::{Change, Document, DocumentStore, Files};
+use executor_util::documents::{Change, Document, DocumentStore, Files};
 
 use super::access;
 use crate::{inbox, keys, legacy::shared_files::SharedFiles};

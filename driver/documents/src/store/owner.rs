@@ -11,7 +11,7 @@ use checkpoint::{
     model::document::{DocumentWrite, ORIGIN},
     sqlite::documents::OwnerDocuments,
 };
-use executor_plugin::documents::{Change, Document, DocumentStore, Files};
+use executor_util::documents::{Change, Document, DocumentStore, Files};
 
 use super::{access, command::CommandStore};
 use crate::{

@@ -9,7 +9,8 @@ use std::{
 
 use bytes::Bytes;
 use executor_gateway::protocol::Pem;
-use executor_plugin::{mutex::locked, permit::Permit};
+use executor_plugin::permit::Permit;
+use executor_util::mutex::locked;
 use http_body_util::BodyExt as _;
 use hyper::{HeaderMap, Request, Response, StatusCode, header::RETRY_AFTER};
 use instant_acme::{

@@ -4,7 +4,8 @@ use std::{fs, io, path::PathBuf};
 
 use driver_work::Task;
 use executor_gateway::protocol::Pem;
-use executor_plugin::{atomic_file::if_found, documents::Documents, permit::Permit};
+use executor_plugin::permit::Permit;
+use executor_util::{atomic_file::if_found, documents::Documents};
 use reconciler_core::{certificate::Orders, desired::Acme, id::PlanHash, time::Timestamp};
 use serde::{Deserialize, Serialize};
 

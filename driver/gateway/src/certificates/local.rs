@@ -11,10 +11,8 @@ use executor_gateway::{
     certified_key,
     protocol::{Member, Pem},
 };
-use executor_plugin::{
-    atomic_file::{if_found, write_private},
-    volume::create_private_dir,
-};
+use executor_util::atomic_file::{if_found, write_private};
+use executor_volume::create_private_dir;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose,
     GeneralSubtree, IsCa, Issuer, KeyPair, KeyUsagePurpose, NameConstraints, date_time_ymd,

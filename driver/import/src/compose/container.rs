@@ -1,6 +1,6 @@
 //! Resource limits, labels, and the container settings that map one to one.
 
-use executor_plugin::secret::credential::{self, has_token, is_credential_variable};
+use executor_secret::credential::{self, has_token, is_credential_variable};
 
 use crate::{
     document::{Table, Value},

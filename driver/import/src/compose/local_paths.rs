@@ -10,8 +10,8 @@ use std::{
 };
 
 use driver_config::{Build, absolute_path};
-use executor_plugin::boot_files::SKIPPED;
 use executor_source::scan::{self, looks_secret, normalized};
+use executor_util::boot_files::SKIPPED;
 
 use super::{copies::image_has, project::Project};
 use crate::template::Template;

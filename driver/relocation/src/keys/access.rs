@@ -9,11 +9,9 @@ use std::{
     process::{Command, Stdio},
 };
 
-use executor_plugin::{
-    atomic_file::{if_found, write_private},
-    volume::create_private_dir,
-};
 use executor_remote::link::{Route, Target};
+use executor_util::atomic_file::{if_found, write_private};
+use executor_volume::create_private_dir;
 use reconciler_core::time::Timestamp;
 use serde::{Deserialize, Serialize};
 

@@ -7,8 +7,9 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::{ProviderEnv, ProviderOptions, permit::Permit, secret::Secrets};
+use executor_plugin::{ProviderEnv, ProviderOptions, permit::Permit};
 use executor_remote::link::{Link, SshOptions, Target};
+use executor_secret::Secrets;
 use reconciler_core::{id::Uuid, time::Timestamp};
 use tokio::{
     task::spawn_blocking,

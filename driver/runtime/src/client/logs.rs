@@ -1,7 +1,7 @@
 //! A stream of the output of nodes, wherever it is read.
 
 use driver_api::{CallError, RemoteLogs};
-use executor_plugin::logs::{LogBatch, LogQuery, LogReader};
+use executor_logs::{LogBatch, LogQuery, LogReader};
 
 use super::connection::DriverClient;
 

@@ -24,7 +24,7 @@ use driver_protocol::{
     EventView, OperationHold, RecoveryView, Refusal, RefusalKind, ReleaseView, ShownOperationView,
     refusal::refuse, released,
 };
-use executor_plugin::secret::Secrets;
+use executor_secret::Secrets;
 use reconciler_core::{
     cost::Ledger,
     fixture::{self, Catalogue},

@@ -12,11 +12,9 @@ use driver_api::{
 };
 use driver_controller::{backend::ProviderGuards, options::Options, snapshot::published::Snapshot};
 use driver_protocol::released;
-use executor_plugin::{
-    AccessError, BoxFuture, LogRequest, LogSender, Provider,
-    logs::{LogQuery, LogSlot, LogSource, from_factory, from_tail},
-    secret::Secrets,
-};
+use executor_logs::{LogQuery, LogSlot, LogSource, from_factory, from_tail};
+use executor_plugin::{AccessError, BoxFuture, LogRequest, LogSender, Provider};
+use executor_secret::Secrets;
 use reconciler_core::id::{ProviderName, Uuid};
 
 use super::{logs::LogStream, offline::Offline};

@@ -15,7 +15,7 @@ use driver_controller::{
     backend::Providers, hosts::declared, options::Options, snapshot::published::Snapshot,
 };
 use driver_protocol::{Drivers, Refusal, RefusalKind, UsageView, legacy, refusal::refuse};
-use executor_plugin::secret::Secrets;
+use executor_secret::Secrets;
 use reconciler_core::{desired::ClusterShape, effect::OwnedLease, id::Uuid, time::Timestamp};
 use tokio::sync::OnceCell;
 

@@ -11,7 +11,7 @@ use checkpoint::{
 };
 use driver_api::mailbox::message::StopReason;
 use driver_controller::{clock::system_clock, options::Options};
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use reconciler_core::leadership::{Obstacle, is_older};
 use tokio::{sync::watch, task::spawn_blocking};
 

@@ -4,7 +4,8 @@ use std::{collections::BTreeMap, fs::File, time::Duration};
 
 use driver_config::{delivered::SecretValues, sections::provider::is_used};
 use driver_controller::{backend::check_declared, options::Options};
-use executor_plugin::{Provider, secret::Missing};
+use executor_plugin::Provider;
+use executor_secret::Missing;
 use executor_source::Store;
 use futures_util::future::join_all;
 use reconciler_core::{

@@ -55,7 +55,7 @@ impl EventLoop {
         let mut server = JoinSet::new();
         let (closing, closed) = oneshot::channel::<()>();
         let path = paths.socket();
-        let documents = executor_plugin::documents::Documents::of(paths.dir());
+        let documents = executor_util::documents::Documents::of(paths.dir());
         let (sender, listen_requests) = mpsc::unbounded_channel();
         self.agents.set_listener(sender);
         let (handle, clock, inbox) =

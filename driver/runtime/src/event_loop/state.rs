@@ -61,7 +61,7 @@ pub struct EventLoop {
     pub(super) stop: Option<StopReason>,
     /// The directory of the config file.
     pub(super) base_dir: std::path::PathBuf,
-    secrets: executor_plugin::secret::Secrets,
+    secrets: executor_secret::Secrets,
     cluster: Option<checkpoint::etcd::Cluster>,
     usage: std::sync::Arc<driver_api::usage::sampler::UsageSampler>,
 }

@@ -7,7 +7,7 @@ use std::{
 };
 
 use driver_config::ProviderDecl;
-use executor_plugin::documents::{Documents, Queued};
+use executor_util::documents::{Documents, Queued};
 use reconciler_core::{desired::ClusterShape, id::ProviderName};
 use tokio::time::Instant;
 

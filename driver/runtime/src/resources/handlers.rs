@@ -3,10 +3,9 @@
 use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use driver_controller::{backend::Providers, options::Options};
-use executor_plugin::{
-    BoxFuture, ResourceCall, ResourceDirectory, ResourceHandler, secret::Secrets,
-};
+use executor_plugin::{BoxFuture, ResourceCall, ResourceDirectory, ResourceHandler};
 use executor_proxy::service::Services;
+use executor_secret::Secrets;
 use futures_util::FutureExt as _;
 use reconciler_core::{
     durable::Durable,

@@ -4,8 +4,9 @@ use std::{collections::BTreeSet, io, path::PathBuf, sync::Arc, time::Duration};
 
 use driver_controller::backend::Providers;
 use driver_work::{Basis, Due, Failure, Runner, Task, Work};
-use executor_plugin::{documents::Documents, permit::Permit};
+use executor_plugin::permit::Permit;
 use executor_source::{Store, id_of, image};
+use executor_util::documents::Documents;
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
     id::RevisionDigest,

@@ -3,7 +3,8 @@
 use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
 use driver_work::{Basis, Due, Failure, Runner, Task, Work};
-use executor_plugin::{Provider, disk, permit::Permit};
+use executor_plugin::{Provider, permit::Permit};
+use executor_util::disk;
 use reconciler_core::{
     observed::{
         conditions::{ConditionFact, Disk},

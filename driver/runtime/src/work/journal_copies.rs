@@ -18,12 +18,11 @@ use driver_config::delivered::Delivered;
 use driver_work::{Basis, Due, Failure, Mark, Runner, Task, Work};
 use executor_plugin::{
     Provider, Sites,
-    atomic_file::if_found,
-    documents::Documents,
     journal_copy::{CopyInfo, CopyOutcome, JournalCopy},
     permit::Permit,
 };
 use executor_source::id_of;
+use executor_util::{atomic_file::if_found, documents::Documents};
 use reconciler_core::{
     desired::ClusterShape,
     id::Generation,

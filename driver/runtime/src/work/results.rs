@@ -8,11 +8,9 @@ use std::{
 };
 
 use driver_protocol::Dollars;
-use executor_plugin::{
-    AccessError, LogChunk, LogRequest, NodeRef, Provider,
-    atomic_file::{if_found, write_private},
-    secret::Secrets,
-};
+use executor_plugin::{AccessError, LogChunk, LogRequest, NodeRef, Provider};
+use executor_secret::Secrets;
+use executor_util::atomic_file::{if_found, write_private};
 use reconciler_core::{
     desired::ClusterShape,
     id::Uuid,

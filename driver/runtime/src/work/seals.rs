@@ -5,7 +5,8 @@ use std::{sync::Arc, time::Duration};
 use driver_controller::options::Options;
 use driver_data::{DataError, open_store};
 use driver_work::{Basis, Due, Failure, Task, Work};
-use executor_plugin::{permit::Permit, volume::Volume};
+use executor_plugin::permit::Permit;
+use executor_volume::Volume;
 use reconciler_core::{
     desired::ClusterShape,
     id::ResourceId,

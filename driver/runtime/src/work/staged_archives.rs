@@ -3,7 +3,8 @@
 use std::{io, time::Duration};
 
 use driver_work::{Basis, Due, Failure, Task, Work};
-use executor_plugin::{atomic_file::if_found, permit::Permit};
+use executor_plugin::permit::Permit;
+use executor_util::atomic_file::if_found;
 use reconciler_core::run_record::{FilePath, VolumeAction};
 
 use crate::context::Context;

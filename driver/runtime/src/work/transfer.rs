@@ -9,11 +9,12 @@ use std::{
 
 use driver_work::Task;
 use executor_plugin::{
-    AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, NodeRef, Provider, disk,
+    AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, NodeRef, Provider,
     permit::{Permit, Revoked},
-    secret::Secrets,
 };
+use executor_secret::Secrets;
 use executor_source::outputs::{self, FetchOptions, Home, Moment, Received, Run};
+use executor_util::disk;
 use reconciler_core::{
     desired::NodeSpec,
     effect::ExitStatus,

@@ -7,10 +7,8 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use driver_controller::{MoveEnd, options::Options};
 use driver_data::{CancelOnDrop, DataError, open_store};
 use driver_work::{Basis, Due, Failure, Task, Work};
-use executor_plugin::{
-    permit::Permit,
-    volume::{NotKept, Volume, VolumeError},
-};
+use executor_plugin::permit::Permit;
+use executor_volume::{NotKept, Volume, VolumeError};
 use reconciler_core::{
     desired::{ClusterShape, VolumeMove},
     id::{Generation, ResourceId, ResourceName},

@@ -9,7 +9,7 @@ use std::{
 };
 
 use driver_config::absolute_path;
-use executor_plugin::atomic_file::PRIVATE;
+use executor_util::atomic_file::PRIVATE;
 use tracing::debug;
 
 use super::{

@@ -8,8 +8,9 @@ use std::{
 
 use checkpoint::local::paths::StatePaths;
 use driver_config::{Inputs, ProviderRegistry, Source, absolute_path, driver_host};
-use executor_plugin::{ProviderEnv, ProviderOptions, secret::Secrets};
+use executor_plugin::{ProviderEnv, ProviderOptions};
 use executor_remote::link::{Link, SshOptions, Target};
+use executor_secret::Secrets;
 use reconciler_core::{
     desired::ClusterShape,
     id::{RunName, Uuid},

@@ -3,9 +3,10 @@
 use std::path::Path;
 
 use driver_relocation::steps::moving::{self, Arrival, Backup, Cleanup, Refusal, Step};
-use executor_plugin::{atomic_file::PRIVATE, volume::create_private_dir};
 use executor_remote::wire::code::Parts;
 use executor_source::Store;
+use executor_util::atomic_file::PRIVATE;
+use executor_volume::create_private_dir;
 
 use super::{Checkout, delivery::send_code, keys::Fleet, locate::Location, server::Server};
 use crate::{

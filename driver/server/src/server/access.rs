@@ -7,8 +7,9 @@ use driver_relocation::{
     keys::{Access, KeyChanges, Revocation},
     steps::revocation::{Actor, Step},
 };
-use executor_plugin::{ProviderEnv, secret::Secrets};
+use executor_plugin::ProviderEnv;
 use executor_remote::link::{Link, Route, SshOptions, Target};
+use executor_secret::Secrets;
 use tracing::debug;
 
 use super::{project::COMMITTED, serve::Server};

@@ -19,7 +19,8 @@ use std::{
 
 use checkpoint::local::paths::StatePaths;
 use driver_config::delivered::{Delivered, SecretValues};
-use executor_plugin::{atomic_file::if_found, volume::create_private_dir};
+use executor_util::atomic_file::if_found;
+use executor_volume::create_private_dir;
 use reconciler_core::id::RevisionDigest;
 use tracing::debug;
 

@@ -10,8 +10,8 @@ use std::{
 
 use driver_config::delivered::SecretValues;
 use driver_controller::Options;
-use executor_plugin::volume::create_private_dir;
 use executor_source::{Store, id_of};
+use executor_volume::create_private_dir;
 use reconciler_core::desired::{ClusterShape, NodeSpec};
 use tracing::debug;
 

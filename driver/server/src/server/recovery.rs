@@ -8,10 +8,8 @@ use driver_relocation::steps::{
     recovery::fence_of_hosts,
     retirement::{self, Step},
 };
-use executor_plugin::{
-    atomic_file::{PRIVATE, if_found},
-    journal_copy::CopyDir,
-};
+use executor_plugin::journal_copy::CopyDir;
+use executor_util::atomic_file::{PRIVATE, if_found};
 use reconciler_core::id::Uuid;
 
 use super::{

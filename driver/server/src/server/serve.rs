@@ -11,9 +11,10 @@ use std::{
 
 use checkpoint::sqlite::reader::is_locked;
 use driver_config::delivered::Delivered;
-use executor_plugin::{atomic_file::PRIVATE, volume::create_private_dir};
 use executor_remote::{link::Target, wire::code::Parts};
 use executor_source::Store;
+use executor_util::atomic_file::PRIVATE;
+use executor_volume::create_private_dir;
 use reconciler_core::id::RevisionDigest;
 use rustix::process::Signal;
 use tokio::runtime::Runtime;

@@ -12,10 +12,8 @@ use std::{
 
 use checkpoint::etcd;
 use driver_config::delivered::{Delivered, SecretValues};
-use executor_plugin::{
-    atomic_file::{self, if_found},
-    volume::create_private_dir,
-};
+use executor_util::atomic_file::{self, if_found};
+use executor_volume::create_private_dir;
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec},
     id::RevisionDigest,

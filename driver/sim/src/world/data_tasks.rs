@@ -6,7 +6,8 @@ use checkpoint::store::ResourceStore as _;
 use driver_controller::{Archives, Controller};
 use driver_data::{DataError, Done, Job, Schedule};
 use driver_protocol::data_task::{DataOrder, DataRequest};
-use executor_plugin::{permit::Permit, volume::VolumeError};
+use executor_plugin::permit::Permit;
+use executor_volume::VolumeError;
 use reconciler_core::{
     backup::{self, ArchiveQuality},
     desired::BackupFile,

@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, sync::Mutex};
 
-use executor_plugin::{BoxFuture, Sites, mutex::locked, permit::Permit};
+use executor_plugin::{BoxFuture, Sites, permit::Permit};
+use executor_util::mutex::locked;
 use reconciler_core::{
     id::{AttemptId, Uuid},
     observed::{LeaseFacts, ProviderMetadata},

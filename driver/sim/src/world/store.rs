@@ -15,7 +15,7 @@ use checkpoint::{
     },
 };
 use driver_runtime::StoreWake;
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use reconciler_core::{
     durable::Durable,
     effect::Intent,

@@ -4,10 +4,8 @@ use std::{collections::BTreeMap, io, sync::Arc};
 
 use driver_data::DataError;
 use driver_runtime::{Copier, Sealer, Sealing, VolumeCopy};
-use executor_plugin::{
-    permit::Permit,
-    volume::{NotKept, VolumeError},
-};
+use executor_plugin::permit::Permit;
+use executor_volume::{NotKept, VolumeError};
 use reconciler_core::resource::ResourceRecord;
 
 use super::work::{Effect, Worker};

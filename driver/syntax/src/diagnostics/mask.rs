@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use executor_plugin::secret::credential;
+use executor_secret::credential;
 use reconciler_core::redact::is_secret_key;
 
 use crate::keys;

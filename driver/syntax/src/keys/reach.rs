@@ -77,7 +77,7 @@ fn every_command_is_known_to_redaction() {
     assert_eq!(
         Keys::of_file().commands,
         known.split(' ').map(str::to_owned).collect(),
-        "add a new command to `secret/written.rs` of executor-plugin and to the end-to-end test of \
+        "add a new command to `written.rs` of executor-secret and to the end-to-end test of \
          that name, and then to this list"
     );
 }

@@ -5,7 +5,8 @@ use std::{
     sync::{Arc, Weak},
 };
 
-use executor_plugin::{ImageRequest, ImageResponse, PullProgress, mutex::locked};
+use executor_plugin::{ImageRequest, ImageResponse, PullProgress};
+use executor_util::mutex::locked;
 use reconciler_model::id::RevisionDigest;
 
 use crate::{dispatcher::Dispatcher, shared::Shared};

@@ -3,7 +3,8 @@
 
 use std::sync::{Arc, Mutex};
 
-use executor_plugin::{Preparation, Preparing, Stage, StageSink, mutex::locked, permit::Permit};
+use executor_plugin::{Preparation, Preparing, Stage, StageSink, permit::Permit};
+use executor_util::mutex::locked;
 use reconciler_model::effect::EffectFailure;
 use tokio::task::JoinSet;
 

@@ -7,9 +7,8 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::{
-    BoxFuture, ImageRequest, ImageWant, Preflight, Provider, ResourceDirectory, mutex::locked,
-};
+use executor_plugin::{BoxFuture, ImageRequest, ImageWant, Preflight, Provider, ResourceDirectory};
+use executor_util::mutex::locked;
 use reconciler_model::{
     desired::{ClusterShape, HookPoint},
     effect::{

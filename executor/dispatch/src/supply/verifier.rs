@@ -7,7 +7,8 @@ use std::{
 };
 
 use executor_kit::registry::reference::Reference;
-use executor_plugin::{ImageRequest, Preflight, Provider, mutex::locked};
+use executor_plugin::{ImageRequest, Preflight, Provider};
+use executor_util::mutex::locked;
 use reconciler_model::{
     effect::{EffectFailure, FailureClass},
     id::ProviderName,

@@ -13,8 +13,9 @@ use std::{
 use executor_dispatch::{Dispatcher, Report, Settings};
 use executor_plugin::{
     BoxFuture, Capabilities, EffectContext, Exit, Fencing, Leased, Provider, Rate,
-    SessionObservation, SessionSink, StartRequest, secret::Secrets,
+    SessionObservation, SessionSink, StartRequest,
 };
+use executor_secret::Secrets;
 use executor_testing::{FENCE, RUN, attempt, lease, name, request};
 use reconciler_core::{
     durable::Durable,

@@ -28,8 +28,7 @@ pub(crate) fn wrap_in_agent(
     let boot = (&request.spec.boot, &inside);
     let mut agent_env = grants.env(&request.slot, request.attempt.uuid, container_spec.fence, boot);
     let volumes = executor_kit::template::mount_paths(&request.spec);
-    agent_env
-        .extend(executor_plugin::agent_api::workload_env::settings_env(&request.spec, &volumes));
+    agent_env.extend(executor_agent_api::workload_env::settings_env(&request.spec, &volumes));
     let env = body.env.get_or_insert_default();
     env.retain(|line| line.split('=').next().is_none_or(|name| !agent_env.contains_key(name)));
     env.extend(agent_env.iter().map(|(name, value)| format!("{name}={value}")));

@@ -10,7 +10,8 @@ use std::{
 };
 
 use bollard::models::{Health, HealthStatusEnum};
-use executor_plugin::{ProbeCall, mutex::locked};
+use executor_plugin::ProbeCall;
+use executor_util::mutex::locked;
 use reconciler_model::{
     observed::{ProbeAnswer, ProviderMetadata},
     redact::Redacted,

@@ -8,11 +8,9 @@ use std::time::Instant;
 
 use bollard::exec::{CreateExecOptions, StartExecOptions, StartExecResults};
 use executor_kit::template::{Values, mount_paths};
-use executor_plugin::{
-    ProbeCall,
-    mutex::locked,
-    secret::{Missing, redact::log_tail::clean},
-};
+use executor_plugin::ProbeCall;
+use executor_secret::{Missing, redact::log_tail::clean};
+use executor_util::mutex::locked;
 use futures_util::StreamExt as _;
 use reconciler_model::{
     effect::NodeRequest,
@@ -43,7 +41,7 @@ pub(crate) async fn run(provider: &DockerContext, call: &ProbeCall) -> ProbeAnsw
         Ok(None) => {
             let text = format!(
                 "the command timed out after {}",
-                executor_plugin::duration::shown(call.timeout)
+                executor_util::duration::shown(call.timeout)
             );
             ProbeAnswer::Failed(Redacted::new(&text))
         }

@@ -3,9 +3,8 @@
 use std::time::{Duration, Instant};
 
 use bollard::query_parameters::StopContainerOptions;
-use executor_plugin::{
-    EffectContext, SessionObservation, SessionSink, StartRequest, Stopped, secret::Missing,
-};
+use executor_plugin::{EffectContext, SessionObservation, SessionSink, StartRequest, Stopped};
+use executor_secret::Missing;
 use reconciler_model::{
     effect::{Certainty, EffectFailure, ExitStatus},
     id::SessionId,

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use executor_plugin::{OptionProblem, placeholder::below_data};
+use executor_plugin::OptionProblem;
+use executor_util::placeholder::below_data;
 use reconciler_model::desired::{Entrypoint, JoinMode, ProbeCheck, RunNodeGroupSpec, StopTarget};
 
 use super::options::Options;

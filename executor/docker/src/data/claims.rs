@@ -8,7 +8,8 @@ use std::{
 
 use bollard::{Docker, models::VolumeCreateRequest};
 use executor_kit::ledger::{DataSet, Holder, Ledger, Ledgers};
-use executor_plugin::{EffectContext, mutex::locked};
+use executor_plugin::EffectContext;
+use executor_util::mutex::locked;
 use reconciler_model::{
     desired::{HealthCheck, MountSource},
     effect::NodeRequest,

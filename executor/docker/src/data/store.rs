@@ -7,7 +7,8 @@ use std::{
 
 use bollard::{Docker, query_parameters::ListVolumesOptions};
 use executor_kit::ledger::DataSet;
-use executor_plugin::{BoxFuture, DataStore, SlotData, atomic_file::if_found};
+use executor_plugin::{BoxFuture, DataStore, SlotData};
+use executor_util::atomic_file::if_found;
 use reconciler_model::id::{LogicalNodeId, Uuid};
 
 use super::release::{anonymous_volumes, remove_volume};

@@ -7,7 +7,7 @@
 use std::time::{Duration, Instant};
 
 use bollard::models::ContainerSummary;
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use reconciler_model::id::Uuid;
 
 use crate::{

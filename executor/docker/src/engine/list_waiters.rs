@@ -6,7 +6,7 @@ use std::{
 };
 
 use bollard::models::ContainerSummary;
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use reconciler_model::id::Uuid;
 
 use crate::error::EngineError;

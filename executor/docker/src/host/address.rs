@@ -204,11 +204,8 @@ mod tests {
             crate::config::options::read(&executor_plugin::ProviderOptions::new());
         (options.host, options.tls) = (host.map(String::from), tls.then_some(files));
         let (state_dir, base_dir) = ("/state".into(), "/base".into());
-        let provider_env = ProviderEnv {
-            state_dir,
-            base_dir,
-            secrets: executor_plugin::secret::Secrets::default(),
-        };
+        let provider_env =
+            ProviderEnv { state_dir, base_dir, secrets: executor_secret::Secrets::default() };
         resolve(&options, &provider_env, &CliEnv::with_host(env)).map(|(host, _)| host)
     }
 

@@ -13,7 +13,8 @@ use std::{
 };
 
 use bollard::models::ImageInspect;
-use executor_plugin::{ImageRequest, ImageWant, PullProgress, documents::Documents, mutex::locked};
+use executor_plugin::{ImageRequest, ImageWant, PullProgress};
+use executor_util::{documents::Documents, mutex::locked};
 use reconciler_model::{effect::NodeRequest, release::BUILT_REGISTRY};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex as Turn;

@@ -14,7 +14,7 @@ use bollard::{
     Docker,
     query_parameters::{ListImagesOptions, RemoveImageOptions, TagImageOptions},
 };
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use reconciler_model::id::{RevisionDigest, Uuid};
 
 use crate::{context::DockerContext, engine::Engine, error::Problem};

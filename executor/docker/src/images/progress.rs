@@ -3,7 +3,8 @@
 use std::{collections::BTreeMap, sync::Mutex};
 
 use bollard::models::CreateImageInfo;
-use executor_plugin::{PullProgress, mutex::locked};
+use executor_plugin::PullProgress;
+use executor_util::mutex::locked;
 
 #[derive(Debug, Default)]
 struct Layer {

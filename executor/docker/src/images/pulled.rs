@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, io, time::Instant};
 
 use bollard::{Docker, models::ImageSummary, query_parameters::ListImagesOptions};
-use executor_plugin::documents::Documents;
+use executor_util::documents::Documents;
 use serde::{Deserialize, Serialize};
 
 use crate::{

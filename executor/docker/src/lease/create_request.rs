@@ -12,7 +12,7 @@ use bollard::models::{
     RestartPolicyNameEnum,
 };
 use executor_kit::template::{DATA_VAR, Values, mount_paths};
-use executor_plugin::secret::Missing;
+use executor_secret::Missing;
 use reconciler_model::{
     desired::{
         Entrypoint, HealthCheck, HookPoint, JoinMode, NodeSpec, Policy, StopSignal, StopTarget,

@@ -3,7 +3,8 @@
 use std::{path::Path, sync::Mutex};
 
 use executor_kit::fence_file::FenceFile;
-use executor_plugin::{FENCE_FILE, atomic_file::write_private, mutex::locked};
+use executor_plugin::FENCE_FILE;
+use executor_util::{atomic_file::write_private, mutex::locked};
 use reconciler_model::id::Fence;
 
 use crate::error::Problem;

@@ -13,7 +13,7 @@ use std::{
 };
 
 use bollard::{Docker, body_full, query_parameters::UploadToContainerOptions};
-use executor_plugin::secret::Missing;
+use executor_secret::Missing;
 use reconciler_model::{
     desired::{ContainerSettings, NodeSpec},
     effect::NodeRequest,

@@ -9,7 +9,8 @@ use bollard::models::{
     ContainerCreateBody, DeviceMapping, HealthConfig, HostConfig, HostConfigLogConfig, Mount,
     MountType, ResourcesUlimits,
 };
-use executor_plugin::{placeholder::embedded_secrets, secret::SecretEnv};
+use executor_secret::SecretEnv;
+use executor_util::placeholder::embedded_secrets;
 use reconciler_model::{
     desired::{ContainerSettings, HealthCheck, MountSource},
     time::Millis,

@@ -10,12 +10,10 @@ use std::{
 };
 
 use bollard::query_parameters::LogsOptions;
-use executor_plugin::{
-    ChunkStart, EffectContext, LogChunk,
-    logs::filter_once,
-    output::{Archive, time_entry, times_file},
-    secret::Secrets,
-};
+use executor_logs::filter_once;
+use executor_output::{Archive, time_entry, times_file};
+use executor_plugin::{ChunkStart, EffectContext, LogChunk};
+use executor_secret::Secrets;
 use futures_util::StreamExt as _;
 use reconciler_model::{desired::HookPoint, id::LogicalNodeId};
 

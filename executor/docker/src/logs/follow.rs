@@ -6,11 +6,9 @@ use std::{
 };
 
 use bollard::{container::LogOutput, errors::Error, query_parameters::LogsOptions};
-use executor_plugin::{
-    AccessError, ChunkStart, LogChunk, LogRequest, LogSender,
-    logs::{SlotFiles, identity},
-    output::Archive,
-};
+use executor_logs::{SlotFiles, identity};
+use executor_output::Archive;
+use executor_plugin::{AccessError, ChunkStart, LogChunk, LogRequest, LogSender};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 
 use super::archive::file_name;

@@ -4,7 +4,7 @@
 use std::{collections::HashMap, sync::OnceLock, time::Instant};
 
 use bollard::models::HostConfigLogConfig;
-use executor_plugin::output::LOG_BYTES_DEFAULT;
+use executor_output::LOG_BYTES_DEFAULT;
 
 use crate::engine::Engine;
 

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use bollard::query_parameters::LogsOptions;
-use executor_plugin::secret::redact::log_tail::{TAIL_LINES_READ, clean};
+use executor_secret::redact::log_tail::{TAIL_LINES_READ, clean};
 use futures_util::StreamExt as _;
 use reconciler_model::redact::Redacted;
 

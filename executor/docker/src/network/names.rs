@@ -14,7 +14,8 @@ use std::{
 };
 
 use bollard::{Docker, exec::CreateExecOptions, models::ContainerSummary};
-use executor_plugin::{BoxFuture, Names, atomic_file};
+use executor_plugin::{BoxFuture, Names};
+use executor_util::atomic_file;
 use futures_util::{StreamExt as _, stream};
 use reconciler_model::{
     id::{GroupId, LogicalNodeId, ResourceId, Uuid},

@@ -17,7 +17,7 @@ use executor_kit::{
     fence_file::{FenceFile, check_fence},
     file_tree,
 };
-use executor_plugin::volume::{
+use executor_volume::{
     Volume, VolumeUser,
     archive::item::{Sink, Source},
     backend::{Found, Part, VolumeBackend},

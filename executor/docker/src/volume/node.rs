@@ -11,7 +11,7 @@ use bollard::{
     query_parameters::UploadToContainerOptions,
 };
 use executor_kit::volumes::{self, Mounted};
-use executor_plugin::volume::{
+use executor_volume::{
     Lock, VolumeError,
     archive::item::{BLOCK, Item},
 };

@@ -3,7 +3,7 @@
 use std::io;
 
 use bollard::{Docker, query_parameters::ListVolumesOptions};
-use executor_plugin::volume::Volume;
+use executor_volume::Volume;
 use serde_json::json;
 
 use super::named::{engine_name, wait};

@@ -18,7 +18,7 @@ use bollard::{
         RemoveContainerOptions, RemoveImageOptions, UploadToContainerOptions,
     },
 };
-use executor_plugin::volume::{
+use executor_volume::{
     FileProperty, Volume,
     archive::{
         item::{BLOCK, Item, Kind, Sink, Source},

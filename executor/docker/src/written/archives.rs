@@ -10,10 +10,12 @@ use std::{
 
 use executor_plugin::{
     ContainerFiles, MissingFiles, ReleaseContent, SlotData, Warning, Written, WrittenFiles,
+};
+use executor_util::{
     atomic_file::{if_found, write_private},
     lock_file,
-    volume::create_private_dir,
 };
+use executor_volume::create_private_dir;
 use reconciler_model::{drift::DriftKind, id::LogicalNodeId, observed::LeaseId};
 use serde::{Deserialize, Serialize};
 

@@ -7,10 +7,8 @@ use std::{
     time::Instant,
 };
 
-use executor_plugin::{
-    WrittenFiles,
-    volume::archive::item::{Item, Kind},
-};
+use executor_plugin::WrittenFiles;
+use executor_volume::archive::item::{Item, Kind};
 use serde::Deserialize;
 use serde_json::Value;
 

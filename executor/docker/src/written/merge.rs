@@ -7,12 +7,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::{
-    WrittenFiles,
-    volume::{
-        archive::item::{Item, Kind, Sink, Source},
-        losses::Losses,
-    },
+use executor_plugin::WrittenFiles;
+use executor_volume::{
+    archive::item::{Item, Kind, Sink, Source},
+    losses::Losses,
 };
 use sha2::{Digest as _, Sha256};
 

@@ -6,7 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{ContainerFiles, Replaced, Warning, Written, volume::archive::item::Kind};
+use executor_plugin::{ContainerFiles, Replaced, Warning, Written};
+use executor_volume::archive::item::Kind;
 use futures_util::{StreamExt as _, stream};
 use reconciler_model::drift::DriftKind;
 

@@ -7,9 +7,9 @@ use std::{
     sync::Arc,
 };
 
-use executor_plugin::{
-    ContainerFiles, EffectContext, WrittenFiles, atomic_file::if_found, volume::archive::item::Kind,
-};
+use executor_plugin::{ContainerFiles, EffectContext, WrittenFiles};
+use executor_util::atomic_file::if_found;
+use executor_volume::archive::item::Kind;
 
 use super::{
     archives::{Archive, Archives},

@@ -12,11 +12,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::{
-    EffectContext, ResourceDirectory, WantedMount,
-    atomic_file::{if_found, write_private},
-    volume::{Volume, archive::tar_stream::read_tar, backend::Part, losses::Losses},
-};
+use executor_plugin::{EffectContext, ResourceDirectory, WantedMount};
+use executor_util::atomic_file::{if_found, write_private};
+use executor_volume::{Volume, archive::tar_stream::read_tar, backend::Part, losses::Losses};
 use reconciler_model::id::{LogicalNodeId, ResourceId, ResourceName};
 use serde::{Deserialize, Serialize};
 

@@ -8,10 +8,8 @@ use std::{
     time::Instant,
 };
 
-use executor_plugin::{
-    WrittenFiles,
-    volume::archive::item::{Item, Kind},
-};
+use executor_plugin::WrittenFiles;
+use executor_volume::archive::item::{Item, Kind};
 
 use super::layer::{Change, Changes, Layer, is_cache};
 use crate::{

@@ -9,8 +9,9 @@ use std::{
 
 use executor_docker::DockerFactory;
 use executor_plugin::{
-    EffectContext, Provider, ProviderEnv, ProviderFactory as _, ProviderOptions, secret::Secrets,
+    EffectContext, Provider, ProviderEnv, ProviderFactory as _, ProviderOptions,
 };
+use executor_secret::Secrets;
 use executor_testing::{RUN, request, slot};
 use reconciler_core::{
     effect::{

@@ -4,7 +4,8 @@ use std::{path::Path, process::Command, time::Duration};
 
 use executor_exec::ExecFactory;
 use executor_kit::{conformance::SuiteOptions, conformance::run};
-use executor_plugin::{ProviderEnv, ProviderFactory, ProviderOptions, secret::Secrets};
+use executor_plugin::{ProviderEnv, ProviderFactory, ProviderOptions};
+use executor_secret::Secrets;
 use reconciler_core::id::Uuid;
 use serde_json::json;
 use tempfile::TempDir;

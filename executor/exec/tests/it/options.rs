@@ -1,9 +1,8 @@
 //! Validation of the exec provider's options.
 
 use executor_exec::ExecFactory;
-use executor_plugin::{
-    BuildError, Fencing, ProviderEnv, ProviderFactory, ProviderOptions, Rate, secret::Secrets,
-};
+use executor_plugin::{BuildError, Fencing, ProviderEnv, ProviderFactory, ProviderOptions, Rate};
+use executor_secret::Secrets;
 use serde_json::{Value, json};
 
 fn options(value: &Value) -> ProviderOptions {

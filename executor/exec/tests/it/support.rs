@@ -8,8 +8,9 @@ use std::{
 
 use executor_exec::ExecFactory;
 use executor_plugin::{
-    EffectContext, Leased, Provider, ProviderEnv, ProviderFactory, ProviderOptions, secret::Secrets,
+    EffectContext, Leased, Provider, ProviderEnv, ProviderFactory, ProviderOptions,
 };
+use executor_secret::Secrets;
 use executor_testing::{FENCE, RUN, attempt, request, slot};
 use reconciler_core::{
     effect::{Certainty, CommandKind, EffectFailure, FailureClass, Inspection, idempotency_key},

@@ -14,11 +14,11 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use executor_plugin::{atomic_file::if_found, mutex::locked};
 use executor_proxy::{
     gateway_status::{Counts, LATENCY_BOUNDS},
     parts::Node,
 };
+use executor_util::{atomic_file::if_found, mutex::locked};
 use hyper::{Method, Request, Response, Uri, Version, http::uri::Authority};
 use reconciler_model::id::Uuid;
 

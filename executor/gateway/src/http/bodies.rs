@@ -9,7 +9,7 @@ use std::{
 };
 
 use bytes::Bytes;
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use hyper::{
     Version,
     body::{Body, Frame, Incoming, SizeHint},

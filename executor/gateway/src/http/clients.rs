@@ -12,8 +12,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::mutex::locked;
 use executor_proxy::parts::log;
+use executor_util::mutex::locked;
 use rustix::{
     io::Errno,
     process::{Resource, getrlimit},

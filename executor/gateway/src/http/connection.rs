@@ -8,8 +8,8 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::mutex::locked;
 use executor_proxy::parts::Stream;
+use executor_util::mutex::locked;
 use hyper::{
     header::HeaderValue,
     server::conn::{http1, http2},

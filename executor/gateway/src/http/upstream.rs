@@ -10,8 +10,8 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::mutex::locked;
 use executor_proxy::parts::{Hold, Node};
+use executor_util::mutex::locked;
 use hyper::{
     Request, Response,
     body::{Body as _, Incoming},

@@ -9,10 +9,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::{
-    atomic_file::{self, if_found},
-    volume::create_private_dir,
-};
+use executor_util::atomic_file::{self, if_found};
+use executor_volume::create_private_dir;
 use reconciler_model::{
     effect::{OwnedLease, WorkloadState},
     observed::{LeaseId, ProviderMetadata},

@@ -9,12 +9,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{EffectContext, StartRequest, mutex::locked};
+use executor_plugin::{EffectContext, StartRequest};
 use executor_proxy::{
     daemon::server::{self, Control, Event, SocketFile, read_request},
     parts::log,
 };
 use executor_remote::wire::calls::{Hello, SuppliedOrder};
+use executor_util::mutex::locked;
 use reconciler_model::{
     effect::{CommandKind, EffectFailure, ExitStatus, Inspection, WorkloadState, idempotency_key},
     id::{Fence, OperationId, StepId},

@@ -12,9 +12,10 @@ use std::{
 };
 
 use executor_os::sockets::SocketPath;
-use executor_plugin::{atomic_file::if_found, volume::create_private_dir};
 use executor_proxy::daemon::{SOCKET, client::exchange};
 use executor_remote::wire::calls::{Hello, SuppliedOrder};
+use executor_util::atomic_file::if_found;
+use executor_volume::create_private_dir;
 use reconciler_model::id::Fence;
 use tokio::time::timeout;
 

@@ -9,11 +9,9 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::{
-    LogChunk,
-    logs::filter_once,
-    output::{Archive, time_entry, times_file},
-};
+use executor_logs::filter_once;
+use executor_output::{Archive, time_entry, times_file};
+use executor_plugin::LogChunk;
 use reconciler_model::effect::ExitStatus;
 use tokio::time::timeout;
 

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::Portforwarder;
 use reconciler_model::observed::LeaseFacts;

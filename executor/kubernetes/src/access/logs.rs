@@ -2,12 +2,10 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use executor_plugin::{
-    AccessError, ChunkStart, LogChunk, LogRequest, LogSender,
-    logs::{SlotFiles, identity},
-    output::Archive,
-    secret::redact::log_tail::{TAIL_LINES, clean},
-};
+use executor_logs::{SlotFiles, identity};
+use executor_output::Archive;
+use executor_plugin::{AccessError, ChunkStart, LogChunk, LogRequest, LogSender};
+use executor_secret::redact::log_tail::{TAIL_LINES, clean};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use reconciler_model::{id::AttemptOrdinal, redact::Redacted};
 use tokio::time::{sleep, timeout};

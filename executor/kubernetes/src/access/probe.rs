@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use executor_plugin::{ExecCall, ExecIo, ExecOutput, ProbeCall, secret::redact::log_tail::clean};
+use executor_plugin::{ExecCall, ExecIo, ExecOutput, ProbeCall};
+use executor_secret::redact::log_tail::clean;
 use reconciler_model::{effect::ExitStatus, observed::ProbeAnswer, redact::Redacted};
 use tokio::time::timeout;
 
@@ -77,7 +78,7 @@ async fn answer(cluster: &Cluster, call: &ProbeCall) -> Result<ProbeAnswer, Stri
         )),
         ExitStatus::Signal(_) | ExitStatus::Unknown => failed(&format!(
             "the command timed out after {}",
-            executor_plugin::duration::shown(call.timeout)
+            executor_util::duration::shown(call.timeout)
         )),
     }
 }

@@ -6,7 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{AccessError, NodeRef, UsageSample, mutex::locked};
+use executor_plugin::{AccessError, NodeRef, UsageSample};
+use executor_util::mutex::locked;
 use serde::Deserialize;
 
 use crate::{api::objects::Named, context::Cluster, lease::identity::locate, names};

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use serde::Deserialize;
 use tokio::{
     sync::{Notify, watch},

@@ -1,6 +1,6 @@
 //! Reads `[group.NAME.kubernetes]`, and finds the settings of a group that a Pod cannot have.
 
-use executor_plugin::placeholder::has_secret_label;
+use executor_util::placeholder::has_secret_label;
 use std::collections::BTreeMap;
 
 use executor_plugin::OptionProblem;

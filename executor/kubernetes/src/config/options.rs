@@ -3,7 +3,8 @@
 use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 
 use executor_kit::{image_locks, options::OptionReader};
-use executor_plugin::{OptionProblem, ProviderOptions, output::LOG_BYTES_DEFAULT};
+use executor_output::LOG_BYTES_DEFAULT;
+use executor_plugin::{OptionProblem, ProviderOptions};
 use serde_json::Value;
 
 use crate::access::usage::quantity;

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use executor_agent_api::workload_env::settings_env;
 use executor_kit::template::{DATA_VAR, Values, mount_paths};
-use executor_plugin::{
-    agent_api::workload_env::settings_env,
-    secret::{Missing, Secret},
-};
+use executor_secret::{Missing, Secret};
 use reconciler_model::{
     desired::{Entrypoint, HookPoint, JoinMode},
     effect::{EffectFailure, FailureClass, NodeRequest},

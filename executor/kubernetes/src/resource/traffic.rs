@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use futures_util::future::try_join_all;
 use reconciler_model::{
     id::{GroupId, Uuid},

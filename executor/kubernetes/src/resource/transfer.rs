@@ -8,16 +8,14 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{
-    ExecInput, ExecIo, ExecOutput,
-    volume::{
-        FileProperty,
-        archive::{
-            item::{Attributes, Item, Sink, Source},
-            tar_stream::read_tar,
-        },
-        losses::Losses,
+use executor_plugin::{ExecInput, ExecIo, ExecOutput};
+use executor_volume::{
+    FileProperty,
+    archive::{
+        item::{Attributes, Item, Sink, Source},
+        tar_stream::read_tar,
     },
+    losses::Losses,
 };
 use reconciler_model::{effect::ExitStatus, id::ResourceName};
 use serde::Deserialize as _;

@@ -3,7 +3,7 @@
 use std::{io, sync::Arc};
 
 use executor_kit::volumes::{self, Volumes};
-use executor_plugin::volume::{
+use executor_volume::{
     Lock, Volume, VolumeError, VolumeStore, VolumeUser,
     archive::item::{Sink, Source},
     backend::{Found, Part, VolumeBackend},

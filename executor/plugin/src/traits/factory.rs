@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
+use executor_secret::Secrets;
 use reconciler_model::{
     cost::Money,
     desired::{NodeSpec, RunNodeGroupSpec},
@@ -14,7 +15,7 @@ use super::{
     data::DataStore,
     provider::{BoxFuture, Provider},
 };
-use crate::{offer::Offer, secret::Secrets};
+use crate::offer::Offer;
 
 /// The options of a provider, by key. The members of nested tables have dotted keys.
 pub type ProviderOptions = BTreeMap<String, serde_json::Value>;
@@ -243,7 +244,7 @@ pub trait ProviderFactory: Send + Sync {
 
     /// The output files of a slot's previous attempts, oldest first, one directory per attempt.
     fn previous_log_paths(&self, env: &ProviderEnv, slot: &LogicalNodeId) -> Vec<PathBuf> {
-        crate::output::Archive::new(&env.state_dir, slot).paths()
+        executor_output::Archive::new(&env.state_dir, slot).paths()
     }
 
     /// Streams the output of a slot's attempts to `sink`, oldest first, for a provider that has no
@@ -295,7 +296,7 @@ pub trait ProviderFactory: Send + Sync {
         &self,
         _options: &ProviderOptions,
         _env: &ProviderEnv,
-    ) -> Result<Option<crate::volume::VolumeStore>, BuildError> {
+    ) -> Result<Option<executor_volume::VolumeStore>, BuildError> {
         Ok(None)
     }
 

@@ -56,5 +56,4 @@ pub use warning::Warning;
 #[doc(hidden)]
 pub use written::{
     ContainerFiles, MissingFiles, ReleaseContent, Replaced, WantedMount, Written, WrittenFiles,
-    byte_size,
 };

@@ -4,6 +4,7 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, fmt, path::Path};
 
+use executor_util::disk::byte_size;
 use reconciler_model::{
     id::{GroupId, LogicalNodeId, ResourceName},
     observed::LeaseFacts,
@@ -174,14 +175,4 @@ impl fmt::Display for WrittenFiles {
             rest => write!(f, " and {rest} more"),
         }
     }
-}
-
-/// A size for display, such as `1.5 MiB`.
-pub fn byte_size(bytes: u64) -> String {
-    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
-    let Some((shift, unit)) = units.into_iter().find(|(shift, _)| bytes >> shift > 0) else {
-        return format!("{bytes} B");
-    };
-    let tenths = (u128::from(bytes) * 10) >> shift;
-    format!("{}.{} {unit}", tenths / 10, tenths % 10)
 }

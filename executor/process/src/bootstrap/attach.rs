@@ -3,12 +3,10 @@
 
 use std::{io, sync::Arc};
 
+use executor_logs::{LogRun, filter_once};
 use executor_os::identity::Process;
-use executor_plugin::{
-    AccessError, ChunkStart, ExecCall, ExecInput, ExecIo, ExecOutput, LogChunk,
-    logs::{LogRun, filter_once},
-    secret::Secrets,
-};
+use executor_plugin::{AccessError, ChunkStart, ExecCall, ExecInput, ExecIo, ExecOutput, LogChunk};
+use executor_secret::Secrets;
 use reconciler_model::effect::{ExitStatus, NodeRequest};
 use rustix::termios::tcsetwinsize;
 use tokio::{

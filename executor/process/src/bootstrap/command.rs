@@ -5,7 +5,7 @@
 use std::{path::Path, sync::Arc, time::Instant};
 
 use executor_os::{identity::Process, tag::Role};
-use executor_plugin::secret::Secrets;
+use executor_secret::Secrets;
 use reconciler_model::{effect::ExitStatus, id::Uuid};
 use rustix::process::Signal;
 

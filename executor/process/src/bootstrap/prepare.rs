@@ -21,7 +21,9 @@ use executor_kit::{
     program,
     template::{DATA_VAR, Values},
 };
-use executor_plugin::{ExecCall, ProviderEnv, placeholder, secret::Missing};
+use executor_plugin::{ExecCall, ProviderEnv};
+use executor_secret::Missing;
+use executor_util::placeholder;
 use reconciler_model::{
     desired::{BootSpec, HookPoint, JoinMode, NodeSpec},
     effect::NodeRequest,
@@ -185,7 +187,7 @@ impl<'a> Preparation<'a> {
                     grants.env(&owner.slot, owner.attempt, fence, (&spec.boot, &owner.ports));
                 let dirs = serde_json::to_string(&self.program_dirs).ok();
                 agent_env.extend(dirs.map(|dirs| (program::DIRS_VAR, dirs)));
-                agent_env.extend(executor_plugin::agent_api::workload_env::settings_env(
+                agent_env.extend(executor_agent_api::workload_env::settings_env(
                     spec,
                     &self.values.volumes,
                 ));

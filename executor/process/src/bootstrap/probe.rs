@@ -7,7 +7,8 @@
 use std::fs;
 
 use executor_os::tag::Role;
-use executor_plugin::{ProbeCall, mutex::locked};
+use executor_plugin::ProbeCall;
+use executor_util::mutex::locked;
 use reconciler_model::{desired::ProbeKind, observed::ProbeAnswer};
 
 use super::{
@@ -45,7 +46,7 @@ fn execute(provider: &ProcessContext, call: &ProbeCall) -> Result<Option<Problem
     let preparation = Preparation::new(provider, &dir, &owner, &call.request)?;
     let launch = preparation.probe(&call.argv, name)?;
     // Remove the old log, so that the last lines come from this run only.
-    drop(fs::remove_file(executor_plugin::output::older(&log)));
+    drop(fs::remove_file(executor_output::older(&log)));
     if let Err(error) = fs::remove_file(&log)
         && error.kind() != std::io::ErrorKind::NotFound
     {

@@ -7,7 +7,8 @@ use std::{
 };
 
 use executor_kit::ledger::{DataSet, Holder, Ledgers, names_in};
-use executor_plugin::{EffectContext, mutex::locked};
+use executor_plugin::EffectContext;
+use executor_util::mutex::locked;
 use reconciler_model::{
     effect::{Inspection, WorkloadState},
     id::{AttemptId, AttemptOrdinal, LogicalNodeId, RevisionDigest, Uuid},

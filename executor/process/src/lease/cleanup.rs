@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 
 use crate::error::Problem;
 

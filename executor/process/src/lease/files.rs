@@ -271,7 +271,7 @@ impl LeaseDir {
 
     pub(crate) fn forget_hook_log(&self, point: HookPoint) -> Result<(), Problem> {
         let log = self.hook_log(point);
-        remove(&executor_plugin::output::older(&log)).and_then(|()| remove(&log))
+        remove(&executor_output::older(&log)).and_then(|()| remove(&log))
     }
 
     /// Records how the workload ended.

@@ -5,7 +5,7 @@
 use std::{collections::BTreeMap, net::Ipv4Addr, os::fd::OwnedFd, path::Path, sync::Mutex};
 
 use executor_os::ports::{candidates, claim, is_in_use, try_port};
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use reconciler_model::desired::{NodeSpec, PortSpec};
 use rustix::io::Errno;
 

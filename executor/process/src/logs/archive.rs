@@ -2,7 +2,7 @@
 
 use std::{fs, io, path::Path};
 
-use executor_plugin::output::{Archive, older, times_file, turn_file};
+use executor_output::{Archive, older, times_file, turn_file};
 use reconciler_model::id::{AttemptOrdinal, LogicalNodeId};
 
 use super::files::log_names;

@@ -9,13 +9,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::{
-    logs::without_escapes,
-    output::{Archive, SETUP_LOG, begins_within_a_line, older},
-    secret::{
-        Needles, Secrets,
-        redact::log_tail::{clean, lines},
-    },
+use executor_logs::without_escapes;
+use executor_output::{Archive, SETUP_LOG, begins_within_a_line, older};
+use executor_secret::{
+    Needles, Secrets,
+    redact::log_tail::{clean, lines},
 };
 use reconciler_model::{desired::HookPoint, id::LogicalNodeId, redact::Redacted};
 

@@ -15,7 +15,7 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::{mutex::locked, output};
+use executor_util::mutex::locked;
 
 use crate::{
     error::Problem,
@@ -135,7 +135,7 @@ impl Rotation {
         }
         let _guard = locked(&self.one_at_a_time);
         if length(path)?.is_some_and(|len| len > self.cap) {
-            output::rotate::rotate(path, self.cap).map_err(Problem::io("rotate", path))?;
+            executor_output::rotate::rotate(path, self.cap).map_err(Problem::io("rotate", path))?;
         }
         Ok(Some(len))
     }

@@ -10,7 +10,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 
 type Job = Box<dyn FnOnce() + Send>;
 

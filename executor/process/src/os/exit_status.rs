@@ -10,7 +10,8 @@ use executor_os::{
     held::{Held, signal_group},
     identity::Process,
 };
-use executor_plugin::{Exit, secret::Secrets};
+use executor_plugin::Exit;
+use executor_secret::Secrets;
 use reconciler_model::{effect::ExitStatus, redact::Redacted};
 use rustix::process::{Pid, Signal};
 

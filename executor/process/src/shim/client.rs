@@ -29,7 +29,7 @@ use executor_os::{
     sys,
     tag::{Role, Tag},
 };
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use reconciler_model::id::Uuid;
 use rustix::{
     io::Errno,
@@ -339,7 +339,7 @@ impl Link {
     }
 
     fn connect(&self, need: Need) -> io::Result<Option<UnixStream>> {
-        let dir = match executor_plugin::lock_file::open_dir(&self.dir) {
+        let dir = match executor_util::lock_file::open_dir(&self.dir) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             dir => dir?,
         };

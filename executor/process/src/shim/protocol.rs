@@ -7,7 +7,7 @@
 use std::{io, os::unix::net::UnixStream};
 
 use executor_os::{identity::Process, limits::Limits, tag::Tag};
-use executor_plugin::json_lines;
+use executor_util::json_lines;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 

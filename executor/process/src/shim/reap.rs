@@ -8,7 +8,7 @@ use executor_os::{
     table::{children, live_processes},
     tag::{Role, Tag},
 };
-use executor_plugin::output::open_log;
+use executor_output::open_log;
 use reconciler_model::effect::ExitStatus;
 use rustix::process::{self, Pid, Signal, WaitOptions, WaitStatus};
 

@@ -5,7 +5,7 @@
 use std::{io::Write as _, path::Path};
 
 use executor_os::{pipes, ports::hold_for_node, table::stat};
-use executor_plugin::output::open_log;
+use executor_output::open_log;
 use rustix::process::Pid;
 
 use super::{address, server::Server, stream::Stream};

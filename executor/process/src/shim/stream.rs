@@ -12,7 +12,7 @@ use std::{
 };
 
 use executor_os::pipes::{self, End};
-use executor_plugin::output::{Stamper, append};
+use executor_output::{Stamper, append};
 
 use super::address::PIPES;
 

@@ -11,10 +11,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::{
-    TerminalSize,
-    output::{Stamper, append},
-};
+use executor_output::{Stamper, append};
+use executor_plugin::TerminalSize;
 use rustix::{
     io::Errno,
     process::{Pid, test_kill_process_group},

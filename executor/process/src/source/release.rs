@@ -8,8 +8,9 @@ use std::{
     time::Instant,
 };
 
-use executor_plugin::{Preparation, Stage, StageSink, permit::Permit, volume::create_private_dir};
+use executor_plugin::{Preparation, Stage, StageSink, permit::Permit};
 use executor_source::{Snapshot, install_key, tree_of};
+use executor_volume::create_private_dir;
 use reconciler_model::{
     desired::NodeSpec,
     effect::NodeRequest,

@@ -22,13 +22,11 @@ use executor_os::{
     held::hold,
     identity::{Process, boot_id, identify},
 };
-use executor_plugin::{
-    output::SETUP_LOG,
-    permit::Permit,
-    secret::{Missing, Secrets},
-    volume::create_private_dir,
-    watchdog::Watchdog,
-};
+use executor_output::SETUP_LOG;
+use executor_plugin::permit::Permit;
+use executor_secret::{Missing, Secrets};
+use executor_util::watchdog::Watchdog;
+use executor_volume::create_private_dir;
 use reconciler_model::{
     desired::NodeSpec,
     effect::ExitStatus,
@@ -101,7 +99,7 @@ impl Setup<'_> {
         let status = child.wait().map_err(Problem::io("wait for the setup in", dir))?;
         let signalled = status.signal().map_or(ExitStatus::Unknown, ExitStatus::Signal);
         let ended = has_ended?.then(|| status.code().map_or(signalled, ExitStatus::Code));
-        self.secrets.hide(executor_plugin::secret::written::in_command(step.argv));
+        self.secrets.hide(executor_secret::written::in_command(step.argv));
         let what = if was_full || is_full(dir) {
             format!("the disk of {} is full, and `{key}`", self.provider.sources.root().display())
         } else {
@@ -155,7 +153,7 @@ impl Setup<'_> {
         let log = dir.join(SETUP_LOG);
         let create = || {
             create_private_dir(&dir)?;
-            executor_plugin::volume::error::if_found(fs::remove_file(&log))?;
+            executor_volume::error::if_found(fs::remove_file(&log))?;
             File::create(&log)
         };
         create().map_err(Problem::io("create", &log)).map(|_| log)

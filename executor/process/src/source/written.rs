@@ -8,10 +8,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{
-    ReleaseContent, SlotData, Warning, Written, WrittenFiles, byte_size, mutex::locked,
-};
+use executor_plugin::{ReleaseContent, SlotData, Warning, Written, WrittenFiles};
 use executor_source::Trees;
+use executor_util::{disk::byte_size, mutex::locked};
 use reconciler_model::{drift::DriftKind, id::LogicalNodeId, observed::LeaseId};
 use tokio::sync::Notify;
 

@@ -14,7 +14,7 @@ use executor_os::{
     table::{Stat, output_files, processes, settled_environment, stat},
     tag::Tag,
 };
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use rustix::process::{Pid, getpid};
 
 use crate::{error::Problem, lease::files::LeaseDir, os::identity::EnvMarkers};

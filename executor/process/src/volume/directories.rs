@@ -17,18 +17,15 @@ use executor_kit::{
     file_tree::{self, is_mount_point, remove_tree, staging},
     ledger::names_in,
 };
-use executor_plugin::{
-    ProviderEnv,
-    atomic_file::write_private,
-    mutex::locked,
-    volume::{
-        Volume, VolumeUser,
-        archive::item::{Item, Kind, Sink, Source},
-        backend::{Found, Part, VolumeBackend},
-        create_private_dir,
-        error::{cannot, if_found},
-        losses::Losses,
-    },
+use executor_plugin::ProviderEnv;
+use executor_util::{atomic_file::write_private, mutex::locked};
+use executor_volume::{
+    Volume, VolumeUser,
+    archive::item::{Item, Kind, Sink, Source},
+    backend::{Found, Part, VolumeBackend},
+    create_private_dir,
+    error::{cannot, if_found},
+    losses::Losses,
 };
 use reconciler_model::{
     effect::EffectFailure,

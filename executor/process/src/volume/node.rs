@@ -8,10 +8,8 @@ use std::{
 };
 
 use executor_kit::{template::VolumePaths, volumes};
-use executor_plugin::{
-    atomic_file,
-    volume::{Lock, VolumeUser, backend::Part},
-};
+use executor_util::atomic_file;
+use executor_volume::{Lock, VolumeUser, backend::Part};
 use reconciler_model::{
     desired::NodeSpec,
     id::{LogicalNodeId, Uuid},

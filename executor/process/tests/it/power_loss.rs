@@ -2,7 +2,8 @@
 
 use std::{fs, path::Path, time::Duration};
 
-use executor_plugin::{Provider, output::Archive};
+use executor_output::Archive;
+use executor_plugin::Provider;
 use reconciler_core::effect::{ExitStatus, HookSight, Inspection, Listing, WorkloadState};
 
 use crate::sandbox::{Sandbox, script, sleeper};

@@ -12,9 +12,10 @@ use std::{
 };
 
 use executor_plugin::{
-    EffectContext, Leased, Provider, ProviderEnv, SessionObservation, StartRequest, secret::Secrets,
+    EffectContext, Leased, Provider, ProviderEnv, SessionObservation, StartRequest,
 };
 use executor_process::ProcessProvider;
+use executor_secret::Secrets;
 use reconciler_core::{
     desired::{BootSpec, DesiredNodeShape, JoinMode, NodeSpec, VerifyCommand},
     effect::{

@@ -2,12 +2,10 @@
 
 use std::{fs, path::PathBuf};
 
-use executor_plugin::{
-    ProviderEnv, ProviderFactory as _, ProviderOptions,
-    secret::Secrets,
-    volume::{Volume, VolumeError, VolumeStore},
-};
+use executor_plugin::{ProviderEnv, ProviderFactory as _, ProviderOptions};
 use executor_process::ProcessFactory;
+use executor_secret::Secrets;
+use executor_volume::{Volume, VolumeError, VolumeStore};
 use reconciler_core::{
     desired::{VolumeAccess, VolumeSpec},
     id::{LogicalNodeId, Uuid},

@@ -3,7 +3,7 @@
 use std::{io, path::Path, time::Duration};
 
 use executor_os::sockets::SocketPath;
-use executor_plugin::{atomic_file::if_found, json_lines};
+use executor_util::{atomic_file::if_found, json_lines};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     io::AsyncReadExt as _,

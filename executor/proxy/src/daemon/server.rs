@@ -2,7 +2,7 @@
 
 use std::{fs, io, os::unix::fs::MetadataExt as _, time::Duration};
 
-use executor_plugin::json_lines;
+use executor_util::json_lines;
 use serde::de::DeserializeOwned;
 use tokio::{
     io::BufReader,

@@ -6,10 +6,8 @@ use executor_kit::{
     dns_label,
     probe::{authority, is_loopback},
 };
-use executor_plugin::{
-    INDIRECT_PORTS,
-    placeholder::{Address, find},
-};
+use executor_plugin::INDIRECT_PORTS;
+use executor_util::placeholder::{Address, find};
 use reconciler_model::{
     desired::{NodeSpec, RunNodeGroupSpec},
     effect::{EffectFailure, FailureClass, NodeRequest},

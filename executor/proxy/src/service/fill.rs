@@ -4,7 +4,8 @@
 use std::{cell::Cell, collections::BTreeSet, net::Ipv4Addr, sync::Arc, time::Duration};
 
 use executor_kit::probe::is_loopback;
-use executor_plugin::{BoxFuture, mutex::locked, placeholder::Address};
+use executor_plugin::BoxFuture;
+use executor_util::{mutex::locked, placeholder::Address};
 use reconciler_model::{
     desired::{BootSpec, ClusterShape},
     effect::{Action, EffectFailure, FailureClass, Intent, NodeManagerCommand, NodeRequest},

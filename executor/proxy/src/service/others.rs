@@ -6,7 +6,8 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::{BoxFuture, placeholder::Address};
+use executor_plugin::BoxFuture;
+use executor_util::placeholder::Address;
 use reconciler_model::{
     desired::NodeSpec,
     id::{GroupId, ResourceName, Uuid},

@@ -9,7 +9,8 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::{BoxFuture, Provider, ResourceHandler, mutex::locked};
+use executor_plugin::{BoxFuture, Provider, ResourceHandler};
+use executor_util::mutex::locked;
 use reconciler_model::{
     desired::{ClusterShape, ProbeCheck, ServiceSpec},
     effect::{CommandKind, Intent},

@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use reconciler_model::id::{ResourceId, ResourceName};
 
 use super::{

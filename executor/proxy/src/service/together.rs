@@ -6,10 +6,8 @@ use executor_kit::{
     interfaces::{FIRST_ADDRESS_VAR, INTERFACE_VARS},
     probe::{authority, is_loopback},
 };
-use executor_plugin::{
-    NodeRef,
-    placeholder::{Address, find},
-};
+use executor_plugin::NodeRef;
+use executor_util::placeholder::{Address, find};
 use reconciler_model::{
     effect::NodeRequest,
     id::{LogicalNodeId, PlanHash},

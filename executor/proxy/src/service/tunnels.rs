@@ -7,7 +7,8 @@ use std::{
     sync::Arc,
 };
 
-use executor_plugin::{Tunnels, mutex::locked};
+use executor_plugin::Tunnels;
+use executor_util::mutex::locked;
 use reconciler_model::effect::{EffectFailure, NodeRequest};
 
 use super::{

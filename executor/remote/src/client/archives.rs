@@ -8,10 +8,8 @@ use std::{
     os::unix::fs::FileExt as _,
 };
 
-use executor_plugin::{
-    disk::LeavingReserve,
-    volume::{ArchiveInfo, HostPath, NotKept, Signals, Streamed, Volume, VolumeError},
-};
+use executor_util::disk::LeavingReserve;
+use executor_volume::{ArchiveInfo, HostPath, NotKept, Signals, Streamed, Volume, VolumeError};
 use reconciler_model::id::{Fence, LogicalNodeId, Uuid};
 
 use super::{

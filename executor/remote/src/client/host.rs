@@ -10,8 +10,9 @@ use std::{
 use executor_kit::unique::unique_name;
 use executor_plugin::{
     Capabilities, EffectContext, Fencing, ProviderEnv, ProviderOptions, ResourceDirectory,
-    SessionSink, StageSink, mutex::locked,
+    SessionSink, StageSink,
 };
+use executor_util::mutex::locked;
 use reconciler_model::{
     desired::JoinMode,
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},

@@ -7,7 +7,7 @@
 
 use std::{env, io};
 
-use executor_plugin::documents::Documents;
+use executor_util::documents::Documents;
 
 use crate::wire::calls::Operator;
 

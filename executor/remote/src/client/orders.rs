@@ -1,6 +1,7 @@
 //! Sends standing orders to a host.
 
-use executor_plugin::{mutex::locked, permit::Permit};
+use executor_plugin::permit::Permit;
+use executor_util::mutex::locked;
 use reconciler_model::{id::Uuid, redact::Redacted, standing_order::Order};
 
 use super::{

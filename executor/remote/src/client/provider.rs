@@ -5,8 +5,9 @@ use std::{net::IpAddr, sync::Arc, time::Duration};
 use executor_plugin::{
     Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
     Leased, LogRequest, LogSender, Logs, NodeRef, ProbeCall, Provider, Replaced, ResourceDirectory,
-    SessionSink, StartRequest, Stopped, Usage, UsageSample, Warning, Warnings, mutex::locked,
+    SessionSink, StartRequest, Stopped, Usage, UsageSample, Warning, Warnings,
 };
+use executor_util::mutex::locked;
 use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},

@@ -5,7 +5,7 @@
 
 use std::io;
 
-use executor_plugin::documents::{Documents, Queued};
+use executor_util::documents::{Documents, Queued};
 use serde::{Deserialize, Serialize};
 
 /// It exists from before the first create until the host is seen to have no leases.

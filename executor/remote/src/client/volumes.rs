@@ -7,10 +7,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{
-    AccessError, BoxFuture, ResourceCall, ResourceHandler, SlotData,
-    volume::{Volume, VolumeError},
-};
+use executor_plugin::{AccessError, BoxFuture, ResourceCall, ResourceHandler, SlotData};
+use executor_volume::{Volume, VolumeError};
 use reconciler_model::{
     effect::EffectFailure,
     id::{LogicalNodeId, Uuid},

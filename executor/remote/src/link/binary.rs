@@ -8,7 +8,7 @@ use std::{
     sync::Mutex,
 };
 
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use flate2::{Compression, write::GzEncoder};
 use ring::digest::{Context, SHA256};
 

@@ -11,7 +11,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{ProviderEnv, documents::Documents};
+use executor_plugin::ProviderEnv;
+use executor_util::documents::Documents;
 use tokio::{
     io::AsyncReadExt as _,
     net::UnixStream,

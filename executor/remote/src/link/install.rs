@@ -14,7 +14,7 @@ use std::{
 };
 
 use executor_kit::host_binaries::{Installation, PACKAGED, runs_on};
-use executor_plugin::{
+use executor_util::{
     atomic_file,
     mutex::locked,
     upload::{self, Progress},
@@ -230,7 +230,7 @@ impl Link {
     /// Without the lock an upload is still safe.
     async fn wait_for_other_uploads(&self) -> Option<File> {
         let name = format!("{}.upload", short_name(&self.target().to_string()));
-        let file = executor_plugin::lock_file::open(&self.0.dir.join(name)).ok()?;
+        let file = executor_util::lock_file::open(&self.0.dir.join(name)).ok()?;
         while matches!(file.try_lock(), Err(TryLockError::WouldBlock)) {
             tokio::time::sleep(LOCK_RETRY).await;
         }

@@ -6,7 +6,7 @@
 
 use std::{collections::BTreeMap, sync::Mutex, time::Duration};
 
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use tokio::time::Instant;
 
 use super::{error::LinkError, target::Target};

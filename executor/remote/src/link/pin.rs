@@ -7,9 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::{
-    atomic_file::replace_unsynced, documents::Documents, volume::error::if_found,
-};
+use executor_util::{atomic_file::replace_unsynced, documents::Documents};
+use executor_volume::error::if_found;
 use tokio::sync::{Mutex, MutexGuard};
 
 #[derive(Debug)]

@@ -11,8 +11,9 @@ use std::{
 
 use executor_plugin::{
     Abilities, Backend, BoxFuture, Capabilities, EffectContext, Leased, Provider as _,
-    ProviderPlugin, ResourceDirectory, Warning, Warnings, mutex::locked,
+    ProviderPlugin, ResourceDirectory, Warning, Warnings,
 };
+use executor_util::mutex::locked;
 use reconciler_model::{
     drift::DriftKind,
     effect::{

@@ -2,9 +2,8 @@
 
 use std::{fs, path::PathBuf, time::Duration};
 
-use executor_plugin::{
-    AccessError, LogChunk, LogRequest, LogSender, Provider as _, atomic_file::write_private,
-};
+use executor_plugin::{AccessError, LogChunk, LogRequest, LogSender, Provider as _};
+use executor_util::atomic_file::write_private;
 use reconciler_model::id::LogicalNodeId;
 use tokio::sync::mpsc;
 
@@ -17,7 +16,7 @@ const LINES_FIRST: usize = 1_000;
 pub(super) const SAVE_TIME_MAX: Duration = Duration::from_secs(5);
 
 fn path(machines: &Machines, slot: &LogicalNodeId) -> PathBuf {
-    machines.env.state_dir.join(executor_plugin::output::OF_MACHINES).join(format!("{slot}.json"))
+    machines.env.state_dir.join(executor_output::OF_MACHINES).join(format!("{slot}.json"))
 }
 
 /// Saves the last lines of a machine's output in place of those of the slot's previous machine.

@@ -9,8 +9,8 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, Once, OnceLock},
 };
 
-use executor_plugin::{
-    Provider as _, ProviderEnv, ResourceDirectory,
+use executor_plugin::{Provider as _, ProviderEnv, ResourceDirectory};
+use executor_util::{
     documents::{Document, Documents},
     mutex::locked,
 };

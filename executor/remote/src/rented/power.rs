@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use executor_plugin::{
-    BoxFuture, MachineLimit, NodeRef, ProviderPlugin as _, RentedMachines, mutex::locked,
-    permit::Permit,
+    BoxFuture, MachineLimit, NodeRef, ProviderPlugin as _, RentedMachines, permit::Permit,
 };
+use executor_util::mutex::locked;
 use reconciler_model::{
     effect::{Inspection, WorkloadState},
     observed::Endpoint,

@@ -12,7 +12,8 @@ use std::{
 };
 
 use executor_os::ports::free_ports;
-use executor_plugin::{mutex::locked, secret::Secrets};
+use executor_secret::Secrets;
+use executor_util::mutex::locked;
 use reconciler_model::{
     id::Uuid,
     observed::{LeaseFacts, LeaseId},

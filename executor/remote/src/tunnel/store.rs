@@ -10,7 +10,7 @@ use std::{
 };
 
 use executor_os::ports::hold_for_node;
-use executor_plugin::documents::{Document, Documents, Queued};
+use executor_util::documents::{Document, Documents, Queued};
 use reconciler_model::id::Uuid;
 
 use super::record::Record;

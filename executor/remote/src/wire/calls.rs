@@ -6,14 +6,14 @@ use std::{
     time::{Duration, Instant},
 };
 
+use executor_agent_api::join_token::Ticket;
 use executor_plugin::{
     EffectContext, ExecCall, LogRequest, NodeRef, ProbeCall, ProviderOptions, Replaced, SlotData,
     StartRequest, WantedMount,
-    agent_api::join_token::Ticket,
     journal_copy::{CopyInfo, CopyOutcome},
-    secret::Shipped,
-    volume::Volume,
 };
+use executor_secret::Shipped;
+use executor_volume::Volume;
 use reconciler_model::{
     desired::{HookPoint, NodeSpec},
     effect::{Certainty, EffectFailure, FailureClass, HookRun, NodeRequest},

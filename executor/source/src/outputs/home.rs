@@ -11,7 +11,7 @@ use std::{
     time::SystemTime,
 };
 
-use executor_plugin::{atomic_file::if_found, lock_file};
+use executor_util::{atomic_file::if_found, lock_file};
 use serde::{Deserialize, Serialize};
 
 use super::{

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_plugin::atomic_file::write_private;
+use executor_util::atomic_file::write_private;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{

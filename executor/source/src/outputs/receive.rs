@@ -9,7 +9,7 @@ use std::{
 };
 
 use blake3::Hasher;
-use executor_plugin::atomic_file::if_found;
+use executor_util::atomic_file::if_found;
 
 use super::{
     names,

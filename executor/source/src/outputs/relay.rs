@@ -10,7 +10,7 @@ use std::{
     path::Path,
 };
 
-use executor_plugin::atomic_file::if_found;
+use executor_util::atomic_file::if_found;
 use reconciler_model::id::LogicalNodeId;
 use serde::{Deserialize, Serialize};
 

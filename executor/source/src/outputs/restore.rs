@@ -10,7 +10,7 @@ use std::{
     path::Path,
 };
 
-use executor_plugin::atomic_file::{if_found, write_private};
+use executor_util::atomic_file::{if_found, write_private};
 use serde::{Deserialize, Serialize};
 
 use super::{

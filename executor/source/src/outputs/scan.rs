@@ -10,7 +10,7 @@ use std::{
 };
 
 use executor_os::table::{self, WrittenFile};
-use executor_plugin::atomic_file::if_found;
+use executor_util::atomic_file::if_found;
 
 use super::{
     names,

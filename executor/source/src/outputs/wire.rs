@@ -11,8 +11,8 @@ use std::{
 };
 
 use blake3::Hasher;
-pub(super) use executor_plugin::json_lines::write;
-use executor_plugin::json_lines::{self, ReadError};
+pub(super) use executor_util::json_lines::write;
+use executor_util::json_lines::{self, ReadError};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::names::Numbered;

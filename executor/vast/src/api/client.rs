@@ -7,10 +7,8 @@ use std::{
 };
 
 use executor_kit::registry::client::cause;
-use executor_plugin::{
-    mutex::locked,
-    secret::{Missing, Secret, Secrets},
-};
+use executor_secret::{Missing, Secret, Secrets};
+use executor_util::mutex::locked;
 use reconciler_model::desired::{BootSpec, SecretRef};
 use reqwest::{Client, Method, RequestBuilder, Response, Url, redirect::Policy};
 use serde_json::Value;

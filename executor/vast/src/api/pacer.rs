@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use tokio::{
     sync::MutexGuard,
     time::{sleep_until, timeout, timeout_at},

@@ -47,7 +47,7 @@ pub(super) fn check_logins(context: &Context, edit: &Edit) -> Result<(), Failure
         }
         let secrets = tui_session::visit::secrets(&context.base_dir());
         if let Err(why) = driver_runtime::read_login(&secrets, reference) {
-            let secret = executor_plugin::secret::written::shown(reference);
+            let secret = executor_secret::written::shown(reference);
             let text = format!("cannot read `basic_auth` of service `{name}`, {secret}: {why}");
             return Err(Failure::new(Exit::Invalid, text).hint("set that secret to USER:PASSWORD"));
         }

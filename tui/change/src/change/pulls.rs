@@ -3,7 +3,8 @@
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
 use driver_runtime::DriverClient;
-use executor_plugin::{Preparing, PullProgress, Stage, upload::Progress};
+use executor_plugin::{Preparing, PullProgress, Stage};
+use executor_util::upload::Progress;
 use reconciler_core::redact::shows;
 use tokio::time::{Instant, sleep};
 use tui_session::output::print;

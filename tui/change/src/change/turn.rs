@@ -10,7 +10,7 @@ use std::{
 };
 
 use driver_protocol::{Edit, history::Deploying, query};
-use executor_plugin::lock_file;
+use executor_util::lock_file;
 use tui_session::{
     context::who,
     output::{exit::Failure, print},

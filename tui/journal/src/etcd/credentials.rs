@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use checkpoint::sqlite::maintenance::inspect;
-use executor_plugin::secret::document::place_in;
+use executor_secret::document::place_in;
 use serde_json::Value;
 use tui_session::output::{
     exit::{Exit, Failure},

@@ -81,7 +81,7 @@ fn release_lines(features: &Features) -> Vec<String> {
         lines.push(format!("gateway on {host}: still serves, but cannot be updated"));
     }
     if let Some(bytes) = features.left_behind_bytes {
-        let size = executor_plugin::byte_size(bytes);
+        let size = executor_util::disk::byte_size(bytes);
         lines.push(format!(
             "old releases: nodes left {size} of files in them; `down --volumes` deletes those"
         ));

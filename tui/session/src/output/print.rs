@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use reconciler_core::redact::excerpt;
 use serde::Serialize;
 use tui_text::quotes::Quotes;

@@ -6,7 +6,7 @@ use std::{
 };
 
 use driver_config::{Inputs, Resolved};
-use executor_plugin::secret::Secrets;
+use executor_secret::Secrets;
 use reconciler_core::{
     desired::{Notify, SecretRef},
     redact::MARK,

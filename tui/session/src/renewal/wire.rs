@@ -10,14 +10,14 @@ use std::{
 use driver_config::{Startup, delivered::SecretValues};
 use driver_protocol::Refusal;
 use executor_os::sockets::SocketPath;
-use executor_plugin::json_lines;
+use executor_util::json_lines;
 use reconciler_core::{desired::SecretRef, id::Fence};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::{io::BufReader, net::UnixStream};
 
 use super::variables::Variables;
 
-pub(super) use executor_plugin::json_lines::send;
+pub(super) use executor_util::json_lines::send;
 
 pub(super) const SOCKET: &str = "renew.sock";
 /// Well above the size of a config file and an environment together.

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, fs, time::Duration};
 use driver_controller::{StartMode, snapshot::published::Snapshot, system_clock};
 use driver_data::VolumeReader;
 use driver_runtime::Offline;
-use executor_plugin::volume::{SavedCopy, Snapshots, Volume, VolumeError};
+use executor_volume::{SavedCopy, Snapshots, Volume, VolumeError};
 use reconciler_core::{
     desired::ResourceSpec,
     id::{ResourceId, ResourceName},

@@ -1,6 +1,6 @@
 //! `levelhead volume list`.
 
-use executor_plugin::volume::{SavedCopy, VolumeReport};
+use executor_volume::{SavedCopy, VolumeReport};
 use reconciler_core::{
     desired::VolumeSpec,
     id::ResourceName,

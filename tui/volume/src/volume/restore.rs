@@ -9,7 +9,7 @@ use clap::Args;
 use driver_controller::{StartMode, plan::guardrails};
 use driver_data::{not_kept, path_of};
 use driver_protocol::{Edit, Refusal, RefusalCode};
-use executor_plugin::volume::{Manifest, NotKept, SavedCopy, VolumeError};
+use executor_volume::{Manifest, NotKept, SavedCopy, VolumeError};
 use reconciler_core::{id::LogicalNodeId, resource::ResourceState, run_record::DataAction};
 use serde::Serialize;
 use tui_session::{

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use driver_data::{file_path, not_kept};
-use executor_plugin::volume::{Manifest, NotKept, SavedCopy};
+use executor_volume::{Manifest, NotKept, SavedCopy};
 use reconciler_core::{desired::VolumeAccess, run_record::VolumeAction};
 use tui_session::{
     absolute_path::absolute,
@@ -179,4 +179,4 @@ pub(super) fn describe(manifest: Option<&Manifest>) -> String {
 }
 
 /// A number of bytes in short form, such as `1.5 MiB`.
-pub use executor_plugin::byte_size as size;
+pub use executor_util::disk::byte_size as size;

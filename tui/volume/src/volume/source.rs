@@ -7,10 +7,8 @@ use std::{
 };
 
 use driver_controller::system_clock;
-use executor_plugin::{
-    atomic_file::if_found,
-    volume::{NewArchive, VolumeError, create_private_dir},
-};
+use executor_util::atomic_file::if_found;
+use executor_volume::{NewArchive, VolumeError, create_private_dir};
 use reconciler_core::{desired::Scheduled, id::ResourceName, run_record::VolumeAction};
 use tui_session::{
     absolute_path::absolute,

@@ -256,7 +256,7 @@ impl Ring {
 /// Serializes one line of a watch stream, with the resources that it reports.
 pub(crate) fn text(line: &WatchLine, resources: Option<&[ResourceView]>) -> Option<Bytes> {
     let message = WithResources { released: line, resources };
-    let text = executor_plugin::json_lines::encode(&message).map(Bytes::from);
+    let text = executor_util::json_lines::encode(&message).map(Bytes::from);
     text.inspect_err(|error| tracing::error!(%error, "cannot serialize a watch line")).ok()
 }
 

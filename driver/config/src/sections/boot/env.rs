@@ -3,11 +3,9 @@
 
 use std::collections::BTreeMap;
 
-use executor_plugin::{
-    Capabilities,
-    placeholder::{EMBEDDED_PREFIX, find},
-    secret::credential::is_credential_variable,
-};
+use executor_plugin::Capabilities;
+use executor_secret::credential::is_credential_variable;
+use executor_util::placeholder::{EMBEDDED_PREFIX, find};
 use reconciler_core::{
     desired::{SecretRef, is_variable_name},
     redact::is_secret_key,

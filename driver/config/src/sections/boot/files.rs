@@ -6,7 +6,7 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-use executor_plugin::boot_files::{BYTES_MAX, digest};
+use executor_util::boot_files::{BYTES_MAX, digest};
 use reconciler_core::desired::{NodeSpec, SecretRef};
 
 use crate::{

@@ -9,7 +9,7 @@ use driver_syntax::{
     keys,
     parse::reader::{At, Section},
 };
-use executor_plugin::placeholder;
+use executor_util::placeholder;
 use reconciler_core::{
     desired::{BootSpec, is_variable_name},
     release::{Install, Source},

@@ -1,6 +1,7 @@
 //! The `boot` table of a group: command, environment, ports and verify commands.
 
-use executor_plugin::{Capabilities, placeholder::uses_port};
+use executor_plugin::Capabilities;
+use executor_util::placeholder::uses_port;
 use reconciler_core::{
     desired::{BootSpec, NodeSettings, PortSpec, VerifyCommand},
     time::Millis,

@@ -1,6 +1,6 @@
 //! The keys `entrypoint` and `healthcheck`, which use or replace what the image declares.
 
-use executor_plugin::placeholder::find;
+use executor_util::placeholder::find;
 use reconciler_core::{
     desired::{Entrypoint, HealthCheck},
     time::Millis,

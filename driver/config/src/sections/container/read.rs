@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
-use executor_plugin::{ProviderOptions, placeholder::has_secret_label};
+use executor_plugin::ProviderOptions;
+use executor_util::placeholder::has_secret_label;
 use reconciler_core::desired::{ContainerSettings, Entrypoint, GroupKind, JoinMode, Probe};
 
 use super::{

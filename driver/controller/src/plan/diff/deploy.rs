@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use driver_protocol::plan::config_change::{ConfigChange, ROLLING_RESTART};
-use executor_plugin::secret::written;
+use executor_secret::written;
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec, Origin},
     id::GroupId,

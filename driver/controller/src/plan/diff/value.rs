@@ -1,6 +1,6 @@
 //! Formats config values for display: TOML syntax, credentials redacted, bounded length.
 
-use executor_plugin::secret::{credential::has_token, written};
+use executor_secret::{credential::has_token, written};
 use reconciler_core::{
     desired::SecretRef,
     limits,

@@ -10,8 +10,8 @@ use bollard::Docker;
 use executor_docker::DockerFactory;
 use executor_plugin::{
     EffectContext, Leased, Provider, ProviderEnv, ProviderFactory, ProviderOptions, StartRequest,
-    secret::Secrets,
 };
+use executor_secret::Secrets;
 use reconciler_core::{
     desired::{BootSpec, DesiredNodeShape, JoinMode, NodeSpec, VerifyCommand},
     effect::{CommandKind, EffectFailure, Inspection, NodeRequest, WorkloadState, idempotency_key},

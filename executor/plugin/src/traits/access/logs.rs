@@ -101,7 +101,8 @@ impl LogChunk {
         Self::default()
     }
 
-    pub(crate) const fn is_caught_up(&self) -> bool {
+    #[doc(hidden)]
+    pub const fn is_caught_up(&self) -> bool {
         self.stream.is_empty() && self.bytes.is_empty()
     }
 }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, time::UNIX_EPOCH};
 
 use driver_protocol::{NodeView, query};
-use executor_plugin::variables::EnvReference;
+use executor_secret::variables::EnvReference;
 use reconciler_core::desired::{GroupKind, RunNodeGroupSpec, SecretRef};
 use tui_session::{context::Context, output::print, visit};
 

@@ -9,8 +9,8 @@ use std::{
 use checkpoint::local::{make_dir, paths::StatePaths};
 use driver_config::stand_in;
 use driver_runtime::StartError;
-use executor_plugin::{atomic_file, lock_file};
 use executor_source::watch::Patterns;
+use executor_util::{atomic_file, lock_file};
 use reconciler_core::id::GroupId;
 use tui_change::other_folder;
 use tui_dev::{

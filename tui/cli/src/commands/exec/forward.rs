@@ -15,7 +15,7 @@ use std::{
     time::Duration,
 };
 
-use executor_plugin::mutex::locked;
+use executor_util::mutex::locked;
 use serde_json::json;
 use tui_session::output::{
     exit::{Exit, Failure},

@@ -7,7 +7,8 @@ use driver_api::StopReason;
 use driver_controller::StartMode;
 use driver_doctor::{Call, Progress, TestRequest, Verdict};
 use driver_runtime::{Offline, StartError};
-use executor_plugin::{ProviderEnv, secret::Secrets};
+use executor_plugin::ProviderEnv;
+use executor_secret::Secrets;
 use reconciler_core::id::{ProviderName, Uuid};
 use rustix::{
     fs::{Access, access, statvfs},

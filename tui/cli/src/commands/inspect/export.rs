@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs, os::unix::fs::PermissionsExt as _, path::Path};
 
-use executor_plugin::atomic_file;
+use executor_util::atomic_file;
 use reconciler_core::id::GroupId;
 use tui_session::{
     context::Context,

@@ -7,7 +7,8 @@ use std::{
 };
 
 use driver_protocol::{LogBatch, LogOrigin, LogRun};
-use executor_plugin::{logs::without_colours, output::SETUP_LOG};
+use executor_logs::without_colours;
+use executor_output::SETUP_LOG;
 use reconciler_core::id::LogicalNodeId;
 use tui_session::output::{exit::Failure, print, style};
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use driver_protocol::{LogBatch, LogRun};
-use executor_plugin::logs::without_colours;
+use executor_logs::without_colours;
 use reconciler_core::id::LogicalNodeId;
 use regex::Regex;
 

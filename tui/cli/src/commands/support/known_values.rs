@@ -10,14 +10,12 @@ use std::{
 };
 
 use driver_runtime::Offline;
-use executor_plugin::{
-    placeholder,
-    secret::{
-        Secrets,
-        credential::{has_token, is_credential_variable, values},
-    },
+use executor_secret::{
+    Secrets,
+    credential::{has_token, is_credential_variable, values},
     variables::Variables,
 };
+use executor_util::placeholder;
 use reconciler_core::{
     desired::SecretRef,
     redact::{MARK, arguments},

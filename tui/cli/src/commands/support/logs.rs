@@ -9,7 +9,7 @@ use std::{
 
 use checkpoint::local::paths::StatePaths;
 use driver_protocol::{LogNoticeKind, LogQuery};
-use executor_plugin::logs::without_colours;
+use executor_logs::without_colours;
 use rustix::fs::{Mode, OFlags};
 use tui_session::{context::Context, output::exit::Failure};
 

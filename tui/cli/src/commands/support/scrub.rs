@@ -3,7 +3,7 @@
 //! A bundle leaves the machine, so these rules are stricter than those of `status` and `logs`: they
 //! also remove the values of all variables and headers, and the output that errors quote.
 
-use executor_plugin::secret::{Secrets, credential::has_token};
+use executor_secret::{Secrets, credential::has_token};
 use reconciler_core::redact::{MARK, arguments, output_line};
 use regex::{Captures, Regex};
 use serde_json::Value;

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, fs::File, io::Read as _, path::Path};
 
-use executor_plugin::atomic_file::if_found;
+use executor_util::atomic_file::if_found;
 use reconciler_core::{
     desired::{HttpOptions, NativeIngress, SecretRef},
     time::Millis,

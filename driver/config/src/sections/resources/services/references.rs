@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
-use executor_plugin::placeholder::{Address, find};
+use executor_util::placeholder::{Address, find};
 use reconciler_core::{
     desired::{ProbeCheck, ProbeKind, RunNodeGroupSpec, ServiceSpec},
     id::ResourceName,

@@ -1,6 +1,6 @@
 //! The surge rules of version 2: a group behind a service surges, and one with slot data cannot.
 
-use executor_plugin::placeholder::uses_data;
+use executor_util::placeholder::uses_data;
 use reconciler_core::{
     desired::{Amount, ResourceSpec, UpdateMode},
     id::ResourceName,

@@ -5,7 +5,7 @@ use std::{
     ops::Range,
 };
 
-use executor_plugin::placeholder::uses_port;
+use executor_util::placeholder::uses_port;
 use reconciler_core::{
     desired::{NodeSpec, ResourceSpec, ServiceSpec},
     id::ResourceName,

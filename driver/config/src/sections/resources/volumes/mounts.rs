@@ -1,6 +1,6 @@
 //! `boot.volumes`, and the `{volume:NAME}` placeholders that refer to it.
 
-use executor_plugin::placeholder;
+use executor_util::placeholder;
 use reconciler_core::{desired::VolumeMount, id::ResourceName};
 use toml::{Spanned, de::DeValue};
 

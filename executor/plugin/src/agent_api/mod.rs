@@ -1,9 +1,0 @@
-//! The interface between an agent and the rest of Levelhead: the wire protocol, join tokens, and
-//! the environment variables that configure an agent.
-//!
-//! Providers need these to launch an agent, without depending on the agent program itself. The
-//! public items are exported from `executor::agent`.
-
-pub mod join_token;
-pub mod protocol;
-pub mod workload_env;

@@ -1,0 +1,23 @@
+//! Internal: reads the secrets of nodes, and redacts their values from all text that is stored or shown.
+//!
+//! May depend on: `executor-agent-api`, `executor-util`, `reconciler-model`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+mod commands;
+mod compat;
+#[doc(hidden)]
+pub mod credential;
+#[doc(hidden)]
+pub mod document;
+pub mod redact;
+mod source;
+pub mod variables;
+mod vault;
+mod versions;
+#[doc(hidden)]
+pub mod written;
+
+pub use redact::{lines::Lines, matcher::Needles};
+pub use source::Secret;
+pub use vault::Shipped;
+pub use vault::{Missing, SecretEnv, Secrets};

@@ -1,0 +1,36 @@
+//! Internal: declared volumes: their lifecycle, and snapshots, backups and restores of their content.
+//!
+//! A [`VolumeStore`] applies the same rules to every provider, through the few operations of a
+//! `VolumeBackend`. The locks and markers of `state` keep nodes off a volume that is being restored,
+//! whichever process restores it.
+//!
+//! Every call blocks. Make it on a blocking thread of a Tokio runtime.
+//!
+//! May depend on: `executor-os`, `executor-util`, `reconciler-model`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+pub mod archive;
+mod arrival;
+pub mod backend;
+mod copy;
+pub mod error;
+pub mod losses;
+mod received;
+mod remote;
+mod restore;
+mod seal;
+mod snapshots;
+mod state;
+mod store;
+mod undo;
+
+pub use archive::manifest::Manifest;
+pub use backend::{Volume, VolumeUser};
+pub use error::VolumeError;
+pub use losses::{FileProperty, NotKept};
+pub use received::{ArchiveInfo, NewArchive, Streamed};
+pub use remote::{HostPath, RemoteRestore, RemoteVolumes};
+pub use restore::Restored;
+pub use snapshots::{SavedCopy, Snapshots};
+pub use state::{Lock, create_private_dir};
+pub use store::{Signals, VolumeReport, VolumeStore};
