@@ -13,11 +13,12 @@ use checkpoint::{
 };
 use driver_protocol::{Change, Edit, requester::Requester};
 use reconciler_core::{
-    desired::{ClusterShape, DeferredFile, Firings, Origin, Scheduled},
+    desired::{ClusterShape, DeferredFile, Origin},
     id::{Generation, GroupId, PlanHash, RevisionDigest, RunName, Uuid},
     plan::DeleteVolumes,
     redact::Redacted,
     release::{Releases, after_file},
+    run_record::RunRecord,
     time::Timestamp,
 };
 
@@ -344,10 +345,11 @@ impl Desired {
         commit.shape = Some(self.row(commit.at));
     }
 
-    /// Replaces the firings of a schedule, and adds that to `commit`. The shape keeps its generation.
-    pub(crate) fn set_firings(&mut self, of: &Scheduled, to: Option<Firings>, commit: &mut Commit) {
-        self.shape = Arc::new(ClusterShape::clone(&self.shape).with_firings(of, to));
-        commit.shape = Some(self.row(commit.at));
+    /// Adds the live shape to `commit`, with the history of `record` in it.
+    pub(crate) fn store_with(&self, record: &RunRecord, commit: &mut Commit) {
+        let at = commit.at;
+        let row = commit.shape.get_or_insert_with(|| self.row(at));
+        row.shape = Arc::new(record.carried_by(&self.shape));
     }
 
     /// The content of the config file that waits for a maintenance window, or was cancelled.

@@ -13,7 +13,7 @@ use reconciler_core::{
     backup::{ArchiveQuality, NewestBackup},
     desired::{Backup, BackupFile, ClusterShape, Scheduled},
     id::ResourceName,
-    run_record::{CopyReport, VolumeWork},
+    run_record::{CopyReport, RunRecord, VolumeWork},
     time::Timestamp,
 };
 use tokio::{process::Command, task::spawn_blocking};
@@ -36,8 +36,12 @@ pub struct Schedule<'a> {
 }
 
 impl<'a> Schedule<'a> {
-    pub fn of(shape: &'a ClusterShape, volume: &ResourceName) -> Option<Self> {
-        let firings = shape.firings(&Scheduled::Backup(volume.clone()))?;
+    pub fn of(
+        shape: &'a ClusterShape,
+        record: &'a RunRecord,
+        volume: &ResourceName,
+    ) -> Option<Self> {
+        let firings = record.timetable.get(&Scheduled::Backup(volume.clone()))?;
         Some(Self {
             settings: shape.run_settings().backups.get(volume)?,
             archives: &firings.archives,
@@ -48,7 +52,7 @@ impl<'a> Schedule<'a> {
 
 pub(crate) async fn run(permit: Permit, job: &Job, work: &VolumeWork) -> Result<Done, DataError> {
     let Schedule { settings, archives, started } =
-        Schedule::of(&job.shape, &work.volume).ok_or(DataError::Undeclared)?;
+        Schedule::of(&job.shape, &job.record, &work.volume).ok_or(DataError::Undeclared)?;
     let time = utc_second(started).to_string().replace(['-', ':'], "");
     let name = format!("{}-{}-{time}.tar", job.shape.run, work.volume);
     let (store, volume) = job.open(work)?;

@@ -8,7 +8,7 @@ use executor_plugin::permit::Permit;
 use executor_volume::{SavedCopy, Volume, VolumeError, VolumeStore};
 use reconciler_core::{
     desired::ClusterShape,
-    run_record::{CopyReport, DataAction, VolumeAction, VolumeWork},
+    run_record::{CopyReport, DataAction, RunRecord, VolumeAction, VolumeWork},
 };
 use tokio::{sync::Notify, task::spawn_blocking, time::Instant};
 
@@ -32,6 +32,7 @@ pub type Worker = Arc<dyn Fn(Permit, Job) -> Task<Done, DataError> + Send + Sync
 pub struct Job {
     pub options: Arc<Options>,
     pub shape: Arc<ClusterShape>,
+    pub record: Arc<RunRecord>,
     pub action: DataAction,
     /// True if an earlier driver may have done all or part of it.
     pub is_resumed: bool,

@@ -69,6 +69,7 @@ impl Context {
         }
         if !self.journal.keeps_resources() {
             self.refuse_intents(&resources);
+            self.controller.store_history_in_shape(&mut commit);
         }
         resources.extend(self.controller.take_ledger_write(self.now()));
         resources.extend(self.controller.take_event_data(&commit));

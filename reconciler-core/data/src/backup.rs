@@ -41,8 +41,12 @@ pub(crate) fn action(desired: &ClusterShape, volume: &ResourceName) -> Option<Da
 }
 
 /// True if the schedule of `volume` has a run that has not ended.
-pub(crate) fn is_open(desired: &ClusterShape, volume: &ResourceName) -> bool {
-    let firings = desired.firings(&Scheduled::Backup(volume.clone()));
+pub(crate) fn is_open(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    volume: &ResourceName,
+) -> bool {
+    let firings = observed.firings(desired, &Scheduled::Backup(volume.clone()));
     desired.run_settings().backups.contains_key(volume)
         && firings.is_some_and(|firings| firings.open().is_some())
 }

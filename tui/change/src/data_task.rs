@@ -201,6 +201,7 @@ pub async fn run_here(
     let job = Job {
         options: Arc::new(context.options(StartMode::Waiting, Duration::ZERO)),
         shape: Arc::new(context.loaded.shape.clone()),
+        record: Arc::default(),
         action,
         is_resumed: false,
         note_read: Arc::new(|| {}),

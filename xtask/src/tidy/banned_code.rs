@@ -16,6 +16,7 @@ struct Ban {
 const CORE_SOURCES: &[&str] = &[
     "reconciler-core/data/",
     "reconciler-core/fixture/",
+    "reconciler-core/model/",
     "reconciler-core/plan/",
     "reconciler-core/rules/",
     "reconciler-core/spec/",

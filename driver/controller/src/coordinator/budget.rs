@@ -53,14 +53,25 @@ impl Controller {
         }
     }
 
-    /// Brings the ledger up to date. Returns true if it needs a commit.
+    /// Brings the ledger up to date. Returns true if it or the run's record needs a commit.
     pub fn update_ledger(&mut self, now: Timestamp) -> bool {
         self.update_prices();
         self.spend.is_unwritten |= self.spend.ledger.refund(&mut self.cluster, now);
         if let Some(ledger) = self.ledger().updated(&self.cluster, self.shape(), now) {
             (self.spend.ledger, self.spend.is_unwritten) = (ledger, true);
         }
-        self.spend.is_unwritten
+        self.spend.is_unwritten || (self.is_driving() && self.has_new_record())
+    }
+
+    fn has_new_record(&self) -> bool {
+        *self.cluster.run_record() != self.spend.stored_record
+    }
+
+    /// For a store that keeps no ledger, as those written against release 0.1: it gets the history in the shape.
+    pub fn store_history_in_shape(&self, commit: &mut Commit) {
+        if commit.shape.is_some() || (self.has_new_record() && !self.shape().is_blank()) {
+            self.desired.store_with(self.cluster.run_record(), commit);
+        }
     }
 
     /// Takes the ledger with the run's record, if either must be written together with the commit at `now`.
@@ -68,7 +79,7 @@ impl Controller {
         self.update_ledger(now);
         let is_unwritten = std::mem::take(&mut self.spend.is_unwritten);
         let record = self.cluster.run_record();
-        if !is_unwritten && *record == self.spend.stored_record {
+        if !is_unwritten && !self.has_new_record() {
             return None;
         }
         self.spend.stored_record = Arc::clone(record);

@@ -169,12 +169,16 @@ impl Controller {
         if *edit == Edit::Down {
             self.abandon_release(None, &mut commit);
         }
+        // The target carries the runs that the edit asks for.
+        let target = self.cluster.take_history(&target).map_or(target, std::sync::Arc::new);
         let old = self.desired.replace(edit, &target, plan.hash, source, &mut commit);
         self.desired.note_options(change, &old, &mut commit);
         self.record_release((edit, source), &old, is_prepared, &mut commit);
         let (from, to) = (old.generation, target.generation);
         let has_new_values = old.origin().releases.values != self.shape().origin().releases.values;
+        let had_failed_moves = self.forget_failed_moves(edit);
         let changes = !plan.is_empty()
+            || had_failed_moves
             || resources.facts().next().is_some()
             || !retries.is_empty()
             || has_new_values;

@@ -17,6 +17,7 @@ use reconciler_core::{
     id::LogicalNodeId,
     redact::Redacted,
     release::{self, Busy, Deploy, Kept, Kind, Release, after_deploy},
+    run_record::RunFact,
     time::Timestamp,
 };
 use serde::Serialize;
@@ -104,12 +105,18 @@ impl Controller {
     /// Adds the results that have become final to `commit`, which has the records that decided them.
     pub(super) fn settle_releases(&mut self, commit: &mut Commit) {
         let old = Arc::clone(self.shape());
-        let Some(releases) = release::settled(&self.cluster, &old) else { return };
-        for (before, after) in old.origin().releases.list.iter().zip(&releases.list) {
-            if let (None, Some(result)) = (before.result, after.result) {
-                self.report(after, &result.to_string(), commit);
+        if let Some(results) = release::results(&self.cluster, &old) {
+            for release in &old.origin().releases.list {
+                if let Some(result) = results.get(&release.number)
+                    && self.cluster.result_of(release).is_none()
+                {
+                    self.report(release, &result.to_string(), commit);
+                }
             }
+            self.cluster.fold_run_record(RunFact::Results(results));
+            self.mark_retired(&old);
         }
+        let Some(releases) = release::settled(&self.cluster, &old) else { return };
         self.desired.set_releases(releases, commit);
         self.mark_retired(&old);
     }

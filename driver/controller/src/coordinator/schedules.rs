@@ -4,11 +4,11 @@ use checkpoint::{model::event::Subject, store::Commit};
 use driver_protocol::{status::ScheduledRunView, utc_second};
 use reconciler_core::{
     backup::NewestBackup,
-    desired::{BackupFile, RunEnd, RunOutcome, Scheduled, ScheduledRun},
+    desired::{BackupFile, Firings, RunEnd, RunOutcome, Scheduled, ScheduledRun},
     id::ResourceName,
     redact::Redacted,
     run::{RunDecision, RunRule, ScheduleChange},
-    run_record::DataOutcome,
+    run_record::{DataOutcome, RunFact},
     time::Millis,
 };
 
@@ -38,14 +38,14 @@ impl Controller {
                 let count = self.shape().group(group).map_or(0, |group| group.count);
                 self.cluster.mark_group(group, count);
             }
-            self.desired.set_firings(&of, firings, commit);
+            self.set_firings(of, firings);
         }
     }
 
     /// Opens a run of the schedule of `volume` on request, unless one is open.
     pub(super) fn begin_backup(&mut self, volume: &ResourceName, commit: &mut Commit) {
         let of = Scheduled::Backup(volume.clone());
-        let mut firings = self.shape().firings(&of).cloned().unwrap_or_default();
+        let mut firings = self.cluster.firings(self.shape(), &of).cloned().unwrap_or_default();
         if firings.open().is_some() {
             return;
         }
@@ -55,7 +55,7 @@ impl Controller {
         if let Some(run) = firings.open_mut() {
             run.started = Some(commit.at.max(last.after(Millis::from_secs(1))));
         }
-        self.desired.set_firings(&of, Some(firings), commit);
+        self.set_firings(of, Some(firings));
     }
 
     /// Ends the open run of the schedule of `volume`, unless that schedule has been removed.
@@ -67,7 +67,7 @@ impl Controller {
         commit: &mut Commit,
     ) {
         let of = Scheduled::Backup(volume.clone());
-        let Some(mut firings) = self.shape().firings(&of).cloned() else { return };
+        let Some(mut firings) = self.cluster.firings(self.shape(), &of).cloned() else { return };
         let (outcome, detail) = match outcome {
             DataOutcome::Done(report) => {
                 (RunOutcome::Succeeded, report.archive.as_deref().map(Redacted::new))
@@ -85,7 +85,11 @@ impl Controller {
             firings.archives = kept;
             firings.newest = newest.or(firings.newest);
         }
-        self.desired.set_firings(&of, Some(firings), commit);
+        self.set_firings(of, Some(firings));
+    }
+
+    fn set_firings(&mut self, of: Scheduled, firings: Option<Firings>) {
+        self.cluster.fold_run_record(RunFact::Firings(of, firings.map(Box::new)));
     }
 
     fn record_firing(&mut self, change: &ScheduleChange, commit: &mut Commit) {

@@ -6,6 +6,7 @@ use checkpoint::{
     model::event::{EventData, Subject},
     store::Commit,
 };
+use driver_protocol::Edit;
 use reconciler_core::{
     desired::VolumeMove,
     fold::Fact,
@@ -71,7 +72,8 @@ impl Controller {
             Verdict::Done => "done".to_owned(),
             Verdict::Stay(why) => format!("the data stays there, although {why}"),
             Verdict::GoBack(why) => {
-                let next = volume_move::go_back(self.shape(), moved, &why);
+                let next =
+                    volume_move::go_back(&mut self.cluster, self.desired.shape(), moved, &why);
                 self.desired.set_aside(next, &mut commit);
                 self.release_stuck_slots(moved, &mut commit);
                 self.schedule_resources(false, now);
@@ -82,6 +84,19 @@ impl Controller {
         self.record_move(moved, &text, &mut commit);
         self.cluster.fold_run_record(RunFact::Arrival(None));
         Some(commit)
+    }
+
+    /// Forgets the failures of moves that a file or another move has answered. True if there were any.
+    pub(super) fn forget_failed_moves(&mut self, edit: &Edit) -> bool {
+        let before = Arc::clone(self.cluster.run_record());
+        for volume in before.failed_moves.keys() {
+            let moves_again =
+                self.shape().volume_moves.of(volume).is_some_and(|open| !open.is_return);
+            if moves_again || matches!(edit, Edit::File { .. }) {
+                self.cluster.fold_run_record(RunFact::MoveFailure(volume.clone(), None));
+            }
+        }
+        before.failed_moves != self.cluster.run_record().failed_moves
     }
 
     fn release_stuck_slots(&mut self, moved: &VolumeMove, commit: &mut Commit) {

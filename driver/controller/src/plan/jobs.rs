@@ -28,7 +28,9 @@ impl StateRef<'_> {
             // A scheduled job ignores its round, but a request needs a generation of its own.
             powers.insert(name.clone(), spec.power.restarted());
             if self.shape.schedule(name).is_some() {
-                shape = shape.with_run_requested(name);
+                let job = Scheduled::Job(name.clone());
+                let so_far = self.cluster.firings(self.shape, &job).cloned();
+                shape = shape.with_firings(&job, so_far).with_run_requested(name);
             }
         }
         Ok(shape.with_power(powers))
@@ -38,7 +40,7 @@ impl StateRef<'_> {
     fn check_runnable(&self, spec: &RunNodeGroupSpec) -> Result<(), Refusal> {
         let name = &spec.group;
         let skips = self.shape.schedule(name).is_some_and(|it| it.overlap == Overlap::Skip);
-        let firings = self.shape.firings(&Scheduled::Job(name.clone()));
+        let firings = self.cluster.firings(self.shape, &Scheduled::Job(name.clone()));
         if spec.power.is_all_off() || (spec.count > 0 && spec.count_on() == 0) {
             let hint = format!("run `levelhead start {name}` first");
             Err(invalid(format!("group `{name}` is stopped"), hint))

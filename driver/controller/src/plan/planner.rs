@@ -483,7 +483,7 @@ impl Planner {
                 Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }
             ),
             restores: if let Edit::Restore { groups, to } = edit {
-                releases::rollback_notes(state.shape, groups, *to)
+                releases::rollback_notes(state.cluster, state.shape, groups, *to)
             } else {
                 Vec::new()
             },

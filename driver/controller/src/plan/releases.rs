@@ -11,6 +11,7 @@ use reconciler_core::{
     desired::{ClusterShape, GroupKind, NodeSpec, RunNodeGroupSpec},
     effect::{EffectFailure, FailureClass},
     id::GroupId,
+    observed::ClusterState,
     placement::Forecast,
     release::{self, Busy, End, NoRollback, restore},
 };
@@ -121,6 +122,7 @@ pub(crate) fn deploy_in_progress(busy: Busy<'_>) -> Refusal {
 
 /// Says what a rollback does to each group that the undone releases changed.
 pub(super) fn rollback_notes(
+    cluster: &ClusterState,
     live: &ClusterShape,
     groups: &[GroupId],
     to: Option<u64>,
@@ -134,7 +136,9 @@ pub(super) fn rollback_notes(
         let release = live.origin().releases.list.iter().find(|it| Some(it.number) == number);
         let end = release.and_then(|release| release.groups.get(&kept.group)?.end);
         let has_failed = end == Some(End::Failed)
-            || release.is_some_and(|release| release.result == Some(release::Outcome::Failed));
+            || release.is_some_and(|release| {
+                cluster.result_of(release) == Some(release::Outcome::Failed)
+            });
         let warning = if has_failed { ", which failed" } else { "" };
         let has_secrets = !kept.spec.all_secrets().secret_env.is_empty();
         let secrets = if has_secrets { " Its secrets keep their current values." } else { "" };

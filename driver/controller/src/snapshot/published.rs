@@ -3,7 +3,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::Arc,
+    sync::{Arc, OnceLock},
 };
 
 use checkpoint::model::record::ShapeSource;
@@ -92,6 +92,9 @@ pub struct Snapshot {
     /// Without a driver, the orphans that the last driver reported.
     #[doc(hidden)]
     pub remembered: Vec<OrphanView>,
+    /// The result of [`Self::shape`] for a run with schedules.
+    #[doc(hidden)]
+    pub shape_with_firings: OnceLock<Arc<ClusterShape>>,
 }
 
 impl Snapshot {
@@ -123,6 +126,7 @@ impl Snapshot {
             driving: false,
             totals: recorder.totals().clone(),
             ledger: controller.ledger().clone(),
+            shape_with_firings: OnceLock::new(),
             verdicts: Arc::clone(recorder.verdicts()),
             undo: controller.operations().undo().cloned().collect(),
             remembered: Vec::new(),
@@ -243,7 +247,12 @@ impl Snapshot {
 
     /// The live shape.
     pub fn shape(&self) -> &Arc<ClusterShape> {
-        &self.shape
+        let record = self.cluster.run_record();
+        if record.timetable.subjects().next().is_none() {
+            return &self.shape;
+        }
+        // Released programs read the firings from it.
+        self.shape_with_firings.get_or_init(|| Arc::new(record.carried_by(&self.shape)))
     }
 
     /// The driver's fence, or `None` if the run has no driver.

@@ -98,7 +98,8 @@ impl Snapshot {
         let location = record.location().filter(|_| record.state != ResourceState::Absent);
         let nodes = spec.as_service().map(|service| self.nodes_behind(service));
         let copy_of = record.spec.as_volume().and_then(|volume| volume.copy_of.as_ref());
-        let failed_move = spec.as_volume().and(self.shape.volume_moves.failed.get(&record.id.name));
+        let failed_move =
+            spec.as_volume().and(self.cluster.run_record().failed_moves.get(&record.id.name));
         let moving = self.shape.move_of(&record.id);
         let silent_host = record.spec.as_volume().and_then(|volume| {
             let host = volume.site.as_deref().filter(|_host| status == ResourceStatus::Ready)?;

@@ -18,7 +18,7 @@ impl Snapshot {
 
     fn schedule(&self, of: Scheduled) -> ScheduleView {
         let (shape, none) = (&self.shape, Firings::default());
-        let firings = shape.firings(&of).unwrap_or(&none);
+        let firings = self.cluster.firings(shape, &of).unwrap_or(&none);
         let (cron, has_nodes) = match &of {
             Scheduled::Job(group) => {
                 let mut records = self.cluster.group(group).into_iter().flat_map(|it| it.records());
@@ -71,7 +71,7 @@ impl Snapshot {
 
     /// True if the attempt belongs to the last run of its job, and that succeeded.
     fn has_succeeded(&self, record: &NodeRecord) -> bool {
-        let firings = self.shape.firings(&Scheduled::Job(record.slot.group.clone()));
+        let firings = self.cluster.firings(&self.shape, &Scheduled::Job(record.slot.group.clone()));
         let last = firings.and_then(|it| it.runs.last()).filter(|run| run.number == record.round);
         last.and_then(|run| run.end.as_ref())
             .is_some_and(|end| end.outcome == RunOutcome::Succeeded)
@@ -83,7 +83,7 @@ impl Snapshot {
         if !record.is_destroyed() || self.shape.schedule(group).is_none() {
             return node;
         }
-        let firings = self.shape.firings(&Scheduled::Job(group.clone()));
+        let firings = self.cluster.firings(&self.shape, &Scheduled::Job(group.clone()));
         if firings.and_then(Firings::open).is_some() || self.shape.wanted(&record.slot).is_none() {
             return node;
         }

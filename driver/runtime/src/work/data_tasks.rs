@@ -194,13 +194,16 @@ impl Work<Context> for DataTasks {
         cx.work.data.running.insert(*number, running.clone());
         let wake = Arc::clone(&cx.work.gateways.around.wake);
         let shape = Arc::clone(cx.controller.shape());
+        let record = Arc::clone(cx.controller.cluster().run_record());
         // A driver of 0.1.3 began a scheduled backup without a task.
-        let schedule = task.volume().and_then(|volume| driver_data::Schedule::of(&shape, volume));
+        let schedule =
+            task.volume().and_then(|volume| driver_data::Schedule::of(&shape, &record, volume));
         let is_old_run =
             task.action.is_scheduled() && schedule.is_some_and(|open| open.started < cx.work.since);
         let job = Job {
             options: Arc::clone(&cx.work.options),
             shape,
+            record,
             action: task.action.clone(),
             is_resumed: is_old_run || task.fence != cx.controller.fence(),
             note_read: Arc::new(move || {

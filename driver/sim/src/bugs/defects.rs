@@ -7,7 +7,7 @@ use std::sync::Arc;
 use checkpoint::model::recovered::Recovered;
 use reconciler_core::{
     cost::Ledger,
-    desired::{ClusterShape, Scheduled},
+    desired::Scheduled,
     release::Kind,
     run_record::{RunRecord, TaskStage},
 };
@@ -309,9 +309,6 @@ pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
             }
             releases.undone.clear();
         } else if defect == Some(Defect::ResultsForgotten) {
-            for release in &mut releases.list {
-                Arc::make_mut(release).result = None;
-            }
             releases.abandoned.clear();
         } else if defect == Some(Defect::SecretsPromoted) {
             releases.values.current = releases.values.staged.clone().unwrap_or_default();
@@ -322,17 +319,6 @@ pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
                 .for_each(|it| Arc::make_mut(it).spec = Arc::clone(&oldest.spec));
         }
         row.shape = Arc::new(row.shape.with_origin(origin));
-    }
-    let job = Scheduled::Job(CRON.parse().expect("a valid group name"));
-    if let Some(row) = &mut recovered.shape
-        && let Some(mut firings) = row.shape.firings(&job).cloned()
-    {
-        if defect == Some(Defect::FiringForgotten) {
-            firings.next = firings.runs.last().and_then(|run| run.due).or(firings.next);
-        } else if defect == Some(Defect::MissedFiringDropped) {
-            firings.cron = None;
-        }
-        row.shape = Arc::new(ClusterShape::clone(&row.shape).with_firings(&job, Some(firings)));
     }
     if let Some(row) = recovered.shape.as_mut().filter(|_| defect == Some(Defect::MarksForgotten)) {
         let own = OWN.parse().expect("a valid provider name");
@@ -349,6 +335,17 @@ fn forget(record: &mut RunRecord, defect: Defect) {
         record.problems.clear();
     } else if defect == Defect::ArrivalForgotten {
         record.arrival = None;
+    } else if defect == Defect::ResultsForgotten {
+        record.results.clear();
+    }
+    let job = Scheduled::Job(CRON.parse().expect("a valid group name"));
+    if let Some(mut firings) = record.timetable.get(&job).cloned() {
+        if defect == Defect::FiringForgotten {
+            firings.next = firings.runs.last().and_then(|run| run.due).or(firings.next);
+        } else if defect == Defect::MissedFiringDropped {
+            firings.cron = None;
+        }
+        record.timetable.set(&job, Some(firings));
     }
     for task in record.tasks.iter_mut().filter(|task| task.is_open()) {
         if defect == Defect::BackupStopForgotten {

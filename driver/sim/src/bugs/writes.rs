@@ -30,12 +30,13 @@ pub(crate) fn corrupt(sim: &mut Simulation, commit: &mut Commit) {
             }
         }
         Some(Defect::ResultsUnwritten) => {
-            let Some(row) = &mut commit.shape else { return };
-            let mut origin = row.shape.origin().clone();
-            for release in &mut origin.releases.list {
-                Arc::make_mut(release).result = None;
+            for write in &mut sim.attachments.writes {
+                if let ResourceWrite::Ledger(ledger) = write
+                    && let Some(record) = &mut Arc::make_mut(ledger).run_record
+                {
+                    Arc::make_mut(record).results.clear();
+                }
             }
-            row.shape = Arc::new(row.shape.with_origin(origin));
         }
         Some(Defect::ResourceIntentUnwritten) => {
             overwrite_begun(sim, |record| record.pending = None);

@@ -9,13 +9,14 @@ use reconciler_core::{
     effect::CommandKind,
     id::GroupId,
     observed::{DeleteReason, NodeRecord},
-    release::{Kind, Outcome},
+    release::{Kind, Outcome, Release},
 };
 
 use super::registry::{CheckResult, Invariant, invariant, unless};
 use crate::{
     scenario::{event::Event, script::Command},
     simulation::Simulation,
+    world::data_tasks::stored_record,
     world::{config::CRON, gateways::INGRESS},
 };
 
@@ -100,12 +101,16 @@ pub(super) fn is_migration_open(sim: &Simulation, shape: &ClusterShape) -> bool 
     })
 }
 
+fn result_of(sim: &Simulation, release: &Release) -> Option<Outcome> {
+    stored_record(sim).results.get(&release.number).copied()
+}
+
 fn results_final(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     if let (Event::Settled { .. }, Some(row)) = (event, sim.disk.shape()) {
         // The update of a stopped group stays open until that starts, and others may wait for it.
         let has_stopped_node = row.shape.groups().any(|group| group.count_on() < group.count);
         for release in &row.shape.origin().releases.list {
-            unless(release.result.is_none() && !has_stopped_node, || {
+            unless(result_of(sim, release).is_none() && !has_stopped_node, || {
                 format!("the run has settled, but release {} has no result", release.number)
             })?;
         }
@@ -113,18 +118,20 @@ fn results_final(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             "a release stays in its preparation".to_owned()
         });
     }
+    if let (Event::Written(written), Some(row)) = (event, sim.disk.shape()) {
+        let stored = stored_record(sim);
+        for release in &row.shape.origin().releases.list {
+            let Some(earlier) = written.run_record.results.get(&release.number) else { continue };
+            let later = stored.results.get(&release.number);
+            sim.coverage.count();
+            unless(later != Some(earlier), || {
+                format!("release {} was {earlier:?}, and is {later:?}", release.number)
+            })?;
+        }
+    }
     let Some((old, new)) = shapes(event) else { return Ok(()) };
     let before = &old.origin().releases;
     let after = &new.origin().releases;
-    for (earlier, later) in before.list.iter().zip(&after.list) {
-        sim.coverage.count_if(earlier.result.is_some());
-        unless(earlier.result.is_some() && earlier.result != later.result, || {
-            format!(
-                "release {} was {:?}, and is {:?}",
-                earlier.number, earlier.result, later.result
-            )
-        })?;
-    }
     unless(after.abandoned.len() < before.abandoned.len(), || {
         "a release that failed is lost".to_owned()
     })
@@ -231,11 +238,11 @@ fn schedule_awaits_migration(sim: &Simulation, event: &Event<'_>) -> CheckResult
     for intent in creates {
         let group = &intent.slot.group;
         let Some(step) = last.groups.get(group) else { continue };
-        if last.kind != Kind::Deploy || last.result.is_some() {
+        if last.kind != Kind::Deploy || result_of(sim, last).is_some() {
             continue;
         }
         let has_old_code =
-            before.result == Some(Outcome::Deployed) && before.groups.contains_key(group);
+            result_of(sim, before) == Some(Outcome::Deployed) && before.groups.contains_key(group);
         let is_new =
             nodes(sim, group).any(|node| node.revision == step.to && node.backoff.failures == 0);
         let is_early = is_migration_open(sim, &row.shape);
@@ -253,7 +260,7 @@ fn atomic_goes_back(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let [.., good, failed, rollback] = &**list else { return Ok(()) };
     let is_due = sim.setup().is_some_and(|setup| setup.atomic)
         && list.len() > old.origin().releases.list.len()
-        && good.result == Some(Outcome::Deployed)
+        && result_of(sim, good) == Some(Outcome::Deployed)
         && failed.kind == Kind::Deploy
         && failed.groups.values().any(|step| step.end.is_some())
         && rollback.kind == Kind::AutomaticRollback;

@@ -14,6 +14,7 @@ use reconciler_core::{
     effect::{CommandKind, FailureClass, NodeRequest},
     id::{Generation, GroupId, LogicalNodeId, RevisionDigest, Uuid},
     observed::{NodeRecord, NodeStage, ProbeAnswer},
+    run_record::RunRecord,
     time::Timestamp,
 };
 
@@ -330,9 +331,9 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
     }
     super::handovers::wrote(sim, written);
     super::outages::problems::count_reports(sim, written);
+    fired(sim, written);
     if let Some(row) = &written.commit.shape {
         reshaped(sim, written, &row.shape);
-        fired(sim, written, &row.shape);
         if !revised(written.shape, &row.shape).is_empty() {
             sim.truth
                 .releases
@@ -404,12 +405,13 @@ pub(crate) fn revised<'a>(old: Option<&ClusterShape>, new: &'a ClusterShape) -> 
 }
 
 /// Records the run or the skipped firing that a commit has for the scheduled job.
-fn fired(sim: &mut Simulation, written: &Written<'_>, shape: &ClusterShape) {
+fn fired(sim: &mut Simulation, written: &Written<'_>) {
+    let Some(shape) = sim.disk.shape().map(|row| Arc::clone(&row.shape)) else { return };
     let Some(group) = shape.groups().find(|group| group.group.as_str() == CRON) else { return };
     let job = Scheduled::Job(group.group.clone());
-    let last = |shape: &ClusterShape| shape.firings(&job)?.runs.last().cloned();
-    let old = written.shape.and_then(last).unwrap_or_default();
-    let new = last(shape).unwrap_or_default();
+    let last = |record: &RunRecord| record.timetable.get(&job)?.runs.last().cloned();
+    let old = last(written.run_record).unwrap_or_default();
+    let new = last(&crate::world::data_tasks::stored_record(sim)).unwrap_or_default();
     let is_begun = new.number != old.number;
     sim.truth.runs += usize::from(is_begun);
     if (is_begun && new.due.is_some()) || (!is_begun && new.skipped > old.skipped) {

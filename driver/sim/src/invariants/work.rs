@@ -164,12 +164,12 @@ fn work_is_fenced(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 
 fn backups_end(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let (Event::Settled { .. }, Some(row)) = (event, sim.disk.shape()) else { return Ok(()) };
+    let record = stored_record(sim);
     for volume in row.shape.run_settings().backups.keys() {
-        let open = row.shape.firings(&Scheduled::Backup(volume.clone())).and_then(Firings::open);
+        let open = record.timetable.get(&Scheduled::Backup(volume.clone())).and_then(Firings::open);
         sim.coverage.count();
         unless(open.is_some(), || format!("the backup of {volume} does not end"))?;
     }
-    let record = stored_record(sim);
     record
         .open_tasks()
         .next()

@@ -118,7 +118,7 @@ impl Worker {
         if is_full {
             return Err(VolumeError::Io(io::ErrorKind::StorageFull.into()).into());
         }
-        match Schedule::of(&job.shape, &work.volume) {
+        match Schedule::of(&job.shape, &job.record, &work.volume) {
             Some(schedule) if work.is_scheduled() => Ok(self.add_archive(&permit, schedule).await),
             Some(_) | None => Ok(Done::default()),
         }

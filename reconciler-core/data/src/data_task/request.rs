@@ -120,7 +120,7 @@ pub fn fired(
 ) -> Option<DataTask> {
     let mut open = desired.run_settings().backups.keys().filter(|volume| {
         let mut tasks = observed.run_record().open_tasks_of(volume);
-        backup::is_open(desired, volume) && !tasks.any(|task| task.action.is_scheduled())
+        backup::is_open(observed, desired, volume) && !tasks.any(|task| task.action.is_scheduled())
     });
     let action = open.find_map(|volume| backup::action(desired, volume))?;
     Some(new_task(observed, action, fence, now))
@@ -194,14 +194,14 @@ pub fn left_to_person(task: &DataTask, subjects: &[String]) -> DataTask {
     task
 }
 
-/// Takes over the problems and the stops for backups that 0.1.3 stored in the shape. Returns the shape
-/// without them, if it has any.
+/// Takes over the history and the stops for backups that earlier releases stored in the shape. Returns
+/// the shape without them, if it has any.
 pub fn adopt_old_state(observed: &mut ClusterState, stored: &ClusterShape) -> Option<ClusterShape> {
-    if stored.reported.is_empty() && stored.timetable.stops.is_empty() {
-        return None;
+    let plain = observed.take_history(stored);
+    if stored.timetable.stops.is_empty() {
+        return plain;
     }
-    let mut shape = stored.clone();
-    observed.fold_run_record(RunFact::Problems(core::mem::take(&mut shape.reported)));
+    let mut shape = plain.unwrap_or_else(|| stored.clone());
     for (volume, stop) in core::mem::take(&mut shape.timetable.stops) {
         let Some(group) = stop.slots.iter().find_map(|slot| shape.group(&slot.group)) else {
             continue;

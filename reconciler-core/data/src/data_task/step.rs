@@ -60,7 +60,9 @@ pub fn next_step(
     if work.is_restore() && driver.is_running {
         return Step::Run;
     }
-    if task.is_cancelled || (work.is_scheduled() && !backup::is_open(desired, &work.volume)) {
+    if task.is_cancelled
+        || (work.is_scheduled() && !backup::is_open(observed, desired, &work.volume))
+    {
         return end(DataOutcome::Cancelled);
     }
     match task.stage {

@@ -14,7 +14,7 @@ use crate::{
     observed::{ClusterState, NodeRecord},
     reconcile::held_back,
     redact::Redacted,
-    run_record::Arrival,
+    run_record::{Arrival, RunFact},
     time::Millis,
 };
 
@@ -114,11 +114,16 @@ fn has_failed(node: &NodeRecord, waited: Millis) -> bool {
 }
 
 /// The shape in which the nodes of `moved` return to the old copies.
-pub fn go_back(desired: &ClusterShape, moved: &VolumeMove, why: &Redacted) -> ClusterShape {
+pub fn go_back(
+    observed: &mut ClusterState,
+    desired: &ClusterShape,
+    moved: &VolumeMove,
+    why: &Redacted,
+) -> ClusterShape {
     let mut next = desired.next_aside();
     for name in &moved.volumes {
         next = next.with_volume_on(name, &moved.from);
-        next.volume_moves.failed.insert(name.clone(), why.clone());
+        observed.fold_run_record(RunFact::MoveFailure(name.clone(), Some(why.clone())));
     }
     next.volume_moves.open = Some(VolumeMove {
         generation: next.generation,

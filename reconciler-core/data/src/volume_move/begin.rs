@@ -125,7 +125,6 @@ pub fn begin(
         if let Some(written) = live.volume(name).and_then(|declared| declared.site.clone()) {
             next.volume_moves.hosts_in_file.entry(name.clone()).or_insert(written);
         }
-        next.volume_moves.failed.remove(name);
         next = next.with_volume_on(name, to);
     }
     next.volume_moves.open = Some(open);
@@ -186,7 +185,8 @@ fn check_volumes(
         if !is_settled || host != Some(&open.from) || live.volume(name).is_none() {
             return Err(not_ready());
         }
-        if backup::is_open(live, name) || observed.run_record().open_tasks_of(name).next().is_some()
+        if backup::is_open(observed, live, name)
+            || observed.run_record().open_tasks_of(name).next().is_some()
         {
             return Err(MoveRefusal::Backup(name.clone()));
         }

@@ -123,9 +123,10 @@ pub fn fail(
         let Some(volume) = desired.volume(name) else { continue };
         keep_copy(observed, desired, name, volume, ProviderMetadata::default());
     }
-    let mut next = undone(desired.next_aside(), open);
-    next.volume_moves.failed.extend(open.volumes.iter().map(|name| (name.clone(), why.clone())));
-    next
+    for name in &open.volumes {
+        observed.fold_run_record(RunFact::MoveFailure(name.clone(), Some(why.clone())));
+    }
+    undone(desired.next_aside(), open)
 }
 
 pub(super) fn undone(mut shape: ClusterShape, open: &VolumeMove) -> ClusterShape {

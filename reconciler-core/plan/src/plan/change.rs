@@ -71,7 +71,7 @@ pub(super) fn of_slot(
     let (kind, why) = match (record, target.wanted(slot)) {
         (None, None) => return None,
         (record, Some(_)) if target.schedule(&slot.group).is_some() => {
-            scheduled(slot, record, target)?
+            scheduled(slot, record, observed, target)?
         }
         (None, Some(wanted)) => unrecorded(slot, wanted, observed, target),
         (Some(record), None) if !record.attempts().any(NodeRecord::may_own) => {
@@ -113,10 +113,11 @@ pub(super) fn of_slot(
 fn scheduled(
     slot: &LogicalNodeId,
     record: Option<&NodeRecord>,
+    observed: &ClusterState,
     target: &ClusterShape,
 ) -> Option<(ChangeKind, &'static str)> {
     let live = record.filter(|record| record.is_live());
-    match (target.open_run(&slot.group, slot.index), live) {
+    match (observed.open_run(target, &slot.group, slot.index), live) {
         (Some(run), None) => run.started.is_none().then_some((ChangeKind::Create, "runs now")),
         (Some(run), Some(record)) => (run.number != record.round)
             .then_some((ChangeKind::Restart, "its run is stopped, and a new one starts")),

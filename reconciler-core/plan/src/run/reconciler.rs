@@ -62,8 +62,12 @@ impl<'a> RunReconciler<'a> {
     pub fn next_due(&self) -> Option<Timestamp> {
         let expiry = expiry::next_due(self.observed, self.desired, self.ledger);
         let limit = time_limit::next_due(self.observed, self.desired);
-        let times =
-            [expiry, limit, self.desired.timetable.next(), self.observed.image_checks().next_due()];
+        let times = [
+            expiry,
+            limit,
+            schedule::next_due(self.observed, self.desired),
+            self.observed.image_checks().next_due(),
+        ];
         times.into_iter().flatten().min()
     }
 
@@ -76,7 +80,7 @@ impl<'a> RunReconciler<'a> {
             let text = match rule {
                 RunRule::Expiry => expiry::explain(desired, slot),
                 RunRule::TimeLimit => time_limit::explain(desired, slot),
-                RunRule::Schedule => schedule::explain(desired, slot),
+                RunRule::Schedule => schedule::explain(self.observed, desired, slot),
                 RunRule::SupplyCheck => images::explain(observed, desired, slot),
                 RunRule::Migration => migration::explain(desired, slot),
                 RunRule::OrphanCleanup => orphans::explain(observed, desired, fence, slot),

@@ -28,7 +28,7 @@ pub(super) fn decide(
     now: Timestamp,
 ) -> Vec<RunDecision> {
     let declared: BTreeSet<_> = desired.scheduled().collect();
-    let gone = desired.timetable.subjects().filter(|of| !declared.contains(of));
+    let gone = observed.fired(desired).into_iter().filter(|of| !declared.contains(of));
     let mut decisions: Vec<_> =
         gone.map(|of| RunDecision::Schedule(Box::new(ScheduleChange::new(of)))).collect();
     for of in declared {
@@ -39,11 +39,16 @@ pub(super) fn decide(
             let over = records.filter(|it| it.failure_hold().is_some() && Some(it.round) != open);
             decisions.extend(over.map(|record| RunDecision::ForgetFailure(record.slot.clone())));
         }
-        if change.firings.as_ref() != desired.firings(&change.of) {
+        if change.firings.as_ref() != observed.firings(desired, &change.of) {
             decisions.push(RunDecision::Schedule(Box::new(change)));
         }
     }
     decisions
+}
+
+/// The earliest next firing.
+pub(super) fn next_due(observed: &ClusterState, desired: &ClusterShape) -> Option<Timestamp> {
+    observed.fired(desired).iter().filter_map(|of| observed.firings(desired, of)?.next).min()
 }
 
 fn advance(
@@ -53,7 +58,7 @@ fn advance(
     calendar: Calendar,
     now: Timestamp,
 ) -> ScheduleChange {
-    let mut firings = desired.firings(&of).cloned().unwrap_or_default();
+    let mut firings = observed.firings(desired, &of).cloned().unwrap_or_default();
     let (cron, overlap) = in_force(desired, &of);
     let mut change = ScheduleChange::new(of);
     if let Scheduled::Job(group) = &change.of
@@ -152,9 +157,13 @@ const fn cause(record: &NodeRecord) -> Option<&Redacted> {
     None
 }
 
-pub(super) fn explain(desired: &ClusterShape, slot: &LogicalNodeId) -> Option<String> {
+pub(super) fn explain(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    slot: &LogicalNodeId,
+) -> Option<String> {
     let (schedule, group) = (desired.schedule(&slot.group)?, &slot.group);
-    Some(match (desired.open_run(group, slot.index), &schedule.cron) {
+    Some(match (observed.open_run(desired, group, slot.index), &schedule.cron) {
         (Some(run), _) => format!("its node is removed when run {} has ended", run.number),
         (None, Some(Cron { pattern, timezone, .. })) => {
             format!("it runs at `{pattern}` in {timezone}, or with `levelhead run {group}`")

@@ -78,7 +78,7 @@ pub(super) fn returned(observed: &ClusterState, shape: &ClusterShape, at: &Locat
     let finished = records.filter(|record| {
         let LogicalNodeId { group, index } = &record.slot;
         let is_between_runs =
-            shape.schedule(group).is_some() && shape.open_run(group, *index).is_none();
+            shape.schedule(group).is_some() && observed.open_run(shape, group, *index).is_none();
         (record.is_completed() || is_between_runs) && record.spec.location().as_ref() == Some(at)
     });
     finished.filter_map(|record| record.spec.shape.gpus).map(u64::from).sum()

@@ -211,8 +211,8 @@ impl Server<'_> {
                 continue;
             };
             let name = record.id.name.clone();
-            let newest_backup = desired
-                .firings(&Scheduled::Backup(name.clone()))
+            let newest_backup = observed
+                .firings(desired, &Scheduled::Backup(name.clone()))
                 .and_then(|firings| firings.newest.clone());
             let is_lost = self.has(&spec.provider, spec.site.as_deref());
             let is_backup_lost = newest_backup.as_ref().is_some_and(|newest| {

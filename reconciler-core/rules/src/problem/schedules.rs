@@ -23,7 +23,8 @@ const RUN_MAX: Millis = Millis::from_secs(60 * 60);
 impl Survey<'_> {
     pub(super) fn add_schedules(&mut self) {
         for of in self.desired.scheduled() {
-            let Some(firings) = self.desired.firings(&of).filter(|firings| firings.cron.is_some())
+            let Some(firings) =
+                self.observed.firings(self.desired, &of).filter(|firings| firings.cron.is_some())
             else {
                 continue;
             };

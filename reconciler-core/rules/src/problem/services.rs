@@ -57,7 +57,8 @@ impl Survey<'_> {
     pub(super) fn is_starting(&self, node: &NodeRecord) -> bool {
         let group = &node.slot.group;
         let release = self.desired.origin().releases.last_of(group);
-        let is_expected = release.is_some_and(|(release, _)| release.result.is_none())
+        let is_expected = release
+            .is_some_and(|(release, _)| self.observed.result_of(release).is_none())
             || self.desired.autoscale(group).is_some()
             || node.verdict(ProbeKind::Readiness) == ProbeVerdict::Unproven;
         let is_young = node.running_since().is_none_or(|at| self.now.since(at) < START_MAX);

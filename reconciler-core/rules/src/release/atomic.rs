@@ -10,14 +10,14 @@ use crate::{
 };
 
 /// The groups of the open release, and of the unfinished ones that it has superseded.
-fn open_groups(live: &ClusterShape) -> BTreeSet<&GroupId> {
+fn open_groups<'a>(observed: &ClusterState, live: &'a ClusterShape) -> BTreeSet<&'a GroupId> {
     let list = &live.origin().releases.list;
-    let is_open = list.last().is_some_and(|last| last.result.is_none());
+    let is_open = list.last().is_some_and(|last| observed.result_of(last).is_none());
     if !live.run_settings().atomic || !is_open {
         return BTreeSet::new();
     }
     let deploys = list.iter().rev().take_while(|release| {
-        release.kind == Kind::Deploy && release.result != Some(Outcome::Deployed)
+        release.kind == Kind::Deploy && observed.result_of(release) != Some(Outcome::Deployed)
     });
     let steps = deploys.flat_map(|release| &release.groups);
     steps.filter(|(_, step)| step.end.is_none()).map(|(name, _)| name).collect()
@@ -32,7 +32,7 @@ pub fn going_back_together<'a>(observed: &ClusterState, live: &'a ClusterShape) 
             && observed.group(name).is_none_or(|seen| seen.hold().is_none())
             && observed.rollout(name).is_none_or(|update| update.hooked.is_none())
     };
-    let groups = open_groups(live).into_iter().filter(can_go_back);
+    let groups = open_groups(observed, live).into_iter().filter(can_go_back);
     groups.filter_map(|name| last_restorable(live, name)).collect()
 }
 
@@ -40,7 +40,8 @@ pub fn going_back_together<'a>(observed: &ClusterState, live: &'a ClusterShape) 
 /// group.
 pub fn failed_release<'a>(observed: &ClusterState, live: &'a ClusterShape) -> Option<&'a GroupId> {
     let last = live.origin().releases.list.last()?;
-    let changed = open_groups(live).into_iter().filter(|name| last.groups.contains_key(*name));
+    let changed =
+        open_groups(observed, live).into_iter().filter(|name| last.groups.contains_key(*name));
     // A migration that is retried has the revision of an earlier release.
     let mut concerned = changed.filter_map(|name| live.group(name)).flat_map(|group| {
         let jobs = group.policy.after.keys().filter(|job| runs_at_deploy(live, job));

@@ -46,7 +46,8 @@ pub fn stand_in(
     live.schedule(job)?;
     let releases = &live.origin().releases;
     let (release, step) = releases.last_of(job)?;
-    let is_new = release.kind == Kind::Deploy && release.result != Some(super::Outcome::Deployed);
+    let is_new = release.kind == Kind::Deploy
+        && observed.result_of(release) != Some(super::Outcome::Deployed);
     let declared = live.group(job)?;
     if !is_new || step.to != declared.revision || pending(observed, live).is_empty() {
         return None;

@@ -16,7 +16,7 @@ mod values;
 pub use self::{
     atomic::{failed_release, going_back_together},
     migration::stand_in,
-    outcome::{outcome, settled},
+    outcome::{outcome, results, settled},
     record::{Deploy, abandoned, after_deploy, after_file, preparing},
     restore::{NoRollback, Restore, jobs_released_with, restore, runs_at_deploy},
     retry::retries,

@@ -1,6 +1,6 @@
 //! The result of a release, which is stored once it is final.
 
-use alloc::{collections::BTreeSet, sync::Arc};
+use alloc::collections::{BTreeMap, BTreeSet};
 
 use super::{End, Outcome, Release, Releases, migration, rename, values};
 use crate::{desired::ClusterShape, id::GroupId, observed::ClusterState};
@@ -10,22 +10,31 @@ pub fn outcome(release: &Release, observed: &ClusterState, live: &ClusterShape) 
     Progress::of(observed, live).of_release(release)
 }
 
-/// The releases of `live` with the results that have become final, and with what follows from those.
-/// `None` if nothing has changed.
+/// The results of all listed releases, if a further one has become final.
+pub fn results(observed: &ClusterState, live: &ClusterShape) -> Option<BTreeMap<u64, Outcome>> {
+    let list = &live.origin().releases.list;
+    if list.iter().all(|release| observed.result_of(release).is_some()) {
+        return None;
+    }
+    let progress = Progress::of(observed, live);
+    let mut results = BTreeMap::new();
+    for release in list {
+        let outcome = observed.result_of(release).unwrap_or_else(|| progress.of_release(release));
+        if !matches!(outcome, Outcome::InProgress | Outcome::Paused | Outcome::Held) {
+            results.insert(release.number, outcome);
+        }
+    }
+    (results != observed.run_record().results).then_some(results)
+}
+
+/// The releases of `live` with what follows from their results. `None` if nothing has changed.
 pub fn settled(observed: &ClusterState, live: &ClusterShape) -> Option<Releases> {
     let known = &live.origin().releases;
-    let has_open = known.list.iter().any(|release| release.result.is_none());
-    if !has_open && known.retiring.is_empty() && known.values.staged.is_none() {
+    if known.retiring.is_empty() && known.values.staged.is_none() {
         return None;
     }
     let progress = Progress::of(observed, live);
     let mut releases = known.clone();
-    for release in releases.list.iter_mut().filter(|release| release.result.is_none()) {
-        let outcome = progress.of_release(release);
-        if !matches!(outcome, Outcome::InProgress | Outcome::Paused | Outcome::Held) {
-            Arc::make_mut(release).result = Some(outcome);
-        }
-    }
     releases.retiring.retain(|name, _| rename::is_needed(&progress, name));
     values::settle(&mut releases, &progress);
     (releases != *known).then_some(releases)
@@ -45,7 +54,7 @@ impl<'a> Progress<'a> {
     }
 
     pub(super) fn of_release(&self, release: &Release) -> Outcome {
-        if let Some(result) = release.result {
+        if let Some(result) = self.observed.result_of(release) {
             let is_undone = release.groups.values().any(|step| step.end == Some(End::Undone));
             return if is_undone { result.max(Outcome::RolledBack) } else { result };
         }

@@ -58,7 +58,7 @@ impl Deploy<'_> {
             message: self.note.message.as_deref().map(Redacted::new),
             groups: steps.collect(),
             committed_at: self.note.committed_at,
-            result: None,
+            old_result: None,
             setups: BTreeMap::new(),
         }
     }

@@ -15,7 +15,9 @@ pub(super) fn has_any(shape: &ClusterShape, deploy: &Deploy<'_>) -> bool {
 fn unproven<'a>(releases: &Releases, progress: &Progress<'a>) -> Vec<&'a RunNodeGroupSpec> {
     let is_unproven = |group: &&RunNodeGroupSpec| {
         let is_open = releases.last_of(&group.group).is_some_and(|(release, step)| {
-            release.kind == Kind::Deploy && release.result.is_none() && step.end.is_none()
+            release.kind == Kind::Deploy
+                && progress.observed.result_of(release).is_none()
+                && step.end.is_none()
         });
         is_open || progress.migrations.contains(&group.group)
     };
@@ -74,7 +76,7 @@ pub(super) fn settle(releases: &mut Releases, progress: &Progress<'_>) {
     if unproven(releases, progress).iter().any(has_old_nodes) {
         return;
     }
-    match releases.list.last().and_then(|release| release.result) {
+    match releases.list.last().and_then(|release| progress.observed.result_of(release)) {
         Some(Outcome::Deployed) => accept(releases),
         Some(_) => releases.values.staged = None,
         None => {}

@@ -57,7 +57,7 @@ pub use run_state::DesiredRunState;
 pub use schedule::{ArchiveQuality, BackupStop, NewestBackup};
 pub use schedule::{
     Backup, BackupFile, Cron, Firings, JobSchedule, Overlap, RunEnd, RunOutcome, Scheduled,
-    ScheduledRun,
+    ScheduledRun, Timetable,
 };
 pub use secret::{SecretRef, SecretRefError, is_variable_name};
 #[doc(hidden)]

@@ -43,7 +43,8 @@ pub struct ClusterShape {
     pub(super) resources: Resources,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) run_settings: Option<Arc<super::RunSettings>>,
-    /// The firings of its schedules. Not part of the shape's content.
+    /// Firings from the released API, an earlier release or a request for a run. A driver takes them
+    /// into the run's record.
     #[serde(default, skip_serializing_if = "compact_serde::is_default")]
     #[doc(hidden)]
     pub timetable: Timetable,
@@ -51,7 +52,7 @@ pub struct ClusterShape {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[doc(hidden)]
     pub reported: Vec<super::problem::Problem>,
-    /// The moves of its volumes. Not part of the shape's content.
+    /// The move that was requested. Not part of the shape's content.
     #[serde(default, skip_serializing_if = "compact_serde::is_default")]
     #[doc(hidden)]
     pub volume_moves: super::VolumeMoves,

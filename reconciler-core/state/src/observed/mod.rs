@@ -15,6 +15,7 @@ mod event;
 pub mod gateways;
 mod gpus;
 mod group;
+mod history;
 pub mod image_checks;
 pub(crate) mod index;
 pub mod load;

@@ -26,7 +26,8 @@ impl ClusterState {
     pub fn is_on_schedule(&self, desired: &ClusterShape, group: &GroupId) -> bool {
         let wanted = desired.schedule(group).and_then(|_| desired.group(group));
         let Some(wanted) = wanted.filter(|wanted| wanted.count > 0) else { return false };
-        let runs = 1..=desired.timetable.of_job(group).map_or(0, Firings::latest);
+        let runs =
+            1..=self.firings(desired, &Scheduled::Job(group.clone())).map_or(0, Firings::latest);
         let belongs = |record: &NodeRecord| {
             let index = record.slot.index;
             let is_of_run = runs.contains(&record.round) && !wanted.power.is_off(index);
@@ -53,7 +54,7 @@ impl ClusterState {
     pub fn leave_out_runs(&mut self, base: &ClusterShape, target: &ClusterShape) {
         for job in target.scheduled() {
             let Scheduled::Job(name) = &job else { continue };
-            if base.firings(&job) == target.firings(&job)
+            if self.firings(base, &job) == self.firings(target, &job)
                 && self.is_on_schedule(base, name)
                 && self.is_on_schedule(target, name)
             {

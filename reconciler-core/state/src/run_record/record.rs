@@ -1,6 +1,6 @@
 //! The record of a run, and the facts that change it.
 
-use alloc::{boxed::Box, vec::Vec};
+use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
@@ -9,8 +9,11 @@ use super::{
     task::{DataTask, TaskStage},
 };
 use crate::{
-    desired::{VolumeMove, problem::Problem},
+    desired::{
+        Firings, Scheduled, Timetable, VolumeMove, problem::Problem, settings::releases::Outcome,
+    },
     id::{Fence, LogicalNodeId, ResourceName},
+    redact::Redacted,
 };
 
 /// The number of ended tasks that are kept for their clients.
@@ -26,7 +29,12 @@ pub struct RunRecord {
     /// The highest number that a task has had.
     pub last_task: u64,
     pub arrival: Option<Arrival>,
+    /// The reason for each volume whose last move has failed, until a file is applied.
+    pub failed_moves: BTreeMap<ResourceName, Redacted>,
     pub plan_fence: Option<PlanFence>,
+    pub timetable: Timetable,
+    /// The final result of each listed release, by its number.
+    pub results: BTreeMap<u64, Outcome>,
 }
 
 /// A move whose volumes are on the new host, while their nodes are not ready yet.
@@ -54,7 +62,12 @@ pub enum RunFact {
     /// A task is new or has changed.
     Task(Box<DataTask>),
     Arrival(Option<Arrival>),
+    /// With `None`, the failure of the volume's last move is forgotten.
+    MoveFailure(ResourceName, Option<Redacted>),
     PlanFence(PlanFence),
+    /// With `None`, the schedule was removed.
+    Firings(Scheduled, Option<Box<Firings>>),
+    Results(BTreeMap<u64, Outcome>),
 }
 
 impl RunRecord {
@@ -64,6 +77,10 @@ impl RunRecord {
             RunFact::Task(task) => self.put_task(*task),
             RunFact::Arrival(arrival) => self.arrival = arrival,
             RunFact::PlanFence(fence) => self.plan_fence = Some(fence),
+            RunFact::MoveFailure(volume, Some(why)) => drop(self.failed_moves.insert(volume, why)),
+            RunFact::MoveFailure(volume, None) => drop(self.failed_moves.remove(&volume)),
+            RunFact::Firings(of, firings) => self.timetable.set(&of, firings.map(|boxed| *boxed)),
+            RunFact::Results(results) => self.results = results,
         }
     }
 

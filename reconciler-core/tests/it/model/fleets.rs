@@ -72,7 +72,7 @@ fn rolled_back(shape: &ClusterShape) -> ClusterShape {
     let release = Release {
         committed_at: None,
         setups: std::collections::BTreeMap::new(),
-        result: None,
+        old_result: None,
         number: 1,
         at: at(0),
         author: Redacted::default(),

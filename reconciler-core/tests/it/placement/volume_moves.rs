@@ -235,7 +235,9 @@ fn nodes_that_do_not_get_ready_go_back_unless_a_writer_has_served() {
 
     let Verdict::GoBack(why) = verdict(&fleet, &arrival) else { panic!("no return") };
     fleet.state.fold_run_record(RunFact::Arrival(None));
-    fleet.change(volume_move::go_back(&fleet.shape, &open, &why));
+    let next = volume_move::go_back(&mut fleet.state, &fleet.shape, &open, &why);
+    fleet.change(next);
+    assert_eq!(fleet.state.run_record().failed_moves.values().next(), Some(&why));
     assert_eq!(volume_move::seals(&fleet.state, &fleet.shape), []);
     assert_eq!(progress(&fleet, Millis::ZERO), Progress::Finish, "nothing is copied");
     copy(&mut fleet);

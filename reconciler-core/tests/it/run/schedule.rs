@@ -146,3 +146,24 @@ fn stopped_job_misses_its_firings_for_good() {
     let firings = follow(&mut state, &mut shape, 5 * MINUTE + 5);
     assert_eq!((firings.open(), firings.next), (None, Some(at(6 * MINUTE))));
 }
+
+#[test]
+fn history_in_a_shape_of_release_0_1_3_moves_to_the_record_whole() {
+    let (shape, _) = running(Overlap::Skip);
+    let mut stored = serde_json::to_value(&shape).unwrap();
+    stored["origin"] = serde_json::json!({"releases": {"list": [
+        {"number": 4, "at": 0, "author": "ci", "kind": "deploy", "groups": {}, "result": "failed"}
+    ]}});
+    stored["volume_moves"] = serde_json::json!({"failed": {"data": "host b is unreachable"}});
+    let stored: ClusterShape = serde_json::from_value(stored).unwrap();
+    let mut state = state([]);
+
+    let plain = state.take_history(&stored).unwrap();
+    let json = serde_json::to_string(&plain).unwrap();
+    for key in ["timetable", "result", "volume_moves"] {
+        assert!(!json.contains(key), "{key} in {json}");
+    }
+    assert_eq!(state.run_record().carried_by(&plain), stored);
+    assert_eq!(state.take_history(&plain), None);
+    assert_eq!(reconcile(&state, &plain, at(MINUTE)).to_start[0].clone().stamp().round, 1);
+}

@@ -132,7 +132,7 @@ fn on_host(context: &Context, target: &Target, named: &Path) -> Option<(String, 
 /// The path, or `HOST:PATH`, of the newest archive that the volume's schedule has written.
 fn latest(context: &Context, volume: &ResourceName) -> Result<PathBuf, Failure> {
     let live = known::live(context)?;
-    let firings = live.shape().firings(&Scheduled::Backup(volume.clone()));
+    let firings = live.cluster().firings(live.shape(), &Scheduled::Backup(volume.clone()));
     let Some(newest) = firings.and_then(|firings| firings.newest.as_ref()) else {
         let text = format!("the journal knows no scheduled backup of volume `{volume}`");
         return Err(Failure::new(Exit::Invalid, text).hint("name a backup in place of --latest"));

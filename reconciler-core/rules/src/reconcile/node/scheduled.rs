@@ -33,7 +33,7 @@ pub(super) fn need(
     wanted: &Arc<RunNodeGroupSpec>,
     group: &GroupContext<'_>,
 ) -> Need {
-    let open = group.shape.open_run(&group.name, index);
+    let open = group.observed.open_run(group.shape, &group.name, index);
     // A plan starts only the run that it asks for.
     let to_start = open.filter(|run| !group.observed.is_dry_run() || run.started.is_none());
     let in_round = |spec: &RunNodeGroupSpec, round| RunNodeGroupSpec {

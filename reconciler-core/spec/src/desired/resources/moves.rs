@@ -1,4 +1,4 @@
-//! The moves of volumes between hosts. They are journaled with the shape, but are not part of its content.
+//! The request to move volumes to another host. Its progress and its failure are in the run's record.
 #![allow(missing_docs, reason = "internal")]
 
 use alloc::{
@@ -20,7 +20,7 @@ use crate::{
 pub struct VolumeMoves {
     /// A run has one move at a time.
     pub open: Option<VolumeMove>,
-    /// The reason for each volume whose last move has failed, until a file is applied.
+    /// The failures that 0.1.3 has stored. A driver takes them into the run's record.
     pub failed: BTreeMap<ResourceName, Redacted>,
     /// The `host` that the file had when a volume moved. It is ignored until the file has another one.
     pub hosts_in_file: BTreeMap<ResourceName, String>,
@@ -93,7 +93,6 @@ impl ClusterShape {
     #[doc(hidden)]
     #[must_use]
     pub fn with_hosts_of_file(mut self, file: &Self) -> Self {
-        self.volume_moves.failed.clear();
         self.volume_moves.hosts_in_file.retain(|name, written| {
             file.volume(name).is_some_and(|volume| volume.site.as_ref() == Some(written))
         });

@@ -4,7 +4,7 @@ mod settings;
 mod timetable;
 
 pub use settings::{Backup, Cron, JobSchedule, Overlap};
-pub(crate) use timetable::Timetable;
+pub use timetable::Timetable;
 pub use timetable::{
     ArchiveQuality, BackupFile, BackupStop, Firings, NewestBackup, RunEnd, RunOutcome, Scheduled,
     ScheduledRun,

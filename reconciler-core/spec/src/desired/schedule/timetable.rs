@@ -1,7 +1,7 @@
 //! The firings of all schedules.
 //!
-//! They are journaled with the shape, but are not part of its content. A firing therefore keeps the
-//! generation, and neither supersedes a command that waits nor makes a plan stale.
+//! A driver keeps them in the record of the run. A shape can carry them too, because the released API
+//! passes them to the reconciler in that way. They are never part of its content.
 
 use alloc::{collections::BTreeMap, string::String, sync::Arc, vec::Vec};
 use core::fmt;
@@ -220,7 +220,7 @@ impl Firings {
     }
 }
 
-/// The firings of every schedule of a shape.
+/// The firings of every schedule of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[doc(hidden)]
@@ -241,12 +241,24 @@ impl Timetable {
         jobs.chain(self.backups.keys().cloned().map(Scheduled::Backup))
     }
 
-    /// The earliest next firing.
-    pub fn next(&self) -> Option<Timestamp> {
-        self.jobs.values().chain(self.backups.values()).filter_map(|it| it.next).min()
+    pub fn get(&self, of: &Scheduled) -> Option<&Firings> {
+        match of {
+            Scheduled::Job(group) => self.of_job(group),
+            Scheduled::Backup(volume) => self.backups.get(volume).map(Arc::as_ref),
+        }
     }
 
-    #[doc(hidden)]
+    pub fn set(&mut self, of: &Scheduled, firings: Option<Firings>) {
+        match (of, firings.map(Arc::new)) {
+            (Scheduled::Job(group), Some(firings)) => self.jobs.insert(group.clone(), firings),
+            (Scheduled::Job(group), None) => self.jobs.remove(group),
+            (Scheduled::Backup(volume), Some(firings)) => {
+                self.backups.insert(volume.clone(), firings)
+            }
+            (Scheduled::Backup(volume), None) => self.backups.remove(volume),
+        };
+    }
+
     pub fn of_job(&self, group: &GroupId) -> Option<&Firings> {
         self.jobs.get(group).map(Arc::as_ref)
     }
@@ -265,27 +277,15 @@ impl ClusterShape {
         jobs.map(|(name, _)| Scheduled::Job(name.clone())).chain(backups)
     }
 
-    /// The firings of a schedule, once a driver has seen it.
+    /// The firings of a schedule that were set with [`Self::with_firings`].
     pub fn firings(&self, of: &Scheduled) -> Option<&Firings> {
-        match of {
-            Scheduled::Job(group) => self.timetable.of_job(group),
-            Scheduled::Backup(volume) => self.timetable.backups.get(volume).map(Arc::as_ref),
-        }
+        self.timetable.get(of)
     }
 
     /// The same content and generation with other firings for one schedule.
     #[must_use]
     pub fn with_firings(mut self, of: &Scheduled, firings: Option<Firings>) -> Self {
-        fn set<K: Clone + Ord>(map: &mut BTreeMap<K, Arc<Firings>>, key: &K, to: Option<Firings>) {
-            match to {
-                Some(firings) => map.insert(key.clone(), Arc::new(firings)),
-                None => map.remove(key),
-            };
-        }
-        match of {
-            Scheduled::Job(group) => set(&mut self.timetable.jobs, group, firings),
-            Scheduled::Backup(volume) => set(&mut self.timetable.backups, volume, firings),
-        }
+        self.timetable.set(of, firings);
         self
     }
 
@@ -309,12 +309,5 @@ impl ClusterShape {
         firings.end(RunEnd::new(Timestamp::ZERO, RunOutcome::Replaced, None));
         firings.begin(None);
         self.with_firings(&Scheduled::Job(group.clone()), Some(firings))
-    }
-
-    /// The open run of a scheduled job, if slot `index` takes part in it.
-    #[doc(hidden)]
-    pub fn open_run(&self, group: &GroupId, index: u32) -> Option<&ScheduledRun> {
-        self.group(group).filter(|spec| index < spec.count && !spec.power.is_off(index))?;
-        self.timetable.of_job(group)?.open()
     }
 }

@@ -197,9 +197,9 @@ pub struct Release {
     /// The time of `commit`, in seconds since 1970.
     #[serde(default, skip_serializing_if = "is_default")]
     pub committed_at: Option<u64>,
-    /// Stored once, when it is final.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub result: Option<Outcome>,
+    /// The result that 0.1.3 has stored. A driver takes it into the run's record.
+    #[serde(default, rename = "result", skip_serializing_if = "is_default")]
+    pub old_result: Option<Outcome>,
     /// While it is preparing, or has ended there: the provider that has the output of each group's setup.
     #[serde(default, skip_serializing_if = "is_default")]
     pub setups: BTreeMap<GroupId, ProviderName>,
