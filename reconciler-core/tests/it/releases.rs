@@ -11,7 +11,7 @@ use reconciler_core::{
     },
 };
 
-use crate::support::builders::{T0, gated, group, in_stage, node_spec, stage, state};
+use crate::support::builders::{T0, gated, group, in_stage, node_spec, shape, stage, state};
 
 /// The groups `migrate`, `web` and `worker`. The image of each is its version.
 struct Run(ClusterShape);
@@ -259,4 +259,17 @@ fn only_a_group_without_nodes_may_lack_its_image_and_no_rollback_returns_to_that
     run.commit(Kind::Deploy, &idle);
     run.commit_in(&state([]), Kind::Deploy, &declared("1"));
     assert!(run.roll_back("worker", None).is_err());
+}
+
+#[test]
+fn file_that_only_brings_an_image_keeps_the_edits_made_during_its_build() {
+    let file = shape(&[("old", 1), ("web", 2), ("worker", 0)]);
+    let mut origin = file.origin().clone();
+    origin.options.scales = Some([(group("worker"), 1)].into());
+    let sent = file.with_origin(origin).scaled_like(&file).unwrap();
+
+    let live = shape(&[("web", 5), ("worker", 0)]);
+    let counts = sent.scaled_like(&live).unwrap().counts();
+    assert_eq!(counts, [(group("web"), 5), (group("worker"), 1)].into());
+    assert_eq!(file.scaled_like(&live).unwrap(), file, "an ordinary file sets its own counts");
 }

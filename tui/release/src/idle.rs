@@ -6,7 +6,7 @@ use driver_config::StoreKind;
 use driver_protocol::Edit;
 use executor_source::Mode;
 use reconciler_core::{
-    desired::{ClusterShape, NodeSpec},
+    desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
     id::GroupId,
     release::ReleaseNote,
 };
@@ -41,42 +41,18 @@ pub fn first_node_edit(
     groups: &[GroupId],
     counts: &BTreeMap<GroupId, u32>,
 ) -> Result<Option<Edit>, Failure> {
-    let config = &context.config;
-    let Some(resolved) = config.resolved.as_ref().filter(|file| !file.driver.is_delivered) else {
+    let Some(live) = context.config.applied() else { return Ok(None) };
+    if live.origin().down || visit::current().is_some() {
         return Ok(None);
-    };
-    let Some(live) = config.applied().filter(|live| !live.origin().down) else { return Ok(None) };
+    }
     // The driver reports an unknown group, and a count that `autoscale` forbids.
-    let is_plain = |name: &GroupId| live.group(name).is_some() && live.autoscale(name).is_none();
-    if visit::current().is_some() || !groups.iter().chain(counts.keys()).all(is_plain) {
+    let mut named = groups.iter().chain(counts.keys());
+    if named.any(|name| live.group(name).is_none() || live.autoscale(name).is_some()) {
         return Ok(None);
     }
-    let Some(file) = config.shape_to_apply() else { return Ok(None) };
-    let copy = WorkingCopy::of(context);
-    let mut builder = Builder::new(context, &copy, Mode::Keep, Machines::of(context));
+    let Some(file) = context.config.shape_to_apply() else { return Ok(None) };
     let mut note = ReleaseNote::default();
-    let mut specs = BTreeMap::new();
-    for name in groups.iter().filter(|name| !file.needs_image(name) && !live.needs_image(name)) {
-        let Some((group, build)) = file.group(name).zip(resolved.builds.get(name)) else {
-            continue;
-        };
-        if !config.is_unchanged() {
-            let message = format!(
-                "cannot build the image of `{name}`: {} has changes that are not applied",
-                context.file.display()
-            );
-            if live.group(name).is_some_and(|group| !group.spec.is_unbuilt()) {
-                print::note(format!("warning: {message}; it keeps its earlier image"));
-                continue;
-            }
-            return Err(Failure::new(Exit::Refused, message)
-                .hint("run `levelhead up`, and then this command again"));
-        }
-        let image = builder.image(group, build, &mut note)?;
-        if live.group(name).and_then(|group| group.spec.shape.image.as_ref()) != Some(&image) {
-            specs.insert(name, NodeSpec::clone(&group.spec).with_built_image(&image));
-        }
-    }
+    let specs = build_left_out(context, &file, live, groups, &mut note)?;
     if specs.is_empty() {
         return Ok(None);
     }
@@ -85,23 +61,56 @@ pub fn first_node_edit(
     origin.options.keeps_release = true;
     origin.options.merge = false;
     origin.options.release = note;
-    let shape = scaled_like(&built, live, counts)?.with_origin(origin);
+    origin.options.scales = Some(counts.clone());
+    // The driver merges the live edits when it plans. One before 0.1.4 ignores `scales`, so the
+    // request also has those from before the build.
+    let shape = built.with_origin(origin).scaled_like(live);
+    let shape = shape.map_err(|error| Failure::new(Exit::Invalid, error.to_string()))?;
     Ok(Some(Edit::File { shape: Box::new(shape), digest: context.loaded.digest.clone() }))
 }
 
-/// `file` with what `scale`, `stop` and `rm` have done to `live`, and then with `counts`.
-fn scaled_like(
+/// Builds the idle ones among `groups`, and returns the specs of those that get another image.
+fn build_left_out(
+    context: &Context,
     file: &ClusterShape,
     live: &ClusterShape,
-    counts: &BTreeMap<GroupId, u32>,
-) -> Result<ClusterShape, Failure> {
-    let names = file.groups().map(|group| group.group.clone());
-    let removed = names.filter(|name| live.group(name).is_none()).collect();
-    let powers = live.groups().map(|group| (group.group.clone(), group.power.clone()));
-    let mut all = live.counts();
-    all.extend(counts.clone());
-    let shape = file.with_power(powers.collect::<BTreeMap<_, _>>()).without(&removed);
-    shape
-        .and_then(|shape| shape.with_counts(&all))
-        .map_err(|error| Failure::new(Exit::Invalid, error.to_string()))
+    groups: &[GroupId],
+    note: &mut ReleaseNote,
+) -> Result<BTreeMap<GroupId, NodeSpec>, Failure> {
+    let mut specs = BTreeMap::new();
+    let Some(resolved) = &context.config.resolved else { return Ok(specs) };
+    if resolved.driver.is_delivered {
+        return Ok(specs);
+    }
+    let copy = WorkingCopy::of(context);
+    let mut builder = Builder::new(context, &copy, Mode::Keep, Machines::of(context));
+    for name in groups.iter().filter(|name| !file.needs_image(name) && !live.needs_image(name)) {
+        let Some(build) = resolved.builds.get(name) else { continue };
+        let Some(declared) = file.group(name) else { continue };
+        let Some(deployed) = live.group(name) else { continue };
+        if !context.config.is_unchanged() {
+            keep_earlier_image(context, deployed)?;
+            continue;
+        }
+        let image = builder.image(declared, build, note)?;
+        if deployed.spec.shape.image.as_ref() != Some(&image) {
+            specs.insert(name.clone(), NodeSpec::clone(&declared.spec).with_built_image(&image));
+        }
+    }
+    Ok(specs)
+}
+
+/// Sending an edited file would deploy its edits. Fails if `group` has no image to keep.
+fn keep_earlier_image(context: &Context, group: &RunNodeGroupSpec) -> Result<(), Failure> {
+    let message = format!(
+        "cannot build the image of `{}`: {} has changes that are not applied",
+        group.group,
+        context.file.display()
+    );
+    if group.spec.is_unbuilt() {
+        let failure = Failure::new(Exit::Refused, message);
+        return Err(failure.hint("run `levelhead up`, and then this command again"));
+    }
+    print::note(format!("warning: {message}; it keeps its earlier image"));
+    Ok(())
 }

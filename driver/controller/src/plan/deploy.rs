@@ -27,8 +27,16 @@ impl StateRef<'_> {
         }
         file.check().map_err(|error| invalid(&error))?;
         refuse_lost_inputs(live.origin(), file.origin())?;
+        let is_stale = file.origin().options.scales.is_some()
+            && (live.origin().down || live.counts().keys().any(|name| file.group(name).is_none()));
+        if is_stale {
+            let refusal =
+                refuse(RefusalKind::Forbidden, "the run changed while the image was built");
+            return Err(refusal.with_hint("run the command again"));
+        }
+        let scaled = file.scaled_like(live).map_err(|error| invalid(&error))?;
         // A client of another version may compute digests differently, so recompute them.
-        let shape = file.redigested().with_live_edits_of(live);
+        let shape = scaled.redigested().with_live_edits_of(live);
         self.refuse_missing_code(&shape)?;
         let mut shape = shape.at_generation(live.generation.next());
         shape.uuid = live.uuid;

@@ -7,7 +7,7 @@
 use alloc::{borrow::ToOwned, string::ToString, sync::Arc, vec::Vec};
 
 use crate::{
-    desired::{Amount, ClusterShape, NodeSpec, RunNodeGroupSpec},
+    desired::{Amount, ClusterShape, NodeSpec, RunNodeGroupSpec, ShapeError},
     id::GroupId,
 };
 
@@ -122,6 +122,24 @@ impl ClusterShape {
                 group.power = live.power.clone();
             }
         })
+    }
+
+    /// The shape of a file with the option `scales` carried out: it gets what `scale`, `stop` and `rm`
+    /// have done to `live`, and then the counts of that option.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a count exceeds the limit.
+    #[doc(hidden)]
+    pub fn scaled_like(&self, live: &Self) -> Result<Self, ShapeError> {
+        let Some(requested) = &self.origin().options.scales else { return Ok(self.clone()) };
+        let names = self.groups().map(|group| group.group.clone());
+        let removed = names.filter(|name| live.group(name).is_none()).collect();
+        let powers = live.groups().map(|group| (group.group.clone(), group.power.clone()));
+        let mut counts = live.counts();
+        counts.extend(requested.clone());
+        let scaled = self.with_power(powers.collect()).without(&removed)?.with_counts(&counts)?;
+        Ok(scaled.with_origin(self.origin().clone()))
     }
 
     /// The same generation with `edit` applied to those of `names` that exist.

@@ -159,6 +159,10 @@ pub struct ApplyOptions {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "compact_serde::is_default")]
     pub release: ReleaseNote,
+    /// Set if the file is sent only for its images. The run keeps its groups and stops, and gets these counts.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scales: Option<BTreeMap<GroupId, u32>>,
 }
 
 impl Origin {
@@ -192,6 +196,7 @@ impl Origin {
             resumes: false,
             renews_certificates: false,
             release: ReleaseNote::NONE,
+            scales: None,
         },
     };
 
