@@ -86,7 +86,10 @@ impl StateRef<'_> {
         // Other edits, and rollbacks in particular, must never be blocked by this check.
         if matches!(edit, Edit::Counts { .. } | Edit::File { .. }) {
             self.refuse_unsupported(&target)?;
-        } else if matches!(edit, Edit::Restore { .. }) {
+        } else if matches!(
+            edit,
+            Edit::Restore { .. } | Edit::Rollback { .. } | Edit::Recover { .. }
+        ) {
             self.refuse_exposure(&target)?;
         }
         live.may_become(&target).map_err(|error| invalid(&error))?;
