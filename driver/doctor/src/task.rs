@@ -1,6 +1,6 @@
 //! The I/O of a test: its record, its checks, and the removal of what they leave.
 
-use std::{error::Error as _, fs, io, path::PathBuf, sync::Arc};
+use std::{fs, io, path::PathBuf, sync::Arc};
 
 use driver_backend::options::Options;
 use executor_kit::conformance::{self, Report, SuiteOptions};
@@ -8,6 +8,7 @@ use executor_plugin::{BuildError, ProviderEnv, ProviderFactory, ProviderOptions,
 use executor_util::{
     atomic_file::if_found,
     documents::{Attachment, Documents, Files, attach},
+    error::chain,
 };
 use reconciler_core::{id::IdError, redact::Redacted};
 use tokio::task::spawn_blocking;
@@ -20,16 +21,12 @@ pub enum TestError {
     UnknownKind(String),
     #[error("{0}")]
     Name(#[from] IdError),
-    #[error("{}", with_cause(.0))]
+    #[error("{}", chain(.0))]
     Build(#[from] BuildError),
     #[error("cannot update the journal: {0}")]
     Journal(#[from] io::Error),
     #[error("{0}")]
     Leftovers(Redacted),
-}
-
-fn with_cause(error: &BuildError) -> String {
-    error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
 }
 
 /// The result of a task.

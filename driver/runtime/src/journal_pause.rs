@@ -5,13 +5,14 @@ use std::{path::Path, time::Duration};
 use checkpoint::store::{BackendError, BackendErrorKind};
 use driver_controller::clock::millis;
 use driver_protocol::{DriftView, Refusal, RefusalCode, RefusalKind, refusal::refuse};
+use executor_util::error::chain;
 use reconciler_core::{
     drift::{DriftKind, Repair, Severity},
     observed::conditions::ConditionFact,
 };
 use tokio::time::Instant;
 
-use crate::{context::Context, journal_writer::with_causes};
+use crate::context::Context;
 
 /// The interval between steps during a pause.
 pub(crate) const CHECK_PERIOD: Duration = Duration::from_millis(500);
@@ -29,7 +30,7 @@ impl Outage {
             return Self::full_disk(dir);
         }
         let remedy = format!("check the disk and the permissions of {}", dir.display());
-        Self { cause: with_causes(error), remedy }
+        Self { cause: chain(error), remedy }
     }
 
     pub(crate) fn full_disk(dir: &Path) -> Self {

@@ -13,6 +13,7 @@ use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use driver_work::{Basis, Mark};
 use executor_dispatch::{Dispatcher, FenceReader};
 use executor_plugin::permit::Permit;
+use executor_util::error::chain;
 use reconciler_core::{
     durable::Durable,
     id::{Fence, Generation, PlanHash},
@@ -332,23 +333,5 @@ pub(crate) fn journal_refusal(error: &StoreError) -> Refusal {
     if let StoreError::Fenced { .. } = error {
         return refuse(RefusalKind::Forbidden, error.to_string());
     }
-    refuse(RefusalKind::Journal, format!("the journal failed: {}", with_causes(error)))
-}
-
-/// An error and its causes on one line.
-pub(crate) fn with_causes(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut last = text.clone();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        // Some errors already include their cause, and some causes repeat their parent.
-        let more = error.to_string();
-        if !text.ends_with(&more) && !more.ends_with(&last) {
-            text.push_str(": ");
-            text.push_str(&more);
-            last = more;
-        }
-        cause = error.source();
-    }
-    text
+    refuse(RefusalKind::Journal, format!("the journal failed: {}", chain(error)))
 }

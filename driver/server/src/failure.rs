@@ -1,6 +1,8 @@
 //! A failure as it travels between the server, the checkout and the front end.
 
-use std::{any::Any, error::Error};
+use std::any::Any;
+
+pub use executor_util::error::chain;
 
 /// The hint for a journal that cannot be written.
 pub const DISK_HINT: &str =
@@ -56,24 +58,4 @@ impl Failure {
     pub fn hint(self, hint: impl Into<String>) -> Self {
         Self { hint: Some(hint.into()), ..self }
     }
-}
-
-/// Formats an error and its causes on one line.
-pub fn chain(error: &dyn Error) -> String {
-    // tidy: reads the messages of libraries, to avoid repeating one
-    let mut text = error.to_string();
-    let mut last = text.clone();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        // Some errors already include their cause in their message, and some causes repeat their
-        // parent.
-        let more = error.to_string().trim_start_matches("I/O error: ").to_owned();
-        if !text.ends_with(&more) && !more.ends_with(&last) {
-            text.push_str(": ");
-            text.push_str(&more);
-            last = more;
-        }
-        cause = error.source();
-    }
-    text
 }

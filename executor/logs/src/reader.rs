@@ -76,6 +76,7 @@ impl Drop for LogReader {
     }
 }
 
+/// The error is a text because that of the released [`LogReader::start`] is.
 fn compile(pattern: &str) -> Result<Regex, String> {
     RegexBuilder::new(pattern).size_limit(PATTERN_MAX).build().map_err(|error| {
         let error = error.to_string();

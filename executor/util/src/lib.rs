@@ -8,6 +8,7 @@ pub mod boot_files;
 pub mod disk;
 pub mod documents;
 pub mod duration;
+pub mod error;
 pub mod json_lines;
 pub mod lock_file;
 pub mod mutex;

@@ -66,12 +66,15 @@ impl<'a> LocalPaths<'a> {
             return (!value.is_empty()).then_some(path);
         }
         // `$PWD/data` and `$HOME/data` are paths of this machine too.
-        let first = written.variables().first().filter(|_| written.starts_with_variable())?;
+        if !written.starts_with_variable() {
+            return None;
+        }
         if let Ok(within) = path.strip_prefix(absolute_path(self.project.directory)) {
             return Some(within.to_owned());
         }
-        let rest = path.strip_prefix(first.value()).ok();
-        rest.filter(|_| first.name == "HOME").map(|rest| Path::new("~").join(rest))
+        let home = written.variables().first().filter(|variable| variable.name == "HOME")?;
+        let Ok(rest) = path.strip_prefix(home.value()) else { return None };
+        Some(Path::new("~").join(rest))
     }
 
     /// True for a folder that the container fills.

@@ -7,6 +7,7 @@ use driver_controller::{backend::check_declared, options::Options};
 use executor_plugin::Provider;
 use executor_secret::Missing;
 use executor_source::Store;
+use executor_util::error::chain;
 use futures_util::future::join_all;
 use reconciler_core::{
     desired::{ClusterShape, Tls},
@@ -16,9 +17,7 @@ use reconciler_core::{
     redact::Redacted,
 };
 
-use crate::{
-    Applied, Offline, journal_writer::with_causes, start::build_providers, work::code::Code,
-};
+use crate::{Applied, Offline, start::build_providers, work::code::Code};
 
 /// A provider that takes longer counts as unreachable.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);
@@ -37,13 +36,13 @@ async fn try_check(mut options: Options) -> Result<Findings, String> {
     {
         options.providers.entry(name).or_insert(decl);
     }
-    let journal = Offline::open(&options.paths).map_err(|error| with_causes(&error))?;
+    let journal = Offline::open(&options.paths).map_err(|error| chain(&error))?;
     let (Some(shape), holdings) = (journal.live_shape(), journal.holdings()) else {
         return Ok(Findings::new());
     };
     check_declared(&options, holdings).map_err(|refusal| refusal.message)?;
     let built = build_providers(&options, holdings, false);
-    let (mut providers, guards) = built.map_err(|error| with_causes(&error))?;
+    let (mut providers, guards) = built.map_err(|error| chain(&error))?;
     guards.refresh().await;
     if let Some(refusal) = guards.refusal() {
         return Err(refusal.message);

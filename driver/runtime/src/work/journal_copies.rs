@@ -22,7 +22,7 @@ use executor_plugin::{
     permit::Permit,
 };
 use executor_source::id_of;
-use executor_util::{atomic_file::if_found, documents::Documents};
+use executor_util::{atomic_file::if_found, documents::Documents, error::chain};
 use reconciler_core::{
     desired::ClusterShape,
     id::Generation,
@@ -32,7 +32,7 @@ use reconciler_core::{
 };
 use tokio::task::spawn_blocking;
 
-use crate::{context::Context, journal_writer::with_causes};
+use crate::context::Context;
 
 /// The number of hosts that get a copy.
 const COPIES: usize = 2;
@@ -90,7 +90,7 @@ impl Outcome {
 
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CopyError {
-    #[error("cannot write it: {}", with_causes(.0))]
+    #[error("cannot write it: {}", chain(.0))]
     Backup(#[from] BackupError),
     #[error("cannot prepare it: {0}")]
     Local(#[from] io::Error),

@@ -98,7 +98,8 @@ pub(super) async fn unless_absent<T>(
 
 /// Removes the container and its image, also those of a command that was killed.
 pub(super) fn clean_up(engine: &Engine, tag: &str) -> io::Result<()> {
-    let (name, image) = (name(tag), format!("{REPOSITORY}:{tag}"));
+    let name = name(tag);
+    let image = format!("{REPOSITORY}:{tag}");
     let options = Some(RemoveContainerOptions { force: true, ..Default::default() });
     let remove = |client: Docker| async move { client.remove_container(&name, options).await };
     wait(unless_absent(engine.call(deadline(), remove)))?;
@@ -212,7 +213,8 @@ impl<'a> Transfer<'a> {
 
     /// Adds `content` to the volume. Unpacking it in the parent also sets the owner of the root.
     pub(crate) fn upload(&self, content: Source<'_>) -> io::Result<()> {
-        let (client, name) = (wait(self.engine.client())?, name(&self.tag));
+        let client = wait(self.engine.client())?;
+        let name = name(&self.tag);
         let (sender, mut pieces) = mpsc::channel(PIECES);
         let request = Handle::current().spawn(async move {
             let options = UploadToContainerOptions { path: "/".to_owned(), ..Default::default() };
