@@ -2,11 +2,10 @@
 
 use axum::{Extension, Json, extract::State};
 use driver_doctor::{Call, Progress, ROUTE};
-use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
+use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 
 use crate::{
     Client, Handle, RequestError,
-    client::old_changes::UPGRADE_HINT,
     mailbox::message::Request,
     security::auth::Caller,
     server::{
@@ -25,13 +24,7 @@ impl Handle {
 impl Client {
     #[doc(hidden)]
     pub async fn doctor(&self, call: &Call) -> Result<Progress, RequestError> {
-        match self.change(ROUTE, call).await {
-            Err(error) if error.code() == Some(&RefusalCode::NoRoute) => {
-                let text = "the running driver is older than 0.1.4, and cannot test a provider";
-                Err(refuse(RefusalKind::Invalid, text).with_hint(UPGRADE_HINT).into())
-            }
-            response => response,
-        }
+        self.change(ROUTE, call).await
     }
 }
 

@@ -2,22 +2,46 @@
 
 use std::time::Duration;
 
+use driver_backend::options::Options;
 use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use executor_kit::conformance::{self, SuiteOptions};
 use executor_plugin::ProviderFactory;
 use reconciler_core::{
-    cost::Money,
+    cost::{Ledger, Money, Rate},
     desired::{ClusterShape, GuardedAction, Timeouts},
+    observed::ClusterState,
 };
 
-use crate::call::TestRequest;
+use crate::{call::TestRequest, record::Record, task::Setup};
+
+/// The run whose limits a test must keep.
+pub struct LiveRun<'a> {
+    pub shape: &'a ClusterShape,
+    pub cluster: &'a ClusterState,
+    pub ledger: &'a Ledger,
+}
+
+pub(crate) fn admit(
+    options: &Options,
+    run: &LiveRun<'_>,
+    request: &TestRequest,
+    record: &Record,
+) -> Result<Setup, Refusal> {
+    let mut setup = Setup::new(options, record.clone())
+        .map_err(|error| refuse(RefusalKind::Invalid, error.to_string()))?;
+    fit_to_file(&mut setup.suite, request, &*setup.factory);
+    check_guardrails(run.shape, &request.file)?;
+    let spending = Spending {
+        per_hour: Rate::committed(run.cluster),
+        has_reached_total: run.shape.budget().expiry.exhausted_at.is_some()
+            || run.ledger.is_spent(&request.file, record.started_at),
+    };
+    check_budget(&setup.suite, request, &*setup.factory, &spending)?;
+    Ok(setup)
+}
 
 /// Makes the test nodes like those of the groups that use the provider.
-pub(crate) fn fit_to_file(
-    suite: &mut SuiteOptions,
-    request: &TestRequest,
-    factory: &dyn ProviderFactory,
-) {
+fn fit_to_file(suite: &mut SuiteOptions, request: &TestRequest, factory: &dyn ProviderFactory) {
     let TestRequest { id, provider, declaration, file, .. } = request;
     let placement = &file.run_settings().placement;
     let groups: Vec<_> = file
@@ -50,7 +74,7 @@ pub(crate) fn fit_to_file(
 
 /// Test nodes are in no group, and nothing may keep them from being destroyed. So only a guardrail
 /// that denies `create` for the whole run applies.
-pub(crate) fn check_guardrails(live: &ClusterShape, file: &ClusterShape) -> Result<(), Refusal> {
+fn check_guardrails(live: &ClusterShape, file: &ClusterShape) -> Result<(), Refusal> {
     for guardrail in live.guardrails().iter().chain(file.guardrails()) {
         if guardrail.group.is_none() && guardrail.deny.contains(&GuardedAction::Create) {
             let text = format!("a guardrail forbids creating test nodes: {}", guardrail.reason);
@@ -62,12 +86,12 @@ pub(crate) fn check_guardrails(live: &ClusterShape, file: &ClusterShape) -> Resu
 }
 
 /// The run's share of the budget.
-pub(crate) struct Spending {
-    pub(crate) per_hour: Money,
-    pub(crate) has_reached_total: bool,
+struct Spending {
+    per_hour: Money,
+    has_reached_total: bool,
 }
 
-pub(crate) fn check_budget(
+fn check_budget(
     suite: &SuiteOptions,
     request: &TestRequest,
     factory: &dyn ProviderFactory,

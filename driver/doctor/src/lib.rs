@@ -15,8 +15,11 @@ mod admission;
 mod call;
 mod record;
 mod task;
+mod unjournaled;
 mod work;
 
+pub use admission::LiveRun;
 pub use call::{Call, CheckResult, Progress, ROUTE, TestRequest, Verdict};
 pub use record::open_tests;
+pub use unjournaled::{destroy_abandoned, run_without_journal};
 pub use work::{DoctorDriver, ProviderTests, answer};

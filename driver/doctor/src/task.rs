@@ -13,7 +13,7 @@ use executor_util::{
 use reconciler_core::{id::IdError, redact::Redacted};
 use tokio::task::spawn_blocking;
 
-use crate::record::Record;
+use crate::record::{self, Record};
 
 #[derive(Debug, thiserror::Error)]
 pub enum TestError {
@@ -64,14 +64,18 @@ impl Setup {
             suite,
             options,
             env: ProviderEnv { state_dir, ..driver.provider_env(&record.provider) },
+            documents: if record.is_in_file {
+                record::files(driver.paths.dir())
+            } else {
+                driver.documents()
+            },
             record,
-            documents: driver.documents(),
             _files: attach(Arc::new(Files::new(&scratch))),
             scratch,
         })
     }
 
-    pub(crate) async fn run_checks(self, permit: Permit) -> Result<Outcome, TestError> {
+    pub(crate) async fn run_checks(self, permit: Option<Permit>) -> Result<Outcome, TestError> {
         let provider = self.factory.build(&self.options, &self.env)?;
         self.documents.put_json_async(&self.record.document(), &self.record).await?;
         let ran = conformance::run_permitted(provider, self.suite.clone(), permit).await;
@@ -81,7 +85,7 @@ impl Setup {
         Ok(Outcome { report: Some(ran.report), may_have_nodes: ran.may_have_nodes })
     }
 
-    pub(crate) async fn clean_up(self, permit: Permit) -> Result<Outcome, TestError> {
+    pub(crate) async fn clean_up(self, permit: Option<Permit>) -> Result<Outcome, TestError> {
         // Without a record, the checks never began, or an operator has used `journal forget`.
         let name = self.record.document();
         if self.documents.submit(move |documents| documents.get(&name)).await?.is_some()
@@ -94,13 +98,17 @@ impl Setup {
         Ok(Outcome { report: None, may_have_nodes: false })
     }
 
-    async fn destroy_nodes(&self, permit: Permit) -> Result<(), TestError> {
+    async fn destroy_nodes(&self, permit: Option<Permit>) -> Result<(), TestError> {
         let provider = self.factory.build(&self.options, &self.env)?;
         let destroyed = conformance::destroy_leftovers(provider, self.suite.clone(), permit).await;
         destroyed.map_err(TestError::Leftovers)
     }
 
     async fn store_problem(&self, error: &TestError) -> io::Result<()> {
+        // The advice for a problem is `journal forget`, which does not reach a file.
+        if self.record.is_in_file {
+            return Ok(());
+        }
         let problem = Some(self.env.secrets.cleaned(&error.to_string()));
         let record = Record { problem, ..self.record.clone() };
         let written = self.documents.submit(move |documents| {

@@ -12,16 +12,16 @@ use driver_work::{Basis, Driver, Due, Failure, Task, Work};
 use executor_kit::conformance::{self, Check};
 use executor_plugin::permit::Permit;
 use reconciler_core::{
-    cost::{Ledger, Rate},
+    cost::Ledger,
     desired::ClusterShape,
     id::{ProviderName, Uuid},
     observed::ClusterState,
 };
 
 use crate::{
-    admission::{self, Spending},
+    admission::{self, LiveRun},
     call::{Call, CheckResult, Progress, TestRequest, Verdict},
-    record::Record,
+    record::{self, Record},
     task::{Outcome, Setup, TestError},
 };
 
@@ -70,7 +70,10 @@ impl ProviderTests {
     /// Takes over the tests that earlier drivers have left open.
     pub fn recover(options: &Options) -> Self {
         let mut tests = Self::default();
-        for record in Record::all(&options.documents()) {
+        for record in Record::all(&options.documents())
+            .into_iter()
+            .chain(record::abandoned(options.paths.dir()))
+        {
             tests.add(record, FIRST_CLEANUP, None);
         }
         tests
@@ -129,23 +132,9 @@ fn admit(driver: &mut impl DoctorDriver, request: &TestRequest) -> Result<(), Re
         let refusal = refuse(RefusalKind::Busy, "an earlier provider test has not ended");
         return Err(refusal.with_hint("levelhead status"));
     }
-    let record = Record {
-        id: request.id,
-        provider: request.provider.clone(),
-        declaration: request.declaration.clone(),
-        started_at: driver.now(),
-        problem: None,
-    };
-    let mut setup = Setup::new(driver.options(), record.clone())
-        .map_err(|error| refuse(RefusalKind::Invalid, error.to_string()))?;
-    admission::fit_to_file(&mut setup.suite, request, &*setup.factory);
-    admission::check_guardrails(driver.shape(), &request.file)?;
-    let spending = Spending {
-        per_hour: Rate::committed(driver.cluster()),
-        has_reached_total: driver.shape().budget().expiry.exhausted_at.is_some()
-            || driver.ledger().is_spent(&request.file, driver.now()),
-    };
-    admission::check_budget(&setup.suite, request, &*setup.factory, &spending)?;
+    let record = Record::new(request, driver.now());
+    let run = LiveRun { shape: driver.shape(), cluster: driver.cluster(), ledger: driver.ledger() };
+    let setup = admission::admit(driver.options(), &run, request, &record)?;
     driver.tests_mut().add(record, Stage::Checking, Some(setup));
     driver
         .report(&request.provider, &format!("test {} started by {:.160}", request.id, request.who));
@@ -176,11 +165,11 @@ impl<D: DoctorDriver> Work<D> for ProviderTests {
     ) -> Option<Task<Outcome, TestError>> {
         let test = driver.tests_mut().open.get_mut(id)?;
         if *stage == Stage::Checking {
-            return Some(Box::pin(test.setup.take()?.run_checks(permit)));
+            return Some(Box::pin(test.setup.take()?.run_checks(Some(permit))));
         }
         let record = test.record.clone();
         let setup = Setup::new(driver.options(), record);
-        Some(Box::pin(async move { setup?.clean_up(permit).await }))
+        Some(Box::pin(async move { setup?.clean_up(Some(permit)).await }))
     }
 
     fn fold(
@@ -193,7 +182,7 @@ impl<D: DoctorDriver> Work<D> for ProviderTests {
         match result {
             Ok(Outcome { report, may_have_nodes }) => {
                 for check in report.into_iter().flat_map(|report| report.checks) {
-                    test.progress.checks.push(check_result(driver, check));
+                    test.progress.checks.push(check_result(check, |why| driver.redact(why)));
                 }
                 if !may_have_nodes {
                     close(driver, test);
@@ -225,7 +214,7 @@ impl<D: DoctorDriver> Work<D> for ProviderTests {
     }
 }
 
-fn check_result(driver: &impl Driver, check: Check) -> CheckResult {
+pub(crate) fn check_result(check: Check, redact: impl Fn(&str) -> String) -> CheckResult {
     let (verdict, why) = match check.outcome {
         conformance::Outcome::Passed => (Verdict::Passed, None),
         conformance::Outcome::Failed(why) => (Verdict::Failed, Some(why)),
@@ -235,7 +224,7 @@ fn check_result(driver: &impl Driver, check: Check) -> CheckResult {
         name: check.name.to_owned(),
         cites: check.cites.iter().copied().map(str::to_owned).collect(),
         verdict,
-        why: why.map(|why| driver.redact(&why)),
+        why: why.map(|why| redact(&why)),
     }
 }
 

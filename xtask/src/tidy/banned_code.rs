@@ -128,7 +128,12 @@ const BANS: [Ban; 14] = [
     },
     Ban {
         within: &[""],
-        except: &["driver/data/", "tui/change/src/data_task.rs"],
+        except: &[
+            "driver/data/",
+            "driver/doctor/",
+            "tui/change/src/data_task.rs",
+            "tui/cli/src/commands/inspect/provider_test.rs",
+        ],
         tests_too: false,
         patterns: &["run_without_journal"],
         reason: "it is only for the requests that no driver can journal",

@@ -106,7 +106,7 @@ fn features_of(
         jobs: snapshot.jobs(),
         supply: snapshot.supply(),
         is_supply_unchecked: !has_driver && snapshot.shape().supply().is_on(),
-        provider_tests: driver_doctor::open_tests(&driver_documents::of(&paths)),
+        provider_tests: driver_doctor::open_tests(&driver_documents::of(&paths), paths.dir()),
         support_bundles: BundleView::all(&paths),
         deploying: snapshot.deploying(),
         abandoned_release: snapshot.abandoned_release(),

@@ -22,10 +22,10 @@ const POLL: Duration = Duration::from_secs(2);
 pub async fn destroy_leftovers(
     provider: Arc<dyn Provider>,
     mut options: SuiteOptions,
-    permit: Permit,
+    permit: Option<Permit>,
 ) -> Result<(), Redacted> {
     options.fence = Fence::new(options.fence.get().saturating_add(1));
-    let suite = Harness::new(provider, options, Some(permit));
+    let suite = Harness::new(provider, options, permit);
     let verdict = suite.destroy_until_absent().await;
     suite.provider.close().await;
     verdict.map_err(|(Stop::Failed(why) | Stop::Skipped(why))| Redacted::new(&why))

@@ -23,13 +23,13 @@ pub struct Finished {
     pub may_have_nodes: bool,
 }
 
-/// Like [`run`], in a driver.
+/// Like [`run`], for `doctor`. A driver passes its `permit`.
 pub async fn run_permitted(
     provider: Arc<dyn Provider>,
     options: SuiteOptions,
-    permit: Permit,
+    permit: Option<Permit>,
 ) -> Finished {
-    let suite = Harness::new(provider, options, Some(permit));
+    let suite = Harness::new(provider, options, permit);
     let report = check_all(&suite).await;
     let may_have_nodes = !report.passed() && suite.may_have_created.into_inner();
     Finished { report, may_have_nodes }

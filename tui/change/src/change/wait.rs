@@ -142,6 +142,11 @@ async fn conclude(
 
 /// Fails if machines that `doctor` rented may still be billed.
 async fn check_provider_tests(context: &Context, session: &Session) -> Result<(), Failure> {
+    if context.remote.is_none() {
+        let options = context.options(driver_controller::StartMode::Waiting, Duration::ZERO);
+        let destroyed = Box::pin(driver_doctor::destroy_abandoned(&options)).await;
+        destroyed.map_err(|refusal| Failure { exit: Exit::Partial, ..refusal.into() })?;
+    }
     // The change has finished even if the driver exits before it answers.
     let open = session.link.query(driver_protocol::query::Features).await.unwrap_or_default();
     if open.provider_tests.is_empty() {

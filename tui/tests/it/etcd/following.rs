@@ -209,3 +209,31 @@ fn a_client_is_told_when_the_leader_does_not_listen() {
     let bare = pair.client.expect(64, &pair.words(&["status"], &all.replace("https://", "")));
     assert!(bare.next().contains(&pair.urls[1]), "{bare:?}");
 }
+
+#[test]
+fn provider_is_tested_away_from_the_leader_and_a_killed_test_is_cleaned_up() {
+    let rig = Rig::new(1);
+    let body = format!("[provider.here]\nkind = \"process\"\n{COUNTER}");
+    let mut leader = rig.machine(&body);
+    leader.start(&[]);
+    rig.until_leader(&leader);
+    let other = rig.machine(&body);
+    let state = other.json(&["doctor"])["state"].as_str().unwrap().to_owned();
+    let records =
+        || fs::read_dir(format!("{state}/doctor/provider-tests")).map_or(0, Iterator::count);
+
+    let test = ["doctor", "--provider", "here"];
+    assert!(other.expect(0, &test).out.contains("passed   a_hook_completes_once"));
+    assert_eq!(records(), 0);
+
+    let mut doctor = other.spawn("doctor", &test);
+    let folders = || fs::read_dir(format!("{state}/doctor")).unwrap().flatten();
+    let has_nodes = || folders().any(|folder| folder.path().join("here/fence").exists());
+    until_true("the test has begun", has_nodes);
+    send(&doctor, Signal::KILL);
+    ended(&mut doctor);
+    assert_eq!(records(), 1);
+    other.expect(0, &["doctor"]);
+    assert_eq!(records(), 0);
+    assert!(!has_nodes());
+}

@@ -9,6 +9,7 @@ pub(crate) mod export;
 pub(crate) mod metrics;
 pub(crate) mod offers;
 pub(crate) mod port;
+mod provider_test;
 pub(crate) mod status;
 pub(crate) mod status_all;
 pub(crate) mod top;
