@@ -7,8 +7,8 @@ use executor_output::Archive;
 use executor_plugin::{
     Abilities, AccessError, Backend, BoxFuture, Capabilities, EffectContext, Exec, ExecCall,
     ExecIo, Exit, Leased, LogRequest, LogSender, Logs, NodeRef, ProbeCall, ProviderPlugin,
-    ProvisionPlugin, ResourceDirectory, SessionSink, StartRequest, Stopped, Usage, UsageSample,
-    Warning, Warnings,
+    ProvisionPlugin, Replaced, ResourceDirectory, SessionSink, StartRequest, Stopped, Usage,
+    UsageSample, Warning, Warnings,
 };
 use reconciler_model::{
     desired::NodeSpec,
@@ -20,7 +20,7 @@ use reconciler_model::{
 use tokio::sync::Notify;
 
 use super::{
-    access::{exec, forward, logs, probe, usage},
+    access::{exec, forward, logs, probe, usage, written},
     api::error::invalid,
     config::options::Options,
     context::Cluster,
@@ -265,6 +265,10 @@ impl Warnings for KubernetesPlugin {
     fn current(&self, run: Uuid) -> BoxFuture<'_, Option<Vec<Warning>>> {
         let warnings = inspect::warnings(&self.cluster, run);
         Box::pin(async move { tokio::time::timeout(Duration::from_secs(5), warnings).await.ok()? })
+    }
+
+    fn written(&self, nodes: Vec<Replaced>) -> BoxFuture<'_, Vec<Warning>> {
+        Box::pin(written::of_nodes(&self.cluster, nodes))
     }
 
     fn stale(&self) -> Option<Arc<Notify>> {

@@ -158,6 +158,14 @@ pub(super) fn add_container_files(
 ) {
     let mut groups: BTreeMap<&GroupId, GroupFiles> = BTreeMap::new();
     for warning in warnings {
+        if let Some(Written::InPod(files)) = &warning.written {
+            let slot = &warning.slot;
+            let note = format!(
+                "Warning: {slot} wrote files that are deleted with its Pod: {files}. Save them with \
+                 `levelhead cp` first, and give their folder a volume in `boot.volumes`."
+            );
+            add_note(plan, &slot.group, note);
+        }
         let Some(Written::InContainer(files)) = &warning.written else { continue };
         let group = groups.entry(&warning.slot.group).or_default();
         group.files.for_volumes.add(files.for_volumes.clone());

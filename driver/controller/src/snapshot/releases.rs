@@ -54,7 +54,13 @@ impl Snapshot {
     pub fn left_behind_bytes(&self) -> Option<u64> {
         let sizes = self.warnings.values().flatten().filter_map(|warning| match warning.written {
             Some(Written::LeftBehind { bytes }) => Some(bytes),
-            Some(Written::InUse(_) | Written::InContainer(_) | Written::Missing(_)) | None => None,
+            Some(
+                Written::InUse(_)
+                | Written::InContainer(_)
+                | Written::InPod(_)
+                | Written::Missing(_),
+            )
+            | None => None,
         });
         sizes.reduce(u64::saturating_add)
     }

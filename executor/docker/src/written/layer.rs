@@ -7,7 +7,7 @@ use std::{
     time::Instant,
 };
 
-use executor_plugin::WrittenFiles;
+use executor_plugin::ContainerFiles;
 use executor_volume::archive::item::{Item, Kind};
 use serde::Deserialize;
 use serde_json::Value;
@@ -18,44 +18,6 @@ use crate::{
     lease::{labels, secret_files},
     volume::wait,
 };
-
-/// The paths that the engine, the system and package managers write to.
-const SYSTEM_PATHS: [&str; 23] = [
-    "/.dockerenv",
-    "/bin",
-    "/dev",
-    "/etc/group",
-    "/etc/hostname",
-    "/etc/hosts",
-    "/etc/ld.so.cache",
-    "/etc/localtime",
-    "/etc/mtab",
-    "/etc/passwd",
-    "/etc/shadow",
-    "/etc/ssl/certs",
-    "/lib",
-    "/run",
-    "/sbin",
-    "/usr/bin",
-    "/usr/lib",
-    "/usr/local/bin",
-    "/usr/local/lib",
-    "/usr/sbin",
-    "/var/lib/apt",
-    "/var/lib/dpkg",
-    "/var/run",
-];
-/// These are left out even inside a folder with data.
-const CACHES: [&str; 8] = [
-    ".ash_history",
-    ".bash_history",
-    ".cache",
-    ".npm",
-    "__pycache__",
-    "cache",
-    "node_modules",
-    "site-packages",
-];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Change {
@@ -141,7 +103,8 @@ impl Layer {
     }
 
     pub(super) fn is_data(&self, path: &Path) -> bool {
-        self.owns(path) && (self.volume_above(path).is_some() || !is_disposable(path))
+        self.owns(path)
+            && (self.volume_above(path).is_some() || !ContainerFiles::is_disposable(path))
     }
 
     /// Lists the changes, or none if there is surely no data among them. It blocks.
@@ -201,17 +164,4 @@ impl Layer {
 /// `fuse-overlayfs` marks deleted files and new folders with such entries.
 fn is_whiteout(entry: &fs::DirEntry) -> bool {
     entry.file_name().as_encoded_bytes().starts_with(b".wh.")
-}
-
-pub(super) fn is_cache(path: &Path) -> bool {
-    path.iter().any(|part| CACHES.iter().any(|cache| part == *cache))
-}
-
-fn is_disposable(path: &Path) -> bool {
-    // Entrypoints fill in templates there at each start.
-    let is_config = path.starts_with("/etc") && path.extension().is_some_and(|end| end == "conf");
-    is_config
-        || is_cache(path)
-        || WrittenFiles::is_scratch(path)
-        || SYSTEM_PATHS.iter().any(|system| path.starts_with(system))
 }

@@ -8,10 +8,10 @@ use std::{
     time::Instant,
 };
 
-use executor_plugin::WrittenFiles;
+use executor_plugin::{ContainerFiles, WrittenFiles};
 use executor_volume::archive::item::{Item, Kind};
 
-use super::layer::{Change, Changes, Layer, is_cache};
+use super::layer::{Change, Changes, Layer};
 use crate::{
     context::DockerContext,
     engine::Engine,
@@ -70,7 +70,7 @@ impl<'a> Selection<'a> {
             // A log in a folder with data may be that of a database.
             let is_chosen = match selection.place(path) {
                 Place::Volume(_) => true,
-                Place::Folder(_) => !is_cache(path),
+                Place::Folder(_) => !ContainerFiles::is_cache(path),
                 Place::File(_) => selection.paths.contains(path),
             };
             if is_chosen {

@@ -7,3 +7,4 @@ pub(crate) mod forward;
 pub(crate) mod logs;
 pub(crate) mod probe;
 pub(crate) mod usage;
+pub(crate) mod written;

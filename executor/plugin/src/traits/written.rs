@@ -17,6 +17,43 @@ const NAMED_MAX: usize = 5;
 const SCRATCH_FOLDERS: [&str; 7] =
     [".cache", ".next", "cache", "log", "logs", "staticfiles", "tmp"];
 const SCRATCH_ENDINGS: [&str; 4] = [".lock", ".log", ".pid", ".pyc"];
+/// The paths that the engine, the system and package managers write to.
+const SYSTEM_PATHS: [&str; 23] = [
+    "/.dockerenv",
+    "/bin",
+    "/dev",
+    "/etc/group",
+    "/etc/hostname",
+    "/etc/hosts",
+    "/etc/ld.so.cache",
+    "/etc/localtime",
+    "/etc/mtab",
+    "/etc/passwd",
+    "/etc/shadow",
+    "/etc/ssl/certs",
+    "/lib",
+    "/run",
+    "/sbin",
+    "/usr/bin",
+    "/usr/lib",
+    "/usr/local/bin",
+    "/usr/local/lib",
+    "/usr/sbin",
+    "/var/lib/apt",
+    "/var/lib/dpkg",
+    "/var/run",
+];
+/// These are left out even inside a folder with data.
+const CACHES: [&str; 8] = [
+    ".ash_history",
+    ".bash_history",
+    ".cache",
+    ".npm",
+    "__pycache__",
+    "cache",
+    "node_modules",
+    "site-packages",
+];
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Written {
@@ -27,6 +64,8 @@ pub enum Written {
         bytes: u64,
     },
     InContainer(ContainerFiles),
+    /// The files that a Pod wrote outside its volumes. They are not kept.
+    InPod(WrittenFiles),
     Missing(MissingFiles),
 }
 
@@ -62,6 +101,21 @@ pub struct ContainerFiles {
 impl ContainerFiles {
     /// The most that is kept for a slot, apart from the files that wait for a volume.
     pub const KEPT_BYTES_MAX: u64 = 1 << 30;
+
+    pub fn is_cache(path: &Path) -> bool {
+        path.iter().any(|part| CACHES.iter().any(|cache| part == *cache))
+    }
+
+    /// True for a path that a new container does not miss.
+    pub fn is_disposable(path: &Path) -> bool {
+        // Entrypoints fill in templates there at each start.
+        let is_config =
+            path.starts_with("/etc") && path.extension().is_some_and(|end| end == "conf");
+        is_config
+            || Self::is_cache(path)
+            || WrittenFiles::is_scratch(path)
+            || SYSTEM_PATHS.iter().any(|system| path.starts_with(system))
+    }
 }
 
 /// The files of a slot's removed containers that are not where a user would expect them.

@@ -67,3 +67,20 @@ fn pods_start_together_and_take_copies() {
         cluster.until_empty();
     });
 }
+
+#[test]
+fn plan_names_the_files_that_a_pod_would_lose() {
+    in_cluster(|cluster| {
+        let world = world(&format!("[group.web]\n{POD}\n"));
+        world.expect(0, &["up", "--yes"]);
+        write(&world, &format!("[group.web]\n{POD}\nboot.env.VERSION = 2\n"));
+        assert!(!world.run(&["plan"]).out.contains("wrote files"));
+        let upload = "mkdir -p /srv/uploads && echo photo >/srv/uploads/1.png";
+        until_true("the plan names the upload", || {
+            world.expect(0, &["exec", "web-0", "--", "sh", "-c", upload]);
+            world.run(&["plan"]).out.contains("/srv/uploads")
+        });
+        world.expect(0, &["down", "--yes"]);
+        cluster.until_empty();
+    });
+}
