@@ -74,6 +74,8 @@ pub use reconciler_plan::{drift, orphan, plan, run};
 pub use reconciler_rules::{cost, node_manager};
 #[doc(hidden)]
 pub use reconciler_rules::{job, problem, release, standing_order};
+#[doc(hidden)]
+pub use reconciler_spec::util::tree;
 #[doc(inline)]
 pub use reconciler_spec::{canonical, checkpoint, durable, limits, resource, time};
 #[doc(hidden)]

@@ -18,6 +18,7 @@ use reconciler_core::{
     desired::ClusterShape,
     id::{ProviderName, RunName, Uuid},
     limits,
+    tree::CollectTree as _,
 };
 
 use crate::clock::{Clock, system_clock};
@@ -273,6 +274,6 @@ impl Options {
     /// The declared providers and the standby one.
     #[doc(hidden)]
     pub fn all_providers(&self) -> BTreeMap<ProviderName, ProviderDecl> {
-        self.providers.clone().into_iter().chain(self.standby()).collect()
+        self.providers.clone().into_iter().chain(self.standby()).collect_tree()
     }
 }

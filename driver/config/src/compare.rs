@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use reconciler_core::{desired::ClusterShape, id::GroupId};
+use reconciler_core::{desired::ClusterShape, id::GroupId, tree::CollectTree as _};
 
 /// Returns `(group, file count, live count)` for each group whose counts differ. A missing group
 /// counts as zero.
@@ -10,7 +10,7 @@ pub fn differs(
     file: &BTreeMap<GroupId, u32>,
     live: &BTreeMap<GroupId, u32>,
 ) -> Vec<(GroupId, u32, u32)> {
-    let names: BTreeSet<&GroupId> = file.keys().chain(live.keys()).collect();
+    let names: BTreeSet<&GroupId> = file.keys().chain(live.keys()).collect_tree();
     let count = |counts: &BTreeMap<GroupId, u32>, group| counts.get(group).copied().unwrap_or(0);
     names
         .into_iter()
@@ -21,7 +21,7 @@ pub fn differs(
 
 /// Returns the short revision digest of each group.
 pub fn revisions(shape: &ClusterShape) -> BTreeMap<GroupId, String> {
-    shape.groups().map(|spec| (spec.group.clone(), spec.revision.short())).collect()
+    shape.groups().map(|spec| (spec.group.clone(), spec.revision.short())).collect_tree()
 }
 
 /// Like [`revisions`], for a file as it would be applied over `live`. A migration that overrides

@@ -6,6 +6,7 @@ use reconciler_core::{
     desired::{DefaultsByProvider, ProviderDefaults, ResourceSpec},
     id::{GroupId, ProviderName, ResourceName},
     time::Millis,
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -116,7 +117,7 @@ pub(super) fn by_provider<'d>(
     };
     // No group can move between the two built-in providers.
     let may_migrate = file.root.raw("provider").is_some() && report.is_empty();
-    groups.iter().filter(|_| may_migrate).filter_map(of_group).collect()
+    groups.iter().filter(|_| may_migrate).filter_map(of_group).collect_tree()
 }
 
 /// Refuses a provider that may cost money in a file without `uuid`. If the file moved or the state

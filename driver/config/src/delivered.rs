@@ -12,7 +12,10 @@ use std::{
 use executor_secret::{Secrets, Shipped};
 use executor_util::atomic_file::{if_found, write_private};
 use executor_volume::create_private_dir;
-use reconciler_core::desired::{BootSpec, ClusterShape, SecretRef};
+use reconciler_core::{
+    desired::{BootSpec, ClusterShape, SecretRef},
+    tree::CollectTree as _,
+};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
@@ -52,7 +55,7 @@ impl Delivered {
         let folder = file.files.first().and_then(|own| own.parent()).unwrap_or(Path::new(""));
         let describe =
             |path: &PathBuf| (path.strip_prefix(folder).unwrap_or(path).to_owned(), path.exists());
-        let files = file.files.iter().map(describe).collect();
+        let files = file.files.iter().map(describe).collect_tree();
         let digest = file.loaded.digest.clone();
         let standbys = file.driver.standby.len();
         Self { startup, shape, digest, files, server: None, named: BTreeSet::new(), standbys }
@@ -67,7 +70,7 @@ impl Delivered {
         let mut missing = self.files.iter().filter(|(_, exists)| !**exists).map(|(path, _)| path);
         let file = missing.find(|path| earlier.files.get(*path) == Some(&true))?;
         let names = |boot: &'a BootSpec| -> BTreeSet<&'a str> {
-            boot.env.keys().chain(boot.secret_env.keys()).map(String::as_str).collect()
+            boot.env.keys().chain(boot.secret_env.keys()).map(String::as_str).collect_tree()
         };
         let mut lost = BTreeSet::new();
         for group in self.shape.groups() {
@@ -149,7 +152,7 @@ impl SecretValues {
             let whole = value.is_ok().then(|| secrets.resolve_files(secret_env).ok().map(text));
             (reference, Value { value, whole: whole.flatten() })
         };
-        Self(references.into_iter().map(read).collect())
+        Self(references.into_iter().map(read).collect_tree())
     }
 
     /// Those that a server keeps in `base`. `None` for any other directory.

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt, path::PathBuf};
 
 use executor_secret::variables::Variables;
-use reconciler_core::{id::Uuid, release::EnvFiles};
+use reconciler_core::{id::Uuid, release::EnvFiles, tree::CollectTree as _};
 
 /// The overlays, env files and variables with which a config file is loaded.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub struct Inputs {
 impl Inputs {
     /// The variables of this process, with no overlays or env files.
     pub fn from_environment() -> Self {
-        Self { variables: Variables::of_process().collect(), ..Self::default() }
+        Self { variables: Variables::of_process().collect_tree(), ..Self::default() }
     }
 }
 

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use executor_plugin::ProviderFactory;
+use reconciler_core::tree::CollectTree as _;
 
 /// Provider factories, by kind.
 #[derive(Clone, Default)]
@@ -13,7 +14,7 @@ pub struct ProviderRegistry {
 impl ProviderRegistry {
     /// Creates a registry. If two factories have the same kind, the later one wins.
     pub fn new(factories: impl IntoIterator<Item = Arc<dyn ProviderFactory>>) -> Self {
-        Self { by_kind: factories.into_iter().map(|f| (f.kind(), f)).collect() }
+        Self { by_kind: factories.into_iter().map(|f| (f.kind(), f)).collect_tree() }
     }
 
     /// Returns the factory for `kind`.

@@ -1,7 +1,7 @@
 //! Collects the settings of the whole run from their tables.
 
 use driver_syntax::keys;
-use reconciler_core::desired::RunSettings;
+use reconciler_core::{desired::RunSettings, tree::CollectTree as _};
 
 use super::{
     diagnostics::diagnostic::Report,
@@ -34,7 +34,7 @@ pub(super) fn read(
             })
         })
         .map(|(name, _)| name.clone())
-        .collect();
+        .collect_tree();
     settings.atomic = root.sub("deploy", &keys::DEPLOY, out).flag("atomic", out);
     settings.destroy_orphans_after = super::orphans::destroy_after(root, out);
     settings

@@ -17,6 +17,7 @@ use reconciler_core::{
     plan::LifecyclePlan,
     reconcile::ReconcilePlan,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 /// The capacity of each provider that declares one.
@@ -26,7 +27,7 @@ const HINT: &str = "request fewer resources, scale down other groups, or raise t
     capacity in the config file; then plan again";
 
 pub fn declared(providers: &BTreeMap<ProviderName, ProviderDecl>) -> Declared {
-    providers.iter().filter_map(|(name, decl)| Some((name.clone(), decl.capacity?))).collect()
+    providers.iter().filter_map(|(name, decl)| Some((name.clone(), decl.capacity?))).collect_tree()
 }
 
 /// The capacity that all attempts use now.
@@ -52,8 +53,12 @@ pub(crate) fn check_capacity(
         return Ok(());
     }
     let create = ActionKind::Command(CommandKind::CreateLease);
-    let creating: BTreeSet<&GroupId> =
-        plan.steps.iter().filter(|step| step.action == create).map(|s| &s.slot.group).collect();
+    let creating: BTreeSet<&GroupId> = plan
+        .steps
+        .iter()
+        .filter(|step| step.action == create)
+        .map(|s| &s.slot.group)
+        .collect_tree();
     let mut ledger = Ledger::new(declared.clone());
     let peak = |group: &RunNodeGroupSpec| {
         let peak = plan.impacts.iter().find(|impact| impact.group == group.group);
@@ -133,7 +138,7 @@ impl CapacityGate {
             .chain(second)
             .filter(|(_, _, action)| action.kind() == CommandKind::CreateLease)
             .map(|(slot, side, _)| (slot.clone(), side))
-            .collect();
+            .collect_tree();
         if creates.is_empty() {
             return Self::default();
         }

@@ -10,6 +10,7 @@ use reconciler_core::{
     observed::{ClusterState, NodeRecord},
     placement::has_slot_data,
     time::Timestamp,
+    tree::CollectTree as _,
     volume_move::MoveRequest,
 };
 
@@ -88,7 +89,7 @@ pub(crate) fn note_given_up(notes: &mut BTreeMap<GroupId, Vec<String>>, slots: &
 
 /// Warns in a plan about the nodes that [`forget`] drops.
 pub(crate) fn note_forgotten(notes: &mut BTreeMap<GroupId, Vec<String>>, slots: &[LogicalNodeId]) {
-    for group in slots.iter().map(|slot| &slot.group).collect::<BTreeSet<_>>() {
+    for group in slots.iter().map(|slot| &slot.group).collect_tree::<BTreeSet<_>>() {
         let slots = named(slots.iter().filter(|slot| slot.group == *group));
         let note = format!("Forgotten without being stopped, and may still run there: {slots}");
         notes.entry(group.clone()).or_default().push(note);
@@ -152,7 +153,7 @@ impl StateRef<'_> {
             );
             return refuse(RefusalKind::Invalid, message).with_hint("levelhead status".to_owned());
         }
-        let known: BTreeSet<&str> = declared(self.shape).map(|(_, host)| host).collect();
+        let known: BTreeSet<&str> = declared(self.shape).map(|(_, host)| host).collect_tree();
         let hint = if known.is_empty() {
             "declare it in a provider of kind `ssh`, and run `levelhead up`".to_owned()
         } else {

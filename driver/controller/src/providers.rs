@@ -10,6 +10,7 @@ use reconciler_core::{
     limits,
     observed::ClusterState,
     time::Millis,
+    tree::CollectTree as _,
 };
 
 use super::capacity::{Declared, declared};
@@ -53,7 +54,7 @@ impl ProviderInfo {
             capabilities: providers
                 .iter()
                 .map(|(name, provider)| (name.clone(), provider.capabilities().clone()))
-                .collect(),
+                .collect_tree(),
             backends,
             secrets: options.secrets.clone(),
             declared: declared(&options.providers),
@@ -130,7 +131,7 @@ impl ProviderInfo {
             .iter()
             .filter(|(name, _)| Some(*name) != self.standby())
             .map(text)
-            .collect()
+            .collect_tree()
     }
 
     /// The providers to query for warnings: those that run images or shipped code, and responded to their last

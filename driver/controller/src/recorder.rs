@@ -21,6 +21,7 @@ use reconciler_core::{
     redact::Redacted,
     supply::ImageVerdict,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 use tracing::Level;
 
@@ -72,7 +73,7 @@ impl Recorder {
         Self {
             history: History::restore(&recovered.events),
             last_pass: recovered.last_pass,
-            unwritten_holds: unwritten.map(|(group, _)| group.clone()).collect(),
+            unwritten_holds: unwritten.map(|(group, _)| group.clone()).collect_tree(),
             ..Self::default()
         }
     }

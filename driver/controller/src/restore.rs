@@ -20,6 +20,7 @@ use reconciler_core::{
     redact::Redacted,
     saga::audit,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -98,7 +99,7 @@ pub fn event_view(row: &checkpoint::model::event::EventRow) -> EventView {
 pub(crate) fn mounts(
     providers: &BTreeMap<ProviderName, Capabilities>,
 ) -> BTreeMap<ProviderName, Vec<String>> {
-    providers.iter().map(|(name, can)| (name.clone(), can.mounts.clone())).collect()
+    providers.iter().map(|(name, can)| (name.clone(), can.mounts.clone())).collect_tree()
 }
 
 /// Holds the slot of each unreadable record, and logs the other unreadable rows.

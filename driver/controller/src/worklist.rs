@@ -10,6 +10,7 @@ use reconciler_core::{
     ownership::Shortage,
     reconcile::{Parked, ReconcilePlan, Shutdown, reconcile_some},
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -119,7 +120,7 @@ impl Worklist {
 /// Marks the slots of every group that differs between `old` and `shape` as dirty.
 pub(crate) fn mark_changed(cluster: &mut ClusterState, shape: &ClusterShape, old: &ClusterShape) {
     let names: BTreeSet<GroupId> =
-        old.groups().chain(shape.groups()).map(|group| group.group.clone()).collect();
+        old.groups().chain(shape.groups()).map(|group| group.group.clone()).collect_tree();
     let has_new_placement = old.placement() != shape.placement();
     for name in names {
         let (before, after) = (old.group(&name), shape.group(&name));

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs, io};
 
 use driver_controller::options::Options;
 use executor_plugin::{ReleaseContent, SlotData};
-use reconciler_core::{id::ProviderName, run_record::SlotDataSet};
+use reconciler_core::{id::ProviderName, run_record::SlotDataSet, tree::CollectTree as _};
 
 use crate::{error::DataError, store::open_slot_store};
 
@@ -13,7 +13,7 @@ pub async fn list_slot_data(options: &Options) -> Vec<(ProviderName, io::Result<
     let dirs = fs::read_dir(options.paths.providers()).into_iter().flatten().flatten();
     let names = dirs.filter_map(|dir| dir.file_name().to_str()?.parse().ok());
     let former: BTreeSet<ProviderName> =
-        names.filter(|name| !options.providers.contains_key(name)).collect();
+        names.filter(|name| !options.providers.contains_key(name)).collect_tree();
     let providers: Vec<_> = options.providers.keys().cloned().chain(former).collect();
     let mut all = Vec::new();
     for provider in providers {
@@ -28,7 +28,7 @@ pub async fn list_slot_data(options: &Options) -> Vec<(ProviderName, io::Result<
 
 /// Deletes as much of `sets` as it can.
 pub(crate) async fn delete(options: &Options, sets: &[SlotDataSet]) -> Result<(), DataError> {
-    let providers: BTreeSet<_> = sets.iter().map(|set| &set.provider).collect();
+    let providers: BTreeSet<_> = sets.iter().map(|set| &set.provider).collect_tree();
     let mut errors = Vec::new();
     for provider in providers {
         if let Err(error) = delete_at(options, provider, sets).await {

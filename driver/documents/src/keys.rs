@@ -11,6 +11,7 @@ use checkpoint::{
     sqlite::documents::DocumentReader,
 };
 use executor_util::documents::{DocumentStore as _, Files};
+use reconciler_core::tree::CollectTree as _;
 
 use crate::{legacy::names, seal, time::now};
 
@@ -37,7 +38,7 @@ fn all(
     journal: Option<&DocumentReader>,
 ) -> io::Result<BTreeMap<String, Option<Vec<u8>>>> {
     let files = names::present(dir).into_iter().filter(|name| names::is_key(name));
-    let mut all: BTreeMap<_, _> = files.map(|name| (name, None)).collect();
+    let mut all: BTreeMap<_, _> = files.map(|name| (name, None)).collect_tree();
     for stored in journal.map(|it| it.list(FOLDER)).transpose()?.into_iter().flatten() {
         let copy = Some(stored.content).filter(|it| !it.is_empty());
         // The name becomes a path, and may come from a backup.

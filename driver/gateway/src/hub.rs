@@ -22,6 +22,7 @@ use reconciler_core::{
     id::{ResourceName, Uuid},
     observed::gateways::{CertificateFact, GatewayFact, Gateways},
     time::Timestamp,
+    tree::CollectTree as _,
 };
 use tokio::sync::watch;
 
@@ -254,7 +255,7 @@ impl Hub {
         let addresses = self.addresses();
         let machines = self.layout.keys().chain(addresses.keys()).chain(self.links.keys());
         let mut facts = Vec::new();
-        for machine in machines.cloned().collect::<BTreeSet<_>>() {
+        for machine in machines.cloned().collect_tree::<BTreeSet<_>>() {
             let table = self.table(&machine, view, &addresses, answers).map(Arc::new);
             if self.links.get(&machine).is_some_and(|link| link.table == table) {
                 continue;

@@ -19,6 +19,7 @@ use reconciler_core::{
     observed::NodeRecord,
     reconcile::serving_without_ssh,
     time::Millis,
+    tree::CollectTree as _,
 };
 
 use crate::machine::{Machine, Providers, access, host_of, ingress_machines, member_name};
@@ -243,7 +244,7 @@ impl<'a> Layout<'a> {
         let groups = self.view.desired.groups_behind(&spec.group);
         let cut_off =
             groups.iter().flat_map(|group| serving_without_ssh(&self.view.observed, group));
-        let cut_off: BTreeSet<_> = cut_off.map(|node| node.attempt.uuid).collect();
+        let cut_off: BTreeSet<_> = cut_off.map(|node| node.attempt.uuid).collect_tree();
         // The way to a node is prepared before the node is ready.
         for node in self.nodes(&spec.group) {
             let Some(seen) = port_of(node, Some(&spec.port)) else { continue };

@@ -12,6 +12,7 @@ use reconciler_core::{
     desired::{self, NodeSpec},
     id::{ProviderName, Uuid},
     redact::Redacted,
+    tree::CollectTree as _,
 };
 
 /// How long a request may take, with the login and the upload that may precede it.
@@ -124,7 +125,7 @@ impl Client {
         };
         let wanted: Vec<_> = targets.values().copied().collect();
         let opened = gateways.tunnels(permit, site, self.run, &wanted).await;
-        Ok(targets.keys().cloned().zip(opened.map_err(CallError::Host)?).collect())
+        Ok(targets.keys().cloned().zip(opened.map_err(CallError::Host)?).collect_tree())
     }
 
     /// The name or address at which other hosts reach the machine.

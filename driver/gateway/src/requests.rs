@@ -16,6 +16,7 @@ use reconciler_core::{
     desired::{ClusterShape, HttpOptions, NativeIngress, Tls},
     observed::gateways::GatewayFact,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 use tokio::time::timeout;
 
@@ -42,7 +43,7 @@ async fn ask<F: Future<Output = Result<Reply, CallError>>>(
         let reply = timeout(ASK_MAX, call(client));
         calls.push(async move { (machine, reply.await.unwrap_or(Err(CallError::Silent))) });
     }
-    join_all(calls).await.into_iter().collect()
+    join_all(calls).await.into_iter().collect_tree()
 }
 
 /// Refuses a change from `base` to `target` whose new domains, ports or certificates cannot be used.

@@ -7,7 +7,7 @@ use executor_gateway::protocol::Pem;
 use executor_plugin::permit::Permit;
 use executor_proxy::gateway_status::GatewayStatus;
 use executor_util::documents::Documents;
-use reconciler_core::id::Uuid;
+use reconciler_core::{id::Uuid, tree::CollectTree as _};
 
 use crate::{certificates, machine::Machine};
 
@@ -50,7 +50,7 @@ impl Storage for Disk {
         blocking(move || {
             let Some(bytes) = documents.get(MACHINES)? else { return Ok(Addresses::new()) };
             match serde_json::from_slice::<Vec<_>>(&bytes) {
-                Ok(list) => Ok(list.into_iter().collect()),
+                Ok(list) => Ok(list.into_iter().collect_tree()),
                 Err(error) => {
                     let advice = documents.how_to_remove(MACHINES);
                     let text = format!("{error}; to start with an empty list, {advice}");

@@ -19,6 +19,7 @@ use reconciler_core::{
         gateways::{GatewayFact, Health},
     },
     redact::output_line,
+    tree::CollectTree as _,
 };
 
 use crate::{
@@ -199,7 +200,7 @@ fn readings(hub: &Hub, machine: &Machine) -> BTreeMap<GroupId, Reading> {
         if !paths.is_empty() && secrets.withheld(&service.group).is_none() {
             let hidden =
                 |(path, errors): (String, u32)| (output_line(&secrets.cleaned(&path)), errors);
-            answers.failing_paths = paths.into_iter().map(hidden).collect();
+            answers.failing_paths = paths.into_iter().map(hidden).collect_tree();
         }
         let empty = Reading { asked_at: *asked_at, update, services: Vec::new() };
         readings.entry(service.group.clone()).or_insert(empty).services.push(answers);
@@ -259,7 +260,7 @@ impl Delivery {
             self.record_address(port).await?;
         }
         let nodes = table.entry.pools.values().flat_map(|pool| &pool.nodes);
-        let routes = nodes.map(|route| route.attempt).collect();
+        let routes = nodes.map(|route| route.attempt).collect_tree();
         let applied = Applied { session: self.session, report, routes, tunnel_error };
         Ok(Outcome::Applied(Box::new(applied)))
     }

@@ -5,7 +5,7 @@ use std::{
     path::Path,
 };
 
-use reconciler_core::{id::GroupId, limits::NAME_LEN_MAX};
+use reconciler_core::{id::GroupId, limits::NAME_LEN_MAX, tree::CollectTree as _};
 
 /// Leaves room for the number that tells two equal names apart.
 const STEM_MAX: usize = NAME_LEN_MAX - 7;
@@ -24,7 +24,7 @@ pub(super) fn valid(name: &str) -> String {
 
 /// Gives each name a distinct valid one. A name that is usable stays as it is.
 pub(super) fn assign<'a>(names: &[&'a str], reserved: &[&str]) -> BTreeMap<&'a str, String> {
-    let all: BTreeSet<String> = names.iter().map(|name| valid(name)).collect();
+    let all: BTreeSet<String> = names.iter().map(|name| valid(name)).collect_tree();
     // `web-1` beside `web` would be the name of a slot.
     let usable = |name: &str| {
         let name = valid(name);
@@ -35,7 +35,7 @@ pub(super) fn assign<'a>(names: &[&'a str], reserved: &[&str]) -> BTreeMap<&'a s
             Some(_) | None => name,
         }
     };
-    let mut taken: BTreeSet<String> = reserved.iter().map(|name| (*name).to_owned()).collect();
+    let mut taken: BTreeSet<String> = reserved.iter().map(|name| (*name).to_owned()).collect_tree();
     let (kept, changed): (Vec<&str>, Vec<&str>) =
         names.iter().partition(|name| usable(name) == **name);
     let mut assigned = BTreeMap::new();

@@ -8,7 +8,7 @@ use std::{
 
 use driver_config::parse::{command_line, source::Source};
 use executor_secret::variables::Variables;
-use reconciler_core::desired::is_variable_name;
+use reconciler_core::{desired::is_variable_name, tree::CollectTree as _};
 
 use super::{
     document::{self, Table, Value},
@@ -120,7 +120,8 @@ fn template(site: &Site, directory: &Path, env_file: &Value) -> Table {
             found.creates.iter().copied().map(Value::text).collect(),
         );
     }
-    let mut needed: BTreeSet<_> = found.env.iter().map(|(name, _)| (*name).to_owned()).collect();
+    let mut needed: BTreeSet<_> =
+        found.env.iter().map(|(name, _)| (*name).to_owned()).collect_tree();
     if !found.setup.is_empty() {
         table.set("boot.setup", command(&found.setup.join(" && ")));
         // A build loads the project's settings. `validate` reports an env file that cannot be read.
@@ -395,7 +396,7 @@ fn variables(command: &str) -> BTreeSet<&str> {
     let after_dollars = command.split('$').skip(1).map(|text| text.trim_start_matches('{'));
     let names = after_dollars
         .filter_map(|text| text.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next());
-    names.filter(|name| is_variable_name(name) && !name.contains(char::is_lowercase)).collect()
+    names.filter(|name| is_variable_name(name) && !name.contains(char::is_lowercase)).collect_tree()
 }
 
 /// The port that a command names itself, as in `-p 3000`, `PORT=3000` or `0.0.0.0:8000`, and its place.

@@ -9,7 +9,7 @@ use std::{
 
 use driver_config::inputs::Inputs;
 use executor_secret::variables::EnvFormat;
-use reconciler_core::redact::ends_as_secret;
+use reconciler_core::{redact::ends_as_secret, tree::CollectTree as _};
 
 use super::{
     document::Value,
@@ -58,7 +58,7 @@ fn read_file(
         let value = Rc::from(all.get(&name)?.value.as_deref().ok()?);
         Some((name, value))
     };
-    Ok(listed.into_iter().filter_map(value).collect())
+    Ok(listed.into_iter().filter_map(value).collect_tree())
 }
 
 impl Variables {
@@ -69,7 +69,7 @@ impl Variables {
             values = read_file(directory, ".env", inputs.variables.clone())?;
         }
         let from_file = values.keys().filter(|name| !inputs.variables.contains_key(*name));
-        let from_file = from_file.cloned().collect();
+        let from_file = from_file.cloned().collect_tree();
         values.extend(
             inputs.variables.iter().map(|(name, value)| (name.clone(), value.as_str().into())),
         );

@@ -3,7 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use reconciler_core::id::{GroupId, LogicalNodeId};
+use reconciler_core::{
+    id::{GroupId, LogicalNodeId},
+    tree::CollectTree as _,
+};
 
 use super::{
     delta::{RunDelta, shift},
@@ -117,15 +120,16 @@ fn nodes(
 }
 
 fn groups(old: &[GroupView], new: &[GroupView]) -> (Vec<GroupView>, Vec<GroupId>) {
-    let known: BTreeMap<_, _> = old.iter().map(|group| (&group.group, group)).collect();
+    let known: BTreeMap<_, _> = old.iter().map(|group| (&group.group, group)).collect_tree();
     let put = new.iter().filter(|group| known.get(&group.group) != Some(group));
-    let there: BTreeSet<_> = new.iter().map(|group| &group.group).collect();
+    let there: BTreeSet<_> = new.iter().map(|group| &group.group).collect_tree();
     let gone = known.keys().filter(|name| !there.contains(*name));
     (put.cloned().collect(), gone.map(|name| (*name).clone()).collect())
 }
 
 fn events(old: &[EventView], new: &[EventView]) -> Vec<EventView> {
-    let known: BTreeMap<u64, &EventView> = old.iter().map(|event| (event.seq, event)).collect();
+    let known: BTreeMap<u64, &EventView> =
+        old.iter().map(|event| (event.seq, event)).collect_tree();
     new.iter().filter(|event| known.get(&event.seq) != Some(event)).cloned().collect()
 }
 

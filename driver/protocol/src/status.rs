@@ -12,6 +12,7 @@ use reconciler_core::{
     reconcile::ErrorComparison,
     supply::ImageVerdict,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 use serde::{Deserialize, Serialize};
 
@@ -65,7 +66,7 @@ impl Status {
             .iter()
             .filter_map(|node| Some((node.slot.to_string(), node.location.as_deref()?.to_owned())));
         Self {
-            locations: placed.collect(),
+            locations: placed.collect_tree(),
             view,
             resources,
             cost: None,

@@ -37,6 +37,7 @@ use reconciler_core::{
     cost::Ledger,
     id::{Fence, ProviderName},
     resource::ResourceRecord,
+    tree::CollectTree as _,
 };
 use tokio::sync::mpsc;
 
@@ -420,7 +421,7 @@ fn dispatcher(
             run: options.uuid,
             parallelism,
             secrets: options.secrets.clone(),
-            metered: capacity::declared(&options.providers).into_keys().collect(),
+            metered: capacity::declared(&options.providers).into_keys().collect_tree(),
             now: Arc::clone(&options.clock),
         },
         providers,

@@ -9,6 +9,7 @@ use executor_dispatch::supply::Subject;
 use reconciler_core::{
     run::ImageCheck,
     supply::{ImageVerdict, Supply},
+    tree::CollectTree as _,
 };
 
 use super::context::Context;
@@ -36,7 +37,7 @@ pub(crate) fn plan_verifier(
     let shape = cx.controller.shape();
     let live = (cx.controller.is_driving() && shape.supply().is_on()).then(|| {
         let revisions = shape.groups().map(|group| (group.group.clone(), group.revision));
-        (shape.supply().clone(), revisions.collect::<BTreeMap<_, _>>())
+        (shape.supply().clone(), revisions.collect_tree::<BTreeMap<_, _>>())
     });
     move |request: (Supply, Vec<Subject>), then: Then| {
         let live = live.filter(|(policy, _)| *policy == request.0);

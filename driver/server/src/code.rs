@@ -5,7 +5,10 @@ use std::collections::BTreeSet;
 use executor_plugin::StageSink;
 use executor_remote::wire::code::{self, Parts};
 use executor_source::{Store, id_of};
-use reconciler_core::desired::{ClusterShape, NodeSpec, SecretRef};
+use reconciler_core::{
+    desired::{ClusterShape, NodeSpec, SecretRef},
+    tree::CollectTree as _,
+};
 
 use crate::{
     error::{Outcome, cannot},
@@ -19,11 +22,11 @@ pub(crate) fn specs(shape: &ClusterShape) -> impl Iterator<Item = &NodeSpec> {
 }
 
 pub(crate) fn snapshots<'a>(specs: impl Iterator<Item = &'a NodeSpec>) -> Vec<String> {
-    specs.filter_map(id_of).collect::<BTreeSet<_>>().into_iter().collect()
+    specs.filter_map(id_of).collect_tree::<BTreeSet<_>>().into_iter().collect()
 }
 
 pub(crate) fn secrets<'a>(specs: impl Iterator<Item = &'a NodeSpec>) -> BTreeSet<SecretRef> {
-    specs.flat_map(|spec| spec.all_secrets().secret_env.clone().into_values()).collect()
+    specs.flat_map(|spec| spec.all_secrets().secret_env.clone().into_values()).collect_tree()
 }
 
 /// Offers those of `ids` that `store` has, and sends those that the other side wants.

@@ -16,6 +16,7 @@ use executor_util::placeholder;
 use reconciler_model::{
     id::{Fence, LogicalNodeId, Uuid},
     observed::Endpoint,
+    tree::CollectTree as _,
 };
 use ring::rand::{SecureRandom as _, SystemRandom};
 use tokio_rustls::rustls::{
@@ -104,7 +105,7 @@ impl LocalNode {
 fn named_secrets(argv: &[String]) -> SecretEnv {
     let names = argv.iter().flat_map(|text| placeholder::find(text));
     let secret = |name: &str| Some((name.to_owned(), Secret::new(std::env::var(name).ok()?)));
-    names.filter_map(|found| secret(found.secret_name()?)).collect()
+    names.filter_map(|found| secret(found.secret_name()?)).collect_tree()
 }
 
 impl Settings {
@@ -123,7 +124,7 @@ impl Settings {
         let attempt: Uuid = parsed(ATTEMPT_VAR, &var(ATTEMPT_VAR)?)?;
         let ports = ports(&variable(PORTS_VAR).unwrap_or_default())?;
         let first_port = ports.first().map(|(_, port)| *port);
-        let ports = Arc::new(ports.into_iter().collect());
+        let ports = Arc::new(ports.into_iter().collect_tree());
         let endpoint = Endpoint { host: "127.0.0.1".into(), ports };
         let dirs = variable(DIRS_VAR).map_or(Ok(Vec::new()), |dirs| serde_json::from_str(&dirs));
         let program_dirs = dirs.map_err(|_bad| SettingsError::Bad(DIRS_VAR))?;

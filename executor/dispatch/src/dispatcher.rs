@@ -21,6 +21,7 @@ use reconciler_model::{
     effect::{EffectFailure, EffectReport, EffectResult, FailureClass, Inspection, Intent},
     id::{ProviderName, Uuid},
     limits,
+    tree::CollectTree as _,
 };
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
@@ -93,7 +94,7 @@ impl Dispatcher {
             .map(|(at, (name, provider))| {
                 (name.clone(), Arc::new(ThrottledProvider::new(name, provider, at)))
             })
-            .collect();
+            .collect_tree();
         let secrets = settings.secrets.clone();
         let shared = Shared {
             run: settings.run,
@@ -178,7 +179,7 @@ impl Dispatcher {
         self.shared.permits.set_own(self.shared.providers.keys().map(own).collect());
         let providers = self.shared.providers.iter();
         let busy = providers.map(|(name, at)| (name.clone(), at.in_flight.load(Ordering::SeqCst)));
-        AvailablePermits::with_limits(self.shared.parallelism, busy.collect(), limits)
+        AvailablePermits::with_limits(self.shared.parallelism, busy.collect_tree(), limits)
     }
 
     /// Stops accepting work, fails the queued effects, and waits up to `bound` for the running

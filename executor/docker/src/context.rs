@@ -16,6 +16,7 @@ use reconciler_model::{
     desired::{PortSpec, ProbeKind},
     id::{IdempotencyKey, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
+    tree::CollectTree as _,
 };
 use tokio::sync::Notify;
 
@@ -188,7 +189,7 @@ impl DockerContext {
         };
         Endpoint {
             host: self.engine.host.reached_at(address).into(),
-            ports: Arc::new(outside.collect()),
+            ports: Arc::new(outside.collect_tree()),
         }
     }
 
@@ -221,7 +222,7 @@ pub(super) fn lease(id: &str, identity: &Identity) -> LeaseFacts {
         (ProviderMetadata::HEALTH_CHECKED, identity.is_checked.then(|| "true".to_owned())),
     ];
     let facts = facts.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?)));
-    let handle = ProviderMetadata::new(facts.collect());
+    let handle = ProviderMetadata::new(facts.collect_tree());
     LeaseFacts { id: LeaseId::new(id), fence: identity.fence, handle }
 }
 

@@ -7,7 +7,9 @@ use executor_plugin::{
     BoxFuture, BuildError, Capabilities, CompositeProvider, DataStore, OptionProblem,
     OutputRequest, OutputSink, Provider, ProviderEnv, ProviderFactory, ProviderOptions,
 };
-use reconciler_model::{desired::RunNodeGroupSpec, id::Uuid, redact::Redacted};
+use reconciler_model::{
+    desired::RunNodeGroupSpec, id::Uuid, redact::Redacted, tree::CollectTree as _,
+};
 
 use super::{
     config::{options, validate},
@@ -34,7 +36,7 @@ impl ProviderFactory for DockerFactory {
 
     fn version_2_defaults(&self) -> ProviderOptions {
         let defaults = [("pull", "missing"), ("list_interval", "5000ms")];
-        defaults.into_iter().map(|(key, value)| (key.to_owned(), value.into())).collect()
+        defaults.into_iter().map(|(key, value)| (key.to_owned(), value.into())).collect_tree()
     }
 
     fn runs_containers(&self) -> bool {

@@ -14,7 +14,7 @@ use std::{
 };
 
 use executor_secret::{Needles, Secrets};
-use reconciler_model::effect::FailureClass;
+use reconciler_model::{effect::FailureClass, tree::CollectTree as _};
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::{
     process::{Child, Command},
@@ -60,10 +60,11 @@ impl Program {
         secrets: Secrets,
     ) -> Self {
         let value = |name: &str| std::env::var_os(name).map(|value| (name.to_owned(), value));
-        let listed: BTreeMap<_, _> = env.iter().filter_map(|name| value(name)).collect();
+        let listed: BTreeMap<_, _> = env.iter().filter_map(|name| value(name)).collect_tree();
         let passed: Vec<_> = listed.values().map(|value| value.to_string_lossy()).collect();
         let passed = Needles::of(passed.iter().map(AsRef::as_ref));
-        let mut env: BTreeMap<_, _> = ENV_ALWAYS.iter().filter_map(|name| value(name)).collect();
+        let mut env: BTreeMap<_, _> =
+            ENV_ALWAYS.iter().filter_map(|name| value(name)).collect_tree();
         env.extend(listed);
         let words: Vec<_> = argv.iter().map(|word| word.to_string_lossy()).collect();
         secrets.hide(executor_secret::written::in_command(&words));

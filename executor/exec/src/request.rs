@@ -11,6 +11,7 @@ use reconciler_model::{
     effect::LeaseRevision,
     id::{AttemptId, Fence, IdempotencyKey, LogicalNodeId, SessionId, Uuid},
     observed::{Endpoint, LeaseFacts, ProviderMetadata},
+    tree::CollectTree as _,
 };
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
@@ -195,7 +196,7 @@ pub(super) fn spec_value(spec: &NodeSpec) -> Value {
             "memory_mib": spec.shape.memory_mib,
             "disk_gib": spec.shape.disk_gib,
             "gpus": spec.shape.gpus,
-            "labels": spec.declared_labels().collect::<std::collections::BTreeMap<_, _>>(),
+            "labels": spec.declared_labels().collect_tree::<std::collections::BTreeMap<_, _>>(),
         },
         "boot": {
             "command": spec.boot.command,

@@ -17,6 +17,7 @@ use executor_proxy::{
 use reconciler_model::{
     id::{Fence, PlanHash, RevisionDigest, Uuid},
     observed::answers::{Answers, Update},
+    tree::CollectTree as _,
 };
 use serde::{Deserialize, Serialize};
 
@@ -276,7 +277,7 @@ impl Ingress {
     /// A domain that both want on one port.
     pub(crate) fn clash<'a>(&'a self, other: &Self) -> Option<&'a str> {
         let is_shared = self.addresses().any(|ours| other.addresses().any(|theirs| ours == theirs));
-        let theirs: BTreeSet<_> = other.all_rules().map(|rule| &rule.domain).collect();
+        let theirs: BTreeSet<_> = other.all_rules().map(|rule| &rule.domain).collect_tree();
         let rule = self.all_rules().find(|rule| is_shared && theirs.contains(&rule.domain))?;
         Some(&rule.domain)
     }

@@ -6,7 +6,7 @@ use executor_proxy::{
     gateway_status::Counts,
     parts::{Node, Pool, Route, Table, Way, log},
 };
-use reconciler_model::{id::Uuid, observed::answers::Answers};
+use reconciler_model::{id::Uuid, observed::answers::Answers, tree::CollectTree as _};
 use rustls::{ServerConfig, sign::CertifiedKey};
 use tokio::{
     runtime::Handle,
@@ -85,7 +85,7 @@ fn certificates(
         };
         Some((domain.clone(), known.cloned().or_else(parse)?))
     };
-    entry.ingress.iter().flat_map(|it| &it.certificates).filter_map(certificate).collect()
+    entry.ingress.iter().flat_map(|it| &it.certificates).filter_map(certificate).collect_tree()
 }
 
 impl Share {
@@ -105,7 +105,7 @@ impl Share {
             peer.aim(address, identity.as_ref()?, traffic);
             Some((name.clone(), peer))
         };
-        let peers: BTreeMap<_, _> = entry.peers.iter().filter_map(peer).collect();
+        let peers: BTreeMap<_, _> = entry.peers.iter().filter_map(peer).collect_tree();
         let inlet = |route: &Route| {
             let key = (route.attempt, route.port);
             let known = previous.and_then(|it| it.inlets.get(&key)).cloned();
@@ -127,7 +127,7 @@ impl Share {
                 .replace_with(&tunnel_table(entry.tunnels.get(name), table.wait_ms), |_| None);
             (name.clone(), service)
         };
-        let services: BTreeMap<_, _> = entry.pools.iter().map(service).collect();
+        let services: BTreeMap<_, _> = entry.pools.iter().map(service).collect_tree();
         for (_, gone) in
             previous.iter().flat_map(|it| &it.services).filter(|it| !services.contains_key(it.0))
         {
@@ -135,7 +135,7 @@ impl Share {
         }
         Self {
             certificates: certificates(entry, previous),
-            inlets: entry.inlets.iter().map(inlet).collect(),
+            inlets: entry.inlets.iter().map(inlet).collect_tree(),
             outlets: entry.outlets.clone(),
             falls_back: entry.falls_back,
             identity,
@@ -167,19 +167,22 @@ impl Share {
     }
 
     pub(crate) fn unreachable(&self) -> BTreeMap<String, String> {
-        self.peers.iter().filter_map(|(name, peer)| Some((name.clone(), peer.error()?))).collect()
+        self.peers
+            .iter()
+            .filter_map(|(name, peer)| Some((name.clone(), peer.error()?)))
+            .collect_tree()
     }
 
     pub(crate) fn counts(&self) -> BTreeMap<String, Counts> {
         let all = self.services.iter().map(|(name, it)| (name.clone(), it.counters.read()));
-        all.filter(|(_, counts)| *counts != Counts::default()).collect()
+        all.filter(|(_, counts)| *counts != Counts::default()).collect_tree()
     }
 
     pub(crate) fn answers(&self) -> BTreeMap<String, Answers> {
         let services = self.services.iter();
         services
             .filter_map(|(name, service)| Some((name.clone(), service.revisions.answers()?)))
-            .collect()
+            .collect_tree()
     }
 
     /// Leaves out the tunnels, because the proxies at their ends count those.

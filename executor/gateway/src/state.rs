@@ -14,7 +14,10 @@ use executor_util::{
     atomic_file::{self, if_found},
     mutex::locked,
 };
-use reconciler_model::id::{Fence, PlanHash, Uuid};
+use reconciler_model::{
+    id::{Fence, PlanHash, Uuid},
+    tree::CollectTree as _,
+};
 use serde::{Deserialize, Serialize};
 use tokio::{io::AsyncReadExt as _, net::UnixStream, runtime::Handle, sync::watch, time::timeout};
 
@@ -275,7 +278,7 @@ impl State {
             |stored: &Stored| stored.served()?.addresses().find_map(|it| failed.get(&it)).cloned();
         let unbound =
             self.entries.iter().filter_map(|(member, it)| Some((member.clone(), obstacle(it)?)));
-        self.unbound = unbound.collect();
+        self.unbound = unbound.collect_tree();
     }
 
     pub(crate) fn flush_logs(&self) {

@@ -27,6 +27,7 @@ use reconciler_model::{
     effect::{Listing, NodeRequest},
     id::LogicalNodeId,
     observed::{LeaseFacts, ProviderMetadata},
+    tree::CollectTree as _,
 };
 
 use super::{directory::Directory, hold::Hold, orders::files::OrderFiles};
@@ -168,7 +169,8 @@ impl Host {
         let identity = self.directory.identity().ok().flatten().map(|it| (IDENTITY_FACT, it));
         let ours = [(HOST_FACT, self.hello.host.as_str())].into_iter().chain(identity);
         let all = handle.iter().chain(ours).chain(more.iter().copied());
-        *handle = ProviderMetadata::new(all.map(|(k, v)| (k.to_owned(), v.to_owned())).collect());
+        *handle =
+            ProviderMetadata::new(all.map(|(k, v)| (k.to_owned(), v.to_owned())).collect_tree());
     }
 
     pub(super) fn stamp_lease(&self, lease: &mut LeaseFacts, slot: &LogicalNodeId, by: &Runner) {
@@ -187,7 +189,7 @@ impl Host {
                 || name.starts_with(FACT_PREFIX)
         };
         let own = lease.handle.iter().filter(|(name, _)| !is_added(name));
-        let own = own.map(|(name, fact)| (name.to_owned(), fact.to_owned())).collect();
+        let own = own.map(|(name, fact)| (name.to_owned(), fact.to_owned())).collect_tree();
         lease.handle = ProviderMetadata::new(own);
         runner
     }

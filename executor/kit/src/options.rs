@@ -3,6 +3,7 @@
 use std::{ops::RangeInclusive, time::Duration};
 
 use executor_plugin::{BuildError, OptionProblem, ProviderOptions};
+use reconciler_model::tree::CollectTree as _;
 use serde_json::Value;
 
 /// A smaller log file could not hold the last lines that are shown for a failure.
@@ -108,7 +109,7 @@ impl<'a> OptionReader<'a> {
             let member = key.strip_prefix(name)?.strip_prefix('.')?;
             Some((member, (key.as_str(), value)))
         };
-        self.options.iter().filter_map(member).collect()
+        self.options.iter().filter_map(member).collect_tree()
     }
 }
 

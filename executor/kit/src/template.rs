@@ -14,6 +14,7 @@ use executor_util::placeholder::{self, BRACE, DATA, EMBEDDED_PREFIX, PORT, Place
 use reconciler_model::{
     desired::{BootSpec, NodeSpec},
     id::{LogicalNodeId, Uuid},
+    tree::CollectTree as _,
 };
 
 /// Tells a node where its data directory is.
@@ -181,7 +182,7 @@ pub fn mount_paths(spec: &NodeSpec) -> VolumePaths {
     let mut mounts = spec.volume_mounts();
     // If a volume is mounted twice, the writable mount comes last and wins.
     mounts.sort_by_key(|mount| !mount.read_only);
-    mounts.into_iter().map(|it| (it.name.to_string(), it.path.unwrap_or_default())).collect()
+    mounts.into_iter().map(|it| (it.name.to_string(), it.path.unwrap_or_default())).collect_tree()
 }
 
 fn no_port(name: &str) -> TemplateError {

@@ -11,6 +11,7 @@ use reconciler_model::{
     observed::ProviderMetadata,
     redact::Redacted,
     resource::{ResourceAction, ResourceInspection, ResourceRecord, ResourceState},
+    tree::CollectTree as _,
 };
 
 /// The volumes of a running provider.
@@ -115,7 +116,7 @@ impl ResourceHandler for Volumes {
             };
             ensure().map_err(|error| failure(&error))?;
             let location = (ResourceRecord::LOCATION.to_owned(), store.backend.location(whole));
-            Ok(ProviderMetadata::new([location].into_iter().collect()))
+            Ok(ProviderMetadata::new([location].into_iter().collect_tree()))
         }))
     }
 

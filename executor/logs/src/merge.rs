@@ -9,6 +9,7 @@ use std::{
 
 use executor_output::micros;
 use executor_plugin::LogRequest;
+use reconciler_model::tree::CollectTree as _;
 use regex::Regex;
 
 use super::{
@@ -69,7 +70,8 @@ impl Merge {
         }
         if let Some(slots) = self.source.slots() {
             let key = |it: &LogSlot| (it.slot.clone(), it.provider.clone());
-            let mut slots: BTreeMap<_, _> = slots.into_iter().map(|it| (key(&it), it)).collect();
+            let mut slots: BTreeMap<_, _> =
+                slots.into_iter().map(|it| (key(&it), it)).collect_tree();
             for feed in &mut self.feeds {
                 match slots.remove(&key(&feed.wanted)) {
                     Some(wanted) => (feed.wanted, feed.removed) = (wanted, None),

@@ -13,7 +13,7 @@ use std::{
 };
 
 use executor_kit::probe::{Target, is_loopback};
-use reconciler_model::id::Uuid;
+use reconciler_model::{id::Uuid, tree::CollectTree as _};
 use tokio::{
     io::AsyncWriteExt as _,
     net::TcpStream,
@@ -102,7 +102,7 @@ impl Pool {
     pub fn replace_with(&self, table: &Table, way_of: impl Fn(&str) -> Option<Arc<dyn Way>>) {
         let mut nodes = locked(&self.0);
         let mut old: BTreeMap<_, _> =
-            nodes.serving.drain(..).map(|it| (key(&it.route), it)).collect();
+            nodes.serving.drain(..).map(|it| (key(&it.route), it)).collect_tree();
         let before = old.len();
         let new = |route: &Route| Node::new(route, route.via.as_deref().and_then(&way_of));
         let keep_or_add = |route| old.remove(&key(route)).unwrap_or_else(|| new(route));

@@ -11,6 +11,7 @@ use std::{
     process::{Command, Stdio},
 };
 
+use reconciler_model::tree::CollectTree as _;
 use serde::{Deserialize, de::DeserializeOwned};
 use tar::{Archive, Builder};
 use tempfile::NamedTempFile;
@@ -94,8 +95,8 @@ impl Saved {
         report: impl Fn(u64, u64),
     ) -> io::Result<()> {
         let files = || self.layers.iter().map(|(_, file)| file.as_path());
-        let needed: BTreeSet<_> = files().skip(shared).collect();
-        let omitted: BTreeSet<_> = files().filter(|file| !needed.contains(file)).collect();
+        let needed: BTreeSet<_> = files().skip(shared).collect_tree();
+        let omitted: BTreeSet<_> = files().filter(|file| !needed.contains(file)).collect_tree();
         let mut total = 0;
         for entry in Archive::new(self.file.reopen()?).entries_with_seek()? {
             let entry = entry?;

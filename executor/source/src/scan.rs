@@ -10,6 +10,7 @@ use std::{
 
 use executor_util::boot_files::{BYTES_MAX, SKIPPED};
 use ignore::WalkBuilder;
+use reconciler_model::tree::CollectTree as _;
 
 use crate::{docker_ignore::DockerIgnore, files::unreadable, ignore_file};
 
@@ -146,8 +147,10 @@ impl Listing {
         excluded: &[PathBuf],
     ) -> io::Result<Self> {
         let missing = tracked.iter().filter(|path| !self.entries.contains_key(*path));
-        let wanted: BTreeSet<_> =
-            missing.flat_map(|path| path.ancestors()).map(|path| self.root.join(path)).collect();
+        let wanted: BTreeSet<_> = missing
+            .flat_map(|path| path.ancestors())
+            .map(|path| self.root.join(path))
+            .collect_tree();
         let mut walk = WalkBuilder::new(&self.root);
         walk.standard_filters(false).parents(true);
         walk.current_dir(&self.root).add_custom_ignore_filename(IGNORE_FILE);
@@ -162,7 +165,7 @@ impl Listing {
         excluded: &[PathBuf],
         is_wanted: impl Fn(&ignore::DirEntry) -> bool + Send + Sync + 'static,
     ) -> io::Result<Self> {
-        let excluded: BTreeSet<_> = excluded.iter().flat_map(|path| spellings(path)).collect();
+        let excluded: BTreeSet<_> = excluded.iter().flat_map(|path| spellings(path)).collect_tree();
         walk.filter_entry(move |entry| {
             !SKIPPED.iter().any(|skipped| entry.file_name() == *skipped)
                 && !excluded.contains(entry.path())

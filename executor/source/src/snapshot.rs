@@ -9,7 +9,7 @@ use std::{
 };
 
 use executor_util::boot_files;
-use reconciler_model::{desired::NodeSpec, release::FileCounts};
+use reconciler_model::{desired::NodeSpec, release::FileCounts, tree::CollectTree as _};
 use serde::{Deserialize, Serialize};
 
 use crate::files::short_hash;
@@ -107,7 +107,7 @@ impl Snapshot {
 
     /// Counts the files that differ from those of `earlier`.
     pub fn changes_since(&self, earlier: &Self) -> FileCounts {
-        let mut old: BTreeMap<_, _> = earlier.entries.iter().map(|(a, b)| (a, b)).collect();
+        let mut old: BTreeMap<_, _> = earlier.entries.iter().map(|(a, b)| (a, b)).collect_tree();
         let mut counts = FileCounts::default();
         for (name, entry) in &self.entries {
             match old.remove(name) {

@@ -29,6 +29,7 @@ use reconciler_model::{
     desired::NodeSpec,
     id::GroupId,
     release::{Install, KEPT},
+    tree::CollectTree as _,
 };
 
 use crate::{
@@ -243,7 +244,7 @@ impl Trees {
         // A release whose setup failed has no directory.
         let earlier = known.lines().filter(|known| *known != key && self.is_ready(known));
         // Any number of failed releases can follow the one that serves.
-        let used: BTreeSet<_> = self.users()?.into_values().collect();
+        let used: BTreeSet<_> = self.users()?.into_values().collect_tree();
         let earlier = earlier
             .enumerate()
             .filter(|(age, known)| *age < KEPT || used.contains(*known))

@@ -14,7 +14,7 @@ use std::{
 
 use executor_plugin::WrittenFiles;
 use executor_volume::error::if_found;
-use reconciler_model::id::GroupId;
+use reconciler_model::{id::GroupId, tree::CollectTree as _};
 
 use crate::{
     Trees,
@@ -90,7 +90,7 @@ impl Trees {
                 && self.place_of(key, path).is_ok_and(|place| place.exists() && !place.is_symlink())
         });
         if keys.len() > 1 {
-            let used: BTreeSet<_> = self.users()?.into_values().collect();
+            let used: BTreeSet<_> = self.users()?.into_values().collect_tree();
             keys.sort_by_cached_key(|key| Reverse((used.contains(key), self.left_at(key))));
         }
         Ok(keys)
@@ -102,13 +102,13 @@ impl Trees {
         let place = self.place_of(key, path)?;
         let before = files_at(&place)?;
         let written: BTreeSet<_> =
-            self.written(key)?.files.into_iter().map(|file| file.path).collect();
+            self.written(key)?.files.into_iter().map(|file| file.path).collect_tree();
         // The log of a database can have changes that its main file lacks.
         let is_written = |file: &Path| {
             let file = below(path, file);
             written.contains(&file) || written.contains(&with_ending(&file, "-wal"))
         };
-        let code: BTreeSet<_> = before.iter().filter(|file| !is_written(file)).collect();
+        let code: BTreeSet<_> = before.iter().filter(|file| !is_written(file)).collect_tree();
         let is_moved = |file: &PathBuf| with_code || !code.contains(file);
         // A side file must never meet the database of another release.
         let is_taken = |file: &PathBuf| {

@@ -21,6 +21,7 @@ use reconciler_model::{
     id::Uuid,
     observed::{Endpoint, GpuSurvey, GpuSurveys, LeaseFacts},
     redact::Redacted,
+    tree::CollectTree as _,
 };
 
 use super::{former_hosts::FormerHosts, options::Options};
@@ -168,7 +169,7 @@ impl Gpus for Hosts {
             let surveys = self.each(ask).await.into_iter();
             surveys
                 .map(|(host, survey)| (Some(host.name.to_string()), survey.unwrap_or_else(crashed)))
-                .collect()
+                .collect_tree()
         })
     }
 }

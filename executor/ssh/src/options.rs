@@ -11,7 +11,7 @@ use executor_remote::{
     RemoteOptions,
     link::{SshOptions, Target},
 };
-use reconciler_model::ownership::Capacity;
+use reconciler_model::{ownership::Capacity, tree::CollectTree as _};
 use serde_json::{Map, Value};
 
 const KEYS: [&str; 6] =
@@ -49,7 +49,7 @@ pub(super) struct Options {
 pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
     let mut reader = OptionReader::new(options);
     let log_limit = reader.log_max_bytes().map(|bytes| ("log_max_bytes".to_owned(), bytes.into()));
-    let process: ProviderOptions = log_limit.into_iter().collect();
+    let process: ProviderOptions = log_limit.into_iter().collect_tree();
     let mut docker = process.clone();
     docker.insert("pull".to_owned(), "missing".into());
     for (key, value) in options {

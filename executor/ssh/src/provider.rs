@@ -34,6 +34,7 @@ use reconciler_model::{
     observed::{Endpoint, LeaseFacts, ProbeAnswer, ProviderMetadata, conditions::Disk},
     redact::Redacted,
     standing_order::Order,
+    tree::CollectTree as _,
 };
 use tokio::sync::{Notify, broadcast};
 
@@ -117,7 +118,10 @@ impl SshProvider {
 
 impl Sites for SshProvider {
     fn states(&self) -> BTreeMap<String, Option<Redacted>> {
-        self.hosts.iter().map(|host| (host.name.to_string(), host.remote.unreachable())).collect()
+        self.hosts
+            .iter()
+            .map(|host| (host.name.to_string(), host.remote.unreachable()))
+            .collect_tree()
     }
 
     fn locate(&self, attempt: AttemptId, site: &str) {
@@ -132,7 +136,7 @@ impl Sites for SshProvider {
 
     fn held(&self) -> BTreeMap<String, Redacted> {
         let held = |host: &Host| Some((host.name.to_string(), host.remote.held()?));
-        self.hosts.iter().filter_map(held).collect()
+        self.hosts.iter().filter_map(held).collect_tree()
     }
 
     fn connect_all(&self, run: Uuid) -> BoxFuture<'_, ()> {

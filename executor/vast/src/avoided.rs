@@ -5,6 +5,7 @@
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
 use executor_util::documents::{Document, Documents};
+use reconciler_model::tree::CollectTree as _;
 
 const AVOID_FOR: Duration = Duration::from_hours(24);
 
@@ -33,7 +34,7 @@ impl Avoided {
         let recent = self.0.list().into_iter().flatten().filter(is_recent);
         let entry =
             |it: Document| Some((it.name.parse().ok()?, String::from_utf8(it.content).ok()?));
-        recent.filter_map(entry).collect()
+        recent.filter_map(entry).collect_tree()
     }
 }
 

@@ -10,6 +10,7 @@ use reconciler_model::{
     effect::{HandleFacts, LeaseRevision},
     id::{AttemptOrdinal, Fence, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
+    tree::CollectTree as _,
 };
 use serde_json::Value;
 
@@ -131,7 +132,7 @@ impl Instance {
     pub(super) fn stopped_lease(&self) -> LeaseFacts {
         let lease = self.lease(None).with_price(self.disk_price.or(self.price));
         let facts = lease.handle.iter().chain([(ProviderMetadata::STOPPED, "true")]);
-        let facts = facts.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        let facts = facts.map(|(name, value)| (name.to_owned(), value.to_owned())).collect_tree();
         LeaseFacts { handle: ProviderMetadata::new(facts), ..lease }
     }
 

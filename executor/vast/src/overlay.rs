@@ -13,6 +13,7 @@ use reconciler_model::{
     id::{PlanHash, ResourceName, Uuid},
     observed::ProviderMetadata,
     resource::{ResourceInspection, ResourceRecord},
+    tree::CollectTree as _,
 };
 use serde_json::{Value, json};
 use tokio::sync::MutexGuard;
@@ -67,7 +68,7 @@ impl Machines {
         let total = |(cluster, prices): (u64, Vec<u64>)| {
             Some((prices.get(..count as usize)?.iter().sum::<u64>(), cluster))
         };
-        let fitting: BTreeSet<_> = prices.into_iter().filter_map(total).collect();
+        let fitting: BTreeSet<_> = prices.into_iter().filter_map(total).collect_tree();
         Ok(fitting.into_iter().map(|(_, cluster)| cluster).collect())
     }
 

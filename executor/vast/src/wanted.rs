@@ -2,7 +2,7 @@
 
 use executor_kit::options::OptionReader;
 use executor_plugin::{OptionProblem, ProviderOptions};
-use reconciler_model::{cost::Money, desired::NodeSpec};
+use reconciler_model::{cost::Money, desired::NodeSpec, tree::CollectTree as _};
 use serde_json::{Value, json};
 
 use super::{
@@ -59,7 +59,7 @@ impl Wanted {
         let entry = |(key, json): (&str, &str)| {
             (key.to_owned(), serde_json::from_str(json).unwrap_or_default())
         };
-        let table: ProviderOptions = spec.provider_settings("vast").map(entry).collect();
+        let table: ProviderOptions = spec.provider_settings("vast").map(entry).collect_tree();
         let mut reader = OptionReader::new(&table);
         let text = |value: &Value| value.as_str().filter(|it| !it.is_empty()).map(String::from);
         let image = reader.value("image", "the name of an image", "write \"name:tag\"", text);

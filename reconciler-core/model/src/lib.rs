@@ -21,7 +21,7 @@ pub mod standing_order;
 use reconciler_spec::money;
 pub use reconciler_spec::{
     canonical, checkpoint, desired, durable, effect, hold, id, limits, redact, resource, supply,
-    time,
+    time, util::tree,
 };
 pub use reconciler_state::{certificate, fold, observed, run_record, saga};
 

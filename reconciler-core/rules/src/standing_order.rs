@@ -11,13 +11,14 @@ use crate::{
     desired::{ClusterShape, GroupKind, JoinMode},
     observed::{ClusterState, NodeRecord, gateways::Machine},
     problem::watched_machines,
+    util::tree::CollectTree as _,
 };
 
 /// The orders of each host. Every declared host has an entry, since it may have a gateway, or orders to
 /// withdraw.
 pub fn due(observed: &ClusterState, desired: &ClusterShape) -> BTreeMap<Machine, Vec<Order>> {
     let hosts = watched_machines(desired).into_iter().filter(|machine| *machine != Machine::Driver);
-    let mut orders: BTreeMap<_, _> = hosts.map(|host| (host, Vec::new())).collect();
+    let mut orders: BTreeMap<_, _> = hosts.map(|host| (host, Vec::new())).collect_tree();
     let records = observed.groups().flat_map(|(_, group)| group.records());
     for record in records.flat_map(|record| record.attempts()) {
         if let Some(site) = record.spec.site()

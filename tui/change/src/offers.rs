@@ -9,6 +9,7 @@ use reconciler_core::{
     effect::CommandKind,
     id::{GroupId, ProviderName},
     redact::Redacted,
+    tree::CollectTree as _,
 };
 use tui_session::{context::Context, output::print, visit};
 
@@ -28,7 +29,7 @@ pub async fn search(
 /// Names the groups for which `plan` rents machines that nobody offers at present.
 pub(crate) async fn warn_if_none(context: &Context, plan: &Plan) {
     let creates = plan.steps.iter().filter(|step| step.action == CommandKind::CreateLease.as_str());
-    let names: BTreeSet<&GroupId> = creates.map(|step| &step.slot.group).collect();
+    let names: BTreeSet<&GroupId> = creates.map(|step| &step.slot.group).collect_tree();
     for group in names.into_iter().filter_map(|name| context.loaded.shape.group(name)) {
         let name = &group.group;
         let providers = context.loaded.shape.placement().providers_of(name, &group.spec);

@@ -15,6 +15,7 @@ use executor_plugin::{ReleaseContent, SlotData};
 use reconciler_core::{
     id::{GroupId, LogicalNodeId, PlanHash, ProviderName},
     run_record::{DataAction, DataOutcome, SlotDataSet},
+    tree::CollectTree as _,
 };
 use serde_json::{Value, json};
 use tui_session::{
@@ -187,7 +188,7 @@ impl Deletion {
 
     /// Slots and locations, each once: two providers on one engine list the same volumes.
     fn locations(&self) -> BTreeSet<(&LogicalNodeId, &str)> {
-        self.data().map(|data| (&data.slot, data.location.as_str())).collect()
+        self.data().map(|data| (&data.slot, data.location.as_str())).collect_tree()
     }
 }
 

@@ -16,7 +16,7 @@ use executor_source::{
     scan,
     watch::{Patterns, is_scratch},
 };
-use reconciler_core::id::GroupId;
+use reconciler_core::{id::GroupId, tree::CollectTree as _};
 
 pub(crate) type Paths = BTreeSet<PathBuf>;
 
@@ -36,7 +36,7 @@ impl Scope {
         let code = || paths.difference(&self.config);
         let groups =
             self.groups.iter().filter(|(_, patterns)| code().any(|path| patterns.matches(path)));
-        groups.map(|(name, _)| name.clone()).collect()
+        groups.map(|(name, _)| name.clone()).collect_tree()
     }
 
     /// Does not read the ignore files.
@@ -96,7 +96,7 @@ fn differences<'a>(old: &'a Files, new: &'a Files) -> impl Iterator<Item = PathB
 
 impl Index {
     pub(crate) fn files(&self) -> Paths {
-        self.folders.values().flat_map(Files::keys).cloned().collect()
+        self.folders.values().flat_map(Files::keys).cloned().collect_tree()
     }
 
     /// The known folders in `top`, and itself.
@@ -109,7 +109,7 @@ impl Index {
     pub(crate) fn refresh(&mut self, scope: &Arc<Scope>, stale: &Paths) -> Found {
         let mut found = Found::default();
         let version = |path: &PathBuf| Some((path.clone(), Version::of(&path.metadata().ok()?)));
-        let config = scope.config.iter().filter_map(version).collect();
+        let config = scope.config.iter().filter_map(version).collect_tree();
         found.changed.extend(differences(&self.config, &config));
         self.config = config;
 
@@ -141,7 +141,7 @@ impl Index {
         let mut read = BTreeMap::<PathBuf, Files>::new();
         let Some(top) = scope.top() else { return read };
         let on_the_way: Paths =
-            stale.iter().flat_map(|folder| folder.ancestors()).map(Path::to_owned).collect();
+            stale.iter().flat_map(|folder| folder.ancestors()).map(Path::to_owned).collect_tree();
         let known = Arc::clone(&self.folders);
         let scope = Arc::clone(scope);
         let mut walk = scan::walker(top);

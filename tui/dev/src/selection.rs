@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use executor_proxy::service::listed_groups;
-use reconciler_core::{desired::ClusterShape, id::GroupId};
+use reconciler_core::{desired::ClusterShape, id::GroupId, tree::CollectTree as _};
 
 pub type Groups = BTreeSet<GroupId>;
 
 /// The `named` groups with all that they wait for or connect to. Without names, it is every group.
 pub fn needed(file: &ClusterShape, named: &[GroupId]) -> Groups {
     if named.is_empty() {
-        return file.groups().map(|group| group.group.clone()).collect();
+        return file.groups().map(|group| group.group.clone()).collect_tree();
     }
     let mut found = Groups::new();
     let mut open = named.to_vec();

@@ -16,6 +16,7 @@ use executor_source::scan::IGNORE_FILES;
 use notify::{
     Config, ErrorKind, Event, EventKindMask, RecommendedWatcher, RecursiveMode, Watcher as _,
 };
+use reconciler_core::tree::CollectTree as _;
 use tokio::{
     sync::mpsc,
     time::{Instant, timeout_at},
@@ -121,7 +122,7 @@ impl Watcher {
         for folder in new.config.iter().filter_map(|file| file.parent()) {
             self.watch(folder)?;
         }
-        let all = self.index.folders_in(Path::new("/")).cloned().collect();
+        let all = self.index.folders_in(Path::new("/")).cloned().collect_tree();
         self.refresh(all)?;
         self.changed.retain(|path| {
             [&old, &new]
@@ -147,7 +148,7 @@ impl Watcher {
             if self.has_lost_events.swap(false, Ordering::Relaxed) {
                 paths.push("/".into());
             }
-            self.handle(paths.into_iter().collect())?;
+            self.handle(paths.into_iter().collect_tree())?;
             if !self.changed.is_empty() && self.is_complete() {
                 self.new_files.clear();
                 return Ok(std::mem::take(&mut self.changed));

@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, path::Path};
 use checkpoint::{etcd::EncryptionKey, model::document::ORIGIN};
 use driver_config::ProviderRegistry;
 use driver_documents::keys::{self, Lost};
+use reconciler_core::tree::CollectTree as _;
 use serde_json::{Value, json};
 use tui_session::{
     context::Context,
@@ -40,7 +41,7 @@ pub(crate) fn forget(journal: &JournalLocation, etcd: Option<&EtcdRun>, name: &s
 pub(crate) fn token_names(journal: &JournalLocation) -> BTreeSet<String> {
     let tokens = driver_documents::of(&journal.paths).get_json::<Vec<Value>>("tokens.json");
     let tokens = tokens.ok().flatten().unwrap_or_default();
-    tokens.iter().filter_map(|token| Some(token["name"].as_str()?.to_owned())).collect()
+    tokens.iter().filter_map(|token| Some(token["name"].as_str()?.to_owned())).collect_tree()
 }
 
 /// The `store.encryption_key` of the cluster file, if there is a valid file.

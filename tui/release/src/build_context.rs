@@ -13,6 +13,7 @@ use executor_source::{
     docker_ignore::{DockerIgnore, Pattern},
     scan::{self, looks_secret},
 };
+use reconciler_core::tree::CollectTree as _;
 
 use crate::{
     folder::{by_folder, list},
@@ -44,7 +45,8 @@ impl BuildContext {
             named.extend(file.driver.env_files.keys().map(|path| base.join(path)));
         }
         let real = named.iter().flat_map(|path| path.canonicalize());
-        let private = real.flat_map(|path| path.strip_prefix(&root).map(Path::to_owned)).collect();
+        let private =
+            real.flat_map(|path| path.strip_prefix(&root).map(Path::to_owned)).collect_tree();
         Self {
             name: build.context.clone(),
             dockerfile: root.join(build.dockerfile.as_deref().unwrap_or("Dockerfile")),
@@ -145,8 +147,8 @@ impl BuildContext {
         let tops = files
             .iter()
             .filter_map(|path| path.ancestors().take_while(|above| !kept.contains(*above)).last());
-        let tops: BTreeSet<_> = tops.collect();
-        tops.into_iter().filter(|path| !wanted.mentions(path)).take(IGNORED_MAX).collect()
+        let tops: BTreeSet<_> = tops.collect_tree();
+        tops.into_iter().filter(|path| !wanted.mentions(path)).take(IGNORED_MAX).collect_tree()
     }
 
     /// Appends the missing rules to `file`, and returns them.

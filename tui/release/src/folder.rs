@@ -7,6 +7,7 @@ use std::{
 };
 
 use executor_source::scan::{self, IGNORE_FILE, Listing, looks_secret};
+use reconciler_core::tree::CollectTree as _;
 
 use crate::git::{self, GitError, Tracked};
 
@@ -89,13 +90,14 @@ impl Folder {
 
 /// Like `git status`, this names a folder in place of its files if none of them is tracked.
 pub(crate) fn by_folder(untracked: &[&Path], tracked: &Tracked) -> BTreeSet<PathBuf> {
-    let mut known: BTreeSet<_> = tracked.files.iter().flat_map(|path| path.ancestors()).collect();
+    let mut known: BTreeSet<_> =
+        tracked.files.iter().flat_map(|path| path.ancestors()).collect_tree();
     known.insert(Path::new(""));
     let shown = |path: &&Path| {
         let folders = path.ancestors().skip(1).take_while(|folder| !known.contains(folder));
         folders.last().map_or_else(|| path.to_path_buf(), |folder| folder.join(""))
     };
-    untracked.iter().map(shown).collect()
+    untracked.iter().map(shown).collect_tree()
 }
 
 /// `None` without paths.

@@ -8,6 +8,7 @@ use reconciler_core::{
     desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
     id::GroupId,
     release::{ReleaseNote, Source},
+    tree::CollectTree as _,
 };
 use tui_session::{
     context::Context,
@@ -107,7 +108,7 @@ fn images(
         let image = builder.finished(group, build)?;
         Some((group.group.clone(), NodeSpec::clone(&group.spec).with_built_image(&image)))
     });
-    Ok(built.collect())
+    Ok(built.collect_tree())
 }
 
 /// The specs of the groups with `boot.source`, each with its snapshot. Also keeps `boot.files`.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use driver_protocol::history::{Undeployed, UndeployedCause as Cause};
 use executor_source::Mode;
-use reconciler_core::{desired::RunNodeGroupSpec, release::FileCounts};
+use reconciler_core::{desired::RunNodeGroupSpec, release::FileCounts, tree::CollectTree as _};
 use tui_session::context::Context;
 
 use crate::{build_context::BuildContext, working_copy::WorkingCopy};
@@ -70,14 +70,15 @@ pub fn undeployed_lines(context: &Context, all: &[Undeployed]) -> Vec<String> {
 pub fn source_remarks(context: &Context) -> Vec<String> {
     let copy = WorkingCopy::of(context);
     let sources = context.loaded.shape.groups().filter_map(|group| group.spec.source());
-    let dirs: BTreeSet<_> = sources.map(|source| source.dir).collect();
+    let dirs: BTreeSet<_> = sources.map(|source| source.dir).collect_tree();
     let remarks = |dir: &String| match copy.folder(dir) {
         Ok(folder) => folder.remarks(dir),
         Err(error) => vec![format!("warning: cannot read source `{dir}`: {error}")],
     };
     let file = context.config.resolved.as_ref();
     let builds = file.into_iter().flat_map(|file| file.builds.values());
-    let of_builds: BTreeSet<_> =
-        builds.flat_map(|build| BuildContext::new(&copy.base, build, file).remarks()).collect();
+    let of_builds: BTreeSet<_> = builds
+        .flat_map(|build| BuildContext::new(&copy.base, build, file).remarks())
+        .collect_tree();
     dirs.iter().flat_map(remarks).chain(of_builds).collect()
 }

@@ -14,6 +14,7 @@ use reconciler_core::{
     desired::{ClusterShape, HookPoint, RunNodeGroupSpec},
     id::{GroupId, LogicalNodeId, ProviderName},
     observed::NodeRecord,
+    tree::CollectTree as _,
 };
 use rustix::process::Pid;
 use tui_session::{context::Context, output::print};
@@ -157,7 +158,7 @@ pub(super) fn warn_of_nodes_outside(context: &Context, slots: &[LogicalNodeId]) 
     if slots.is_empty() {
         return;
     }
-    let groups: BTreeSet<&str> = slots.iter().map(|slot| slot.group.as_str()).collect();
+    let groups: BTreeSet<&str> = slots.iter().map(|slot| slot.group.as_str()).collect_tree();
     let groups = Vec::from_iter(groups).join(" ");
     print::note(format!(
         "warning: the unit supervises {} node(s) that still run in the session that started them. \

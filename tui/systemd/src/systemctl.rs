@@ -7,6 +7,7 @@ use std::{
     process::Stdio,
 };
 
+use reconciler_core::tree::CollectTree as _;
 use tokio::process::Command;
 use tui_session::output::exit::{Exit, Failure};
 
@@ -62,7 +63,8 @@ impl Unit {
         let names = "--property=ActiveState,After,FragmentPath,LoadState,MainPID,TimeoutStopUSec,\
                      UnitFileState";
         let text = self.systemctl(&["show", names, &self.name]).await?;
-        let values: BTreeMap<_, _> = text.lines().filter_map(|line| line.split_once('=')).collect();
+        let values: BTreeMap<_, _> =
+            text.lines().filter_map(|line| line.split_once('=')).collect_tree();
         let get = |name: &str| values.get(name).copied().unwrap_or_default();
         Ok(Properties {
             is_known: !get("LoadState").is_empty(),

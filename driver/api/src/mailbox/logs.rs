@@ -8,7 +8,10 @@ use driver_protocol::{OutputView, Refusal, RefusalKind, refusal::refuse};
 use executor_logs::{LogQuery, LogReader, LogSlot, LogSource, from_tail};
 use executor_plugin::{AccessError, BoxFuture, LogRequest, LogSender, NodeRef};
 use executor_secret::Secrets;
-use reconciler_core::id::{LogicalNodeId, ProviderName, Uuid};
+use reconciler_core::{
+    id::{LogicalNodeId, ProviderName, Uuid},
+    tree::CollectTree as _,
+};
 use tokio::sync::watch;
 
 use super::handle::Handle;
@@ -75,7 +78,7 @@ pub fn slots(snapshot: &Snapshot, subjects: &[String]) -> Vec<LogSlot> {
     let kept = kept.filter(|slot| {
         subjects.is_empty() || subjects.iter().any(|name| name == slot.group.as_str())
     });
-    let unknown: BTreeSet<_> = kept.chain(named).collect();
+    let unknown: BTreeSet<_> = kept.chain(named).collect_tree();
     for slot in unknown.into_iter().filter(|slot| snapshot.cluster.record(slot).is_none()) {
         let provider = snapshot.shape.group(&slot.group).map(|it| it.spec.provider.clone());
         slots.extend(provider.map(|provider| LogSlot::new(slot, provider)));

@@ -7,6 +7,7 @@ use executor_secret::{Needles, Secrets};
 use reconciler_core::{
     desired::ClusterShape,
     redact::{MARK, output_line},
+    tree::CollectTree as _,
 };
 
 /// A path of this length may have been cut: gateways keep the whole characters in 512 bytes.
@@ -21,7 +22,7 @@ pub(super) fn redacted(
     let withheld: BTreeMap<_, _> = shape
         .services()
         .filter_map(|(name, service)| Some((name.as_str(), secrets.withheld(&service.group)?)))
-        .collect();
+        .collect_tree();
     let needles = secrets.needles();
     let mut reasons = BTreeSet::new();
     for line in &mut page.lines {

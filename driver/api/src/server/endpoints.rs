@@ -13,6 +13,7 @@ use reconciler_core::{
     id::{GroupId, LogicalNodeId},
     observed::{Endpoint, NodeRecord},
     reconcile::serving,
+    tree::CollectTree as _,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -76,7 +77,7 @@ fn list(snapshot: &Snapshot, query: &EndpointsQuery) -> Value {
 
 fn view<'a>(node: &'a NodeRecord, endpoint: &'a Endpoint, only: Option<&str>) -> EndpointView<'a> {
     let ports = endpoint.ports.iter().map(|(name, port)| (name.as_str(), *port));
-    let ports = ports.filter(|(name, _)| only.is_none_or(|only| only == *name)).collect();
+    let ports = ports.filter(|(name, _)| only.is_none_or(|only| only == *name)).collect_tree();
     EndpointView { slot: &node.slot, group: &node.slot.group, host: &endpoint.host, ports }
 }
 

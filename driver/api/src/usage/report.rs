@@ -9,6 +9,7 @@ use reconciler_core::{
     id::{ProviderName, SessionId, Uuid},
     observed::{NodeRecord, NodeStage},
     time::Timestamp,
+    tree::CollectTree as _,
 };
 use tokio::time::Instant;
 
@@ -38,7 +39,7 @@ impl Round {
     pub(super) fn view(&self, snapshot: &Snapshot, now: Timestamp) -> UsageView {
         let mut view =
             UsageView { at: now, unavailable: self.unavailable.clone(), ..UsageView::default() };
-        let mut empty: BTreeSet<_> = snapshot.shape.groups().map(|spec| &spec.group).collect();
+        let mut empty: BTreeSet<_> = snapshot.shape.groups().map(|spec| &spec.group).collect_tree();
         for (name, group) in snapshot.cluster.groups() {
             let nodes: Vec<_> =
                 group.records().map(|record| self.node(record, snapshot, now)).collect();

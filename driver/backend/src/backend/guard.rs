@@ -20,6 +20,7 @@ use reconciler_core::{
     observed::{LeaseFacts, ProviderMetadata},
     redact::Redacted,
     resource::ResourceRecord,
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -199,7 +200,7 @@ impl Guard {
         let held = self.binding().held().to_vec();
         if let Listing::Complete(owned) | Listing::Partial(owned, _) = listing {
             let owned = owned.iter().filter(|lease| !lease.site.unproven);
-            let listed: BTreeSet<Uuid> = owned.map(|lease| lease.attempt).collect();
+            let listed: BTreeSet<Uuid> = owned.map(|lease| lease.attempt).collect_tree();
             let count = held.iter().filter(|one| listed.contains(&one.attempt.uuid)).count();
             if count > 0 || matches!(listing, Listing::Complete(_)) {
                 return Ok(count);

@@ -9,6 +9,7 @@ use executor_util::documents::Documents;
 use reconciler_core::{
     id::{PlanHash, ProviderName},
     observed::{LeaseFacts, ProviderMetadata},
+    tree::CollectTree as _,
 };
 use serde::{Deserialize, Serialize};
 
@@ -112,7 +113,7 @@ impl Record {
             (BACKEND_FACT.to_owned(), format!("{kind} {address}{id}")),
             (GENERATION_FACT.to_owned(), self.generation.to_string()),
         ];
-        ProviderMetadata::new(provider_facts(handle).chain(ours).collect())
+        ProviderMetadata::new(provider_facts(handle).chain(ours).collect_tree())
     }
 }
 
@@ -123,7 +124,7 @@ pub(super) fn unstamped(lease: &LeaseFacts) -> LeaseFacts {
 
 /// `handle` exactly as its provider gave it.
 pub(super) fn without_stamp(handle: &ProviderMetadata) -> ProviderMetadata {
-    ProviderMetadata::new(provider_facts(handle).collect())
+    ProviderMetadata::new(provider_facts(handle).collect_tree())
 }
 
 fn provider_facts(handle: &ProviderMetadata) -> impl Iterator<Item = (String, String)> {

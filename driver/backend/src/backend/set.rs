@@ -17,6 +17,7 @@ use reconciler_core::{
     observed::{ClusterState, NodeRecord},
     redact::Redacted,
     resource::{ResourceRecord, ResourceState},
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -104,7 +105,7 @@ impl ProviderGuards {
     /// The providers whose nodes were last found on the machine of another driver.
     pub fn elsewhere(&self) -> BTreeSet<ProviderName> {
         let guards = self.guards.values().filter(|guard| guard.is_elsewhere());
-        guards.map(|guard| guard.name.clone()).collect()
+        guards.map(|guard| guard.name.clone()).collect_tree()
     }
 
     fn sync_all(&self, cluster: &ClusterState) {

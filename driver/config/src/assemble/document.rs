@@ -7,7 +7,7 @@ use std::{
 };
 
 use executor_secret::variables::Variables;
-use reconciler_core::release::EnvFiles;
+use reconciler_core::{release::EnvFiles, tree::CollectTree as _};
 use sha2::{Digest as _, Sha256};
 use toml::de::{DeTable, DeValue};
 
@@ -210,13 +210,13 @@ impl<'d> Document<'d> {
         const ROUNDS_MAX: usize = 4;
         // A problem with a provider's option starts at its key, so values are identified by their ends.
         let filled: BTreeMap<_, _> =
-            self.filler.filled.iter().map(|(span, text)| (span.end, text.as_str())).collect();
+            self.filler.filled.iter().map(|(span, text)| (span.end, text.as_str())).collect_tree();
         let (mut root, mut rounds): (DeTable<'_>, _) = (self.root.clone(), 0);
         loop {
             let mut found = Report::with_rules(self.report.rules);
             let result = read(&root, &mut found);
             let refused = found.iter().filter_map(|it| filled.get_key_value(&it.span.end));
-            let refused = refused.map(|(end, text)| (*end, *text)).collect();
+            let refused = refused.map(|(end, text)| (*end, *text)).collect_tree();
             rounds += 1;
             if rounds == ROUNDS_MAX || !retype(&mut root, &refused) {
                 return (result, root, self.merged(found, &filled));
@@ -231,7 +231,7 @@ impl<'d> Document<'d> {
             only.push(refusal.clone());
             return only;
         }
-        let failed: BTreeSet<_> = self.filler.failed.iter().map(|span| span.end).collect();
+        let failed: BTreeSet<_> = self.filler.failed.iter().map(|span| span.end).collect_tree();
         let mut all = self.report.clone();
         all.absorb(found, |problem| match filled.get(&problem.span.end) {
             _ if failed.contains(&problem.span.end) => None,

@@ -7,6 +7,7 @@ use std::{
 
 use executor_secret::variables::{EnvFormat, EnvReference, Piece};
 use executor_util::placeholder;
+use reconciler_core::tree::CollectTree as _;
 use toml::{
     Spanned,
     de::{DeTable, DeValue},
@@ -46,7 +47,7 @@ impl Filler {
         let names = |key| -> BTreeSet<String> {
             let table = group.get("boot").and_then(|boot| boot.get_ref().get(key));
             let keys = table.and_then(|it| it.get_ref().as_table()).into_iter().flatten();
-            keys.map(|(name, _)| name.get_ref().to_string()).collect()
+            keys.map(|(name, _)| name.get_ref().to_string()).collect_tree()
         };
         let (declared, mut taken) = (names("secret_env"), names("env"));
         taken.extend(declared.iter().cloned());

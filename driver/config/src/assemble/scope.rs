@@ -6,7 +6,7 @@ use executor_secret::{
     credential::{find, has_token, is_credential_variable},
     variables::{Variable, Variables},
 };
-use reconciler_core::redact::MARK;
+use reconciler_core::{redact::MARK, tree::CollectTree as _};
 
 /// How a file uses a variable. If it does so in several ways, the last of these counts.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,7 +60,7 @@ impl Scope {
             let value = if is_hidden { MARK } else { variable.value.as_deref().ok()? };
             Some((name.clone(), value.to_owned()))
         };
-        self.uses.iter().filter_map(entry).collect()
+        self.uses.iter().filter_map(entry).collect_tree()
     }
 }
 

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 
+use reconciler_core::tree::CollectTree as _;
 use toml::de::{DeTable, DeValue};
 
 use super::{
@@ -37,7 +38,7 @@ pub(super) fn apply(root: &mut DeTable<'_>, filler: &mut Filler, out: &mut Repor
         Section::free(&declared, "of templates, each written as [template.NAME]", out);
         if let DeValue::Table(table) = declared.into_inner() {
             let named = table.into_iter().map(|(name, it)| (name.get_ref().to_string(), it));
-            templates.declared = named.collect();
+            templates.declared = named.collect_tree();
         }
     }
     let groups = root.get_mut("group").and_then(|groups| tree::table_mut(groups.get_mut()));

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use reconciler_core::{desired::SecretRef, id::GroupId, release::UNBUILT};
+use reconciler_core::{desired::SecretRef, id::GroupId, release::UNBUILT, tree::CollectTree as _};
 
 use super::{keys, parsed_group::ParsedGroup, provider::Providers};
 use crate::{
@@ -75,7 +75,8 @@ fn table(build: &Section<'_>, out: &mut Report) -> Build {
     let mut text = |key| build.text(key, out).map(|text| text.value.to_owned());
     let (context, dockerfile, target) = (text("context"), text("dockerfile"), text("target"));
     let args = build.text_map("args", out).into_iter();
-    let args = args.map(|(name, value)| (name.value.to_owned(), value.value.to_owned())).collect();
+    let args =
+        args.map(|(name, value)| (name.value.to_owned(), value.value.to_owned())).collect_tree();
     let mut secrets = BTreeMap::new();
     for (id, value) in build.text_map("secrets", out) {
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, ops::Range};
 use reconciler_core::{
     desired::{GateCondition, Gates, GroupKind, find_cycle},
     id::GroupId,
+    tree::CollectTree as _,
 };
 use toml::{Spanned, de::DeValue};
 
@@ -61,7 +62,7 @@ impl Declared {
     /// Returns the dependencies that are valid.
     pub(crate) fn gates(&self) -> Gates {
         let gate = |gate: &Gate| Some((gate.on.parse().ok()?, gate.condition.as_ref()?.0));
-        self.after.iter().filter_map(gate).collect()
+        self.after.iter().filter_map(gate).collect_tree()
     }
 }
 
@@ -109,7 +110,7 @@ fn condition(value: &At<&str>, out: &mut Report) -> Option<GateCondition> {
 /// Checks the dependencies between all groups.
 pub(crate) fn check(all: &[Declared], out: &mut Report) {
     let by_name: BTreeMap<&str, &Declared> =
-        all.iter().map(|declared| (declared.name.as_str(), declared)).collect();
+        all.iter().map(|declared| (declared.name.as_str(), declared)).collect_tree();
     for group in all {
         if let Some((error, names)) = &group.listed {
             let gate = |name: &String| {

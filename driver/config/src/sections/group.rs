@@ -7,6 +7,7 @@ use reconciler_core::{
     desired::{DesiredRunState, JoinMode, NodeSpec, Policy, RunNodeGroupSpec},
     id::{GroupId, LogicalNodeId, ProviderName},
     limits,
+    tree::CollectTree as _,
 };
 use toml::{Spanned, de::DeValue};
 
@@ -64,7 +65,7 @@ pub(crate) fn read<'d>(
 
 /// Reports a group named like a slot of another group, since `web-0` would be ambiguous.
 fn check_collisions(names: &[At<&str>], out: &mut Report) {
-    let by_name: BTreeMap<_, _> = names.iter().map(|name| (name.value, &name.span)).collect();
+    let by_name: BTreeMap<_, _> = names.iter().map(|name| (name.value, &name.span)).collect_tree();
     for name in names {
         let Ok(slot) = name.value.parse::<LogicalNodeId>() else { continue };
         let group = slot.group.as_str();

@@ -2,7 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use reconciler_core::desired::{Notify, NotifyEvent, SecretRefError, Webhook};
+use reconciler_core::{
+    desired::{Notify, NotifyEvent, SecretRefError, Webhook},
+    tree::CollectTree as _,
+};
 
 use super::keys;
 use crate::{
@@ -73,7 +76,7 @@ fn is_url(text: &str) -> bool {
 
 fn events(table: &Section<'_>, out: &mut Report) -> BTreeSet<NotifyEvent> {
     let all = || NotifyEvent::ALL.into_iter().chain([NotifyEvent::Problem]);
-    let Some(words) = table.texts("on", out) else { return all().collect() };
+    let Some(words) = table.texts("on", out) else { return all().collect_tree() };
     let known = words.value.into_iter().filter_map(|word| {
         let found = all().find(|event| event.as_str() == word.value);
         if found.is_none() {
@@ -83,5 +86,5 @@ fn events(table: &Section<'_>, out: &mut Report) -> BTreeSet<NotifyEvent> {
         }
         found
     });
-    known.collect()
+    known.collect_tree()
 }

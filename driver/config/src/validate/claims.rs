@@ -7,8 +7,9 @@ use std::{
 };
 
 use executor_plugin::OptionProblem;
-use reconciler_core::desired::{
-    Claim, ClusterShape, Location, NodeSpec, PortSpec, RunNodeGroupSpec,
+use reconciler_core::{
+    desired::{Claim, ClusterShape, Location, NodeSpec, PortSpec, RunNodeGroupSpec},
+    tree::CollectTree as _,
 };
 
 use super::provider_support::ProviderSupport;
@@ -50,7 +51,11 @@ fn hosts_of(shape: &ClusterShape, group: &RunNodeGroupSpec) -> BTreeSet<String> 
         })
     };
     let providers = placement.providers_of(&group.group, &group.spec).iter();
-    providers.flat_map(|it| placement.locations(it)).filter(fits).filter_map(|at| at.site).collect()
+    providers
+        .flat_map(|it| placement.locations(it))
+        .filter(fits)
+        .filter_map(|at| at.site)
+        .collect_tree()
 }
 
 /// True if the nodes of `group` that find no declared host each get a rented machine.

@@ -8,6 +8,7 @@ use reconciler_core::{
     desired::{ClusterShape, Location, NodeSpec, RunNodeGroupSpec},
     id::{GroupId, PlanHash, ProviderName},
     observed::{ClusterState, Prices},
+    tree::CollectTree as _,
 };
 
 use crate::{
@@ -65,7 +66,7 @@ impl ProviderSupport {
             let factory = self.registry.get(&decl.kind);
             factory.is_some_and(|factory| factory.allows_unlimited_retries(&decl.options))
         };
-        self.providers.iter().map(|(name, decl)| (name.clone(), allows(decl))).collect()
+        self.providers.iter().map(|(name, decl)| (name.clone(), allows(decl))).collect_tree()
     }
 
     /// The providers that rent machines, and their highest price for each revision that `shape`
@@ -81,11 +82,11 @@ impl ProviderSupport {
             let attempts = records.flat_map(|record| record.attempts());
             let declared = shape.groups().map(|group| (group.revision, &group.spec));
             let specs: BTreeMap<_, _> =
-                attempts.map(|one| (one.revision, &one.spec)).chain(declared).collect();
+                attempts.map(|one| (one.revision, &one.spec)).chain(declared).collect_tree();
             let highest = specs.into_iter().filter_map(|(revision, spec)| {
                 Some((revision, factory.max_price(&decl.options, spec)?))
             });
-            prices.providers.insert(name.clone(), highest.collect());
+            prices.providers.insert(name.clone(), highest.collect_tree());
         }
         prices
     }
@@ -136,7 +137,7 @@ impl ProviderSupport {
                 .loses_data_with_lease(&decl.options)
                 .then(|| (name.clone(), factory.runs_containers()))
         };
-        self.providers.iter().filter_map(loses).collect()
+        self.providers.iter().filter_map(loses).collect_tree()
     }
 
     /// The mounts of `spec` that would expose keys on the hosts of a provider.

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use checkpoint::{model::event::Subject, store::Commit};
-use reconciler_core::{id::ProviderName, redact::Redacted, time::Timestamp};
+use reconciler_core::{
+    id::ProviderName, redact::Redacted, time::Timestamp, tree::CollectTree as _,
+};
 
 use super::state::Controller;
 use crate::hosts::declared;
@@ -22,9 +24,9 @@ impl Controller {
             states.entry(host.to_owned()).or_insert_with(dropped);
         }
         let unreachable: BTreeMap<_, _> =
-            states.into_iter().filter_map(|(host, why)| Some((host, why?))).collect();
+            states.into_iter().filter_map(|(host, why)| Some((host, why?))).collect_tree();
         let known = self.cluster.outages().into_keys().filter(|(of, _)| *of == provider);
-        let known: BTreeSet<&str> = known.map(|(_, host)| host).collect();
+        let known: BTreeSet<&str> = known.map(|(_, host)| host).collect_tree();
         let left = unreachable.iter().filter(|(host, _)| !known.contains(host.as_str()));
         let left = left.map(|(host, why)| format!("host {host} is unreachable: {why}"));
         let back = known.iter().filter(|host| !unreachable.contains_key(**host));

@@ -16,6 +16,7 @@ use reconciler_core::{
     release::{failed_release, going_back_together, jobs_released_with},
     saga,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 use super::state::Controller;
@@ -57,7 +58,7 @@ impl Controller {
             reasons.collect::<Vec<_>>().join("; ")
         );
         let groups = || failed.iter().map(|(group, _)| group.clone());
-        let mut all: BTreeMap<_, _> = failed.iter().cloned().collect();
+        let mut all: BTreeMap<_, _> = failed.iter().cloned().collect_tree();
         for group in groups() {
             let why = format!("it was deployed together with `{group}`, whose update has failed");
             for job in jobs_released_with(self.shape(), &group) {

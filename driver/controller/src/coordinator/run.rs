@@ -14,6 +14,7 @@ use reconciler_core::{
     orphan::OrphanAction,
     run::{Expiration, ImageCheck, RunDecision, RunReconciler, RunRule},
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 use super::state::Controller;
@@ -113,7 +114,7 @@ impl Controller {
         self.record_expiry(expiration, &mut commit);
         let emptied = expiration.groups.iter().filter_map(|(name, _)| self.cluster.group(name));
         let records = emptied.flat_map(|group| group.records());
-        let slots: BTreeSet<_> = records.map(|record| record.slot.clone()).collect();
+        let slots: BTreeSet<_> = records.map(|record| record.slot.clone()).collect_tree();
         let plan = self.planner.plan_slots(self.state(), &slots, target, now);
         let hash = plan.as_ref().map_or_else(|_| PlanHash::of(b"expiry"), |plan| plan.hash);
         let who = "the driver (a ttl or max_total was reached)".to_owned();

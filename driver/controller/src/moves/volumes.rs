@@ -7,6 +7,7 @@ use reconciler_core::{
     desired::ClusterShape,
     id::ResourceName,
     observed::ClusterState,
+    tree::CollectTree as _,
     volume_move::{self, MoveRefusal, MoveRequest},
 };
 
@@ -40,7 +41,7 @@ pub(crate) fn replaced_copies(
 ) -> BTreeSet<ResourceName> {
     let open = target.volume_moves.open.iter();
     let copies = open.flat_map(|open| volume_move::copies_in_the_way(cluster, open));
-    copies.map(|id| id.name.clone()).collect()
+    copies.map(|id| id.name.clone()).collect_tree()
 }
 
 pub(crate) fn wait_for(volume: &ResourceName, to: &str) -> String {

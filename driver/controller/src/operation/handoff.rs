@@ -24,6 +24,7 @@ use reconciler_core::{
     redact::Redacted,
     saga,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 use super::table::{Handoff, OperationContext, Operations};
@@ -77,7 +78,7 @@ impl Operations {
             return Vec::new();
         };
         let attempts = attempts_to_inspect(cluster, group);
-        open.handoff = Handoff::Inspecting(attempts.iter().cloned().collect());
+        open.handoff = Handoff::Inspecting(attempts.iter().cloned().collect_tree());
         attempts
     }
 
@@ -150,8 +151,8 @@ impl Operations {
 /// The operations that were handed off for a rollback which has not begun.
 pub fn handed_over(recovered: &Recovered) -> BTreeSet<OperationId> {
     let to_go_back = recovered.leases.iter().filter(|l| l.target == Some(HandoffTarget::Rollback));
-    let handed: BTreeSet<OperationId> = to_go_back.map(|lease| lease.operation).collect();
+    let handed: BTreeSet<OperationId> = to_go_back.map(|lease| lease.operation).collect_tree();
     let forward = recovered.open_operations.iter().map(|open| &open.row);
     let forward = forward.filter(|row| row.direction == Direction::Forward);
-    forward.map(|row| row.id).filter(|id| handed.contains(id)).collect()
+    forward.map(|row| row.id).filter(|id| handed.contains(id)).collect_tree()
 }

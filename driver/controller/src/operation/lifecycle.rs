@@ -21,6 +21,7 @@ use reconciler_core::{
     reconcile::{group_converged, is_unproven},
     saga::{Compensation, Cover, Touched},
     time::{Millis, Timestamp},
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -39,7 +40,7 @@ impl Operations {
         &self,
         commanded: impl Iterator<Item = &'a LogicalNodeId>,
     ) -> BTreeSet<LogicalNodeId> {
-        commanded.filter(|slot| self.of(&slot.group).is_none()).cloned().collect()
+        commanded.filter(|slot| self.of(&slot.group).is_none()).cloned().collect_tree()
     }
 
     /// Turns a command or a hook into the intent of a step, and marks the step as pending in its

@@ -20,6 +20,7 @@ use reconciler_core::{
     redact::Redacted,
     saga::Compensation,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -130,7 +131,7 @@ impl Operations {
     pub fn restore(recovered: &Recovered) -> Self {
         let handed = handed_over(recovered);
         let open = recovered.open_operations.iter().map(|it| (it.row.group.clone(), it.into()));
-        let mut open: BTreeMap<GroupId, Operation> = open.collect();
+        let mut open: BTreeMap<GroupId, Operation> = open.collect_tree();
         for one in open.values_mut().filter(|one| !one.goes_back() && handed.contains(&one.id)) {
             one.handoff = Handoff::Due;
         }
@@ -251,7 +252,7 @@ fn unread(unreadable: &[Unreadable]) -> BTreeMap<OperationId, UnreadableOperatio
     let unread = |bad: &Unreadable| {
         Some((bad.operation?, UnreadableOperation { group: bad.key.clone(), why: bad.why.clone() }))
     };
-    operations.filter_map(unread).collect()
+    operations.filter_map(unread).collect_tree()
 }
 
 /// Lets an operation read the live shape, apply facts and record events.

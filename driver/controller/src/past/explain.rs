@@ -11,7 +11,7 @@ use checkpoint::{
 use driver_protocol::{
     EventView, Moment, PastView, RefusalKind, legacy, refusal::refuse, released,
 };
-use reconciler_core::{id::LogicalNodeId, observed::NodeRecord};
+use reconciler_core::{id::LogicalNodeId, observed::NodeRecord, tree::CollectTree as _};
 
 use super::{replay::Attempt, timeline::Timeline};
 use crate::restore::event_view;
@@ -45,7 +45,7 @@ pub fn explain_past(
     })?;
     let past = events.iter().filter_map(|row| Some((row.subject.parse().ok()?, None)));
     let mut slots: BTreeMap<LogicalNodeId, _> =
-        past.chain(records.iter().map(|record| (record.slot.clone(), Some(record)))).collect();
+        past.chain(records.iter().map(|record| (record.slot.clone(), Some(record)))).collect_tree();
     slots.retain(|slot, _| slot.group.as_str() == subject || slot.to_string() == subject);
     if slots.is_empty() {
         let text = format!("the journal's history has no node or group `{subject}`");

@@ -12,6 +12,7 @@ use reconciler_core::{
     id::{GroupId, LogicalNodeId, RevisionDigest},
     job,
     redact::excerpt,
+    tree::CollectTree as _,
 };
 
 use crate::{desired::is_down_after, state::StateRef};
@@ -69,7 +70,7 @@ impl StateRef<'_> {
             Edit::Run { groups } => self.run_again(groups)?,
             Edit::Remove { groups } => {
                 self.all_known(groups)?;
-                let names: BTreeSet<GroupId> = groups.iter().cloned().collect();
+                let names: BTreeSet<GroupId> = groups.iter().cloned().collect_tree();
                 live.without(&names).map_err(|error| still_needed(&error))?
             }
         };

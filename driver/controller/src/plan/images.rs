@@ -14,6 +14,7 @@ use reconciler_core::{
     id::GroupId,
     plan::ImageNeed,
     supply::Supply,
+    tree::CollectTree as _,
 };
 
 use super::{supply::SupplyCheck, unchecked::Unchecked};
@@ -103,7 +104,7 @@ impl Images {
 
     /// The image id of each group.
     pub fn view(&self) -> BTreeMap<GroupId, String> {
-        self.ids().map(|(need, id)| (need.group.group.clone(), id.to_owned())).collect()
+        self.ids().map(|(need, id)| (need.group.group.clone(), id.to_owned())).collect_tree()
     }
 
     /// Says for each group why its image is not locked.

@@ -7,6 +7,7 @@ use reconciler_core::{
     desired::{ClusterShape, Firings, GroupKind, Overlap, RunNodeGroupSpec, Scheduled},
     id::GroupId,
     reconcile::held_dependency,
+    tree::CollectTree as _,
 };
 
 use crate::state::StateRef;
@@ -16,7 +17,7 @@ impl StateRef<'_> {
     pub(super) fn run_again(&self, groups: &[GroupId]) -> Result<ClusterShape, Refusal> {
         self.all_known(groups)?;
         let (mut shape, mut powers) = (ClusterShape::clone(self.shape), BTreeMap::new());
-        for name in groups.iter().collect::<BTreeSet<_>>() {
+        for name in groups.iter().collect_tree::<BTreeSet<_>>() {
             let Some(spec) = self.shape.group(name) else { continue };
             self.check_runnable(spec)?;
             let held = held_dependency(self.cluster, self.shape, name);

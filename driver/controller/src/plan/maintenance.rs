@@ -7,6 +7,7 @@ use reconciler_core::{
     desired::{ClusterShape, Disruption, Disruptions},
     plan::disruptions,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 use crate::state::StateRef;
@@ -47,7 +48,7 @@ impl StateRef<'_> {
             Edit::Resume { .. } => [Disruption::Update].into(),
             // A rolling restart is carried out as an update.
             Edit::Restart { .. } | Edit::RollingRestart { .. } => {
-                found().iter().map(|_| Disruption::Restart).collect()
+                found().iter().map(|_| Disruption::Restart).collect_tree()
             }
             Edit::None
             | Edit::Counts { .. }

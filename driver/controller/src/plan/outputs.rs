@@ -10,6 +10,7 @@ use reconciler_core::{
     job::{self, Start},
     observed::{ClusterState, NodeRecord},
     plan::LifecyclePlan,
+    tree::CollectTree as _,
 };
 
 /// The jobs that have run, and whose lease `plan` destroys.
@@ -62,7 +63,7 @@ pub(super) fn add_notes(
         found.insert((&slot.group, note));
     }
     let creates = plan.steps.iter().filter(|step| step.action == CommandKind::CreateLease);
-    for name in creates.map(|step| &step.slot.group).collect::<BTreeSet<_>>() {
+    for name in creates.map(|step| &step.slot.group).collect_tree::<BTreeSet<_>>() {
         let Some(group) = target.group(name).filter(|it| it.policy.kind == GroupKind::Job) else {
             continue;
         };

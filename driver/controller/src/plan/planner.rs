@@ -28,6 +28,7 @@ use reconciler_core::{
     run::RunDecision,
     supply::ImageVerdict,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -472,7 +473,7 @@ impl Planner {
         let job = PlanJob {
             new_ports: if adds_ports { NewPorts::of(state, &target) } else { NewPorts::default() },
             resources: ResourcePlan::new(&cluster, state.shape, &target, change, face, now)?,
-            with_data: with_data.map(|group| group.group.clone()).collect(),
+            with_data: with_data.map(|group| group.group.clone()).collect_tree(),
             losing_data: state.providers.fit().losing_data(),
             outside_window: state.outside_window(change, &target, now),
             face,

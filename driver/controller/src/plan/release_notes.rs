@@ -10,6 +10,7 @@ use reconciler_core::{
     fold::Fact,
     id::{GroupId, ProviderName, ResourceName},
     observed::ClusterState,
+    tree::CollectTree as _,
 };
 
 use super::run_notes::add_note;
@@ -262,7 +263,7 @@ fn links(spec: &NodeSpec) -> BTreeMap<String, ResourceName> {
     let mounts = spec.volume_mounts().into_iter();
     mounts
         .filter_map(|mount| Some((mount.path.filter(|path| !path.starts_with('/'))?, mount.name)))
-        .collect()
+        .collect_tree()
 }
 
 /// The volume that another group has at `path`, or else a name that no volume has.

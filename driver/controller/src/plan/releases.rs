@@ -14,6 +14,7 @@ use reconciler_core::{
     observed::ClusterState,
     placement::Forecast,
     release::{self, Busy, End, NoRollback, restore},
+    tree::CollectTree as _,
 };
 
 use crate::state::StateRef;
@@ -172,7 +173,7 @@ pub(super) fn rollback_notes(
         .chain(keeps_code)
         .chain(returns)
         .chain(jobs)
-        .collect::<BTreeMap<_, _>>()
+        .collect_tree::<BTreeMap<_, _>>()
         .into_iter()
         .collect()
 }

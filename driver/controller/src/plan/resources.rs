@@ -18,6 +18,7 @@ use reconciler_core::{
     },
     resource::{ResourceAction, ResourceFact, ResourceRecord, ResourceState},
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 use crate::moves::volumes::replaced_copies;
@@ -196,7 +197,7 @@ fn changed_keys(old: &ResourceSpec, new: &ResourceSpec, replaces: bool) -> Vec<C
         }
         keys
     });
-    let keys: BTreeSet<&str> = old.keys().chain(new.keys()).copied().collect();
+    let keys: BTreeSet<&str> = old.keys().chain(new.keys()).copied().collect_tree();
     let changed = keys.into_iter().filter(|key| old.get(key) != new.get(key));
     let values = |key| [&old, &new].map(|of| of.get(key).cloned().unwrap_or_default());
     changed.map(|key| ConfigChange::new(None, key, values(key), replaces)).collect()

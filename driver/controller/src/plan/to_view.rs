@@ -12,6 +12,7 @@ use reconciler_core::{
     id::{GroupId, ProviderName},
     observed::ClusterState,
     plan::{Change, ChangeKind as CoreKind, Impact, LifecyclePlan, PlanStep},
+    tree::CollectTree as _,
 };
 
 /// Converts a plan. The planner fills in drift, changed keys, images and guardrails.
@@ -137,7 +138,7 @@ pub(crate) fn downtime_notes(
         Some((impact.group.clone(), vec![note]))
     };
     let mut notes: BTreeMap<GroupId, Vec<String>> =
-        plan.impacts.iter().filter(|impact| impact.downtime).filter_map(note).collect();
+        plan.impacts.iter().filter(|impact| impact.downtime).filter_map(note).collect_tree();
     for impact in
         plan.impacts.iter().filter(|it| super::deploy::restarts_unprotected(target, &it.group))
     {
@@ -179,7 +180,7 @@ pub(crate) fn note_lease_data(
         let has_outputs = target.settings(group).is_some_and(|it| it.job.outputs.is_some());
         Some((group, providers.iter().find(loses).filter(|_| !has_outputs)?))
     });
-    for (group, provider) in at_risk.collect::<BTreeSet<_>>() {
+    for (group, provider) in at_risk.collect_tree::<BTreeSet<_>>() {
         notes.entry(group.clone()).or_default().push(format!(
             "on provider `{provider}`, slot data goes with the lease: a node that is replaced or removed loses its files"
         ));
@@ -241,7 +242,11 @@ fn bound_view(plan: &LifecyclePlan) -> BoundView {
         observation: header.observation_digest,
         observed: String::new(),
         capability: header.capability_digest,
-        specs: plan.specs.iter().map(|(revision, spec)| (*revision, spec_view(spec))).collect(),
+        specs: plan
+            .specs
+            .iter()
+            .map(|(revision, spec)| (*revision, spec_view(spec)))
+            .collect_tree(),
     }
 }
 

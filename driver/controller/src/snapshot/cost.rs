@@ -8,6 +8,7 @@ use reconciler_core::{
     desired::{ClusterShape, ExpiryCause},
     id::GroupId,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 use super::published::Snapshot;
@@ -47,7 +48,7 @@ pub fn cost_view(
     if !(ledger.has_prices() || budget.limits_money() || budget.has_deadline() || is_expired) {
         return None;
     }
-    let meters: BTreeMap<_, _> = ledger.groups(now).collect();
+    let meters: BTreeMap<_, _> = ledger.groups(now).collect_tree();
     let names = meters.keys().copied().chain(budget.ttl.keys()).chain(expiry.groups.keys());
     let group = |name: &GroupId| {
         let meter = meters.get(name).copied().unwrap_or_default();
@@ -74,7 +75,7 @@ pub fn cost_view(
         exhausts_at: ledger.total_ends(shape),
         exhausted_at: expiry.exhausted_at,
         enforced,
-        groups: names.collect::<BTreeSet<_>>().into_iter().map(group).collect(),
+        groups: names.collect_tree::<BTreeSet<_>>().into_iter().map(group).collect(),
         next: is_expired.then(|| clear_command(ledger.is_spent(shape, now)).to_owned()),
         non_exhaustive: (),
     })

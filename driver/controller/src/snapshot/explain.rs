@@ -13,6 +13,7 @@ use reconciler_core::{
     observed::AttemptSide,
     reconcile::{Explanation, Reason},
     run::RunReconciler,
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -33,7 +34,7 @@ impl Snapshot {
     pub fn explanations(&self, subject: &str) -> Result<Vec<ExplainView>, Refusal> {
         let pass = self.decided();
         let reasons: BTreeMap<&LogicalNodeId, &Reason> =
-            pass.plan.reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
+            pass.plan.reasons.iter().map(|(slot, reason)| (slot, reason)).collect_tree();
         let is_subject = |node: &NodeView| {
             node.slot.group.as_str() == subject || node.slot.to_string() == subject
         };

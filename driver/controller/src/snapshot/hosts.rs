@@ -8,6 +8,7 @@ use reconciler_core::{
     id::{LogicalNodeId, ProviderName},
     observed::NodeRecord,
     reconcile::{HostWait, Wait},
+    tree::CollectTree as _,
 };
 
 use super::published::Snapshot;
@@ -49,7 +50,7 @@ impl Snapshot {
         if declared(&self.shape).next().is_none() {
             return hosts;
         }
-        let known: BTreeSet<_> = declared(&self.shape).collect();
+        let known: BTreeSet<_> = declared(&self.shape).collect_tree();
         let outages = self.cluster.outages().into_iter().filter(|(host, _)| known.contains(host));
         for ((provider, host), outage) in outages {
             let why = outage.why.as_str().replace('\n', " ");

@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 use reconciler_core::{
     id::{GroupId, ProviderName, Uuid},
     image::{ImageLease, StoredImage, leases, prune_hash},
+    tree::CollectTree as _,
 };
 
 use super::published::Snapshot;
@@ -66,7 +67,8 @@ fn of_backend(
     leases: &[ImageLease],
 ) -> Vec<Result<StoredImage, AccessError>> {
     let own = leases.iter().filter(|lease| lease.provider == *provider);
-    let distinct: std::collections::BTreeSet<_> = own.map(|lease| lease.image.clone()).collect();
+    let distinct: std::collections::BTreeSet<_> =
+        own.map(|lease| lease.image.clone()).collect_tree();
     let unsized_image = |name| {
         let mut image = StoredImage::default();
         image.names.push(name);

@@ -8,6 +8,7 @@ use reconciler_core::{
     id::LogicalNodeId,
     observed::{AttemptSide, Endpoint, NodeRecord, NodeStage, Remains, StageName},
     reconcile::{Pass, Reason, Rule, Wait},
+    tree::CollectTree as _,
 };
 
 use super::{hosts::host_wait, published::Snapshot};
@@ -17,9 +18,9 @@ use crate::history::{Ribbons, letter};
 pub(crate) fn nodes(snapshot: &Snapshot, pass: &Pass, ribbons: &Ribbons) -> Vec<NodeView> {
     let Pass { plan, waits, .. } = pass;
     let reasons: BTreeMap<&LogicalNodeId, &Reason> =
-        plan.reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
+        plan.reasons.iter().map(|(slot, reason)| (slot, reason)).collect_tree();
     let beside: BTreeMap<&LogicalNodeId, &Reason> =
-        plan.second_reasons.iter().map(|(slot, reason)| (slot, reason)).collect();
+        plan.second_reasons.iter().map(|(slot, reason)| (slot, reason)).collect_tree();
     let known = snapshot.cluster.groups().flat_map(|(_, group)| group.records());
     let mut views: Vec<NodeView> = known
         .map(|record| {

@@ -19,6 +19,7 @@ use reconciler_core::{
     },
     supply::ImageVerdict,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 use crate::{Controller, history::History, metrics::Totals, warnings::as_drift};
@@ -141,7 +142,7 @@ impl Snapshot {
         Self {
             driver: Some(driver.clone()),
             due: controller.next_due(),
-            shortages: Arc::new(shortages.collect()),
+            shortages: Arc::new(shortages.collect_tree()),
             in_progress: true,
             driving: controller.is_driving(),
             verifying: controller

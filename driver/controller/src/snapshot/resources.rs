@@ -8,6 +8,7 @@ use executor_proxy::gateway_status::{DomainStatus, GatewayStatus};
 use reconciler_core::{
     desired::{HttpRoute, Tls},
     id::GroupId,
+    tree::CollectTree as _,
 };
 use reconciler_core::{
     desired::{ResourceSpec, ServiceSpec},
@@ -27,7 +28,7 @@ impl Snapshot {
             uncreated.map(|(id, spec)| ResourceRecord::new(id.clone(), Arc::clone(spec))).collect();
         let records = self.cluster.resources().map(AsRef::as_ref).chain(&uncreated);
         let mut views: BTreeMap<ResourceId, ResourceView> =
-            records.map(|record| (record.id.clone(), self.resource(record))).collect();
+            records.map(|record| (record.id.clone(), self.resource(record))).collect_tree();
         if !views.is_empty() {
             for group in self.shape.groups() {
                 for id in group.spec.resources() {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use driver_config::parse::command_line;
+use reconciler_core::tree::CollectTree as _;
 
 use crate::{
     document::{Table, Value},
@@ -58,8 +59,10 @@ fn command(node: &Node, variables: &Variables) -> Result<Option<Value>> {
             .words()
             .is_some_and(|words| words == [Template::literal(it.value())])
     };
-    let stands_alone: BTreeSet<String> =
-        split(&line)?.iter().filter_map(|word| Some(word.as_variable()?.name.clone())).collect();
+    let stands_alone: BTreeSet<String> = split(&line)?
+        .iter()
+        .filter_map(|word| Some(word.as_variable()?.name.clone()))
+        .collect_tree();
     let changes_words =
         |it: &Variable| !is_word(it) && (!it.value().is_empty() || stands_alone.contains(&it.name));
     let line = resolved(&line, node, |it| {

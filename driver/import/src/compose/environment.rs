@@ -6,7 +6,7 @@ use std::{
 };
 
 use driver_config::parse::source;
-use reconciler_core::desired::is_variable_name;
+use reconciler_core::{desired::is_variable_name, tree::CollectTree as _};
 
 use super::{
     container,
@@ -92,7 +92,7 @@ fn note_references(project: &Project<'_>, service: &Node, node: &Node, text: &st
         .split('$')
         .skip(1)
         .filter_map(|rest| rest.trim_start_matches('{').split(|c| !is_name(c)).next());
-    for name in names.filter(|name| is_variable_name(name)).collect::<BTreeSet<_>>() {
+    for name in names.filter(|name| is_variable_name(name)).collect_tree::<BTreeSet<_>>() {
         project.variables.pass();
         let own = service.peek("environment").and_then(|all| all.peek(name));
         let is_only_own = own.is_some_and(Node::is_text) && project.variables.get(name).is_none();

@@ -6,6 +6,8 @@ use std::{
     mem,
 };
 
+use reconciler_core::tree::CollectTree as _;
+
 use crate::{
     outcome::Result,
     yaml::{Content, Merge, Node},
@@ -156,7 +158,7 @@ pub(super) fn merge(base: &mut Node, mut over: Node, place: Place) {
     match (&mut base.content, &mut over.content) {
         (Content::Map(old), Content::Map(new)) if combines => {
             let places: BTreeMap<String, usize> =
-                old.iter().map(|entry| entry.key.clone()).zip(0..).collect();
+                old.iter().map(|entry| entry.key.clone()).zip(0..).collect_tree();
             for entry in mem::take(new) {
                 match places.get(&entry.key).and_then(|at| old.get_mut(*at)) {
                     Some(known) => {
@@ -171,7 +173,7 @@ pub(super) fn merge(base: &mut Node, mut over: Node, place: Place) {
             // A repeated env file keeps its first position, which decides what it overrides.
             let (kept, other) =
                 if place == Place::EnvFiles { (&*old, &mut *new) } else { (&*new, &mut *old) };
-            let repeated: BTreeSet<&str> = kept.iter().filter_map(text_of).collect();
+            let repeated: BTreeSet<&str> = kept.iter().filter_map(text_of).collect_tree();
             other.retain(|item| text_of(item).is_none_or(|text| !repeated.contains(text)));
             old.append(new);
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use driver_config::Build;
+use reconciler_core::tree::CollectTree as _;
 
 use super::{
     container, environment,
@@ -222,7 +223,7 @@ impl<'a> Volumes<'a> {
 /// A later mount replaces an earlier one at the same path.
 fn last_per_path(all: Vec<Mount<'_>>) -> Vec<Mount<'_>> {
     let last: BTreeMap<String, usize> =
-        all.iter().map(|mount| mount.path.written()).zip(0..).collect();
+        all.iter().map(|mount| mount.path.written()).zip(0..).collect_tree();
     let is_last =
         |(index, mount): &(usize, Mount<'_>)| last.get(&mount.path.written()) == Some(index);
     all.into_iter().enumerate().filter(is_last).map(|(_, mount)| mount).collect()

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use reconciler_core::tree::CollectTree as _;
+
 use crate::{
     document::Value,
     names,
@@ -82,7 +84,7 @@ impl<'a> Project<'a> {
             target,
             name,
             services,
-            places: keys.into_iter().zip(0..).collect(),
+            places: keys.into_iter().zip(0..).collect_tree(),
         })
     }
 

@@ -6,6 +6,7 @@ use std::{
 };
 
 use granit_parser::{Event, Parser, ScalarStyle, ScanError, Tag};
+use reconciler_core::tree::CollectTree as _;
 
 use super::node::{Budget, Content, Merge, Node, Origin};
 use crate::outcome::{ImportError, Result};
@@ -187,7 +188,7 @@ fn entries(children: Vec<Node>) -> Result<Vec<Node>> {
             own.push(value);
         }
     }
-    let mut seen: BTreeSet<String> = lines.into_keys().collect();
+    let mut seen: BTreeSet<String> = lines.into_keys().collect_tree();
     merged.retain(|entry: &Node| seen.insert(entry.key.clone()));
     merged.append(&mut own);
     Ok(merged)

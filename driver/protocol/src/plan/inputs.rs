@@ -5,7 +5,10 @@ use std::{
     fmt::Display,
 };
 
-use reconciler_core::id::{Fence, Generation, GroupId, PlanHash, PlanSerial};
+use reconciler_core::{
+    id::{Fence, Generation, GroupId, PlanHash, PlanSerial},
+    tree::CollectTree as _,
+};
 use serde_json::{Map, Value};
 
 use super::model::Plan;
@@ -40,7 +43,7 @@ impl Plan {
             parallelism: self.bound.parallelism,
             spec: self.bound.spec,
             capability: self.bound.capability,
-            wanted: self.groups.iter().map(|group| (group.group.clone(), group.to)).collect(),
+            wanted: self.groups.iter().map(|group| (group.group.clone(), group.to)).collect_tree(),
             observed: self.bound.observed.clone(),
         }
     }
@@ -82,7 +85,7 @@ impl Basis {
     }
 
     fn desired_changes(&self, now: &Self) -> Vec<String> {
-        let names: BTreeSet<&GroupId> = self.wanted.keys().chain(now.wanted.keys()).collect();
+        let names: BTreeSet<&GroupId> = self.wanted.keys().chain(now.wanted.keys()).collect_tree();
         let count = |of: &Self, name| of.wanted.get(name).copied().unwrap_or(0);
         let pairs = names.into_iter().map(|name| (name, count(self, name), count(now, name)));
         let differ = pairs.filter(|(_, was, is)| was != is);
@@ -91,7 +94,7 @@ impl Basis {
 
     fn observed_changes(&self, now: &Self) -> Vec<String> {
         let (was, is) = (rows(&self.observed), rows(&now.observed));
-        let names: BTreeSet<&Key> = was.keys().chain(is.keys()).collect();
+        let names: BTreeSet<&Key> = was.keys().chain(is.keys()).collect_tree();
         let line = |key: &Key| match (was.get(key), is.get(key)) {
             (Some(was), Some(is)) if was == is => None,
             (Some(was), Some(is)) => {
@@ -133,7 +136,7 @@ fn rows(observed: &str) -> BTreeMap<Key, Map<String, Value>> {
 
 /// Lists each field that differs, with its old and new value.
 fn differences(was: &Map<String, Value>, is: &Map<String, Value>) -> String {
-    let names: BTreeSet<&String> = was.keys().chain(is.keys()).collect();
+    let names: BTreeSet<&String> = was.keys().chain(is.keys()).collect_tree();
     let member =
         |of: &Map<String, Value>, name: &String| of.get(name).map_or("none".into(), abbreviate);
     let pairs = names.into_iter().map(|name| (name, member(was, name), member(is, name)));

@@ -16,6 +16,7 @@ use reconciler_core::{
     effect::Inspection,
     fold::Fact,
     id::{LogicalNodeId, ProviderName},
+    tree::CollectTree as _,
 };
 
 use super::{offline::Offline, offline_inspect};
@@ -44,8 +45,8 @@ impl Offline {
     /// [`Self::inspect_resources`].
     pub(super) async fn inspect_nodes(&self, options: &Options, with_resources: bool) -> Inspected {
         let leased = || self.records().iter().filter(|record| record.stage.lease().is_some());
-        let mut unchecked: BTreeSet<_> = leased().map(|record| record.slot.clone()).collect();
-        let of_nodes: BTreeSet<_> = leased().map(|record| &record.spec.provider).collect();
+        let mut unchecked: BTreeSet<_> = leased().map(|record| record.slot.clone()).collect_tree();
+        let of_nodes: BTreeSet<_> = leased().map(|record| &record.spec.provider).collect_tree();
         let of_resources = self.resource_providers().filter(|_| with_resources);
         let (providers, mut state) = self.with_cheap(options, of_resources.chain(of_nodes.clone()));
         let mut warnings = BTreeMap::new();
@@ -56,7 +57,7 @@ impl Offline {
             let inspect = async {
                 let only = [(name.clone(), Arc::clone(provider))].into();
                 let (open, listed) = offline_inspect::list(&mut state, options, &only).await;
-                let is_open: BTreeSet<_> = open.iter().map(|(slot, _)| slot).collect();
+                let is_open: BTreeSet<_> = open.iter().map(|(slot, _)| slot).collect_tree();
                 for slot in listed.iter().filter(|slot| !is_open.contains(slot)) {
                     unchecked.remove(slot);
                 }
@@ -112,12 +113,12 @@ impl Offline {
         options: &Options,
         in_use: impl Iterator<Item = &'a ProviderName>,
     ) -> (Providers, Controller) {
-        let providers = in_use.collect::<BTreeSet<_>>().into_iter().filter_map(|name| {
+        let providers = in_use.collect_tree::<BTreeSet<_>>().into_iter().filter_map(|name| {
             let provider =
                 build_provider(options, name, options.all_providers().get(name)?).ok()?;
             provider.is_cheap_to_inspect().then(|| (name.clone(), provider))
         });
-        let mut providers = providers.collect();
+        let mut providers = providers.collect_tree();
         ProviderGuards::guard(options, &mut providers, self.holdings(), false);
         let state = self.controller(options, &providers, ProviderGuards::default(), false);
         (providers, state)

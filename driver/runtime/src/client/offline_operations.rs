@@ -20,6 +20,7 @@ use reconciler_core::{
     observed::NodeRecord,
     redact::Redacted,
     saga::{Compensation, audit},
+    tree::CollectTree as _,
 };
 
 /// Lists the open operations and the owner of the run.
@@ -77,7 +78,7 @@ pub(crate) fn unread_view(
     raw: Vec<(&'static str, Redacted)>,
 ) -> UnreadOperationView {
     let columns: BTreeMap<String, String> =
-        raw.into_iter().map(|(name, text)| (name.to_owned(), text.to_string())).collect();
+        raw.into_iter().map(|(name, text)| (name.to_owned(), text.to_string())).collect_tree();
     let is_open = columns.get("closed_at").is_none_or(String::is_empty);
     UnreadOperationView {
         id,

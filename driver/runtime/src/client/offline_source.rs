@@ -16,7 +16,9 @@ use driver_controller::{
 };
 use driver_protocol::{Drivers, Refusal, RefusalKind, UsageView, legacy, refusal::refuse};
 use executor_secret::Secrets;
-use reconciler_core::{desired::ClusterShape, effect::OwnedLease, id::Uuid, time::Timestamp};
+use reconciler_core::{
+    desired::ClusterShape, effect::OwnedLease, id::Uuid, time::Timestamp, tree::CollectTree as _,
+};
 use tokio::sync::OnceCell;
 
 use super::{
@@ -86,7 +88,7 @@ impl<'a> OfflineSource<'a> {
         let (mut providers, mut state) = journal.checked_controller(self.options, false)?;
         let live = Arc::clone(state.shape());
         let file = self.file.unwrap_or(&live);
-        let with_hosts: BTreeSet<_> = declared(file).map(|(provider, _)| provider).collect();
+        let with_hosts: BTreeSet<_> = declared(file).map(|(provider, _)| provider).collect_tree();
         providers.retain(|name, _| with_hosts.contains(name));
         offline_inspect::list(&mut state, self.options, &providers).await;
         let mut snapshot = journal.publish(state, self.now());

@@ -7,7 +7,7 @@ use std::{
 
 use checkpoint::read_journal;
 use driver_controller::options::Options;
-use reconciler_core::{id::Generation, leadership::Obstacles};
+use reconciler_core::{id::Generation, leadership::Obstacles, tree::CollectTree as _};
 use tokio::sync::oneshot::{self, error::TryRecvError};
 
 use super::checks::{Findings, check, missing_files};
@@ -92,7 +92,8 @@ impl Checker {
                 tracing::warn!("this driver {obstacle}: {why}");
             }
         }
-        self.latest = Some(Checked { began, occasion, obstacles: findings.into_keys().collect() });
+        self.latest =
+            Some(Checked { began, occasion, obstacles: findings.into_keys().collect_tree() });
     }
 }
 

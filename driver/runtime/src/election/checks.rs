@@ -15,6 +15,7 @@ use reconciler_core::{
     id::ProviderName,
     leadership::Obstacle,
     redact::Redacted,
+    tree::CollectTree as _,
 };
 
 use crate::{Applied, Offline, start::build_providers, work::code::Code};
@@ -68,7 +69,7 @@ fn missing_secrets(options: &Options, shape: &ClusterShape) -> Findings {
         let missing = options.secrets.resolve(&it.spec.all_secrets()).err()?;
         Some((Obstacle::Secret { group: it.group.clone() }, Missing::summary(&missing)))
     });
-    missing.collect()
+    missing.collect_tree()
 }
 
 fn code_of(options: &Options) -> Code {
@@ -113,7 +114,7 @@ async fn unreachable(options: &Options, name: &ProviderName, provider: &dyn Prov
     });
     let whole =
         answer.err().map(|it| (Obstacle::Provider { provider: name.clone() }, it.to_string()));
-    hosts.chain(whole).collect()
+    hosts.chain(whole).collect_tree()
 }
 
 /// Lists the provider, unless that would open tunnels to its machines.

@@ -20,6 +20,7 @@ use reconciler_core::{
     id::ProviderName,
     leadership::{Obstacle, Obstacles, Standby, Tenure, Verdict},
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 use super::checker::Checker;
@@ -115,7 +116,7 @@ impl Succession {
             suspect.is_total() || checked.obstacles.iter().any(|found| found.covers(suspect))
         };
         let files = checked.obstacles.iter().filter(|obstacle| obstacle.is_missing_file());
-        let own = suspects.into_iter().filter(is_confirmed).chain(files.cloned()).collect();
+        let own = suspects.into_iter().filter(is_confirmed).chain(files.cloned()).collect_tree();
         let checked_at = checked.began;
         self.report(&own)?;
         Ok(self.decide(&own, checked_at, &peers))
@@ -166,7 +167,8 @@ impl Succession {
     fn suspects(&self) -> Obstacles {
         let snapshot = Arc::clone(&self.handle.published().borrow());
         let is_paused = snapshot.store_warning.iter().any(|it| it.severity == Severity::Error);
-        let mut suspects: Obstacles = is_paused.then_some(Obstacle::Disk).into_iter().collect();
+        let mut suspects: Obstacles =
+            is_paused.then_some(Obstacle::Disk).into_iter().collect_tree();
         let is_needed = |name: &ProviderName| {
             let records = snapshot.cluster.groups().flat_map(|(_, group)| group.records());
             is_used(name, &snapshot.shape)

@@ -9,7 +9,7 @@ use driver_protocol::{
     requester::{Consent, Requester},
 };
 use executor_dispatch::Report;
-use reconciler_core::{fold::Fact, id::GroupId, observed::LoadReading};
+use reconciler_core::{fold::Fact, id::GroupId, observed::LoadReading, tree::CollectTree as _};
 
 use super::state::EventLoop;
 use crate::{
@@ -185,7 +185,7 @@ impl EventLoop {
         for (slot, attempt) in &attempts {
             self.inventory.inspect(&self.cx, slot, *attempt);
         }
-        let mut inspections: BTreeSet<_> = attempts.into_iter().collect();
+        let mut inspections: BTreeSet<_> = attempts.into_iter().collect_tree();
         let (mut listings, mut fresh) = (BTreeSet::new(), BTreeSet::new());
         if !self.cx.controller.is_driving() {
             // A plan that was made without a driver includes the inspections that follow the

@@ -18,6 +18,7 @@ use reconciler_core::{
     observed::{ClusterState, NodeRecord},
     plan::revisions_in_use,
     time::Millis,
+    tree::CollectTree as _,
 };
 use tokio::time::Instant;
 
@@ -119,7 +120,7 @@ impl Inventory {
         let undo = controller.operations().undo().filter(|it| it.count > 0).map(|it| it.revision);
         let kept = controller.shape().restorable().map(|it| it.revision);
         let in_use = revisions_in_use(controller.cluster(), controller.shape());
-        let in_use = in_use.chain(undo).chain(kept).collect();
+        let in_use = in_use.chain(undo).chain(kept).collect_tree();
         if self.retained.as_ref() != Some(&in_use) {
             cx.dispatcher.retain_images(self.retained.insert(in_use));
         }
@@ -260,7 +261,7 @@ impl Inventory {
         let mut open = unconfirmed_workloads(cx.controller.cluster(), listing);
         if let Listing::Partial(owned, _) = listing {
             let shown = owned.iter().filter(|lease| !lease.site.unproven);
-            let shown: BTreeSet<_> = shown.map(|lease| lease.attempt).collect();
+            let shown: BTreeSet<_> = shown.map(|lease| lease.attempt).collect_tree();
             let unvouched =
                 cx.controller.cluster().unconfirmed_by_listing(provider, listing).into_iter();
             open.extend(unvouched.filter(|(_, attempt)| !shown.contains(&attempt.uuid)));
@@ -322,7 +323,7 @@ fn responds(cx: &Context, name: &ProviderName) -> bool {
 /// The providers that have orphans and respond.
 fn providers_with_orphans(cx: &Context) -> BTreeSet<ProviderName> {
     let orphans = cx.controller.cluster().groups().flat_map(|(_, group)| group.orphans());
-    orphans.map(|(name, _)| name).filter(|name| responds(cx, name)).cloned().collect()
+    orphans.map(|(name, _)| name).filter(|name| responds(cx, name)).cloned().collect_tree()
 }
 
 /// Watches the workloads of `slot`, so that their exits are reported.

@@ -14,6 +14,7 @@ use futures_util::future::join_all;
 use reconciler_core::{
     id::{ProviderName, Uuid},
     observed::{GpuSurvey, GpuSurveys},
+    tree::CollectTree as _,
 };
 use tokio::{task::JoinSet, time::Instant};
 
@@ -121,7 +122,7 @@ fn needed(
     names
         .filter(|name| controller.cluster().gpu_surveys(name).is_some_and(&is_due))
         .cloned()
-        .collect()
+        .collect_tree()
 }
 
 async fn survey(providers: &Providers, names: BTreeSet<ProviderName>, run: Uuid) -> Found {

@@ -9,6 +9,7 @@ use executor_plugin::Capabilities;
 use reconciler_core::{
     id::{AttemptId, ProviderName},
     time::Timestamp,
+    tree::CollectTree as _,
 };
 use tokio::time::Instant;
 
@@ -97,7 +98,7 @@ impl Listings {
     /// The providers whose last listing was requested at least `age` ago.
     pub(super) fn not_asked_within(&self, age: Duration) -> BTreeSet<ProviderName> {
         let is_old = |round: &Round| round.asked.is_none_or(|at| at.elapsed() >= age);
-        self.rounds.iter().filter(|(_, it)| is_old(it)).map(|(name, _)| name.clone()).collect()
+        self.rounds.iter().filter(|(_, it)| is_old(it)).map(|(name, _)| name.clone()).collect_tree()
     }
 
     /// Brings the next listing of a provider forward to at most `within` from now.

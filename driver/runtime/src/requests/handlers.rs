@@ -28,6 +28,7 @@ use reconciler_core::{
     id::{GroupId, ProviderName},
     plan::DeleteVolumes,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 use tokio::sync::oneshot;
 
@@ -179,9 +180,9 @@ fn killed_by(change: &Change, shape: &ClusterShape) -> BTreeSet<GroupId> {
         return BTreeSet::new();
     }
     if let Edit::Stop { subjects } = &change.edit {
-        return subjects.iter().filter_map(|name| name.parse().ok()).collect();
+        return subjects.iter().filter_map(|name| name.parse().ok()).collect_tree();
     }
-    shape.origin().kept_logs.keys().cloned().collect()
+    shape.origin().kept_logs.keys().cloned().collect_tree()
 }
 
 /// Checks images and secrets outside the event loop, which a hanging engine or file system must

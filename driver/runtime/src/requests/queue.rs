@@ -5,7 +5,10 @@ use std::collections::BTreeSet;
 use driver_api::mailbox::message::{Request, Responder};
 use driver_controller::operation::release_hold::ReleaseTarget;
 use driver_protocol::{Refusal, ReleaseView};
-use reconciler_core::id::{AttemptId, LogicalNodeId, PlanHash, ProviderName, ResourceId};
+use reconciler_core::{
+    id::{AttemptId, LogicalNodeId, PlanHash, ProviderName, ResourceId},
+    tree::CollectTree as _,
+};
 use tokio::time::Instant;
 
 use super::refresh::Refresh;
@@ -92,7 +95,7 @@ impl RequestQueue {
         for (slot, attempt) in &attempts {
             inventory.inspect(cx, slot, *attempt);
         }
-        let inspections = attempts.into_iter().collect();
+        let inspections = attempts.into_iter().collect_tree();
         self.releases.push(PendingRelease { subject, confirm, inspections, responder });
     }
 

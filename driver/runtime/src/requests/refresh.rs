@@ -4,7 +4,10 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use reconciler_core::id::{AttemptId, LogicalNodeId, ProviderName};
+use reconciler_core::{
+    id::{AttemptId, LogicalNodeId, ProviderName},
+    tree::CollectTree as _,
+};
 use tokio::time::Instant;
 
 /// The longest wait. A slow provider must not block changes to the groups of another, and its last
@@ -37,7 +40,7 @@ impl Refresh {
     }
 
     pub(super) fn await_inspections(&mut self, targets: impl Iterator<Item = Target>) {
-        self.inspections = Some(targets.collect());
+        self.inspections = Some(targets.collect_tree());
     }
 
     pub(super) fn note_inspection(&mut self, target: &Target) {

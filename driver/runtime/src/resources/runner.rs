@@ -16,6 +16,7 @@ use reconciler_core::{
     durable::Durable,
     id::ResourceId,
     resource::{ResourceFact, ResourceRecord, ResourceState},
+    tree::CollectTree as _,
 };
 use tokio::{
     task::{AbortHandle, JoinSet},
@@ -162,7 +163,7 @@ impl ResourceRunner {
             self.inspect(cx, id);
             matches!(self.calls.get(id), Some(Calls { running: Some(Running::Inspection(_)), .. }))
         };
-        lost.map(|record| record.id.clone()).filter(is_awaited).collect()
+        lost.map(|record| record.id.clone()).filter(is_awaited).collect_tree()
     }
 
     /// Performs an effect. If this driver is stopping or was replaced, the next one takes over.

@@ -11,7 +11,7 @@ use driver_config::ProviderDecl;
 use driver_controller::private_file;
 use executor_plugin::ProviderOptions;
 use executor_util::documents::{Documents, Queued};
-use reconciler_core::{id::ProviderName, ownership::Capacity};
+use reconciler_core::{id::ProviderName, ownership::Capacity, tree::CollectTree as _};
 use serde::{Deserialize, Serialize};
 
 const DOCUMENT: &str = "applied.json";
@@ -32,7 +32,7 @@ impl Applied {
         };
         Self {
             digest: digest.to_owned(),
-            providers: providers.clone().into_iter().map(stored).collect(),
+            providers: providers.clone().into_iter().map(stored).collect_tree(),
         }
     }
 
@@ -50,7 +50,7 @@ impl Applied {
     pub fn providers(self) -> BTreeMap<ProviderName, ProviderDecl> {
         let declared =
             |(name, (kind, options, capacity))| (name, ProviderDecl { kind, options, capacity });
-        self.providers.into_iter().map(declared).collect()
+        self.providers.into_iter().map(declared).collect_tree()
     }
 
     /// True if this machine's copy of the file has had the applied content. `digest` is that of

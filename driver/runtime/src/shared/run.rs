@@ -7,7 +7,7 @@ use checkpoint::{
 };
 use driver_controller::options::Options;
 use driver_documents::{EtcdDocuments, Sharing};
-use reconciler_core::id::ProviderName;
+use reconciler_core::{id::ProviderName, tree::CollectTree as _};
 
 use super::applied::Applied;
 
@@ -28,7 +28,7 @@ impl Shared {
             let name: ProviderName = document.name.strip_suffix(".machine")?.parse().ok()?;
             (!declared.contains_key(&name)).then_some(name)
         });
-        let local = tied.chain(options.machine_local()).map(|name| name.to_string()).collect();
+        let local = tied.chain(options.machine_local()).map(|name| name.to_string()).collect_tree();
         let providers = Applied::new("", &options.providers);
         Self { documents: EtcdDocuments::new(cluster, local), providers }
     }

@@ -11,6 +11,7 @@ use reconciler_core::{
     desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
     id::RevisionDigest,
     observed::conditions::ConditionFact,
+    tree::CollectTree as _,
 };
 use tokio::task::spawn_blocking;
 
@@ -35,7 +36,8 @@ impl Code {
 
     /// Fetches the missing snapshots of `shape`, also those for a rollback, as far as hosts have them.
     pub(crate) async fn fetch(&self, shape: &ClusterShape, providers: &Providers) {
-        let ids: BTreeSet<String> = shape.needed_specs().filter_map(|spec| id_of(spec)).collect();
+        let ids: BTreeSet<String> =
+            shape.needed_specs().filter_map(|spec| id_of(spec)).collect_tree();
         for id in ids.iter().filter(|id| !self.store.has_list(id)) {
             for sites in providers.values().filter_map(|provider| provider.sites()) {
                 if sites.fetch_snapshot(shape.uuid, id).await {
@@ -115,7 +117,7 @@ impl Work<Context> for FetchCode {
             code.fetch(&shape, &providers).await;
             let check = move || {
                 let missing = groups.iter().filter(|group| code.lacks(&group.spec));
-                missing.map(|group| group.revision).collect()
+                missing.map(|group| group.revision).collect_tree()
             };
             Ok(spawn_blocking(check).await?)
         }))

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::{AccessError, NodeRef, Provider, permit::Permit};
-use reconciler_core::{id::SessionId, job};
+use reconciler_core::{id::SessionId, job, tree::CollectTree as _};
 
 use super::chores::Attempt;
 use crate::context::Context;
@@ -65,8 +65,9 @@ impl Work<Context> for IdleGpus {
         else {
             return Duration::ZERO;
         };
-        let all: BTreeSet<_> =
-            job::concerned(cx.controller.cluster()).map(|record| record.attempt.uuid).collect();
+        let all: BTreeSet<_> = job::concerned(cx.controller.cluster())
+            .map(|record| record.attempt.uuid)
+            .collect_tree();
         cx.work.idle_gpus.retain(|attempt| all.contains(&attempt));
         // The runner has logged a failure.
         let percent = result.unwrap_or(None);

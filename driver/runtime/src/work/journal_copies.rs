@@ -29,6 +29,7 @@ use reconciler_core::{
     observed::{conditions::ConditionFact, gateways::Machine},
     redact::Redacted,
     time::{Millis, Timestamp},
+    tree::CollectTree as _,
 };
 use tokio::task::spawn_blocking;
 
@@ -283,7 +284,7 @@ impl Source {
         let manifest = backup::make(&self.state_dir, &file, self.now)?;
         let delivered = Delivered::beside(&file_in(&self.base_dir)).map_err(io::Error::other)?;
         let ids: BTreeSet<String> =
-            self.shape.needed_specs().filter_map(|spec| id_of(spec)).collect();
+            self.shape.needed_specs().filter_map(|spec| id_of(spec)).collect_tree();
         Ok(JournalCopy {
             info: CopyInfo {
                 run: manifest.name,

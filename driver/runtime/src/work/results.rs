@@ -17,6 +17,7 @@ use reconciler_core::{
     observed::{LeaseFacts, NodeRecord},
     redact::{MARK, Redacted, is_secret_key},
     time::Timestamp,
+    tree::CollectTree as _,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -102,7 +103,7 @@ impl Attempt {
             host: spec.site().map(str::to_owned),
             lease: lease.map(|lease| lease.id.to_string()).unwrap_or_default(),
             gpus: spec.shape.gpus,
-            machine: tables.collect(),
+            machine: tables.collect_tree(),
             began: began.map(utc),
             fetched: utc(now),
             seconds: time.map(|time| time.get() / 1_000),

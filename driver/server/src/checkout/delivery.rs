@@ -13,6 +13,7 @@ use executor_source::Store;
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec},
     id::RevisionDigest,
+    tree::CollectTree as _,
 };
 
 use super::{behind, pem, server::Server};
@@ -171,7 +172,7 @@ fn send_release(
         Some(_) | None => deploys,
     };
     let specs = shape.groups().map(|group| &*group.spec).filter(needs_image);
-    let images: BTreeSet<_> = specs.filter_map(NodeSpec::unpushed_image).collect();
+    let images: BTreeSet<_> = specs.filter_map(NodeSpec::unpushed_image).collect_tree();
     for image in images {
         send_image(front_end, server, &store, image)?;
     }

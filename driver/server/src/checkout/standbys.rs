@@ -7,7 +7,10 @@
 use std::collections::BTreeSet;
 
 use executor_source::Store;
-use reconciler_core::desired::{ClusterShape, NodeSpec};
+use reconciler_core::{
+    desired::{ClusterShape, NodeSpec},
+    tree::CollectTree as _,
+};
 
 use super::{
     Checkout,
@@ -143,7 +146,7 @@ impl<'a> Standbys<'a> {
         let store = Store::of(self.checkout.paths.dir());
         let new = || release.into_iter().flat_map(ClusterShape::groups).map(|group| &*group.spec);
         let ids = code::snapshots(new().chain(leader.greeting.live.iter().flat_map(code::specs)));
-        let images: BTreeSet<&str> = new().filter_map(NodeSpec::unpushed_image).collect();
+        let images: BTreeSet<&str> = new().filter_map(NodeSpec::unpushed_image).collect_tree();
         let front_end = &*self.checkout.front_end;
         self.each(&declared, |standby| {
             send_code(front_end, standby, &store, &ids)?;

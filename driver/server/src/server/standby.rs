@@ -17,6 +17,7 @@ use executor_volume::create_private_dir;
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec},
     id::RevisionDigest,
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -182,7 +183,7 @@ impl Server<'_> {
             atomic_file::replace(&path, content.as_slice(), mode_of(file)).map_err(failed)?;
         }
         let names: BTreeSet<PathBuf> =
-            files.iter().filter_map(|file| file.path.file_name()).map(PathBuf::from).collect();
+            files.iter().filter_map(|file| file.path.file_name()).map(PathBuf::from).collect_tree();
         let removed =
             SecretValues::remove_sets(&self.home.project(), |id| names.contains(Path::new(id)));
         removed.map_err(cannot("remove old secrets"))

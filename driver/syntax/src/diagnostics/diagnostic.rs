@@ -4,7 +4,10 @@
 
 use std::{collections::BTreeSet, ops::Range};
 
-use reconciler_core::redact::{Redacted, excerpt};
+use reconciler_core::{
+    redact::{Redacted, excerpt},
+    tree::CollectTree as _,
+};
 
 use crate::parse::source::Lines;
 
@@ -153,7 +156,7 @@ impl Report {
 
     /// Returns all problems sorted by position, except those that a syntax error may have caused.
     pub fn finish(self, lines: &Lines, syntax: Vec<Diagnostic>) -> Vec<Diagnostic> {
-        let broken: BTreeSet<_> = syntax.iter().map(|d| lines.number(d.span.start)).collect();
+        let broken: BTreeSet<_> = syntax.iter().map(|d| lines.number(d.span.start)).collect_tree();
         let follows = |d: &Diagnostic| {
             !broken.is_empty() && (d.doubtful || broken.contains(&lines.number(d.span.start)))
         };

@@ -9,6 +9,7 @@ use reconciler_model::{
     effect::ExitStatus,
     id::{ProviderName, Uuid},
     observed::ClusterState,
+    tree::CollectTree as _,
 };
 
 use crate::{dispatcher::Dispatcher, shared::Shared};
@@ -37,7 +38,7 @@ impl Access {
     pub fn providers(&self) -> std::collections::BTreeMap<ProviderName, Arc<dyn Provider>> {
         let shared = self.0.upgrade();
         let all = shared.iter().flat_map(|shared| shared.providers.iter());
-        all.map(|(name, it)| (name.clone(), Arc::clone(&it.provider))).collect()
+        all.map(|(name, it)| (name.clone(), Arc::clone(&it.provider))).collect_tree()
     }
 
     /// Prepares a command for a node, whose environment gets the addresses in `state`.

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use reconciler_model::{desired::EffectLimits, id::ProviderName};
+use reconciler_model::{desired::EffectLimits, id::ProviderName, tree::CollectTree as _};
 
 /// A snapshot of the free effect permits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -46,7 +46,7 @@ impl AvailablePermits {
         let own = own.filter_map(|(name, limit)| {
             Some((name.clone(), (*limit as usize, busy.remove(name)?)))
         });
-        Self { own: own.collect(), total, ..Self::new(parallelism, busy) }
+        Self { own: own.collect_tree(), total, ..Self::new(parallelism, busy) }
     }
 
     /// How many more effects `provider` may start.

@@ -4,7 +4,7 @@ use std::env::consts;
 
 use bollard::models::{ContainerCreateBody, Mount, MountType};
 use executor_kit::host_binaries::{Installation, Unusable};
-use reconciler_model::desired::Entrypoint;
+use reconciler_model::{desired::Entrypoint, tree::CollectTree as _};
 
 use crate::{error::Problem, lease::create_request::ContainerSpec};
 
@@ -24,7 +24,7 @@ pub(crate) fn wrap_in_agent(
     }
     let grants = container_spec.provider.env.secrets.grants().ok_or(Problem::NoAgents)?;
     let inside =
-        container_spec.ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
+        container_spec.ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect_tree();
     let boot = (&request.spec.boot, &inside);
     let mut agent_env = grants.env(&request.slot, request.attempt.uuid, container_spec.fence, boot);
     let volumes = executor_kit::template::mount_paths(&request.spec);

@@ -16,6 +16,7 @@ use reconciler_model::{
     effect::NodeRequest,
     observed::{LeaseFacts, ProbeAnswer},
     redact::Redacted,
+    tree::CollectTree as _,
 };
 
 use crate::{
@@ -111,7 +112,7 @@ pub(super) async fn filled(
 
     let identity = container.identity_of(request.run, &request.slot, request.attempt.uuid)?;
     let data = identity.data.and_then(|data| data.dir());
-    let ports = identity.ports.into_iter().map(|(name, pair)| (name, pair.inside)).collect();
+    let ports = identity.ports.into_iter().map(|(name, pair)| (name, pair.inside)).collect_tree();
     let values = Values::new(&request.slot, request.attempt.uuid, &request.spec.boot, &ports);
     let mut values = values.with_data(data).with_volumes(mount_paths(&request.spec));
     if argv.iter().any(|text| text.contains("{secret:")) {

@@ -14,6 +14,7 @@ use reconciler_model::{
     desired::{HealthCheck, MountSource},
     effect::NodeRequest,
     id::{LogicalNodeId, Uuid},
+    tree::CollectTree as _,
 };
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard};
 
@@ -167,7 +168,8 @@ fn mount_paths(
     request: &NodeRequest,
     image: &ImageConfig,
 ) -> BTreeSet<String> {
-    let mut paths: BTreeSet<String> = image.volumes.iter().map(|path| normalized(path)).collect();
+    let mut paths: BTreeSet<String> =
+        image.volumes.iter().map(|path| normalized(path)).collect_tree();
     let volumes = provider.options.volumes.iter().map(|volume| &volume.path);
     for mounted in volumes.chain(provider.options.binds.iter().map(|bind| &bind.path)) {
         paths.remove(&normalized(mounted));

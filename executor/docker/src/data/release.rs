@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, time::Instant};
 use bollard::{Docker, query_parameters::RemoveVolumeOptions};
 use executor_kit::ledger::DataSet;
 use executor_plugin::EffectContext;
+use reconciler_model::tree::CollectTree as _;
 
 use super::{archive, claims::holders, node::normalized};
 use crate::{
@@ -118,5 +119,5 @@ pub(super) async fn anonymous_volumes(
     let volumes = mounts.into_iter().flatten().filter_map(|mount| {
         Some((normalized(&mount.destination?), mount.name.filter(is_anonymous)?))
     });
-    Ok(volumes.collect())
+    Ok(volumes.collect_tree())
 }

@@ -9,7 +9,10 @@ use bollard::{Docker, query_parameters::ListVolumesOptions};
 use executor_kit::ledger::DataSet;
 use executor_plugin::{BoxFuture, DataStore, SlotData};
 use executor_util::atomic_file::if_found;
-use reconciler_model::id::{LogicalNodeId, Uuid};
+use reconciler_model::{
+    id::{LogicalNodeId, Uuid},
+    tree::CollectTree as _,
+};
 
 use super::release::{anonymous_volumes, remove_volume};
 use crate::{
@@ -63,7 +66,7 @@ impl DataStore for Store {
                 removed.map_err(|error| io::Error::other(format!("{}: {error}", one.location)))?;
             }
             let rest = self.list().await?.into_iter().filter(|one| one.releases.is_none());
-            let staying: BTreeSet<_> = rest.map(|one| one.slot).collect();
+            let staying: BTreeSet<_> = rest.map(|one| one.slot).collect_tree();
             for emptied in data.iter().filter(|one| !staying.contains(&one.slot)) {
                 self.provider.data.ledgers.remove_async(&emptied.slot).await?;
             }
@@ -89,7 +92,7 @@ impl Store {
             let (slot, set) = DataSet::parse(volume.labels.get(labels::DATA)?)?;
             Some(((slot, volume.name), Some(set)))
         });
-        Ok(found.collect())
+        Ok(found.collect_tree())
     }
 
     /// The anonymous volumes that containers of release 0.1 left. They have no labels.

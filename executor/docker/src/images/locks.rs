@@ -15,7 +15,7 @@ use std::{
 use bollard::models::ImageInspect;
 use executor_plugin::{ImageRequest, ImageWant, PullProgress};
 use executor_util::{documents::Documents, mutex::locked};
-use reconciler_model::{effect::NodeRequest, release::BUILT_REGISTRY};
+use reconciler_model::{effect::NodeRequest, release::BUILT_REGISTRY, tree::CollectTree as _};
 use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex as Turn;
 
@@ -118,7 +118,7 @@ impl Images {
         let entry = |(revision, lock): (&String, &Lock)| {
             (revision.clone(), (lock.image.clone(), lock.id.clone()))
         };
-        Ok(self.all(&mut locks)?.iter().map(entry).collect())
+        Ok(self.all(&mut locks)?.iter().map(entry).collect_tree())
     }
 
     /// Handles an image request.

@@ -15,7 +15,10 @@ use bollard::{
     query_parameters::{ListImagesOptions, RemoveImageOptions, TagImageOptions},
 };
 use executor_util::mutex::locked;
-use reconciler_model::id::{RevisionDigest, Uuid};
+use reconciler_model::{
+    id::{RevisionDigest, Uuid},
+    tree::CollectTree as _,
+};
 
 use crate::{context::DockerContext, engine::Engine, error::Problem};
 
@@ -85,7 +88,7 @@ fn tags(
         let is_named_by_id = name_hex.len() >= ID_PREFIX_MIN && id_hex.starts_with(name_hex);
         (!is_named_by_id).then(|| (revision.short(), id.clone()))
     };
-    Ok((!locks.is_empty()).then(|| in_use.iter().filter_map(pin).collect()))
+    Ok((!locks.is_empty()).then(|| in_use.iter().filter_map(pin).collect_tree()))
 }
 
 /// Removes the tags of `repo` that are not wanted.

@@ -15,6 +15,7 @@ use executor_plugin::{AccessError, BoxFuture, ImageStore};
 use reconciler_model::{
     id::Uuid,
     image::{ImageOrigin, StoredImage},
+    tree::CollectTree as _,
 };
 
 use super::pulled::{Record, Stock};
@@ -84,7 +85,7 @@ impl Survey {
         };
         let locked = locks.iter().map(|(_, (name, _))| name.as_str());
         let used = locked.chain(pulled.iter().copied()).chain(begun);
-        let mut names: BTreeSet<&str> = used.filter(leads_here).collect();
+        let mut names: BTreeSet<&str> = used.filter(leads_here).collect_tree();
         if names.is_empty() {
             names.extend(names_of(found).filter(|name| name.contains('@') && !is_pin(name)));
         }
@@ -112,7 +113,7 @@ impl Survey {
         let children = self.stock.images.iter().filter(|it| it.parent_id == found.id);
         let children = children.map(|it| format!("image {:.19}", it.id));
         let all = containers.chain(children).chain(tags.map(|name| format!("tag {name}")));
-        all.collect::<BTreeSet<_>>().into_iter().collect()
+        all.collect_tree::<BTreeSet<_>>().into_iter().collect()
     }
 }
 

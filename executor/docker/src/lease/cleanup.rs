@@ -11,7 +11,7 @@ use bollard::{
     query_parameters::{ListVolumesOptions, RemoveContainerOptions, RemoveVolumeOptions},
 };
 use executor_plugin::EffectContext;
-use reconciler_model::{effect::NodeRequest, id::Uuid};
+use reconciler_model::{effect::NodeRequest, id::Uuid, tree::CollectTree as _};
 
 use super::{
     labels::{self, Role},
@@ -54,7 +54,7 @@ pub(crate) async fn volumes_of(
 ) -> Result<(), Problem> {
     let labels = [(labels::RUN, run.to_string()), (labels::ATTEMPT, attempt.to_string())];
     let mut names: BTreeSet<String> =
-        volumes(provider, labels, limit).await?.into_iter().map(|(name, _)| name).collect();
+        volumes(provider, labels, limit).await?.into_iter().map(|(name, _)| name).collect_tree();
     // A volume that Podman created for a mount has no labels, but its name contains the attempt.
     let declared = provider.options.volumes.iter().filter(|volume| !volume.keep);
     names.extend(declared.map(|volume| volume_name(volume, attempt)));
@@ -117,7 +117,7 @@ pub(crate) async fn remove_leftovers(
 ) {
     let attempt = |one: &ListedContainer| one.labels.get(labels::ATTEMPT).cloned();
     let nodes: BTreeSet<String> =
-        all.iter().filter(|one| one.is(Role::Node)).filter_map(attempt).collect();
+        all.iter().filter(|one| one.is(Role::Node)).filter_map(attempt).collect_tree();
     let alone = |attempt: &Option<String>| attempt.as_ref().is_some_and(|at| !nodes.contains(at));
     let left = all.iter().filter(|one| !one.is(Role::Node) && alone(&attempt(one)));
     for one in left.filter(|one| one.is_named_by_us()) {

@@ -19,6 +19,7 @@ use reconciler_model::{
     },
     effect::NodeRequest,
     id::{Fence, IdempotencyKey},
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -186,7 +187,8 @@ impl ContainerSpec<'_> {
         hook: Option<HookPoint>,
     ) -> Result<ContainerCreateBody, Problem> {
         let (request, options) = (self.request, &self.provider.options);
-        let inside = self.ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
+        let inside =
+            self.ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect_tree();
         let boot = &request.spec.boot;
         let values = Values::new(&request.slot, request.attempt.uuid, boot, &inside);
         let values = values.with_data(self.data.and_then(NodeData::dir));

@@ -11,6 +11,7 @@ use reconciler_model::{
     id::{AttemptId, LogicalNodeId, Uuid},
     observed::{LeaseFacts, ProviderMetadata},
     redact::Redacted,
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -122,8 +123,8 @@ pub(crate) async fn list(provider: &DockerContext, run: Uuid) -> Listing {
         }
     }
     let running: BTreeSet<&str> =
-        all.iter().filter(|one| one.runs).map(|one| one.id.as_str()).collect();
-    provider.created.retain(&all.iter().map(|one| one.id.as_str()).collect());
+        all.iter().filter(|one| one.runs).map(|one| one.id.as_str()).collect_tree();
+    provider.created.retain(&all.iter().map(|one| one.id.as_str()).collect_tree());
     provider.exit_waiters.wake_others(&running);
     if all.is_empty() && !bad.is_empty() {
         return Listing::Unknown(Redacted::new(&bad.join("; ")));

@@ -8,6 +8,7 @@ use executor_plugin::{EffectContext, Leased};
 use reconciler_model::{
     effect::{EffectFailure, NodeRequest},
     observed::LeaseFacts,
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -147,7 +148,7 @@ async fn prepare(
     let declared = |name: &str| super::ports::declared(&request.spec, name, &provider.options);
     let ports =
         provider.ports.reserve(&names, declared, request.attempt.uuid, &provider.options, here)?;
-    let inside = ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect();
+    let inside = ports.iter().map(|(name, pair)| (name.clone(), pair.inside)).collect_tree();
     let values = Values::new(&request.slot, request.attempt.uuid, boot, &inside);
     check(boot, &values.with_data(claim.data.dir()).with_volumes(mount_paths(&request.spec)))?;
     Ok((id, ports, claim))

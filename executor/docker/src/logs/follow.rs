@@ -10,6 +10,7 @@ use executor_logs::{SlotFiles, identity};
 use executor_output::Archive;
 use executor_plugin::{AccessError, ChunkStart, LogChunk, LogRequest, LogSender};
 use futures_util::{StreamExt as _, stream::FuturesUnordered};
+use reconciler_model::tree::CollectTree as _;
 
 use super::archive::file_name;
 use crate::{
@@ -40,7 +41,7 @@ pub(crate) async fn send(
     let archive = Archive::new(&provider.env.state_dir, &request.slot);
     let mut all = if request.previous { Vec::new() } else { list(provider, request).await? };
     let (mut files, mut saved) = (SlotFiles::default(), archive.paths());
-    let mut seen: BTreeSet<_> = saved.iter().map(|path| identity(path).0).collect();
+    let mut seen: BTreeSet<_> = saved.iter().map(|path| identity(path).0).collect_tree();
     saved.retain(|path| all.iter().all(|one| ordinal(one) != identity(path).0));
     files.add_saved(&saved, !all.is_empty(), request);
     files.send(request.by_source, sink).await?;

@@ -14,6 +14,7 @@ use reconciler_model::{
     id::{Fence, PlanHash},
     observed::ProviderMetadata,
     resource::{ResourceAction, ResourceInspection, ResourceRecord},
+    tree::CollectTree as _,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -269,7 +270,7 @@ impl<'a> Network<'a> {
     fn metadata(&self, one: &Listed) -> ProviderMetadata {
         let location = (ResourceRecord::LOCATION.to_owned(), self.name.clone());
         let gateway = one.gateway().map(|address| (GATEWAY.to_owned(), address));
-        ProviderMetadata::new([location].into_iter().chain(gateway).collect())
+        ProviderMetadata::new([location].into_iter().chain(gateway).collect_tree())
     }
 }
 

@@ -20,6 +20,7 @@ use futures_util::{StreamExt as _, stream};
 use reconciler_model::{
     id::{GroupId, LogicalNodeId, ResourceId, Uuid},
     observed::LeaseId,
+    tree::CollectTree as _,
 };
 use tokio::sync::Mutex;
 
@@ -74,7 +75,7 @@ impl Member {
         let listed = ListedContainer::of(summary).ok();
         let listed = listed.filter(|one| one.runs && one.is(Role::Node) && one.is_named_by_us())?;
         let slot: LogicalNodeId = listed.labels.get(labels::SLOT)?.parse().ok()?;
-        Some(Self { id: listed.id, group: slot.group, addresses: addresses.collect() })
+        Some(Self { id: listed.id, group: slot.group, addresses: addresses.collect_tree() })
     }
 }
 
@@ -115,7 +116,7 @@ impl DockerContext {
             .iter()
             .enumerate()
             .map(|(nth, caller)| (caller.id.clone(), self.lines_for(caller, nth, &members, ready)));
-        let wanted: BTreeMap<_, _> = wanted.collect();
+        let wanted: BTreeMap<_, _> = wanted.collect_tree();
         let changed = wanted
             .iter()
             .filter(|(id, lines)| written.get(*id).map_or("", String::as_str) != *lines);
@@ -182,7 +183,7 @@ impl DockerContext {
             let network =
                 directory.get(&ResourceId::network(attachment.name))?.location()?.to_owned();
             let names: BTreeSet<_> =
-                attachment.aliases.into_iter().chain([group.to_string()]).collect();
+                attachment.aliases.into_iter().chain([group.to_string()]).collect_tree();
             let names: Vec<_> =
                 names.iter().map(|name| format!("{name} {name}.{network}")).collect();
             Some((network, names.join(" ")))

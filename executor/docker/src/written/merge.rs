@@ -12,6 +12,7 @@ use executor_volume::{
     archive::item::{Item, Kind, Sink, Source},
     losses::Losses,
 };
+use reconciler_model::tree::CollectTree as _;
 use sha2::{Digest as _, Sha256};
 
 use super::selection::size;
@@ -67,7 +68,7 @@ impl<'a> Target<'a> {
     }
 
     pub(super) fn versions(&self) -> Versions {
-        self.content.iter().map(|(path, entry)| entry.version(path)).collect()
+        self.content.iter().map(|(path, entry)| entry.version(path)).collect_tree()
     }
 
     /// Adds the items of `source` below `root` whose names are free.

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
 use ipnet::IpNet;
-use reconciler_model::desired::HttpRoute;
+use reconciler_model::{desired::HttpRoute, tree::CollectTree as _};
 use rustls::sign::CertifiedKey;
 
 use super::{
@@ -64,7 +64,7 @@ impl Routes {
             .options
             .iter()
             .map(|(name, options)| (name, Arc::new(options.clone())))
-            .collect();
+            .collect_tree();
         for rule in ingress.all_rules() {
             let Some(service) = share.services.get(&rule.service).cloned() else { continue };
             let target = Target {

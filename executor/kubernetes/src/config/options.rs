@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, net::IpAddr, time::Duration};
 use executor_kit::{image_locks, options::OptionReader};
 use executor_output::LOG_BYTES_DEFAULT;
 use executor_plugin::{OptionProblem, ProviderOptions};
+use reconciler_model::tree::CollectTree as _;
 use serde_json::Value;
 
 use crate::access::usage::quantity;
@@ -60,7 +61,7 @@ pub(crate) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
     let sizes = reader.members("volume_sizes").into_iter();
     let sizes =
         sizes.filter_map(|(name, (key, _))| Some((name.to_owned(), size(&mut reader, key)?)));
-    let volume_sizes = sizes.collect();
+    let volume_sizes = sizes.collect_tree();
     if options.contains_key("volume_sizes") {
         reader.report("volume_sizes", "must be a table", "for example, volume_sizes.db = \"20Gi\"");
     }

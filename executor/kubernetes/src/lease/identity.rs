@@ -9,6 +9,7 @@ use reconciler_model::{
     effect::{EffectFailure, FailureClass, LeaseRevision, NodeRequest},
     id::{AttemptOrdinal, Fence, LogicalNodeId, ResourceId, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
+    tree::CollectTree as _,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -147,5 +148,5 @@ fn ports(spec: &NodeSpec) -> Result<BTreeMap<String, u16>, EffectFailure> {
     let mut free = (FIRST_PORT..u16::MAX).filter(|port| !taken.contains(port));
     let numbered =
         |name: String| spec.port(&name).port.or_else(|| free.next()).map(|it| (name, it));
-    Ok(names.into_iter().filter_map(numbered).collect())
+    Ok(names.into_iter().filter_map(numbered).collect_tree())
 }

@@ -8,6 +8,7 @@ use executor_secret::{Missing, Secret};
 use reconciler_model::{
     desired::{Entrypoint, HookPoint, JoinMode},
     effect::{EffectFailure, FailureClass, NodeRequest},
+    tree::CollectTree as _,
 };
 use serde_json::{Value, json};
 
@@ -38,7 +39,7 @@ pub(crate) fn values<'a>(request: &'a NodeRequest, ports: &'a BTreeMap<String, u
     Values::new(&request.slot, request.attempt.uuid, boot, ports)
         .with_data(boot.uses_data().then_some(DATA_DIR))
         .with_volumes(mount_paths(&request.spec))
-        .with_secrets(boot.secret_env.keys().map(marked).collect())
+        .with_secrets(boot.secret_env.keys().map(marked).collect_tree())
 }
 
 /// Writes a filled text so that the kubelet expands its secrets and nothing else.
@@ -99,7 +100,7 @@ impl<'a> Manifest<'a> {
             .resolve_files(spec.container().secret_files)
             .map_err(missing)?;
         let mut data: BTreeMap<_, _> =
-            self.agent_env.iter().map(|(k, v)| (k.clone(), v.as_str())).collect();
+            self.agent_env.iter().map(|(k, v)| (k.clone(), v.as_str())).collect_tree();
         data.extend(variables.iter().map(|(name, value)| (name.clone(), value.expose())));
         data.extend(
             files.values().enumerate().map(|(at, it)| (settings::file_key(at), it.expose())),

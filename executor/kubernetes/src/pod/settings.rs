@@ -7,6 +7,7 @@ use reconciler_model::{
     desired::{ContainerSettings, DesiredNodeShape, MountSource, NodeSpec},
     effect::{EffectFailure, NodeRequest},
     time::Millis,
+    tree::CollectTree as _,
 };
 use serde_json::{Value, json};
 
@@ -101,7 +102,7 @@ pub(super) fn resources(shape: &DesiredNodeShape, table: &GroupTable) -> Value {
         .filter(|(name, _)| name.contains('/') || name.starts_with("hugepages-"));
     let exact = exact.map(|(name, amount)| (name.as_str(), amount.clone()));
     let limits = limits.into_iter().filter_map(|(name, amount)| Some((name, amount?)));
-    json!({"limits": exact.chain(limits).collect::<BTreeMap<_, _>>(), "requests": table.requests})
+    json!({"limits": exact.chain(limits).collect_tree::<BTreeMap<_, _>>(), "requests": table.requests})
 }
 
 pub(super) fn ports(spec: &NodeSpec, numbers: &BTreeMap<String, u16>) -> Value {

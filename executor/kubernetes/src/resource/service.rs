@@ -8,6 +8,7 @@ use reconciler_model::{
     id::{GroupId, Uuid},
     observed::{LeaseFacts, ProviderMetadata},
     resource::ResourceInspection,
+    tree::CollectTree as _,
 };
 use serde_json::json;
 
@@ -57,7 +58,7 @@ impl ResourceHandler for Services {
             let handle = handle(&name, SocketAddr::new(ip, port).to_string());
             let routed = ingress::ensure(&self.0, call, &name).await?;
             let entries = handle.iter().map(|(key, value)| (key.to_owned(), value.to_owned()));
-            Ok(ProviderMetadata::new(entries.chain(routed).collect()))
+            Ok(ProviderMetadata::new(entries.chain(routed).collect_tree()))
         })
     }
 

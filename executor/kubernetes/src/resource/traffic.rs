@@ -11,6 +11,7 @@ use futures_util::future::try_join_all;
 use reconciler_model::{
     id::{GroupId, Uuid},
     observed::LeaseFacts,
+    tree::CollectTree as _,
 };
 use serde_json::json;
 
@@ -50,7 +51,7 @@ impl Traffic {
     ) -> Result<(), ApiError> {
         let cache = cluster.pods(run);
         cache.listed().await?;
-        let serving: BTreeSet<_> = serving.iter().map(|lease| lease.id.as_str()).collect();
+        let serving: BTreeSet<_> = serving.iter().map(|lease| lease.id.as_str()).collect_tree();
         let group = names::label(group.as_str());
         let pods = cache.matching(|pod| pod.metadata.labels.group == group && !pod.is_deleted());
         let wanted = pods.iter().map(|pod| (pod, serving.contains(pod.metadata.name.as_str())));

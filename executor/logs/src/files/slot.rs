@@ -9,6 +9,7 @@ use std::{
 
 use executor_output::{Archive, SETUP_LOG, next_check};
 use executor_plugin::{AccessError, LogChunk, LogRequest, LogSender};
+use reconciler_model::tree::CollectTree as _;
 
 use super::cursor::{Cursor, unrotated};
 
@@ -103,7 +104,7 @@ impl SlotFiles {
         let (wanted, others): (Vec<_>, Vec<_>) =
             saved.iter().cloned().partition(|path| all || Some(identity(path).0) == newest);
         self.add(&wanted, true, request.tail, request.since);
-        others.iter().map(|path| identity(path)).collect()
+        others.iter().map(|path| identity(path)).collect_tree()
     }
 
     /// Adds logs. For one that is already being read, only its path and state are updated.
@@ -129,7 +130,7 @@ impl SlotFiles {
 
     /// Forgets all logs but `paths`: a new node in the same slot may use their names again.
     fn retain(&mut self, paths: &[PathBuf]) {
-        let kept: BTreeSet<_> = paths.iter().map(|path| identity(path)).collect();
+        let kept: BTreeSet<_> = paths.iter().map(|path| identity(path)).collect_tree();
         self.0.retain(|it| kept.contains(&(it.attempt, it.stream.clone())));
     }
 

@@ -9,7 +9,7 @@ use std::{
 use executor_kit::ledger::{DataSet, Ledgers, at, names_in};
 use executor_plugin::{BoxFuture, DataStore, SlotData};
 use executor_source::Trees;
-use reconciler_model::id::LogicalNodeId;
+use reconciler_model::{id::LogicalNodeId, tree::CollectTree as _};
 
 use super::directory;
 use crate::{
@@ -29,7 +29,7 @@ impl DataStore for Store {
 
     fn delete<'a>(&'a self, data: &'a [SlotData]) -> BoxFuture<'a, io::Result<()>> {
         let state_dir = self.0.clone();
-        let ids = data.iter().map(|data| data.id.clone()).collect();
+        let ids = data.iter().map(|data| data.id.clone()).collect_tree();
         Box::pin(async { tokio::task::spawn_blocking(move || delete(&state_dir, &ids)).await? })
     }
 }
@@ -87,7 +87,7 @@ fn delete(state_dir: &Path, ids: &BTreeSet<String>) -> io::Result<()> {
         directory::delete(&path).map_err(at(&path))?;
     }
     let staying: BTreeSet<_> =
-        staying.iter().filter(|data| data.releases.is_none()).map(|data| &data.slot).collect();
+        staying.iter().filter(|data| data.releases.is_none()).map(|data| &data.slot).collect_tree();
     let slots = ids.iter().filter_map(|id| DataSet::parse(id)).map(|(slot, _)| slot);
     slots.filter(|slot| !staying.contains(slot)).try_for_each(|slot| ledgers.remove(&slot))
 }

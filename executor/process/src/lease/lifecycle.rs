@@ -13,7 +13,10 @@ use std::{
 
 use executor_kit::template::{self, Values};
 use executor_plugin::{EffectContext, Leased};
-use reconciler_model::effect::{EffectFailure, LeaseRevision, NodeRequest};
+use reconciler_model::{
+    effect::{EffectFailure, LeaseRevision, NodeRequest},
+    tree::CollectTree as _,
+};
 
 use super::{
     cleanup::remove_tree,
@@ -85,7 +88,7 @@ fn make(
         return Err(Problem::Invalid("the command is empty".to_owned()));
     }
     let names = template::port_names(boot)?;
-    let unset = names.iter().map(|name| (name.clone(), 0)).collect();
+    let unset = names.iter().map(|name| (name.clone(), 0)).collect_tree();
     let values = Values::new(&ctx.slot, ctx.attempt.uuid, boot, &unset);
     template::check(
         boot,

@@ -6,7 +6,10 @@ use std::{collections::BTreeMap, net::Ipv4Addr, os::fd::OwnedFd, path::Path, syn
 
 use executor_os::ports::{candidates, claim, is_in_use, try_port};
 use executor_util::mutex::locked;
-use reconciler_model::desired::{NodeSpec, PortSpec};
+use reconciler_model::{
+    desired::{NodeSpec, PortSpec},
+    tree::CollectTree as _,
+};
 use rustix::io::Errno;
 
 use super::owners::owners;
@@ -32,7 +35,7 @@ impl Ports {
         if slot.is_none() {
             let owners = owners(state_dir)?.readable;
             let ports = owners.iter().flat_map(|owner| owner.ports.values());
-            *slot = Some(ports.map(|port| (*port, claim(*port, "driver").ok())).collect());
+            *slot = Some(ports.map(|port| (*port, claim(*port, "driver").ok())).collect_tree());
         }
         let taken = slot.get_or_insert_default();
         let fixed: Vec<_> = spec.fixed_ports().iter().filter_map(|port| port.host_port).collect();
@@ -54,7 +57,7 @@ impl Ports {
         };
         let picked =
             names.iter().map(|name| pick(spec.port(name))).collect::<Result<Vec<_>, _>>()?;
-        let ports = names.iter().cloned().zip(picked.iter().map(|(port, _)| *port)).collect();
+        let ports = names.iter().cloned().zip(picked.iter().map(|(port, _)| *port)).collect_tree();
         taken.extend(picked);
         Ok(ports)
     }

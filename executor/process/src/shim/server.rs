@@ -24,6 +24,7 @@ use executor_os::{
     sys::{self, Poller, SingleThread},
     tag::Role,
 };
+use reconciler_model::tree::CollectTree as _;
 use rustix::{
     io::Errno,
     process::{self, Signal},
@@ -196,7 +197,8 @@ impl Server {
 
     /// Serves the viewers, and closes the streams and terminals whose last processes were orphans.
     fn check_missed_events(&mut self) {
-        let in_use: BTreeSet<_> = self.children.values().flat_map(|child| &child.streams).collect();
+        let in_use: BTreeSet<_> =
+            self.children.values().flat_map(|child| &child.streams).collect_tree();
         let others: Vec<_> =
             self.streams.keys().filter(|id| !in_use.contains(id)).copied().collect();
         for id in others {

@@ -11,7 +11,9 @@ use std::{
 use executor_plugin::{ReleaseContent, SlotData, Warning, Written, WrittenFiles};
 use executor_source::Trees;
 use executor_util::{disk::byte_size, mutex::locked};
-use reconciler_model::{drift::DriftKind, id::LogicalNodeId, observed::LeaseId};
+use reconciler_model::{
+    drift::DriftKind, id::LogicalNodeId, observed::LeaseId, tree::CollectTree as _,
+};
 use tokio::sync::Notify;
 
 use crate::lease::{
@@ -54,7 +56,7 @@ impl Survey {
         let trees = Trees::of_sources(state_dir);
         let users = trees.users()?;
         let mut known = locked(&self.known);
-        known.refresh(&trees, &users.values().collect())?;
+        known.refresh(&trees, &users.values().collect_tree())?;
         let left_behind = known.left_behind.as_ref().and_then(|cached| cached.value);
         let mut warnings = Vec::new();
         if let (Some(bytes), Some(slot)) = (left_behind, any_slot(&trees)?) {

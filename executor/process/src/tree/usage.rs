@@ -11,6 +11,7 @@ use executor_os::{
     tag::{Role, Tag},
 };
 use executor_plugin::{NodeRef, UsageSample};
+use reconciler_model::tree::CollectTree as _;
 use rustix::process::Pid;
 
 use crate::{context::ProcessContext, error::Problem};
@@ -40,7 +41,7 @@ pub(crate) fn usage(
     provider: &ProcessContext,
     nodes: &[NodeRef],
 ) -> Result<Vec<Option<UsageSample>>, Problem> {
-    let table: BTreeMap<_, _> = table::processes()?.into_iter().filter_map(entry).collect();
+    let table: BTreeMap<_, _> = table::processes()?.into_iter().filter_map(entry).collect_tree();
     let boot = boot_id()?;
     let (mut by_tag, mut by_pid, mut totals) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
     for (index, node) in nodes.iter().enumerate() {

@@ -13,6 +13,7 @@ use executor_volume::{Lock, VolumeUser, backend::Part};
 use reconciler_model::{
     desired::NodeSpec,
     id::{LogicalNodeId, Uuid},
+    tree::CollectTree as _,
 };
 
 use crate::{
@@ -64,7 +65,7 @@ pub(crate) fn attach(
     }
     if let Some(lease) = lease.filter(|lease| read_mounts(lease).is_err()) {
         let writes: BTreeMap<_, _> =
-            mounted.iter().map(|(it, _)| (&it.name, !it.read_only)).collect();
+            mounted.iter().map(|(it, _)| (&it.name, !it.read_only)).collect_tree();
         // A probe may overlap the lease's destruction, so this must not create its directory.
         serde_json::to_vec(&writes)
             .map_err(Into::into)

@@ -11,6 +11,7 @@ use reconciler_model::{
     effect::{Action, EffectFailure, FailureClass, Intent, NodeManagerCommand, NodeRequest},
     id::Fence,
     observed::{ClusterState, Endpoint},
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -218,7 +219,7 @@ impl Services {
             Address::Service(name, _) => name.parse().ok(),
             Address::Nodes(..) => None,
         });
-        let names: BTreeSet<_> = written.chain(request.spec.services_used()).collect();
+        let names: BTreeSet<_> = written.chain(request.spec.services_used()).collect_tree();
         for name in names.into_iter().filter(|_| !host.is_loopback()) {
             let Some(address) = view.location(name.as_str()) else { continue };
             if let Err(error) = self.bind(&name, Command::Expose(host)).await? {

@@ -10,6 +10,7 @@ use reconciler_model::{
     observed::ProviderMetadata,
     redact::Redacted,
     resource::{ResourceInspection, ResourceRecord, ResourceState},
+    tree::CollectTree as _,
 };
 
 use super::{control::Proxy, routes::Services};
@@ -65,7 +66,9 @@ impl ResourceHandler for Services {
             if is_new && native.is_err() {
                 drop(self.send(name, Command::Stop).await);
             }
-            Ok(ProviderMetadata::new(native?.into_iter().chain(picked).chain([location]).collect()))
+            Ok(ProviderMetadata::new(
+                native?.into_iter().chain(picked).chain([location]).collect_tree(),
+            ))
         })
     }
 

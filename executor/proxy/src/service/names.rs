@@ -6,6 +6,7 @@ use reconciler_model::{
     id::{GroupId, ProviderName},
     observed::{LeaseId, NodeRecord, Shared},
     routing::serving,
+    tree::CollectTree as _,
 };
 
 use super::routes::{Services, View};
@@ -37,7 +38,7 @@ impl View {
             let has_others = attempts.filter(may_answer).count() > leases.len();
             (has_others && !leases.is_empty()).then(|| ((*name).clone(), leases))
         });
-        partly_ready.collect()
+        partly_ready.collect_tree()
     }
 
     fn has_same_nodes(&self, other: &Self) -> bool {

@@ -13,6 +13,7 @@ use reconciler_model::{
     observed::{NodeRecord, ProviderMetadata},
     resource::{ResourceInspection, ResourceRecord},
     routing::serving,
+    tree::CollectTree as _,
 };
 
 use super::routes::{Services, View};
@@ -34,7 +35,7 @@ fn inner(call: &ResourceCall, provider: &ProviderName) -> ResourceCall {
         |(key, value): (&str, &str)| Some((key.strip_prefix(PREFIX)?.to_owned(), value.to_owned()));
     let mut inner = call.clone();
     inner.record.handle = ProviderMetadata::new(
-        call.record.handle.iter().filter(|_| is_known).filter_map(own).collect(),
+        call.record.handle.iter().filter(|_| is_known).filter_map(own).collect_tree(),
     );
     inner
 }

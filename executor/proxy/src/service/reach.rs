@@ -16,6 +16,7 @@ use reconciler_model::{
     id::{GroupId, ProviderName, Uuid},
     observed::{ClusterState, Endpoint, NodeRecord},
     routing::serving,
+    tree::CollectTree as _,
 };
 use tokio::{
     task::JoinSet,
@@ -94,7 +95,11 @@ impl Reach {
                 self.checks.spawn(async move { (attempt, checked.await.unwrap_or_else(late)) });
             }
         }
-        self.nodes.iter().filter(|(_, it)| !it.is_reached).map(|(attempt, _)| *attempt).collect()
+        self.nodes
+            .iter()
+            .filter(|(_, it)| !it.is_reached)
+            .map(|(attempt, _)| *attempt)
+            .collect_tree()
     }
 
     /// True while the first check of a node of `group` has no result.

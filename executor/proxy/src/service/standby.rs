@@ -17,6 +17,7 @@ use reconciler_model::{
     id::{Fence, ProviderName, ResourceId, ResourceName, Uuid},
     observed::ClusterState,
     resource::{ResourceAction, ResourceRecord, ResourceState},
+    tree::CollectTree as _,
 };
 use tokio::{task::JoinSet, time::Instant};
 
@@ -79,7 +80,7 @@ impl StandbyServices {
             .iter()
             .filter_map(|spec| spec.as_service())
             .flat_map(|service| desired.groups_behind(&service.group))
-            .collect();
+            .collect_tree();
         if specs.iter().any(|it| it.as_dns().is_some()) {
             groups.extend(desired.groups().map(|it| it.group.clone()));
         }
@@ -115,7 +116,11 @@ impl StandbyServices {
         while let Some(Ok(attempt)) = self.drains.try_join_next() {
             self.stopping.entry(attempt).and_modify(|is_drained| *is_drained = true);
         }
-        self.stopping.iter().filter(|(_, is_drained)| **is_drained).map(|(it, _)| *it).collect()
+        self.stopping
+            .iter()
+            .filter(|(_, is_drained)| **is_drained)
+            .map(|(it, _)| *it)
+            .collect_tree()
     }
 
     /// Ends the background work. The proxies and their tunnels keep running.
@@ -223,7 +228,7 @@ fn wanted(view: &View) -> BTreeMap<Listener, SocketAddr> {
         let name = is_service.then(|| record.id.name.clone());
         (!is_removed && (is_service || is_dns)).then_some((name, address))
     };
-    view.observed.resources().filter_map(|record| listener(record)).collect()
+    view.observed.resources().filter_map(|record| listener(record)).collect_tree()
 }
 
 fn proxy(services: &Services, listener: &Listener) -> Proxy {

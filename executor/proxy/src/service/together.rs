@@ -12,6 +12,7 @@ use reconciler_model::{
     effect::NodeRequest,
     id::{LogicalNodeId, PlanHash},
     observed::{Endpoint, NodeRecord},
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -88,7 +89,7 @@ impl Services {
                 .unwrap_or_else(|| Endpoint::clone(seen))
         };
         let fixed = |name: &String| Some((name.clone(), record.spec.port(name).port?));
-        let declared = || Arc::new(record.spec.boot.ports.iter().filter_map(fixed).collect());
+        let declared = || Arc::new(record.spec.boot.ports.iter().filter_map(fixed).collect_tree());
         Some(Endpoint { host, ports: leased.map(on_host).map_or_else(declared, |it| it.ports) })
     }
 }

@@ -9,7 +9,10 @@ use std::{
 
 use executor_plugin::Tunnels;
 use executor_util::mutex::locked;
-use reconciler_model::effect::{EffectFailure, NodeRequest};
+use reconciler_model::{
+    effect::{EffectFailure, NodeRequest},
+    tree::CollectTree as _,
+};
 
 use super::{
     addresses::Addresses,
@@ -65,7 +68,7 @@ impl Services {
         let Ok(Some(opened)) = self.open_routes(&view, &request, &argv).await else { return };
         let records = view.observed.groups().flat_map(|(_, group)| group.records());
         let records = records.flat_map(|record| record.attempts());
-        let current: BTreeSet<_> = records.map(|record| record.attempt.uuid).collect();
+        let current: BTreeSet<_> = records.map(|record| record.attempt.uuid).collect_tree();
         let mut routes = locked(&self.0.routes);
         routes.retain(|(attempt, _), _| current.contains(attempt));
         routes.extend(opened.into_iter().map(|(target, it)| ((request.attempt.uuid, target), it)));

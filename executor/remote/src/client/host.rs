@@ -20,6 +20,7 @@ use reconciler_model::{
     observed::{GpuSurvey, LeaseFacts, LeaseId, ProviderMetadata},
     redact::Redacted,
     time::Millis,
+    tree::CollectTree as _,
 };
 use serde::de::DeserializeOwned;
 use sha2::{Digest as _, Sha256};
@@ -197,7 +198,8 @@ impl RemoteProvider {
     /// address of a former one. A lease that is left there still names its own directory.
     pub fn forget_all_but(declared: &[&Self]) {
         let Some(first) = declared.first() else { return };
-        let kept: BTreeSet<_> = declared.iter().map(|host| host.0.record.name.clone()).collect();
+        let kept: BTreeSet<_> =
+            declared.iter().map(|host| host.0.record.name.clone()).collect_tree();
         let removal = first.0.record.documents.submit(move |documents| {
             let mut former = documents.list()?;
             former.retain(|record| !kept.contains(&record.name));

@@ -8,6 +8,7 @@ use reconciler_model::{
     id::{AttemptId, LogicalNodeId, RevisionDigest, Uuid},
     observed::{LeaseFacts, LeaseId, ProviderMetadata},
     redact::Redacted,
+    tree::CollectTree as _,
 };
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
@@ -162,5 +163,5 @@ pub(super) fn on_machine(workload: &ProviderMetadata) -> ProviderMetadata {
 }
 
 pub(super) fn metadata<'a>(entries: impl Iterator<Item = (&'a str, &'a str)>) -> ProviderMetadata {
-    ProviderMetadata::new(entries.map(|(name, value)| (name.into(), value.into())).collect())
+    ProviderMetadata::new(entries.map(|(name, value)| (name.into(), value.into())).collect_tree())
 }

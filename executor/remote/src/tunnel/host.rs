@@ -17,6 +17,7 @@ use executor_util::mutex::locked;
 use reconciler_model::{
     id::Uuid,
     observed::{LeaseFacts, LeaseId},
+    tree::CollectTree as _,
 };
 use tokio::{sync::Notify, time::sleep};
 
@@ -151,7 +152,7 @@ impl HostTunnels {
         }
         let nodes = store.nodes().iter().filter(|(id, _)| **id != super::gateway::OWNER);
         let relays = nodes.flat_map(|(_, node)| &node.record.from_node);
-        let relays: BTreeMap<_, _> = relays.map(|it| (it.dir.clone(), it.clone())).collect();
+        let relays: BTreeMap<_, _> = relays.map(|it| (it.dir.clone(), it.clone())).collect_tree();
         for (attempt, lease) in running.filter(|_| !relays.is_empty()) {
             if !store.nodes().contains_key(&attempt) {
                 let (lease, from_node) = (Some(lease.clone()), relays.values().cloned().collect());

@@ -16,6 +16,7 @@ use reconciler_model::{
     id::Uuid,
     observed::{Endpoint, LeaseFacts},
     redact::Redacted,
+    tree::CollectTree as _,
 };
 use tokio::{sync::OnceCell, task::JoinHandle};
 
@@ -209,7 +210,7 @@ impl Tunnelled {
             one.endpoint = seen_from_here(&record, direct.clone());
             record.add_to(&mut one.lease);
         }
-        let listed: BTreeSet<_> = owned.iter().map(|one| one.attempt).collect();
+        let listed: BTreeSet<_> = owned.iter().map(|one| one.attempt).collect_tree();
         if matches!(listing, Listing::Complete(_)) {
             let expected = self.host.store().expected_at(asked);
             for gone in expected.into_iter().filter(|attempt| !listed.contains(attempt)) {

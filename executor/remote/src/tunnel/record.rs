@@ -5,6 +5,7 @@ use std::{net::SocketAddr, sync::Arc};
 use reconciler_model::{
     id::Uuid,
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
+    tree::CollectTree as _,
 };
 use serde::{Deserialize, Serialize};
 
@@ -96,7 +97,8 @@ impl Record {
         let text = serde_json::to_string(&Self { lease: None, ..self.clone() });
         let Some(text) = text.ok().filter(|_| self.has_tunnels()) else { return };
         let entries = lease.handle.iter().chain([(ENTRY, text.as_str())]);
-        let entries = entries.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+        let entries =
+            entries.map(|(name, value)| (name.to_owned(), value.to_owned())).collect_tree();
         lease.handle = ProviderMetadata::new(entries);
     }
 }

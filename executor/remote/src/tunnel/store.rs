@@ -11,7 +11,7 @@ use std::{
 
 use executor_os::ports::hold_for_node;
 use executor_util::documents::{Document, Documents, Queued};
-use reconciler_model::id::Uuid;
+use reconciler_model::{id::Uuid, tree::CollectTree as _};
 
 use super::record::Record;
 
@@ -61,7 +61,7 @@ impl Store {
         };
         let documents = &self.documents;
         self.nodes.get_or_insert_with(|| {
-            documents.list().into_iter().flatten().filter_map(read).collect()
+            documents.list().into_iter().flatten().filter_map(read).collect_tree()
         })
     }
 
@@ -135,7 +135,8 @@ impl Store {
             return;
         }
         let Ok(stored) = self.documents.list() else { return };
-        let stored: BTreeSet<Uuid> = stored.iter().filter_map(|it| it.name.parse().ok()).collect();
+        let stored: BTreeSet<Uuid> =
+            stored.iter().filter_map(|it| it.name.parse().ok()).collect_tree();
         self.nodes().retain(|attempt, node| node.saved.is_none() || stored.contains(attempt));
     }
 }

@@ -7,7 +7,7 @@ use std::{
     sync::Arc,
 };
 
-use reconciler_model::release::KeptVariable;
+use reconciler_model::{release::KeptVariable, tree::CollectTree as _};
 
 use super::{
     env_file::{self, EnvFileError, EnvFormat},
@@ -63,7 +63,7 @@ impl Variables {
     /// The variables of `environment`, with no files.
     pub fn new(environment: impl IntoIterator<Item = (String, String)>) -> Self {
         let variable = |(name, value)| (name, Arc::new(Variable::new(Ok(value))));
-        let environment = Arc::new(environment.into_iter().map(variable).collect());
+        let environment = Arc::new(environment.into_iter().map(variable).collect_tree());
         Self {
             environment,
             from_files: ByName::new(),

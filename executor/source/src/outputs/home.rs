@@ -12,6 +12,7 @@ use std::{
 };
 
 use executor_util::{atomic_file::if_found, lock_file};
+use reconciler_model::tree::CollectTree as _;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -146,7 +147,7 @@ impl Home {
         }
         let ignored = Given::read(&self.own, &self.run).positions_in(&listing);
         state::mark_short_checkpoints(&mut listing, &ignored, moment);
-        let mut items: BTreeMap<usize, &Item> = listing.items.iter().enumerate().collect();
+        let mut items: BTreeMap<usize, &Item> = listing.items.iter().enumerate().collect_tree();
         items.retain(|position, _| !ignored.contains(position));
         let (outcome, mut arrived) = self.download(&items, &listing, moment, from, to)?;
 
@@ -169,7 +170,7 @@ impl Home {
             self.install()?;
         }
 
-        let listed: BTreeSet<&Path> = items.values().map(|item| item.path()).collect();
+        let listed: BTreeSet<&Path> = items.values().map(|item| item.path()).collect_tree();
         if mirror
             && state.is_ok_and(|state| state.iter().any(|item| item.size() > 0 && !item.is_log))
         {
@@ -205,7 +206,7 @@ impl Home {
         });
         let arrived = self.staging().download(&wanted, &self.dir, from, to)?;
         let by_path: BTreeMap<&Path, &Item> =
-            arrived.iter().map(|item| (item.path(), item)).collect();
+            arrived.iter().map(|item| (item.path(), item)).collect_tree();
         let mut outcome = Outcome::default();
         for (position, item) in items {
             let newest = by_path.get(item.path());
@@ -222,9 +223,9 @@ impl Home {
 
     /// Leaves out of `arrived` the files that would spoil the last state, or be part of a checkpoint only.
     fn keep_last_state(&self, arrived: &mut Vec<Item>, outcome: &Outcome<'_>) {
-        let needed: BTreeSet<&Path> = self.index.state.iter().map(Item::path).collect();
+        let needed: BTreeSet<&Path> = self.index.state.iter().map(Item::path).collect_tree();
         let broken: BTreeSet<_> =
-            outcome.failed.iter().filter_map(|item| item.checkpoint()).collect();
+            outcome.failed.iter().filter_map(|item| item.checkpoint()).collect_tree();
         arrived.retain(|item| {
             let is_part = item.checkpoint().is_some_and(|checkpoint| broken.contains(&checkpoint));
             item.is_log || !(is_part || needed.contains(item.path()))

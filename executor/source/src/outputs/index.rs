@@ -8,6 +8,7 @@ use std::{
 };
 
 use executor_util::atomic_file::write_private;
+use reconciler_model::tree::CollectTree as _;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
 use super::{
@@ -82,7 +83,7 @@ impl Index {
     }
 
     pub(super) fn open_fetches(&self) -> BTreeMap<PathBuf, u32> {
-        self.open.iter().map(|(path, count)| (path.into(), *count)).collect()
+        self.open.iter().map(|(path, count)| (path.into(), *count)).collect_tree()
     }
 
     /// Notes the files that are open at this fetch.
@@ -105,7 +106,7 @@ impl Index {
             .iter()
             .chain(new)
             .filter(|item| !matches!(item.kind, Kind::OutsideLink(_)));
-        let by_path: BTreeMap<&Path, &Item> = all.map(|item| (item.path(), item)).collect();
+        let by_path: BTreeMap<&Path, &Item> = all.map(|item| (item.path(), item)).collect_tree();
         self.fetched = by_path.into_values().cloned().collect();
         match state {
             Ok(state) => {
@@ -145,8 +146,14 @@ impl Given {
     /// The positions of those that the node has not changed.
     pub(super) fn positions_in(&self, listing: &Listing) -> BTreeSet<usize> {
         let given: BTreeMap<&Path, &Kind> =
-            self.items.iter().map(|item| (item.path(), &item.kind)).collect();
+            self.items.iter().map(|item| (item.path(), &item.kind)).collect_tree();
         let is_given = |(_, item): &(usize, &Item)| given.get(item.path()) == Some(&&item.kind);
-        listing.items.iter().enumerate().filter(is_given).map(|(position, _)| position).collect()
+        listing
+            .items
+            .iter()
+            .enumerate()
+            .filter(is_given)
+            .map(|(position, _)| position)
+            .collect_tree()
     }
 }

@@ -10,6 +10,7 @@ use std::{
 
 use blake3::Hasher;
 use executor_util::atomic_file::if_found;
+use reconciler_model::tree::CollectTree as _;
 
 use super::{
     names,
@@ -73,7 +74,7 @@ impl Staging {
     /// Creates it, and removes what an earlier transfer has left of other files than `items`.
     fn prepare<'a>(&self, items: impl Iterator<Item = &'a Item>) -> io::Result<()> {
         fs::create_dir_all(&self.0)?;
-        let needed: BTreeSet<PathBuf> = items.map(|item| self.path_of(item)).collect();
+        let needed: BTreeSet<PathBuf> = items.map(|item| self.path_of(item)).collect_tree();
         for entry in fs::read_dir(&self.0)? {
             let path = entry?.path();
             if !needed.contains(&path) {

@@ -11,7 +11,7 @@ use std::{
 };
 
 use executor_util::atomic_file::if_found;
-use reconciler_model::id::LogicalNodeId;
+use reconciler_model::{id::LogicalNodeId, tree::CollectTree as _};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -72,7 +72,7 @@ pub fn take_over(
         let is_new = |(_, item): &(usize, &Item)| item.version().is_some() && !is_in(&notes, item);
         let staging = Staging(notes.join("partial"));
         let arrived = staging.download(
-            &items.iter().enumerate().filter(is_new).collect(),
+            &items.iter().enumerate().filter(is_new).collect_tree(),
             &notes,
             from,
             to,

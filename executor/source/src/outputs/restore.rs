@@ -11,6 +11,7 @@ use std::{
 };
 
 use executor_util::atomic_file::{if_found, write_private};
+use reconciler_model::tree::CollectTree as _;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -72,7 +73,7 @@ pub fn restore(
     let is_wanted =
         |item: &Item| if keeps { is_free(&dir, item.path()) } else { !is_in(&dir, item) };
     let wanted: BTreeMap<usize, &Item> =
-        items.iter().enumerate().filter(|(_, item)| is_wanted(item)).collect();
+        items.iter().enumerate().filter(|(_, item)| is_wanted(item)).collect_tree();
     let staging = Staging(dir.join(".levelhead-partial"));
     let arrived = staging.download(&wanted, &dir, from, to)?;
     if arrived.len() < wanted.len() {
@@ -106,7 +107,8 @@ fn set_aside(dir: &Path, earlier: &Path) -> io::Result<()> {
 
 /// Moves what `dir` has beyond `items` to `displaced`, in place of what the last restore has moved there.
 fn displace_others(dir: &Path, items: &[Item], displaced: &Path) -> io::Result<()> {
-    let kept: BTreeSet<&Path> = items.iter().flat_map(|item| item.path().ancestors()).collect();
+    let kept: BTreeSet<&Path> =
+        items.iter().flat_map(|item| item.path().ancestors()).collect_tree();
     let mut others = Scan::of(dir)?.found;
     others.retain(|found| !kept.contains(found.item.path()));
     if !others.is_empty() {

@@ -12,6 +12,8 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
+use reconciler_model::tree::CollectTree as _;
+
 use super::{
     names::{self, Numbered},
     scan::{Found, Scan, Writers},
@@ -153,7 +155,8 @@ fn unfinished_checkpoints(scan: &Scan, recent: SystemTime) -> BTreeSet<PathBuf> 
         }
     }
     // They are sorted, so the newest of each series is inserted last.
-    let newest: BTreeMap<_, _> = changes.iter().map(|entry| (&entry.0.series, entry)).collect();
+    let newest: BTreeMap<_, _> =
+        changes.iter().map(|entry| (&entry.0.series, entry)).collect_tree();
     let mut unfinished = BTreeSet::new();
     for (Numbered { path, .. }, changed_at) in newest.into_values() {
         let went_on_at = path.parent().and_then(|folder| beside.get(folder));

@@ -11,6 +11,7 @@ use std::{
 
 use executor_os::table::{self, WrittenFile};
 use executor_util::atomic_file::if_found;
+use reconciler_model::tree::CollectTree as _;
 
 use super::{
     names,
@@ -120,7 +121,7 @@ impl Writers {
         let written = table::processes().into_iter().flatten().flat_map(table::written_files);
         let files =
             written.filter_map(|file| Some((FileId::of(&fs::metadata(file.path()).ok()?), file)));
-        Self { found_at, files: files.collect() }
+        Self { found_at, files: files.collect_tree() }
     }
 
     pub(super) fn have(&self, file: FileId) -> bool {

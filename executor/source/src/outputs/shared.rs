@@ -5,6 +5,8 @@ use std::{
     path::Path,
 };
 
+use reconciler_model::tree::CollectTree as _;
+
 use super::{names::Numbered, wire::Item};
 
 /// Each item of the merged state, with the rank that has it. `states` starts with that of rank 0.
@@ -28,12 +30,15 @@ pub(super) fn merge(states: &[Vec<Item>]) -> Vec<(usize, &Item)> {
 ///
 /// Only those of rank 0 count. It deletes the old ones, but only on its own machine.
 fn kept_checkpoints(states: &[Vec<Item>]) -> BTreeSet<Numbered> {
-    let of_ranks: Vec<BTreeSet<Numbered>> =
-        states.iter().map(|state| state.iter().filter_map(Item::checkpoint).collect()).collect();
+    let of_ranks: Vec<BTreeSet<Numbered>> = states
+        .iter()
+        .map(|state| state.iter().filter_map(Item::checkpoint).collect_tree())
+        .collect();
     let mut kept = BTreeSet::new();
     // If the state of rank 0 has none, the parts of the others are useless.
     let Some(first) = of_ranks.first() else { return kept };
-    let all_series: BTreeSet<&Path> = first.iter().map(|checkpoint| &*checkpoint.series).collect();
+    let all_series: BTreeSet<&Path> =
+        first.iter().map(|checkpoint| &*checkpoint.series).collect_tree();
     for series in all_series {
         let is_in_series = |checkpoint: &&Numbered| checkpoint.series == series;
         let savers: Vec<_> =

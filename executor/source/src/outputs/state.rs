@@ -6,6 +6,8 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use reconciler_model::tree::CollectTree as _;
+
 use super::{
     names::Numbered,
     wire::{Item, Kind, Listing, Unsettled},
@@ -95,7 +97,8 @@ impl Outcome<'_> {
         if let Some(item) = self.failed.iter().find(|item| !item.is_log) {
             return Err(item.path().to_owned());
         }
-        let last: BTreeMap<&Path, &Item> = last.iter().map(|item| (item.path(), item)).collect();
+        let last: BTreeMap<&Path, &Item> =
+            last.iter().map(|item| (item.path(), item)).collect_tree();
         let mut kept: Vec<&Item> =
             self.failed.iter().filter_map(|log| last.get(log.path()).copied()).collect();
         for (item, why) in &self.unsettled {

@@ -11,6 +11,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use reconciler_model::tree::CollectTree as _;
 use tar::Header;
 
 use super::{
@@ -148,7 +149,7 @@ fn attributes(extensions: &Extensions) -> Attributes {
             rest = after;
         }
     };
-    extensions.iter().filter_map(attribute).collect()
+    extensions.iter().filter_map(attribute).collect_tree()
 }
 
 /// Gives a sparse file its name, its size and the extents from the map at the start of `data`.

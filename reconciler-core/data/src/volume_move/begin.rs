@@ -5,6 +5,8 @@ use alloc::{
     string::{String, ToString},
 };
 
+use reconciler_spec::util::tree::CollectTree as _;
+
 use super::progress::{attempts_with, mounts_any, undone};
 use crate::{
     backup,
@@ -154,7 +156,7 @@ fn mounted_with(live: &ClusterShape, volume: &ResourceName) -> BTreeSet<Resource
     loop {
         let users = live.groups().filter(|group| mounts_any(&group.spec, &volumes));
         let mounts = users.flat_map(|group| group.spec.volume_mounts());
-        let mut all: BTreeSet<_> = mounts.map(|mount| mount.name).collect();
+        let mut all: BTreeSet<_> = mounts.map(|mount| mount.name).collect_tree();
         all.insert(volume.clone());
         if all == volumes {
             return volumes;

@@ -2,6 +2,7 @@
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
+use reconciler_spec::util::tree::CollectTree as _;
 use serde::{Deserialize, Serialize};
 
 use super::Rate;
@@ -105,7 +106,7 @@ impl Ledger {
             let start = self.started.get(name).copied().or_else(first_lease)?;
             Some((name.clone(), start.min(now)))
         };
-        let started: BTreeMap<_, _> = budget.ttl.keys().filter_map(clock).collect();
+        let started: BTreeMap<_, _> = budget.ttl.keys().filter_map(clock).collect_tree();
         let is_closing = |name: &&GroupId| state.group(name).is_some_and(|it| is_closing(it));
         let closing: Vec<_> = started.keys().filter(is_closing).cloned().collect();
         // Leases without a price are of interest only next to a price or a limit.
@@ -183,7 +184,7 @@ impl Ledger {
 
     /// The hourly price of the orphans at each provider where they have one.
     pub fn orphan_prices(&self) -> BTreeMap<ProviderName, Money> {
-        running(&self.orphans).map(|(name, price)| (name.clone(), *price)).collect()
+        running(&self.orphans).map(|(name, price)| (name.clone(), *price)).collect_tree()
     }
 
     /// The meter of the whole run.
@@ -240,7 +241,7 @@ fn repriced<K: Clone + Ord>(
     let stopped = |(key, meter): (&K, &Meter)| {
         Some((key.clone(), Meter { per_hour: Money::ZERO, ..meter.after(elapsed?) }))
     };
-    let mut meters: BTreeMap<_, _> = meters.iter().filter_map(stopped).collect();
+    let mut meters: BTreeMap<_, _> = meters.iter().filter_map(stopped).collect_tree();
     for (key, price) in prices {
         meters.entry(key).or_default().per_hour = price;
     }

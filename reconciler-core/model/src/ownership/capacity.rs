@@ -3,6 +3,8 @@
 use alloc::{collections::BTreeMap, format, vec::Vec};
 use core::fmt;
 
+use reconciler_spec::util::tree::CollectTree as _;
+
 use crate::{
     desired::placement::capacity::{Capacity, Demand, Resource},
     effect::admission::Admission,
@@ -84,7 +86,7 @@ impl Ledger {
     /// Creates a ledger in which nothing is in use.
     pub fn new(declared: impl IntoIterator<Item = (ProviderName, Capacity)>) -> Self {
         let of = declared.into_iter().map(|(name, has)| (name, (has, Usage::default())));
-        Self { of: of.collect() }
+        Self { of: of.collect_tree() }
     }
 
     /// Whether no provider declares a capacity, so that everything fits.

@@ -19,6 +19,7 @@ use crate::{
     hold::HoldCode,
     id::{AttemptOrdinal, Fence, GroupId, LogicalNodeId, ProviderName, Uuid},
     observed::{ClusterState, GroupState},
+    util::tree::CollectTree as _,
 };
 
 /// Lists every difference between `observed` and `desired`, sorted. Linear in the number of nodes.
@@ -33,7 +34,7 @@ pub fn classify(
     providers(observed, desired, &mut out);
     let declared = desired.groups().map(|spec| &spec.group);
     let names: BTreeSet<&GroupId> =
-        declared.chain(observed.groups().map(|(name, _)| name)).collect();
+        declared.chain(observed.groups().map(|(name, _)| name)).collect_tree();
     for name in names {
         let spec = desired.group(name).map(AsRef::as_ref);
         let state = observed.group(name).map(AsRef::as_ref);
@@ -85,7 +86,7 @@ fn sort(drifts: &mut Vec<Drift>) {
 fn providers(observed: &ClusterState, desired: &ClusterShape, out: &mut Vec<Drift>) {
     let wanted = desired.groups().filter(|g| g.count > 0).map(|g| &g.spec.provider);
     let known = observed.providers().keys();
-    let used: BTreeSet<&ProviderName> = wanted.chain(known).collect();
+    let used: BTreeSet<&ProviderName> = wanted.chain(known).collect_tree();
     for name in used {
         let state = observed.providers().get(name);
         let trouble = state.and_then(|state| state.trouble.as_ref());

@@ -12,6 +12,7 @@ use crate::{
     desired::{DesiredNodeShape, NodeSpec},
     id::LogicalNodeId,
     observed::{ClusterState, NodeRecord, ProviderMetadata},
+    util::tree::CollectTree as _,
 };
 
 pub(super) fn differences(
@@ -51,7 +52,7 @@ pub(super) fn unreached_ports(
     reached: &[&str],
 ) -> Option<Drift> {
     let wanted = names(&wanted.boot.ports);
-    let reached: BTreeSet<&str> = reached.iter().copied().collect();
+    let reached: BTreeSet<&str> = reached.iter().copied().collect_tree();
     if wanted.is_subset(&reached) {
         return None;
     }
@@ -67,7 +68,8 @@ pub(super) fn unreached_ports(
 
 /// Reports a difference between a node's mounts and those that its provider now gives new nodes.
 pub(super) fn mounts(observed: &ClusterState, record: &NodeRecord) -> Option<Drift> {
-    let present = record.stage.lease()?.handle.get(ProviderMetadata::MOUNTS)?.lines().collect();
+    let present =
+        record.stage.lease()?.handle.get(ProviderMetadata::MOUNTS)?.lines().collect_tree();
     let wanted = names(observed.mounts().get(&record.spec.provider)?);
     (wanted != present).then(|| {
         let subject = DriftSubject::Slot(record.slot.clone());
@@ -78,7 +80,7 @@ pub(super) fn mounts(observed: &ClusterState, record: &NodeRecord) -> Option<Dri
 }
 
 fn names(all: &[String]) -> BTreeSet<&str> {
-    all.iter().map(String::as_str).collect()
+    all.iter().map(String::as_str).collect_tree()
 }
 
 /// The items that only `wanted` has, and those that only `present` has.
@@ -119,9 +121,11 @@ fn other_parts<'a>(wanted: &'a NodeSpec, present: &'a NodeSpec) -> Vec<&'a str> 
         ("verify", *verify != present.boot.verify),
         ("join", *join != present.join),
     ];
-    let settings = [wanted, present].map(|spec| spec.stored_settings().collect::<BTreeSet<_>>());
+    let settings =
+        [wanted, present].map(|spec| spec.stored_settings().collect_tree::<BTreeSet<_>>());
     let [wanted, present] = &settings;
-    let settings: BTreeSet<_> = wanted.symmetric_difference(present).map(|(key, _)| *key).collect();
+    let settings: BTreeSet<_> =
+        wanted.symmetric_difference(present).map(|(key, _)| *key).collect_tree();
     parts
         .into_iter()
         .filter(|(_, differs)| *differs)

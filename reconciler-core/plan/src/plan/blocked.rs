@@ -9,6 +9,7 @@ use crate::{
     id::LogicalNodeId,
     observed::ClusterState,
     reconcile::{DependencyStatus, Rule, Wait},
+    util::tree::CollectTree as _,
 };
 
 /// True for rules that keep applying even if every effect succeeds.
@@ -44,7 +45,7 @@ pub(super) fn finished_at_old_revision<'s>(
         .iter()
         .map(|step| &step.slot)
         .filter(|slot| keeps_old_revision(slot, state, target))
-        .collect()
+        .collect_tree()
 }
 
 /// True if a node keeps its revision because its group's update cannot proceed.

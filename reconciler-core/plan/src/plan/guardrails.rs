@@ -21,6 +21,7 @@ use super::{
 use crate::{
     desired::{ClusterShape, Demand, GuardedAction, Guardrail},
     id::{GroupId, ResourceId},
+    util::tree::CollectTree as _,
 };
 
 impl ChangeKind {
@@ -153,13 +154,14 @@ pub fn judge_actions(actions: &[Guarded], live: &ClusterShape) -> Result<Option<
 fn demanded(touched: &[&Guardrail], shape: &ClusterShape) -> Option<Demanded> {
     let demand = touched.iter().filter_map(|rail| rail.confirm).max()?;
     let strictest = touched.iter().filter(|rail| rail.confirm == Some(demand));
-    let scope: BTreeSet<Option<&GroupId>> = strictest.map(|rail| rail.group.as_ref()).collect();
+    let scope: BTreeSet<Option<&GroupId>> =
+        strictest.map(|rail| rail.group.as_ref()).collect_tree();
     let name = match (scope.len(), scope.first()) {
         (1, Some(Some(group))) => group.to_string(),
         _ => shape.run.to_string(),
     };
     let asking = touched.iter().filter(|rail| rail.confirm.is_some());
-    Some(Demanded { demand, name, reasons: asking.map(|rail| rail.reason.clone()).collect() })
+    Some(Demanded { demand, name, reasons: asking.map(|rail| rail.reason.clone()).collect_tree() })
 }
 
 /// True if the plan removes or interrupts a node that the guardrail covers.

@@ -22,6 +22,7 @@ use crate::{
     effect::CommandKind,
     id::{AttemptId, Fence, Generation, PlanHash, PlanSerial, RevisionDigest, SessionId},
     time::Millis,
+    util::tree::CollectTree as _,
 };
 
 /// The redacted node spec of each revision, for display. The revision is the digest of the
@@ -93,7 +94,7 @@ pub(super) fn write_plan(
         write(&part);
     }
     write("],\"steps\":[");
-    write_steps(steps, &specs.keys().copied().zip(0..).collect(), &mut write);
+    write_steps(steps, &specs.keys().copied().zip(0..).collect_tree(), &mut write);
     write("]}");
 }
 

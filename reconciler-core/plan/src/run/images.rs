@@ -18,6 +18,7 @@ use crate::{
     reconcile::next_update_change,
     supply::{awaits_restart, replacing_groups, restarting_groups},
     time::Timestamp,
+    util::tree::CollectTree as _,
 };
 
 pub(super) fn decide(
@@ -29,7 +30,7 @@ pub(super) fn decide(
         .map(|group| ImageCheck::Update(group.group.clone(), group.revision));
     let restarts =
         restarting_groups(observed, desired).map(|group| ImageCheck::Restart(group.group.clone()));
-    let needed: BTreeSet<ImageCheck> = updates.chain(restarts).collect();
+    let needed: BTreeSet<ImageCheck> = updates.chain(restarts).collect_tree();
     let known = &observed.image_checks().0;
     let over = known.keys().filter(|check| !needed.contains(check) && !holds(observed, check));
     let mut decisions: Vec<_> = over.cloned().map(RunDecision::ForgetCheck).collect();

@@ -13,6 +13,7 @@ use crate::{
     observed::{ClusterState, NodeRecord, NodeStage},
     redact::Redacted,
     time::{Millis, Timestamp},
+    util::tree::CollectTree as _,
 };
 
 /// Returns the first firing of a schedule that lies after a time, or `None` if that is unknown.
@@ -27,7 +28,7 @@ pub(super) fn decide(
     calendar: Calendar,
     now: Timestamp,
 ) -> Vec<RunDecision> {
-    let declared: BTreeSet<_> = desired.scheduled().collect();
+    let declared: BTreeSet<_> = desired.scheduled().collect_tree();
     let gone = observed.fired(desired).into_iter().filter(|of| !declared.contains(of));
     let mut decisions: Vec<_> =
         gone.map(|of| RunDecision::Schedule(Box::new(ScheduleChange::new(of)))).collect();

@@ -17,6 +17,7 @@ use crate::{
     id::{GroupId, LogicalNodeId},
     observed::{ClusterState, NodeRecord},
     ownership::Demand,
+    util::tree::CollectTree as _,
 };
 
 /// One location of a group.
@@ -146,7 +147,7 @@ impl<'a> Candidates<'a> {
         if let Some(state) = observed.group(group) {
             let home = Location::new(candidates.spec.provider.clone(), None);
             let mut nodes: BTreeMap<_, _> =
-                state.occupancy.iter().map(|(at, it)| (at, it.nodes)).collect();
+                state.occupancy.iter().map(|(at, it)| (at, it.nodes)).collect_tree();
             let earlier = nodes.entry(&home).or_default();
             *earlier = earlier.saturating_add(unplaced(state));
             for (n, (_, location)) in locations.iter().enumerate() {
@@ -349,7 +350,7 @@ fn gpu_room<'a>(
         Devices::Unmanaged => Ok(None),
         Devices::Unknown(why) => Err(Rejection::UnknownGpus(why)),
         Devices::Listed(all) => {
-            let total = all.iter().collect::<BTreeSet<_>>().len();
+            let total = all.iter().collect_tree::<BTreeSet<_>>().len();
             if total < needed as usize {
                 return Err(Rejection::FewGpus { needed, total });
             }

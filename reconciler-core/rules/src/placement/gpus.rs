@@ -16,6 +16,7 @@ use crate::{
     id::{GroupId, LogicalNodeId, ProviderName},
     observed::{ClusterState, GpuSurvey, NodeRecord},
     redact::Redacted,
+    util::tree::CollectTree as _,
 };
 
 /// The most devices that are derived from a `capacity`.
@@ -155,7 +156,7 @@ impl Holders {
         let held = self.0.entry(Machine::of(observed, spec)).or_default();
         let users = |device: &u32| held.iter().filter(|(used, _)| used == device).count();
         let shares = |device: &u32| all.iter().filter(|listed| *listed == device).count();
-        let mut free = Vec::from_iter(all.iter().copied().collect::<BTreeSet<_>>());
+        let mut free = Vec::from_iter(all.iter().copied().collect_tree::<BTreeSet<_>>());
         let total = free.len();
         // A person's command must not wait for ever for the nodes of its own group.
         free.retain(|device| users(device) < shares(device) || spec.is_one_off());
@@ -184,7 +185,7 @@ fn held_by(attempt: &NodeRecord) -> Vec<u32> {
 }
 
 fn used_by(held: &[(u32, LogicalNodeId)]) -> String {
-    let slots: BTreeSet<_> = held.iter().map(|(_, slot)| slot).collect();
+    let slots: BTreeSet<_> = held.iter().map(|(_, slot)| slot).collect_tree();
     let names: Vec<_> = slots.iter().take(NAMED).map(ToString::to_string).collect();
     let others = if slots.len() > NAMED { " and others" } else { "" };
     if names.is_empty() { String::new() } else { format!("; used by {}{others}", names.join(", ")) }

@@ -19,6 +19,7 @@ use crate::{
     observed::{ClusterState, NodeRecord},
     redact::Redacted,
     time::{Millis, Timestamp},
+    util::tree::CollectTree as _,
 };
 
 /// The server that dies.
@@ -151,8 +152,10 @@ impl Server<'_> {
                 .into_keys()
                 .filter(|(of, _)| *of == provider)
                 .map(|(_, host)| host);
-            let sites: BTreeMap<_, _> =
-                known.chain([self.host]).map(|host| (host.into(), Redacted::default())).collect();
+            let sites: BTreeMap<_, _> = known
+                .chain([self.host])
+                .map(|host| (host.into(), Redacted::default()))
+                .collect_tree();
             after.fold_sites(provider, sites, now);
         }
         after
@@ -165,7 +168,7 @@ impl Server<'_> {
             nodes().any(|node| self.has_node(&node.spec))
                 && !nodes().any(|node| node.is_ready() && !self.has_node(&node.spec))
         };
-        services.map(|group| group.group.clone()).filter(is_down).collect()
+        services.map(|group| group.group.clone()).filter(is_down).collect_tree()
     }
 
     fn domains(

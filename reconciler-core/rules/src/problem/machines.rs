@@ -17,6 +17,7 @@ use crate::{
         gateways::{GatewayState, Health, Machine},
     },
     time::Millis,
+    util::tree::CollectTree as _,
 };
 
 /// A disk is nearly full if less than this share of its bytes or files is free.
@@ -53,11 +54,11 @@ pub fn is_site_down(observed: &ClusterState) -> bool {
 pub fn is_isolated(observed: &ClusterState, desired: &ClusterShape) -> bool {
     let pools = desired.placement().pools.values();
     let hosts: BTreeSet<&str> =
-        pools.flat_map(|pool| pool.sites.keys()).map(String::as_str).collect();
+        pools.flat_map(|pool| pool.sites.keys()).map(String::as_str).collect_tree();
     if hosts.len() < 2 {
         return false;
     }
-    let lost: BTreeSet<&str> = observed.outages().into_keys().map(|(_, host)| host).collect();
+    let lost: BTreeSet<&str> = observed.outages().into_keys().map(|(_, host)| host).collect_tree();
     hosts.difference(&lost).count() <= 1 && hosts.intersection(&lost).count() >= 2
 }
 

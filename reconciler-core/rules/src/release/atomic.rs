@@ -7,6 +7,7 @@ use crate::{
     desired::{ClusterShape, OnFailure},
     id::GroupId,
     observed::ClusterState,
+    util::tree::CollectTree as _,
 };
 
 /// The groups of the open release, and of the unfinished ones that it has superseded.
@@ -20,7 +21,7 @@ fn open_groups<'a>(observed: &ClusterState, live: &'a ClusterShape) -> BTreeSet<
         release.kind == Kind::Deploy && observed.result_of(release) != Some(Outcome::Deployed)
     });
     let steps = deploys.flat_map(|release| &release.groups);
-    steps.filter(|(_, step)| step.end.is_none()).map(|(name, _)| name).collect()
+    steps.filter(|(_, step)| step.end.is_none()).map(|(name, _)| name).collect_tree()
 }
 
 /// The revisions that return if the open release fails. Empty without `atomic`.

@@ -19,6 +19,7 @@ use crate::{
     observed::ClusterState,
     redact::Redacted,
     time::Timestamp,
+    util::tree::CollectTree as _,
 };
 
 /// The number of releases that are listed. Every stored shape has them.
@@ -56,7 +57,7 @@ impl Deploy<'_> {
             kind: self.kind,
             commit: self.note.commit.as_deref().map(Redacted::new),
             message: self.note.message.as_deref().map(Redacted::new),
-            groups: steps.collect(),
+            groups: steps.collect_tree(),
             committed_at: self.note.committed_at,
             old_result: None,
             setups: BTreeMap::new(),
@@ -87,7 +88,8 @@ impl Deploy<'_> {
 pub fn preparing([live, target]: [&ClusterShape; 2], deploy: &Deploy<'_>) -> Releases {
     let mut releases = live.origin().releases.clone();
     let shipped = target.groups().filter(|group| group.spec.source().is_some());
-    let setups = shipped.map(|group| (group.group.clone(), group.spec.provider.clone())).collect();
+    let setups =
+        shipped.map(|group| (group.group.clone(), group.spec.provider.clone())).collect_tree();
     releases.preparing = Some(Arc::new(Release { setups, ..deploy.release(live, target) }));
     releases.values.preparing.clone_from(&deploy.note.values.secrets);
     releases.values.is_unproven |= deploy.is_file && values::has_any(target, deploy);
@@ -142,8 +144,11 @@ pub fn after_deploy(
 fn end_steps(releases: &mut Releases, before: &Progress<'_>, new: &ClusterShape, by: Kind) {
     let old = before.live;
     let known = &old.origin().releases;
-    let results: BTreeMap<_, _> =
-        known.list.iter().map(|release| (release.number, before.of_release(release))).collect();
+    let results: BTreeMap<_, _> = known
+        .list
+        .iter()
+        .map(|release| (release.number, before.of_release(release)))
+        .collect_tree();
     for group in old.groups() {
         let name = &group.group;
         let next = new.group(name);
@@ -234,7 +239,7 @@ fn trim(releases: &mut Releases, live: &ClusterShape) {
         .iter()
         .filter(|kept| recent().any(|release| release.groups.contains_key(&kept.group)))
         .filter_map(|kept| releases.last_whole(&kept.group))
-        .collect();
+        .collect_tree();
     releases.kept.retain(|kept| {
         let mut steps = recent().filter_map(|release| release.groups.get(&kept.group));
         let is_recent = steps.any(|step| step.from == Some(kept.revision));

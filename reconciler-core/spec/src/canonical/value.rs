@@ -8,7 +8,10 @@ use alloc::{
 };
 use core::cmp::Ordering;
 
-use crate::redact::{MARK, Redacted, is_secret_key, is_secret_option};
+use crate::{
+    redact::{MARK, Redacted, is_secret_key, is_secret_option},
+    util::tree::CollectTree as _,
+};
 
 /// A JSON value with exactly one text form.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,7 +67,7 @@ impl Canon {
 
     /// An object.
     pub fn object<'a>(members: impl IntoIterator<Item = (&'a str, Self)>) -> Self {
-        Self::Object(members.into_iter().map(|(k, v)| (Key(k.to_owned()), v)).collect())
+        Self::Object(members.into_iter().map(|(k, v)| (Key(k.to_owned()), v)).collect_tree())
     }
 
     /// An object of strings.
@@ -104,7 +107,7 @@ impl Canon {
                     let hidden = is_secret_key(&name.0) && matches!(value, Self::Text(_));
                     (name.clone(), if hidden { Self::text(MARK) } else { value.redacted() })
                 });
-                Self::Object(members.collect())
+                Self::Object(members.collect_tree())
             }
         }
     }

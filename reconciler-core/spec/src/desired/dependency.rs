@@ -8,7 +8,7 @@ use alloc::{collections::BTreeMap, string::String, sync::Arc, vec::Vec};
 use serde::{Deserialize, Serialize};
 
 use super::{GroupKind, RunNodeGroupSpec};
-use crate::id::GroupId;
+use crate::{id::GroupId, util::tree::CollectTree as _};
 
 /// The state that a group must reach before the groups that depend on it proceed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -111,7 +111,7 @@ where
     I: IntoIterator<Item = &'a GroupId>,
 {
     let after: BTreeMap<&GroupId, Vec<&GroupId>> =
-        after.into_iter().map(|(name, on)| (name, on.into_iter().collect())).collect();
+        after.into_iter().map(|(name, on)| (name, on.into_iter().collect())).collect_tree();
     let mut open: BTreeMap<&GroupId, usize> = BTreeMap::new();
     let mut dependents: BTreeMap<&GroupId, Vec<&GroupId>> = BTreeMap::new();
     for (name, on) in &after {

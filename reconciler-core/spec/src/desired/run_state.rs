@@ -6,7 +6,7 @@ use alloc::{collections::BTreeSet, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
-use crate::canonical::Canon;
+use crate::{canonical::Canon, util::tree::CollectTree as _};
 
 /// Which workloads of a group should run, and how many restarts have been requested.
 ///
@@ -95,7 +95,7 @@ impl DesiredRunState {
         let mut next = self.clone();
         if self.off && !off {
             next.off = false;
-            next.off_slots = (0..count).collect();
+            next.off_slots = (0..count).collect_tree();
         }
         if off && !next.off {
             next.off_slots.insert(index);

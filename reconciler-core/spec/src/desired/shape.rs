@@ -17,6 +17,7 @@ use crate::{
     id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, RunName, Uuid},
     limits,
     redact::Redacted,
+    util::tree::CollectTree as _,
 };
 
 /// The desired state of a run at one generation. It is immutable: every edit returns a new shape.
@@ -188,13 +189,13 @@ impl ClusterShape {
 
     /// The desired count of each group.
     pub fn counts(&self) -> BTreeMap<GroupId, u32> {
-        self.declared().map(|group| (group.group.clone(), group.count)).collect()
+        self.declared().map(|group| (group.group.clone(), group.count)).collect_tree()
     }
 
     /// The number of stopped slots in each group.
     pub fn offs(&self) -> BTreeMap<GroupId, u32> {
         let off = |group: &Arc<RunNodeGroupSpec>| group.power.off_count(group.count);
-        self.declared().map(|group| (group.group.clone(), off(group))).collect()
+        self.declared().map(|group| (group.group.clone(), off(group))).collect_tree()
     }
 
     /// The next generation with other counts. Groups that are not named keep theirs.
@@ -315,7 +316,7 @@ impl ClusterShape {
             let same = present.revision == group.revision;
             (name.clone(), if same { Arc::clone(group) } else { Arc::new(present) })
         };
-        let groups: BTreeMap<_, _> = self.groups.iter().map(group).collect();
+        let groups: BTreeMap<_, _> = self.groups.iter().map(group).collect_tree();
         Self { groups: groups.into(), ..self.clone() }
     }
 

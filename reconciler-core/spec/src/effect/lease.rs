@@ -11,7 +11,10 @@ use core::fmt;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::id::{AttemptOrdinal, Fence};
+use crate::{
+    id::{AttemptOrdinal, Fence},
+    util::tree::CollectTree as _,
+};
 
 /// A provider's metadata as a map. Only the provider interprets it.
 pub type HandleFacts = BTreeMap<String, String>;
@@ -100,7 +103,7 @@ impl ProviderMetadata {
         let added = [(Self::ORDINAL, Some(ordinal.get())), (Self::CREATED, created_ms)];
         let added = added.into_iter().filter_map(|(name, n)| Some((name.into(), n?.to_string())));
         let known = self.iter().map(|(name, fact)| (name.into(), fact.into()));
-        Self::new(known.chain(added).collect())
+        Self::new(known.chain(added).collect_tree())
     }
 
     /// The same metadata, for a lease whose data directory has files.
@@ -116,7 +119,7 @@ impl ProviderMetadata {
     pub fn with_mark(&self, name: &str, is_set: bool) -> Self {
         let others = self.iter().filter(|(known, _)| *known != name);
         let entries = others.chain(is_set.then_some((name, "true")));
-        Self::new(entries.map(|(name, fact)| (name.into(), fact.into())).collect())
+        Self::new(entries.map(|(name, fact)| (name.into(), fact.into())).collect_tree())
     }
 
     #[doc(hidden)]
@@ -128,7 +131,7 @@ impl ProviderMetadata {
     #[must_use]
     pub fn with_host_restarts(&self, count: u32) -> Self {
         let known = self.iter().map(|(name, fact)| (name.into(), fact.into()));
-        Self::new(known.chain([(Self::HOST_RESTARTS.into(), count.to_string())]).collect())
+        Self::new(known.chain([(Self::HOST_RESTARTS.into(), count.to_string())]).collect_tree())
     }
 
     #[doc(hidden)]

@@ -3,7 +3,7 @@
 use alloc::string::ToString;
 
 use super::lease::{HandleFacts, LeaseFacts, ProviderMetadata};
-use crate::money::Money;
+use crate::{money::Money, util::tree::CollectTree as _};
 
 /// The entry of a lease's metadata that holds its hourly price.
 const PRICE: &str = "price-per-hour";
@@ -25,7 +25,8 @@ impl LeaseFacts {
     #[must_use]
     pub fn with_price(&self, price: Option<Money>) -> Self {
         let others = self.handle.iter().filter(|(name, _)| *name != PRICE);
-        let mut facts = others.map(|(name, fact)| (name.to_string(), fact.to_string())).collect();
+        let mut facts =
+            others.map(|(name, fact)| (name.to_string(), fact.to_string())).collect_tree();
         if let Some(price) = price {
             price.store_as_price(&mut facts);
         }

@@ -17,6 +17,7 @@ use crate::{
         PROVENANCE_TYPES, SCAN_TYPES, SbomFormat, Supply, VulnerabilityLimit,
     },
     time::{Millis, Timestamp},
+    util::tree::CollectTree as _,
 };
 
 /// The types of an image signature, in cosign's current and its older format.
@@ -71,7 +72,7 @@ fn finding(check: &str, result: Result<String, String>, used: &[&Statement]) -> 
 }
 
 fn listed(items: impl IntoIterator<Item = String>) -> String {
-    let items: BTreeSet<String> = items.into_iter().collect();
+    let items: BTreeSet<String> = items.into_iter().collect_tree();
     let named = items.iter().take(NAMED).map(String::as_str).collect::<Vec<_>>().join(", ");
     match items.len().saturating_sub(NAMED) {
         0 => named,
@@ -94,7 +95,7 @@ fn signature(threshold: u32, digest: &str, evidence: &Evidence) -> Finding {
     };
     let (signed, others): (Vec<_>, Vec<_>) = evidence.signers.iter().partition(has_signed);
     let distinct: BTreeMap<_, _> =
-        signed.iter().map(|it| (it.fingerprint.clone(), it.name.clone())).collect();
+        signed.iter().map(|it| (it.fingerprint.clone(), it.name.clone())).collect_tree();
     let result = if u32::try_from(distinct.len()).is_ok_and(|count| count >= threshold) {
         Ok(format!("signed by {}", listed(distinct.values().cloned())))
     } else {

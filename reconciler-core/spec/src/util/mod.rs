@@ -3,3 +3,4 @@
 pub(crate) mod excerpt;
 pub mod hex;
 pub mod list;
+pub mod tree;

@@ -10,6 +10,7 @@ use std::{
 use driver_api::query::console::{Domains, WorkloadView, Workloads, WorkloadsView};
 use driver_protocol::{ResourceView, RunState, query};
 use driver_runtime::DriverClient;
+use reconciler_core::tree::CollectTree as _;
 use tokio::{
     sync::{mpsc::UnboundedSender, watch::Receiver},
     time::{sleep, timeout},
@@ -63,7 +64,7 @@ async fn of_nodes(
         let entry = |WorkloadView { slot, attempt, release, pid }| {
             (slot, Workload { attempt, release, pid })
         };
-        send(Fact::Workloads { nodes: nodes.into_iter().map(entry).collect(), ranked });
+        send(Fact::Workloads { nodes: nodes.into_iter().map(entry).collect_tree(), ranked });
         sleep(GAP).await;
     }
 }

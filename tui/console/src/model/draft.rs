@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use driver_protocol::{Edit, Plan, RunView};
-use reconciler_core::{id::GroupId, limits::GROUP_COUNT_MAX};
+use reconciler_core::{id::GroupId, limits::GROUP_COUNT_MAX, tree::CollectTree as _};
 
 const UNDO_MAX: usize = 200;
 
@@ -84,7 +84,7 @@ impl Draft {
             return Vec::new();
         }
         let live: BTreeMap<&GroupId, u32> =
-            view.groups.iter().map(|group| (&group.group, group.want)).collect();
+            view.groups.iter().map(|group| (&group.group, group.want)).collect_tree();
         self.entries.retain(|group, entry| live.get(group) != Some(&entry.want));
         let gone = self.entries.keys().filter(|group| !live.contains_key(group)).cloned().collect();
         self.entries.retain(|group, _| live.contains_key(group));
@@ -113,7 +113,7 @@ impl Draft {
             return Edit::None;
         }
         let counts =
-            self.entries.iter().map(|(group, entry)| (group.clone(), entry.want)).collect();
+            self.entries.iter().map(|(group, entry)| (group.clone(), entry.want)).collect_tree();
         Edit::Counts { counts }
     }
 }

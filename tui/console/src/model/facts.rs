@@ -12,6 +12,7 @@ use reconciler_core::{
     id::{Generation, GroupId, LogicalNodeId, ResourceKind},
     job::Fetched,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 use serde::{Deserialize, Serialize};
 
@@ -150,7 +151,7 @@ impl Model {
                 for job in &jobs {
                     facts.totals.entry(job.slot.group.clone()).or_default().add(job);
                 }
-                facts.jobs = jobs.into_iter().map(|job| (job.slot.clone(), job)).collect();
+                facts.jobs = jobs.into_iter().map(|job| (job.slot.clone(), job)).collect_tree();
             }
         }
         self.dirty = true;

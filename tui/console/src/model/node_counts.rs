@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use driver_protocol::RunView;
-use reconciler_core::id::GroupId;
+use reconciler_core::{id::GroupId, tree::CollectTree as _};
 
 use crate::style::badge::Badge;
 
@@ -21,7 +21,7 @@ impl NodeCounts {
             }
             Some((nodes.first()?.slot.group.clone(), counts.into_iter().flatten().collect()))
         });
-        Self(groups.collect())
+        Self(groups.collect_tree())
     }
 
     /// The non-zero counts of a group, worst first.

@@ -15,6 +15,7 @@ use reconciler_core::{
     desired::{GroupKind, NodeSpec, RunNodeGroupSpec},
     id::GroupId,
     observed::NodeRecord,
+    tree::CollectTree as _,
 };
 use tui_session::{context::Context, visit};
 
@@ -175,7 +176,7 @@ impl Search {
             let at = (*self.times.entry(file.clone()).or_insert_with(|| changed_at(&file)))?;
             Some((at, file))
         });
-        timed.filter(|(at, _)| *at > start).collect()
+        timed.filter(|(at, _)| *at > start).collect_tree()
     }
 }
 

@@ -14,7 +14,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use driver_protocol::{ChangeKind, ChangeView, Plan, PlanGroupView, ResourceChangeView};
-use reconciler_core::{effect::ActionKind, plan::ResourceChangeKind};
+use reconciler_core::{effect::ActionKind, plan::ResourceChangeKind, tree::CollectTree as _};
 
 /// The lines of a plan, without the final `next:` line.
 pub fn lines(plan: &Plan) -> Vec<String> {
@@ -34,7 +34,7 @@ pub fn lines_with(plan: &Plan, mut additions: Vec<String>) -> Vec<String> {
     let replaced: BTreeSet<_> = changes
         .filter(|it| matches!(it.kind, ChangeKind::Replace | ChangeKind::Destroy) && !it.ready)
         .map(|it| it.slot.to_string())
-        .collect();
+        .collect_tree();
     let drift = plan
         .drift
         .iter()

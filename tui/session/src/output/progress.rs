@@ -7,7 +7,7 @@ use std::{
 };
 
 use driver_protocol::{GroupView, NodeView, OutstandingKind, RunState, RunView};
-use reconciler_core::id::GroupId;
+use reconciler_core::{id::GroupId, tree::CollectTree as _};
 use tui_text::{command_hint::CommandHints, node_status::NodeStatus};
 
 use super::{escape, print, setbacks::Setbacks};
@@ -177,7 +177,7 @@ pub fn outcome(view: &RunView, is_held: bool) -> String {
 /// The first few of `all`, and the number of the others.
 fn names(all: impl Iterator<Item = String>) -> Option<String> {
     const SHOWN: usize = 4;
-    let mut all = all.collect::<BTreeSet<_>>().into_iter();
+    let mut all = all.collect_tree::<BTreeSet<_>>().into_iter();
     let first = all.by_ref().take(SHOWN).reduce(|list, name| list + ", " + &name)?;
     Some(if all.len() == 0 { first } else { format!("{first} and {} more", all.len()) })
 }

@@ -6,7 +6,10 @@ use std::{
 };
 
 use driver_protocol::{GroupView, NodeView, RunView};
-use reconciler_core::id::{GroupId, LogicalNodeId};
+use reconciler_core::{
+    id::{GroupId, LogicalNodeId},
+    tree::CollectTree as _,
+};
 use tui_text::{command_hint::CommandHints, node_status::NodeStatus};
 
 /// The time after which a node that is not ready is reported with its reason.
@@ -45,7 +48,7 @@ impl Setbacks {
         self.earlier.get_or_insert_with(|| {
             let is_old = |node: &&NodeView| view.at.since(node.since).get() > RECENT_MS;
             let old = view.nodes.iter().filter(|node| node.failures > 0).filter(is_old);
-            old.map(|node| (node.slot.clone(), node.failures)).collect()
+            old.map(|node| (node.slot.clone(), node.failures)).collect_tree()
         });
         let mut lines = Vec::new();
         for node in view.nodes.iter().filter(|node| !node.off) {

@@ -5,6 +5,7 @@ use driver_protocol::Edit;
 use reconciler_core::{
     id::{ResourceKind, ResourceName},
     plan::DeleteVolumes,
+    tree::CollectTree as _,
 };
 use tui_session::{
     args::flags::ChangeFlags,
@@ -26,7 +27,7 @@ pub struct DeleteArgs {
 pub(super) async fn named(context: &Context, args: &DeleteArgs) -> Outcome {
     let names: Vec<_> = args.names.iter().map(ResourceName::as_str).collect();
     let words = format!("volume delete {}", names.join(" "));
-    let volumes = DeleteVolumes::Named(args.names.iter().cloned().collect());
+    let volumes = DeleteVolumes::Named(args.names.iter().cloned().collect_tree());
     run(context, &volumes, &words, &args.change).await
 }
 

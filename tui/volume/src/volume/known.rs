@@ -10,6 +10,7 @@ use reconciler_core::{
     desired::ResourceSpec,
     id::{ResourceId, ResourceName},
     resource::{ResourceRecord, ResourceState},
+    tree::CollectTree as _,
 };
 use tui_session::{
     context::Context,
@@ -51,7 +52,7 @@ pub(super) fn volumes(context: &Context) -> Result<BTreeMap<ResourceName, Known>
     };
     let declared = file.resources().iter().filter_map(|(id, spec)| known(id, spec, None));
     let created = live.cluster().resources().filter(|it| it.state != ResourceState::Absent);
-    Ok(declared.chain(created.filter_map(|it| known(&it.id, &it.spec, Some(it)))).collect())
+    Ok(declared.chain(created.filter_map(|it| known(&it.id, &it.spec, Some(it)))).collect_tree())
 }
 
 pub(super) fn reader(context: &Context, volume: Volume) -> Result<VolumeReader, Failure> {

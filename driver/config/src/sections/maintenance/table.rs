@@ -2,7 +2,10 @@
 
 use std::ops::RangeInclusive;
 
-use reconciler_core::desired::{Disruption, Maintenance, Window};
+use reconciler_core::{
+    desired::{Disruption, Maintenance, Window},
+    tree::CollectTree as _,
+};
 use toml::{Spanned, de::DeValue};
 
 use super::spelling;
@@ -48,11 +51,11 @@ fn window(value: &Spanned<DeValue<'_>>, out: &mut Report) -> Option<Window> {
     table.require("length", "add how long the window is open, such as length = \"2h\"", out);
     let mut window = Window::default();
     window.days = match list(&table, "days", spelling::days, out) {
-        Some(days) => days.into_iter().flatten().collect(),
-        None => (0..7).collect(),
+        Some(days) => days.into_iter().flatten().collect_tree(),
+        None => (0..7).collect_tree(),
     };
     let allow = list(&table, "allow", spelling::kind, out);
-    window.allow = allow.unwrap_or_else(|| Disruption::ALL.into()).into_iter().collect();
+    window.allow = allow.unwrap_or_else(|| Disruption::ALL.into()).into_iter().collect_tree();
     let (at, length) = (time(&table, out), table.duration("length", out)?);
     if !LENGTH.contains(&length.value.get()) {
         let message = format!("a window cannot be open for {}", length.value);

@@ -6,6 +6,7 @@ use executor_plugin::ProviderFactory;
 use reconciler_core::{
     desired::{Location, Placement, PlacementRules, Pool, Site},
     id::ProviderName,
+    tree::CollectTree as _,
 };
 
 use crate::{
@@ -50,7 +51,8 @@ pub(crate) fn read(
         let mut pool = Pool::default();
         let labels =
             tables.sub_free(name.as_str(), "", &mut ignored).text_map(LABELS, &mut ignored);
-        pool.labels = labels.iter().map(|(key, it)| (key.value.into(), it.value.into())).collect();
+        pool.labels =
+            labels.iter().map(|(key, it)| (key.value.into(), it.value.into())).collect_tree();
         pool.capacity = decl.capacity;
         for declared in registry.get(&decl.kind).into_iter().flat_map(|it| it.sites(&decl.options))
         {
@@ -65,7 +67,7 @@ pub(crate) fn read(
         let has_rules = !rules.require.is_empty() || !rules.spread.is_empty();
         if has_rules || rules.providers.len() > 1 || placement.places(name, &group.group.spec) {
             let keeps = |name: &&ProviderName| keeps_data(group, name, providers, registry);
-            rules.data_on = group.rules.providers.iter().filter(keeps).cloned().collect();
+            rules.data_on = group.rules.providers.iter().filter(keeps).cloned().collect_tree();
             check_one_provider(group, out);
             if rules.providers.iter().all(|name| placement.pools.contains_key(name)) {
                 check_labels(group, &placement, out);
@@ -73,7 +75,7 @@ pub(crate) fn read(
             placement.groups.insert(name.clone(), rules);
         }
     }
-    let used: BTreeSet<_> = placement.groups.values().flat_map(|it| &it.providers).collect();
+    let used: BTreeSet<_> = placement.groups.values().flat_map(|it| &it.providers).collect_tree();
     placement.pools.retain(|name, pool| !pool.sites.is_empty() || used.contains(name));
     placement
 }
@@ -110,7 +112,7 @@ fn check_labels(group: &ParsedGroup<'_>, placement: &Placement, out: &mut Report
     let locations: Vec<Location> =
         providers.iter().flat_map(|it| placement.locations(it)).collect();
     let values = |key: &str| -> BTreeSet<&str> {
-        locations.iter().filter_map(|at| placement.label(at, key)).collect()
+        locations.iter().filter_map(|at| placement.label(at, key)).collect_tree()
     };
     let unknown = |key: &str| {
         let pools = providers.iter().filter_map(|name| placement.pools.get(name));

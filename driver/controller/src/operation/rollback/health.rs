@@ -20,6 +20,7 @@ use reconciler_core::{
     reconcile::{RolloutChange, nodes_converged},
     redact::Redacted,
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 use super::checks::{Check, Health};
@@ -128,7 +129,8 @@ impl Operations {
         let Some((slot, error)) = open.health.failures(degraded).next() else { return };
         let text = format!("{slot} is unhealthy after the rollback: {error}");
         let (code, text) = (HoldCode::RestoredHealthFailed, Redacted::new(&text));
-        open.unhealthy = open.health.failures(degraded).map(|(slot, _)| slot.clone()).collect();
+        open.unhealthy =
+            open.health.failures(degraded).map(|(slot, _)| slot.clone()).collect_tree();
         let change = RolloutChange::Fail { code, text };
         fold(cx.cluster, Fact::Rollout { group: group.clone(), change }, now);
     }

@@ -21,6 +21,7 @@ use reconciler_core::{
     observed::{GroupState, NodeRecord, Pending},
     saga::{audit, failed_inverse, hold_mark},
     time::Timestamp,
+    tree::CollectTree as _,
 };
 
 use crate::{
@@ -51,7 +52,7 @@ impl SentSteps {
             let (step, operation, action) = pending.or(ambiguous)?;
             Some((step, Sent { slot: one.slot.clone(), operation, action, is_inverse: false }))
         });
-        Self(sent.collect())
+        Self(sent.collect_tree())
     }
 
     /// Notes a step that is being sent.
@@ -232,5 +233,5 @@ fn unrestored(cx: &OperationContext<'_>, group: &GroupId) -> BTreeSet<LogicalNod
     let lacking = records.filter(|record| {
         record.attempts().any(|one| Some(one.revision) == wanted && !one.is_ready())
     });
-    lacking.map(|record| record.slot.clone()).collect()
+    lacking.map(|record| record.slot.clone()).collect_tree()
 }

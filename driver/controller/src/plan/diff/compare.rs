@@ -8,6 +8,7 @@ use reconciler_core::{
     id::GroupId,
     observed::ClusterState,
     plan::{ChangeKind, LifecyclePlan},
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -76,7 +77,7 @@ pub(crate) fn changed_keys(
 }
 
 fn compare(group: &GroupId, replaces: bool, old: &Keys, new: &Keys) -> Vec<ConfigChange> {
-    let keys: BTreeSet<&String> = old.0.keys().chain(new.0.keys()).collect();
+    let keys: BTreeSet<&String> = old.0.keys().chain(new.0.keys()).collect_tree();
     let change = |key: &String| {
         let (old, new) = (old.0.get(key), new.0.get(key));
         let differs = match old.zip(new) {
@@ -94,7 +95,7 @@ fn compare(group: &GroupId, replaces: bool, old: &Keys, new: &Keys) -> Vec<Confi
 /// The settings of a new run are not listed, like the keys of a new group.
 fn run_settings(base: &ClusterShape, target: &ClusterShape) -> Vec<ConfigChange> {
     let [old, new] = [base, target].map(|shape| shown_settings(shape.run_settings()));
-    let keys: BTreeSet<&String> = old.keys().chain(new.keys()).collect();
+    let keys: BTreeSet<&String> = old.keys().chain(new.keys()).collect_tree();
     let changed =
         keys.into_iter().filter(|key| base.groups().len() > 0 && old.get(*key) != new.get(*key));
     changed
@@ -111,7 +112,7 @@ fn shown_settings(settings: &RunSettings) -> BTreeMap<String, Value> {
     let destroy_after = settings
         .destroy_orphans_after
         .map(|after| ("orphans.destroy_after".to_owned(), duration(after)));
-    keys.chain(replace_after).chain(destroy_after).chain(with_credentials(settings)).collect()
+    keys.chain(replace_after).chain(destroy_after).chain(with_credentials(settings)).collect_tree()
 }
 
 /// The commands and URLs among `settings` that have a credential, which their hashed form may show.

@@ -13,6 +13,7 @@ use reconciler_core::{
     },
     limits,
     time::Millis,
+    tree::CollectTree as _,
 };
 
 use super::value::{Value, quoted};
@@ -50,7 +51,7 @@ impl Keys {
         keys.boot(boot);
         keys.code(spec);
         let redacted = spec.with_stored_commands_redacted();
-        let redacted: BTreeMap<_, _> = redacted.stored_settings().collect();
+        let redacted: BTreeMap<_, _> = redacted.stored_settings().collect_tree();
         for (key, value) in spec.stored_settings().filter(|it| !NodeSpec::is_code_setting(it.0)) {
             let shown = redacted.get(key).copied().unwrap_or(value);
             let masked = |form: Value| {

@@ -10,6 +10,7 @@ use reconciler_model::{
     id::{GroupId, ResourceId},
     resource::ResourceRecord,
     time::Millis,
+    tree::CollectTree as _,
 };
 
 use crate::traits::WantedMount;
@@ -36,7 +37,7 @@ impl ResourceDirectory {
 
     /// Replaces all records.
     pub fn replace(&self, records: impl IntoIterator<Item = Arc<ResourceRecord>>) {
-        let records = records.into_iter().map(|record| (record.id.clone(), record)).collect();
+        let records = records.into_iter().map(|record| (record.id.clone(), record)).collect_tree();
         *self.records.write().unwrap_or_else(PoisonError::into_inner) = records;
     }
 

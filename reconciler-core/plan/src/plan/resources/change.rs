@@ -15,6 +15,7 @@ use crate::{
         decide,
     },
     time::Timestamp,
+    util::tree::CollectTree as _,
 };
 
 /// The kind of change that a plan makes to a resource.
@@ -99,7 +100,7 @@ pub fn project_resources(
 ) -> Result<Vec<ResourceChange>, ResourceRefusal> {
     deletions.named().try_for_each(|id| check_deletable(observed, id))?;
     let recorded = observed.resources().map(|record| &record.id);
-    let ids: BTreeSet<&ResourceId> = recorded.chain(target.resources().keys()).collect();
+    let ids: BTreeSet<&ResourceId> = recorded.chain(target.resources().keys()).collect_tree();
     let mut changes = Vec::new();
     for id in ids {
         let record = observed.resource(id).map(AsRef::as_ref);

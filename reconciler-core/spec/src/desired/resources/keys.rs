@@ -10,7 +10,7 @@ use super::{
     spec::ResourceSpec,
     volume::VolumeSpec,
 };
-use crate::{id::PlanHash, redact::Redacted};
+use crate::{id::PlanHash, redact::Redacted, util::tree::CollectTree as _};
 
 impl ResourceSpec {
     /// Every setting that has a value, as TOML. Plans hash these and show how they change.
@@ -67,7 +67,7 @@ impl ResourceSpec {
         };
         let http = self.as_service().and_then(|service| service.http.as_ref());
         let all = keys.iter().cloned().chain(http.into_iter().flat_map(http_keys));
-        all.filter_map(|(key, value)| Some((key, value?))).collect()
+        all.filter_map(|(key, value)| Some((key, value?))).collect_tree()
     }
 }
 

@@ -12,6 +12,7 @@ use core::net::{IpAddr, SocketAddr};
 use crate::{
     desired::NodeSpec,
     id::{ResourceId, ResourceName},
+    util::tree::CollectTree as _,
 };
 
 /// A declared volume as one group mounts it.
@@ -125,6 +126,6 @@ impl NodeSpec {
         let volumes = self.volume_mounts().into_iter().map(|mount| ResourceId::volume(mount.name));
         let networks = self.network_attachments().into_iter().map(|n| ResourceId::network(n.name));
         let services = self.services_used().into_iter().map(ResourceId::service);
-        volumes.chain(networks).chain(services).collect()
+        volumes.chain(networks).chain(services).collect_tree()
     }
 }

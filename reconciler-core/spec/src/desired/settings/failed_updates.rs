@@ -1,7 +1,7 @@
 //! Records which groups of a shape were rolled back by the driver, and so differ from what the user
 //! declared.
 
-use crate::{desired::ClusterShape, id::GroupId, redact::Redacted};
+use crate::{desired::ClusterShape, id::GroupId, redact::Redacted, util::tree::CollectTree as _};
 
 impl ClusterShape {
     /// The groups whose update failed and was rolled back, each with the reason.
@@ -15,7 +15,7 @@ impl ClusterShape {
         mut self,
         failed: impl IntoIterator<Item = (GroupId, Redacted)>,
     ) -> Self {
-        self.failed_updates = failed.into_iter().collect();
+        self.failed_updates = failed.into_iter().collect_tree();
         self
     }
 }

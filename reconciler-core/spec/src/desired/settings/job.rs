@@ -10,6 +10,7 @@ use crate::{
     desired::{DesiredNodeShape, NodeSpec, compact_serde::is_default},
     id::{Generation, RevisionDigest},
     time::Millis,
+    util::tree::CollectTree as _,
 };
 
 const JOB_DATA_DIR: &str = "job_data_dir";
@@ -124,7 +125,7 @@ impl NodeSpec {
             labels: spec
                 .declared_labels()
                 .map(|(name, value)| (name.clone(), value.clone()))
-                .collect(),
+                .collect_tree(),
             ..spec.shape.clone()
         };
         let tables = ["for", "networks", "volumes"];

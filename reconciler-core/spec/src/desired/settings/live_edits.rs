@@ -9,6 +9,7 @@ use alloc::{borrow::ToOwned, string::ToString, sync::Arc, vec::Vec};
 use crate::{
     desired::{Amount, ClusterShape, NodeSpec, RunNodeGroupSpec, ShapeError},
     id::GroupId,
+    util::tree::CollectTree as _,
 };
 
 impl NodeSpec {
@@ -134,11 +135,12 @@ impl ClusterShape {
     pub fn scaled_like(&self, live: &Self) -> Result<Self, ShapeError> {
         let Some(requested) = &self.origin().options.scales else { return Ok(self.clone()) };
         let names = self.groups().map(|group| group.group.clone());
-        let removed = names.filter(|name| live.group(name).is_none()).collect();
+        let removed = names.filter(|name| live.group(name).is_none()).collect_tree();
         let powers = live.groups().map(|group| (group.group.clone(), group.power.clone()));
         let mut counts = live.counts();
         counts.extend(requested.clone());
-        let scaled = self.with_power(powers.collect()).without(&removed)?.with_counts(&counts)?;
+        let scaled =
+            self.with_power(powers.collect_tree()).without(&removed)?.with_counts(&counts)?;
         Ok(scaled.with_origin(self.origin().clone()))
     }
 

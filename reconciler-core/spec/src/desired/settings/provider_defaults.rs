@@ -9,6 +9,7 @@ use crate::{
     id::ProviderName,
     redact::Redacted,
     time::Millis,
+    util::tree::CollectTree as _,
 };
 
 /// The values that a file gives a group on each of its providers.
@@ -43,7 +44,7 @@ impl ProviderDefaults {
         Self {
             problem: None,
             workdir: varying(group, others, |it| it.spec.boot.workdir.clone().unwrap_or_default()),
-            settings: keys.filter_map(setting).collect(),
+            settings: keys.filter_map(setting).collect_tree(),
             endpoint_timeout: varying(group, others, |it| it.policy.timeouts.endpoint),
             progress_deadline: varying(group, others, |it| it.policy.update.progress_deadline),
             update_limits: varying(group, others, |it| {

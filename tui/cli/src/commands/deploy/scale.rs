@@ -1,7 +1,7 @@
 //! `levelhead scale`: changes node counts without editing the file.
 
 use driver_protocol::Edit;
-use reconciler_core::id::GroupId;
+use reconciler_core::{id::GroupId, tree::CollectTree as _};
 use tui_session::{
     args::flags::{ChangeFlags, Volumes},
     context::Context,
@@ -24,7 +24,7 @@ pub(crate) async fn run(
     }
     let with_nodes = counts.iter().filter(|(_, count)| *count > 0);
     let with_nodes: Vec<_> = with_nodes.map(|(group, _)| group.clone()).collect();
-    let counts = counts.into_iter().collect();
+    let counts = counts.into_iter().collect_tree();
     // With the edit of a file, `--volumes` would cover more than these groups.
     let built = if data.volumes {
         None

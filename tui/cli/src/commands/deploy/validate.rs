@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
 use driver_config::{ProviderRegistry, Resolved};
-use reconciler_core::{desired::RunNodeGroupSpec, id::GroupId};
+use reconciler_core::{desired::RunNodeGroupSpec, id::GroupId, tree::CollectTree as _};
 use tui_session::{
     args::{global::Global, inputs::ResetFlags},
     config_file::{ConfigFile, Purpose},
@@ -18,7 +18,7 @@ pub(crate) fn run(file: &Path, global: &Global, catalogue: &ProviderRegistry) ->
     let Resolved { loaded, warnings, .. } = config.load(file, catalogue)?.clone();
     let nodes: u64 = loaded.shape.groups().map(|group| u64::from(group.count)).sum();
     let groups = loaded.shape.groups().len();
-    let hooks: BTreeMap<_, Vec<_>> = loaded.shape.groups().filter_map(hooks_of).collect();
+    let hooks: BTreeMap<_, Vec<_>> = loaded.shape.groups().filter_map(hooks_of).collect_tree();
     if global.json {
         print::json(&serde_json::json!({
             "valid": true,

@@ -11,7 +11,7 @@ use driver_config::stand_in;
 use driver_runtime::StartError;
 use executor_source::watch::Patterns;
 use executor_util::{atomic_file, lock_file};
-use reconciler_core::id::GroupId;
+use reconciler_core::{id::GroupId, tree::CollectTree as _};
 use tui_change::other_folder;
 use tui_dev::{
     Scope,
@@ -123,7 +123,7 @@ impl Project {
         scope.excluded = written
             .iter()
             .filter_map(|path| path.canonicalize().ok().or_else(|| real(path)))
-            .collect();
+            .collect_tree();
         Ok(scope)
     }
 }

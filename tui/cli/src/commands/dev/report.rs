@@ -7,7 +7,9 @@ use std::{
 };
 
 use driver_protocol::{NodeView, OutstandingKind, ResourceView, RunView};
-use reconciler_core::{desired::GroupKind, id::LogicalNodeId, resource::ResourceStatus};
+use reconciler_core::{
+    desired::GroupKind, id::LogicalNodeId, resource::ResourceStatus, tree::CollectTree as _,
+};
 use tui_dev::{Watcher, selection::Groups};
 use tui_session::output::{print, resource_text};
 use tui_text::{node_status::NodeStatus, quotes::brief};
@@ -103,7 +105,7 @@ impl Report {
         for line in general.iter().filter(|line| !self.general.contains(*line)) {
             print::note(hints.text(line));
         }
-        self.general = general.into_iter().collect();
+        self.general = general.into_iter().collect_tree();
         for node in view.nodes.iter().filter(|node| project.needed.contains(&node.slot.group)) {
             if let Some(line) = self.news(node) {
                 print::note(hints.text(&line));

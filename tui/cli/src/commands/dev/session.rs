@@ -12,6 +12,7 @@ use driver_runtime::DriverClient;
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec},
     id::{Generation, GroupId, PlanHash},
+    tree::CollectTree as _,
 };
 use tokio::task::JoinSet;
 use tui_dev::{WatchError, Watcher, selection::Groups};
@@ -375,7 +376,7 @@ impl<'a> Session<'a> {
             print::note(format!("{} changed earlier; reloading {}", edit.summary(), edit.group));
         }
         let Some(live) = self.live() else { return Ok(()) };
-        restart(link, &live, &watched.into_iter().map(|edit| edit.group).collect()).await
+        restart(link, &live, &watched.into_iter().map(|edit| edit.group).collect_tree()).await
     }
 
     /// A converted project has no file in which to change a port.

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fs, os::unix::fs::PermissionsExt as _, path::Path};
 
 use executor_util::atomic_file;
-use reconciler_core::id::GroupId;
+use reconciler_core::{id::GroupId, tree::CollectTree as _};
 use tui_session::{
     context::Context,
     output::{
@@ -22,7 +22,7 @@ pub(crate) async fn run(context: &Context, write: bool) -> Outcome {
     let expired = view.outstanding.iter().filter(|one| one.is_expiry());
     let is_expired = |group: &GroupId| expired.clone().any(|one| one.subject == group.as_str());
     let groups = view.groups.iter().filter(|it| declared(&it.group) && !is_expired(&it.group));
-    let counts: BTreeMap<GroupId, u32> = groups.map(|g| (g.group.clone(), g.want)).collect();
+    let counts: BTreeMap<GroupId, u32> = groups.map(|g| (g.group.clone(), g.want)).collect_tree();
     with_counts(context, &counts, write)
 }
 

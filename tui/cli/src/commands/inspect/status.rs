@@ -13,6 +13,7 @@ use driver_runtime::Offline;
 use reconciler_core::{
     desired::{ClusterShape, Scheduled},
     id::GroupId,
+    tree::CollectTree as _,
 };
 use tui_session::{
     args::{flags::FileFlag, global::OutputFormat, selection::Selection},
@@ -224,7 +225,7 @@ fn differs(
         applied.and_then(|it| it.group(&group.group)).is_some_and(|it| it.spec.is_one_off())
     };
     let groups = view.groups.iter().filter(|group| !is_one_off(group));
-    let live = groups.map(|group| (group.group.clone(), live(group))).collect();
+    let live = groups.map(|group| (group.group.clone(), live(group))).collect_tree();
     driver_config::differs(&in_file(&context.loaded.shape), &live)
 }
 
@@ -236,5 +237,5 @@ fn revised(context: &Context, view: &RunView) -> Vec<(GroupId, String, String)> 
     let live = view.groups.iter().map(|group| (group.group.clone(), group.revision.clone()));
     let file = &context.loaded.shape;
     let declared = driver_config::file_revisions(file, context.config.applied().unwrap_or(file));
-    driver_config::revised(&declared, &live.collect())
+    driver_config::revised(&declared, &live.collect_tree())
 }

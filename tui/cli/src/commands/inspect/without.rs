@@ -9,6 +9,7 @@ use reconciler_core::{
     observed::ClusterState,
     placement::loss::{Effect, Fate, Loss, LostVolume, Server},
     time::Timestamp,
+    tree::CollectTree as _,
 };
 use tui_session::{
     context::Context,
@@ -34,7 +35,7 @@ pub(crate) fn run(context: &Context, host: &str) -> Outcome {
     let driver = tui_session::visit::current().map(|visit| visit.server_name.clone());
     let pools = live.placement().pools.values();
     let known: BTreeSet<_> =
-        pools.flat_map(|pool| pool.sites.keys()).chain(&driver).map(String::as_str).collect();
+        pools.flat_map(|pool| pool.sites.keys()).chain(&driver).map(String::as_str).collect_tree();
     if !known.contains(host) {
         let hint = if known.is_empty() {
             "only a provider of kind `ssh` has hosts".to_owned()

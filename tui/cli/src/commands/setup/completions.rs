@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use clap::{Command, CommandFactory as _};
 use clap_complete::Shell;
+use reconciler_core::tree::CollectTree as _;
 use tui_session::output::print;
 
 use crate::args::commands::Cli;
@@ -25,7 +26,7 @@ fn options_with_value(command: &Command) -> BTreeSet<String> {
     let names = args.filter(|arg| !arg.is_hide_set()).flat_map(|arg| {
         [arg.get_long().map(|long| format!("--{long}")), arg.get_short().map(|c| format!("-{c}"))]
     });
-    names.flatten().chain(command.get_subcommands().flat_map(options_with_value)).collect()
+    names.flatten().chain(command.get_subcommands().flat_map(options_with_value)).collect_tree()
 }
 
 /// A copy of `command` without hidden verbs and flags, which `clap_complete` would offer.

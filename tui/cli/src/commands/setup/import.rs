@@ -8,7 +8,10 @@ use std::{
 use clap::Args;
 use driver_config::{ConfigError, Inputs, ProviderRegistry, Source};
 use driver_import::{ImportError, Imported, Note, Rank, Site, Target};
-use reconciler_core::id::{RunName, Uuid};
+use reconciler_core::{
+    id::{RunName, Uuid},
+    tree::CollectTree as _,
+};
 use tui_session::output::{
     exit::{Exit, Failure, Outcome},
     print,
@@ -112,7 +115,7 @@ pub(crate) fn print_notes(notes: &[Note]) {
         print::note(line_of(note));
     }
     if !harmless.is_empty() {
-        let topics: BTreeSet<_> = harmless.iter().map(|note| topic(note)).collect();
+        let topics: BTreeSet<_> = harmless.iter().map(|note| topic(note)).collect_tree();
         let noun = if harmless.len() == 1 { "note" } else { "notes" };
         print::note(format!(
             "{} harmless {noun} ({}); `levelhead import --json` has the details",

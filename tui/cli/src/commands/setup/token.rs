@@ -5,6 +5,7 @@ use std::{collections::BTreeSet, io::ErrorKind, path::PathBuf};
 use clap::Subcommand;
 use driver_api::{Grant, Token, TokenError, Tokens};
 use driver_controller::system_clock;
+use reconciler_core::tree::CollectTree as _;
 use tui_session::{
     args::flags::FileFlag,
     context::Context,
@@ -79,7 +80,7 @@ pub(crate) fn run(context: &Context, verb: &TokenVerb) -> Outcome {
                 .add(name, &secret, *read_only, system_clock()())
                 .map_err(|error| failure(&error))?;
             if !allow.is_empty() {
-                let grants = allow.iter().copied().collect();
+                let grants = allow.iter().copied().collect_tree();
                 let granted = tokens.grant(name, None, grants, system_clock()());
                 granted
                     .inspect_err(|_| drop(tokens.revoke(name)))
@@ -97,7 +98,7 @@ pub(crate) fn run(context: &Context, verb: &TokenVerb) -> Outcome {
         TokenVerb::Grant { name, allow, deny, cert, .. } => {
             let all = tokens.grantees().map_err(|error| failure(&error))?;
             let had = all.into_iter().filter(|it| it.name == *name).flat_map(|it| it.allow);
-            let mut grants: BTreeSet<_> = had.chain(allow.iter().copied()).collect();
+            let mut grants: BTreeSet<_> = had.chain(allow.iter().copied()).collect_tree();
             grants.retain(|grant| !deny.contains(grant));
             let text = format!("the grants of `{name}` are: {}", words(&grants));
             let granted = tokens.grant(name, cert.as_deref(), grants, system_clock()());

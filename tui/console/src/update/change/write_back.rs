@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use driver_protocol::Refusal;
-use reconciler_core::id::GroupId;
+use reconciler_core::{id::GroupId, tree::CollectTree as _};
 
 use super::plan::may_edit;
 use crate::{
@@ -51,7 +51,7 @@ fn send(model: &mut Model) -> Vec<Cmd> {
     let file = model.live.as_deref().and_then(|live| live.file.as_ref());
     let differs = file.iter().flat_map(|file| &file.differs);
     let counts: BTreeMap<GroupId, u32> =
-        differs.map(|(group, _, live)| (group.clone(), *live)).collect();
+        differs.map(|(group, _, live)| (group.clone(), *live)).collect_tree();
     if counts.is_empty() {
         model.flash("the cluster file already has the live counts");
         return Vec::new();

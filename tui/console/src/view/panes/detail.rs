@@ -3,7 +3,9 @@
 use std::collections::BTreeSet;
 
 use driver_protocol::NodeView;
-use reconciler_core::{id::LogicalNodeId, observed::StageName, time::Timestamp};
+use reconciler_core::{
+    id::LogicalNodeId, observed::StageName, time::Timestamp, tree::CollectTree as _,
+};
 use tui_text::{explain_rows, node_status::NodeStatus};
 
 use crate::{
@@ -168,7 +170,7 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
 
 /// True if a running node has had the same stage in all recent passes.
 fn is_at_rest(node: &NodeView) -> bool {
-    let letters: BTreeSet<char> = node.ribbon.trim().chars().collect();
+    let letters: BTreeSet<char> = node.ribbon.trim().chars().collect_tree();
     node.stage == StageName::Dormant && letters.len() == 1
 }
 

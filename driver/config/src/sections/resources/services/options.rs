@@ -6,6 +6,7 @@ use executor_util::atomic_file::if_found;
 use reconciler_core::{
     desired::{HttpOptions, NativeIngress, SecretRef},
     time::Millis,
+    tree::CollectTree as _,
 };
 
 use super::table::span_of;
@@ -111,6 +112,6 @@ pub(super) fn native(section: &Section<'_>, out: &mut Report) -> NativeIngress {
         class: table.text("class", out).map(|class| class.value.to_owned()),
         annotations: annotations
             .map(|(name, text)| (name.value.into(), text.value.into()))
-            .collect(),
+            .collect_tree(),
     }
 }

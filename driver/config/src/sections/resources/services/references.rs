@@ -6,6 +6,7 @@ use executor_util::placeholder::{Address, find};
 use reconciler_core::{
     desired::{ProbeCheck, ProbeKind, RunNodeGroupSpec, ServiceSpec},
     id::ResourceName,
+    tree::CollectTree as _,
 };
 use toml::{Spanned, de::DeValue};
 
@@ -32,7 +33,8 @@ pub(super) fn resolve(
     let specs: Vec<_> = groups.iter().map(|group| group.group.clone()).collect();
     for (group, own) in groups.iter_mut().zip(&specs) {
         let found = texts(own).flat_map(|text| find(text)).filter(|found| !found.doubled);
-        let found: BTreeMap<_, _> = found.filter_map(|it| Some((it.name, it.address()?))).collect();
+        let found: BTreeMap<_, _> =
+            found.filter_map(|it| Some((it.name, it.address()?))).collect_tree();
         let mut used = Vec::new();
         for (written, address) in found {
             let (table, name) = match address {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use reconciler_core::{desired::Backup, id::ResourceName};
+use reconciler_core::{desired::Backup, id::ResourceName, tree::CollectTree as _};
 
 use crate::{
     diagnostics::{
@@ -27,7 +27,7 @@ pub(crate) fn read(root: &Section<'_>, out: &mut Report) -> BTreeMap<ResourceNam
             Section::open(Section::free(value, "", quiet).raw("backup")?, &keys::BACKUP, out);
         Some((name.value.parse().ok()?, backup(&table, out)?))
     });
-    read.collect()
+    read.collect_tree()
 }
 
 fn backup(table: &Section<'_>, out: &mut Report) -> Option<Backup> {

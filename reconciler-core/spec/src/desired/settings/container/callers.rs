@@ -10,6 +10,7 @@ use alloc::{
 use crate::{
     desired::{ClusterShape, GroupKind, RunNodeGroupSpec},
     id::GroupId,
+    util::tree::CollectTree as _,
 };
 
 impl ClusterShape {
@@ -44,7 +45,7 @@ impl ClusterShape {
     #[must_use]
     pub fn with_restarts<'a>(&self, groups: impl IntoIterator<Item = &'a GroupId>) -> Self {
         let restarted = |name: &GroupId| Some((name.clone(), self.group(name)?.power.restarted()));
-        let mut next = self.with_power(groups.into_iter().filter_map(restarted).collect());
+        let mut next = self.with_power(groups.into_iter().filter_map(restarted).collect_tree());
         next.generation = self.generation;
         next
     }
@@ -57,7 +58,7 @@ impl ClusterShape {
         let networks = |group: &RunNodeGroupSpec| -> BTreeSet<_> {
             let owner = group.spec.container().network_owner().and_then(|name| self.group(&name));
             let attachments = owner.map_or(&group.spec, |owner| &owner.spec).network_attachments();
-            attachments.into_iter().map(|attachment| attachment.name).collect()
+            attachments.into_iter().map(|attachment| attachment.name).collect_tree()
         };
         let used = caller.spec.services_used();
         let mut services = self.services().filter(|(name, _)| used.contains(name));

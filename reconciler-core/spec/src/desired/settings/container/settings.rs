@@ -16,6 +16,7 @@ use super::{
 use crate::{
     desired::{BootSpec, NodeSpec, SecretRef},
     id::GroupId,
+    util::tree::CollectTree as _,
 };
 
 /// What runs in front of a container's command.
@@ -152,7 +153,7 @@ impl NodeSpec {
         let text = |key: &str| self.setting(key).map(ToOwned::to_owned);
         let list = |key: &str| words::split(self.setting(key).unwrap_or_default());
         let flag = |key: &str| self.setting(key).map(|value| value == "true");
-        let table = |key| self.settings_in(key).map(|(k, v)| (k.into(), v.into())).collect();
+        let table = |key| self.settings_in(key).map(|(k, v)| (k.into(), v.into())).collect_tree();
         let limits = |(name, text): (&str, &str)| {
             let (soft, hard) = text.split_once(':')?;
             Some((name.to_owned(), (soft.parse().ok()?, hard.parse().ok()?)))
@@ -166,10 +167,13 @@ impl NodeSpec {
             network_mode: text("networks"),
             hostname: text("hostname"),
             runtime: text("runtime"),
-            mounts: self.settings_in("mounts").filter_map(ContainerMount::from_stored).collect(),
-            secret_files: self.secret_files().collect(),
+            mounts: self
+                .settings_in("mounts")
+                .filter_map(ContainerMount::from_stored)
+                .collect_tree(),
+            secret_files: self.secret_files().collect_tree(),
             sysctls: table("sysctls"),
-            ulimits: self.settings_in("ulimits").filter_map(limits).collect(),
+            ulimits: self.settings_in("ulimits").filter_map(limits).collect_tree(),
             shm_size: self.setting("shm_size").and_then(|s| s.strip_suffix('B')?.parse().ok()),
             cap_add: list("cap_add"),
             cap_drop: list("cap_drop"),
