@@ -8,6 +8,7 @@ use std::{
 use driver_controller::Archives;
 use driver_protocol::utc_second;
 use executor_plugin::permit::Permit;
+use executor_util::task::spawn_blocking;
 use executor_volume::ArchiveInfo;
 use reconciler_core::{
     backup::{ArchiveQuality, NewestBackup},
@@ -16,7 +17,7 @@ use reconciler_core::{
     run_record::{CopyReport, RunRecord, VolumeWork},
     time::Timestamp,
 };
-use tokio::{process::Command, task::spawn_blocking};
+use tokio::process::Command;
 
 use crate::{
     after::{self, AfterError},

@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use driver_controller::Controller;
 use executor_plugin::{AccessError, ExecCall, ExecIo, ExecOutput, NodeRef, Provider};
+use executor_util::task;
 use reconciler_core::{
     backup,
     desired::VolumeAccess,
@@ -82,7 +83,7 @@ impl Before {
             clippy::disallowed_methods,
             reason = "it ends the command once a cancelled backup closes its output"
         )]
-        let command = tokio::spawn(async move { self.provider.exec(&self.call, io).await });
+        let command = task::spawn(async move { self.provider.exec(&self.call, io).await });
         let mut errors = Vec::new();
         let finished = async {
             while let Some(chunk) = output.recv().await {

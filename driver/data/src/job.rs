@@ -5,12 +5,13 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use driver_controller::{Archives, options::Options};
 use driver_work::{Task, Wake};
 use executor_plugin::permit::Permit;
+use executor_util::task::spawn_blocking;
 use executor_volume::{SavedCopy, Volume, VolumeError, VolumeStore};
 use reconciler_core::{
     desired::ClusterShape,
     run_record::{CopyReport, DataAction, RunRecord, VolumeAction, VolumeWork},
 };
-use tokio::{sync::Notify, task::spawn_blocking, time::Instant};
+use tokio::{sync::Notify, time::Instant};
 
 use crate::{
     archive,

@@ -4,7 +4,7 @@
 //! gets a [`VolumeReader`] and [`list_slot_data`], which change nothing.
 //!
 //! May depend on: `driver-controller`, `driver-protocol`, `driver-work`, `executor-plugin`,
-//! `executor-volume`, `reconciler-core`.
+//! `executor-util`, `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod after;

@@ -9,9 +9,9 @@ use executor_util::{
     atomic_file::if_found,
     documents::{Attachment, Documents, Files, attach},
     error::chain,
+    task::spawn_blocking,
 };
 use reconciler_core::{id::IdError, redact::Redacted};
-use tokio::task::spawn_blocking;
 
 use crate::record::{self, Record};
 

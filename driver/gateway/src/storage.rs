@@ -6,7 +6,7 @@ use driver_work::Task;
 use executor_gateway::protocol::Pem;
 use executor_plugin::permit::Permit;
 use executor_proxy::gateway_status::GatewayStatus;
-use executor_util::documents::Documents;
+use executor_util::{documents::Documents, task::spawn_blocking};
 use reconciler_core::{id::Uuid, tree::CollectTree as _};
 
 use crate::{certificates, machine::Machine};
@@ -41,7 +41,7 @@ where
     T: Send + 'static,
     E: From<io::Error> + Send + 'static,
 {
-    Box::pin(async move { tokio::task::spawn_blocking(job).await.map_err(io::Error::from)? })
+    Box::pin(async move { spawn_blocking(job).await.map_err(io::Error::from)? })
 }
 
 impl Storage for Disk {

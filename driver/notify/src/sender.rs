@@ -4,7 +4,7 @@ use std::{error::Error, net::IpAddr, path::PathBuf, time::Duration};
 
 use driver_controller::notifications::Notification;
 use executor_secret::Secrets;
-use executor_util::user_command::UserCommand;
+use executor_util::{task::spawn_blocking, user_command::UserCommand};
 use reconciler_core::{
     desired::{NotifyEvent, Webhook},
     id::{RunName, Uuid},
@@ -12,7 +12,6 @@ use reconciler_core::{
 };
 use reqwest::{Client, Url, redirect::Policy};
 use serde_json::json;
-use tokio::task::spawn_blocking;
 use tokio_rustls::rustls::crypto::ring;
 
 use crate::channel::Receiver;

@@ -6,7 +6,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use executor_util::{documents::Documents, mutex::locked};
+use executor_util::{documents::Documents, mutex::locked, task::spawn_blocking};
 use reconciler_core::{desired::Notify, redact::Redacted};
 use tokio::{
     sync::watch,
@@ -114,7 +114,7 @@ impl Worker {
         work: impl FnOnce(&Documents) -> io::Result<T> + Send + 'static,
     ) -> Result<T, String> {
         let queue = self.queue.clone();
-        let done = tokio::task::spawn_blocking(move || work(&queue)).await;
+        let done = spawn_blocking(move || work(&queue)).await;
         let done = done.unwrap_or_else(|crash| Err(crash.into()));
         done.map_err(|error| format!("the journal failed: {error}"))
     }

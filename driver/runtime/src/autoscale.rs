@@ -9,12 +9,12 @@ use std::{
 use driver_api::mailbox::message::Message;
 use executor_proxy::service::Services;
 use executor_secret::Secrets;
-use executor_util::user_command::UserCommand;
-use reconciler_core::{desired::Autoscale, id::GroupId, observed::LoadReading};
-use tokio::{
-    sync::mpsc::UnboundedSender,
-    task::{JoinSet, spawn_blocking},
+use executor_util::{
+    task::{SpawnBoxed as _, spawn_blocking},
+    user_command::UserCommand,
 };
+use reconciler_core::{desired::Autoscale, id::GroupId, observed::LoadReading};
+use tokio::{sync::mpsc::UnboundedSender, task::JoinSet};
 
 use crate::context::Context;
 
@@ -103,7 +103,7 @@ impl Sampler {
                 for (group, settings) in shape.autoscaled() {
                     tasks.entry(group.clone()).or_insert_with(|| {
                         let mut task = JoinSet::new();
-                        task.spawn(self.clone().follow(group.clone(), settings.clone()));
+                        task.spawn_boxed(self.clone().follow(group.clone(), settings.clone()));
                         (settings.clone(), task)
                     });
                 }

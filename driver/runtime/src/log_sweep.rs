@@ -7,6 +7,7 @@ use std::{
 
 use checkpoint::local::paths::StatePaths;
 use executor_output::{prune_archives, prune_daily_logs};
+use executor_util::task::spawn_blocking;
 use reconciler_core::{
     desired::{Retention, RetentionLimit},
     time::Millis,
@@ -36,7 +37,7 @@ impl LogSweep {
         }
         self.last = Some((retention, now));
         let paths = self.paths.clone();
-        drop(tokio::task::spawn_blocking(move || {
+        drop(spawn_blocking(move || {
             if let Err(error) = sweep(&paths, &retention) {
                 tracing::warn!(%error, "cannot apply [retention] to the log files");
             }

@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, mem, panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
 use executor_plugin::permit::{CancelOnDrop, Permit};
+use executor_util::task::SpawnBoxed as _;
 use futures_util::FutureExt as _;
 use tokio::{sync::oneshot, task::JoinSet, time::Instant};
 
@@ -101,7 +102,7 @@ impl<D: Driver, W: Work<D>> Lane<D, W> {
         let (sender, result) = oneshot::channel();
         let cancel = permit.cancel_on_drop();
         let mut tasks = JoinSet::new();
-        tasks.spawn(async move {
+        tasks.spawn_boxed(async move {
             // Sending fails only if the item was cancelled.
             drop(sender.send(run(task, &permit, W::TIME_MAX).await));
             wake();

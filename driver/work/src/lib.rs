@@ -7,7 +7,7 @@
 //! A kind of work implements [`Work`], and is registered with the [`Runner`]. It has no task, timer
 //! or message of its own. `lane` runs one kind.
 //!
-//! May depend on: `executor-plugin`, `reconciler-core`.
+//! May depend on: `executor-plugin`, `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod lane;

@@ -10,6 +10,7 @@ use std::{
     time::Duration,
 };
 
+use executor_util::task::SpawnBoxed as _;
 use reconciler_model::id::{Fence, SessionId};
 use ring::rand::{SecureRandom as _, SystemRandom};
 use tokio::{
@@ -161,7 +162,7 @@ impl Connection {
         for address in self.settings.driver.split(',') {
             let (address, name) = (address.to_owned(), self.settings.name.clone());
             let connector = TlsConnector::from(std::sync::Arc::clone(&self.settings.tls));
-            tries.spawn(async move {
+            tries.spawn_boxed(async move {
                 let stream = TcpStream::connect(address).await?;
                 stream.set_nodelay(true)?;
                 connector.connect(name, stream).await

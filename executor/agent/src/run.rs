@@ -6,6 +6,7 @@
 use std::{ffi::OsString, io, time::Duration};
 
 use executor_os::descendants::{DAEMONIZED, adopt_orphans, descendants};
+use executor_util::task::SpawnBoxed as _;
 use reconciler_model::{desired::ProbeOptions, effect::ExitStatus, observed::SessionStage};
 use rustix::process::{Signal, getpid, kill_process};
 use tokio::{
@@ -74,7 +75,7 @@ pub async fn run(settings: Settings, argv: &[OsString]) -> Result<Ended, AgentEr
     let (sender, events) = unbounded_channel();
     let (node, options) = (settings.node.clone(), settings.options);
     let mut connection = JoinSet::new();
-    connection.spawn(Connection::new(settings, sender).run());
+    connection.spawn_boxed(Connection::new(settings, sender).run());
     let agent = Agent {
         signals,
         events,

@@ -19,6 +19,7 @@ use executor_os::{
     executable,
     tag::{Role, Tag},
 };
+use executor_util::task::SpawnBoxed as _;
 use reconciler_model::{desired::ProbeCheck, effect::ExitStatus, observed::ProbeAnswer};
 use rustix::process::{Signal, getpid, kill_process};
 use tokio::{sync::oneshot, task::JoinSet, time::timeout};
@@ -61,10 +62,18 @@ impl Workload {
         let mut started = children.start(&mut command)?;
         let (mut pumps, out, err) = (JoinSet::new(), Tail::default(), Tail::default());
         if let Some(pipe) = started.child.stdout.take() {
-            pumps.spawn(forward_output(OwnedFd::from(pipe), tokio::io::stdout(), out.clone()));
+            pumps.spawn_boxed(forward_output(
+                OwnedFd::from(pipe),
+                tokio::io::stdout(),
+                out.clone(),
+            ));
         }
         if let Some(pipe) = started.child.stderr.take() {
-            pumps.spawn(forward_output(OwnedFd::from(pipe), tokio::io::stderr(), err.clone()));
+            pumps.spawn_boxed(forward_output(
+                OwnedFd::from(pipe),
+                tokio::io::stderr(),
+                err.clone(),
+            ));
         }
         Ok(Self {
             group: started.group,
@@ -130,7 +139,7 @@ impl Probes {
         let time = Duration::from_millis(timeout_ms);
         let ProbeCheck::Exec { argv } = &check else {
             let endpoint = node.endpoint.clone();
-            self.0.spawn(async move {
+            self.0.spawn_boxed(async move {
                 // The agent has the node's secrets in its environment, so none is sent with the
                 // request.
                 let options = match with_secrets(&options, |name| std::env::var(name).ok()) {
@@ -156,7 +165,7 @@ impl Probes {
             command.envs(tag.variable());
             tag.lend(|| children.start(&mut command))
         });
-        self.0.spawn(async move {
+        self.0.spawn_boxed(async move {
             let started = match started {
                 Ok(started) => started,
                 Err(error) => {

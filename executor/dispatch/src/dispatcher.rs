@@ -14,7 +14,7 @@ use std::{
 
 use executor_plugin::{Preflight, Provider};
 use executor_secret::Secrets;
-use executor_util::mutex::locked;
+use executor_util::{mutex::locked, task};
 use reconciler_model::{
     desired::EffectLimits,
     durable::Durable,
@@ -140,7 +140,7 @@ impl Dispatcher {
             Admission::InFlight => return,
             Admission::Done(report) => {
                 let shared = Arc::clone(shared);
-                tokio::spawn(async move { (shared.report)(Report::Effect(*report)) });
+                task::spawn(async move { (shared.report)(Report::Effect(*report)) });
                 return;
             }
             Admission::Reused => definite(
@@ -220,7 +220,7 @@ impl Shared {
         let kind = job.queue_kind();
         if throttled.queue(kind).push(job) {
             let (shared, throttled) = (Arc::clone(self), Arc::clone(throttled));
-            tokio::spawn(async move { shared.run_queue(&throttled, kind).await });
+            task::spawn(async move { shared.run_queue(&throttled, kind).await });
         }
     }
 
@@ -269,20 +269,20 @@ impl Shared {
     /// large as the largest.
     fn start(self: Arc<Self>, throttled: Arc<ThrottledProvider>, job: Job, permits: Held) {
         match job {
-            Job::Effect(intent) => tokio::spawn(async move {
+            Job::Effect(intent) => task::spawn(async move {
                 let _held = permits;
                 let (result, look) = perform(&self, &throttled, &intent).await;
                 self.finish(&Identity::of(&intent), result, look);
             }),
-            Job::List => tokio::spawn(async move {
+            Job::List => task::spawn(async move {
                 let _held = permits;
                 inspect::list(&self, &throttled).await;
             }),
-            Job::Inspect { slot, attempt, lease } => tokio::spawn(async move {
+            Job::Inspect { slot, attempt, lease } => task::spawn(async move {
                 let _held = permits;
                 inspect::attempt(&self, &throttled, slot, attempt, lease).await;
             }),
-            Job::LastLines { slot, attempt, session, lease } => tokio::spawn(async move {
+            Job::LastLines { slot, attempt, session, lease } => task::spawn(async move {
                 let _held = permits;
                 inspect::last_lines(&self, &throttled, slot, attempt, session, lease).await;
             }),
@@ -309,7 +309,7 @@ impl Shared {
     /// may hold a lock that the sink needs.
     fn reject(self: &Arc<Self>, identity: Identity, failure: EffectFailure) {
         let shared = Arc::clone(self);
-        tokio::spawn(async move { shared.finish(&identity, Err(failure), None) });
+        task::spawn(async move { shared.finish(&identity, Err(failure), None) });
     }
 
     fn count_in_flight(&self, provider: &ProviderName) {

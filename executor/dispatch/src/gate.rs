@@ -5,6 +5,7 @@
 use std::sync::{Arc, atomic::Ordering};
 
 use executor_proxy::service::Services;
+use executor_util::task;
 use reconciler_model::effect::Intent;
 
 use super::{dispatcher::Dispatcher, shared::Shared};
@@ -46,7 +47,7 @@ impl Shared {
             self.has_freed_permit.store(true, Ordering::SeqCst);
         }
         let shared = Arc::clone(self);
-        tokio::spawn(async move {
+        task::spawn(async move {
             let closing = shared.closing.notified();
             if !shared.is_closed() {
                 tokio::select! {

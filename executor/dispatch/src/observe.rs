@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use executor_util::task;
 use reconciler_model::{
     effect::{Inspection, Listing},
     id::{AttemptId, Fence, LogicalNodeId, ProviderName, SessionId},
@@ -135,7 +136,7 @@ impl Dispatcher {
         let (slot, lease, workload, key) = (slot.clone(), lease.clone(), workload.clone(), key());
         let provider = Arc::clone(&throttled.provider);
         let watched = WatchGuard { shared: Arc::clone(&self.shared), key };
-        tokio::spawn(async move {
+        task::spawn(async move {
             let Some(end) = provider.watch(&lease, &workload) else { return };
             let exit = end.await;
             // Unregister first, because the receiver of the report may ask for a new watch.
@@ -170,7 +171,7 @@ impl Drop for WatchGuard {
 impl Shared {
     fn report_later(self: &Arc<Self>, report: Report) {
         let shared = Arc::clone(self);
-        tokio::spawn(async move { (shared.report)(report) });
+        task::spawn(async move { (shared.report)(report) });
     }
 
     fn watched(&self) -> MutexGuard<'_, HashSet<WatchKey>> {

@@ -8,7 +8,7 @@ use std::{
 
 use executor_plugin::{EffectContext, Provider, SessionSink, StartRequest};
 use executor_proxy::service::has_addresses;
-use executor_util::mutex::locked;
+use executor_util::{mutex::locked, task};
 use reconciler_model::{
     effect::{
         Action, ActionKind, Certainty, CommandKind, EffectFailure, EffectOutcome, EffectResult,
@@ -134,7 +134,7 @@ async fn effect(
         Finish::TimedOut(rest) => {
             // Let the call finish in the background, since cancelling could leave it half done. Its
             // result is dropped.
-            tokio::spawn(rest);
+            task::spawn(rest);
             let text = format!("timed out after {}", executor_util::duration::shown(timeout));
             Err(ambiguous(FailureClass::TimedOut, &text))
         }

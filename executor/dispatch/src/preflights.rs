@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, future::ready, sync::Arc};
 
 use executor_plugin::{BoxFuture, Preflight, Provider};
 use executor_secret::{Missing, Secrets};
+use executor_util::task::spawn_blocking;
 use reconciler_model::{
     desired::{BootSpec, DesiredNodeShape},
     effect::{
@@ -109,7 +110,7 @@ impl Preflight for SecretsReadable {
 /// Reads the secrets on a blocking thread. A missing one needs an operator, so it is reported as an
 /// `Auth` failure.
 async fn check_secrets(secrets: Secrets, boot: BootSpec) -> Result<(), EffectFailure> {
-    let reading = tokio::task::spawn_blocking(move || secrets.refresh(&boot).map(drop));
+    let reading = spawn_blocking(move || secrets.refresh(&boot).map(drop));
     match within(INSPECT_TIMEOUT, reading).await {
         Finish::Done(Ok(Ok(()))) => Ok(()),
         Finish::Done(Ok(Err(missing))) => {

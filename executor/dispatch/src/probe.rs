@@ -10,6 +10,7 @@ use std::{
 use executor_kit::probe::{Route, over_network, port_number, secret_names, with_secrets};
 use executor_plugin::{FailedProbe, INDIRECT_PORTS, ProbeCall};
 use executor_secret::{Missing, Secrets};
+use executor_util::task::{self, spawn_blocking};
 use reconciler_model::{
     desired::{BootSpec, Probe, ProbeCheck, ProbeKind, ProbeOptions},
     effect::NodeRequest,
@@ -71,7 +72,7 @@ impl Dispatcher {
         if shared.is_closed() {
             return;
         }
-        tokio::spawn(async move {
+        task::spawn(async move {
             let answer = match shared.providers.get(&probing.provider).cloned() {
                 Some(throttled) => run_probe(&shared, &throttled, &probing, options).await,
                 None => unknown("the provider does not exist"),
@@ -189,7 +190,7 @@ async fn filled(
     }
     let mut secret_env = boot.secret_env.clone();
     secret_env.retain(|name, _| secret_names(&options).any(|used| used == name));
-    let read = tokio::task::spawn_blocking(move || {
+    let read = spawn_blocking(move || {
         let boot = BootSpec { secret_env, ..BootSpec::default() };
         let values = secrets.resolve(&boot).map_err(|missing| Missing::summary(&missing))?;
         with_secrets(&options, |name| Some(values.get(name)?.expose().to_owned()))

@@ -8,6 +8,7 @@ use executor_plugin::{
     NodeRef, ProbeCall, ProviderPlugin, ProvisionPlugin, PullProgress, Replaced, ResourceDirectory,
     SessionSink, StartRequest, Stopped, Usage, UsageSample, Warning, Warnings, gpus,
 };
+use executor_util::task;
 use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, ExitStatus, HookRun, Inspection, Listing, NodeRequest},
@@ -69,7 +70,7 @@ impl DockerPlugin {
     /// Updates the tags of locked images in the background.
     fn update_pins(&self) {
         let provider = Arc::clone(&self.provider);
-        tokio::spawn(async move { provider.pins.update(&provider).await });
+        task::spawn(async move { provider.pins.update(&provider).await });
     }
 }
 

@@ -8,6 +8,7 @@ use std::{
 
 use bollard::models::{ContainerSummary, HealthStatusEnum};
 use executor_plugin::Warning;
+use executor_util::task::spawn_blocking;
 use reconciler_model::{drift::DriftKind, id::Uuid, observed::LeaseId};
 
 use super::{
@@ -53,7 +54,7 @@ pub(super) async fn collect(
         }
     }
     let archives = Archives::new(&provider.env.state_dir);
-    let kept = tokio::task::spawn_blocking(move || archives.warnings()).await;
+    let kept = spawn_blocking(move || archives.warnings()).await;
     match kept.unwrap_or_else(|crash| Err(crash.into())) {
         Ok(kept) => warnings.extend(kept),
         Err(error) => tracing::warn!(%error, "cannot list the files of removed containers"),

@@ -14,13 +14,10 @@ use executor_proxy::{
     daemon::client::{exchange, with_retries},
     parts::bind,
 };
-use executor_util::atomic_file::if_found;
+use executor_util::{atomic_file::if_found, task::spawn_blocking};
 use executor_volume::create_private_dir;
 use reconciler_model::id::Uuid;
-use tokio::{
-    task::spawn_blocking,
-    time::{sleep, timeout},
-};
+use tokio::time::{sleep, timeout};
 
 use crate::{
     entry::GATEWAY,

@@ -9,7 +9,7 @@ use std::{
 };
 
 use executor_proxy::parts::{ACCEPT_PAUSE, bind, log, receive_socket, send_socket};
-use executor_util::mutex::locked;
+use executor_util::{mutex::locked, task};
 use reconciler_model::desired::PortSpec;
 use tokio::{
     io::AsyncWriteExt as _,
@@ -172,7 +172,7 @@ impl Listeners {
                 }
                 let served = serve(stream, from);
                 let open = shared.connection();
-                tokio::spawn(async move { drop((served.await, open)) });
+                task::spawn(async move { drop((served.await, open)) });
             }
         });
         log(format_args!("listening on {address}"));

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, io, net::SocketAddr, sync::Arc};
 
 use executor_proxy::parts::{ACCEPT_PAUSE, keep_alive, receive_socket, run_session};
+use executor_util::task;
 use tokio::{
     io::AsyncWriteExt as _,
     net::{TcpStream, UnixListener, UnixStream},
@@ -13,7 +14,7 @@ use crate::{protocol::Entry, state::Shared};
 pub(crate) async fn accept(relays: UnixListener, shared: Arc<Shared>) {
     loop {
         match relays.accept().await {
-            Ok((relay, _)) => drop(tokio::spawn(serve(relay, Arc::clone(&shared)))),
+            Ok((relay, _)) => drop(task::spawn(serve(relay, Arc::clone(&shared)))),
             Err(_) => tokio::time::sleep(ACCEPT_PAUSE).await,
         }
     }

@@ -17,6 +17,7 @@ use executor_proxy::{
     parts::log,
     relay::GATEWAY_SOCKET,
 };
+use executor_util::task;
 use tokio::{
     io::AsyncWriteExt as _,
     net::{UnixListener, UnixStream},
@@ -81,7 +82,7 @@ impl Server {
         let mut replaced_at = None;
         while let Some(event) = control.next(&self.stop).await {
             match event {
-                Event::Connection(stream) => drop(tokio::spawn(Arc::clone(&self).answer(stream))),
+                Event::Connection(stream) => drop(task::spawn(Arc::clone(&self).answer(stream))),
                 Event::Tick => {
                     let mut state = self.state.lock().await;
                     let socket_file = control.socket_file();

@@ -13,13 +13,10 @@ use executor_remote::wire::{
     peer::{Receiver, Sender},
     transfer,
 };
-use executor_util::disk::LeavingReserve;
+use executor_util::{disk::LeavingReserve, task::spawn_blocking};
 use executor_volume::{ArchiveInfo, NewArchive, create_private_dir, error::cannot};
 use serde_json::Value;
-use tokio::{
-    fs::{self, File},
-    task::spawn_blocking,
-};
+use tokio::fs::{self, File};
 
 use super::effects::reply;
 

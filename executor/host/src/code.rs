@@ -15,12 +15,11 @@ use executor_remote::wire::{
     peer::{Receiver, Sender},
 };
 use executor_source::{id_of, tree_of};
-use executor_util::boot_files::bundle_id;
+use executor_util::{boot_files::bundle_id, task::spawn_blocking};
 use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, FailureClass},
 };
-use tokio::task::spawn_blocking;
 
 use super::providers::Host;
 

@@ -18,10 +18,12 @@ use executor_remote::wire::{
     transfer::{self, receive_json, send_json},
 };
 use executor_source::Store;
-use executor_util::atomic_file::{self, PRIVATE, write_private};
+use executor_util::{
+    atomic_file::{self, PRIVATE, write_private},
+    task::spawn_blocking,
+};
 use executor_volume::{create_private_dir, error::cannot};
 use reconciler_model::effect::FailureClass;
-use tokio::task::spawn_blocking;
 
 use super::providers::Host;
 

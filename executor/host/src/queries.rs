@@ -9,6 +9,7 @@ use executor_plugin::{
     AccessError, DataStore, Exit, NodeRef, Replaced, SlotData, UsageSample, Warning, gpus,
 };
 use executor_remote::wire::{calls::Query, frame::Refusal};
+use executor_util::task::spawn_blocking;
 use reconciler_model::{
     effect::{Inspection, Listing},
     id::{AttemptId, LogicalNodeId},
@@ -53,7 +54,7 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
             paths.splice(..0, own.map(Into::into));
             paths.push("/var/lib/docker".into());
             reply(
-                tokio::task::spawn_blocking(move || executor_util::disk::measure(&paths))
+                spawn_blocking(move || executor_util::disk::measure(&paths))
                     .await
                     .map_err(io::Error::from)?,
             )

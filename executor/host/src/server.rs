@@ -8,6 +8,7 @@ use executor_remote::wire::{
     peer::{Ends, Peer, Receiver, Sender, parse},
     pipes,
 };
+use executor_util::task;
 use serde_json::Value;
 use tokio::{
     runtime::{Builder, Handle},
@@ -61,7 +62,7 @@ async fn run(bulk: &Handle) -> io::Result<()> {
         None => {
             let result = parse(request).and_then(|hello| welcome(hello, &mut host));
             let result = result.map_err(Refusal::from).and_then(reply);
-            tokio::spawn(async move { ends.sender.end(result).await });
+            task::spawn(async move { ends.sender.end(result).await });
         }
     };
     tokio::select! {
@@ -114,7 +115,7 @@ fn accept(host: &Arc<Host>, request: Value, ends: Ends, bulk: &Handle, busy: mps
         let (Ends { sender, mut receiver, closed }, _busy) = (ends, busy);
         let to = sender.clone();
         let mut work =
-            tokio::spawn(
+            task::spawn(
                 async move { (execute(&host, call, (&to, &mut receiver)).await, receiver) },
             );
         tokio::select! {
@@ -130,7 +131,7 @@ fn accept(host: &Arc<Host>, request: Value, ends: Ends, bulk: &Handle, busy: mps
             }
         }
     };
-    drop(if is_stream { bulk.spawn(task) } else { tokio::spawn(task) });
+    drop(if is_stream { bulk.spawn(task) } else { task::spawn(task) });
 }
 
 fn notify(host: &Host, call: &Call) -> io::Result<()> {

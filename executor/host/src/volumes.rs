@@ -13,7 +13,7 @@ use executor_remote::wire::{
     peer::{Receiver, Sender},
     transfer,
 };
-use executor_util::disk::has_ample_room;
+use executor_util::{disk::has_ample_room, task::spawn_blocking};
 use executor_volume::{
     NotKept, RemoteRestore, Volume, VolumeError, VolumeStore, create_private_dir,
 };
@@ -41,7 +41,7 @@ fn store(runner: &Runner) -> io::Result<VolumeStore> {
 }
 
 async fn blocking<T: Send + 'static>(job: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
-    Ok(tokio::task::spawn_blocking(job).await?)
+    Ok(spawn_blocking(job).await?)
 }
 
 /// The provider that has `volume`, or else the one that its users need.

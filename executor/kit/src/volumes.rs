@@ -3,6 +3,7 @@
 use std::sync::OnceLock;
 
 use executor_plugin::{BoxFuture, ResourceCall, ResourceDirectory, ResourceHandler};
+use executor_util::task::spawn_blocking;
 use executor_volume::{Lock, Volume, VolumeError, VolumeStore, error::class_of};
 use reconciler_model::{
     desired::{NodeSpec, VolumeMount},
@@ -55,7 +56,7 @@ impl Volumes {
             return Err(failure(&VolumeError::Invalid(format!("{} is no volume", call.record.id))));
         };
         let store = self.store.clone();
-        let done = tokio::task::spawn_blocking(move || job(&store, &volume)).await;
+        let done = spawn_blocking(move || job(&store, &volume)).await;
         done.unwrap_or_else(|crash| Err(failure(&VolumeError::Io(crash.into()))))
     }
 }

@@ -2,7 +2,10 @@
 
 use std::{io, path::Path, time::Duration};
 
-use executor_util::user_command::{CommandError, UserCommand};
+use executor_util::{
+    task::spawn_blocking,
+    user_command::{CommandError, UserCommand},
+};
 use reconciler_model::observed::GpuSurvey;
 
 use crate::traits::{NodeRef, UsageSample};
@@ -65,7 +68,7 @@ fn add<'a>(sample: &mut UsageSample, devices: impl Iterator<Item = &'a Device> +
 }
 
 async fn query(timeout: Duration) -> Result<Vec<Device>, CommandError> {
-    let run = tokio::task::spawn_blocking(move || {
+    let run = spawn_blocking(move || {
         let (argv, dir) = (&QUERY.map(String::from), Path::new("/"));
         UserCommand { argv, dir, env: &[], input: &[], keeps_output: true, timeout }.run()
     });

@@ -12,6 +12,7 @@ use executor_plugin::{
     ProviderEnv, ProviderPlugin, ProvisionPlugin, ResourceDirectory, SessionSink, StageSink,
     StartRequest, Stopped, Usage, UsageSample, Warning, Warnings, gpus, permit::Permit,
 };
+use executor_util::task::spawn_blocking;
 use reconciler_model::{
     effect::{EffectFailure, ExitStatus, FailureClass, HookRun, Inspection, Listing, NodeRequest},
     id::{AttemptId, Fence, LogicalNodeId, Uuid},
@@ -98,7 +99,7 @@ fn on_blocking_thread<T: Send + 'static>(
 ) -> oneshot::Receiver<T> {
     let provider = Arc::clone(provider);
     let (sender, result) = oneshot::channel();
-    drop(tokio::task::spawn_blocking(move || {
+    drop(spawn_blocking(move || {
         // The caller may have stopped waiting.
         drop(sender.send(job(&provider)));
     }));

@@ -12,6 +12,7 @@ use std::{
     time::Duration,
 };
 
+use executor_util::task;
 use reconciler_model::desired::PortSpec;
 use rustix::{
     net::sockopt,
@@ -141,7 +142,7 @@ async fn accept(
             Err(_none_left) => wait_for_permit(&pool, &permits, &ran_out).await,
         };
         let pool = Arc::clone(&pool);
-        tokio::spawn(async move {
+        task::spawn(async move {
             session::run(client, &pool).await;
             drop(permit);
         });

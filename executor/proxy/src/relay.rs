@@ -27,7 +27,7 @@ use std::{
 };
 
 use executor_os::{fd_limit, ports::free_ports};
-use executor_util::lock_file;
+use executor_util::{lock_file, task};
 use tokio::{
     io::{AsyncReadExt as _, copy_bidirectional},
     net::{TcpStream, UnixStream},
@@ -114,7 +114,7 @@ pub async fn serve() -> io::Result<()> {
         tokio::select! {
             _ = checks.tick() => {}
             accepted = listener.accept() => match accepted {
-                Ok((client, _)) => drop(tokio::spawn(pass_on(client))),
+                Ok((client, _)) => drop(task::spawn(pass_on(client))),
                 // There may be no descriptor left.
                 Err(_) => sleep(PAUSE).await,
             },

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use executor_util::{atomic_file, json_lines};
+use executor_util::{atomic_file, json_lines, task};
 use reconciler_model::id::Fence;
 use serde::{Deserialize, Serialize};
 use tokio::{
@@ -90,7 +90,7 @@ impl Server {
         Trouble::clear();
         while let Some(event) = control.next(&self.stop).await {
             match event {
-                Event::Connection(stream) => drop(tokio::spawn(Arc::clone(&self).answer(stream))),
+                Event::Connection(stream) => drop(task::spawn(Arc::clone(&self).answer(stream))),
                 Event::Tick => {
                     let mut state = self.state.lock().await;
                     state.check(&self.pool);
@@ -125,7 +125,7 @@ impl Server {
             }
         }
         if let (Command::Listen(address), Reply::Done) = (command, reply) {
-            tokio::spawn(Arc::clone(&self).take_port(address));
+            task::spawn(Arc::clone(&self).take_port(address));
         }
         let sent = json_lines::send(&mut stream, &reply).await;
         if (command, reply) == (Command::Stop, Reply::Done) {

@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use executor_plugin::{AccessError, LogRequest, LogSender, NodeRef, UsageSample};
 use executor_remote::host_of;
+use executor_util::task::SpawnBoxed as _;
 use reconciler_model::{
     effect::{Inspection, Listing},
     id::{AttemptId, LogicalNodeId, Uuid},
@@ -52,7 +53,7 @@ pub(super) async fn list(hosts: &Hosts, run: Uuid) -> Listing {
 async fn listings(hosts: &Hosts, run: Uuid) -> Vec<Listing> {
     let (began, mut calls) = (Instant::now(), JoinSet::new());
     for (nth, host) in hosts.iter().cloned().enumerate() {
-        calls.spawn(async move { (nth, host.provider.list_owned(run).await) });
+        calls.spawn_boxed(async move { (nth, host.provider.list_owned(run).await) });
     }
     let mut found: Vec<Option<Listing>> = hosts.iter().map(|_| None).collect();
     loop {
@@ -149,7 +150,7 @@ pub(super) async fn logs(
         if asked.insert(Arc::clone(&host.name)) {
             request.attempts.retain(|node| host_of(&node.lease) == Some(&host.name));
             let (provider, sink) = (Arc::clone(&host.provider), sink.clone());
-            readers.spawn(async move { (provider.logs(&request, sink).await, needed) });
+            readers.spawn_boxed(async move { (provider.logs(&request, sink).await, needed) });
         }
     };
     for node in &request.attempts {

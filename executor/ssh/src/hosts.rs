@@ -14,7 +14,7 @@ use executor_remote::{
     link::{Link, Target},
     tunnel::Tunnelled,
 };
-use executor_util::mutex::locked;
+use executor_util::{mutex::locked, task::SpawnBoxed as _};
 use reconciler_model::{
     desired::NodeSpec,
     effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
@@ -143,7 +143,7 @@ impl Hosts {
         let mut calls = tokio::task::JoinSet::new();
         for (nth, host) in self.iter().enumerate() {
             let call = call(host.clone());
-            calls.spawn(async move { (nth, call.await) });
+            calls.spawn_boxed(async move { (nth, call.await) });
         }
         while let Some(done) = calls.join_next().await {
             if let Ok((nth, result)) = done

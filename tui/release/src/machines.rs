@@ -12,6 +12,7 @@ use std::{
 use executor_plugin::ProviderEnv;
 use executor_remote::link::{Link, NoBinary, SshOptions, Target};
 use executor_secret::Secrets;
+use executor_util::task::SpawnBoxed as _;
 use reconciler_core::{
     desired::{ClusterShape, Location, RunNodeGroupSpec},
     id::{GroupId, ProviderName},
@@ -106,7 +107,7 @@ impl<'a> Machines<'a> {
         let ask_all = async {
             let mut calls = JoinSet::new();
             for (link, patience) in asked {
-                calls.spawn(async move { timeout(patience, link.ask_machine()).await });
+                calls.spawn_boxed(async move { timeout(patience, link.ask_machine()).await });
             }
             calls.join_all().await;
         };

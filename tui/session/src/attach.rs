@@ -7,6 +7,7 @@ use driver_api::{Handle, StopReason};
 use driver_controller::StartMode;
 use driver_protocol::{DriftView, Refusal, RefusalKind};
 use driver_runtime::{DriveError, DriverClient, Ended};
+use executor_util::task;
 use tokio::task::{JoinError, JoinHandle};
 
 use super::context::Context;
@@ -46,7 +47,7 @@ impl Session {
         }
         let driver = context.take(begin, pace)?;
         let handle = driver.handle();
-        let task = tokio::spawn(driver.run());
+        let task = task::spawn(driver.run());
         let link = DriverClient::Embedded(handle.clone());
         let running = Running { handle, is_in_etcd: context.is_in_etcd(), task };
         Ok(Self { link, own: OwnDriver(Some(running)) })

@@ -3,6 +3,7 @@
 use std::{io, sync::Arc};
 
 use executor_agent::Grants;
+use executor_util::task::{SpawnBoxed as _, spawn_blocking};
 use tokio::{
     net::TcpListener,
     sync::{Semaphore, mpsc, watch},
@@ -81,7 +82,7 @@ pub(in super::super) async fn serve(
     loop {
         tokio::select! {
             Some(request) = requests.recv() => {
-                served.spawn(open_and_serve(request, inbox.clone()));
+                served.spawn_boxed(open_and_serve(request, inbox.clone()));
             }
             () = shutdown_requested(&mut closed) => break,
         }
@@ -91,7 +92,7 @@ pub(in super::super) async fn serve(
 
 /// Opens a listener, reports the result to the event loop, and serves it.
 async fn open_and_serve(request: ListenRequest, inbox: mpsc::UnboundedSender<Message>) {
-    let opened = tokio::task::spawn_blocking(move || open(&request)).await;
+    let opened = spawn_blocking(move || open(&request)).await;
     let opened = opened.unwrap_or_else(|error| Err(ListenError::Broken(io::Error::other(error))));
     let (result, bound) = match opened {
         Ok(BoundListener { listener, tls, opened }) => {
@@ -134,7 +135,7 @@ async fn accept_loop(
         number += 1;
         let (acceptor, grants) = (acceptor.clone(), Arc::clone(&grants));
         let (inbox, number) = (inbox.clone(), number);
-        connections.spawn(async move {
+        connections.spawn_boxed(async move {
             if let Err(error) = serve_agent(stream, &acceptor, &grants, inbox, number).await {
                 tracing::debug!(%error, "agent connection closed");
             }

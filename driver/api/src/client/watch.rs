@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use axum::body::Body;
 use driver_protocol::{ResourceView, RunView, WatchLine, released, resource::ResourcesField};
+use executor_util::task;
 use http_body_util::BodyExt as _;
 use hyper::{Method, StatusCode, body::Incoming};
 use hyper_util::rt::TokioIo;
@@ -229,7 +230,7 @@ impl Client {
             clippy::disallowed_methods,
             reason = "the task ends when the response body is dropped"
         )]
-        tokio::spawn(async move {
+        task::spawn(async move {
             if let Err(error) = connection.await {
                 tracing::debug!(%error, "stream connection failed");
             }

@@ -11,6 +11,7 @@ use axum::{
 };
 use driver_protocol::{ExecRequest, RefusalKind, refusal::refuse};
 use executor_plugin::{ExecInput, ExecIo, ExecOutput, ExecStop};
+use executor_util::task;
 use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use tokio::{
@@ -67,7 +68,7 @@ async fn exec(
     let stop = io.stop.clone();
     let (slot, running) = api.handle.exec(call, io).await?;
     #[expect(clippy::disallowed_methods, reason = "the task ends with its client or the driver")]
-    tokio::spawn(async move {
+    task::spawn(async move {
         if let Err(error) = serve(upgrade, running, (input, output, stop), &api.handle).await {
             tracing::debug!(%error, "the connection of a command failed");
         }

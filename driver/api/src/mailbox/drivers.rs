@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use checkpoint::etcd::{Cluster, EtcdError};
 use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use executor_util::task::spawn_blocking;
 
 /// How long a client waits for etcd.
 const READ_TIME: Duration = Duration::from_secs(3);
@@ -14,7 +15,7 @@ pub async fn read_etcd<T: Send + 'static>(
     read: impl FnOnce(&Cluster) -> Result<T, EtcdError> + Send + 'static,
 ) -> Result<T, Refusal> {
     let cluster = cluster.clone();
-    let task = tokio::task::spawn_blocking(move || read(&cluster));
+    let task = spawn_blocking(move || read(&cluster));
     match tokio::time::timeout(READ_TIME, task).await {
         Ok(Ok(read)) => read.map_err(|error| refuse(RefusalKind::Unavailable, error.to_string())),
         Ok(Err(_)) | Err(_) => Err(refuse(RefusalKind::Unavailable, "etcd does not respond")),

@@ -2,6 +2,7 @@
 
 use driver_controller::{clock::system_clock, snapshot::published::Snapshot};
 use driver_protocol::{Refusal, RefusalKind, query::Query, refusal::refuse};
+use executor_util::task::spawn_blocking;
 use reconciler_core::time::Timestamp;
 
 use super::source::{Inspect, Live, Source};
@@ -38,6 +39,6 @@ pub(super) async fn from_snapshot<S: Source, T: Send + 'static>(
 pub(crate) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Refusal> {
-    let done = tokio::task::spawn_blocking(work).await;
+    let done = spawn_blocking(work).await;
     done.map_err(|_panic| refuse(RefusalKind::Unavailable, "cannot build the response"))
 }

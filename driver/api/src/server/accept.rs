@@ -3,6 +3,7 @@
 use std::{pin::Pin, sync::Arc, time::Duration};
 
 use axum::{Extension, Router};
+use executor_util::task::SpawnBoxed as _;
 use hyper::{
     server::conn::http1,
     service::{Service as _, service_fn},
@@ -128,7 +129,7 @@ pub(crate) async fn serve(
             incoming.reject();
             continue;
         };
-        served.spawn(async move {
+        served.spawn_boxed(async move {
             let Some(permit) = acquired.await else {
                 counters.rejected.inc();
                 return incoming.reject();

@@ -20,6 +20,7 @@ use checkpoint::{
     store::{OpenError, ReadStore},
 };
 use driver_protocol::{OperationStepView, OperationView, Refusal, RefusalKind, refusal::refuse};
+use executor_util::task::spawn_blocking;
 use reconciler_core::id::OperationId;
 
 use super::{
@@ -63,7 +64,7 @@ async fn read<T: Send + 'static>(
     query: impl FnOnce(&dyn ReadStore) -> Result<T, OpenError> + Send + 'static,
 ) -> Result<T, Refusal> {
     let paths = api.paths.clone();
-    let read = tokio::task::spawn_blocking(move || query(&*read_journal(paths.dir())?)).await;
+    let read = spawn_blocking(move || query(&*read_journal(paths.dir())?)).await;
     match read {
         Ok(Ok(found)) => Ok(found),
         Ok(Err(error)) => Err(refuse(RefusalKind::Journal, error.to_string())),

@@ -10,6 +10,7 @@ use axum::{
 };
 use driver_protocol::{RefusalKind, refusal::refuse};
 use executor_logs::{LogBatch, LogQuery, LogReader};
+use executor_util::task::{self, spawn_blocking};
 use http_body_util::channel::{Channel, Sender};
 use tokio::{sync::Semaphore, time::timeout};
 
@@ -34,13 +35,13 @@ pub(super) async fn logs(
         clippy::disallowed_methods,
         reason = "the task ends with its connection or the driver"
     )]
-    tokio::spawn(async move {
+    task::spawn(async move {
         let is_sent = forward(&mut reader, &mut sender).await.is_some();
         if is_sent && api.handle.published().has_changed().is_ok() {
             drop(sender.send_data(encode([LogMessage::End])).await);
         }
         // Dropping the reader waits for its thread, which the event loop must not do.
-        drop(tokio::task::spawn_blocking(move || drop((reader, permit))));
+        drop(spawn_blocking(move || drop((reader, permit))));
     });
     Ok(([(header::CONTENT_TYPE, "application/x-ndjson")], Body::new(body)).into_response())
 }
@@ -49,7 +50,7 @@ pub(super) async fn logs(
 async fn forward(reader: &mut LogReader, sender: &mut Sender<Bytes>) -> Option<()> {
     loop {
         let bytes = match timeout(ALIVE_PERIOD, reader.next()).await {
-            Ok(Some(batch)) => tokio::task::spawn_blocking(move || lines(&batch)).await.ok()?,
+            Ok(Some(batch)) => spawn_blocking(move || lines(&batch)).await.ok()?,
             Ok(None) => return Some(()),
             Err(_silent) => encode([LogMessage::Alive]),
         };

@@ -7,6 +7,7 @@ use axum::Router;
 use checkpoint::local::paths::StatePaths;
 use driver_controller::clock::Clock;
 use executor_os::watch_file::watch_files;
+use executor_util::task::SpawnBoxed as _;
 use tokio::{
     net::{TcpListener, UnixListener},
     sync::{
@@ -81,10 +82,10 @@ async fn on_socket(
         let (router, counters, closed) = (router.clone(), Arc::clone(&counters), closed.clone());
         accept::serve(Listener::Unix(listener), router, counters, closed)
     };
-    serving.spawn(serve(listener));
+    serving.spawn_boxed(serve(listener));
     let (notice, mut noticed) = mpsc::channel(1);
     let (watched, mut watching) = (path.clone(), JoinSet::new());
-    watching.spawn(async move {
+    watching.spawn_boxed(async move {
         let changed = || !matches!(notice.try_send(()), Err(TrySendError::Closed(())));
         let (_open, watched) = tokio::sync::watch::channel(vec![watched]);
         if let Err(error) = watch_files(watched, changed).await {
@@ -99,7 +100,7 @@ async fn on_socket(
                 match unix_socket::listen(&path) {
                     Ok(recreated) => {
                         tracing::info!(socket = %path.display(), "recreated the deleted control socket");
-                        serving.spawn(serve(recreated));
+                        serving.spawn_boxed(serve(recreated));
                     }
                     Err(error) => tracing::error!(%error, "cannot recreate the deleted control socket"),
                 }

@@ -10,11 +10,9 @@ use std::{
 use executor_plugin::{ProviderEnv, ProviderOptions, permit::Permit};
 use executor_remote::link::{Link, SshOptions, Target};
 use executor_secret::Secrets;
+use executor_util::task::spawn_blocking;
 use reconciler_core::{id::Uuid, time::Timestamp};
-use tokio::{
-    task::spawn_blocking,
-    time::{sleep, timeout},
-};
+use tokio::time::{sleep, timeout};
 
 use super::{
     access::{Access, DIR},

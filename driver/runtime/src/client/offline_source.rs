@@ -1,5 +1,7 @@
 //! Answers queries about a run that has no driver here. It takes no lock and writes nothing.
 
+use executor_util::task::spawn_blocking;
+
 use crate::journal_pause::Outage;
 use std::{
     collections::BTreeSet,
@@ -156,7 +158,7 @@ impl Source for OfflineSource<'_> {
     async fn drivers(&self) -> Result<Option<Drivers>, Refusal> {
         let Some(cluster) = self.cluster.clone() else { return Ok(None) };
         let read = async {
-            let read = tokio::task::spawn_blocking(move || cluster.drivers()).await;
+            let read = spawn_blocking(move || cluster.drivers()).await;
             let unknown = |why: String| refuse(RefusalKind::Unavailable, why);
             let drivers = read.map_err(|error| unknown(error.to_string()))?;
             drivers.map_err(|error| unknown(error.to_string()))

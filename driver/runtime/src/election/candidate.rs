@@ -11,9 +11,9 @@ use checkpoint::{
 };
 use driver_api::mailbox::message::StopReason;
 use driver_controller::{clock::system_clock, options::Options};
-use executor_util::mutex::locked;
+use executor_util::{mutex::locked, task::spawn_blocking};
 use reconciler_core::leadership::{Obstacle, is_older};
-use tokio::{sync::watch, task::spawn_blocking};
+use tokio::sync::watch;
 
 use super::checker::Checker;
 

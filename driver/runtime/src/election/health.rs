@@ -5,6 +5,7 @@ use std::time::Duration;
 use checkpoint::etcd::{Cluster, Space};
 use driver_api::mailbox::message::Message;
 use driver_protocol::{DriftView, Refusal, RefusalKind, refusal::refuse};
+use executor_util::task::spawn_blocking;
 use reconciler_core::drift::{DriftKind, Repair, Severity};
 use tokio::time::Instant;
 
@@ -45,7 +46,7 @@ impl StoreHealth {
             (self.checked, self.is_checking) = (Some(Instant::now()), true);
             let (cluster, mailbox) = (cluster.clone(), cx.mailbox.clone());
             let check = move || drop(mailbox.send(Message::Space(cluster.space().ok())));
-            drop(tokio::task::spawn_blocking(check));
+            drop(spawn_blocking(check));
         }
         std::mem::replace(&mut self.is_stalled, waited >= STALL) != self.is_stalled
     }

@@ -15,6 +15,7 @@ use checkpoint::etcd::{EtcdError, Leadership, Peer, Peers, Readiness};
 use driver_api::mailbox::{handle::Handle, message::StopReason};
 use driver_config::sections::provider::is_used;
 use driver_controller::{clock::millis, options::Options};
+use executor_util::task::spawn_blocking;
 use reconciler_core::{
     drift::Severity,
     id::ProviderName,
@@ -79,7 +80,7 @@ impl Succession {
     /// Waits until there is a successor, and then asks the driver to stop.
     pub(super) async fn run(mut self) -> Option<Successor> {
         loop {
-            let round = tokio::task::spawn_blocking(move || (self.round(), self));
+            let round = spawn_blocking(move || (self.round(), self));
             let found;
             (found, self) = round.await.ok()?;
             match found {

@@ -6,6 +6,7 @@ use checkpoint::{local::paths::StatePaths, store::StoreError};
 use driver_api::mailbox::message::{Message, StopReason};
 use driver_protocol::Refusal;
 use executor_os::watch_file::watch_files;
+use executor_util::task::SpawnBoxed as _;
 use tokio::{
     sync::{mpsc, oneshot},
     task::JoinSet,
@@ -60,7 +61,7 @@ impl EventLoop {
         self.agents.set_listener(sender);
         let (handle, clock, inbox) =
             (self.handle(), Arc::clone(&self.cx.clock), self.cx.mailbox.clone());
-        server.spawn(async move {
+        server.spawn_boxed(async move {
             let socket = paths.socket();
             let serving = driver_api::Serving { handle, paths, clock, listen, listen_requests, inbox };
             if let Err(error) = driver_api::serve(serving, closed).await {
@@ -124,15 +125,15 @@ impl EventLoop {
         let mailbox = self.cx.mailbox.clone();
         let warn = move |name, warnings| drop(mailbox.send(Message::Warnings(name, warnings)));
         for follower in self.cx.dispatcher.follow_warnings(warn) {
-            tasks.spawn(follower);
+            tasks.spawn_boxed(follower);
         }
         if let Some(sampler) = Sampler::new(&self.cx, self.base_dir.clone()) {
-            tasks.spawn(sampler.run());
+            tasks.spawn_boxed(sampler.run());
         }
         if let Some(files) = self.reload.files() {
             let mailbox = self.cx.mailbox.clone();
             drop(mailbox.send(Message::FileChanged));
-            tasks.spawn(async move {
+            tasks.spawn_boxed(async move {
                 let changed = || mailbox.send(Message::FileChanged).is_ok();
                 if let Err(error) = watch_files(files, changed).await {
                     tracing::warn!(%error, "cannot watch the config file; reading it every 5 s");

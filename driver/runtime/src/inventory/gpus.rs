@@ -10,6 +10,7 @@ use driver_api::mailbox::message::{Message, Request};
 use driver_controller::{Controller, options::Options};
 use driver_protocol::Edit;
 use executor_plugin::Provider;
+use executor_util::task::SpawnBoxed as _;
 use futures_util::future::join_all;
 use reconciler_core::{
     id::{ProviderName, Uuid},
@@ -82,7 +83,7 @@ impl Surveyor {
         let (providers, run) = (cx.dispatcher.access().providers(), cx.controller.shape().uuid);
         let mailbox = cx.mailbox.clone();
         self.running += 1;
-        self.tasks.spawn(async move {
+        self.tasks.spawn_boxed(async move {
             drop(mailbox.send(Message::Surveyed(survey(&providers, names, run).await, then)));
         });
     }

@@ -23,6 +23,7 @@ use driver_protocol::{
     requester::{Consent, Requester},
 };
 use executor_plugin::{Provider, Replaced, Warning};
+use executor_util::task::{self, spawn_blocking};
 use reconciler_core::{
     desired::ClusterShape,
     id::{GroupId, ProviderName},
@@ -53,7 +54,7 @@ pub(crate) fn refresh_backends(cx: &Context, mut request: Request) -> Option<Req
             tags.note_moved(&found, &mut change.edit);
         }
         #[expect(clippy::disallowed_methods, reason = "the task ends within its own timeout")]
-        tokio::spawn(async move {
+        task::spawn(async move {
             if identifies {
                 backends.refresh().await;
             }
@@ -105,7 +106,7 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
         verify(job.images.to_verify(), Box::new(|verdicts| drop(sender.send(verdicts))));
         job.images.supply.verified(verdicts.await.map_err(interrupted)?)?;
 
-        let planned = tokio::task::spawn_blocking(move || job.view().map(|view| (job, view)));
+        let planned = spawn_blocking(move || job.view().map(|view| (job, view)));
         let (job, view) = planned.await.map_err(interrupted)??;
         let (base, target) = job.shapes_to_check();
         driver_gateway::check(base, target, &access.providers(), now).await?;
@@ -113,7 +114,7 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
         Ok(view)
     };
     #[expect(clippy::disallowed_methods, reason = "each of the task's waits has its own timeout")]
-    tokio::spawn(async move { drop(responder.send(preview.await)) });
+    task::spawn(async move { drop(responder.send(preview.await)) });
 }
 
 /// The answer to a plan whose task was dropped, which happens when the driver stops.
@@ -227,7 +228,7 @@ pub(crate) fn check_prerequisite(
                     send(Ok(Checks { images, is_complete: true, prepared: None }));
                 };
                 // The simulator needs a fixed order of tasks, which another thread would change.
-                if reads_files { drop(tokio::task::spawn_blocking(finish)) } else { finish() }
+                if reads_files { drop(spawn_blocking(finish)) } else { finish() }
             });
         }
     }

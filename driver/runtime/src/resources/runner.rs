@@ -12,6 +12,7 @@ use std::{
 
 use driver_api::mailbox::message::Message;
 use executor_dispatch::FenceReader;
+use executor_util::task::SpawnBoxed as _;
 use reconciler_core::{
     durable::Durable,
     id::ResourceId,
@@ -148,7 +149,7 @@ impl ResourceRunner {
         }
         let (handlers, mailbox) = (Arc::clone(&self.handlers), cx.mailbox.clone());
         let fence = cx.controller.fence();
-        calls.running = Some(Running::Inspection(self.tasks.spawn(async move {
+        calls.running = Some(Running::Inspection(self.tasks.spawn_boxed(async move {
             let fact = ResourceFact::Inspected(handlers.inspect(&record, fence).await);
             drop(mailbox.send(Message::Resource(record.id.clone(), fact)));
         })));
@@ -182,7 +183,7 @@ impl ResourceRunner {
         }
         calls.running = Some(Running::Effect);
         let (handlers, mailbox) = (Arc::clone(&self.handlers), cx.mailbox.clone());
-        self.tasks.spawn(async move {
+        self.tasks.spawn_boxed(async move {
             let fact = ResourceFact::Finished(handlers.perform(intent).await);
             drop(mailbox.send(Message::Resource(id, fact)));
         });
@@ -246,7 +247,7 @@ impl ResourceRunner {
         let (id, mailbox) = (record.id.clone(), cx.mailbox.clone());
         // Without a watch the task ends at once, and its handle keeps the handler from being asked
         // again.
-        calls.watch = Some(self.tasks.spawn(async move {
+        calls.watch = Some(self.tasks.spawn_boxed(async move {
             if let Some(watch) = watch {
                 watch.await;
                 drop(mailbox.send(Message::ResourceSuspect(id)));

@@ -6,12 +6,12 @@ use checkpoint::etcd::{Cluster, Peer};
 use driver_config::delivered::Delivered;
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::permit::Permit;
+use executor_util::task::spawn_blocking;
 use reconciler_core::{
     leadership::Obstacle,
     observed::conditions::{ConditionFact, StandbyCount},
     problem,
 };
-use tokio::task::spawn_blocking;
 
 use crate::context::Context;
 

@@ -9,10 +9,11 @@ use checkpoint::{
 use driver_api::{Listen, mailbox::drivers::read_etcd, serve_standby};
 use driver_controller::clock::system_clock;
 use executor_proxy::service::StandbyServices;
+use executor_util::task::{SpawnBoxed as _, spawn_blocking};
 use reconciler_core::{desired::ClusterShape, id::Fence, observed::ClusterState};
 use tokio::{
     sync::watch,
-    task::{JoinSet, spawn_blocking},
+    task::JoinSet,
     time::{Instant, sleep, timeout},
 };
 
@@ -45,16 +46,16 @@ impl Tasks {
         let (mut graceful, mut lookup) = (JoinSet::new(), JoinSet::new());
         if let Some(listen) = listen {
             let (found, leader) = watch::channel(None);
-            lookup.spawn(look_up_leader(cluster.clone(), found));
+            lookup.spawn_boxed(look_up_leader(cluster.clone(), found));
             let served = serve_standby(listen, cluster.clone(), leader, closed.clone());
-            graceful.spawn(async move {
+            graceful.spawn_boxed(async move {
                 if let Err(error) = served.await {
                     tracing::error!(%error, "cannot serve the API");
                 }
             });
         }
         let (cluster, mut services, mut closed) = (cluster.clone(), services, closed);
-        graceful.spawn(async move {
+        graceful.spawn_boxed(async move {
             tokio::select! {
                 () = follow(&cluster, &mut services) => {}
                 _ = closed.changed() => {}

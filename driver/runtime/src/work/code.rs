@@ -6,14 +6,13 @@ use driver_controller::backend::Providers;
 use driver_work::{Basis, Due, Failure, Runner, Task, Work};
 use executor_plugin::permit::Permit;
 use executor_source::{Store, id_of, image};
-use executor_util::documents::Documents;
+use executor_util::{documents::Documents, task::spawn_blocking};
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
     id::RevisionDigest,
     observed::conditions::ConditionFact,
     tree::CollectTree as _,
 };
-use tokio::task::spawn_blocking;
 
 use crate::context::Context;
 

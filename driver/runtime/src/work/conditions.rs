@@ -4,7 +4,7 @@ use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
 use driver_work::{Basis, Due, Failure, Runner, Task, Work};
 use executor_plugin::{Provider, permit::Permit};
-use executor_util::disk;
+use executor_util::{disk, task::spawn_blocking};
 use reconciler_core::{
     observed::{
         conditions::{ConditionFact, Disk},
@@ -13,7 +13,6 @@ use reconciler_core::{
     problem::{self, watched_machines},
     time::Millis,
 };
-use tokio::task::spawn_blocking;
 
 use crate::{context::Context, standby::count::CountStandbys};
 

@@ -22,7 +22,9 @@ use executor_plugin::{
     permit::Permit,
 };
 use executor_source::id_of;
-use executor_util::{atomic_file::if_found, documents::Documents, error::chain};
+use executor_util::{
+    atomic_file::if_found, documents::Documents, error::chain, task::spawn_blocking,
+};
 use reconciler_core::{
     desired::ClusterShape,
     id::Generation,
@@ -31,7 +33,6 @@ use reconciler_core::{
     time::{Millis, Timestamp},
     tree::CollectTree as _,
 };
-use tokio::task::spawn_blocking;
 
 use crate::context::Context;
 

@@ -10,7 +10,10 @@ use std::{
 use driver_protocol::Dollars;
 use executor_plugin::{AccessError, LogChunk, LogRequest, NodeRef, Provider};
 use executor_secret::Secrets;
-use executor_util::atomic_file::{if_found, write_private};
+use executor_util::{
+    atomic_file::{if_found, write_private},
+    task::spawn_blocking,
+};
 use reconciler_core::{
     desired::ClusterShape,
     id::Uuid,
@@ -21,7 +24,7 @@ use reconciler_core::{
 };
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use tokio::{sync::mpsc, task::spawn_blocking};
+use tokio::sync::mpsc;
 
 const RECORD: &str = "run.json";
 /// The most bytes that are kept of each stream. A provider usually keeps fewer.

@@ -9,7 +9,7 @@ use driver_relocation::{
 };
 use driver_work::{Basis, Due, Failure, Runner, Task, Work};
 use executor_plugin::permit::Permit;
-use tokio::task::spawn_blocking;
+use executor_util::task::spawn_blocking;
 
 use crate::context::Context;
 

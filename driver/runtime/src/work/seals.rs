@@ -6,13 +6,13 @@ use driver_controller::options::Options;
 use driver_data::{DataError, open_store};
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::permit::Permit;
+use executor_util::task::spawn_blocking;
 use executor_volume::Volume;
 use reconciler_core::{
     desired::ClusterShape,
     id::ResourceId,
     volume_move::{self, Seal},
 };
-use tokio::task::spawn_blocking;
 
 use crate::context::Context;
 

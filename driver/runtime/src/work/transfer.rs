@@ -14,7 +14,7 @@ use executor_plugin::{
 };
 use executor_secret::Secrets;
 use executor_source::outputs::{self, FetchOptions, Home, Moment, Received, Run};
-use executor_util::disk;
+use executor_util::{disk, task::spawn_blocking};
 use reconciler_core::{
     desired::NodeSpec,
     effect::ExitStatus,
@@ -26,7 +26,6 @@ use reconciler_core::{
 };
 use tokio::{
     sync::{Notify, mpsc},
-    task::spawn_blocking,
     time::timeout,
 };
 

@@ -8,6 +8,7 @@ use driver_controller::{MoveEnd, options::Options};
 use driver_data::{CancelOnDrop, DataError, open_store};
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::permit::Permit;
+use executor_util::task::spawn_blocking;
 use executor_volume::{NotKept, Volume, VolumeError};
 use reconciler_core::{
     desired::{ClusterShape, VolumeMove},
@@ -16,7 +17,6 @@ use reconciler_core::{
     time::Millis,
     volume_move::{Progress, WAIT_MAX, progress},
 };
-use tokio::task::spawn_blocking;
 
 use crate::context::Context;
 

@@ -8,6 +8,7 @@ use driver_relocation::keys::{
 };
 use executor_plugin::ProviderOptions;
 use executor_remote::link::{Link, Target};
+use executor_util::task::SpawnBoxed as _;
 use reconciler_core::id::Uuid;
 use tokio::task::JoinSet;
 
@@ -173,11 +174,11 @@ impl Fleet<'_> {
                 let options = hosts::options_for(self.providers, &target);
                 let options = options.as_ref().unwrap_or(fallback);
                 if let Some(why) = self.checkout.why_unreachable(&target) {
-                    calls.spawn(async move { (target, Err(io::Error::other(why))) });
+                    calls.spawn_boxed(async move { (target, Err(io::Error::other(why))) });
                     continue;
                 }
                 let call = call(self.checkout.link(target.clone(), options));
-                calls.spawn(async move { (target, call.await) });
+                calls.spawn_boxed(async move { (target, call.await) });
             }
             calls.join_all().await
         })?;

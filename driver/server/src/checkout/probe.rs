@@ -2,6 +2,7 @@
 
 use executor_plugin::journal_copy::CopyInfo;
 use executor_remote::link::Link;
+use executor_util::task::SpawnBoxed as _;
 use tokio::task::JoinSet;
 use tracing::debug;
 
@@ -36,7 +37,7 @@ impl Checkout {
                 hosts.into_iter().filter(|host| self.why_unreachable(&host.target).is_none())
             {
                 let link = self.link(host.target.clone(), &host.options);
-                probes.spawn(ask(host, link, self.run.to_string()));
+                probes.spawn_boxed(ask(host, link, self.run.to_string()));
             }
             probes.join_all().await
         })?;

@@ -10,6 +10,7 @@ use driver_relocation::{
 use executor_plugin::ProviderEnv;
 use executor_remote::link::{Link, Route, SshOptions, Target};
 use executor_secret::Secrets;
+use executor_util::task::SpawnBoxed as _;
 use tracing::debug;
 
 use super::{project::COMMITTED, serve::Server};
@@ -169,7 +170,7 @@ pub(super) async fn check(hosts: Vec<Host>, scratch: &Path) -> Outcome {
     let mut logins = tokio::task::JoinSet::new();
     for Host { target, options, .. } in hosts {
         let link = Link::new(target.clone(), &SshOptions::of(&options), &env);
-        logins.spawn(async move {
+        logins.spawn_boxed(async move {
             let result = link.script("exit 0", &[]).await;
             link.discard().await;
             result.map(drop).map_err(|error| login_error(target, error).into())

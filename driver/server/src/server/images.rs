@@ -12,11 +12,12 @@ use std::{
 
 use executor_plugin::{BoxFuture, ImageLoader};
 use executor_remote::wire::{calls::not_begun, code};
+use executor_util::task::spawn_blocking;
 use reconciler_core::{
     desired::NodeSpec,
     effect::{EffectFailure, FailureClass},
 };
-use tokio::{sync::mpsc, task::spawn_blocking};
+use tokio::sync::mpsc;
 use tracing::debug;
 
 use crate::{

@@ -6,7 +6,7 @@ use std::{
 };
 
 use executor_plugin::{ImageRequest, ImageResponse, PullProgress};
-use executor_util::mutex::locked;
+use executor_util::{mutex::locked, task};
 use reconciler_model::id::RevisionDigest;
 
 use crate::{dispatcher::Dispatcher, shared::Shared};
@@ -58,7 +58,7 @@ impl Dispatcher {
             return then(Vec::new());
         }
         let shared = Arc::clone(&self.shared);
-        tokio::spawn(async move {
+        task::spawn(async move {
             let mut responses = Vec::with_capacity(requests.len());
             for request in &requests {
                 responses.push(match shared.providers.get(&request.provider) {

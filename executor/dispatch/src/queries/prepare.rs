@@ -4,7 +4,7 @@
 use std::sync::{Arc, Mutex};
 
 use executor_plugin::{Preparation, Preparing, Stage, StageSink, permit::Permit};
-use executor_util::mutex::locked;
+use executor_util::{mutex::locked, task::SpawnBoxed as _};
 use reconciler_model::effect::EffectFailure;
 use tokio::task::JoinSet;
 
@@ -24,7 +24,7 @@ impl Dispatcher {
         async move {
             let mut machines = JoinSet::new();
             for of_machine in requests.chunk_by(|a, b| a.spec.location() == b.spec.location()) {
-                machines.spawn(first_failure(
+                machines.spawn_boxed(first_failure(
                     Arc::clone(&shared),
                     permit.clone(),
                     of_machine.to_vec(),

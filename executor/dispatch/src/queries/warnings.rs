@@ -3,6 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use executor_plugin::{BoxFuture, ImageRequest, ImageResponse, Warning};
+use executor_util::task;
 use reconciler_model::id::ProviderName;
 
 use crate::dispatcher::Dispatcher;
@@ -24,7 +25,7 @@ impl Dispatcher {
             if names.is_empty() {
                 return then(answers, Vec::new());
             }
-            tokio::spawn(async move {
+            task::spawn(async move {
                 let mut all = Vec::new();
                 for name in names {
                     let Some(throttled) = shared.providers.get(&name) else { continue };

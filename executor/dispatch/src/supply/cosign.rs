@@ -3,13 +3,9 @@
 use std::{ffi::OsString, io, path::Path, process::Stdio, sync::Arc, time::Duration};
 
 use executor_kit::registry::{reference::Reference, settings::Settings};
+use executor_util::task::{SpawnBoxed as _, spawn_blocking};
 use reconciler_model::supply::{Claim, Evidence, Identity, SignedBy, Supply};
-use tokio::{
-    process::Command,
-    sync::Semaphore,
-    task::{JoinSet, spawn_blocking},
-    time::timeout,
-};
+use tokio::{process::Command, sync::Semaphore, task::JoinSet, time::timeout};
 
 use super::parse;
 
@@ -63,7 +59,7 @@ pub(super) async fn collect(
             let commands =
                 [None, Some(OLD_FORMAT)].map(|format| command(flags, format, kind, image));
             let turns = Arc::clone(&turns);
-            calls.spawn(async move {
+            calls.spawn_boxed(async move {
                 let _turn = turns.acquire().await;
                 (nth, run_both(commands, kind.is_some()).await)
             });

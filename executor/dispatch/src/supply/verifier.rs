@@ -8,7 +8,7 @@ use std::{
 
 use executor_kit::registry::reference::Reference;
 use executor_plugin::{ImageRequest, Preflight, Provider};
-use executor_util::mutex::locked;
+use executor_util::{mutex::locked, task};
 use reconciler_model::{
     effect::{EffectFailure, FailureClass},
     id::ProviderName,
@@ -58,7 +58,7 @@ impl Verifier {
             return then(Vec::new());
         }
         let verifier = self.clone();
-        tokio::spawn(async move { then(verifier.verify_all(&policy, &subjects).await) });
+        task::spawn(async move { then(verifier.verify_all(&policy, &subjects).await) });
     }
 
     /// The verdict of each subject. Groups that share an image share one check.

@@ -12,6 +12,7 @@ use std::{
 
 use bollard::query_parameters::EventsOptions;
 use executor_plugin::Exit;
+use executor_util::task;
 use futures_util::StreamExt as _;
 use reconciler_model::{effect::ExitStatus, redact::Redacted};
 use tokio::task::AbortHandle;
@@ -124,7 +125,7 @@ fn listen(provider: &Arc<DockerContext>) {
     let mut listener = provider.exit_waiters.lock_listener();
     if listener.as_ref().is_none_or(AbortHandle::is_finished) {
         let weak = Arc::downgrade(provider);
-        *listener = Some(tokio::spawn(follow_events(weak)).abort_handle());
+        *listener = Some(task::spawn(follow_events(weak)).abort_handle());
     }
 }
 

@@ -6,6 +6,7 @@
 use std::{fs, io, path::Path, sync::Arc};
 
 use bollard::{API_DEFAULT_VERSION, BollardRequest, Docker, errors::Error};
+use executor_util::task;
 use http_body_util::BodyExt as _;
 use hyper::{
     Request, Response,
@@ -116,7 +117,7 @@ impl Transport {
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
         // The task ends when the response is read or dropped. Its errors reach the caller through
         // the response.
-        tokio::spawn(connection.with_upgrades());
+        task::spawn(connection.with_upgrades());
         Ok(sender.send_request(request).await?)
     }
 

@@ -14,6 +14,7 @@ use executor_logs::filter_once;
 use executor_output::{Archive, time_entry, times_file};
 use executor_plugin::{ChunkStart, EffectContext, LogChunk};
 use executor_secret::Secrets;
+use executor_util::task::spawn_blocking;
 use futures_util::StreamExt as _;
 use reconciler_model::{desired::HookPoint, id::LogicalNodeId};
 
@@ -61,7 +62,7 @@ pub(crate) async fn archive(
     let archive = Archive::new(&provider.env.state_dir, &ctx.slot);
     let (ordinal, secrets) = (ctx.attempt.ordinal, provider.env.secrets.clone());
     let slot = ctx.slot.clone();
-    let written = tokio::task::spawn_blocking(move || {
+    let written = spawn_blocking(move || {
         let fill = |dir: &Path| {
             files
                 .into_iter()

@@ -11,6 +11,7 @@ use bollard::{
     query_parameters::UploadToContainerOptions,
 };
 use executor_kit::volumes::{self, Mounted};
+use executor_util::task::spawn_blocking;
 use executor_volume::{
     Lock, VolumeError,
     archive::item::{BLOCK, Item},
@@ -83,7 +84,7 @@ pub(crate) async fn attach(
     let provider = Arc::clone(provider);
     let slot = request.slot.clone();
     let container = lease.map(|lease| lease.id.clone());
-    let done = tokio::task::spawn_blocking(move || {
+    let done = spawn_blocking(move || {
         let locks = volumes::attach(&provider.volumes.store, &mounted, &slot, container.is_none())?;
         for (mount, volume) in &mounted {
             if container.is_none() {

@@ -7,6 +7,7 @@ use std::{
 };
 
 use executor_plugin::{ContainerFiles, Replaced, Warning, Written};
+use executor_util::task::spawn_blocking;
 use executor_volume::archive::item::Kind;
 use futures_util::{StreamExt as _, stream};
 use reconciler_model::drift::DriftKind;
@@ -31,7 +32,7 @@ pub(crate) async fn of_nodes(provider: &Arc<DockerContext>, nodes: Vec<Replaced>
 
 async fn of_node(provider: Arc<DockerContext>, node: Replaced, limit: Instant) -> Warning {
     let warning = Warning::new(node.slot.clone(), node.lease.id.clone(), DriftKind::Unhealthy);
-    let task = tokio::task::spawn_blocking(move || measure(&provider, &node, limit));
+    let task = spawn_blocking(move || measure(&provider, &node, limit));
     let measured = async { tokio::time::timeout_at(limit.into(), task).await?? };
     let files = measured.await.unwrap_or_else(|error: io::Error| {
         tracing::warn!(%error, slot = %warning.slot, "cannot list the files of a container");

@@ -8,7 +8,7 @@ use std::{
 };
 
 use executor_plugin::{ContainerFiles, EffectContext, WrittenFiles};
-use executor_util::atomic_file::if_found;
+use executor_util::{atomic_file::if_found, task::spawn_blocking};
 use executor_volume::archive::item::Kind;
 
 use super::{
@@ -46,7 +46,7 @@ pub(crate) async fn before_removal(
     }
     let shared = Arc::clone(provider);
     let effect = ctx.clone();
-    let saved = tokio::task::spawn_blocking(move || {
+    let saved = spawn_blocking(move || {
         match save(&shared, &effect, &layer) {
             Err(error) if engine_error(&error).is_some_and(is_final) => {
                 tracing::warn!(%error, slot = %effect.slot, "cannot read the files of a container");

@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use executor_util::task;
 use hyper::{
     HeaderMap, Method, Request, Response, StatusCode, Uri, Version,
     body::{Body as _, Incoming},
@@ -101,7 +102,7 @@ pub(super) async fn forward(
     client.activity.begin_request();
     let open = client.port.shared.connection();
     let joined = join(switch, hyper::upgrade::on(&mut response), lent);
-    tokio::spawn(async move { drop((joined.await, open)) });
+    task::spawn(async move { drop((joined.await, open)) });
     visit.of(response.map(|_| Download::own(String::new())))
 }
 
@@ -162,7 +163,7 @@ async fn buffered(
     let (mut writer, reader) = spool::new(call.clients);
     match writer.fill(&mut body).await {
         Ok(None) => drop(headers.insert(CONTENT_LENGTH, writer.length().into())),
-        Ok(unstored @ Some(_)) => drop(tokio::spawn(writer.finish(body, unstored))),
+        Ok(unstored @ Some(_)) => drop(task::spawn(writer.finish(body, unstored))),
         Err(_noted) => return Err(progress.failure().unwrap_or(Refusal::BodyBroken)),
     }
     Ok(Upload::Buffered(reader, Arc::clone(progress)))
@@ -210,7 +211,7 @@ fn pass_back(
             return Download::of_node(body, call.is_grpc);
         }
         let (writer, reader) = spool::new(call.clients);
-        tokio::spawn(writer.finish(body, None));
+        task::spawn(writer.finish(body, None));
         Download::buffered(reader)
     })
 }

@@ -6,6 +6,7 @@
 
 use std::{cell::Cell, future::poll_fn, task::Poll, time::Duration};
 
+use executor_util::task;
 use hyper::rt::Executor;
 use tokio::time::sleep;
 
@@ -49,6 +50,6 @@ impl<F: Future<Output = ()> + Send + 'static> Executor<F> for WatchedStreams {
             }
             pause.as_mut().map_or(Poll::Pending, |pause| pause.as_mut().poll(cx))
         });
-        tokio::spawn(AWAITED.scope(Cell::new(None), watched));
+        task::spawn(AWAITED.scope(Cell::new(None), watched));
     }
 }

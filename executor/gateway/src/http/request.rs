@@ -8,6 +8,7 @@ use std::{
 };
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use executor_util::task;
 use http_body_util::BodyExt as _;
 use hyper::{
     HeaderMap, Method, Request, Response, StatusCode, Version,
@@ -139,7 +140,7 @@ fn discard_body(request: Request<Incoming>) {
     if request.version() == Version::HTTP_2 && !request.body().is_end_stream() {
         let mut body = request.into_body();
         let discard = async move { while let Some(Ok(_)) = body.frame().await {} };
-        tokio::spawn(tokio::time::timeout(DISCARD_TIME, discard));
+        task::spawn(tokio::time::timeout(DISCARD_TIME, discard));
     }
 }
 

@@ -11,7 +11,7 @@ use std::{
 };
 
 use executor_proxy::parts::{Hold, Node};
-use executor_util::mutex::locked;
+use executor_util::{mutex::locked, task};
 use hyper::{
     Request, Response,
     body::{Body as _, Incoming},
@@ -147,7 +147,7 @@ async fn connect(node: &Node, is_grpc: bool) -> io::Result<Sender> {
     if is_grpc {
         let (sender, connection) =
             http2::handshake(TokioExecutor::new(), stream).await.map_err(io::Error::other)?;
-        tokio::spawn(until(connection, lost));
+        task::spawn(until(connection, lost));
         return Ok(Sender::Http2(sender));
     }
     let mut builder = http1::Builder::new();
@@ -158,7 +158,7 @@ async fn connect(node: &Node, is_grpc: bool) -> io::Result<Sender> {
         .allow_obsolete_multiline_headers_in_responses(true)
         .allow_spaces_after_header_name_in_responses(true);
     let (sender, connection) = builder.handshake(stream).await.map_err(io::Error::other)?;
-    tokio::spawn(until(connection.with_upgrades(), lost));
+    task::spawn(until(connection.with_upgrades(), lost));
     Ok(Sender::Http1(sender))
 }
 

@@ -15,7 +15,7 @@ use executor_proxy::{
     parts::log,
 };
 use executor_remote::wire::calls::{Hello, SuppliedOrder};
-use executor_util::mutex::locked;
+use executor_util::{mutex::locked, task::SpawnBoxed as _};
 use reconciler_model::{
     effect::{CommandKind, EffectFailure, ExitStatus, Inspection, WorkloadState, idempotency_key},
     id::{Fence, OperationId, StepId},
@@ -109,7 +109,7 @@ async fn run(socket: UnixListener) {
             && keeper.is_driver_silent()
             && gateway.is_empty()
         {
-            gateway.spawn(Arc::clone(keeper).keep_gateway());
+            gateway.spawn_boxed(Arc::clone(keeper).keep_gateway());
         }
     }
     drop(control);
@@ -155,7 +155,7 @@ impl Keeper {
         for SuppliedOrder { order, supplies } in orders {
             self.host.receive(supplies);
             let order = Arc::new(order);
-            restarts.spawn(Arc::clone(self).keep(Arc::downgrade(&order)));
+            restarts.spawn_boxed(Arc::clone(self).keep(Arc::downgrade(&order)));
             kept.push(order);
         }
         *locked(&self.orders) = kept;

@@ -12,6 +12,7 @@ use std::{
 use executor_logs::filter_once;
 use executor_output::{Archive, time_entry, times_file};
 use executor_plugin::LogChunk;
+use executor_util::task::spawn_blocking;
 use reconciler_model::effect::ExitStatus;
 use tokio::time::timeout;
 
@@ -141,7 +142,7 @@ impl Capture {
             let runs = filter_once(slot, chunk, env.secrets);
             append(&dir.join(name), runs.iter().map(|run| (run.time(), run.text())), max)
         };
-        let written = tokio::task::spawn_blocking(write).await;
+        let written = spawn_blocking(write).await;
         if let Err(error) = written.unwrap_or_else(|panic| Err(io::Error::other(panic))) {
             tracing::warn!(%error, slot = %identity.slot, "cannot keep the output of a pod");
         }

@@ -9,7 +9,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_util::mutex::locked;
+use executor_util::{
+    mutex::locked,
+    task::{self, SpawnBoxed as _},
+};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::Portforwarder;
 use reconciler_model::observed::LeaseFacts;
@@ -82,7 +85,7 @@ impl Forwards {
         let (local, socket) = (socket.local_addr()?.port(), TcpListener::from_std(socket)?);
         let (api, pod, spare) = (Arc::clone(api), pod.to_owned(), Mutex::default());
         let target = Arc::new(Target { api, pod, port, spare });
-        let task = tokio::spawn(accept(socket, Arc::clone(&target))).abort_handle();
+        let task = task::spawn(accept(socket, Arc::clone(&target))).abort_handle();
         all.insert(key, Listener { local, target: Arc::clone(&target), task });
         Ok((local, target))
     }
@@ -137,7 +140,7 @@ async fn accept(socket: TcpListener, target: Arc<Target>) {
     loop {
         tokio::select! {
             accepted = socket.accept() => match accepted {
-                Ok((client, _)) => drop(connections.spawn(Arc::clone(&target).serve(client))),
+                Ok((client, _)) => drop(connections.spawn_boxed(Arc::clone(&target).serve(client))),
                 // The process is out of descriptors.
                 Err(_) => tokio::time::sleep(CLOSE_DELAY).await,
             },

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use executor_util::mutex::locked;
+use executor_util::{mutex::locked, task};
 use serde::Deserialize;
 use tokio::{
     sync::{Notify, watch},
@@ -75,7 +75,7 @@ impl PodCache {
     pub(crate) fn start(&self, api: &Arc<Api>, selector: impl FnOnce() -> String) {
         self.task.get_or_init(|| {
             let (store, api, selector) = (Arc::clone(&self.store), Arc::clone(api), selector());
-            tokio::spawn(async move { store.follow(&api, &selector).await }).abort_handle()
+            task::spawn(async move { store.follow(&api, &selector).await }).abort_handle()
         });
     }
 

@@ -3,6 +3,7 @@
 use std::{io, sync::Arc};
 
 use executor_kit::volumes::{self, Volumes};
+use executor_util::task::spawn_blocking;
 use executor_volume::{
     Lock, Volume, VolumeError, VolumeStore, VolumeUser,
     archive::item::{Sink, Source},
@@ -90,8 +91,7 @@ pub(crate) async fn attach(
         return Ok(Vec::new());
     }
     let (store, slot) = (all.store.clone(), request.slot.clone());
-    let done =
-        tokio::task::spawn_blocking(move || volumes::attach(&store, &mounted, &slot, is_new));
+    let done = spawn_blocking(move || volumes::attach(&store, &mounted, &slot, is_new));
     done.await.unwrap_or_else(|crash| Err(VolumeError::Io(crash.into()))).map_err(failed)
 }
 

@@ -7,13 +7,13 @@ use executor_logs::{LogRun, filter_once};
 use executor_os::identity::Process;
 use executor_plugin::{AccessError, ChunkStart, ExecCall, ExecInput, ExecIo, ExecOutput, LogChunk};
 use executor_secret::Secrets;
+use executor_util::task::spawn_blocking;
 use reconciler_model::effect::{ExitStatus, NodeRequest};
 use rustix::termios::tcsetwinsize;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{UnixStream, unix::pipe::Sender},
     sync::mpsc,
-    task::spawn_blocking,
 };
 
 use super::streams::{PIECE, winsize};

@@ -8,6 +8,7 @@ use std::{sync::Arc, thread, time::Duration};
 use executor_kit::program::LookupError;
 use executor_os::held::Held;
 use executor_plugin::{AccessError, ExecCall, ExecIo, ExecOutput};
+use executor_util::task::spawn_blocking;
 use reconciler_model::effect::ExitStatus;
 use rustix::process::{Pid, Signal};
 use tokio::{sync::oneshot, time::timeout};
@@ -58,7 +59,7 @@ pub(crate) async fn run(
         let program = executor_kit::executable::local_path().map_err(AccessError::failed)?;
         call.argv.insert(0, program.to_string_lossy().into_owned());
     }
-    let started = tokio::task::spawn_blocking(move || start(&provider, &call)).await;
+    let started = spawn_blocking(move || start(&provider, &call)).await;
     let (mut command, streams, workload) = match started.map_err(AccessError::failed)? {
         Ok(started) => started,
         Err(NotStarted::Node(problem)) => return Err(failed(problem)),

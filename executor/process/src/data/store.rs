@@ -9,6 +9,7 @@ use std::{
 use executor_kit::ledger::{DataSet, Ledgers, at, names_in};
 use executor_plugin::{BoxFuture, DataStore, SlotData};
 use executor_source::Trees;
+use executor_util::task::spawn_blocking;
 use reconciler_model::{id::LogicalNodeId, tree::CollectTree as _};
 
 use super::directory;
@@ -24,13 +25,13 @@ pub(crate) struct Store(pub(crate) PathBuf);
 impl DataStore for Store {
     fn list(&self) -> BoxFuture<'_, io::Result<Vec<SlotData>>> {
         let state_dir = self.0.clone();
-        Box::pin(async { tokio::task::spawn_blocking(move || list(&state_dir)).await? })
+        Box::pin(async { spawn_blocking(move || list(&state_dir)).await? })
     }
 
     fn delete<'a>(&'a self, data: &'a [SlotData]) -> BoxFuture<'a, io::Result<()>> {
         let state_dir = self.0.clone();
         let ids = data.iter().map(|data| data.id.clone()).collect_tree();
-        Box::pin(async { tokio::task::spawn_blocking(move || delete(&state_dir, &ids)).await? })
+        Box::pin(async { spawn_blocking(move || delete(&state_dir, &ids)).await? })
     }
 }
 

@@ -11,7 +11,10 @@ use std::{
     time::Duration,
 };
 
-use executor_util::mutex::locked;
+use executor_util::{
+    mutex::locked,
+    task::{self, spawn_blocking},
+};
 
 use crate::error::Problem;
 
@@ -39,9 +42,9 @@ impl Sweeper {
         queue.waiting.push(path);
         if !std::mem::replace(&mut queue.scheduled, true) {
             let sweeper = Arc::clone(self);
-            tokio::spawn(async move {
+            task::spawn(async move {
                 sweeper.wait_for_lull().await;
-                drop(tokio::task::spawn_blocking(move || sweeper.sweep()));
+                drop(spawn_blocking(move || sweeper.sweep()));
             });
         }
     }

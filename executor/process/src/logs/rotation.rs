@@ -15,7 +15,10 @@ use std::{
     time::Duration,
 };
 
-use executor_util::mutex::locked;
+use executor_util::{
+    mutex::locked,
+    task::{self, spawn_blocking},
+};
 
 use crate::{
     error::Problem,
@@ -78,12 +81,12 @@ impl Rotation {
         }
         if !busy.files.is_empty() && !std::mem::replace(&mut busy.watched, true) {
             let rotation = Arc::clone(self);
-            tokio::spawn(async move {
+            task::spawn(async move {
                 let mut has_busy_files = true;
                 while has_busy_files {
                     tokio::time::sleep(PERIOD).await;
                     let rotation = Arc::clone(&rotation);
-                    let round = tokio::task::spawn_blocking(move || rotation.round());
+                    let round = spawn_blocking(move || rotation.round());
                     has_busy_files = round.await.unwrap_or(false);
                 }
             });

@@ -10,7 +10,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use executor_util::mutex::locked;
+use executor_util::{mutex::locked, task::spawn_blocking};
 
 type Job = Box<dyn FnOnce() + Send>;
 
@@ -37,7 +37,7 @@ impl BlockingPool {
             queue.free = free;
             drop(queue);
             let queue = Arc::clone(&self.0);
-            drop(tokio::task::spawn_blocking(move || {
+            drop(spawn_blocking(move || {
                 while let Some(job) = next(&queue) {
                     // The caller of a job that panics sees a closed channel. The other jobs still
                     // run.

@@ -2,6 +2,7 @@
 
 use std::{io, net::SocketAddr, time::Duration};
 
+use executor_util::task::SpawnBoxed as _;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpStream, UdpSocket},
@@ -48,8 +49,8 @@ impl Dns {
             self.address = None;
             self.tasks.shutdown().await;
             let (udp, tcp) = (UdpSocket::bind(address).await?, TcpListener::bind(address).await?);
-            self.tasks.spawn(serve_udp(udp, self.zone.subscribe()));
-            self.tasks.spawn(serve_tcp(tcp, self.zone.subscribe()));
+            self.tasks.spawn_boxed(serve_udp(udp, self.zone.subscribe()));
+            self.tasks.spawn_boxed(serve_tcp(tcp, self.zone.subscribe()));
             self.address = Some(address);
         }
         Ok(())
@@ -78,7 +79,7 @@ async fn serve_tcp(listener: TcpListener, zones: Zones) {
         }
         match listener.accept().await {
             Ok((stream, _)) => {
-                connections.spawn(timeout(CONNECTION_TIME, converse(stream, zones.clone())));
+                connections.spawn_boxed(timeout(CONNECTION_TIME, converse(stream, zones.clone())));
             }
             Err(_) => sleep(ACCEPT_PAUSE).await,
         }

@@ -12,6 +12,7 @@ use std::{
 };
 
 use executor_os::sockets::SocketPath;
+use executor_util::task::spawn_blocking;
 
 use crate::{
     daemon::{
@@ -48,7 +49,7 @@ impl Proxy {
     /// Starts the proxy unless it is running, and returns true if it did. It takes requests at once.
     pub(super) async fn start(&self) -> io::Result<bool> {
         let dir = self.dir.clone();
-        tokio::task::spawn_blocking(move || start_in(&dir)).await?
+        spawn_blocking(move || start_in(&dir)).await?
     }
 
     pub(super) fn is_running(&self) -> bool {

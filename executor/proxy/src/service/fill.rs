@@ -5,7 +5,7 @@ use std::{cell::Cell, collections::BTreeSet, net::Ipv4Addr, sync::Arc, time::Dur
 
 use executor_kit::probe::is_loopback;
 use executor_plugin::BoxFuture;
-use executor_util::{mutex::locked, placeholder::Address};
+use executor_util::{mutex::locked, placeholder::Address, task};
 use reconciler_model::{
     desired::{BootSpec, ClusterShape},
     effect::{Action, EffectFailure, FailureClass, Intent, NodeManagerCommand, NodeRequest},
@@ -189,7 +189,7 @@ impl Services {
         let Some(view) = self.view().filter(|_| has_any) else { return true };
         let Some(host) = locked(&self.0.hosts).get(&request.attempt.uuid).cloned() else {
             let (services, request) = (self.clone(), request.clone());
-            tokio::spawn(async move { services.host(&request).await });
+            task::spawn(async move { services.host(&request).await });
             return false;
         };
         let (original, is_missing) = (argv.to_vec(), Cell::new(false));
@@ -202,11 +202,7 @@ impl Services {
         let addresses = Addresses { view: &view, request, host: &host, tunnel };
         let is_filled = argv.iter_mut().all(|text| addresses.fill(text).is_ok());
         if is_missing.get() {
-            tokio::spawn(self.clone().remember_routes(
-                Arc::clone(&view),
-                request.clone(),
-                original,
-            ));
+            task::spawn(self.clone().remember_routes(Arc::clone(&view), request.clone(), original));
         }
         is_filled && !is_missing.get()
     }

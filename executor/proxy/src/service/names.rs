@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use executor_util::task;
 use reconciler_model::{
     id::{GroupId, ProviderName},
     observed::{LeaseId, NodeRecord, Shared},
@@ -64,7 +65,7 @@ impl Services {
             return;
         }
         let (inner, mut views) = (Arc::downgrade(&self.0), self.0.view.subscribe());
-        tokio::spawn(async move {
+        task::spawn(async move {
             let mut seen: Option<Arc<View>> = None;
             while let Some(services) = inner.upgrade().map(Self) {
                 let Some(view) = views.borrow_and_update().clone() else { return };

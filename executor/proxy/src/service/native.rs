@@ -6,6 +6,7 @@
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use executor_plugin::{INDIRECT_PORTS, ResourceCall, ResourceHandler};
+use executor_util::task;
 use reconciler_model::{
     desired::ResourceSpec,
     effect::EffectFailure,
@@ -165,7 +166,7 @@ impl Services {
             return;
         }
         let (inner, mut views) = (Arc::downgrade(&self.0), self.0.view.subscribe());
-        tokio::spawn(async move {
+        task::spawn(async move {
             let mut seen: Option<Arc<View>> = None;
             while let Some(services) = inner.upgrade().map(Self) {
                 let Some(view) = views.borrow_and_update().clone() else { return };

@@ -11,6 +11,7 @@ use std::{
 };
 
 use executor_plugin::{INDIRECT_PORTS, NodeRef, Provider};
+use executor_util::task::SpawnBoxed as _;
 use reconciler_model::{
     effect::Inspection,
     id::{GroupId, ProviderName, Uuid},
@@ -69,7 +70,7 @@ impl Reach {
                 self.providers.get(&node.request.spec.provider).filter(|_| !exists)
             {
                 let (provider, node) = (Arc::clone(provider), node.clone());
-                self.releases.spawn(async move {
+                self.releases.spawn_boxed(async move {
                     if let Some(tunnels) = provider.tunnels() {
                         tunnels.release(&node).await;
                     }
@@ -92,7 +93,8 @@ impl Reach {
                 let provider = self.providers.get(&known.node.request.spec.provider).cloned();
                 let checked = timeout(CHECK_TIMEOUT, check(provider, known.node.clone()));
                 let late = |_| Err("its provider does not respond".to_owned());
-                self.checks.spawn(async move { (attempt, checked.await.unwrap_or_else(late)) });
+                self.checks
+                    .spawn_boxed(async move { (attempt, checked.await.unwrap_or_else(late)) });
             }
         }
         self.nodes

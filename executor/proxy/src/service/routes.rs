@@ -10,7 +10,10 @@ use std::{
 };
 
 use executor_plugin::{BoxFuture, Provider, ResourceHandler};
-use executor_util::mutex::locked;
+use executor_util::{
+    mutex::locked,
+    task::{self, SpawnBoxed as _},
+};
 use reconciler_model::{
     desired::{ClusterShape, ProbeCheck, ServiceSpec},
     effect::{CommandKind, Intent},
@@ -185,7 +188,7 @@ impl Services {
         let view = Arc::new(View { version, observed, desired, hidden: BTreeSet::new() });
         self.0.view.send_replace(Some(Arc::clone(&view)));
         if dns::declared(&view).is_some() {
-            self.0.follow_dns.call_once(|| drop(tokio::spawn(self.0.dns.clone().follow())));
+            self.0.follow_dns.call_once(|| drop(task::spawn(self.0.dns.clone().follow())));
         }
         self.0.follow_names.call_once(|| self.follow_names());
         let recorded = view.observed.resources();
@@ -193,7 +196,7 @@ impl Services {
         let mut routed = locked(&self.0.routed);
         for (name, spec) in view.desired.services().chain(recorded) {
             let groups = routed.entry(name.clone()).or_insert_with(|| {
-                tokio::spawn(self.follow(name.clone()));
+                task::spawn(self.follow(name.clone()));
                 self.follow_native(name.clone());
                 BTreeSet::new()
             });
@@ -295,7 +298,7 @@ impl Services {
         let mut requests = JoinSet::new();
         for (name, command) in commands {
             let services = self.clone();
-            requests.spawn(async move {
+            requests.spawn_boxed(async move {
                 let reply = services.send(&name, command).await.inspect_err(|error| {
                     tracing::warn!(%error, service = %name, "the service's proxy does not answer");
                 });

@@ -12,6 +12,7 @@ use std::{
 };
 
 use executor_plugin::Provider;
+use executor_util::task::SpawnBoxed as _;
 use reconciler_model::{
     desired::ClusterShape,
     id::{Fence, ProviderName, ResourceId, ResourceName, Uuid},
@@ -182,7 +183,7 @@ impl StandbyServices {
             }
             let spec = listener.as_ref().and_then(|name| view.service(name));
             let (services, limit_ms) = (self.services.clone(), spec.map_or(0, |it| it.drain.get()));
-            self.removals.spawn(async move {
+            self.removals.spawn_boxed(async move {
                 drop(send(&services, &listener, Command::Drain { attempt: None, limit_ms }).await);
                 let reply = send(&services, &listener, Command::Stop).await;
                 drop(proxy(&services, &listener).stopped(&reply));
@@ -207,7 +208,7 @@ impl StandbyServices {
         for (attempt, commands) in commands {
             self.stopping.entry(attempt).or_insert_with(|| {
                 let services = self.services.clone();
-                self.drains.spawn(async move {
+                self.drains.spawn_boxed(async move {
                     services.send_all(commands).await;
                     attempt
                 });

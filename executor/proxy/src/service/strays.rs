@@ -2,7 +2,7 @@
 
 use std::{fs, path::Path};
 
-use executor_util::mutex::locked;
+use executor_util::{mutex::locked, task::SpawnBoxed as _};
 use reconciler_model::id::{ResourceId, ResourceName};
 
 use super::{
@@ -44,7 +44,7 @@ impl Services {
             if entry.file_name().to_str().is_none_or(is_known) || !proxy.is_running() {
                 continue;
             }
-            stops.spawn(async move {
+            stops.spawn_boxed(async move {
                 if let Err(error) = proxy.stopped(&proxy.request(&stop).await) {
                     let dir = proxy.dir.display();
                     tracing::warn!(error = %error.message, %dir, "cannot stop an unknown proxy");

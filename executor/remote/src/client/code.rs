@@ -4,11 +4,11 @@ use std::{fs::File, io, sync::Arc};
 
 use executor_plugin::{Preparation, StageSink, permit::Permit};
 use executor_source::{Store, id_of};
+use executor_util::task::spawn_blocking;
 use reconciler_model::{
     desired::NodeSpec,
     effect::{EffectFailure, FailureClass},
 };
-use tokio::task::spawn_blocking;
 
 use super::{
     host::{Host, RemoteProvider},

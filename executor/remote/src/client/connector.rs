@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use executor_util::task;
 use reconciler_model::id::Uuid;
 use tokio::{sync::watch, task::AbortHandle};
 
@@ -64,7 +65,7 @@ impl Connector {
     ) -> Result<Arc<Session>, LinkError> {
         let (own, _) = self.started.get_or_init(|| {
             let hello = Hello { run, ..self.hello.clone() };
-            let task = tokio::spawn(keep_open(self.link.clone(), hello, self.state.clone()));
+            let task = task::spawn(keep_open(self.link.clone(), hello, self.state.clone()));
             (run, task.abort_handle())
         });
         if *own != run {

@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use executor_util::task;
 use reconciler_model::id::GroupId;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -86,7 +87,7 @@ impl Session {
         hello.operator = hello.operator.map(|_earlier| operator::of(link.documents()));
         let host = hello.host.clone();
 
-        let last_error = tokio::spawn(last_line(child.stderr.take()));
+        let last_error = task::spawn(last_line(child.stderr.take()));
         let start = async move {
             let (from, to) = child.stdout.take().zip(child.stdin.take()).ok_or_else(lost)?;
             let mut from = BufReader::new(from);
@@ -96,7 +97,7 @@ impl Session {
             }
             let (peer, outbox) = Peer::new();
             let (mut ends, pumped) = (peer.call(&hello)?, Arc::clone(&peer));
-            let task = tokio::spawn(async move {
+            let task = task::spawn(async move {
                 let _ssh = child;
                 pumped.run((from, to), outbox, Some(PATIENCE), |_, _| ()).await
             });

@@ -17,6 +17,7 @@ use executor_kit::host_binaries::{Installation, PACKAGED, runs_on};
 use executor_util::{
     atomic_file,
     mutex::locked,
+    task::{self, spawn_blocking},
     upload::{self, Progress},
 };
 use tokio::{
@@ -118,7 +119,7 @@ impl Link {
     /// The upload continues if the future is dropped, so a slow link gets there after some retries.
     pub(crate) async fn ensure_binary(&self) -> Result<String, LinkError> {
         let link = self.clone();
-        let installed = tokio::spawn(async move { link.install().await }).await;
+        let installed = task::spawn(async move { link.install().await }).await;
         installed.unwrap_or_else(|error| Err(LinkError::unreachable(error.to_string())))
     }
 
@@ -199,7 +200,7 @@ impl Link {
     async fn choose_binary(&self, survey: &Survey) -> Result<Chosen, LinkError> {
         let link = self.clone();
         let survey = survey.clone();
-        let chosen = tokio::task::spawn_blocking(move || link.choose(&survey)).await;
+        let chosen = spawn_blocking(move || link.choose(&survey)).await;
         chosen.map_err(|error| LinkError::unreachable(error.to_string()))?
     }
 
@@ -355,7 +356,7 @@ impl Link {
         let archive = self.0.dir.join(format!("{sha256}.gz"));
         let path = archive.clone();
         // If this machine has no room for the archive, the binary goes as it is.
-        let chosen = tokio::task::spawn_blocking(move || {
+        let chosen = spawn_blocking(move || {
             let compressed = has_gzip.then(|| binary.compressed(&path).ok()).flatten();
             compressed.map_or((binary.file, "cat"), |archive| (archive, "gzip -d"))
         });

@@ -13,7 +13,7 @@ use executor_plugin::{
     Abilities, Backend, BoxFuture, Capabilities, EffectContext, Leased, Provider as _,
     ProviderPlugin, ResourceDirectory, Warning, Warnings,
 };
-use executor_util::mutex::locked;
+use executor_util::{mutex::locked, task::SpawnBoxed as _};
 use reconciler_model::{
     drift::DriftKind,
     effect::{
@@ -230,7 +230,7 @@ impl Leases {
             let attempt = (run, &one.slot, known.record.attempt);
             let located = self.locate(attempt, &one.lease, ssh.as_ref()).await;
             let machine = located.ok().flatten().unwrap_or(known);
-            inspections.spawn(async move { (index, machine.inspect().await, machine) });
+            inspections.spawn_boxed(async move { (index, machine.inspect().await, machine) });
         }
         while let Some(joined) = inspections.join_next().await {
             if let Ok((index, inspection, machine)) = joined

@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf, time::Duration};
 
 use executor_plugin::{AccessError, LogChunk, LogRequest, LogSender, Provider as _};
-use executor_util::atomic_file::write_private;
+use executor_util::{atomic_file::write_private, task::spawn_blocking};
 use reconciler_model::id::LogicalNodeId;
 use tokio::sync::mpsc;
 
@@ -44,9 +44,7 @@ async fn save_last(machines: &Machines, machine: &Machine, lines: usize) -> usiz
     if chunks.iter().any(|chunk| !chunk.bytes.is_empty()) {
         let json = serde_json::to_vec(&chunks).unwrap_or_default();
         let path = path(machines, &record.slot);
-        if let Ok(Err(error)) =
-            tokio::task::spawn_blocking(move || write_private(&path, &json)).await
-        {
+        if let Ok(Err(error)) = spawn_blocking(move || write_private(&path, &json)).await {
             tracing::warn!(%error, slot = %record.slot, "cannot keep the output of a machine");
         }
     }

@@ -7,6 +7,7 @@ use executor_plugin::{
     FailedProbe, LogRequest, LogSender, Logs, NodeRef, ProbeCall, Provider as _, ProvisionPlugin,
     SessionSink, StartRequest, Stopped, Tunnels, Usage, UsageSample,
 };
+use executor_util::task::SpawnBoxed as _;
 use reconciler_model::{
     effect::{Certainty, EffectFailure, ExitStatus, FailureClass, HookRun, NodeRequest},
     id::{Fence, LogicalNodeId},
@@ -248,7 +249,7 @@ impl Usage for SshBootstrap {
             let mut readings = JoinSet::new();
             for (index, node) in nodes.iter().enumerate() {
                 let Some((machine, node)) = self.0.of_node(node) else { continue };
-                readings.spawn(async move {
+                readings.spawn_boxed(async move {
                     let samples = machine.connection.provider.usage(&[node]).await;
                     (index, samples.ok().and_then(|mut samples| samples.pop()).flatten())
                 });

@@ -10,6 +10,7 @@ use std::{
 use executor_plugin::{
     BoxFuture, EffectContext, FailedProbe, Leased, NodeRef, Provider, ProviderEnv, Tunnels,
 };
+use executor_util::task;
 use reconciler_model::{
     desired::JoinMode,
     effect::{Certainty, EffectFailure, Listing, NodeRequest, WorkloadState},
@@ -82,7 +83,7 @@ impl Tunnelled {
 
     /// Keeps the recorded tunnels open from now on.
     pub(super) fn keep_open(&self) {
-        self.keeper.get_or_init(|| tokio::spawn(Arc::clone(&self.host).keep_open()));
+        self.keeper.get_or_init(|| task::spawn(Arc::clone(&self.host).keep_open()));
     }
 
     /// Leaves the tunnels open for the services that use them. A short-lived driver may exit before

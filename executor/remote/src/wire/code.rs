@@ -10,12 +10,10 @@ use std::{
 
 use executor_plugin::{ImageLoader, Stage, StageSink};
 use executor_source::{Store, image::Saved, pack};
+use executor_util::task::spawn_blocking;
 use reconciler_model::effect::EffectFailure;
 use serde::{Deserialize, Serialize};
-use tokio::{
-    sync::{Mutex, mpsc},
-    task::spawn_blocking,
-};
+use tokio::sync::{Mutex, mpsc};
 
 use super::{
     peer::{Incoming, Receiver, Sender},

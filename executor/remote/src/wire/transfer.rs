@@ -2,11 +2,11 @@
 
 use std::io::{self, BufWriter};
 
+use executor_util::task::spawn_blocking;
 use serde::{Serialize, de::DeserializeOwned};
 use tokio::{
     io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _},
     sync::mpsc,
-    task::spawn_blocking,
 };
 
 use super::{

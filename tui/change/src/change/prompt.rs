@@ -3,6 +3,7 @@
 use std::io::{self, BufRead as _, Write as _};
 
 use driver_protocol::Plan;
+use executor_util::task::spawn_blocking;
 use tui_session::output::{escape, exit::Failure, print};
 
 /// Returns the word that confirmed the plan, or `None` if the user declined or stdin is not a
@@ -46,7 +47,7 @@ async fn read(question: String) -> Result<Option<String>, Failure> {
         print::note("cannot ask for confirmation: stdin is not a terminal; use --yes or --confirm");
         return Ok(None);
     }
-    let answer = tokio::task::spawn_blocking(move || {
+    let answer = spawn_blocking(move || {
         let mut err = io::stderr().lock();
         write!(err, "{}", escape::line(&question))?;
         err.flush()?;

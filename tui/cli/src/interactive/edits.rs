@@ -4,9 +4,9 @@
 use std::{convert::Infallible, io, sync::Arc, time::Duration};
 
 use driver_protocol::history::PendingEdits;
+use executor_util::task::spawn_blocking;
 use tokio::{
     sync::{mpsc::UnboundedSender, watch::Receiver},
-    task::spawn_blocking,
     time::{Instant, sleep, timeout},
 };
 use tui_console::model::{

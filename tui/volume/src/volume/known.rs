@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, fs, time::Duration};
 use driver_controller::{StartMode, snapshot::published::Snapshot, system_clock};
 use driver_data::VolumeReader;
 use driver_runtime::Offline;
+use executor_util::task::spawn_blocking;
 use executor_volume::{SavedCopy, Snapshots, Volume, VolumeError};
 use reconciler_core::{
     desired::ResourceSpec,
@@ -93,6 +94,6 @@ pub fn note_snapshots(context: &Context) {
 pub(super) async fn blocking<T: Send + 'static>(
     job: impl FnOnce() -> Result<T, VolumeError> + Send + 'static,
 ) -> Result<T, Failure> {
-    let done = tokio::task::spawn_blocking(job).await;
+    let done = spawn_blocking(job).await;
     done.map_err(|error| Failure::internal("a task failed", &error))?.map_err(failure_of)
 }

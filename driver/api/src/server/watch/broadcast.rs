@@ -15,6 +15,7 @@ use driver_controller::snapshot::published::Snapshot;
 use driver_protocol::{
     Difference, ResourceView, RunView, WatchLine, diff, difference::delta, resource::WithResources,
 };
+use executor_util::task::spawn_blocking;
 use tokio::{
     sync::watch,
     time::{Instant, sleep, timeout},
@@ -182,7 +183,7 @@ impl Feed {
     async fn advance(&self, published: Arc<Snapshot>, begun: Instant) {
         let feed = self.clone();
         // This is slow for a large fleet, so keep it off the async threads.
-        let made = tokio::task::spawn_blocking(move || feed.make(&published, begun)).await;
+        let made = spawn_blocking(move || feed.make(&published, begun)).await;
         if let Err(error) = made {
             tracing::error!(%error, "cannot build a view; watch clients will resynchronize");
             self.forget();

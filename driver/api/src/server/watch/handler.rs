@@ -10,6 +10,7 @@ use axum::{
 };
 use driver_controller::clock::Clock;
 use driver_protocol::{RefusalKind, WatchLine, refusal::refuse};
+use executor_util::task::{self, spawn_blocking};
 use http_body_util::channel::{Channel, Sender};
 use tokio::time::timeout;
 
@@ -51,7 +52,7 @@ pub(crate) async fn watch(
         subscription,
     };
     #[expect(clippy::disallowed_methods, reason = "the task ends with its connection or the feed")]
-    tokio::spawn(watcher.run(start));
+    task::spawn(watcher.run(start));
     let kind = [(header::CONTENT_TYPE, "application/x-ndjson")];
     Ok((kind, Body::new(body)).into_response())
 }
@@ -102,7 +103,7 @@ impl WatchStream {
                 }
                 Next::Snapshot(seq, view, resources) => {
                     let cursor = self.feed.cursor(seq);
-                    let made = tokio::task::spawn_blocking(move || {
+                    let made = spawn_blocking(move || {
                         let view = Box::new(Arc::unwrap_or_clone(view));
                         let resources = (!resources.is_empty()).then_some(&*resources);
                         text(&WatchLine::Snapshot { cursor, view }, resources)

@@ -6,6 +6,7 @@ use std::{sync::Arc, time::Duration};
 use driver_api::{Handle, Listen, ListenError, ListenFiles, StopReason};
 use driver_controller::{Snapshot, StartMode};
 use driver_runtime::{Driver, Role};
+use executor_util::task;
 use tokio::{
     sync::{mpsc, watch},
     time::Instant,
@@ -225,7 +226,7 @@ fn spawn_log_copy(handle: Handle, context: &Context, format: LogFormat) {
     let json = context.global.json || matches!(format, LogFormat::Json);
     let copy =
         crate::commands::logs::copy_from_now(driver_runtime::DriverClient::Embedded(handle), json);
-    drop(tokio::spawn(async move {
+    drop(task::spawn(async move {
         if let Err(failure) = copy.await {
             tracing::warn!(error = failure.message, "cannot copy the output of nodes");
         }
@@ -234,7 +235,7 @@ fn spawn_log_copy(handle: Handle, context: &Context, format: LogFormat) {
 
 /// Pings the event loop, so that a hung loop stops feeding the watchdog.
 fn ping_event_loop(handle: Handle, pong_tx: mpsc::Sender<()>) {
-    drop(tokio::spawn(async move {
+    drop(task::spawn(async move {
         if handle.ping().await.is_ok() {
             // If the channel is full, a pong is already pending.
             pong_tx.try_send(()).unwrap_or_default();

@@ -9,6 +9,7 @@ use driver_protocol::{
     history::Edited, query,
 };
 use driver_runtime::DriverClient;
+use executor_util::task::SpawnBoxed as _;
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec},
     id::{Generation, GroupId, PlanHash},
@@ -154,7 +155,11 @@ impl<'a> Session<'a> {
                 query.subjects = names(&self.project.needed);
             }
             self.printing = JoinSet::new();
-            self.printing.spawn(logs::follow(link.clone(), query, self.context().global.json));
+            self.printing.spawn_boxed(logs::follow(
+                link.clone(),
+                query,
+                self.context().global.json,
+            ));
             since = Box::pin(self.serve(&link)).await?;
             if print::is_stdout_closed() {
                 return Ok(Exit::Done);

@@ -6,6 +6,7 @@ use driver_api::{CallError, ExecSession};
 use driver_protocol::{ExecRequest, RefusalKind};
 use driver_runtime::DriverClient;
 use executor_plugin::ExecOutput;
+use executor_util::task::SpawnBoxed as _;
 use serde_json::json;
 use tokio::{sync::watch, task::JoinSet};
 use tui_session::output::{
@@ -36,7 +37,7 @@ pub(super) async fn run(
         for slot in slots.iter().flatten() {
             let opened = open(link, slot, &request).await;
             let node = Node { slot: slot.clone(), width, as_json };
-            tasks.spawn(node.attend(opened, stopped.clone()));
+            tasks.spawn_boxed(node.attend(opened, stopped.clone()));
         }
         release.await?;
         slots?;

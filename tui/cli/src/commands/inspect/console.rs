@@ -14,6 +14,7 @@ use driver_protocol::{
     released::ExplainView,
 };
 use driver_runtime::{Driver, DriverClient};
+use executor_util::task;
 use reconciler_core::id::{Generation, LogicalNodeId};
 use rustix::process::Signal;
 use tokio::sync::{Notify, mpsc, watch};
@@ -75,7 +76,7 @@ pub(crate) async fn run(context: &Arc<Context>, flags: &ConsoleFlags) -> Outcome
     let driver = own_driver(context, flags, read_only)?;
     let handle = driver.handle();
     let link = DriverClient::Embedded(handle.clone());
-    let mut task = tokio::spawn(driver.run());
+    let mut task = task::spawn(driver.run());
     let outcome = tokio::select! {
         outcome = shown(context, link, options(true), record) => outcome,
         ended = &mut task => {
@@ -111,7 +112,7 @@ async fn run_accessible(context: &Context, flags: &ConsoleFlags, read_only: bool
     let driver = own_driver(context, flags, read_only)?;
     let handle = driver.handle();
     let link = DriverClient::Embedded(handle.clone());
-    let mut task = tokio::spawn(driver.run());
+    let mut task = task::spawn(driver.run());
     let outcome = tokio::select! {
         outcome = lines(context, &link, read_only) => outcome,
         ended = &mut task => {
@@ -221,16 +222,16 @@ async fn shown(
     let reconnect_now = Arc::new(Notify::new());
     let (shown_resources, resources) = watch::channel(Vec::new());
     let mut feed =
-        tokio::spawn(feed::feed(link.clone(), shown, shown_resources, Arc::clone(&reconnect_now)));
+        task::spawn(feed::feed(link.clone(), shown, shown_resources, Arc::clone(&reconnect_now)));
     let usage = UsageFeed::new(Some(Arc::new(link.clone())));
     let (tools, ToolServer { request, delivery, launches, messages, confirmed, edits, interest }) =
         Tools::new();
-    let mut logs = tokio::spawn(log_feed::feed(link.clone(), request, delivery));
+    let mut logs = task::spawn(log_feed::feed(link.clone(), request, delivery));
     let search = Box::pin(edits::feed(context, interest.clone(), messages.clone()));
     let mut features =
-        tokio::spawn(fact_feed::feed(link.clone(), interest, resources.clone(), messages.clone()));
+        task::spawn(fact_feed::feed(link.clone(), interest, resources.clone(), messages.clone()));
     let local = LocalAccess::of(context);
-    let mut serve = tokio::spawn(serve(
+    let mut serve = task::spawn(serve(
         link.clone(),
         local,
         source,

@@ -8,6 +8,7 @@ use driver_config::ProviderRegistry;
 use driver_controller::system_clock;
 use driver_protocol::{RunState, query};
 use driver_runtime::{Offline, OfflineError};
+use executor_util::task::SpawnBoxed as _;
 use reconciler_core::id::{Generation, RunName, Uuid};
 use serde_json::{Value, json};
 use tui_session::{
@@ -59,7 +60,7 @@ pub(crate) async fn run(global: &Global, catalogue: &ProviderRegistry, prune: bo
     dirs.sort();
     let mut queries = tokio::task::JoinSet::new();
     for (index, dir) in dirs.into_iter().enumerate() {
-        queries.spawn(async move { (index, line(&StatePaths::new(dir)).await) });
+        queries.spawn_boxed(async move { (index, line(&StatePaths::new(dir)).await) });
     }
     let mut lines = queries.join_all().await;
     lines.sort_by_key(|(index, _)| *index);

@@ -9,6 +9,7 @@ use std::{
 use driver_protocol::{LogBatch, LogOrigin, LogRun};
 use executor_logs::without_colours;
 use executor_output::SETUP_LOG;
+use executor_util::task::spawn_blocking;
 use reconciler_core::id::LogicalNodeId;
 use tui_session::output::{exit::Failure, print, style};
 
@@ -68,7 +69,7 @@ impl Printer {
 
     /// Prints on a blocking thread, because a full pipe must not stop a driver in this process.
     pub(super) async fn print(mut self, batch: LogBatch) -> Result<Self, Failure> {
-        let printed = tokio::task::spawn_blocking(move || {
+        let printed = spawn_blocking(move || {
             batch.runs().iter().for_each(|run| self.add(run));
             self.flush();
             batch.notices().iter().for_each(|notice| print::note(format!("== {}", notice.text)));
