@@ -1,6 +1,8 @@
 //! Runs the items of one kind of work.
 
-use std::{collections::BTreeMap, mem, panic::AssertUnwindSafe, sync::Arc, time::Duration};
+use std::{
+    any::Any, collections::BTreeMap, mem, panic::AssertUnwindSafe, sync::Arc, time::Duration,
+};
 
 use executor_plugin::permit::{CancelOnDrop, Permit};
 use executor_util::task::SpawnBoxed as _;
@@ -17,16 +19,22 @@ pub(crate) trait AnyLane<D>: Send {
     fn delays_exit(&self) -> bool;
 }
 
+/// An item or a result of a lane. Without their types, all lanes with one type of key share the code of
+/// their maps.
+type Erased = Box<dyn Any + Send>;
+
+const OWN_TYPES: &str = "a lane stores only the types of its own work";
+
 pub(crate) struct Lane<D, W: Work<D>> {
-    running: BTreeMap<W::Key, Running<D, W>>,
+    running: BTreeMap<W::Key, Running>,
     /// The items that are due. An entry is forgotten when its key has another item, or none.
-    queued: BTreeMap<W::Key, Queued<W::Item>>,
+    queued: BTreeMap<W::Key, Queued>,
     next_at: Option<Instant>,
     delays_exit: bool,
 }
 
-struct Queued<I> {
-    item: I,
+struct Queued {
+    item: Erased,
     /// The position in the journal that it waits for. It is taken once, so that later commits cannot
     /// postpone the item for ever.
     mark: Option<Mark>,
@@ -35,10 +43,10 @@ struct Queued<I> {
 }
 
 /// Dropping it cancels the work.
-struct Running<D, W: Work<D>> {
-    item: W::Item,
+struct Running {
+    item: Erased,
     is_repeat: bool,
-    result: oneshot::Receiver<Result<W::Output, Failure<W::Error>>>,
+    result: oneshot::Receiver<Erased>,
     _permit: CancelOnDrop,
     _task: JoinSet<()>,
 }
@@ -53,9 +61,13 @@ impl<D: Driver, W: Work<D>> Lane<D, W> {
         }
     }
 
+    fn item(erased: &Erased) -> &W::Item {
+        erased.downcast_ref().expect(OWN_TYPES)
+    }
+
     fn cancel_obsolete(&mut self, driver: &D) {
         self.running.retain(|key, running| {
-            let is_obsolete = W::is_obsolete(driver, key, &running.item);
+            let is_obsolete = W::is_obsolete(driver, key, Self::item(&running.item));
             if is_obsolete {
                 tracing::debug!(work = W::NAME, %key, "cancelled");
             }
@@ -65,12 +77,7 @@ impl<D: Driver, W: Work<D>> Lane<D, W> {
 
     /// The permit of an item that may start now. Otherwise a timer, a commit or the end of another
     /// item causes the next step.
-    fn admit(
-        &mut self,
-        driver: &mut D,
-        queued: &mut Queued<W::Item>,
-        due_in: Duration,
-    ) -> Option<Permit> {
+    fn admit(&mut self, driver: &mut D, queued: &mut Queued, due_in: Duration) -> Option<Permit> {
         let now = Instant::now();
         let start_at = now.checked_add(due_in)?.max(queued.repeat_at.unwrap_or(now));
         if start_at > now {
@@ -86,25 +93,18 @@ impl<D: Driver, W: Work<D>> Lane<D, W> {
         driver.permit(queued.mark?)
     }
 
-    fn start(
-        &mut self,
-        driver: &mut D,
-        key: W::Key,
-        queued: Queued<W::Item>,
-        permit: Permit,
-        wake: Wake,
-    ) {
-        let Some(task) = W::start(driver, &key, &queued.item, permit.clone()) else {
+    fn start(&mut self, driver: &mut D, key: W::Key, queued: Queued, permit: Permit, wake: Wake) {
+        let Some(task) = W::start(driver, &key, Self::item(&queued.item), permit.clone()) else {
             tracing::debug!(work = W::NAME, %key, "not started, because its subject is gone");
             return;
         };
         tracing::trace!(work = W::NAME, %key, fence = %permit.fence(), "started");
-        let (sender, result) = oneshot::channel();
+        let (sender, result) = oneshot::channel::<Erased>();
         let cancel = permit.cancel_on_drop();
         let mut tasks = JoinSet::new();
         tasks.spawn_boxed(async move {
             // Sending fails only if the item was cancelled.
-            drop(sender.send(run(task, &permit, W::TIME_MAX).await));
+            drop(sender.send(Box::new(run(task, &permit, W::TIME_MAX).await)));
             wake();
         });
         let is_repeat = queued.repeat_at.is_some();
@@ -125,11 +125,12 @@ impl<D: Driver, W: Work<D>> AnyLane<D> for Lane<D, W> {
                 self.running.insert(key, running);
                 continue;
             };
+            let result: Result<W::Output, Failure<W::Error>> = *result.downcast().expect(OWN_TYPES);
             if let Err(failure) = &result {
                 let why = driver.redact(&failure.to_string());
                 tracing::debug!(work = W::NAME, %key, "failed: {why}");
             }
-            let pause = W::fold(driver, &key, &running.item, result);
+            let pause = W::fold(driver, &key, Self::item(&running.item), result);
             let repeat_at = Some(Instant::now() + pause);
             self.queued.insert(key, Queued { item: running.item, mark: None, repeat_at });
         }
@@ -145,15 +146,16 @@ impl<D: Driver, W: Work<D>> AnyLane<D> for Lane<D, W> {
         let mut earlier = mem::take(&mut self.queued);
         for Due { key, item, at } in W::due(driver) {
             if let Some(running) = self.running.get(&key) {
-                let was_tried = running.is_repeat && running.item == item;
+                let was_tried = running.is_repeat && *Self::item(&running.item) == item;
                 self.delays_exit |= W::delays_exit(&item) && !was_tried;
                 continue;
             }
             let mut queued = match earlier.remove(&key) {
-                Some(queued) if queued.item == item => queued,
-                Some(_) | None => Queued { item, mark: None, repeat_at: None },
+                Some(queued) if *Self::item(&queued.item) == item => queued,
+                Some(_) | None => Queued { item: Box::new(item), mark: None, repeat_at: None },
             };
-            self.delays_exit |= W::delays_exit(&queued.item) && queued.repeat_at.is_none();
+            self.delays_exit |=
+                W::delays_exit(Self::item(&queued.item)) && queued.repeat_at.is_none();
             let due_in = Duration::from_millis(at.since(driver.now()).get());
             if let Some(permit) = self.admit(driver, &mut queued, due_in) {
                 self.start(driver, key, queued, permit, Arc::clone(wake));

@@ -82,7 +82,7 @@ pub trait Work<D>: 'static {
     /// The subject of an item. One item at a time runs for each key.
     type Key: Ord + Clone + Display + Send;
     /// The thing to do.
-    type Item: PartialEq + Send;
+    type Item: PartialEq + Send + 'static;
     type Output: Send + 'static;
     type Error: Display + Send + 'static;
 
