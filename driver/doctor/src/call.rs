@@ -25,6 +25,7 @@ pub struct TestRequest {
     pub id: Uuid,
     pub provider: ProviderName,
     pub declaration: ProviderDecl,
+    #[serde(deserialize_with = "executor_util::json::via_bytes")]
     pub file: ClusterShape,
     pub who: String,
 }

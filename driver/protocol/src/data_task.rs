@@ -14,6 +14,7 @@ pub const PATH: &str = "/v1/internal/data";
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct DataCall {
     pub source: Requester,
+    #[serde(deserialize_with = "executor_util::json::via_bytes")]
     pub order: DataOrder,
 }
 

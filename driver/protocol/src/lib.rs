@@ -2,7 +2,8 @@
 //!
 //! They are plain data with stable JSON names. Free text in them is already redacted.
 //!
-//! May depend on: `checkpoint`, `executor-logs`, `executor-plugin`, `reconciler-core`.
+//! May depend on: `checkpoint`, `executor-logs`, `executor-plugin`, `executor-util`,
+//! `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod change;

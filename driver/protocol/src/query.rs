@@ -45,7 +45,7 @@ pub trait Query: Clone + Serialize + DeserializeOwned + Send + Sync + 'static {
     fn decode(body: &[u8]) -> serde_json::Result<Self::Answer> {
         let Some(field) = Self::FIELD else { return serde_json::from_slice(body) };
         let mut fields: Map<String, Value> = serde_json::from_slice(body)?;
-        serde_json::from_value(fields.remove(field).unwrap_or_default())
+        executor_util::json::from_value(&fields.remove(field).unwrap_or_default())
     }
 }
 

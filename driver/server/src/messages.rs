@@ -43,6 +43,7 @@ pub(crate) struct Greeting {
     pub(crate) id: String,
     pub(crate) standing: Standing,
     /// The shape in the journal, or else that of the last file.
+    #[serde(default, deserialize_with = "executor_util::json::via_bytes")]
     pub(crate) live: Option<ClusterShape>,
     /// The UUID for a new run whose file declares none.
     pub(crate) new_uuid: Uuid,

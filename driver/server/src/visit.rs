@@ -37,6 +37,7 @@ pub struct Visit {
     /// The name that the server has among the hosts, or else its address.
     pub server_name: String,
     /// The shape of that file with the ids of its code, for a verb that plans or applies it.
+    #[serde(default, deserialize_with = "executor_util::json::via_bytes")]
     pub release: Option<ClusterShape>,
     /// True if the server can log in to a host that its running driver could not reach.
     pub has_new_access: bool,

@@ -9,6 +9,7 @@ pub mod disk;
 pub mod documents;
 pub mod duration;
 pub mod error;
+pub mod json;
 pub mod json_lines;
 pub mod lock_file;
 pub mod mutex;

@@ -27,6 +27,7 @@ pub enum Edit {
     /// Applies the config file. Its counts override earlier scaling.
     File {
         /// The shape that the file declares.
+        #[serde(deserialize_with = "executor_util::json::via_bytes")]
         shape: Box<ClusterShape>,
         /// The digest of the file, to detect a change between plan and apply.
         digest: String,
