@@ -1,10 +1,11 @@
 //! Sets `LEVELHEAD_COMMIT` to the id and the time of the commit that is built, or to nothing.
 //! Sets `LEVELHEAD_STAMP` to a digest of the source, which is the same for every target.
+//! Adds the options that shrink a release binary, if the linker has them.
 //!
 //! Only this crate has the script, so that a commit or an edit rebuilds no other.
 
 use std::{
-    fs,
+    env, fs,
     io::{self, Write as _},
     path::{Path, PathBuf},
     process::Command,
@@ -30,6 +31,9 @@ fn main() -> io::Result<()> {
             writeln!(cargo, "cargo::rerun-if-changed={path}")?;
         }
     }
+    for option in linker_options() {
+        writeln!(cargo, "cargo::rustc-link-arg-bins={option}")?;
+    }
     let mut files = vec![PathBuf::from("../Cargo.lock")];
     for name in CRATES {
         add_sources(&Path::new("..").join(name), false, &mut files)?;
@@ -45,6 +49,38 @@ fn main() -> io::Result<()> {
     let commit = git(&["log", "-1", "--no-show-signature", "--format=%H %ct"])
         .or_else(|| fs::read_to_string(ARCHIVED).ok().filter(|text| !text.starts_with('$')));
     writeln!(cargo, "cargo::rustc-env=LEVELHEAD_COMMIT={}", commit.unwrap_or_default().trim())
+}
+
+fn variable(name: &str) -> String {
+    env::var(name).unwrap_or_default()
+}
+
+fn linker_options() -> Vec<&'static str> {
+    if variable("PROFILE") != "release" || variable("TARGET") != variable("HOST") {
+        return Vec::new();
+    }
+    // Many crates compile the same generic functions. This keeps one of each.
+    let mut options = vec!["-Wl,--icf=all"];
+    // Packed relocations need glibc 2.36, which a dynamic binary would then demand of every host.
+    if variable("CARGO_CFG_TARGET_FEATURE").split(',').any(|feature| feature == "crt-static") {
+        options.push("-Wl,-z,pack-relative-relocs");
+    }
+    options.retain(|option| links_and_runs(option).unwrap_or(false));
+    options
+}
+
+/// Tries a linker option on a small program.
+fn links_and_runs(option: &str) -> io::Result<bool> {
+    let program = Path::new(&variable("OUT_DIR")).join("probe");
+    let source = program.with_extension("rs");
+    fs::write(&source, r#"fn main() { println!("{:?}", std::env::args()); }"#)?;
+    let mut rustc = Command::new(variable("RUSTC"));
+    rustc.args(variable("CARGO_ENCODED_RUSTFLAGS").split('\x1f').filter(|flag| !flag.is_empty()));
+    if let Ok(linker) = env::var("RUSTC_LINKER") {
+        rustc.arg(format!("-Clinker={linker}"));
+    }
+    rustc.arg(format!("-Clink-arg={option}")).arg(source).arg("-o").arg(&program);
+    Ok(rustc.output()?.status.success() && Command::new(program).output()?.status.success())
 }
 
 /// Adds the manifest and `src` of the crate in `dir`, and of those nested in it.
