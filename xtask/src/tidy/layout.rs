@@ -36,6 +36,7 @@ pub(super) fn check(files: &[File]) -> Vec<String> {
     }
     findings.extend(wrappers(files));
     findings.extend(large_crates(files));
+    findings.extend(unbuilt_tests(files));
     findings
 }
 
@@ -59,6 +60,24 @@ fn large_crates(files: &[File]) -> impl Iterator<Item = String> {
     lines.into_iter().map(|(name, count)| {
         format!("{name}: {count} source lines, limit {CRATE_LINES_MAX}; split the crate")
     })
+}
+
+/// A crate without unit tests sets `test = false`, so that CI does not compile it twice. Finds the tests
+/// that this would silently leave out.
+fn unbuilt_tests(files: &[File]) -> Vec<String> {
+    // tidy: reads Cargo manifests and Rust source
+    let mut findings = Vec::new();
+    for manifest in files.iter().filter(|file| file.text.contains("\ntest = false\n")) {
+        let Some(folder) = manifest.path.strip_suffix("Cargo.toml") else { continue };
+        let source = format!("{folder}src/");
+        for file in files.iter().filter(|file| file.path.starts_with(&source)) {
+            if file.text.contains("#[cfg(test)]") {
+                findings
+                    .push(format!("{}: remove `test = false` from {}", file.path, manifest.path));
+            }
+        }
+    }
+    findings
 }
 
 fn is_declaration(item: &Item) -> bool {
@@ -87,6 +106,15 @@ mod tests {
         let files = ["a/mod.rs", "a/b.rs", "a/c.rs"].map(|path| File::new(path, "//! A.").unwrap());
         assert_eq!(check(&files).len(), 0);
         assert_eq!(check(&files[..2]).len(), 1);
+    }
+
+    #[test]
+    fn unit_tests_that_would_not_be_built_are_found() {
+        for (setting, expected) in [("test = false", 1), ("doctest = false", 0)] {
+            let manifest = File::new("a/Cargo.toml", &format!("[lib]\n{setting}\n")).unwrap();
+            let source = File::new("a/src/lib.rs", "//! A.\n#[cfg(test)] mod tests {}").unwrap();
+            assert_eq!(check(&[manifest, source]).len(), expected, "{setting}");
+        }
     }
 
     #[test]
