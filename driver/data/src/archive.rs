@@ -1,6 +1,7 @@
 //! One scheduled backup: writes the archive, runs `after`, and deletes the archives beyond `keep`.
 
 use std::{
+    fs,
     io::ErrorKind,
     path::{Path, PathBuf},
 };
@@ -8,8 +9,8 @@ use std::{
 use driver_controller::Archives;
 use driver_protocol::utc_second;
 use executor_plugin::permit::Permit;
-use executor_util::task::spawn_blocking;
-use executor_volume::ArchiveInfo;
+use executor_util::{atomic_file::if_found, task::spawn_blocking};
+use executor_volume::{ArchiveInfo, SavedCopy};
 use reconciler_core::{
     backup::{ArchiveQuality, NewestBackup},
     desired::{Backup, BackupFile, ClusterShape, Scheduled},
@@ -59,7 +60,8 @@ pub(crate) async fn run(permit: Permit, job: &Job, work: &VolumeWork) -> Result<
     let (store, volume) = job.open(work)?;
     let _cancel = CancelOnDrop(store.clone());
     let destination = Destination { volume, store, host: settings.host.clone() };
-    let (saved, is_beside) = save(job, &destination, directory(job, settings)?.join(name)).await?;
+    let (saved, is_beside) =
+        save(job, &destination, directory(&job.options.base_dir, settings)?.join(name)).await?;
     let mut archive = BackupFile::new(saved.path, saved.bytes);
     archive.host.clone_from(&destination.host);
     let path = archive
@@ -103,14 +105,47 @@ pub(crate) async fn run(permit: Permit, job: &Job, work: &VolumeWork) -> Result<
     Ok(Done { report, archives: Some(Archives { kept, newest }), problem })
 }
 
-fn directory(job: &Job, settings: &Backup) -> Result<PathBuf, DataError> {
+/// The newest consistent archive that the schedule of `volume` has on this machine, with its time. A
+/// journal that was restored from a backup may not know it. It blocks.
+pub fn newest_archive(
+    base_dir: &Path,
+    shape: &ClusterShape,
+    volume: &ResourceName,
+) -> Result<Option<(Timestamp, PathBuf)>, DataError> {
+    let Some(settings) = shape.run_settings().backups.get(volume) else { return Ok(None) };
+    if settings.host.is_some() {
+        return Ok(None);
+    }
+    let prefix = format!("{}-{volume}-", shape.run);
+    let entries =
+        if_found(fs::read_dir(directory(base_dir, settings)?)).map_err(DataError::Directory)?;
+    let mut newest = None;
+    for entry in entries.into_iter().flatten() {
+        let entry = entry.map_err(DataError::Directory)?;
+        let name = entry.file_name();
+        let name = name.as_encoded_bytes();
+        if !name.starts_with(prefix.as_bytes()) || !name.ends_with(b"Z.tar") {
+            continue;
+        }
+        if let Some(manifest) = SavedCopy::read(entry.path()).manifest
+            && manifest.run == shape.uuid
+            && manifest.volume == *volume
+            && (manifest.writers_stopped || !settings.stop)
+        {
+            newest = newest.max(Some((manifest.created, entry.path())));
+        }
+    }
+    Ok(newest)
+}
+
+fn directory(base_dir: &Path, settings: &Backup) -> Result<PathBuf, DataError> {
     let to = Path::new(&settings.to);
     if settings.host.is_some() {
         return Ok(to.to_owned());
     }
     let dir = match to.strip_prefix("~") {
         Ok(rest) => std::env::home_dir().ok_or(DataError::NoHome)?.join(rest),
-        Err(_) => job.options.base_dir.join(to),
+        Err(_) => base_dir.join(to),
     };
     let dir = std::path::absolute(dir).map_err(DataError::Directory)?;
     Ok(dir.components().collect())

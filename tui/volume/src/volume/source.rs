@@ -133,7 +133,14 @@ fn on_host(context: &Context, target: &Target, named: &Path) -> Option<(String, 
 fn latest(context: &Context, volume: &ResourceName) -> Result<PathBuf, Failure> {
     let live = known::live(context)?;
     let firings = live.cluster().firings(live.shape(), &Scheduled::Backup(volume.clone()));
-    let Some(newest) = firings.and_then(|firings| firings.newest.as_ref()) else {
+    let journaled = firings.and_then(|firings| firings.newest.as_ref());
+    let found = driver_data::newest_archive(&context.base_dir(), &context.loaded.shape, volume);
+    if let Some((created, path)) = found.map_err(crate::data_task::failure_of)?
+        && journaled.is_none_or(|newest| newest.at < created)
+    {
+        return Ok(path);
+    }
+    let Some(newest) = journaled else {
         let text = format!("the journal knows no scheduled backup of volume `{volume}`");
         return Err(Failure::new(Exit::Invalid, text).hint("name a backup in place of --latest"));
     };

@@ -244,7 +244,7 @@ impl Replacement<'_> {
             Manifest::remove(&tx).map_err(sql)?;
         }
         schema::migrate(&tx).map_err(|error| OpenError::schema(temp.path(), error))?;
-        carry_over::documents(&StatePaths::new(self.dir), &tx).map_err(sql)?;
+        carry_over::write(&StatePaths::new(self.dir), &tx).map_err(sql)?;
         ledger::distrust(&tx).map_err(sql)?;
         self.claim(&tx, preview).map_err(sql)?;
         tx.commit().map_err(sql)?;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use reconciler_model::cost::Ledger;
+use reconciler_model::{cost::Ledger, run_record::RunRecord};
 use rusqlite::{Connection, OptionalExtension as _, Row};
 
 use super::recovered::checked_json;
@@ -36,9 +36,16 @@ pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Ledger> {
 
 /// Keeps a journal that was restored from a backup from repeating the data tasks that were open in it.
 pub(crate) fn distrust(conn: &Connection) -> rusqlite::Result<()> {
+    edit_record(conn, RunRecord::distrust)
+}
+
+pub(crate) fn edit_record(
+    conn: &Connection,
+    edit: impl FnOnce(&mut RunRecord),
+) -> rusqlite::Result<()> {
     let mut ledger = find(conn)?;
     let Some(record) = &mut ledger.run_record else { return Ok(()) };
-    Arc::make_mut(record).distrust();
+    edit(Arc::make_mut(record));
     let json = serde_json::to_vec(&ledger)
         .map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
     let values = rusqlite::params![ID, json, sum(&[ID.as_bytes(), &json])];

@@ -99,3 +99,29 @@ fn a_stop_that_cannot_be_journaled_reports_only_the_full_disk() {
     assert!(refused.next().contains("free space"), "{refused:?}");
     assert_eq!(world.pids(), pids);
 }
+
+#[test]
+fn latest_backup_is_found_after_the_journal_was_restored() {
+    for is_journal_lost in [false, true] {
+        let backup = "backup = { schedule = '0 0 29 2 *', to = 'archives' }";
+        let world = World::new(&format!("[volume.data]\n{backup}\n{}", idlers(1)));
+        run(&world, 0, "up --yes");
+        run(&world, 0, "volume backup data");
+        run(&world, 0, "journal backup old.db");
+        let row = directory(&world, "data").join("row");
+        fs::write(&row, "new").unwrap();
+        run(&world, 0, "volume backup data");
+        let schedules = world.status()["schedules"].clone();
+        assert_eq!(schedules[0]["runs"].as_array().unwrap().len(), 2, "{schedules}");
+
+        let verbs = ["journal quarantine", "journal restore old.db"];
+        for verb in &verbs[usize::from(!is_journal_lost)..] {
+            let preview = world.json(&verb.split(' ').collect::<Vec<_>>());
+            run(&world, 0, &format!("{verb} --confirm {}", preview["hash"].as_str().unwrap()));
+        }
+        assert_eq!(world.status()["schedules"] == schedules, !is_journal_lost);
+        fs::remove_file(&row).unwrap();
+        run(&world, 0, "volume restore data --latest --stop");
+        assert_eq!(fs::read_to_string(&row).unwrap(), "new");
+    }
+}
