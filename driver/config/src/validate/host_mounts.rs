@@ -1,4 +1,4 @@
-//! Checks the relative sources in `boot.mounts` of containers on a server.
+//! Checks the sources in `boot.mounts` of containers on a server.
 //!
 //! On a laptop, `.` is the project. On an SSH host it is the login's home directory, which has the
 //! run's keys, and which all runs of that login share.
@@ -41,6 +41,8 @@ enum Start {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Fault {
     ExposesKeys,
+    /// The same with an absolute path, which the user may have meant.
+    NamesKeys,
     SharedByRuns,
     NotSent,
 }
@@ -48,7 +50,9 @@ enum Fault {
 impl Fault {
     fn message(self, source: &str) -> String {
         let effect = match self {
-            Self::ExposesKeys => "gives the container Levelhead's state or the login's SSH keys",
+            Self::ExposesKeys | Self::NamesKeys => {
+                "gives the container Levelhead's state or the login's SSH keys"
+            }
             Self::SharedByRuns => "starts in the login's home directory, which all runs share",
             Self::NotSent => "is in Levelhead's own directory, and has none of your files",
         };
@@ -60,6 +64,9 @@ impl Fault {
             Self::ExposesKeys => {
                 "remove the mount: put code in the image, and data in a volume. If it was \
                  deployed, replace the keys as \"Exposed keys\" in docs/operating/secrets.md says"
+            }
+            Self::NamesKeys => {
+                "mount only the folder that it needs, unless you trust it with every run of that login"
             }
             Self::SharedByRuns => {
                 "use a volume for data and `boot.files` for files of the project, or write its \
@@ -120,7 +127,8 @@ impl<'a> Layout<'a> {
 
     fn fault(&self, source: &Path, start: Start, files: &[&str]) -> Option<Fault> {
         if source.is_absolute() {
-            return None;
+            let exposes = self.homes.iter().any(|home| self.exposes(source, home));
+            return exposes.then_some(Fault::NamesKeys);
         }
         if start == Start::Home || source.starts_with("~") {
             let exposes = self.homes.iter().any(|home| self.exposes(source, home));
@@ -144,7 +152,9 @@ impl<'a> Layout<'a> {
         let mut private = own.chain(PRIVATE.map(|name| home.join(name)));
         // `../deploy/.ssh` may lead back into a home whose name the file does not give.
         private.any(|dir| overlaps(&path, &dir))
-            || (!path.starts_with(home) && PRIVATE.iter().any(|name| has_part(&path, name)))
+            || (source.is_relative()
+                && !path.starts_with(home)
+                && PRIVATE.iter().any(|name| has_part(&path, name)))
     }
 }
 
@@ -168,7 +178,7 @@ pub(super) fn exposures(options: &ProviderOptions, spec: &NodeSpec) -> Vec<Optio
     problems.collect()
 }
 
-/// Returns the mounts that expose keys, and warns of the other relative ones in `out`.
+/// Returns the relative mounts that expose keys, and warns of the other faults in `out`.
 pub(crate) fn check(
     root: &Section<'_>,
     loaded: &Loaded,
@@ -228,7 +238,7 @@ mod tests {
     use serde_json::json;
 
     use super::{
-        Fault::{ExposesKeys, NotSent, SharedByRuns},
+        Fault::{ExposesKeys, NamesKeys, NotSent, SharedByRuns},
         *,
     };
 
@@ -252,7 +262,13 @@ mod tests {
         assert_faults(".levelhead", Start::Home, exposing, Some(ExposesKeys));
         let others = "./data ~/data ../data ./.sshd ./git/.ssh ./.local/share";
         assert_faults(".levelhead", Start::Home, others, Some(SharedByRuns));
-        assert_faults(".levelhead", Start::Home, "/ /home/deploy/data", None);
+        assert_faults(".levelhead", Start::Home, "/home/deploy/data /srv/git/.ssh", None);
+        assert_faults(
+            ".levelhead",
+            Start::Home,
+            "/ /home/deploy /home/deploy/.ssh",
+            Some(NamesKeys),
+        );
     }
 
     #[test]
