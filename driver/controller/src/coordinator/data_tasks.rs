@@ -137,6 +137,12 @@ impl Controller {
                 }
                 Some(_) | None => self.record_task(task, &summary(outcome), &mut commit),
             }
+            let was_interrupted = task.stage == TaskStage::Active && task.fence != self.fence();
+            if was_interrupted && task.action.is_restore() && *outcome == DataOutcome::Cancelled {
+                let text = "an interrupted attempt may have replaced the content; the original is \
+                            then in a `before-restore` snapshot";
+                self.record_task(task, text, &mut commit);
+            }
         }
         let stops = stage == TaskStage::Active;
         let old = Arc::clone(self.shape());

@@ -231,7 +231,8 @@ fn container_notes(group: &GroupId, found: &GroupFiles, target: &ClusterShape) -
     if !files.for_volumes.is_empty() {
         notes.push(format!(
             "A new volume starts with the files that its containers wrote: {}. If the volume is \
-             shared and gets a database, run `levelhead stop {group}` first.",
+             shared and gets a database, run `levelhead stop {group}` first. If it already has \
+             content, they may only be archived.",
             files.for_volumes
         ));
     }
