@@ -1,7 +1,6 @@
 //! One scheduled backup: writes the archive, runs `after`, and deletes the archives beyond `keep`.
 
 use std::{
-    fs,
     io::ErrorKind,
     path::{Path, PathBuf},
 };
@@ -9,8 +8,8 @@ use std::{
 use driver_controller::Archives;
 use driver_protocol::utc_second;
 use executor_plugin::permit::Permit;
-use executor_util::{atomic_file::if_found, task::spawn_blocking};
-use executor_volume::{ArchiveInfo, SavedCopy};
+use executor_util::task::spawn_blocking;
+use executor_volume::{ArchiveInfo, DatedArchive, HostPath, Series, VolumeStore};
 use reconciler_core::{
     backup::{ArchiveQuality, NewestBackup},
     desired::{Backup, BackupFile, ClusterShape, Scheduled},
@@ -105,37 +104,28 @@ pub(crate) async fn run(permit: Permit, job: &Job, work: &VolumeWork) -> Result<
     Ok(Done { report, archives: Some(Archives { kept, newest }), problem })
 }
 
-/// The newest consistent archive that the schedule of `volume` has on this machine, with its time. A
-/// journal that was restored from a backup may not know it. It blocks.
-pub fn newest_archive(
+/// The newest consistent archive that the schedule of `volume` has written. One on a host is named
+/// `HOST:PATH`. It blocks.
+pub(crate) fn newest(
+    store: &VolumeStore,
     base_dir: &Path,
     shape: &ClusterShape,
     volume: &ResourceName,
-) -> Result<Option<(Timestamp, PathBuf)>, DataError> {
+) -> Result<Option<DatedArchive>, DataError> {
     let Some(settings) = shape.run_settings().backups.get(volume) else { return Ok(None) };
-    if settings.host.is_some() {
-        return Ok(None);
-    }
-    let prefix = format!("{}-{volume}-", shape.run);
-    let entries =
-        if_found(fs::read_dir(directory(base_dir, settings)?)).map_err(DataError::Directory)?;
-    let mut newest = None;
-    for entry in entries.into_iter().flatten() {
-        let entry = entry.map_err(DataError::Directory)?;
-        let name = entry.file_name();
-        let name = name.as_encoded_bytes();
-        if !name.starts_with(prefix.as_bytes()) || !name.ends_with(b"Z.tar") {
-            continue;
-        }
-        if let Some(manifest) = SavedCopy::read(entry.path()).manifest
-            && manifest.run == shape.uuid
-            && manifest.volume == *volume
-            && (manifest.writers_stopped || !settings.stop)
-        {
-            newest = newest.max(Some((manifest.created, entry.path())));
-        }
-    }
-    Ok(newest)
+    let series = Series {
+        prefix: format!("{}-{volume}-", shape.run),
+        run: shape.uuid,
+        volume: volume.clone(),
+        needs_stop: settings.stop,
+    };
+    let dir = directory(base_dir, settings)?;
+    let Some(host) = &settings.host else {
+        return series.newest_in(&dir).map_err(DataError::Directory);
+    };
+    let dir = HostPath { run: shape.uuid, host, path: &dir };
+    let found = store.hosts()?.newest_archive(dir, series)?;
+    Ok(found.map(|archive| DatedArchive { path: format!("{host}:{}", archive.path), ..archive }))
 }
 
 fn directory(base_dir: &Path, settings: &Backup) -> Result<PathBuf, DataError> {

@@ -18,7 +18,7 @@ mod report;
 mod slot_data;
 mod store;
 
-pub use archive::{Schedule, newest_archive};
+pub use archive::Schedule;
 pub use before::{Before, BeforeError};
 pub use error::DataError;
 pub use job::{Done, Job, Worker, run_without_journal, worker};

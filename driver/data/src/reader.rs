@@ -4,7 +4,8 @@ use std::path::{Path, PathBuf};
 
 use driver_controller::options::Options;
 use executor_volume::{
-    HostPath, Manifest, NewArchive, Volume, VolumeError, VolumeReport, VolumeStore, VolumeUser,
+    DatedArchive, HostPath, Manifest, NewArchive, Volume, VolumeError, VolumeReport, VolumeStore,
+    VolumeUser,
 };
 use reconciler_core::{desired::ClusterShape, id::LogicalNodeId};
 
@@ -51,6 +52,15 @@ impl VolumeReader {
     /// The file for a new snapshot, by default `snapshot-N`.
     pub fn new_snapshot(&self, name: Option<&str>) -> Result<PathBuf, VolumeError> {
         self.store.new_snapshot(&self.volume, name)
+    }
+
+    /// The newest scheduled backup in its directory. A restored journal may not know it.
+    pub fn newest_backup(
+        &self,
+        base_dir: &Path,
+        shape: &ClusterShape,
+    ) -> Result<Option<DatedArchive>, DataError> {
+        crate::archive::newest(&self.store, base_dir, shape, &self.volume.name)
     }
 
     /// Copies an archive from a host of the volume's provider.

@@ -29,6 +29,12 @@ pub(super) async fn serve(
     let path = &in_home(path)?;
     match call {
         ArchiveCall::Find => return reply(ArchiveInfo::of(path).map_err(cannot("read", path))?),
+        ArchiveCall::Newest(series) => {
+            let dir = path.clone();
+            let newest =
+                spawn_blocking(move || series.newest_in(&dir)).await.map_err(io::Error::from)?;
+            return reply(newest.map_err(cannot("read", path))?);
+        }
         ArchiveCall::Keep => keep(path, receiver).await.map_err(cannot("write", path))?,
         ArchiveCall::Fetch => {
             transfer::send(File::open(path).await.map_err(cannot("read", path))?, sender).await?;

@@ -5,8 +5,8 @@ use std::{fmt, fs::File, io, sync::atomic::AtomicBool};
 use executor_plugin::{BoxFuture, DataStore, ResourceCall, ResourceHandler, SlotData};
 use executor_remote::{RemoteProvider, VolumeCall};
 use executor_volume::{
-    ArchiveInfo, HostPath, NotKept, RemoteRestore, RemoteVolumes, Signals, Volume, VolumeError,
-    VolumeReport, VolumeUser,
+    ArchiveInfo, DatedArchive, HostPath, NotKept, RemoteRestore, RemoteVolumes, Series, Signals,
+    Volume, VolumeError, VolumeReport, VolumeUser,
 };
 use reconciler_model::{
     effect::EffectFailure,
@@ -152,6 +152,14 @@ impl RemoteVolumes for Storage {
 
     fn find_archive(&self, at: HostPath<'_>) -> Result<Option<ArchiveInfo>, VolumeError> {
         Handle::current().block_on(self.host(Some(at.host))?.find_archive(at))
+    }
+
+    fn newest_archive(
+        &self,
+        dir: HostPath<'_>,
+        series: Series,
+    ) -> Result<Option<DatedArchive>, VolumeError> {
+        Handle::current().block_on(self.host(Some(dir.host))?.newest_archive(dir, series))
     }
 
     fn fetch_archive(&self, at: HostPath<'_>, to: &File) -> Result<(), VolumeError> {

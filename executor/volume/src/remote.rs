@@ -16,6 +16,7 @@ use super::{
     losses::{Losses, NotKept},
     received::{ArchiveInfo, NewArchive},
     restore::Restored,
+    series::{DatedArchive, Series},
     snapshots::{SavedCopy, Snapshots},
     state::create_private_dir,
     store::{Signals, VolumeReport},
@@ -85,6 +86,12 @@ pub trait RemoteVolumes: Send + Sync + fmt::Debug {
     fn seal(&self, copy: &Volume, current: &str, fence: Fence) -> Result<(), VolumeError>;
 
     fn find_archive(&self, at: HostPath<'_>) -> Result<Option<ArchiveInfo>, VolumeError>;
+
+    fn newest_archive(
+        &self,
+        dir: HostPath<'_>,
+        series: Series,
+    ) -> Result<Option<DatedArchive>, VolumeError>;
 
     fn fetch_archive(&self, at: HostPath<'_>, to: &File) -> Result<(), VolumeError>;
 

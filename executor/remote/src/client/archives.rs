@@ -9,7 +9,9 @@ use std::{
 };
 
 use executor_util::disk::LeavingReserve;
-use executor_volume::{ArchiveInfo, HostPath, NotKept, Signals, Streamed, Volume, VolumeError};
+use executor_volume::{
+    ArchiveInfo, DatedArchive, HostPath, NotKept, Series, Signals, Streamed, Volume, VolumeError,
+};
 use reconciler_model::id::{Fence, LogicalNodeId, Uuid};
 
 use super::{
@@ -114,6 +116,15 @@ impl RemoteProvider {
 
     pub async fn find_archive(&self, at: HostPath<'_>) -> Result<Option<ArchiveInfo>, VolumeError> {
         let mut ends = self.begin_archive(at, ArchiveCall::Find).await?;
+        finish(&mut ends.receiver, |_, _| ()).await.map_err(|error| self.failed(error))
+    }
+
+    pub async fn newest_archive(
+        &self,
+        dir: HostPath<'_>,
+        series: Series,
+    ) -> Result<Option<DatedArchive>, VolumeError> {
+        let mut ends = self.begin_archive(dir, ArchiveCall::Newest(series)).await?;
         finish(&mut ends.receiver, |_, _| ()).await.map_err(|error| self.failed(error))
     }
 

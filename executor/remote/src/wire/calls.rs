@@ -267,11 +267,13 @@ pub enum CopyReply {
     Declined(CopyOutcome),
 }
 
-#[derive(Clone, Copy, Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub enum ArchiveCall {
     /// The host receives the archive, and then the header to write over its start.
     Keep,
     Find,
+    /// The path is that of a directory.
+    Newest(executor_volume::Series),
     /// The host sends it.
     Fetch,
     Delete,

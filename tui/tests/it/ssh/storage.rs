@@ -244,3 +244,32 @@ fn a_backup_brings_the_volume_of_a_forgotten_host_back_under_its_name() {
     world.stop_drivers();
     world.expect(0, &["down", "--yes"]);
 }
+
+#[test]
+fn latest_backup_is_found_on_its_host_after_the_journal_was_lost() {
+    let Some(rig) = Rig::start(1) else { return };
+    let world = rig.world("");
+    let body = format!(
+        "{}[volume.data]\nbackup = {{ schedule = '0 0 29 2 *', to = 'archives', host = '{}' }}\n\
+         [group.db]\nprovider = 'own'\n[group.db.boot]\ncommand = 'sleep 3600'\n\
+         volumes = ['data']\nenv.DIR = '{{volume:data}}'\nsettle = '50ms'\n",
+        rig.provider("own"),
+        Rig::address(1)
+    );
+    write_v2(&world, &body);
+    let in_node = |script| world.expect(0, &["exec", "db-0", "--", "sh", "-c", script]).out;
+    world.expect(0, &["up", "--yes"]);
+    world.expect(0, &["volume", "backup", "data"]);
+    world.expect(0, &["journal", "backup", "old.db"]);
+    in_node("echo newer >$DIR/row");
+    world.expect(0, &["volume", "backup", "data"]);
+    in_node("rm $DIR/row");
+
+    for verb in [&["journal", "quarantine"][..], &["journal", "restore", "old.db"]] {
+        let preview = world.json(verb);
+        world.expect(0, &[verb, &["--confirm", preview["hash"].as_str().unwrap()]].concat());
+    }
+    world.expect(0, &["volume", "restore", "data", "--latest", "--stop", "--yes"]);
+    assert_eq!(in_node("cat $DIR/row"), "newer\n");
+    world.expect(0, &["down", "--volumes", "--yes"]);
+}

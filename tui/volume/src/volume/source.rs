@@ -49,7 +49,10 @@ impl Source {
         target: &Target,
         named: Option<PathBuf>,
     ) -> Result<Self, Failure> {
-        let named = named.map_or_else(|| latest(context, &target.name), Ok)?;
+        let named = match named {
+            Some(path) => path,
+            None => latest(context, target).await?,
+        };
         let dir = context.paths.dir().to_owned();
         let time = system_clock()().as_millis();
         let staged = absolute(&dir.join(format!("restore-{}-{time}.tar", target.name)))?;
@@ -130,18 +133,22 @@ fn on_host(context: &Context, target: &Target, named: &Path) -> Option<(String, 
 }
 
 /// The path, or `HOST:PATH`, of the newest archive that the volume's schedule has written.
-fn latest(context: &Context, volume: &ResourceName) -> Result<PathBuf, Failure> {
+async fn latest(context: &Context, target: &Target) -> Result<PathBuf, Failure> {
+    let reader = target.reader.clone();
+    let base_dir = context.base_dir();
+    let shape = context.loaded.shape.clone();
+    let found = blocking(move || Ok(reader.newest_backup(&base_dir, &shape))).await?;
+    let volume = &target.name;
     let live = known::live(context)?;
     let firings = live.cluster().firings(live.shape(), &Scheduled::Backup(volume.clone()));
     let journaled = firings.and_then(|firings| firings.newest.as_ref());
-    let found = driver_data::newest_archive(&context.base_dir(), &context.loaded.shape, volume);
-    if let Some((created, path)) = found.map_err(crate::data_task::failure_of)?
-        && journaled.is_none_or(|newest| newest.at < created)
+    if let Some(archive) = found.map_err(crate::data_task::failure_of)?
+        && journaled.is_none_or(|newest| newest.at < archive.created)
     {
-        return Ok(path);
+        return Ok(archive.path.into());
     }
     let Some(newest) = journaled else {
-        let text = format!("the journal knows no scheduled backup of volume `{volume}`");
+        let text = format!("volume `{volume}` has no scheduled backup");
         return Err(Failure::new(Exit::Invalid, text).hint("name a backup in place of --latest"));
     };
     Ok(newest.archive.clone().into())

@@ -1,0 +1,51 @@
+//! Finds the newest archive of a scheduled backup in its directory, without the journal.
+
+use std::{fs, io, path::Path};
+
+use reconciler_model::{
+    id::{ResourceName, Uuid},
+    time::Timestamp,
+};
+use serde::{Deserialize, Serialize};
+
+use crate::{error::if_found, snapshots::SavedCopy};
+
+/// The archives that one schedule writes. Other runs and volumes may share their directory.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct Series {
+    /// The part of each file name before the time.
+    pub prefix: String,
+    pub run: Uuid,
+    pub volume: ResourceName,
+    /// True if an archive counts only when its writers were stopped.
+    pub needs_stop: bool,
+}
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct DatedArchive {
+    pub created: Timestamp,
+    pub path: String,
+}
+
+impl Series {
+    pub fn newest_in(&self, dir: &Path) -> io::Result<Option<DatedArchive>> {
+        let mut newest = None;
+        for entry in if_found(fs::read_dir(dir))?.into_iter().flatten() {
+            let path = entry?.path();
+            let name = path.file_name().unwrap_or_default().as_encoded_bytes();
+            if !name.starts_with(self.prefix.as_bytes()) || !name.ends_with(b"Z.tar") {
+                continue;
+            }
+            let copy = SavedCopy::read(path);
+            if let Some(manifest) = copy.manifest
+                && manifest.run == self.run
+                && manifest.volume == self.volume
+                && (manifest.writers_stopped || !self.needs_stop)
+            {
+                let path = copy.path.to_string_lossy().into_owned();
+                newest = newest.max(Some(DatedArchive { created: manifest.created, path }));
+            }
+        }
+        Ok(newest)
+    }
+}
