@@ -53,6 +53,7 @@ impl<'a> Mover<'a> {
         }
         for (folder, name) in names::assign(&Vec::from_iter(folders), taken) {
             mover.volumes.insert(folder.into(), name);
+            mover.paths.data_folders.insert(folder.into());
         }
         mover
     }

@@ -46,6 +46,8 @@ pub(super) struct LocalPaths<'a> {
     /// The files and folders that git tracks or does not ignore.
     kept: BTreeSet<PathBuf>,
     contexts: Vec<PathBuf>,
+    /// The folders that become volumes. They are not sent as part of a folder above them.
+    pub(super) data_folders: BTreeSet<PathBuf>,
 }
 
 impl<'a> LocalPaths<'a> {
@@ -55,6 +57,7 @@ impl<'a> LocalPaths<'a> {
             project,
             kept: scan::not_ignored(&absolute_path(project.directory), project.target.tracked),
             contexts: contexts.collect(),
+            data_folders: BTreeSet::new(),
         }
     }
 
@@ -175,12 +178,13 @@ impl<'a> LocalPaths<'a> {
         Replacement::Files(entries)
     }
 
-    /// The fewest paths that cover `path` without its secrets and ignored files.
+    /// The fewest paths that cover `path` without its secrets, data and ignored files.
     fn entries(&self, path: &Path) -> Vec<PathBuf> {
         let children = self.children(path);
         let mut entries = Vec::new();
         for child in children.iter().filter(|child| self.kept.contains(*child)) {
-            if looks_secret(child) && !self.project.target.tracked.contains(child) {
+            let is_secret = looks_secret(child) && !self.project.target.tracked.contains(child);
+            if is_secret || self.data_folders.contains(child) {
                 continue;
             }
             if self.on_disk(child).is_symlink() {

@@ -54,6 +54,13 @@ fn services_still_share_their_data_and_no_declared_volume() {
 }
 
 #[test]
+fn data_is_not_sent_with_the_folder_above_it() {
+    let services = "a: {image: a, volumes: ['.:/app', './data:/data']}";
+    let written = deploy(services, &[("a.py", "x"), ("data/customers.csv", "x")], &[]).0;
+    assert!(written.contains("files [a.py, compose.yaml]"), "{written}");
+}
+
+#[test]
 fn files_that_the_image_lacks_are_sent_without_secrets() {
     let stages = "FROM a AS dev\nWORKDIR /app\nCOPY app/needs.txt .\nFROM dev\nCOPY app .\n";
     let files = [("Dockerfile", stages), ("app/a.py", "x"), ("app/.env", "A=1"), ("a.conf", "x")];
