@@ -22,6 +22,10 @@ use crate::{context::DockerContext, volume::wait};
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// The time to measure the files of one. The engine runs no command in it meanwhile.
 const MEASURE_TIMEOUT: Duration = Duration::from_secs(3);
+/// This many bytes are read even after that time. A busy engine can use it up before it sends any.
+const MEASURED_BYTES_MIN: u64 = 1 << 20;
+/// The bytes that the engine sends for a file, besides its content.
+const HEADER_BYTES: u64 = 512;
 const CONCURRENCY: usize = 4;
 
 pub(crate) async fn of_nodes(provider: &Arc<DockerContext>, nodes: Vec<Replaced>) -> Vec<Warning> {
@@ -53,6 +57,7 @@ fn measure(
     };
     let selection = Selection::of(engine, &layer, limit)?;
     let until = limit.min(Instant::now() + MEASURE_TIMEOUT);
+    let mut read_bytes = 0;
     selection.read(&mut |item, _| {
         if item.kind == Kind::Directory {
             return Ok(stop_if(false));
@@ -65,8 +70,10 @@ fn measure(
             Place::Volume(_) | Place::File(_) => &mut found.beside_code,
         };
         files.insert(place.name(), size(item));
+        read_bytes += HEADER_BYTES + size(item);
+        let is_late = Instant::now() > until && read_bytes > MEASURED_BYTES_MIN;
         // The engine sends the next size only after this content.
-        let is_cut = Instant::now() > until || size(item) > ContainerFiles::KEPT_BYTES_MAX;
+        let is_cut = is_late || size(item) > ContainerFiles::KEPT_BYTES_MAX;
         found.is_partial |= is_cut;
         Ok(stop_if(is_cut))
     })?;
