@@ -65,14 +65,14 @@ fn an_agent_a_jump_host_and_other_users_work() {
         Rig::target(1)
     );
     fs::write(rig.dir().join("ssh_config"), config).unwrap();
+    // The short timeouts of `Rig::options` leave too little time for two handshakes.
     let declare = |name: &str, host: &str, more: &str| {
         format!(
-            "[provider.{name}]\nkind = \"ssh\"\nhosts = [\"{host}\"]\n{}\
-             [group.{name}]\ncount = 1\nprovider = \"{name}\"\n\
+            "[provider.{name}]\nkind = \"ssh\"\nhosts = [\"{host}\"]\n\
+             ssh_config = \"{dir}/ssh_config\"\n[group.{name}]\ncount = 1\nprovider = \"{name}\"\n\
              policy.probes.readiness = {{ http = \"/\", port = \"http\", interval = \"200ms\" }}\n\
              boot = {{ command = [\"{{levelhead}}\", \"node\", \"--port\", \"{{port}}\"], \
-             ports = [\"http\"], workdir = \"/\"{more} }}\n",
-            rig.options()
+             ports = [\"http\"], workdir = \"/\"{more} }}\n"
         )
     };
     let switched = declare("switched", &Rig::target(1), ", user = \"nobody\"");

@@ -196,9 +196,12 @@ impl World {
     pub(crate) fn run(&self, words: &[&str]) -> Done {
         let name = format!("run-{:?}", thread::current().id());
         let mut child = self.spawn(&name, words);
-        let status = ended(&mut child);
+        let status = ended_in_time(&mut child);
         let read = |end: &str| {
             fs::read_to_string(self.dir.path().join(format!("{name}.{end}"))).unwrap_or_default()
+        };
+        let Some(status) = status else {
+            panic!("{words:?} did not exit:\n{}{}", read("out"), read("err"));
         };
         Done { code: code(status), out: read("out"), err: read("err") }
     }
@@ -362,15 +365,19 @@ pub(crate) fn kill(pid: i32) {
 
 /// Waits for a child. On timeout, kills it and fails the test.
 pub(crate) fn ended(child: &mut Child) -> ExitStatus {
+    ended_in_time(child).expect("the command did not exit")
+}
+
+fn ended_in_time(child: &mut Child) -> Option<ExitStatus> {
     let deadline = Instant::now() + patience();
     loop {
         if let Some(status) = child.try_wait().unwrap() {
-            return status;
+            return Some(status);
         }
         if Instant::now() >= deadline {
             child.kill().unwrap();
             child.wait().unwrap();
-            panic!("the command did not exit");
+            return None;
         }
         thread::sleep(POLL_INTERVAL);
     }

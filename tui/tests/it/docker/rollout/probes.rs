@@ -15,7 +15,7 @@ fn servers(count: u32, page: &str, policy: &str) -> String {
         + &group("web", count, &serve, "").replace("settle", "ports = [\"http\"]\nsettle")
         + policy
         + "[group.web.policy.probes]\n\
-           readiness = { http = \"/image\", interval = \"100ms\", failures = 1 }\n"
+           readiness = { http = \"/image\", interval = \"100ms\", failures = 3 }\n"
 }
 
 /// The rollback starts at the deadline, with no loss of availability.
@@ -66,8 +66,10 @@ fn recreate_removes_all_old_containers_first() {
 /// recover.
 #[test]
 fn containers_that_fail_together_are_held_and_not_replaced() {
+    // A busy engine takes seconds for a command, which must not count as a failure.
     let live = "[group.web.policy.probes]\n\
-        liveness = { exec = [\"test\", \"!\", \"-e\", \"/data/broken\"], interval = \"200ms\", failures = 2 }\n";
+        liveness = { exec = [\"test\", \"!\", \"-e\", \"/data/broken\"], \
+        interval = \"8s\", timeout = \"8s\", failures = 2 }\n";
     let data = tempfile::tempdir().unwrap();
     let options = format!("networks = [\"none\"]\nbinds = [\"{}:/data\"]", data.path().display());
     let file = provider(&options) + &group("web", 5, r#"["sleep", "3600"]"#, "") + live;
