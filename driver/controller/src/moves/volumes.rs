@@ -27,7 +27,9 @@ impl StateRef<'_> {
         if matches!(edit, Edit::MoveVolume(_)) {
             return Ok(());
         }
-        let Some(open) = volume_move::disturbed(self.shape, target) else { return Ok(()) };
+        let Some(open) = volume_move::disturbed(self.cluster, self.shape, target) else {
+            return Ok(());
+        };
         let Some(volume) = open.volumes.first() else { return Ok(()) };
         let message = format!("volume `{volume}` is moving to host {}", open.to);
         Err(refuse(RefusalKind::Busy, message).with_hint(wait_for(volume, &open.to)))

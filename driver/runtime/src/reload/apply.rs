@@ -13,15 +13,16 @@ use driver_controller::{
     plan::prerequisites::Checks,
 };
 use driver_protocol::{
-    Edit, FileView, Refusal, RefusalCode,
+    Edit, FileView, Refusal,
     requester::{Frontend, Requester},
 };
-use reconciler_core::{id::ProviderName, release::busy, time::Timestamp};
+use reconciler_core::{id::ProviderName, time::Timestamp};
 use tokio::{sync::watch, time::Instant};
 
 use super::{
     copy::{BEHIND, FileCopy},
     loader::Loader,
+    obstacle::Obstacle,
     watched_file::{Problem, WatchedConfig},
 };
 use crate::{
@@ -42,8 +43,8 @@ pub(crate) struct Reload {
     providers: (BTreeMap<ProviderName, ProviderDecl>, ProviderRegistry),
     /// True if the content lacked an image or a secret. It is retried after the next listing.
     lacks_prerequisite: bool,
-    /// True if the content waits for another deploy.
-    awaits_turn: bool,
+    /// The content is tried again when this has ended.
+    obstacle: Option<Obstacle>,
     /// The number of contents that wait for their images or secrets.
     open_checks: usize,
     /// True until a waiting driver gets its first confirmation.
@@ -66,7 +67,7 @@ impl Reload {
             providers: (options.providers.clone(), options.catalogue.clone()),
             lacks_prerequisite: false,
             open_checks: 0,
-            awaits_turn: false,
+            obstacle: None,
             window_at: None,
             state_dir: options.paths.dir().to_owned(),
             is_waiting: options.begin == driver_controller::options::StartMode::Waiting
@@ -135,7 +136,9 @@ impl Reload {
         }
         (self.lacks_prerequisite, self.is_waiting) = (false, false);
         // An edit that has waited for the deploy which `down` ends must not bring the run back.
-        self.awaits_turn &= *edit != Edit::Down;
+        if *edit == Edit::Down {
+            self.obstacle = None;
+        }
         self.window_at.take_if(|_| matches!(edit, Edit::File { .. }));
         if let Some(file) = &mut self.file {
             self.has_new_inputs |= file.note_confirmed(edit);
@@ -148,8 +151,8 @@ impl Reload {
             return false;
         }
         self.requested |= self.window_at.take_if(|at| *at <= cx.now()).is_some();
-        if self.awaits_turn && busy(cx.controller.cluster(), cx.controller.shape()).is_none() {
-            self.awaits_turn = false;
+        if self.obstacle.is_some_and(|obstacle| !obstacle.is_present(cx)) {
+            self.obstacle = None;
             self.requested = true;
         }
         let was_read = self.read_if_due(cx);
@@ -252,7 +255,7 @@ impl Reload {
         let release = Preparations::release_of(cx, &checks);
         let confirming =
             cx.controller.confirm_file(edit, &source, checks, now).map_err(|refusal| {
-                self.awaits_turn = matches!(refusal.code, RefusalCode::DeployInProgress { .. });
+                self.obstacle = Obstacle::of(&refusal, cx);
                 Preparations::end(cx, release, Some(&refusal.message));
                 refusal.message
             });

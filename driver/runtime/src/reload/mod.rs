@@ -3,4 +3,5 @@
 pub(crate) mod apply;
 pub(crate) mod copy;
 mod loader;
+mod obstacle;
 mod watched_file;

@@ -38,7 +38,7 @@ pub fn judge_arrival(
 ) -> Verdict {
     let moved = &arrival.moved;
     let awaited = unready_slots(observed, desired, moved);
-    if awaited.is_empty() || is_superseded(observed, desired, moved) {
+    if awaited.is_empty() || is_superseded(desired, moved) {
         return Verdict::Done;
     }
     let mut attempts = attempts_with(observed, &moved.volumes);
@@ -84,13 +84,11 @@ fn is_held_on_old_host(node: &NodeRecord, moved: &VolumeMove) -> bool {
     node.is_stuck() && !node.is_retrying() && node.spec.site() == Some(moved.from.as_str())
 }
 
-/// True if a later change decides about the volumes or their nodes.
-fn is_superseded(observed: &ClusterState, desired: &ClusterShape, moved: &VolumeMove) -> bool {
-    let is_elsewhere = moved.volumes.iter().any(|name| {
+/// True if a later change has removed a volume, or moves it again.
+fn is_superseded(desired: &ClusterShape, moved: &VolumeMove) -> bool {
+    moved.volumes.iter().any(|name| {
         desired.volume(name).is_none_or(|volume| volume.site.as_ref() != Some(&moved.to))
-    });
-    let mut attempts = attempts_with(observed, &moved.volumes);
-    is_elsewhere || attempts.any(|node| observed.rollout(&node.slot.group).is_some())
+    })
 }
 
 /// True if somebody may rely on what `node` has written on the new host.

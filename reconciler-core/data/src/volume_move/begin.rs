@@ -134,15 +134,29 @@ pub fn begin(
 }
 
 /// The move in progress, if `target` changes its volumes or deploys a group that mounts them.
-pub fn disturbed<'a>(live: &'a ClusterShape, target: &ClusterShape) -> Option<&'a VolumeMove> {
-    let open = live.volume_moves.open.as_ref()?;
-    let changes_volume = open.volumes.iter().any(|name| live.volume(name) != target.volume(name));
-    let deploys = target.groups().any(|new| {
+///
+/// After the copy, a deploy must still wait while the nodes may go back. Otherwise nobody could tell
+/// whether the host or the release has failed.
+pub fn disturbed<'a>(
+    observed: &'a ClusterState,
+    live: &'a ClusterShape,
+    target: &ClusterShape,
+) -> Option<&'a VolumeMove> {
+    if let Some(open) = &live.volume_moves.open {
+        let changes_volume =
+            open.volumes.iter().any(|name| live.volume(name) != target.volume(name));
+        return (changes_volume || deploys(live, target, open)).then_some(open);
+    }
+    let arrival = observed.run_record().arrival.as_ref()?;
+    (!arrival.has_served && deploys(live, target, &arrival.moved)).then_some(&arrival.moved)
+}
+
+fn deploys(live: &ClusterShape, target: &ClusterShape, moved: &VolumeMove) -> bool {
+    target.groups().any(|new| {
         let old = live.group(&new.group);
         old.is_none_or(|old| old.revision != new.revision)
-            && old.into_iter().chain([new]).any(|group| mounts_any(&group.spec, &open.volumes))
-    });
-    (changes_volume || deploys).then_some(open)
+            && old.into_iter().chain([new]).any(|group| mounts_any(&group.spec, &moved.volumes))
+    })
 }
 
 fn other_move(open: &VolumeMove, requested: &ResourceName) -> MoveRefusal {

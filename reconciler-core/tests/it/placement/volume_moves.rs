@@ -188,11 +188,19 @@ fn a_move_that_breaks_a_rule_or_leaves_data_behind_is_refused() {
 fn a_deploy_of_a_group_that_is_moving_disturbs_the_move() {
     let mut fleet = on_a(database());
     fleet.change(begin(&fleet, "b", false).unwrap());
-    let disturbs = |group| {
-        volume_move::disturbed(&fleet.shape, &fleet.target(&file_with(group, "a"))).is_some()
+    let disturbs = |fleet: &Fleet, group| {
+        let target = fleet.target(&file_with(group, "a"));
+        volume_move::disturbed(&fleet.state, &fleet.shape, &target).is_some()
     };
-    assert!(!disturbs(database()));
-    assert!(disturbs(database().with(|db| db.spec.boot.command.push("--new".into()))));
+    let changed = || database().with(|db| db.spec.boot.command.push("--new".into()));
+    assert!(!disturbs(&fleet, database()));
+    assert!(disturbs(&fleet, changed()));
+
+    let moved = fleet.shape.volume_moves.open.clone().unwrap();
+    fleet.shape = volume_move::finish(&mut fleet.state, &fleet.shape, &moved, T0);
+    assert!(disturbs(&fleet, changed()), "the nodes may still go back");
+    fleet.state.fold_run_record(RunFact::Arrival(Some(Arrival { moved, has_served: true })));
+    assert!(!disturbs(&fleet, changed()));
 }
 
 #[test]
