@@ -48,6 +48,9 @@ impl Supervisor {
         shared.with(|sim| {
             sim.file = (1, shape);
             sim.edit_config(|_| ());
+            if sim.config.is_some() && sim.file.1.is_none() {
+                sim.fail("converges", "the script tests nothing: its file is invalid".to_owned());
+            }
         });
         if shared.with(|sim| sim.setup().is_some_and(|setup| setup.standing_orders)) {
             standing_orders::begin(shared.clone());

@@ -215,7 +215,7 @@ impl ConfigFile {
             add("placement.require.zone = 'east'");
         }
         if setup.fixed_port.contains(name) {
-            let port = if self.defect == Some(Defect::PortIgnored) { "auto" } else { "80:80" };
+            let port = if self.defect == Some(Defect::PortIgnored) { "auto" } else { "8080:8080" };
             add(&format!("boot.ports.http = '{port}'"));
         } else if setup.site.as_ref() == Some(name) {
             add("boot.ports.http = 'auto'");

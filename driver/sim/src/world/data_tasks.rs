@@ -119,7 +119,7 @@ impl Worker {
             return Err(VolumeError::Io(io::ErrorKind::StorageFull.into()).into());
         }
         match Schedule::of(&job.shape, &job.record, &work.volume) {
-            Some(schedule) if work.is_scheduled() => Ok(self.add_archive(&permit, schedule).await),
+            Some(schedule) if work.is_scheduled() => self.add_archive(&permit, schedule).await,
             Some(_) | None => Ok(Done::default()),
         }
     }
@@ -140,7 +140,11 @@ impl Worker {
     }
 
     /// A writer that the driver cannot stop spoils half of the backups that have `stop`.
-    async fn add_archive(&self, permit: &Permit, schedule: Schedule<'_>) -> Done {
+    async fn add_archive(
+        &self,
+        permit: &Permit,
+        schedule: Schedule<'_>,
+    ) -> Result<Done, DataError> {
         let started = schedule.started.as_millis();
         let path = format!("data-{started}.tar");
         let mut archive = BackupFile::new(path.clone(), 1);
@@ -158,11 +162,12 @@ impl Worker {
         });
         kept.push(archive);
         for old in backup::expired(&kept, schedule.settings.keep.unwrap_or(u32::MAX)) {
+            permit.check()?;
             self.enter(permit, Effect::Prune(&old.path)).await;
             self.shared.with(|sim| sim.attachments.data.archives.remove(&old.path));
             kept.retain(|archive| *archive != old);
         }
         let problem = is_spoiled.then_some(DataError::NotStopped(path));
-        Done { archives: Some(Archives { kept, newest: None }), problem, ..Done::default() }
+        Ok(Done { archives: Some(Archives { kept, newest: None }), problem, ..Done::default() })
     }
 }

@@ -69,6 +69,10 @@ impl Operator {
         if self.pending.is_some() || !driver.first_round_over() {
             return;
         }
+        // Nothing runs until the `up` of a recovery succeeds, so a person waits for room on the disk.
+        if driver.is_paused() && self.shared.with(|sim| sim.recovery.awaits_up) {
+            return;
+        }
         let (command, settles) =
             self.shared.with(|sim| (sim.requests.front().cloned(), sim.settles));
         if (settles || command == Some(Command::Interrupt)) && self.client.take().is_some() {
@@ -154,6 +158,9 @@ impl Operator {
         self.shared.with(|sim| registry::check(sim, &Event::Refused(refusal)));
         self.tries += 1;
         if refusal.kind == RefusalKind::Stale && self.tries < TRIES {
+            return;
+        }
+        if refusal.kind == RefusalKind::Journal && self.shared.with(|sim| sim.recovery.awaits_up) {
             return;
         }
         self.done(&format!("refused ({})", refusal.message));

@@ -27,6 +27,8 @@ pub(crate) struct Recovery {
     pub(crate) file_at_loss: Option<u64>,
     /// The attempts that ran then, as the file declares them.
     pub(crate) survivors: BTreeSet<Uuid>,
+    /// The attempts whose requested restart is still open in the copy.
+    pub(crate) restarting: BTreeSet<Uuid>,
     pub(crate) lacks_code: bool,
 }
 
@@ -49,11 +51,21 @@ pub(crate) fn lose_server(sim: &mut Simulation) {
     let is_alone = |lease: &Resource| leases().filter(|one| one.slot == lease.slot).count() == 1;
     let survivors = leases().filter(|lease| is_declared(lease, &shape) && is_alone(lease));
     sim.recovery.survivors = survivors.map(|lease| lease.attempt).collect();
+    sim.recovery.restarting = restarting(&sim.disk);
     sim.recovery.file_at_loss = Some(sim.file.0);
     sim.recovery.awaits_up = true;
     forget_journal(&mut sim.history);
     sim.requests.clear();
     sim.command(Command::Up);
+}
+
+fn restarting(journal: &MemoryStore) -> BTreeSet<Uuid> {
+    let Some(row) = journal.shape() else { return BTreeSet::new() };
+    let behind = journal.records().filter(|node| {
+        let group = row.shape.wanted(&node.slot);
+        group.is_some_and(|group| node.round < group.power.round(node.slot.index))
+    });
+    behind.map(|node| node.attempt.uuid).collect()
 }
 
 pub(crate) fn is_declared(lease: &Resource, shape: &ClusterShape) -> bool {

@@ -77,7 +77,7 @@ fn a_fixed_port_is_on_each_host_once() {
         [60, {"revise": ["web", 1]}], [120, {"scale": ["web", 4]}]
     ]);
     let trace = play(&script(&two, &setup, &steps)).trace;
-    for words in ["own/b has another node on port 80", "confirmed: Scale"] {
+    for words in ["own/b has another node on port 8080", "confirmed: Scale"] {
         assert!(trace.contains(words), "{words}:\n{trace}");
     }
     assert_found("port-ignored", script(&two, &setup, &steps));

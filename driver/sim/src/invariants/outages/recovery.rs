@@ -30,8 +30,9 @@ fn recovery_keeps_nodes(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     }
     let mut survivors = sim.recovery.survivors.iter();
     if let Event::Entered(call) = event {
-        let is_ended =
-            matches!(call.kind, CommandKind::CancelBootstrap | CommandKind::DestroyLease);
+        let may_restart = sim.recovery.restarting.contains(&call.attempt.uuid);
+        let is_ended = call.kind == CommandKind::DestroyLease
+            || (call.kind == CommandKind::CancelBootstrap && !may_restart);
         let is_hit = is_ended && survivors.any(|attempt| *attempt == call.attempt.uuid);
         return unless(is_hit, || format!("{} has survived, and is stopped", call.slot));
     }
