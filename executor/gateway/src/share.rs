@@ -85,7 +85,12 @@ fn certificates(
         };
         Some((domain.clone(), known.cloned().or_else(parse)?))
     };
-    entry.ingress.iter().flat_map(|it| &it.certificates).filter_map(certificate).collect_tree()
+    entry
+        .ingress
+        .iter()
+        .flat_map(|ingress| &ingress.certificates)
+        .filter_map(certificate)
+        .collect_tree()
 }
 
 impl Share {

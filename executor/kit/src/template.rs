@@ -182,7 +182,10 @@ pub fn mount_paths(spec: &NodeSpec) -> VolumePaths {
     let mut mounts = spec.volume_mounts();
     // If a volume is mounted twice, the writable mount comes last and wins.
     mounts.sort_by_key(|mount| !mount.read_only);
-    mounts.into_iter().map(|it| (it.name.to_string(), it.path.unwrap_or_default())).collect_tree()
+    mounts
+        .into_iter()
+        .map(|mount| (mount.name.to_string(), mount.path.unwrap_or_default()))
+        .collect_tree()
 }
 
 fn no_port(name: &str) -> TemplateError {

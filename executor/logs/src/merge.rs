@@ -71,7 +71,7 @@ impl Merge {
         if let Some(slots) = self.source.slots() {
             let key = |it: &LogSlot| (it.slot.clone(), it.provider.clone());
             let mut slots: BTreeMap<_, _> =
-                slots.into_iter().map(|it| (key(&it), it)).collect_tree();
+                slots.into_iter().map(|slot| (key(&slot), slot)).collect_tree();
             for feed in &mut self.feeds {
                 match slots.remove(&key(&feed.wanted)) {
                     Some(wanted) => (feed.wanted, feed.removed) = (wanted, None),

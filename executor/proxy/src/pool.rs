@@ -102,7 +102,7 @@ impl Pool {
     pub fn replace_with(&self, table: &Table, way_of: impl Fn(&str) -> Option<Arc<dyn Way>>) {
         let mut nodes = locked(&self.0);
         let mut old: BTreeMap<_, _> =
-            nodes.serving.drain(..).map(|it| (key(&it.route), it)).collect_tree();
+            nodes.serving.drain(..).map(|node| (key(&node.route), node)).collect_tree();
         let before = old.len();
         let new = |route: &Route| Node::new(route, route.via.as_deref().and_then(&way_of));
         let keep_or_add = |route| old.remove(&key(route)).unwrap_or_else(|| new(route));

@@ -261,8 +261,8 @@ impl<'a> Builder<'a> {
         docker.args(build.args.iter().map(|(name, value)| format!("--build-arg={name}={value}")));
         let references = BootSpec { secret_env: build.secrets.clone(), ..BootSpec::default() };
         let secrets = Secrets::new(self.copy.base.clone()).resolve(&references);
-        let secrets =
-            secrets.map_err(|it| io::Error::other(executor_secret::Missing::summary(&it)))?;
+        let secrets = secrets
+            .map_err(|missing| io::Error::other(executor_secret::Missing::summary(&missing)))?;
         for (nth, (id, value)) in secrets.iter().enumerate() {
             let variable = format!("LEVELHEAD_BUILD_SECRET_{nth}");
             docker.arg(format!("--secret=id={id},env={variable}")).env(variable, value.expose());

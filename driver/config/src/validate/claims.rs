@@ -52,7 +52,7 @@ fn hosts_of(shape: &ClusterShape, group: &RunNodeGroupSpec) -> BTreeSet<String> 
     };
     let providers = placement.providers_of(&group.group, &group.spec).iter();
     providers
-        .flat_map(|it| placement.locations(it))
+        .flat_map(|provider| placement.locations(provider))
         .filter(fits)
         .filter_map(|at| at.site)
         .collect_tree()

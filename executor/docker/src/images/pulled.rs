@@ -72,7 +72,7 @@ impl Pulled {
         image: &str,
         known: &[Record],
     ) -> Result<(), Problem> {
-        let present: BTreeSet<_> = before.images.iter().map(|it| &it.id).collect_tree();
+        let present: BTreeSet<_> = before.images.iter().map(|image| &image.id).collect_tree();
         // A pull that ended after `known` was read may be missing from `before`.
         let is_gone = |record: &&Record| {
             let is_absent = record.id.as_ref().is_some_and(|id| !present.contains(id));

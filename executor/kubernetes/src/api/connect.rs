@@ -59,7 +59,7 @@ impl Target {
         config.default_retry = false;
         config.connect_timeout = Some(CONNECT_TIMEOUT);
         // This runs the kubeconfig's credential plugin, if it has one.
-        let built = spawn_blocking(|| Client::try_from(config).map_err(|it| it.to_string()));
+        let built = spawn_blocking(|| Client::try_from(config).map_err(|error| error.to_string()));
         built.await.unwrap_or_else(|panic| Err(panic.to_string())).map_err(ApiError::Unreachable)
     }
 }

@@ -152,7 +152,8 @@ impl HostTunnels {
         }
         let nodes = store.nodes().iter().filter(|(id, _)| **id != super::gateway::OWNER);
         let relays = nodes.flat_map(|(_, node)| &node.record.from_node);
-        let relays: BTreeMap<_, _> = relays.map(|it| (it.dir.clone(), it.clone())).collect_tree();
+        let relays: BTreeMap<_, _> =
+            relays.map(|relay| (relay.dir.clone(), relay.clone())).collect_tree();
         for (attempt, lease) in running.filter(|_| !relays.is_empty()) {
             if !store.nodes().contains_key(&attempt) {
                 let (lease, from_node) = (Some(lease.clone()), relays.values().cloned().collect());

@@ -136,7 +136,7 @@ impl Store {
         }
         let Ok(stored) = self.documents.list() else { return };
         let stored: BTreeSet<Uuid> =
-            stored.iter().filter_map(|it| it.name.parse().ok()).collect_tree();
+            stored.iter().filter_map(|entry| entry.name.parse().ok()).collect_tree();
         self.nodes().retain(|attempt, node| node.saved.is_none() || stored.contains(attempt));
     }
 }

@@ -94,8 +94,10 @@ fn signature(threshold: u32, digest: &str, evidence: &Evidence) -> Finding {
         claims.any(super::Claim::is_signature)
     };
     let (signed, others): (Vec<_>, Vec<_>) = evidence.signers.iter().partition(has_signed);
-    let distinct: BTreeMap<_, _> =
-        signed.iter().map(|it| (it.fingerprint.clone(), it.name.clone())).collect_tree();
+    let distinct: BTreeMap<_, _> = signed
+        .iter()
+        .map(|signer| (signer.fingerprint.clone(), signer.name.clone()))
+        .collect_tree();
     let result = if u32::try_from(distinct.len()).is_ok_and(|count| count >= threshold) {
         Ok(format!("signed by {}", listed(distinct.values().cloned())))
     } else {

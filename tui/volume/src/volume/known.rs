@@ -53,7 +53,9 @@ pub(super) fn volumes(context: &Context) -> Result<BTreeMap<ResourceName, Known>
     };
     let declared = file.resources().iter().filter_map(|(id, spec)| known(id, spec, None));
     let created = live.cluster().resources().filter(|it| it.state != ResourceState::Absent);
-    Ok(declared.chain(created.filter_map(|it| known(&it.id, &it.spec, Some(it)))).collect_tree())
+    Ok(declared
+        .chain(created.filter_map(|record| known(&record.id, &record.spec, Some(record))))
+        .collect_tree())
 }
 
 pub(super) fn reader(context: &Context, volume: Volume) -> Result<VolumeReader, Failure> {

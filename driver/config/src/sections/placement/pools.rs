@@ -75,7 +75,8 @@ pub(crate) fn read(
             placement.groups.insert(name.clone(), rules);
         }
     }
-    let used: BTreeSet<_> = placement.groups.values().flat_map(|it| &it.providers).collect_tree();
+    let used: BTreeSet<_> =
+        placement.groups.values().flat_map(|group| &group.providers).collect_tree();
     placement.pools.retain(|name, pool| !pool.sites.is_empty() || used.contains(name));
     placement
 }

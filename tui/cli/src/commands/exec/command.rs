@@ -82,7 +82,7 @@ pub(super) async fn take_turn(context: &Context) -> Result<Option<File>, Failure
     let path = context.paths.dir().join("exec.lock");
     // The holder may wait for the embedded driver of this process, which must keep running.
     let opened = File::create(&path);
-    let locking = spawn_blocking(|| opened.and_then(|it| it.lock().map(|()| it)));
+    let locking = spawn_blocking(|| opened.and_then(|file| file.lock().map(|()| file)));
     match locking.await.unwrap_or_else(|crash| Err(crash.into())) {
         Ok(file) => Ok(Some(file)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {

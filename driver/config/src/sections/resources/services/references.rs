@@ -34,7 +34,7 @@ pub(super) fn resolve(
     for (group, own) in groups.iter_mut().zip(&specs) {
         let found = texts(own).flat_map(|text| find(text)).filter(|found| !found.doubled);
         let found: BTreeMap<_, _> =
-            found.filter_map(|it| Some((it.name, it.address()?))).collect_tree();
+            found.filter_map(|service| Some((service.name, service.address()?))).collect_tree();
         let mut used = Vec::new();
         for (written, address) in found {
             let (table, name) = match address {
