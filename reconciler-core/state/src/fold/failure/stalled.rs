@@ -91,6 +91,9 @@ fn continue_cleanup(
         hooks::skip(f, point);
     } else if stops {
         f.enter(stages::without_workload(f.record.stage.clone()));
+    } else if action == CommandKind::StartBootstrap && f.record.outputs().is_some() {
+        // A stopped machine does not show whether the job has run, so its outputs are fetched.
+        f.record.next_session = f.record.next_session.next();
     }
     true
 }

@@ -179,6 +179,10 @@ fn resolve(f: &mut NodeUpdate<'_>, open: &Ambiguity, command: CommandKind, seen:
             let message = exit_text::of_workload(f.record, &status, &tail);
             exit::ended_at_start(f, lease, &status, message);
         }
+        (CommandKind::StartBootstrap, WorkloadState::Exited { .. }) => {
+            // The node is being deleted, but its workload has run and may have left outputs.
+            f.record.next_session = f.record.next_session.next();
+        }
         (
             CommandKind::StartBootstrap | CommandKind::CancelBootstrap | CommandKind::DestroyLease,
             _,
