@@ -24,6 +24,9 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
+/// The longest that a machine runs past its deadline. It is billed for that time too.
+const WATCHDOG_DELAY: Millis = Millis::from_secs(5);
+
 /// A change of one attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum JobChange {
@@ -148,7 +151,11 @@ impl ClusterState {
             let Some(seen) = listed.get(&lease.id) else {
                 let ended = job.and_then(|job| job.destroys_at).filter(|at| *at < round.asked_at);
                 if let Some((at, price)) = ended.filter(|_| is_complete).zip(lease.price()) {
-                    self.refunds.push((slot.group.clone(), price, at..now));
+                    self.refunds.push((
+                        slot.group.clone(),
+                        price,
+                        at.after(WATCHDOG_DELAY).min(now)..now,
+                    ));
                     let _applied =
                         self.fold_job(slot, record.attempt, &JobChange::Armed(None), now);
                 }
