@@ -60,6 +60,7 @@ impl StateRef<'_> {
                 counts
                     .iter()
                     .try_for_each(|(group, count)| within_autoscale(live, group, *count))?;
+                self.refuse_without_resources(counts)?;
                 live.with_counts(counts).map_err(|error| invalid(&error))?
             }
             Edit::File { shape, .. } => self.with_file(shape)?,
@@ -150,6 +151,27 @@ impl StateRef<'_> {
         };
         let message = format!("group `{}`: {}", group.group, problem.message);
         Err(Refusal { hint: problem.hint, ..refuse(RefusalKind::Invalid, message) })
+    }
+
+    /// A rollback can leave a group with a network that is no longer declared. Once `down` has removed
+    /// that, nothing could create it again.
+    fn refuse_without_resources(&self, counts: &BTreeMap<GroupId, u32>) -> Result<(), Refusal> {
+        for (name, count) in counts {
+            let Some(group) = self.shape.group(name).filter(|group| group.count < *count) else {
+                continue;
+            };
+            for id in group.spec.resources() {
+                let stays = self
+                    .cluster
+                    .resource(&id)
+                    .is_some_and(|record| record.holds_data() || !self.shape.origin().down);
+                if !stays && !self.shape.resources().contains_key(&id) {
+                    let message = format!("`{name}` uses {id}, which is no longer declared");
+                    return Err(refuse(RefusalKind::Invalid, message).with_hint("levelhead up"));
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Refuses to return to a release that mounts a host's keys, which earlier versions deployed.
