@@ -190,7 +190,9 @@ fn stepped(sim: &mut Simulation, number: usize, driver: &EventLoop) {
     let now = sim.now();
     sim.history.stepped(now);
     sim.processes[number].has_listed = driver.first_round_over();
-    if !driver.first_round_over() || driver.is_paused() || sim.recovery.awaits_up {
+    // A run whose first deploy has failed has no hosts yet.
+    let has_hosts = !driver.controller().shape().placement().pools.is_empty();
+    if !driver.first_round_over() || driver.is_paused() || sim.recovery.awaits_up || !has_hosts {
         sim.truth.hindered_at = now;
     }
     registry::check(sim, &Event::Stepped { process: number, driver });
