@@ -34,7 +34,7 @@ pub fn going_back_together<'a>(observed: &ClusterState, live: &'a ClusterShape) 
             && observed.rollout(name).is_none_or(|update| update.hooked.is_none())
     };
     let groups = open_groups(observed, live).into_iter().filter(can_go_back);
-    groups.filter_map(|name| last_restorable(live, name)).collect()
+    groups.filter_map(|name| last_restorable(observed, live, name)).collect()
 }
 
 /// A group that fails the open release although it has nothing to roll back itself: a job, or a new

@@ -52,7 +52,7 @@ pub fn stand_in(
     if !is_new || step.to != declared.revision || pending(observed, live).is_empty() {
         return None;
     }
-    let kept = super::restore::last_restorable(live, job)?;
+    let kept = super::restore::last_restorable(observed, live, job)?;
     Some(RunNodeGroupSpec {
         spec: Arc::clone(&kept.spec),
         revision: kept.revision,

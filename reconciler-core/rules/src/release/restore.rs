@@ -8,6 +8,7 @@ use crate::{
         settings::releases::{End, KEPT, Kept, Kind, Release, Releases},
     },
     id::{GroupId, ProviderName, ResourceId, RevisionDigest},
+    observed::ClusterState,
 };
 
 /// The effect of a rollback.
@@ -133,11 +134,26 @@ pub fn jobs_released_with<'a>(live: &'a ClusterShape, group: &GroupId) -> Vec<&'
 }
 
 /// The last revision of `group` that was rolled out whole, if it is another one and can still run.
-pub(super) fn last_restorable<'a>(live: &'a ClusterShape, group: &GroupId) -> Option<&'a Kept> {
+pub(super) fn last_restorable<'a>(
+    observed: &ClusterState,
+    live: &'a ClusterShape,
+    group: &GroupId,
+) -> Option<&'a Kept> {
     let revision = live.origin().releases.last_whole(group)?;
     let kept = live.restorable().find(|kept| kept.group == *group && kept.revision == revision)?;
-    let has_resources = kept.spec.resources().iter().all(|id| live.resources().contains_key(id));
+    let has_resources = kept
+        .spec
+        .resources()
+        .iter()
+        .all(|id| live.resources().contains_key(id) || is_kept_volume(observed, id));
     (has_resources && live.group(group)?.revision != revision).then_some(kept)
+}
+
+/// A volume that a release has undeclared still has the data that the earlier one served.
+fn is_kept_volume(observed: &ClusterState, id: &ResourceId) -> bool {
+    observed
+        .resource(id)
+        .is_some_and(|record| record.holds_data() && !record.is_gone() && record.deletion.is_none())
 }
 
 /// True for a job that runs whenever it gets another revision, such as a migration.
