@@ -41,15 +41,35 @@ fn condition(view: &ResourceView) -> &'static str {
 
 /// The lines of `status` with warnings, and with how to delete a kept volume or clear a lost one.
 pub fn remarks(resources: &[ResourceView]) -> Vec<String> {
-    let remark = |it: &ResourceView| {
-        Some(format!("{} is {}; to delete it: {}", it.id, it.status.as_str(), it.next.as_ref()?))
-    };
     let warning =
         |view: &ResourceView| Some(format!("warning: {} {}", view.id, view.warning.as_ref()?));
     let domains =
         resources.iter().flat_map(|it| it.domains.iter().map(|domain| domain_line(it, domain)));
     let warnings = resources.iter().filter_map(warning);
-    domains.chain(warnings).chain(resources.iter().filter_map(remark)).collect()
+    domains
+        .chain(warnings)
+        .chain(resources.iter().filter_map(|view| remark(view, resources)))
+        .collect()
+}
+
+fn remark(view: &ResourceView, all: &[ResourceView]) -> Option<String> {
+    let id = &view.id;
+    let next = view.next.as_ref()?;
+    let original = view.spec.as_volume().and_then(|volume| volume.copy_of.as_ref());
+    let mut lost = all.iter().filter(|other| other.status == ResourceStatus::Lost);
+    if view.status == ResourceStatus::Kept
+        && let Some(lost) = lost.find(|other| Some(&other.id.name) == original)
+    {
+        return Some(format!(
+            "{id} is an old copy of the lost {}; if you have no newer backup, make one of it with `levelhead volume backup {} FILE`",
+            lost.id, id.name
+        ));
+    }
+    Some(format!("{id} is {}; {}: {next}", view.status.as_str(), purpose_of_next(view)))
+}
+
+fn purpose_of_next(view: &ResourceView) -> &'static str {
+    if view.status == ResourceStatus::Lost { "to see its snapshots" } else { "to delete it" }
 }
 
 /// The address of a domain with its certificate, or its problem.
@@ -85,7 +105,7 @@ pub fn explanation(it: &ResourceView) -> Vec<String> {
     ];
     let state = state.into_iter().filter_map(|(name, value)| Some((name, value?)));
     let rows =
-        state.chain(it.spec.keys()).chain(it.next.clone().map(|next| ("to delete it", next)));
+        state.chain(it.spec.keys()).chain(it.next.clone().map(|next| (purpose_of_next(it), next)));
     let rows = rows.map(|(name, value)| format!("  {name:<19} {value}"));
     [headline(it)].into_iter().chain(rows).collect()
 }

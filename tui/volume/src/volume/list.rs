@@ -167,6 +167,9 @@ fn show(context: &Context, rows: &[Row]) {
         } else if matches!(status.as_str(), "lost" | "incomplete") {
             let restore = context.command(&format!("volume restore {name} SNAPSHOT"));
             print::note(format!("no node starts on volume `{name}` until you run `{restore}`"));
+            if report.is_none() {
+                print::note("if its host is gone, add `--host HOST` to restore it on another one");
+            }
         }
     }
 }

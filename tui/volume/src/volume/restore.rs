@@ -86,6 +86,10 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     let manifest = restored.from.manifest.as_ref();
     let made = manifest.map(|manifest| style::time(manifest.created)).unwrap_or_default();
     print::line(format!("restored volume `{name}` to its state of {made}: {}", describe(manifest)));
+    if !restored.slots.is_empty() {
+        let slots: Vec<_> = restored.slots.iter().map(ToString::to_string).collect();
+        print::line(format!("restored slots: {}; any others are unchanged", slots.join(", ")));
+    }
     if let Some(previous) = &restored.previous {
         let what = relocation.as_ref().map_or_else(
             || "its earlier content".to_owned(),
@@ -109,6 +113,9 @@ async fn restore(
     let Target { reader, slot, .. } = target.clone();
     let path = source.readable();
     let manifest = blocking(move || reader.verify(slot.as_ref(), &path)).await?;
+    if !manifest.per_slot {
+        check_slot(context, target)?;
+    }
     let restoring = source.action(&manifest.sha256);
     let action = target.action(context, restoring.clone());
     if let Some(word) = word_to_ask_for(context, target, &action)? {
@@ -136,6 +143,25 @@ async fn restore(
         Restored { from, previous, slots: report.slots, not_kept: not_kept(&report.not_kept) },
         exit,
     ))
+}
+
+/// Refuses a slot that no node would read. The copy for a mistyped one would only be left lying.
+fn check_slot(context: &Context, target: &Target) -> Result<(), Failure> {
+    let Some(slot) = &target.slot else { return Ok(()) };
+    let live = known::live(context)?;
+    let groups = [live.shape().group(&slot.group), context.loaded.shape.group(&slot.group)];
+    let Some(count) = groups.into_iter().flatten().map(|group| group.count).max() else {
+        let text = format!("cannot restore the copy of {slot}: there is no group `{}`", slot.group);
+        return Err(
+            Failure::new(Exit::Invalid, text).hint("correct --slot, or declare that group first")
+        );
+    };
+    if slot.index >= count {
+        print::note(format!(
+            "warning: no node uses the copy of {slot} until its group is scaled up"
+        ));
+    }
+    Ok(())
 }
 
 /// The word that the user must type, if anybody is asked. Fails where the driver's guardrails would.
