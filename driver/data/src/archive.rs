@@ -62,6 +62,7 @@ pub(crate) async fn run(permit: Permit, job: &Job, work: &VolumeWork) -> Result<
     let (saved, is_beside) =
         save(job, &destination, directory(&job.options.base_dir, settings)?.join(name)).await?;
     let mut archive = BackupFile::new(saved.path, saved.bytes);
+    archive.is_empty = saved.is_empty;
     archive.host.clone_from(&destination.host);
     let path = archive
         .host
@@ -76,7 +77,10 @@ pub(crate) async fn run(permit: Permit, job: &Job, work: &VolumeWork) -> Result<
         problem = Some(DataError::After { archive: path.clone(), source });
     }
     let mut newest = None;
-    if work.stop && !saved.writers_stopped {
+    if saved.lacks_slots {
+        archive.quality = ArchiveQuality::Partial;
+        problem.get_or_insert(DataError::LacksSlots(path.clone()));
+    } else if work.stop && !saved.writers_stopped {
         archive.quality = ArchiveQuality::Inconsistent;
         problem.get_or_insert(DataError::NotStopped(path.clone()));
     } else {

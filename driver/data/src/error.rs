@@ -35,6 +35,8 @@ pub enum DataError {
     Before(#[from] BeforeError),
     #[error("a writer was not stopped, so {0} may be inconsistent")]
     NotStopped(String),
+    #[error("the copy of a slot is lost, so {0} has only the others; see `levelhead volume list`")]
+    LacksSlots(String),
     #[error("`after` {source}; the archive is {archive}")]
     After { archive: String, source: AfterError },
     #[error("cannot delete {path}: {source}")]
@@ -67,6 +69,7 @@ impl DataError {
             | Self::Write { .. }
             | Self::Before(_)
             | Self::NotStopped(_)
+            | Self::LacksSlots(_)
             | Self::After { .. }
             | Self::Delete { .. }
             | Self::Volume(_)

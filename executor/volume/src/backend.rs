@@ -101,6 +101,11 @@ pub trait VolumeBackend: Send + Sync + fmt::Debug {
 
     fn find(&self, part: Part<'_>) -> io::Result<Found>;
 
+    /// Records that a volume which exists is a disk of its own, if it is.
+    fn note_disk(&self, _volume: &Volume) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Says why the run must not begin to use a volume, if data or a writer from outside the run is
     /// in the way. `new_in` is the name of the run, if the volume is new to it.
     fn objection(&self, _volume: &Volume, _new_in: Option<&str>) -> io::Result<Option<String>> {

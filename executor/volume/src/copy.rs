@@ -107,7 +107,9 @@ impl VolumeStore {
         }
         let gates = self.exclude_writers(&parts)?;
         let per_slot = volume.is_per_slot() && slot.is_none();
-        copy(&parts, Manifest::new(volume, gates.is_some(), per_slot), gates)
+        let mut manifest = Manifest::new(volume, gates.is_some(), per_slot);
+        manifest.lacks_slots = per_slot && !self.lost_slots(volume, &slots)?.is_empty();
+        copy(&parts, manifest, gates)
     }
 
     /// Keeps writers from starting. Returns `None` if one is running already.

@@ -61,6 +61,8 @@ pub struct ArchiveInfo {
     pub path: String,
     pub bytes: u64,
     pub writers_stopped: bool,
+    pub lacks_slots: bool,
+    pub is_empty: bool,
 }
 
 impl ArchiveInfo {
@@ -74,6 +76,8 @@ impl ArchiveInfo {
         Ok(Some(Self {
             path: path.to_string_lossy().into_owned(),
             bytes: found.len(),
+            lacks_slots: manifest.as_ref().is_ok_and(|manifest| manifest.lacks_slots),
+            is_empty: manifest.as_ref().is_ok_and(|manifest| manifest.files == 0),
             writers_stopped: manifest.is_ok_and(|manifest| manifest.writers_stopped),
         }))
     }

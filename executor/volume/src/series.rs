@@ -38,6 +38,7 @@ impl Series {
             }
             let copy = SavedCopy::read(path);
             if let Some(manifest) = copy.manifest
+                && !manifest.lacks_slots
                 && manifest.run == self.run
                 && manifest.volume == self.volume
                 && (manifest.writers_stopped || !self.needs_stop)

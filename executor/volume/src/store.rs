@@ -127,9 +127,7 @@ impl VolumeStore {
         let (state, exists, slots) =
             (self.state(volume), self.exists(volume)?, self.slots(volume)?);
         let parts = if exists { parts(volume, &slots) } else { Vec::new() };
-        let mut lost_slots = state.slots_with(Marker::Created)?;
-        lost_slots.retain(|slot| !slots.contains(slot));
-        lost_slots.sort();
+        let lost_slots = self.lost_slots(volume, &slots)?;
         let incomplete = state.has(Marker::Incomplete, volume.whole())?
             || !state.slots_with(Marker::Incomplete)?.is_empty();
         Ok(VolumeReport {
@@ -187,6 +185,18 @@ impl VolumeStore {
         if volume.is_per_slot() { self.backend.slots(volume) } else { Ok(Vec::new()) }
     }
 
+    /// The slots that have had a copy, and are not among those `present`.
+    pub(super) fn lost_slots(
+        &self,
+        volume: &Volume,
+        present: &[LogicalNodeId],
+    ) -> io::Result<Vec<LogicalNodeId>> {
+        let mut lost = self.state(volume).slots_with(Marker::Created)?;
+        lost.retain(|slot| !present.contains(slot));
+        lost.sort();
+        Ok(lost)
+    }
+
     /// The slot that the user named, or all that have a copy.
     pub(super) fn selected(
         &self,
@@ -215,6 +225,7 @@ impl VolumeStore {
             self.check_space(part)?;
             self.backend.create(part)?;
         }
+        self.backend.note_disk(part.volume)?;
         let state = self.state(part.volume);
         if state.has(Marker::Arriving, part)? {
             state.clear(Marker::Arriving, part)?;
@@ -231,7 +242,7 @@ impl VolumeStore {
                 "{location} exists, but was not created as {part} of this run; set `external = true` in [volume.{name}] to use it, or choose another `name`"
             ))),
             Found::Absent if part.volume.spec.external => Err(VolumeError::Invalid(format!(
-                "{part} is external, but {location} does not exist; create it, or remove `external`"
+                "{part} is external, but {location} does not exist; create or mount it, or remove `external`"
             ))),
             Found::Absent => Ok(false),
         }
@@ -273,6 +284,7 @@ impl VolumeStore {
                 forget.unwrap_or_default()
             )));
         }
+        self.backend.note_disk(part.volume)?;
         if is_new && writes {
             self.check_space(part)?;
         }

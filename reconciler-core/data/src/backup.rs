@@ -19,13 +19,18 @@ pub fn expired(archives: &[BackupFile], keep: u32) -> Vec<BackupFile> {
     let mut expired = Vec::new();
     let mut rest = archives;
     while let Some((archive, newer)) = rest.split_first() {
-        let successors = newer.iter().filter(|other| other.quality >= archive.quality).count();
+        let successors = newer.iter().filter(|other| can_replace(other, archive)).count();
         if successors >= keep.max(1) as usize {
             expired.push(archive.clone());
         }
         rest = newer;
     }
     expired
+}
+
+/// A volume that is suddenly empty has more likely lost its files than been cleared.
+fn can_replace(newer: &BackupFile, older: &BackupFile) -> bool {
+    newer.quality >= older.quality && (older.is_empty || !newer.is_empty)
 }
 
 /// The action that the schedule of `volume` declares.

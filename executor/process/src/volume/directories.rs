@@ -68,6 +68,15 @@ impl Directories {
         self.private(volume).with_extension("name")
     }
 
+    /// The file that records that the directory of an external volume was a mount point.
+    fn disk_note(&self, volume: &Volume) -> PathBuf {
+        self.private(volume).with_extension("disk")
+    }
+
+    fn was_disk(&self, volume: &Volume, name: &str) -> io::Result<bool> {
+        Ok(if_found(fs::read_to_string(self.disk_note(volume)))?.is_some_and(|noted| noted == name))
+    }
+
     pub(super) fn path(&self, part: Part<'_>) -> PathBuf {
         let mut path = match &part.volume.spec.name {
             Some(name) => self.base_dir.join(name).components().collect(),
@@ -140,9 +149,13 @@ impl VolumeBackend for Directories {
             Some(facts) if !facts.is_dir() => return Ok(Found::Foreign),
             Some(_) => {}
         }
-        let Some(name) = spec.name.as_ref().filter(|_| !spec.external) else {
-            return Ok(Found::Present);
-        };
+        let Some(name) = &spec.name else { return Ok(Found::Present) };
+        if spec.external {
+            let is_unmounted = self.was_disk(part.volume, name)?
+                && !is_mount_point(&self.path(part.volume.whole()))?
+                && is_empty(&path);
+            return Ok(if is_unmounted { Found::Absent } else { Found::Present });
+        }
         if let Some(claim) = if_found(fs::read_to_string(self.claim(part.volume)))?
             && (claim == *name || claim == claim_of(name, &self.path(part.volume.whole()))?)
         {
@@ -151,6 +164,19 @@ impl VolumeBackend for Directories {
         // An empty directory, such as the mount point of a new disk, can be adopted.
         let is_unused = names_in(&path)?.iter().all(|name| name == "lost+found");
         Ok(if is_unused { Found::Absent } else { Found::Foreign })
+    }
+
+    fn note_disk(&self, volume: &Volume) -> io::Result<()> {
+        let Some(name) = &volume.spec.name else { return Ok(()) };
+        let _moving = locked(&self.moving);
+        if !volume.spec.external
+            || !is_mount_point(&self.path(volume.whole()))?
+            || self.was_disk(volume, name)?
+        {
+            return Ok(());
+        }
+        create_private_dir(&self.state_dir.join("volumes"))?;
+        write_private(&self.disk_note(volume), name.as_bytes())
     }
 
     fn slots(&self, volume: &Volume) -> io::Result<Vec<LogicalNodeId>> {

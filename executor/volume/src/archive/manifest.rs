@@ -43,6 +43,10 @@ pub struct Manifest {
     pub bytes: u64,
     /// The SHA-256 of the archive after the manifest.
     pub sha256: String,
+    /// True if the copy of some slot was lost, and so is not in the archive.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_slots: bool,
 }
 
 impl Manifest {
@@ -59,6 +63,7 @@ impl Manifest {
             files: 0,
             bytes: 0,
             sha256: String::new(),
+            lacks_slots: false,
         }
     }
 

@@ -79,15 +79,20 @@ fn an_archive_is_deleted_only_for_newer_ones_that_are_as_good() {
         ("gai", 1, ""),
         ("gaig", 1, "012"),
         ("g", 0, ""),
+        ("gpp", 1, "1"),
+        ("gee", 1, "1"),
+        ("geg", 1, "01"),
     ] {
         let mut archives = Vec::new();
         for (index, letter) in history.chars().enumerate() {
             let mut archive = BackupFile::new(index.to_string(), 1);
             archive.quality = match letter {
-                'g' => ArchiveQuality::Good,
+                'g' | 'e' => ArchiveQuality::Good,
+                'p' => ArchiveQuality::Partial,
                 'a' => ArchiveQuality::AfterFailed,
                 _ => ArchiveQuality::Inconsistent,
             };
+            archive.is_empty = letter == 'e';
             archives.push(archive);
         }
         let expired: String =

@@ -175,7 +175,8 @@ pub(super) fn describe(manifest: Option<&Manifest>) -> String {
     let Some(manifest) = manifest else { return "damaged".to_owned() };
     let writers = if manifest.writers_stopped { "stopped" } else { "running" };
     let files = if manifest.files == 1 { "file" } else { "files" };
-    format!("{} {files}, {}, writers {writers}", manifest.files, size(manifest.bytes))
+    let lost = if manifest.lacks_slots { ", without the slots that are lost" } else { "" };
+    format!("{} {files}, {}, writers {writers}{lost}", manifest.files, size(manifest.bytes))
 }
 
 /// A number of bytes in short form, such as `1.5 MiB`.

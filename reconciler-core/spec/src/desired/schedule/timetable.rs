@@ -165,6 +165,10 @@ pub struct BackupFile {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub quality: ArchiveQuality,
+    /// True if it has no file.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_empty: bool,
 }
 
 /// The result of the backup that wrote an archive, from worst to best.
@@ -172,6 +176,8 @@ pub struct BackupFile {
 #[serde(rename_all = "kebab-case")]
 #[doc(hidden)]
 pub enum ArchiveQuality {
+    /// It lacks a slot whose copy was lost.
+    Partial,
     /// A writer that should have been stopped ran during the copy.
     Inconsistent,
     /// The `after` command failed.
@@ -183,7 +189,7 @@ pub enum ArchiveQuality {
 impl BackupFile {
     /// Describes an archive.
     pub const fn new(path: String, bytes: u64) -> Self {
-        Self { path, bytes, host: None, quality: ArchiveQuality::Good }
+        Self { path, bytes, host: None, quality: ArchiveQuality::Good, is_empty: false }
     }
 }
 

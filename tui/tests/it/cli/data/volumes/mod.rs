@@ -4,5 +4,6 @@ mod declaration;
 mod failures;
 mod fidelity;
 mod lifecycle;
+mod losses;
 mod stopping;
 pub(crate) mod support;
