@@ -69,7 +69,10 @@ pub(crate) fn run_timed(shell: &Shell, filterset: &str) -> Result<()> {
     if report.exists() {
         fs::remove_file(&report)?;
     }
-    let tests = cargo(shell, "nextest run --no-fail-fast", Linking::Static, None)?;
+    let mut tests = cargo(shell, "nextest run --no-fail-fast", Linking::Static, None)?;
+    if let Ok(dir) = std::env::var("TEST_TMPDIR") {
+        tests = tests.env("TMPDIR", dir);
+    }
     let result = run_and_list_skipped(shell, tests.args(["-E", filterset]), lacks_tools(shell));
     match fs::read_to_string(&report) {
         Ok(junit) => Shell::log(&times::summary(&junit))?,

@@ -35,7 +35,10 @@ fn redis_data_is_saved_restored_and_never_replaced_by_an_empty_volume() {
         return crate::skip::missing("redis-server");
     }
     let user = if rustix::process::geteuid().is_root() { "boot.user = '4242'" } else { "" };
-    let mut world = World::new(&format!("{REDIS}{user}"));
+    // The volume of another user is renamed into /var/lib, so it must start on that disk.
+    let project = tempfile::tempdir_in("/var/tmp").unwrap();
+    let state = project.path().join("state");
+    let mut world = World::at(project, state, &format!("{REDIS}{user}"));
     world.drive();
     world.until_state("converged");
     redis(&world, &["set", "k", "first"]);
