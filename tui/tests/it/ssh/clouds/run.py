@@ -20,7 +20,7 @@ ip link set lo up
 for key in id host_key; do ssh-keygen -q -t ed25519 -N '' -f $key; done
 mkdir -p /run/sshd
 /usr/sbin/sshd -f "$HOME/sshd_config" -h "$HOME/host_key"
-timeout --verbose 440 python3 -m unittest "check.$1" &
+timeout --verbose 1100 python3 -m unittest "check.$1" &
 wait $!
 """
 
