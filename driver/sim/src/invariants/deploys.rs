@@ -174,7 +174,6 @@ fn migration_finishes(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         let runs = nodes(sim, &job.group).any(|node| {
             node.revision == job.revision
                 && node.is_working()
-                && !is_out_of_reach(sim, node)
                 && node.hold.is_none()
                 && node.slot.index < job.count
         });
@@ -184,11 +183,6 @@ fn migration_finishes(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         })?;
     }
     Ok(())
-}
-
-/// A job on a host that is down may never end, so it must not block the next deploy.
-fn is_out_of_reach(sim: &Simulation, node: &NodeRecord) -> bool {
-    node.is_cut_off() || node.spec.site().is_some_and(|host| sim.resources.down.contains(host))
 }
 
 fn fix_accepted(sim: &Simulation, event: &Event<'_>) -> CheckResult {
