@@ -73,6 +73,8 @@ pub struct Watcher {
     new_files: Paths,
     first_change: Instant,
     last_change: Instant,
+    /// True if git had its lock when the open save was last checked.
+    is_git_busy: bool,
 }
 
 impl Watcher {
@@ -103,6 +105,7 @@ impl Watcher {
             new_files: Paths::new(),
             first_change: Instant::now(),
             last_change: Instant::now(),
+            is_git_busy: false,
         })
     }
 
@@ -149,6 +152,7 @@ impl Watcher {
                 paths.push("/".into());
             }
             self.handle(paths.into_iter().collect_tree())?;
+            self.follow_git();
             if !self.changed.is_empty() && self.is_complete() {
                 self.new_files.clear();
                 return Ok(std::mem::take(&mut self.changed));
@@ -156,9 +160,20 @@ impl Watcher {
         }
     }
 
+    /// Restarts the wait when git ends, because the events of its last files may still be on their way.
+    fn follow_git(&mut self) {
+        let lock = self.changed.first().and_then(|file| git_lock(file));
+        let is_busy = lock.is_some_and(|lock| lock.exists());
+        if self.is_git_busy && !is_busy {
+            self.first_change = Instant::now();
+            self.last_change = self.first_change;
+        }
+        self.is_git_busy = is_busy;
+    }
+
     fn is_complete(&self) -> bool {
         let silence = self.last_change.elapsed();
-        if self.changed.first().and_then(|file| git_lock(file)).is_some_and(|lock| lock.exists()) {
+        if self.is_git_busy {
             return silence >= QUIET_DURING_GIT;
         }
         // An editor may move a file away or empty it, and sync, before it writes the new content.
