@@ -129,7 +129,11 @@ pub(crate) fn newest(
     };
     let dir = HostPath { run: shape.uuid, host, path: &dir };
     let found = store.hosts()?.newest_archive(dir, series)?;
-    Ok(found.map(|archive| DatedArchive { path: format!("{host}:{}", archive.path), ..archive }))
+    Ok(found.map(|archive| DatedArchive {
+        created: archive.created,
+        path: format!("{host}:{}", archive.path),
+        last_with_files: archive.last_with_files.map(|path| format!("{host}:{path}")),
+    }))
 }
 
 fn directory(base_dir: &Path, settings: &Backup) -> Result<PathBuf, DataError> {

@@ -21,15 +21,19 @@ pub struct Series {
     pub needs_stop: bool,
 }
 
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DatedArchive {
     pub created: Timestamp,
     pub path: String,
+    /// If this archive has no files: the newest one that has some.
+    #[serde(default)]
+    pub last_with_files: Option<String>,
 }
 
 impl Series {
     pub fn newest_in(&self, dir: &Path) -> io::Result<Option<DatedArchive>> {
         let mut newest = None;
+        let mut with_files = None;
         for entry in if_found(fs::read_dir(dir))?.into_iter().flatten() {
             let path = entry?.path();
             let name = path.file_name().unwrap_or_default().as_encoded_bytes();
@@ -44,9 +48,14 @@ impl Series {
                 && (manifest.writers_stopped || !self.needs_stop)
             {
                 let path = copy.path.to_string_lossy().into_owned();
-                newest = newest.max(Some(DatedArchive { created: manifest.created, path }));
+                if manifest.files > 0 {
+                    with_files = with_files.max(Some((manifest.created, path.clone())));
+                }
+                newest = newest.max(Some((manifest.created, path)));
             }
         }
-        Ok(newest)
+        let Some((created, path)) = newest else { return Ok(None) };
+        let last_with_files = with_files.map(|(_, other)| other).filter(|other| *other != path);
+        Ok(Some(DatedArchive { created, path, last_with_files }))
     }
 }

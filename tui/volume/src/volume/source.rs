@@ -143,8 +143,16 @@ async fn latest(context: &Context, target: &Target) -> Result<PathBuf, Failure> 
     let firings = live.cluster().firings(live.shape(), &Scheduled::Backup(volume.clone()));
     let journaled = firings.and_then(|firings| firings.newest.as_ref());
     if let Some(archive) = found.map_err(crate::data_task::failure_of)?
-        && journaled.is_none_or(|newest| newest.at < archive.created)
+        && journaled
+            .is_none_or(|newest| newest.at < archive.created || newest.archive == archive.path)
     {
+        // The backup may have run after the loss that this restore is meant to undo.
+        if let Some(earlier) = archive.last_with_files {
+            let text = format!("the newest backup of `{volume}`, {}, has no files", archive.path);
+            let hint =
+                format!("name a backup in place of --latest; the last with files is {earlier}");
+            return Err(Failure::new(Exit::Invalid, text).hint(hint));
+        }
         return Ok(archive.path.into());
     }
     let Some(newest) = journaled else {

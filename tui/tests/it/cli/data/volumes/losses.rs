@@ -29,6 +29,22 @@ fn a_backup_that_lacks_a_slot_fails_and_spares_the_whole_one() {
 }
 
 #[test]
+fn latest_does_not_choose_a_backup_from_after_the_loss() {
+    let world = World::new(&format!("[volume.data]\n{BACKUP}\n{}", idlers(1)));
+    run(&world, 0, "up --yes");
+    let row = directory(&world, "data").join("row");
+    fs::write(&row, "kept").unwrap();
+    run(&world, 0, "volume backup data");
+    fs::remove_file(&row).unwrap();
+    run(&world, 0, "volume backup data");
+
+    let refusal = run(&world, 65, "volume restore data --latest --stop").err;
+    let (_, earlier) = refusal.trim().rsplit_once("the last with files is ").unwrap();
+    run(&world, 0, &format!("volume restore data {earlier} --stop"));
+    assert_eq!(fs::read_to_string(row).unwrap(), "kept");
+}
+
+#[test]
 fn an_external_disk_that_is_not_mounted_is_lost() {
     let volume = "[volume.data]\nname = 'disk'\nexternal = true\nmin_free = '1M'";
     let world = World::new(&format!("{volume}\n{}", idlers(1)));
