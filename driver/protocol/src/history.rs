@@ -51,14 +51,18 @@ pub struct Deploying {
     pub author: String,
     /// The job that runs. `None` while the release is preparing.
     pub migration: Option<GroupId>,
+    /// The host of that job, if it is unreachable.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unreachable_host: Option<String>,
 }
 
 impl From<Busy<'_>> for Deploying {
-    fn from(Busy { release, migration }: Busy<'_>) -> Self {
+    fn from(Busy { release, migration, unreachable_host }: Busy<'_>) -> Self {
         Self {
             release: release.number,
             author: release.author.to_string(),
             migration: migration.cloned(),
+            unreachable_host: unreachable_host.map(str::to_owned),
         }
     }
 }
@@ -67,9 +71,12 @@ impl fmt::Display for Deploying {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let author = self.author.strip_prefix("op:").unwrap_or(&self.author);
         write!(f, "release {} by {author} is ", self.release)?;
-        match &self.migration {
-            Some(job) => write!(f, "running the job `{job}`"),
-            None => f.write_str("preparing"),
+        match (&self.migration, &self.unreachable_host) {
+            (Some(job), None) => write!(f, "running the job `{job}`"),
+            (Some(job), Some(host)) => {
+                write!(f, "running the job `{job}` on the unreachable host {host}")
+            }
+            (None, _) => f.write_str("preparing"),
         }
     }
 }

@@ -64,7 +64,8 @@ pub(crate) fn may_stop(
 ) -> bool {
     // A new driver may not have tried the host yet.
     destination(desired, volume).is_none_or(|(provider, _)| observed.knows_sites_of(provider))
-        && release::busy(observed, desired).is_none()
+        // A host that never returns must not end the backups.
+        && release::busy(observed, desired).is_none_or(|busy| busy.unreachable_host.is_some())
         && !writers(desired, volume).any(|group| is_updating(observed, group))
 }
 

@@ -72,7 +72,11 @@ impl Controller {
         now: Timestamp,
     ) -> Result<(u64, Commit), Refusal> {
         if let Some(release) = &self.shape().origin().releases.preparing {
-            return Err(deploy_in_progress(Busy { release, migration: None }));
+            return Err(deploy_in_progress(Busy {
+                release,
+                migration: None,
+                unreachable_host: None,
+            }));
         }
         let releases = self
             .with_deploy(change, now, |deploy| release::preparing([self.shape(), target], &deploy));

@@ -37,7 +37,7 @@ impl Work<Context> for CountStandbys {
     fn due(cx: &Context) -> Vec<Due<Self::Key, ()>> {
         let is_deploying =
             reconciler_core::release::busy(cx.controller.cluster(), cx.controller.shape())
-                .is_some();
+                .is_some_and(|busy| busy.unreachable_host.is_none());
         if cx.work.etcd.is_none() || !cx.work.is_supervising || is_deploying {
             return Vec::new();
         }

@@ -174,6 +174,8 @@ fn migration_finishes(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         let runs = nodes(sim, &job.group).any(|node| {
             node.revision == job.revision
                 && node.is_working()
+                // A person has asked to end it, and its host cannot confirm that.
+                && !(node.outage().is_some() && job.power.is_off(node.slot.index))
                 && node.hold.is_none()
                 && node.slot.index < job.count
         });

@@ -13,26 +13,38 @@ pub struct Busy<'a> {
     pub release: &'a Release,
     /// The job that runs. `None` while the release is preparing.
     pub migration: Option<&'a GroupId>,
+    /// The host of that job, if it is unreachable.
+    pub unreachable_host: Option<&'a str>,
 }
 
 /// The release that is preparing or running a migration, if any.
-pub fn busy<'a>(observed: &ClusterState, live: &'a ClusterShape) -> Option<Busy<'a>> {
+pub fn busy<'a>(observed: &'a ClusterState, live: &'a ClusterShape) -> Option<Busy<'a>> {
     let releases = &live.origin().releases;
     if let Some(release) = &releases.preparing {
-        return Some(Busy { release, migration: None });
+        return Some(Busy { release, migration: None, unreachable_host: None });
     }
-    // A migration that has failed, or that waits for anything, may need the next deploy.
-    let runs = |node: &NodeRecord| {
-        let is_starting = node.pending.is_some() && node.backoff.failures == 0;
-        let is_running = node.may_run() && !node.is_completed() && node.deletion.is_none();
-        (is_starting || is_running) && node.hold.is_none() && !node.is_cut_off()
-    };
-    let job = migration::pending(observed, live).into_iter().find(|job| {
-        let records = observed.group(job).into_iter().flat_map(|seen| seen.records());
-        records.flat_map(|record| record.attempts()).any(runs)
-    })?;
-    let release = releases.list.iter().rfind(|release| release.kind == Kind::Deploy)?;
-    Some(Busy { release, migration: Some(job) })
+    let jobs = migration::pending(observed, live).into_iter().filter_map(|job| observed.group(job));
+    let mut nodes = jobs.flat_map(|job| job.records()).flat_map(|record| record.attempts());
+    let node = nodes.find(|node| must_finish(live, node))?;
+    Some(Busy {
+        release: releases.list.iter().rfind(|release| release.kind == Kind::Deploy)?,
+        migration: Some(&node.slot.group),
+        unreachable_host: node.outage().and(node.spec.site()),
+    })
+}
+
+/// A migration that has failed, or that waits for anything, may need the next deploy.
+fn must_finish(live: &ClusterShape, node: &NodeRecord) -> bool {
+    if node.hold.is_some() || node.is_machine_stopped() {
+        return false;
+    }
+    let is_running = node.may_run() && !node.is_completed() && node.deletion.is_none();
+    if node.is_cut_off() {
+        // A deploy would end it when its host returns. Only a person who stops it may decide that.
+        let job = live.group(&node.slot.group);
+        return is_running && job.is_some_and(|job| !job.power.is_off(node.slot.index));
+    }
+    is_running || (node.pending.is_some() && node.backoff.failures == 0)
 }
 
 /// A release with a newer commit than that of `note`, which was made while that deploy was on its way.

@@ -69,10 +69,15 @@ impl Turn {
         request: &ChangeRequest<'_>,
         deploying: &Deploying,
     ) -> Result<(), Failure> {
-        let stop =
-            deploying.migration.as_ref().map(|job| request.context.command(&format!("stop {job}")));
-        let advice =
-            stop.map(|stop| format!("; if it hangs, `{stop}` ends it")).unwrap_or_default();
+        let advice = if let Some(host) = &deploying.unreachable_host {
+            let forget = request.context.command(&format!("host forget {host}"));
+            format!("; if that host is gone for good, run `{forget}`")
+        } else if let Some(job) = &deploying.migration {
+            let stop = request.context.command(&format!("stop {job}"));
+            format!("; if it hangs, `{stop}` ends it")
+        } else {
+            String::new()
+        };
         self.wait(request, format!("{deploying}{advice}")).await
     }
 
