@@ -35,7 +35,9 @@ pub(super) fn read(
         })
         .map(|(name, _)| name.clone())
         .collect_tree();
-    settings.atomic = root.sub("deploy", &keys::DEPLOY, out).flag("atomic", out);
+    let deploy = root.sub("deploy", &keys::DEPLOY, out);
+    settings.atomic = deploy.flag("atomic", out);
+    settings.strict = deploy.flag("strict", out);
     settings.destroy_orphans_after = super::orphans::destroy_after(root, out);
     settings
 }

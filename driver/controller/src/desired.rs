@@ -17,7 +17,7 @@ use reconciler_core::{
     id::{Generation, GroupId, PlanHash, RevisionDigest, RunName, Uuid},
     plan::DeleteVolumes,
     redact::Redacted,
-    release::{Releases, after_file},
+    release::{Releases, ValuesInUse, after_file},
     run_record::RunRecord,
     time::Timestamp,
 };
@@ -185,6 +185,7 @@ impl Desired {
         }
         if origin.down && change.delete_volumes == DeleteVolumes::All {
             origin.earlier_paths.clear();
+            origin.releases.values = ValuesInUse::default();
         }
         if origin != *self.shape.origin() {
             self.set_origin(origin, commit);
@@ -364,7 +365,7 @@ impl Desired {
         self.set_origin(origin, commit);
     }
 
-    fn set_origin(&mut self, origin: Origin, commit: &mut Commit) {
+    pub(crate) fn set_origin(&mut self, origin: Origin, commit: &mut Commit) {
         self.shape = Arc::new(self.shape.with_origin(origin));
         let at = commit.at;
         let row = commit.shape.get_or_insert_with(|| self.row(at));

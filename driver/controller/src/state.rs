@@ -33,6 +33,8 @@ pub struct StateRef<'a> {
     pub(crate) providers: &'a ProviderInfo,
     pub(crate) ledger: &'a Ledger,
     pub(crate) mode: Mode,
+    /// True if the driver makes the edit itself.
+    pub(crate) is_automatic: bool,
 }
 
 impl StateRef<'_> {

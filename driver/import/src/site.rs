@@ -101,6 +101,7 @@ impl Site {
     pub(super) fn tables(&self) -> Vec<Table> {
         let mut deploy = Table::single("deploy");
         deploy.set("atomic", Value::Flag(true));
+        deploy.set("strict", Value::Flag(true));
         let Some(first) = self.first_host() else { return vec![deploy] };
         let entry = |(name, address): &(String, String)| {
             Value::fields([

@@ -155,6 +155,9 @@ pub struct Features {
     pub traces: Option<TraceExportView>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deploying: Option<Deploying>,
+    /// The tables and keys of the file whose changes wait until the new nodes have succeeded.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub after_success: Vec<String>,
     /// The latest release, if it ended during its preparation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub abandoned_release: Option<HistoryEntry>,

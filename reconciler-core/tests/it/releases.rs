@@ -56,6 +56,8 @@ impl Run {
             at: T0,
             author: "op",
             note,
+            refresh: None,
+            reshapes: false,
             is_file: false,
             is_prepared: false,
             is_room_limited: false,

@@ -51,6 +51,7 @@ pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure>
         machines.require_binaries()?;
     }
     let (copy, mut note) = (WorkingCopy::of(context), ReleaseNote::default());
+    note.is_forced = shape.origin().options.release.is_forced;
     let mut mode = Mode::Compare;
     if let Intent::Deploy { message } = intent {
         note.message = message.map(str::to_owned);

@@ -93,8 +93,9 @@ impl Checkout {
 }
 
 const fn flags_of(flags: driver_server::ResetFlags) -> ResetFlags {
-    let driver_server::ResetFlags { reset, reset_inputs, resume, renew_certificates } = flags;
-    ResetFlags { reset, reset_inputs, resume, renew_certificates }
+    let driver_server::ResetFlags { reset, reset_inputs, resume, renew_certificates, force } =
+        flags;
+    ResetFlags { reset, reset_inputs, resume, renew_certificates, force }
 }
 
 const fn purpose_of(purpose: front_end::Purpose) -> Purpose {

@@ -268,6 +268,7 @@ impl ConfigFile {
             origin.options.reset_inputs = flags.reset_inputs;
             origin.options.resumes = flags.resume;
             origin.options.renews_certificates = flags.renew_certificates;
+            origin.options.release.is_forced = flags.force;
         }
         Some(shape.with_origin(origin))
     }
@@ -283,6 +284,7 @@ impl ConfigFile {
             (flags.reset_inputs, " --reset-inputs"),
             (flags.resume, " --resume"),
             (flags.renew_certificates, " --renew-certificates"),
+            (flags.force, " --force"),
         ];
         let flags = flags.into_iter().filter_map(|(is_set, flag)| is_set.then_some(flag));
         // A credential is recorded as a marker, which differs from its value in the environment.

@@ -21,7 +21,8 @@ pub fn changes(release: &HistoryEntry) -> String {
         _ => format!("{}: {what}", names.join(", ")),
     });
     let message = release.message.iter().map(|text| format!("\"{text}\""));
-    message.chain(changes).collect::<Vec<_>>().join("; ")
+    let rest = release.groups.is_empty().then(|| "groups, routes or schedules".to_owned());
+    message.chain(changes).chain(rest).collect::<Vec<_>>().join("; ")
 }
 
 fn change(kind: Kind, group: &GroupChange) -> String {

@@ -54,6 +54,14 @@ impl Client {
     /// Fails if `change` has a key that the driver would ignore.
     pub(super) async fn refuse_unknown_keys(&self, change: &Change) -> Result<(), RequestError> {
         let Edit::File { shape, .. } = &change.edit else { return Ok(()) };
+        if shape.run_settings().strict
+            && let Some(driver) = &self.query(driver_protocol::query::Run).await?.driver
+            && [FIRST_VERSION, "0.1.3"].contains(&driver.version.as_str())
+        {
+            let message =
+                "the running driver is an earlier release, and does not know `deploy.strict`";
+            return Err(refuse(RefusalKind::Forbidden, message).with_hint(UPGRADE_HINT).into());
+        }
         let key = first_new_key(shape).or_else(|| first_recent_key(shape).map(str::to_owned));
         let Some(key) = key else { return Ok(()) };
         // Every later driver has this route.

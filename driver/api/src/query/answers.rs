@@ -109,6 +109,7 @@ fn features_of(
         provider_tests: driver_doctor::open_tests(&driver_documents::of(&paths), paths.dir()),
         support_bundles: BundleView::all(&paths),
         deploying: snapshot.deploying(),
+        after_success: snapshot.after_success(),
         abandoned_release: snapshot.abandoned_release(),
         outdated_gateways: snapshot.outdated_gateways(),
         update_errors: snapshot.update_errors(),

@@ -19,7 +19,7 @@ use crate::{
         recovery::closes_only,
         update_control::pauses,
     },
-    state::Mode,
+    state::{Mode, StateRef},
     worklist::mark_changed,
 };
 
@@ -158,9 +158,13 @@ impl Controller {
         source: &Requester,
         now: Timestamp,
     ) -> Result<Commit, Refusal> {
-        let (edit, target) = (&change.edit, self.state().target(change)?);
+        let edit = &change.edit;
+        let state = StateRef { is_automatic: source.face == Frontend::Driver, ..self.state() };
+        let mut stage = state.stage(edit, &*state.target(change)?);
+        let facts = resources.facts_beside(stage.pending.as_mut());
+        let target = &stage.shape;
         let claims =
-            self.state().claim_orphans(change, &target, &mut self.cluster.snapshot(), now)?;
+            self.state().claim_orphans(change, target, &mut self.cluster.snapshot(), now)?;
         let mut commit = Commit { at: now, ..Commit::default() };
         let was_driving = self.is_driving();
         if !closes_only(edit) {
@@ -170,10 +174,10 @@ impl Controller {
             self.abandon_release(None, &mut commit);
         }
         // The target carries the runs that the edit asks for.
-        let target = self.cluster.take_history(&target).map_or(target, std::sync::Arc::new);
+        let target = self.cluster.take_history(target).unwrap_or_else(|| target.clone());
         let old = self.desired.replace(edit, &target, plan.hash, source, &mut commit);
         self.desired.note_options(change, &old, &mut commit);
-        self.record_release((edit, source), &old, is_prepared, &mut commit);
+        self.record_release((edit, source), &old, (is_prepared, Some(&stage)), &mut commit);
         let (from, to) = (old.generation, target.generation);
         let has_new_values = old.origin().releases.values != self.shape().origin().releases.values;
         let had_failed_moves = self.forget_failed_moves(edit);
@@ -198,8 +202,8 @@ impl Controller {
         touched.extend(hosts::give_up(&mut self.cluster, change, now));
         let has_retries = !retries.is_empty();
         touched.extend(self.retry_failures(retries, &source.who, &mut commit));
-        for (id, fact) in resources.facts() {
-            self.cluster.fold_resource(id, fact.clone(), now);
+        for (id, fact) in facts {
+            self.cluster.fold_resource(&id, fact, now);
         }
         self.overrule_data_tasks(edit);
         let (operations, mut cx) = self.operations_mut();

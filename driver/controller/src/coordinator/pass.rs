@@ -117,6 +117,7 @@ impl Controller {
             providers: &self.providers,
             ledger: &self.spend.ledger,
             mode: self.mode,
+            is_automatic: false,
         };
         if let Some((plan, admissions)) =
             self.worklist.reconcile(state, &mut permits, pass.commit.at)
@@ -147,11 +148,14 @@ impl Controller {
         if may_hold {
             self.add_atomic_failures(&mut output.failed_updates);
         }
+        let mut is_reshaped = false;
         if self.is_driving() && output.failed_updates.is_empty() {
+            is_reshaped = self.conclude_release(&mut commit);
+            output.again |= is_reshaped;
             self.settle_releases(&mut commit);
         }
         stats.failures += self.record_resource_events(&mut commit);
-        self.schedule_resources(decided, commit.at);
+        self.schedule_resources(decided && !is_reshaped, commit.at);
         let (status, generation) = (self.state().converged(), self.shape().generation);
         self.recorder.record_convergence(status, generation, &mut commit);
         if !changed.is_empty() || !commit.intents.is_empty() || self.cluster.has_dirty_resources() {

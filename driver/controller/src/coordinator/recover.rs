@@ -13,7 +13,9 @@ use reconciler_core::{
     observed::ProbeAnswer,
     reconcile::RolloutChange,
     redact::Redacted,
-    release::{failed_release, going_back_together, jobs_released_with},
+    release::{
+        failed_release, going_back_together, jobs_released_with, runs_at_deploy, without_pending,
+    },
     saga,
     time::Timestamp,
     tree::CollectTree as _,
@@ -35,11 +37,33 @@ impl Controller {
         };
         let why =
             Redacted::new(&format!("it was deployed together with `{cause}`, which has failed"));
+        let cause = cause.clone();
         for kept in going_back_together(&self.cluster, self.shape()) {
             if failed.iter().all(|(group, _)| *group != kept.group) {
                 failed.push((kept.group.clone(), why.clone()));
             }
         }
+        // A job stays on hold and so reports itself. A new group is removed with its hold.
+        let is_reported =
+            failed.iter().any(|(group, _)| *group == cause || runs_at_deploy(self.shape(), &cause));
+        if !is_reported && self.shape().origin().releases.baseline().is_some() {
+            let nodes = self.cluster.group(&cause).into_iter().flat_map(|seen| seen.records());
+            let text =
+                nodes.filter_map(|node| node.hold.as_ref()).map(|hold| hold.text.clone()).next();
+            failed.push((cause, text.unwrap_or_default()));
+        }
+    }
+
+    /// Lets the next pass roll back the code alone, because the rest of the earlier shape is refused.
+    fn give_up_baseline(&mut self, refusal: &Refusal, now: Timestamp) -> Commit {
+        let text = format!(
+            "cannot restore the groups and routes from before the release: {}",
+            refusal.message
+        );
+        let mut commit = self.record_event("release", &text, now);
+        self.desired.set_aside(without_pending(self.shape()), &mut commit);
+        self.mark_all();
+        commit
     }
 
     /// Rolls back the `failed` updates, and the scheduled jobs of their releases, under a plan that
@@ -65,8 +89,22 @@ impl Controller {
                 all.entry(job.group.clone()).or_insert_with(|| Redacted::new(&why));
             }
         }
-        let edit = Edit::Rollback { groups: all.keys().cloned().collect() };
-        let mut commit = self.confirm_own(&edit.into(), who, now).map_err(|refusal| {
+        let mut returning: Vec<_> = all.keys().cloned().collect();
+        let baseline = self.shape().origin().releases.baseline().cloned();
+        if let Some(earlier) = &baseline {
+            let together = going_back_together(&self.cluster, self.shape());
+            returning.retain(|name| {
+                let has_target =
+                    self.cluster.rollout(name).is_some_and(|update| update.prior.is_some())
+                        || together.iter().any(|kept| kept.group == *name);
+                has_target && earlier.shape.group(name).is_some()
+            });
+        }
+        let result = self.confirm_own(&Edit::Rollback { groups: returning }.into(), who, now);
+        if let (Err(refusal), Some(_)) = (&result, baseline) {
+            return Ok(self.give_up_baseline(refusal, now));
+        }
+        let mut commit = result.map_err(|refusal| {
             let text = format!("the update failed and cannot be rolled back: {}", refusal.message);
             let (code, text) = (HoldCode::UpdateStalled, Redacted::new(&text));
             let hold = |group| Fact::Rollout {

@@ -16,7 +16,8 @@ use reconciler_core::{
     fold::Fact,
     id::LogicalNodeId,
     redact::Redacted,
-    release::{self, Busy, Deploy, Kept, Kind, Release, after_deploy},
+    release::{self, Busy, Deploy, Kept, Kind, Refresh, Release, Stage, after_deploy},
+    resource::ResourceFact,
     run_record::RunFact,
     time::Timestamp,
 };
@@ -47,19 +48,17 @@ impl Controller {
         let none = Origin::default();
         let file = if let Edit::File { shape, .. } = edit { shape.origin() } else { &none };
         let keys = &|old: &_, new: &_| changed_keys(old, new, file);
-        let mut sites =
-            self.shape().placement().pools.values().flat_map(|pool| pool.sites.values());
         decide(Deploy {
             kind,
+            refresh: matches!(edit, Edit::RollingRestart { .. }).then_some(Refresh::Restart),
+            reshapes: false,
             at,
             author,
             note: &file.options.release,
             is_file: matches!(edit, Edit::File { .. }),
             is_reload: source.face == Frontend::File,
             is_prepared: false,
-            is_room_limited: !self.providers.declared().is_empty()
-                || self.shape().budget().max_per_hour.is_some()
-                || sites.any(|site| site.capacity.is_some()),
+            is_room_limited: self.state().is_room_limited(),
             keys,
         })
     }
@@ -167,11 +166,16 @@ impl Controller {
         &mut self,
         change: (&Edit, &Requester),
         old: &ClusterShape,
-        is_prepared: bool,
+        (is_prepared, stage): (bool, Option<&Stage>),
         commit: &mut Commit,
     ) {
         let releases = self.with_deploy(change, commit.at, |deploy| {
-            after_deploy(&self.cluster, [old, self.shape()], &Deploy { is_prepared, ..deploy })
+            let reshapes = stage.is_some_and(|stage| stage.reshapes);
+            after_deploy(
+                &self.cluster,
+                [old, self.shape()],
+                &Deploy { is_prepared, reshapes, ..deploy },
+            )
         });
         if let Some(mut releases) = releases {
             // A credential that was taken out of the file must not stay in every later shape.
@@ -183,6 +187,51 @@ impl Controller {
             releases.kept.retain(|kept| !has_credential(kept) || has_one(kept));
             self.desired.set_releases(releases, commit);
         }
+        if let Some(stage) = stage {
+            let origin = stage.origin_after(&self.cluster, [old, self.shape()]);
+            if origin != *self.shape().origin() {
+                self.desired.set_origin(origin, commit);
+                self.drop_old_credentials(commit);
+            }
+        }
+    }
+
+    /// Drops the earlier shapes if they have a credential that the live one has lost.
+    fn drop_old_credentials(&mut self, commit: &mut Commit) {
+        let has_one = |shape: &ClusterShape| has_credential(&shape.with_origin(Origin::default()));
+        let mut releases = self.shape().origin().releases.clone();
+        if releases.baseline().is_none()
+            && releases.earlier.iter().any(|earlier| has_one(&earlier.shape))
+            && !has_one(self.shape())
+        {
+            releases.earlier.clear();
+            self.desired.set_releases(releases, commit);
+        }
+    }
+
+    /// Ends the pending part of the release, if that is due. Returns true if the next pass has work.
+    pub(super) fn conclude_release(&mut self, commit: &mut Commit) -> bool {
+        let old = Arc::clone(self.shape());
+        let Some(conclusion) = release::conclusion(&self.cluster, &old) else { return false };
+        let tables = old.origin().releases.pending.iter().flat_map(|pending| pending.tables());
+        let tables = tables.collect::<Vec<_>>().join(", ");
+        if !tables.is_empty() {
+            let text = match conclusion.applied {
+                Some(_) => format!("the new nodes have succeeded; applying {tables}"),
+                None => format!("the release was cut short; the next `up` applies {tables}"),
+            };
+            self.recorder.record(Subject::Run, "release", &text, commit.at, commit);
+        }
+        self.desired.set_aside(conclusion.shape, commit);
+        self.drop_old_credentials(commit);
+        for (id, action) in conclusion.applied.iter().flat_map(|pending| &pending.deletions) {
+            self.cluster.fold_resource(id, ResourceFact::Deletion(Some(*action)), commit.at);
+        }
+        let has_changed = self.shape().generation != old.generation;
+        if has_changed {
+            self.mark_all();
+        }
+        has_changed
     }
 }
 

@@ -123,7 +123,7 @@ impl Controller {
         self.recorder.record(Subject::Run, "shape", &text, now, &mut commit);
         let source = Requester { face: Frontend::Driver, who, typed: None };
         let old = self.desired.replace(&Edit::None, target, hash, &source, &mut commit);
-        self.record_release((&Edit::None, &source), &old, false, &mut commit);
+        self.record_release((&Edit::None, &source), &old, (false, None), &mut commit);
         // Without a plan, the next pass opens a repair for the same steps.
         if let Ok(plan) = plan {
             commit.used_plan = Some(self.planner.consume(hash));

@@ -91,6 +91,7 @@ impl Controller {
             providers: &self.providers,
             ledger: &self.spend.ledger,
             mode: self.mode,
+            is_automatic: false,
         }
     }
 

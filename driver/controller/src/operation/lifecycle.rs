@@ -106,6 +106,9 @@ impl Operations {
         let mut groups: Vec<GroupId> =
             plan.changes.iter().map(|change| change.slot.group.clone()).collect();
         groups.dedup();
+        if let Some(pending) = &cx.shape.origin().releases.pending {
+            groups.retain(|name| !pending.removed_groups.contains(name));
+        }
         for group in groups {
             let (before, after) = (old.group(&group), cx.shape.group(&group));
             let touched = Touched {

@@ -38,6 +38,7 @@ impl StateRef<'_> {
         // A client of another version may compute digests differently, so recompute them.
         let shape = scaled.redigested().with_live_edits_of(live);
         self.refuse_missing_code(&shape)?;
+        self.refuse_lost_login(&shape)?;
         let mut shape = shape.at_generation(live.generation.next());
         shape.uuid = live.uuid;
         shape.check().map_err(|error| invalid(&error))?;

@@ -49,6 +49,12 @@ impl StateRef<'_> {
             Edit::Pause { groups } => return self.may_pause(groups, true),
             Edit::Resume { groups } => return self.may_pause(groups, false),
             Edit::Rollback { groups } => self.rolled_back(groups)?,
+            Edit::Restore { groups, .. }
+                if !live.origin().down && self.course(edit).earlier().is_some() =>
+            {
+                self.all_known(groups)?;
+                ClusterShape::clone(live)
+            }
             Edit::Restore { groups, to } => self.restored(groups, *to)?,
             Edit::Recover { operation, verb } => match self.recovered(*operation, *verb)? {
                 Some(target) => target,
@@ -75,7 +81,7 @@ impl StateRef<'_> {
                 live.without(&names).map_err(|error| still_needed(&error))?
             }
         };
-        let target = self.with_callers_restarted(target);
+        let target = self.with_callers_restarted(self.with_earlier_shape(edit, target)?);
         let target =
             target.with_settings_history(live, |group, revision| self.may_run(group, revision));
         target

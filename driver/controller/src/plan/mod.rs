@@ -1,5 +1,6 @@
 //! Turns an edit into a plan, and confirms it.
 
+mod application;
 pub(crate) mod budget;
 pub mod deploy;
 pub(crate) mod diff;

@@ -93,6 +93,8 @@ pub struct PlanJob {
     goes_back: bool,
     /// The notes of a rollback to an earlier release.
     restores: Vec<(GroupId, String)>,
+    returns_to: Option<u64>,
+    after_success: Vec<String>,
     /// The groups whose nodes may have slot data.
     with_data: BTreeSet<GroupId>,
     /// The providers at which slot data is destroyed with the lease.
@@ -313,6 +315,8 @@ impl PlanJob {
         view.config_changes = config_changes(plan, &self.cluster, &self.base, &self.target);
         view.resources = self.resources.views().to_vec();
         view.outside_window.clone_from(&self.outside_window);
+        view.returns_to = self.returns_to;
+        view.after_success.clone_from(&self.after_success);
         view.deletes_history = self.loses_history();
         view.notes = placement::with_notes(notes, self.placed.get());
         let spent = self.ledger.total(self.now).spent;
@@ -439,6 +443,7 @@ impl Planner {
         face: Frontend,
         now: Timestamp,
     ) -> Result<PlanJob, Refusal> {
+        let state = StateRef { is_automatic: face == Frontend::Driver, ..state };
         let edit = &change.edit;
         let target = state.target(change)?;
         state.refuse_during_rollback(edit, &target)?;
@@ -461,7 +466,8 @@ impl Planner {
         let mut needs = image_needs(&cluster, state.shape, &target);
         // These return to a revision that has run before, even if none of its nodes is left.
         for need in &mut needs {
-            need.is_in_use |= matches!(edit, Edit::Recover { .. } | Edit::Restore { .. });
+            need.is_in_use |= matches!(edit, Edit::Recover { .. } | Edit::Restore { .. })
+                || state.course(edit).earlier().is_some();
         }
         let with_data = target.groups().filter(|group| {
             // Such a group surges only if its nodes have no data.
@@ -483,11 +489,17 @@ impl Planner {
                 edit,
                 Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }
             ),
-            restores: if let Edit::Restore { groups, to } = edit {
-                releases::rollback_notes(state.cluster, state.shape, groups, *to)
+            restores: state.rollback_notes(edit, &target),
+            returns_to: if let Edit::Restore { groups, to: None } = edit {
+                release::rollback_number(state.cluster, state.shape, groups)
             } else {
-                Vec::new()
+                None
             },
+            after_success: state
+                .stage(edit, &target)
+                .pending
+                .map(|pending| pending.tables())
+                .unwrap_or_default(),
             claims,
             given_up,
             forgotten,

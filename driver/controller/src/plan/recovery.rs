@@ -99,7 +99,7 @@ impl StateRef<'_> {
 
     /// The group whose holds a recovery ends. Closing an unreadable operation ends none while the
     /// group has another one.
-    fn recovered_group(&self, edit: &Edit) -> Option<GroupId> {
+    pub(super) fn recovered_group(&self, edit: &Edit) -> Option<GroupId> {
         let Edit::Recover { operation, .. } = edit else { return None };
         let unread = self.operations.unread(*operation);
         let group = match unread {

@@ -34,25 +34,7 @@ impl StateRef<'_> {
                 ..refuse(RefusalKind::Invalid, "the run is down".to_owned())
             });
         }
-        let found = restore(self.shape, groups, to).map_err(|why| {
-            let hint = match &why {
-                NoRollback::NoRelease
-                | NoRollback::Unknown(_)
-                | NoRollback::Unapplied(_)
-                | NoRollback::NoEarlier(_) => "`levelhead history` lists the releases".to_owned(),
-                NoRollback::RolledBack(_) => {
-                    "to go back further, pass --to with a number from `levelhead history`"
-                        .to_owned()
-                }
-                NoRollback::OtherProvider(group, provider) => {
-                    format!("to move it back, run `levelhead migrate {group} --to {provider}`")
-                }
-                NoRollback::NotKept(_) | NoRollback::OnlyJob(_) | NoRollback::Undeclared(..) => {
-                    "check out that version, and run `levelhead up`".to_owned()
-                }
-            };
-            Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, why.to_string()) }
-        })?;
+        let found = restore(self.shape, groups, to).map_err(|why| no_rollback(&why))?;
         Ok(found.applied_to(self.shape))
     }
 
@@ -91,15 +73,16 @@ impl StateRef<'_> {
     /// Refuses a file whose commit another deploy has overtaken.
     pub(super) fn refuse_older_commit(&self, edit: &Edit) -> Result<(), Refusal> {
         let Edit::File { shape, .. } = edit else { return Ok(()) };
-        let note = &shape.origin().options.release;
-        let Some(newer) = release::newer_release(self.shape, note) else { return Ok(()) };
-        let message = format!(
-            "release {} has deployed the newer commit {} in the meantime",
-            newer.number,
-            newer.commit.clone().unwrap_or_default()
-        );
+        let Some(newer) = release::newer_release(self.shape, shape) else { return Ok(()) };
+        let is_strict = self.shape.run_settings().strict || shape.run_settings().strict;
+        let (when, flag) = if is_strict { ("", " with --force") } else { (" in the meantime", "") };
+        let commit = newer.commit.clone().unwrap_or_default();
+        let message =
+            format!("release {} has deployed the newer commit {commit}{when}", newer.number);
         Err(refuse(RefusalKind::Forbidden, message)
-            .with_hint("update your checkout, or repeat the command to deploy the older commit")
+            .with_hint(format!(
+                "update your checkout, or repeat the command{flag} to deploy the older commit"
+            ))
             .with_code(RefusalCode::NewerRelease { release: newer.number }))
     }
 
@@ -114,11 +97,47 @@ impl StateRef<'_> {
     }
 }
 
+pub(super) fn no_rollback(why: &NoRollback) -> Refusal {
+    let hint = match why {
+        NoRollback::NoRelease
+        | NoRollback::Unknown(_)
+        | NoRollback::Unapplied(_)
+        | NoRollback::NoEarlier(_) => "`levelhead history` lists the releases".to_owned(),
+        NoRollback::RolledBack(_) => {
+            "to go back further, pass --to with a number from `levelhead history`".to_owned()
+        }
+        NoRollback::OtherProvider(group, provider) => {
+            format!("to move it back, run `levelhead migrate {group} --to {provider}`")
+        }
+        NoRollback::NotKept(_)
+        | NoRollback::OnlyJob(_)
+        | NoRollback::Undeclared(..)
+        | NoRollback::Shape(_) => "check out that version, and run `levelhead up`".to_owned(),
+    };
+    Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, why.to_string()) }
+}
+
 pub(crate) fn deploy_in_progress(busy: Busy<'_>) -> Refusal {
     let deploying = Box::new(Deploying::from(busy));
     refuse(RefusalKind::Busy, deploying.to_string())
         .with_hint("wait for it; `levelhead status` shows its progress")
         .with_code(RefusalCode::DeployInProgress { deploying })
+}
+
+pub(super) const JOB_STAYS: &str =
+    "This job does not run again, and what it changed, such as a schema, is not undone.";
+
+/// The sentences about the secrets of `group`, which goes back to `spec` of release `number`.
+pub(super) fn secrets_note(
+    _live: &ClusterShape,
+    _group: &GroupId,
+    spec: &NodeSpec,
+    _number: Option<u64>,
+) -> String {
+    if spec.all_secrets().secret_env.is_empty() {
+        return String::new();
+    }
+    " Its secrets keep their current values.".to_owned()
 }
 
 /// Says what a rollback does to each group that the undone releases changed.
@@ -141,16 +160,14 @@ pub(super) fn rollback_notes(
                 cluster.result_of(release) == Some(release::Outcome::Failed)
             });
         let warning = if has_failed { ", which failed" } else { "" };
-        let has_secrets = !kept.spec.all_secrets().secret_env.is_empty();
-        let secrets = if has_secrets { " Its secrets keep their current values." } else { "" };
+        let secrets = secrets_note(live, &kept.group, &kept.spec, number);
         (kept.group.clone(), format!("It goes back to {name}{warning}.{secrets}"))
     });
     // A job that the named groups wait for is left alone too.
     let gates = found.groups.iter().filter_map(|kept| live.group(&kept.group));
     let awaited = gates.flat_map(|group| group.policy.after.keys());
     let awaited = awaited.filter(|name| release::runs_at_deploy(live, name));
-    let job = "This job does not run again, and what it changed, such as a schema, is not undone.";
-    let jobs = found.jobs.iter().chain(awaited).map(|name| (name.clone(), job.to_owned()));
+    let jobs = found.jobs.iter().chain(awaited).map(|name| (name.clone(), JOB_STAYS.to_owned()));
     let newer = "It stays, although that release did not have it.";
     let newer = found.newer.iter().map(|name| (name.clone(), newer.to_owned()));
     // A renamed group has no earlier release under its name.

@@ -16,6 +16,7 @@ use reconciler_core::{
         DeleteVolumes, Deletions, ResourceChange, ResourceChangeKind, ResourceRefusal,
         project_resources,
     },
+    release::Pending,
     resource::{ResourceAction, ResourceFact, ResourceRecord, ResourceState},
     time::Timestamp,
     tree::CollectTree as _,
@@ -69,6 +70,25 @@ impl ResourcePlan {
     /// The facts to fold when the plan is confirmed.
     pub(crate) fn facts(&self) -> impl Iterator<Item = (&ResourceId, &ResourceFact)> {
         self.changes.iter().filter_map(|change| Some((&change.id, change.on_confirm.as_ref()?)))
+    }
+
+    /// Those of them that apply at once. `pending` gets the deletions of the volumes that it removes.
+    pub(crate) fn facts_beside(
+        &self,
+        mut pending: Option<&mut Pending>,
+    ) -> Vec<(ResourceId, ResourceFact)> {
+        let mut facts = Vec::new();
+        for (id, fact) in self.facts() {
+            if let ResourceFact::Deletion(Some(action)) = fact
+                && let Some(pending) = &mut pending
+                && pending.removed_resources.contains(id)
+            {
+                pending.deletions.insert(id.clone(), *action);
+            } else {
+                facts.push((id.clone(), fact.clone()));
+            }
+        }
+        facts
     }
 
     /// The volumes whose deletion the plan confirms.

@@ -32,6 +32,8 @@ pub(crate) fn plan_view(plan: &LifecyclePlan) -> Plan {
         outside_window: None,
         deletes_history: false,
         not_checked: Vec::new(),
+        after_success: Vec::new(),
+        returns_to: None,
         steps: step_views(plan),
         create: 0,
         replace: 0,

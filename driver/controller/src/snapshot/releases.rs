@@ -26,6 +26,11 @@ impl Snapshot {
         busy(&self.cluster, &self.shape).map(Deploying::from)
     }
 
+    #[doc(hidden)]
+    pub fn after_success(&self) -> Vec<String> {
+        self.shape.origin().releases.pending.iter().flat_map(|pending| pending.tables()).collect()
+    }
+
     /// The latest release, if it ended during its preparation.
     #[doc(hidden)]
     pub fn abandoned_release(&self) -> Option<HistoryEntry> {

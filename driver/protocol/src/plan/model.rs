@@ -227,6 +227,12 @@ pub struct Plan {
     /// The checks that were left out because the caller may only read, one phrase for each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub not_checked: Vec<String>,
+    /// The tables and keys of the file whose changes wait until the new nodes have succeeded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after_success: Vec<String>,
+    /// For a rollback without a number, the release that it goes back to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub returns_to: Option<u64>,
     /// The steps in a stable topological order.
     pub steps: Vec<StepView>,
     /// Nodes to create.
@@ -307,6 +313,13 @@ impl Plan {
     /// A sentence to show if the plan lowers `[retention]` for the journal.
     pub fn history_note(&self) -> Option<&'static str> {
         self.deletes_history.then_some(Self::HISTORY_NOTE)
+    }
+
+    /// A sentence about the changes that wait for the new nodes.
+    pub fn after_success_note(&self) -> Option<String> {
+        let tables = self.after_success.join(", ");
+        (!tables.is_empty())
+            .then(|| format!("These change only when the new nodes have succeeded: {tables}"))
     }
 
     /// One line for each check that was left out.
@@ -391,6 +404,7 @@ impl Plan {
         let mut saved = Self { drift: made.drift.clone(), ..self.clone() };
         // A plan that a read-only caller saved is applied by another, who makes every check.
         saved.not_checked.clone_from(&made.not_checked);
+        saved.after_success.clone_from(&made.after_success);
         plan_wording::update(&mut saved, made);
         saved == *made
     }

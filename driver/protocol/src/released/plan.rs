@@ -208,6 +208,8 @@ impl PlanView {
             outside_window: extras.outside_window,
             deletes_history: extras.deletes_history,
             not_checked: extras.not_checked,
+            after_success: extras.after_success,
+            returns_to: extras.returns_to,
         }
     }
 }
@@ -231,6 +233,8 @@ impl From<Plan> for PlanView {
             outside_window: plan.outside_window,
             deletes_history: plan.deletes_history,
             not_checked: plan.not_checked,
+            after_success: plan.after_success,
+            returns_to: plan.returns_to,
         };
         extras.store_in(&mut plan.bound);
         Self {
@@ -279,6 +283,10 @@ struct Extras {
     deletes_history: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     not_checked: Vec<String>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    after_success: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    returns_to: Option<u64>,
 }
 
 impl Extras {

@@ -127,9 +127,13 @@ impl EventLoop {
             self.cx.submit(Commit { at: output.now, ..Commit::default() });
         }
         self.agents.note_pass(&mut self.cx, ticket);
+        let mut has_rolled_back = false;
         if !output.failed_updates.is_empty() {
             match self.cx.controller.roll_back_updates(&output.failed_updates, self.cx.now()) {
-                Ok(commit) => drop(self.cx.submit(commit)),
+                Ok(commit) => {
+                    self.cx.submit(commit);
+                    has_rolled_back = true;
+                }
                 Err(holds) => holds.into_iter().for_each(|hold| self.cx.facts.push(hold)),
             }
         }
@@ -157,7 +161,7 @@ impl EventLoop {
             self.supervise(slot, output.now);
             self.agents.retry_waiting(&mut self.cx, slot);
         }
-        self.cx.facts.set_pass_requested(output.again);
+        self.cx.facts.set_pass_requested(output.again || has_rolled_back);
         if output.again {
             self.cx.facts.set_trigger("next step");
         }

@@ -74,4 +74,5 @@ pub struct ResetFlags {
     pub reset_inputs: bool,
     pub resume: bool,
     pub renew_certificates: bool,
+    pub force: bool,
 }

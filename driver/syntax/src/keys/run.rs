@@ -181,8 +181,10 @@ tables! {
     }
 
     DEPLOY("[deploy]") {
-        /// Rolls back all groups of a release if one of them fails. Default: false.
+        /// Undoes the whole release if one of its groups fails. Default: false.
         atomic: Flag,
+        /// Refuses an older commit and another run's secrets, and lets `rollback` restore groups and routes. Default: false.
+        strict: Flag,
     }
 
     ORPHANS("[orphans]") {

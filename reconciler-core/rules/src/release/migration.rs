@@ -2,7 +2,7 @@
 
 use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
-use super::{Kind, runs_at_deploy};
+use super::runs_at_deploy;
 use crate::{
     desired::{ClusterShape, GateCondition, GroupKind, RunNodeGroupSpec},
     id::GroupId,
@@ -46,8 +46,8 @@ pub fn stand_in(
     live.schedule(job)?;
     let releases = &live.origin().releases;
     let (release, step) = releases.last_of(job)?;
-    let is_new = release.kind == Kind::Deploy
-        && observed.result_of(release) != Some(super::Outcome::Deployed);
+    let is_new =
+        release.is_plain_deploy() && observed.result_of(release) != Some(super::Outcome::Deployed);
     let declared = live.group(job)?;
     if !is_new || step.to != declared.revision || pending(observed, live).is_empty() {
         return None;

@@ -6,24 +6,35 @@
 mod atomic;
 mod migration;
 mod outcome;
+mod pending;
 mod record;
 mod rename;
 mod restore;
 mod retry;
+mod routes;
+mod stage;
 mod turn;
+mod undo;
 mod values;
 
 pub use self::{
-    atomic::{failed_release, going_back_together},
+    atomic::{can_go_back, failed_release, going_back_together},
     migration::stand_in,
     outcome::{outcome, results, settled},
+    pending::{Conclusion, conclusion, without_pending},
     record::{Deploy, abandoned, after_deploy, after_file, preparing},
-    restore::{NoRollback, Restore, jobs_released_with, restore, runs_at_deploy},
+    restore::{NoRollback, Restore, jobs_released_with, restore, rollback_number, runs_at_deploy},
     retry::retries,
+    routes::loosened_login,
+    stage::{Course, Stage},
     turn::{Busy, busy, newer_release},
+    undo::{Undo, course_of_rollback},
 };
 pub use crate::desired::settings::{
+    application::{Earlier, Pending},
     code::{BUILT_REGISTRY, Install, Source, UNBUILT},
-    releases::{End, FileCounts, KEPT, Kept, Kind, Outcome, Release, ReleaseNote, Releases, Step},
+    releases::{
+        End, FileCounts, KEPT, Kept, Kind, Outcome, Refresh, Release, ReleaseNote, Releases, Step,
+    },
     values::{EnvFiles, KeptVariable, Values, ValuesInUse},
 };

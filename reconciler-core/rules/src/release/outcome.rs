@@ -55,7 +55,8 @@ impl<'a> Progress<'a> {
 
     pub(super) fn of_release(&self, release: &Release) -> Outcome {
         if let Some(result) = self.observed.result_of(release) {
-            let is_undone = release.groups.values().any(|step| step.end == Some(End::Undone));
+            let is_undone = release.end == Some(End::Undone)
+                || release.groups.values().any(|step| step.end == Some(End::Undone));
             return if is_undone { result.max(Outcome::RolledBack) } else { result };
         }
         let all = release.groups.iter().map(|(name, step)| match step.end {
@@ -63,13 +64,25 @@ impl<'a> Progress<'a> {
             Some(End::Unfinished) => Outcome::Superseded,
             Some(End::Failed) => Outcome::Failed,
             Some(End::Undone) => Outcome::RolledBack,
-            // A scheduled job that went back waits for no migration.
-            None if release.kind != super::Kind::Deploy && self.live.schedule(name).is_some() => {
+            // A scheduled job without new code waits for no migration.
+            None if !release.is_plain_deploy() && self.live.schedule(name).is_some() => {
                 Outcome::Deployed
             }
             None => self.of_group(name),
         });
-        all.max().unwrap_or(Outcome::Deployed)
+        all.max().unwrap_or(Outcome::Deployed).max(self.of_whole(release))
+    }
+
+    fn of_whole(&self, release: &Release) -> Outcome {
+        let baseline = self.live.origin().releases.baseline();
+        let is_open = baseline.is_some_and(|earlier| earlier.until <= release.number)
+            && release.groups.values().all(|step| step.end.is_none());
+        match release.end {
+            Some(End::Undone) => Outcome::RolledBack,
+            Some(_) => Outcome::Failed,
+            None if is_open => Outcome::InProgress,
+            None => Outcome::Deployed,
+        }
     }
 
     pub(super) fn of_group(&self, name: &GroupId) -> Outcome {

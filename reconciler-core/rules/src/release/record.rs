@@ -12,7 +12,7 @@ use crate::{
     desired::{
         ClusterShape, RunNodeGroupSpec,
         settings::releases::{
-            Abandoned, End, KEPT, Kept, Kind, Release, ReleaseNote, Releases, Step,
+            Abandoned, End, KEPT, Kept, Kind, Refresh, Release, ReleaseNote, Releases, Step,
         },
     },
     id::GroupId,
@@ -31,6 +31,9 @@ const ABANDONED: usize = 10;
 #[expect(clippy::struct_excessive_bools, reason = "the conditions are independent")]
 pub struct Deploy<'a> {
     pub kind: Kind,
+    pub refresh: Option<Refresh>,
+    /// True if it is a release even if no group gets another revision.
+    pub reshapes: bool,
     pub at: Timestamp,
     pub author: &'a str,
     pub note: &'a ReleaseNote,
@@ -61,6 +64,10 @@ impl Deploy<'_> {
             committed_at: self.note.committed_at,
             old_result: None,
             setups: BTreeMap::new(),
+            parent: self.note.ancestors.get(1).cloned(),
+            refresh: self.refresh,
+            reshapes: self.reshapes,
+            end: None,
         }
     }
 
@@ -122,7 +129,10 @@ pub fn after_deploy(
         releases.values.preparing = None;
     }
     end_steps(&mut releases, &Progress::of(observed, old), new, deploy.kind);
-    let is_release = !release.groups.is_empty();
+    if deploy.kind == Kind::Rollback {
+        end_skipped_steps(&mut releases, &release);
+    }
+    let is_release = !release.groups.is_empty() || deploy.reshapes;
     if is_release {
         releases.list.push(Arc::new(release));
         trim(&mut releases, new);
@@ -166,6 +176,20 @@ fn end_steps(releases: &mut Releases, before: &Progress<'_>, new: &ClusterShape,
             replace(releases, group, end_of(outcome, by));
         } else if outcome != Outcome::Deployed {
             end_last_step(releases, name, end_of(outcome, by));
+        }
+    }
+}
+
+/// A rollback across restarts undoes the deploy before them too.
+fn end_skipped_steps(releases: &mut Releases, rollback: &Release) {
+    for (name, back) in &rollback.groups {
+        let mut deploys = releases.list.iter_mut().filter(|release| release.is_plain_deploy());
+        if let Some(deploy) = deploys.rfind(|release| release.groups.contains_key(name))
+            && let Some(step) = Arc::make_mut(deploy).groups.get_mut(name)
+            && step.from == Some(back.to)
+            && step.end == Some(End::Replaced)
+        {
+            step.end = Some(End::Undone);
         }
     }
 }
@@ -231,8 +255,11 @@ fn replace(releases: &mut Releases, group: &RunNodeGroupSpec, end: End) {
 fn trim(releases: &mut Releases, live: &ClusterShape) {
     releases.list.drain(..releases.list.len().saturating_sub(LISTED));
     let deploys = releases.list.iter().rev().filter(|release| release.kind == Kind::Deploy);
-    let first = deploys.take(KEPT).last().map_or(0, |release| release.number);
-    let recent = || releases.list.iter().filter(|release| release.number >= first);
+    let first = deploys.clone().take(KEPT).last().map_or(0, |release| release.number);
+    // Restarts must not push out the deploys that a rollback can undo.
+    let plain = deploys.filter(|release| release.is_plain_deploy()).take(KEPT);
+    let recent =
+        || releases.list.iter().filter(|release| release.number >= first).chain(plain.clone());
     // The last good revision outlasts any number of failures.
     let whole: BTreeSet<_> = releases
         .kept

@@ -2,11 +2,9 @@
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
-use super::{Deploy, outcome::Progress};
+use super::{Deploy, outcome::Progress, routes::has_same_address};
 use crate::{
-    desired::{
-        ClusterShape, GroupKind, RunNodeGroupSpec, ServiceSpec, settings::releases::Retiring,
-    },
+    desired::{ClusterShape, GroupKind, RunNodeGroupSpec, settings::releases::Retiring},
     id::GroupId,
     saga::Compensation,
 };
@@ -63,6 +61,11 @@ fn waits(progress: &Progress<'_>, retiring: &Retiring) -> bool {
     is_unknown || (ready < successor.count_on() && (retiring.overlaps || is_gated))
 }
 
+/// True if a group that only `new` has takes over the traffic of `group`.
+pub(super) fn has_heir(group: &GroupId, old: &ClusterShape, new: &ClusterShape) -> bool {
+    services_only_in(new, old).iter().any(|heir| takes_traffic((old, group), (new, &heir.group)))
+}
+
 fn services_only_in<'a>(
     shape: &'a ClusterShape,
     other: &ClusterShape,
@@ -84,11 +87,4 @@ fn takes_traffic(
         let mut after = new.services().filter(|(_, service)| service.group == *new_group);
         after.any(|(name, after)| name == old_name || has_same_address(before, after))
     })
-}
-
-fn has_same_address(old: &ServiceSpec, new: &ServiceSpec) -> bool {
-    if let (Some(old), Some(new)) = (&old.http, &new.http) {
-        return old.path == new.path && old.domains.iter().any(|name| new.domains.contains(name));
-    }
-    old.listen.port() != 0 && old.listen == new.listen
 }

@@ -1,11 +1,11 @@
 //! Decides what a rollback to an earlier release restores.
 
-use alloc::{sync::Arc, vec::Vec};
+use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
 use crate::{
     desired::{
-        ClusterShape, GroupKind,
-        settings::releases::{End, KEPT, Kept, Kind, Release, Releases},
+        ClusterShape, GroupKind, ShapeError,
+        settings::releases::{End, KEPT, Kept, Kind, Outcome, Release, Releases},
     },
     id::{GroupId, ProviderName, ResourceId, RevisionDigest},
     observed::ClusterState,
@@ -43,6 +43,8 @@ pub enum NoRollback {
     OtherProvider(GroupId, ProviderName),
     #[error("in that release `{0}` used {1}, which is no longer declared")]
     Undeclared(GroupId, ResourceId),
+    #[error("the groups of that release do not fit the jobs that stay: {0}")]
+    Shape(ShapeError),
 }
 
 /// A group and the revision to go back to, if it had one.
@@ -150,7 +152,7 @@ pub(super) fn last_restorable<'a>(
 }
 
 /// A volume that a release has undeclared still has the data that the earlier one served.
-fn is_kept_volume(observed: &ClusterState, id: &ResourceId) -> bool {
+pub(super) fn is_kept_volume(observed: &ClusterState, id: &ResourceId) -> bool {
     observed
         .resource(id)
         .is_some_and(|record| record.holds_data() && !record.is_gone() && record.deletion.is_none())
@@ -191,32 +193,72 @@ fn before_last<'a>(
     live: &'a ClusterShape,
     only: Option<&'a GroupId>,
 ) -> Result<Vec<Target<'a>>, NoRollback> {
+    let (release, groups) = last_in_effect(live, only)?;
+    let releases = &live.origin().releases;
+    Ok(groups.into_iter().map(|name| (name, revision_before(releases, release, name))).collect())
+}
+
+/// That deploy, with its groups that still run it. Restarts and changes of variables count only if
+/// there is nothing else to undo.
+pub(super) fn last_in_effect<'a>(
+    live: &'a ClusterShape,
+    only: Option<&GroupId>,
+) -> Result<(&'a Release, Vec<&'a GroupId>), NoRollback> {
     let releases = &live.origin().releases;
     let concerns = |name: &GroupId| only.is_none_or(|it| it == name) && live.group(name).is_some();
+    let mut revisions: BTreeMap<_, _> =
+        live.groups().map(|group| (&group.group, group.revision)).collect();
     let mut went_back = false;
+    let mut skipped = None;
     for release in releases.list.iter().rev() {
-        let steps = || release.groups.iter().filter(|(name, _)| concerns(name));
-        went_back |= release.kind == Kind::Rollback && steps().next().is_some();
-        if release.kind != Kind::Deploy || steps().next().is_none() {
+        let steps: Vec<_> = release.groups.iter().filter(|(name, _)| concerns(name)).collect();
+        let is_whole = only.is_none() && (release.reshapes || release.end.is_some());
+        if steps.is_empty() && !is_whole {
             continue;
         }
-        let in_effect = || {
-            steps().filter(|(name, step)| live.group(name).is_some_and(|it| it.revision == step.to))
-        };
-        // Jobs and new groups stay in a rollback, so they do not show whether there was one.
-        let is_undone = in_effect().count() < steps().count()
-            && in_effect().all(|(name, step)| step.from.is_none() || runs_at_deploy(live, name));
-        if !is_undone {
-            return Ok(in_effect()
-                .map(|(name, _)| (name, revision_before(releases, release, name)))
-                .collect());
+        went_back |= release.kind == Kind::Rollback;
+        if release.kind != Kind::Deploy {
+            continue;
         }
-        // Someone who has just seen a deploy fail does not mean the one before it.
-        if !went_back && steps().any(|(_, step)| step.end == Some(End::Failed)) {
-            return Err(NoRollback::RolledBack(release.number));
+        let mut in_effect = steps.clone();
+        in_effect.retain(|(name, step)| revisions.get(name) == Some(&step.to));
+        // Jobs and new groups stay in a rollback, so they do not show whether there was one.
+        let has_nothing_to_undo =
+            in_effect.iter().all(|(name, step)| step.from.is_none() || runs_at_deploy(live, name));
+        let is_undone = has_nothing_to_undo
+            && (release.end.is_some() || (!is_whole && in_effect.len() < steps.len()));
+        let found = (&**release, in_effect.iter().map(|(name, _)| *name).collect());
+        if is_undone {
+            // Someone who has just seen a deploy fail does not mean the one before it.
+            let mut ends = steps.iter().map(|(_, step)| step.end).chain([release.end]);
+            if !went_back && ends.any(|end| end == Some(End::Failed)) {
+                return Err(NoRollback::RolledBack(release.number));
+            }
+        } else if release.refresh.is_some() {
+            revisions.extend(in_effect.iter().filter_map(|(name, step)| Some((*name, step.from?))));
+            skipped.get_or_insert(found);
+        } else if releases.list.first() == Some(release) && has_nothing_to_undo {
+            return Ok(skipped.unwrap_or(found));
+        } else {
+            return Ok(found);
         }
     }
-    Err(only.map_or(NoRollback::NoRelease, |group| NoRollback::NoEarlier(group.clone())))
+    skipped.ok_or(only.map_or(NoRollback::NoRelease, |group| NoRollback::NoEarlier(group.clone())))
+}
+
+/// The number with which a later rollback of `groups` has the target that one without a number has now.
+pub fn rollback_number(
+    observed: &ClusterState,
+    live: &ClusterShape,
+    groups: &[GroupId],
+) -> Option<u64> {
+    let (undone, _) = last_in_effect(live, groups.first()).ok()?;
+    let mut before = live.origin().releases.split_after(undone.number).0.iter().rev().skip(1);
+    let number =
+        before.find(|release| observed.result_of(release) == Some(Outcome::Deployed))?.number;
+    let by_number = restore(live, groups, Some(number)).unwrap_or_default().groups;
+    let shown = restore(live, groups, None).unwrap_or_default().groups;
+    shown.iter().all(|kept| by_number.contains(kept)).then_some(number)
 }
 
 /// The last revision of `group` before `release` that was rolled out whole.

@@ -1,6 +1,6 @@
 //! One deploy at a time, and in the order of their commits.
 
-use super::{Kind, Release, ReleaseNote, migration};
+use super::{End, Kind, Release, Step, migration, runs_at_deploy};
 use crate::{
     desired::ClusterShape,
     id::GroupId,
@@ -47,16 +47,32 @@ fn must_finish(live: &ClusterShape, node: &NodeRecord) -> bool {
     is_running || (node.pending.is_some() && node.backoff.failures == 0)
 }
 
-/// A release with a newer commit than that of `note`, which was made while that deploy was on its way.
+/// The live release, if it has a newer commit than `file` and must stay. With `strict` it always must,
+/// and otherwise if it was made while that deploy was on its way.
 ///
 /// A shallow clone knows no ancestors, so the time of the commits decides where those do not.
-pub fn newer_release<'a>(live: &'a ClusterShape, note: &ReleaseNote) -> Option<&'a Release> {
-    let is_in_effect = |release: &Release| {
-        release.kind == Kind::Deploy && release.groups.values().any(|step| step.end.is_none())
-    };
-    let last = live.origin().releases.list.iter().rfind(|release| is_in_effect(release))?;
+pub fn newer_release<'a>(live: &'a ClusterShape, file: &ClusterShape) -> Option<&'a Release> {
+    let note = &file.origin().options.release;
+    let mut deploys =
+        live.origin().releases.list.iter().filter(|release| release.is_plain_deploy());
+    let last = deploys.rfind(|release| release.commit.is_some() && !is_undone(live, release))?;
     let commit = last.commit.as_ref()?.as_str();
-    let is_contained = note.ancestors.iter().any(|known| commit.starts_with(known.as_str()));
-    let is_newer = !is_contained && last.committed_at? >= note.committed_at?;
-    (is_newer && last.number > note.known_release?).then_some(last)
+    if note.is_forced || note.ancestors.iter().any(|known| commit.starts_with(known.as_str())) {
+        return None;
+    }
+    let order = note.committed_at?.cmp(&last.committed_at?);
+    let is_older = order.is_lt()
+        || last.parent.as_ref().is_some_and(|parent| note.ancestors.first() == Some(parent));
+    let is_strict = live.run_settings().strict || file.run_settings().strict;
+    let is_unseen = note.known_release.is_some_and(|known| last.number > known);
+    ((is_strict && is_older) || (is_unseen && (is_older || order.is_eq()))).then_some(last)
+}
+
+/// True if a group went back, and only jobs are left of the release.
+fn is_undone(live: &ClusterShape, release: &Release) -> bool {
+    let went_back = |step: &Step| matches!(step.end, Some(End::Failed | End::Undone));
+    let mut steps = release.groups.iter();
+    release.end.is_some()
+        || (release.groups.values().any(went_back)
+            && steps.all(|(name, step)| went_back(step) || runs_at_deploy(live, name)))
 }

@@ -133,6 +133,13 @@ pub async fn change(
             execute(&confirmed_request, edit.clone(), shown, &deletion, (&mut log, &mut turn))
                 .await;
         yield_to_newer(&mut edit);
+        // Another plan of a rollback would undo whatever was deployed in the meantime.
+        if let (Err(_), Edit::Restore { to: to @ None, .. }) = (&outcome, &mut edit) {
+            *to = plan.returns_to;
+            if to.is_none() {
+                return outcome;
+            }
+        }
         if let Err(failure) = &outcome
             && let Some(RefusalCode::DeployInProgress { deploying }) = failure.refusal.as_deref()
         {

@@ -102,6 +102,7 @@ fn kind(names: &[&str], args: &ArgMatches) -> Option<Kind> {
             reset_inputs: is_set(args, "reset_inputs"),
             resume: is_set(args, "resume"),
             renew_certificates: is_set(args, "renew_certificates"),
+            force: is_set(args, "force"),
         };
         Kind::Deploy { how, reset, message: value::<String>(args, "message").cloned() }
     };

@@ -66,6 +66,12 @@ pub fn errors_line(errors: &ErrorComparison) -> String {
 
 fn release_lines(features: &Features) -> Vec<String> {
     let mut lines = Vec::from_iter(features.deploying.as_ref().map(ToString::to_string));
+    if !features.after_success.is_empty() {
+        lines.push(format!(
+            "not changed until the new nodes have succeeded: {}",
+            features.after_success.join(", ")
+        ));
+    }
     if let Some(release) = &features.abandoned_release {
         let end = match &release.preparation {
             Some(Preparation::Failed { error }) => {

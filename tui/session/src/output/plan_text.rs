@@ -46,6 +46,7 @@ pub fn lines_with(plan: &Plan, mut additions: Vec<String>) -> Vec<String> {
             .chain(guardrails(plan))
             .chain(window)
             .chain(plan.history_note().map(str::to_owned))
+            .chain(plan.after_success_note())
             .chain(plan.unchecked_notes())
             .collect(),
     );

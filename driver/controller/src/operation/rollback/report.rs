@@ -15,16 +15,25 @@ use reconciler_core::{
 
 /// One outstanding item for each group that was rolled back.
 pub(crate) fn rows(shape: &ClusterShape) -> impl Iterator<Item = OutstandingView> {
-    shape.failed_updates().filter_map(|(group, why)| {
-        let revision = shape.group(group)?.revision;
-let release = shape.origin().releases.number_of(group, revision, u64::MAX);
-let runs = release.map_or_else(|| revision.short(), |it| format!("release {it}"));
-let rest = left_updated(shape, group).unwrap_or_default();
-// Clients of release 0c5449bb recognise the last sentence.
-let why = format!("runs {runs} and not the declared revision: {why}{rest}. Fix or revert the file, code or \
-             image, then apply the file");
-Some(OutstandingView::for_operator(group.to_string(), OutstandingKind::RolledBack, why))
+    shape.failed_updates().map(|(group, why)| {
+        let state = state_of(shape, group);
+        let rest = left_updated(shape, group).unwrap_or_default();
+        // Clients of release 0c5449bb recognise the last sentence.
+        let advice = "Fix or revert the file, code or image, then apply the file";
+        let why = format!("{state}: {why}{rest}. {advice}");
+        OutstandingView::for_operator(group.to_string(), OutstandingKind::RolledBack, why)
     })
+}
+
+fn state_of(shape: &ClusterShape, name: &GroupId) -> String {
+    let Some(group) = shape.group(name) else { return "was removed again".to_owned() };
+    let releases = &shape.origin().releases;
+    if releases.last_of(name).is_some_and(|(last, _)| last.end.is_some()) {
+        return "has failed, so its release was undone".to_owned();
+    }
+    let release = releases.number_of(name, group.revision, u64::MAX);
+    let runs = release.map_or_else(|| group.revision.short(), |number| format!("release {number}"));
+    format!("runs {runs} and not the declared revision")
 }
 
 /// A sentence about the groups whose part of the last deploy succeeded, if `failed` was in it too.

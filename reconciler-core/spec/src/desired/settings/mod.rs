@@ -1,5 +1,6 @@
 //! Settings of nodes, groups and the cluster that are stored outside the specification's types.
 
+pub mod application;
 pub(crate) mod attachments;
 pub(crate) mod autoscale;
 pub mod code;

@@ -34,7 +34,7 @@ pub struct Origin {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub started_by_dev: Option<BTreeSet<GroupId>>,
-    /// The counts with which `dev` took the run down. The logs of those slots stay until the next change.
+    /// The counts of the groups that `dev` took down, or that a rollback removed. The logs of those slots stay until the next change.
     #[doc(hidden)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub kept_logs: BTreeMap<GroupId, u32>,

@@ -6,7 +6,10 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::values::{Values, ValuesInUse};
+use super::{
+    application::{Earlier, Pending},
+    values::{Values, ValuesInUse},
+};
 use crate::{
     desired::{ClusterShape, Hooks, NodeSpec, Probes, RunNodeGroupSpec, compact_serde::is_default},
     id::{GroupId, ProviderName, RevisionDigest},
@@ -44,6 +47,11 @@ pub struct Releases {
     pub retiring: BTreeMap<GroupId, Retiring>,
     #[serde(skip_serializing_if = "is_default")]
     pub values: ValuesInUse,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pending: Option<Arc<Pending>>,
+    /// The shapes that `atomic` or `strict` may restore, oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub earlier: Vec<Arc<Earlier>>,
 }
 
 impl Releases {
@@ -56,7 +64,19 @@ impl Releases {
         abandoned: Vec::new(),
         retiring: BTreeMap::new(),
         values: ValuesInUse::NONE,
+        pending: None,
+        earlier: Vec::new(),
     };
+
+    /// The shape that returns if the open atomic release fails.
+    pub fn baseline(&self) -> Option<&Arc<Earlier>> {
+        if self.pending.as_ref()?.is_atomic { self.earlier.last() } else { None }
+    }
+
+    /// True if the pending part of a release waits for `group`.
+    pub fn awaits(&self, group: &GroupId) -> bool {
+        self.pending.as_ref().is_some_and(|pending| pending.awaited.contains(group))
+    }
 
     /// The highest number so far, or zero.
     pub fn last_number(&self) -> u64 {
@@ -112,11 +132,12 @@ impl Releases {
     /// True if `group` was rolled back, and neither it nor `job` has had a release since.
     #[doc(hidden)]
     pub fn went_back_without(&self, group: &GroupId, job: &GroupId) -> bool {
-        let mut latest = self.list.iter().rev();
+        let mut latest = self.list.iter().rev().filter(|release| release.refresh.is_none());
         let last = latest
             .find(|release| release.groups.contains_key(group) || release.groups.contains_key(job));
         last.is_some_and(|release| {
-            release.kind != Kind::Deploy && !release.groups.contains_key(job)
+            release.end.is_some()
+                || (release.kind != Kind::Deploy && !release.groups.contains_key(job))
         })
     }
 
@@ -135,7 +156,8 @@ impl ClusterShape {
     pub fn needed_specs(&self) -> impl Iterator<Item = &Arc<NodeSpec>> {
         let releases = &self.origin().releases;
         let retiring = releases.retiring.values().map(|retiring| &retiring.group);
-        let groups = self.groups().chain(retiring).map(|group| &group.spec);
+        let earlier = releases.earlier.iter().flat_map(|earlier| earlier.shape.groups());
+        let groups = self.groups().chain(retiring).chain(earlier).map(|group| &group.spec);
         groups.chain(releases.kept.iter().map(|kept| &kept.spec))
     }
 
@@ -182,7 +204,7 @@ pub struct Kept {
     pub hooks: Hooks,
 }
 
-/// One confirmed change that gave groups other revisions.
+/// One confirmed change that gave groups other revisions or, with `strict`, changed the application.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Release {
     pub number: u64,
@@ -203,6 +225,32 @@ pub struct Release {
     /// While it is preparing, or has ended there: the provider that has the output of each group's setup.
     #[serde(default, skip_serializing_if = "is_default")]
     pub setups: BTreeMap<GroupId, ProviderName>,
+    /// The first parent of `commit`.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub parent: Option<String>,
+    /// Set if it has only replaced nodes, with the code that they had.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub refresh: Option<Refresh>,
+    /// True if it has changed the list of groups, a route or a schedule, and a rollback undoes that.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub reshapes: bool,
+    /// Set once the whole shape from before it was restored.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub end: Option<End>,
+}
+
+impl Release {
+    /// False for a rollback, a restart and a change of variables.
+    pub fn is_plain_deploy(&self) -> bool {
+        self.kind == Kind::Deploy && self.refresh.is_none()
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Refresh {
+    Restart,
+    Variables,
 }
 
 /// From the least to the most remarkable. Released clients know only these values.
@@ -328,6 +376,9 @@ pub struct ReleaseNote {
     pub ancestors: Vec<String>,
     /// The last release that the person can have known of. A later one with a newer commit stays.
     pub known_release: Option<u64>,
+    /// True if the person overrules `strict`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_forced: bool,
     pub values: Values,
 }
 
@@ -340,6 +391,7 @@ impl ReleaseNote {
         committed_at: None,
         ancestors: Vec::new(),
         known_release: None,
+        is_forced: false,
         values: Values::NONE,
     };
 }

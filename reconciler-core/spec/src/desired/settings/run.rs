@@ -71,6 +71,10 @@ pub struct RunSettings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub atomic: bool,
+    /// True if a rollback restores groups and routes too, and an older commit is refused.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub strict: bool,
 }
 
 /// Limits on concurrent effects for providers that do not draw from the run's shared pool.
@@ -90,6 +94,7 @@ impl RunSettings {
         let Self {
             rented: _,
             atomic,
+            strict,
             supply,
             restart_budget,
             retention,
@@ -121,6 +126,7 @@ impl RunSettings {
         keys.extend(retention.keys().into_iter().map(|(key, it)| (format!("retention.{key}"), it)));
         keys.extend(supply.keys());
         keys.extend(atomic.then(|| ("deploy.atomic".to_string(), "true".to_string())));
+        keys.extend(strict.then(|| ("deploy.strict".to_string(), "true".to_string())));
         keys.extend(notify.iter().flat_map(Notify::keys));
         keys.extend(ingress.iter().flat_map(Ingress::keys));
         keys.extend(maintenance.iter().flat_map(Maintenance::keys));
@@ -141,6 +147,7 @@ const DEFAULT: &RunSettings = &RunSettings {
     notify: None,
     ingress: None,
     atomic: false,
+    strict: false,
     restart_budget: None,
     retention: Retention::DEFAULT,
     replace_after: BTreeMap::new(),
