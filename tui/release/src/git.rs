@@ -82,6 +82,16 @@ pub(crate) fn note_commit(dir: &Path, note: &mut ReleaseNote) {
     note.commit = Some(format!("{head:.8}{}", if is_dirty { "-dirty" } else { "" }));
     note.committed_at = time.parse().ok();
     note.ancestors = commits().map(|(_, hash)| format!("{hash:.8}")).collect();
+    // A shallow clone lists no parent, but its commit still names them.
+    if note.ancestors.len() == 1
+        && let Ok(commit) = git(dir, &["cat-file", "commit", "HEAD"])
+    {
+        // tidy: reads the headers of a git commit
+        let commit = String::from_utf8_lossy(&commit);
+        let headers = commit.lines().take_while(|line| !line.is_empty());
+        let parents = headers.filter_map(|line| line.strip_prefix("parent "));
+        note.ancestors.extend(parents.map(|hash| format!("{hash:.8}")));
+    }
 }
 
 fn git(dir: &Path, args: &[&str]) -> Result<Vec<u8>, GitError> {

@@ -7,7 +7,7 @@ use std::{
 
 use reconciler_core::{
     desired::ClusterShape,
-    release::{Kind, Release},
+    release::{End, Release},
 };
 
 /// The warning for the checkout of `who` in `dir`, if one is due.
@@ -15,17 +15,24 @@ pub(super) fn warning(live: &ClusterShape, dir: &Path, who: &str) -> Option<Stri
     // A release that was rolled back has nothing left to undo.
     let is_live = |release: &Release| {
         let mut steps = release.groups.iter();
-        steps.any(|(name, step)| live.group(name).is_some_and(|group| group.revision == step.to))
+        release.end.is_none()
+            && steps.any(|(name, step)| {
+                step.end == Some(End::Replaced)
+                    || live.group(name).is_some_and(|group| group.revision == step.to)
+            })
     };
     let mut deploys =
-        live.origin().releases.list.iter().filter(|release| release.kind == Kind::Deploy);
+        live.origin().releases.list.iter().filter(|release| release.is_plain_deploy());
     let last = deploys.rfind(|release| is_live(release))?;
-    let Release { number, author, commit, .. } = &**last;
+    let Release { number, author, commit, committed_at, .. } = &**last;
     let author = author.to_string();
     let commit = commit.as_ref().map(ToString::to_string);
     // A release from before the driver was on a server names no machine.
     let is_own = author == who || who.rsplit_once('@').is_some_and(|(user, _)| user == author);
-    let why = match doubt(commit.as_deref(), is_own, |commit| contains(dir, commit))? {
+    let has = |commit: &str| {
+        contains(dir, commit) || committed_at.is_some_and(|time| is_shallow_since(dir, time))
+    };
+    let why = match doubt(commit.as_deref(), is_own, has)? {
         Doubt::NoGit => "without git, it is unknown whether this folder has".to_owned(),
         Doubt::Behind { commit } => format!("this checkout is behind: it lacks commit {commit} of"),
         Doubt::Uncommitted => "this checkout may lack the uncommitted changes of".to_owned(),
@@ -55,16 +62,28 @@ fn doubt(commit: Option<&str>, is_own: bool, contains: impl Fn(&str) -> bool) ->
 
 /// True if the history of the checkout has `commit`.
 fn contains(dir: &Path, commit: &str) -> bool {
-    if !commit.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        return false;
-    }
-    let mut git = Command::new("git");
-    git.args(["merge-base", "--is-ancestor", commit, "HEAD"]).current_dir(dir).stdin(Stdio::null());
-    match git.output() {
-        Ok(output) => output.status.success(),
+    commit.bytes().all(|byte| byte.is_ascii_hexdigit())
+        && git(dir, &["merge-base", "--is-ancestor", commit, "HEAD"]).is_some()
+}
+
+/// True if the checkout has too little history to tell, and its commit is not older than `time`.
+fn is_shallow_since(dir: &Path, time: u64) -> bool {
+    let is_shallow = git(dir, &["rev-parse", "--is-shallow-repository"])
+        .and_then(|text| text.trim().parse().ok());
+    let own =
+        git(dir, &["log", "-1", "--format=%ct"]).and_then(|text| text.trim().parse::<u64>().ok());
+    is_shallow == Some(true) && own >= Some(time)
+}
+
+/// The output of git, if it succeeds.
+pub(super) fn git(dir: &Path, args: &[&str]) -> Option<String> {
+    match Command::new("git").args(args).current_dir(dir).stdin(Stdio::null()).output() {
+        Ok(output) => {
+            output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+        }
         Err(error) => {
             tracing::debug!(%error, "cannot run git");
-            false
+            None
         }
     }
 }
