@@ -33,7 +33,25 @@ pub(crate) fn attempts_on<'a>(
 ) -> impl Iterator<Item = &'a NodeRecord> {
     let records = cluster.groups().flat_map(|(_, group)| group.records());
     let attempts = records.flat_map(|record| record.attempts());
-    attempts.filter(move |one| one.is_on(provider, host) && !one.is_destroyed())
+    attempts
+        .filter(move |one| one.is_on(provider, host) && !one.is_destroyed() && !one.is_released())
+}
+
+/// Keeps the results of the migrations on the hosts that `change` forgets. Returns their slots.
+pub(crate) fn keep_migrations(
+    cluster: &mut ClusterState,
+    shape: &ClusterShape,
+    change: &Change,
+    now: Timestamp,
+) -> Vec<LogicalNodeId> {
+    let Edit::Hosts { action: HostAction::Forget, hosts, .. } = &change.edit else {
+        return Vec::new();
+    };
+    let slots = reconciler_core::release::migrations_done_on(cluster, shape, hosts);
+    for slot in &slots {
+        cluster.keep_result(slot, now);
+    }
+    slots
 }
 
 /// Drops the attempts and kept volumes on the hosts that `change` forgets. Returns the slots.

@@ -35,6 +35,8 @@ pub struct Job {
     pub shape: Arc<ClusterShape>,
     pub record: Arc<RunRecord>,
     pub action: DataAction,
+    /// The last release whose migrations the data has had, if that is known.
+    pub release: Option<u64>,
     /// True if an earlier driver may have done all or part of it.
     pub is_resumed: bool,
     /// A copy calls it once the volume is read. The nodes that were stopped then start again.
@@ -100,7 +102,9 @@ impl Job {
         let store = open_store(&self.options, shape, &work.spec.provider)?;
         // The old copy of a volume has that volume's name on its host.
         let name = work.spec.copy_of.as_ref().unwrap_or(&work.volume);
-        Ok((store, Volume::new(self.options.uuid, name.clone(), work.spec.clone())))
+        let mut volume = Volume::new(self.options.uuid, name.clone(), work.spec.clone());
+        volume.release = self.release;
+        Ok((store, volume))
     }
 
     async fn save(&self, work: &VolumeWork, path: PathBuf) -> Result<CopyReport, DataError> {

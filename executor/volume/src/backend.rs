@@ -24,12 +24,16 @@ pub struct Volume {
     pub name: ResourceName,
     /// Its declaration.
     pub spec: VolumeSpec,
+    /// The release that its archives record.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<u64>,
 }
 
 impl Volume {
     /// Describes a volume.
     pub const fn new(run: Uuid, name: ResourceName, spec: VolumeSpec) -> Self {
-        Self { run, name, spec }
+        Self { run, name, spec, release: None }
     }
 
     #[doc(hidden)]

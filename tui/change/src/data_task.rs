@@ -203,6 +203,7 @@ pub async fn run_here(
         shape: Arc::new(context.loaded.shape.clone()),
         record: Arc::default(),
         action,
+        release: None,
         is_resumed: false,
         note_read: Arc::new(|| {}),
         cancel: Arc::default(),

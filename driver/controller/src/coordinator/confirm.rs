@@ -159,8 +159,8 @@ impl Controller {
         now: Timestamp,
     ) -> Result<Commit, Refusal> {
         let edit = &change.edit;
-        let state = StateRef { is_automatic: source.face == Frontend::Driver, ..self.state() };
-        let mut stage = state.stage(edit, &*state.target(change)?);
+        let before = StateRef { is_automatic: source.face == Frontend::Driver, ..self.state() };
+        let mut stage = before.stage(edit, &*before.target(change)?);
         let facts = resources.facts_beside(stage.pending.as_mut());
         let target = &stage.shape;
         let claims =
@@ -198,7 +198,8 @@ impl Controller {
         for fact in self.state().recovery_facts(edit) {
             self.fold(fact, now);
         }
-        let mut touched = hosts::forget(&mut self.cluster, &target, change, now);
+        let mut touched = hosts::keep_migrations(&mut self.cluster, &target, change, now);
+        touched.extend(hosts::forget(&mut self.cluster, &target, change, now));
         touched.extend(hosts::give_up(&mut self.cluster, change, now));
         let has_retries = !retries.is_empty();
         touched.extend(self.retry_failures(retries, &source.who, &mut commit));

@@ -14,7 +14,8 @@ use reconciler_core::{
     id::ResourceId,
     redact::Redacted,
     run_record::{
-        DataAction, DataFailure, DataOutcome, DataTask, RunFact, TaskEnd, TaskStage, VolumeAction,
+        DataAction, DataFailure, DataOutcome, DataTask, Restored, RunFact, TaskEnd, TaskStage,
+        VolumeAction,
     },
     time::Timestamp,
     volume_move,
@@ -131,6 +132,12 @@ impl Controller {
         let mut commit = Commit { at: now, ..Commit::default() };
         if let TaskStage::Ended(TaskEnd { outcome, .. }) = &mut stage {
             self.relocate_after(task, outcome, &mut commit);
+            if let (Some(work), DataOutcome::Done(_)) = (task.action.on_volume(), &*outcome)
+                && let VolumeAction::Restore { release, .. } = work.action
+            {
+                let restore = Restored { at: now, release };
+                self.cluster.fold_run_record(RunFact::Restored(work.volume.clone(), restore));
+            }
             match task.volume() {
                 Some(volume) if task.action.is_scheduled() => {
                     self.end_backup(volume, outcome, archives, &mut commit);

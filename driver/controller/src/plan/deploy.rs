@@ -9,6 +9,7 @@ use reconciler_core::{
     effect::FailureClass,
     id::{GroupId, LogicalNodeId, RevisionDigest},
     redact::Redacted,
+    release,
 };
 
 use super::{edit::invalid, images};
@@ -41,6 +42,9 @@ impl StateRef<'_> {
         self.refuse_lost_login(&shape)?;
         let mut shape = shape.at_generation(live.generation.next());
         shape.uuid = live.uuid;
+        if !file.origin().options.keeps_release {
+            shape = release::with_migrations_repeated(self.cluster, live, &shape);
+        }
         shape.check().map_err(|error| invalid(&error))?;
         Ok(shape.redeployed(file.origin().options.moved_images.keys()))
     }

@@ -339,6 +339,17 @@ impl PlanJob {
         run_notes::add_new_sources(&mut view, &self.base, &self.target);
         run_notes::add_callers(&mut view, &self.base, &self.target);
         hosts::note_forgotten(&mut view.notes, &self.forgotten);
+        for job in release::undone_migrations(&self.cluster, &self.base) {
+            if self
+                .target
+                .group(job)
+                .is_some_and(|new| new.count > 0 && Some(new) != self.base.group(job))
+            {
+                let note =
+                    "A restore has brought back data from before this migration, so it runs again.";
+                run_notes::add_note(&mut view, job, note.to_owned());
+            }
+        }
         release_notes::add_retries(&mut view, &self.retries);
         release_notes::add_emptied_secrets(&mut view, &self.base, &self.target);
         release_notes::add_changed_links(&mut view, &self.base, &self.target);
@@ -460,6 +471,7 @@ impl Planner {
             let _as_it_would_be = cluster.fold(fact, now);
         }
         cluster.leave_out_runs(state.shape, &target);
+        hosts::keep_migrations(&mut cluster, &target, change, now);
         let forgotten = hosts::forget(&mut cluster, &target, change, now);
         let given_up = hosts::give_up(&mut cluster, change, now);
         let claims = state.claim_orphans(change, &target, &mut cluster, now)?;

@@ -202,6 +202,10 @@ impl Work<Context> for DataTasks {
             task.action.is_scheduled() && schedule.is_some_and(|open| open.started < cx.work.since);
         let job = Job {
             options: Arc::clone(&cx.work.options),
+            release: Some(reconciler_core::release::migrated_release(
+                cx.controller.cluster(),
+                &shape,
+            )),
             shape,
             record,
             action: task.action.clone(),

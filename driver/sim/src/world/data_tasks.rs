@@ -66,7 +66,10 @@ pub(crate) fn order(
         DataCommand::Snapshot => on_volume(state, VolumeAction::Snapshot(archive))?,
         DataCommand::Restore => {
             let sha256 = String::new();
-            on_volume(state, VolumeAction::Restore { archive, sha256, name, is_staged: false })?
+            on_volume(
+                state,
+                VolumeAction::Restore { archive, sha256, name, is_staged: false, release: 0 },
+            )?
         }
         DataCommand::DeleteSlotData(id) => {
             let mut slot: LogicalNodeId = id.parse().ok()?;

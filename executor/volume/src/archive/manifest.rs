@@ -47,6 +47,10 @@ pub struct Manifest {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_slots: bool,
+    /// The last release of the run whose migrations the data had had.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub release: Option<u64>,
 }
 
 impl Manifest {
@@ -64,6 +68,7 @@ impl Manifest {
             bytes: 0,
             sha256: String::new(),
             lacks_slots: false,
+            release: volume.release,
         }
     }
 

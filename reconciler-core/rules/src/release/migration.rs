@@ -14,6 +14,16 @@ pub(super) fn pending<'a>(
     observed: &ClusterState,
     live: &'a ClusterShape,
 ) -> BTreeSet<&'a GroupId> {
+    matching(live, |job| {
+        observed.group(&job.group).map_or(0, |seen| seen.completed_at(job.revision)) < job.count
+    })
+}
+
+/// The migrations that `matches` accepts. The search does not go on behind any other.
+pub(super) fn matching(
+    live: &ClusterShape,
+    matches: impl Fn(&RunNodeGroupSpec) -> bool,
+) -> BTreeSet<&GroupId> {
     let is_lasting = |group: &RunNodeGroupSpec| {
         group.policy.kind == GroupKind::Service || live.schedule(&group.group).is_some()
     };
@@ -23,10 +33,9 @@ pub(super) fn pending<'a>(
     while let Some(group) = open.pop() {
         for (name, condition) in &group.policy.after {
             let Some(job) = live.group(name) else { continue };
-            let completed = observed.group(name).map_or(0, |seen| seen.completed_at(job.revision));
             if *condition == GateCondition::Completed
                 && runs_at_deploy(live, name)
-                && completed < job.count
+                && matches(job)
                 && found.insert(name)
             {
                 open.push(job);

@@ -4,6 +4,7 @@
 #![allow(missing_docs, reason = "internal")]
 
 mod atomic;
+mod migrated;
 mod migration;
 mod outcome;
 mod pending;
@@ -19,6 +20,10 @@ mod values;
 
 pub use self::{
     atomic::{can_go_back, failed_release, going_back_together},
+    migrated::{
+        migrated_release, migrations_done_on, undone_by, undone_migrations,
+        with_migrations_repeated,
+    },
     migration::stand_in,
     outcome::{outcome, results, settled},
     pending::{Conclusion, conclusion, without_pending},

@@ -48,6 +48,9 @@ pub enum VolumeAction {
         name: String,
         /// True if `archive` is a copy for this restore, which is removed afterwards.
         is_staged: bool,
+        /// The last release of this run whose migrations the archive has had.
+        #[serde(default)]
+        release: u64,
     },
 }
 

@@ -14,6 +14,7 @@ use crate::{
     },
     id::{Fence, LogicalNodeId, ResourceName},
     redact::Redacted,
+    time::Timestamp,
 };
 
 /// The number of ended tasks that are kept for their clients.
@@ -35,6 +36,16 @@ pub struct RunRecord {
     pub timetable: Timetable,
     /// The final result of each listed release, by its number.
     pub results: BTreeMap<u64, Outcome>,
+    /// The last restore of each volume.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub restored: BTreeMap<ResourceName, Restored>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Restored {
+    pub at: Timestamp,
+    /// The last release whose migrations the archive has had.
+    pub release: u64,
 }
 
 /// A move whose volumes are on the new host, while their nodes are not ready yet.
@@ -68,6 +79,7 @@ pub enum RunFact {
     /// With `None`, the schedule was removed.
     Firings(Scheduled, Option<Box<Firings>>),
     Results(BTreeMap<u64, Outcome>),
+    Restored(ResourceName, Restored),
 }
 
 impl RunRecord {
@@ -81,6 +93,7 @@ impl RunRecord {
             RunFact::MoveFailure(volume, None) => drop(self.failed_moves.remove(&volume)),
             RunFact::Firings(of, firings) => self.timetable.set(&of, firings.map(|boxed| *boxed)),
             RunFact::Results(results) => self.results = results,
+            RunFact::Restored(volume, restore) => self.restored.extend([(volume, restore)]),
         }
     }
 

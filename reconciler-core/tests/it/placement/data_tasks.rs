@@ -24,6 +24,7 @@ use crate::support::builders::{FENCE, T0};
 
 const SNAPSHOT: VolumeAction = VolumeAction::Snapshot(FilePath(Vec::new()));
 const RESTORE: VolumeAction = VolumeAction::Restore {
+    release: 0,
     archive: FilePath(Vec::new()),
     sha256: String::new(),
     name: String::new(),

@@ -116,7 +116,7 @@ async fn restore(
     if !manifest.per_slot {
         check_slot(context, target)?;
     }
-    let restoring = source.action(&manifest.sha256);
+    let restoring = source.action(&manifest.sha256, check_release(context, target, &manifest)?);
     let action = target.action(context, restoring.clone());
     if let Some(word) = word_to_ask_for(context, target, &action)? {
         confirm(target, &source.shown, &manifest, &word).await?;
@@ -143,6 +143,30 @@ async fn restore(
         Restored { from, previous, slots: report.slots, not_kept: not_kept(&report.not_kept) },
         exit,
     ))
+}
+
+/// Returns the release of the archive, and names the migrations that came after it.
+fn check_release(context: &Context, target: &Target, manifest: &Manifest) -> Result<u64, Failure> {
+    let live = known::live(context)?;
+    let shape = live.shape();
+    // An archive of an earlier version has only its time.
+    let by_time =
+        shape.origin().releases.list.iter().rfind(|release| release.at <= manifest.created);
+    let own = manifest.release.or(by_time.map(|release| release.number)).unwrap_or(0);
+    let (release, origin) = if manifest.run == shape.uuid {
+        (own, format!("release {own}"))
+    } else {
+        (0, "another run".to_owned())
+    };
+    let restore =
+        reconciler_core::run_record::Restored { at: driver_controller::system_clock()(), release };
+    for job in reconciler_core::release::undone_by(live.cluster(), shape, &target.name, restore) {
+        print::note(format!(
+            "warning: the archive is of {origin}, so this undoes the migration `{job}`; the next `up` runs it again, as does `{}`",
+            context.command(&format!("run {job}"))
+        ));
+    }
+    Ok(release)
 }
 
 /// Refuses a slot that no node would read. The copy for a mistyped one would only be left lying.

@@ -85,8 +85,9 @@ impl Source {
         }
     }
 
-    pub(super) fn action(&self, sha256: &str) -> VolumeAction {
+    pub(super) fn action(&self, sha256: &str, release: u64) -> VolumeAction {
         VolumeAction::Restore {
+            release,
             archive: driver_data::file_path(&self.path),
             sha256: sha256.to_owned(),
             name: visit::shown(&self.shown.to_string_lossy()).into_owned(),

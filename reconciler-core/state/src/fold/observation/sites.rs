@@ -10,7 +10,7 @@ use crate::{
     id::{LogicalNodeId, ProviderName},
     observed::{
         AttemptSide, ClusterState, DeleteReason, Deletion, NodeRecord, NodeStage, Outage, Outages,
-        SurgeAttempt,
+        SurgeAttempt, node::job::Release,
     },
     redact::Redacted,
     resource::ResourceFact,
@@ -46,7 +46,9 @@ impl ClusterState {
         site: &str,
         now: Timestamp,
     ) -> Vec<LogicalNodeId> {
-        let is_there = |one: &NodeRecord| one.is_on(provider, site) && !one.is_destroyed();
+        let is_there = |one: &NodeRecord| {
+            one.is_on(provider, site) && !one.is_destroyed() && !one.is_released()
+        };
         let slots = self.slots_where(is_there);
         for slot in &slots {
             for side in [AttemptSide::Present, AttemptSide::Second] {
@@ -60,6 +62,16 @@ impl ClusterState {
             });
         }
         slots
+    }
+
+    /// Gives up the lease of the completed job in `slot`, and keeps its result.
+    #[doc(hidden)]
+    pub fn keep_result(&mut self, slot: &LogicalNodeId, now: Timestamp) {
+        let _applied = self.with_current(slot, now, |f| {
+            f.record.outage = None;
+            f.record.job_mut().release = Release::Done;
+            Verdict::Applied
+        });
     }
 
     /// Forgets the volumes on a site that will never return. Those that `shape` still has a use for are lost.
@@ -192,7 +204,10 @@ impl ClusterState {
 
 /// The reported outage of the attempt's site.
 fn reported<'a>(record: &NodeRecord, outages: &'a Outages) -> Option<&'a Outage> {
-    outages.get(&record.spec.provider)?.get(record.spec.site()?).filter(|_| !record.is_destroyed())
+    outages
+        .get(&record.spec.provider)?
+        .get(record.spec.site()?)
+        .filter(|_| !record.is_destroyed() && !record.is_released())
 }
 
 fn is_stale(record: &NodeRecord, outages: &Outages) -> bool {
