@@ -121,9 +121,12 @@ async fn effect(
     let kills = shared.kills.clone();
     let services = shared.services.get().cloned();
     let work = async move {
-        let filled = match services.filter(|_| has_addresses(&intent.action)) {
+        let filled = match services {
             // Few effects have addresses, so the others do not pay for this future's size.
-            Some(services) => Some(Box::pin(services.fill_action(&intent.action)).await?),
+            Some(services) if has_addresses(&intent.action) => {
+                Some(Box::pin(services.fill_action(&intent.action)).await?)
+            }
+            Some(services) => services.with_release_variables(&intent.action),
             None => None,
         };
         let action = filled.as_ref().unwrap_or(&intent.action);

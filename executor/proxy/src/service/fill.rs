@@ -48,7 +48,35 @@ pub fn has_addresses(action: &Action) -> bool {
     })
 }
 
+/// Adds the variables about the release, unless the node has its own. They are in no revision.
+fn name_release(view: &View, request: &mut NodeRequest) {
+    let variables = view.desired.release_variables(&request.slot.group, request.revision);
+    let env = &mut Arc::make_mut(&mut request.spec).boot.env;
+    for (name, value) in variables {
+        env.entry(name.to_owned()).or_insert(value);
+    }
+}
+
 impl Services {
+    /// Like [`Self::fill_action`], for an action without addresses. `None` if it stays as it is.
+    #[doc(hidden)]
+    pub fn with_release_variables(&self, action: &Action) -> Option<Action> {
+        subject(action)?;
+        let view = self.view()?;
+        let mut filled = action.clone();
+        match &mut filled {
+            Action::Hook(run) => name_release(&view, &mut run.request),
+            Action::Command(NodeManagerCommand::CreateLease(request)) => {
+                name_release(&view, request);
+            }
+            Action::Command(NodeManagerCommand::StartBootstrap { request, .. }) => {
+                name_release(&view, request);
+            }
+            Action::Command(_) => {}
+        }
+        Some(filled)
+    }
+
     /// Returns a wait for the nodes that `intent` lists, if some of them have no address yet.
     #[doc(hidden)]
     pub fn peers(&self, intent: &Intent) -> Option<BoxFuture<'static, ()>> {
@@ -163,6 +191,9 @@ impl Services {
         request: &mut NodeRequest,
         argv: &mut [String],
     ) -> Result<(), EffectFailure> {
+        if let Some(view) = &view {
+            name_release(view, request);
+        }
         if let Some(view) = view.as_ref().filter(|_| request.spec.is_together()) {
             self.fill_together(view, request, argv).await;
         }

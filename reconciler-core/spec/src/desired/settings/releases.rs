@@ -1,7 +1,12 @@
 //! The releases of a run, as the journal stores them with its shape.
 #![allow(missing_docs, reason = "internal")]
 
-use alloc::{collections::BTreeMap, string::String, sync::Arc, vec::Vec};
+use alloc::{
+    collections::BTreeMap,
+    string::{String, ToString as _},
+    sync::Arc,
+    vec::Vec,
+};
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -159,6 +164,34 @@ impl ClusterShape {
         let earlier = releases.earlier.iter().flat_map(|earlier| earlier.shape.groups());
         let groups = self.groups().chain(retiring).chain(earlier).map(|group| &group.spec);
         groups.chain(releases.kept.iter().map(|kept| &kept.spec))
+    }
+
+    /// The variables that tell the nodes of `revision` their run, their release and its commit.
+    pub fn release_variables(
+        &self,
+        group: &GroupId,
+        revision: RevisionDigest,
+    ) -> Vec<(&'static str, String)> {
+        let releases = &self.origin().releases;
+        let mut variables = Vec::from([("LEVELHEAD_RUN_NAME", self.run.to_string())]);
+        let Some(number) = releases.number_of(group, revision, u64::MAX) else { return variables };
+        variables.push(("LEVELHEAD_RELEASE", number.to_string()));
+        // A restart has the code of the revision that it has replaced.
+        let mut wanted = Some(revision);
+        for release in releases.list.iter().rev().filter(|release| release.kind == Kind::Deploy) {
+            let Some(step) = release.groups.get(group).filter(|step| Some(step.to) == wanted)
+            else {
+                continue;
+            };
+            if release.is_plain_deploy() {
+                variables.extend(
+                    release.commit.iter().map(|commit| ("LEVELHEAD_COMMIT", commit.to_string())),
+                );
+                break;
+            }
+            wanted = step.from;
+        }
+        variables
     }
 
     /// The removed `group`, while its nodes wait for their successor.
