@@ -8,6 +8,7 @@ use driver_protocol::{
 use reconciler_core::{
     id::{Generation, PassNumber, PlanHash},
     plan::DeleteVolumes,
+    release::VariablesEdit,
     volume_move::MoveRequest,
 };
 use serde::{Deserialize, Serialize};
@@ -27,6 +28,8 @@ pub(crate) struct PlanCall {
     pub(super) release: Option<released::EarlierRelease>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) move_volume: Option<MoveRequest>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) variables: Option<Box<VariablesEdit>>,
 }
 
 /// `POST /v1/apply`.
@@ -45,6 +48,8 @@ pub(crate) struct ApplyCall {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) move_volume: Option<MoveRequest>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) variables: Option<Box<VariablesEdit>>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) ends_dev: Option<driver_protocol::DevEnd>,
     pub(super) hash: PlanHash,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -61,9 +66,10 @@ impl From<Change> for PlanCall {
             override_maintenance,
             release,
             move_volume,
+            variables,
             ..
         } = change.into();
-        Self { edit, delete_volumes, fleet, override_maintenance, release, move_volume }
+        Self { edit, delete_volumes, fleet, override_maintenance, release, move_volume, variables }
     }
 }
 
@@ -71,14 +77,22 @@ impl TryFrom<PlanCall> for Change {
     type Error = Refusal;
 
     fn try_from(call: PlanCall) -> Result<Self, Refusal> {
-        let PlanCall { edit, delete_volumes, fleet, override_maintenance, release, move_volume } =
-            call;
+        let PlanCall {
+            edit,
+            delete_volumes,
+            fleet,
+            override_maintenance,
+            release,
+            move_volume,
+            variables,
+        } = call;
         released::Change {
             delete_volumes,
             fleet,
             override_maintenance,
             release,
             move_volume,
+            variables,
             ..edit.into()
         }
         .try_into()
@@ -88,8 +102,15 @@ impl TryFrom<PlanCall> for Change {
 impl ApplyCall {
     pub(crate) fn new(change: Change, consent: Consent, source: Requester) -> Self {
         let ends_dev = change.ends_dev;
-        let PlanCall { edit, delete_volumes, fleet, override_maintenance, release, move_volume } =
-            change.into();
+        let PlanCall {
+            edit,
+            delete_volumes,
+            fleet,
+            override_maintenance,
+            release,
+            move_volume,
+            variables,
+        } = change.into();
         let Consent { hash, since } = consent;
         Self {
             edit,
@@ -98,6 +119,7 @@ impl ApplyCall {
             override_maintenance,
             release,
             move_volume,
+            variables,
             ends_dev,
             hash,
             since,
@@ -113,14 +135,22 @@ impl ApplyCall {
             override_maintenance,
             release,
             move_volume,
+            variables,
             ends_dev,
             hash,
             since,
             source,
         } = self;
-        let change =
-            PlanCall { edit, delete_volumes, fleet, override_maintenance, release, move_volume }
-                .try_into()?;
+        let change = PlanCall {
+            edit,
+            delete_volumes,
+            fleet,
+            override_maintenance,
+            release,
+            move_volume,
+            variables,
+        }
+        .try_into()?;
         Ok((Change { ends_dev, ..change }, Consent { hash, since }, source))
     }
 }

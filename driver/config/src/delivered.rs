@@ -7,24 +7,57 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs, io,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
-use executor_secret::{Secrets, Shipped};
+use executor_secret::{
+    Secrets, Shipped,
+    variables::{EnvReference, OwnedVariables},
+};
 use executor_util::atomic_file::{if_found, write_private};
 use executor_volume::create_private_dir;
 use reconciler_core::{
     desired::{BootSpec, ClusterShape, SecretRef},
     tree::CollectTree as _,
 };
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use sha2::{Digest, Sha256};
 
 use crate::{Inputs, OnEdit, ReadError, Resolved, Startup};
 
 const FILE: &str = ".levelhead-file.json";
 const SECRETS: &str = ".levelhead-secrets.json";
-/// Has the sets of secrets that the journal names, each under its id.
+/// Has the sets of secrets and variables that the journal names, each under its id.
 const SETS: &str = ".levelhead-secret-sets";
+/// The variables of the last change that succeeded.
+pub const VARIABLES: &str = ".levelhead-variables.json";
+/// The variables of the last `up`, which may have failed.
+pub const OFFERED: &str = ".levelhead-offered-variables.json";
+/// Beside the project. It keeps the id of a set from revealing its values.
+pub const SALT: &str = "salt.json";
+
+/// The file of the set of secrets or variables `id`.
+pub fn set_path(base: &Path, id: &str) -> PathBuf {
+    base.join(SETS).join(id)
+}
+
+/// The id of a set with this content. Without the secret `salt`, it does not help to guess the values.
+pub fn set_id(content: &[u8], salt: &[u8]) -> String {
+    hex::encode(&Sha256::new().chain_update(salt).chain_update(content).finalize()[..12])
+}
+
+pub fn keep_set(base: &Path, id: &str, content: &[u8]) -> io::Result<()> {
+    create_private_dir(&base.join(SETS))?;
+    write_private(&set_path(base, id), content)
+}
+
+pub(crate) fn read_private<T: DeserializeOwned>(path: &Path) -> io::Result<Option<T>> {
+    let Some(bytes) = Some(path).filter(|path| path.exists()).map(fs::read).transpose()? else {
+        return Ok(None);
+    };
+    // The parser's message may quote a value.
+    serde_json::from_slice(&bytes).map_err(|_error| io::ErrorKind::InvalidData.into())
+}
 
 /// A resolved file. Its origin names the checkout that it came from.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -93,7 +126,7 @@ impl Delivered {
     /// The files in `base` that a driver with this file reads, relative to `base`. This file comes
     /// before its readable copy, which a driver must never apply.
     pub fn paths_in(&self, base: &Path) -> io::Result<Vec<PathBuf>> {
-        let mut paths = vec![PathBuf::from(SECRETS)];
+        let mut paths = Vec::from([SECRETS, VARIABLES, OFFERED].map(PathBuf::from));
         for entry in if_found(fs::read_dir(base.join(SETS)))?.into_iter().flatten() {
             paths.push(Path::new(SETS).join(entry?.file_name()));
         }
@@ -157,17 +190,16 @@ impl SecretValues {
 
     /// Those that a server keeps in `base`. `None` for any other directory.
     pub fn kept_in(base: &Path) -> io::Result<Option<Self>> {
-        Self::read_from(&path(base))
+        read_private(&path(base))
+    }
+
+    pub fn are_kept_in(base: &Path) -> bool {
+        path(base).exists()
     }
 
     /// The set `id` that a server keeps in `base`.
     pub fn set_in(base: &Path, id: &str) -> io::Result<Option<Self>> {
-        Self::read_from(&base.join(SETS).join(id))
-    }
-
-    pub fn keep_as_set(&self, base: &Path, id: &str) -> io::Result<()> {
-        create_private_dir(&base.join(SETS))?;
-        write_private(&base.join(SETS).join(id), &serde_json::to_vec(self)?)
+        read_private(&base.join(SETS).join(id))
     }
 
     pub fn remove_sets(base: &Path, is_needed: impl Fn(&str) -> bool) -> io::Result<()> {
@@ -180,10 +212,8 @@ impl SecretValues {
         Ok(())
     }
 
-    /// An id of the values. Without the secret `salt`, it does not help to guess them.
-    pub fn id(&self, salt: &[u8]) -> String {
-        let values = serde_json::to_vec(self).unwrap_or_default();
-        hex::encode(&Sha256::new().chain_update(salt).chain_update(values).finalize()[..12])
+    pub fn to_bytes(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_default()
     }
 
     /// The reason that `reference` has no value.
@@ -191,12 +221,30 @@ impl SecretValues {
         self.0.get(reference)?.value.as_ref().err().map(String::as_str)
     }
 
-    fn read_from(path: &Path) -> io::Result<Option<Self>> {
-        let Some(bytes) = Some(path).filter(|path| path.exists()).map(fs::read).transpose()? else {
-            return Ok(None);
-        };
-        // The parser's message may quote a value.
-        serde_json::from_slice(&bytes).map_err(|_error| io::ErrorKind::InvalidData.into())
+    pub fn value_of(&self, reference: &SecretRef) -> Option<&str> {
+        self.0.get(reference)?.value.as_deref().ok()
+    }
+
+    /// Sets the value of a variable, or the reason that a secret has none.
+    pub fn insert(&mut self, reference: SecretRef, value: Result<String, String>) {
+        self.0.insert(reference, Value { whole: value.clone().ok(), value });
+    }
+
+    /// Reads those of `references` that are variables of the run.
+    pub fn read_owned<'a>(
+        references: impl IntoIterator<Item = &'a SecretRef>,
+        base: &Path,
+        owner: &Arc<OwnedVariables>,
+    ) -> Self {
+        let mut values = Self::default();
+        for reference in references.into_iter().filter(|reference| reference.command().is_none()) {
+            if let SecretRef::Env(text) = reference
+                && let Some(value) = EnvReference::read_owned(text, base, owner)
+            {
+                values.insert(reference.clone(), value);
+            }
+        }
+        values
     }
 
     pub fn keep_in(&self, base: &Path) -> io::Result<()> {
@@ -238,12 +286,14 @@ impl SecretValues {
 
     /// A reader of secrets that knows these, the sets in `base`, and no others.
     pub fn vault(&self, base: &Path) -> Secrets {
+        let file = Delivered::beside(&base.join(FILE));
+        let has_peers = file.is_ok_and(|file| file.is_some_and(|file| file.standbys > 0));
         let base = base.to_owned();
         // A journal that was restored or moved names sets that this server never had.
         let load = move |id: &str| Some(Self::set_in(&base, id).ok()??.shipped());
         let secrets = Secrets::on_host().with_sets(load);
         secrets.receive(self.shipped());
-        secrets
+        if has_peers { secrets.with_peers() } else { secrets }
     }
 
     fn shipped(&self) -> Vec<Shipped> {

@@ -38,6 +38,9 @@ pub struct DriverHost {
     pub secrets: BTreeSet<SecretRef>,
     /// The env files that were read, without their secrets.
     pub env_files: EnvFiles,
+    pub wiring: crate::run_variables::Wiring,
+    /// By path, the secrets that this run takes from an env file of another run.
+    pub borrowed_secrets: BTreeMap<String, BTreeSet<String>>,
 }
 
 impl DriverHost {

@@ -1,8 +1,8 @@
 //! Everything besides the file's own text that decides what it declares.
 
-use std::{collections::BTreeMap, fmt, path::PathBuf};
+use std::{collections::BTreeMap, fmt, path::PathBuf, sync::Arc};
 
-use executor_secret::variables::Variables;
+use executor_secret::variables::{OwnedVariables, Variables};
 use reconciler_core::{id::Uuid, release::EnvFiles, tree::CollectTree as _};
 
 /// The overlays, env files and variables with which a config file is loaded.
@@ -20,6 +20,9 @@ pub struct Inputs {
     /// Replaces the env files that a checkout lacks, if the driver's server knows them.
     #[doc(hidden)]
     pub kept_env_files: EnvFiles,
+    /// The variables of a run on a server, into which the env files are merged.
+    #[doc(hidden)]
+    pub owned: Option<Arc<OwnedVariables>>,
 }
 
 impl Inputs {

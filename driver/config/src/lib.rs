@@ -26,6 +26,7 @@ mod private_files;
 mod registry;
 mod replace_after;
 mod run_settings;
+pub mod run_variables;
 mod salvage;
 mod schema;
 pub mod sections;

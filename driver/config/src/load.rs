@@ -204,6 +204,8 @@ pub(super) fn validate<'d>(
                     private_files: super::private_files::of(&tree, base_dir(source)),
                     driver: DriverHost {
                         env_files: document.env_files(),
+                        wiring: document.wiring(),
+                        borrowed_secrets: document.borrowed_secrets(),
                         ..host.with_inputs(&tree, base_dir(source))
                     },
                     on_edit,

@@ -7,6 +7,7 @@ use reconciler_core::{
     id::{GroupId, OperationId, ProviderName},
     orphan::OrphanAction,
     plan::DeleteVolumes,
+    release::{ReleaseNote, VariablesEdit},
     volume_move::MoveRequest,
 };
 use serde::{Deserialize, Serialize};
@@ -115,9 +116,22 @@ pub enum Edit {
     Migrate { group: GroupId, to: ProviderName },
     /// Moves a volume to another host, with the nodes that mount it and their other volumes.
     MoveVolume(MoveRequest),
+    /// Makes a release of the deployed code with other variables.
+    Variables(Box<VariablesEdit>),
 }
 
 impl Edit {
+    /// The command's facts about the release, if it deploys a file or variables.
+    pub fn release_note(&self) -> Option<&ReleaseNote> {
+        if let Self::File { shape, .. } = self {
+            Some(&shape.origin().options.release)
+        } else if let Self::Variables(edit) = self {
+            Some(&edit.note)
+        } else {
+            None
+        }
+    }
+
     /// True if it claims orphans or migrates a group.
     pub const fn is_move(&self) -> bool {
         matches!(self, Self::Orphans { .. } | Self::Migrate { .. })
@@ -140,6 +154,7 @@ impl Edit {
             | Self::Start { .. }
             | Self::Restart { .. }
             | Self::RollingRestart { .. }
+            | Self::Variables(_)
             | Self::Run { .. }
             | Self::Rollback { .. }
             | Self::Restore { .. }

@@ -6,7 +6,7 @@ use executor_plugin::StageSink;
 use executor_remote::wire::code::{self, Parts};
 use executor_source::{Store, id_of};
 use reconciler_core::{
-    desired::{ClusterShape, NodeSpec, SecretRef},
+    desired::{ClusterShape, NodeSpec, Notify, SecretRef},
     tree::CollectTree as _,
 };
 
@@ -27,6 +27,29 @@ pub(crate) fn snapshots<'a>(specs: impl Iterator<Item = &'a NodeSpec>) -> Vec<St
 
 pub(crate) fn secrets<'a>(specs: impl Iterator<Item = &'a NodeSpec>) -> BTreeSet<SecretRef> {
     specs.flat_map(|spec| spec.all_secrets().secret_env.clone().into_values()).collect_tree()
+}
+
+/// The secrets of logins and notifications, which the driver reads whenever it needs them.
+pub(crate) fn run_secrets(shape: &ClusterShape) -> impl Iterator<Item = SecretRef> {
+    let logins = shape
+        .services()
+        .filter_map(|(_, service)| service.http.as_ref()?.options.basic_auth.as_ref());
+    let receivers = shape.run_settings().notify.iter().flat_map(Notify::secrets);
+    logins.chain(receivers.map(|(_, url)| url)).cloned()
+}
+
+/// The secrets that belong to the releases of `shape`, also to those that a rollback may restore.
+pub(crate) fn all_secrets(shape: &ClusterShape) -> BTreeSet<SecretRef> {
+    let releases = &shape.origin().releases;
+    let mut all = secrets(specs(shape));
+    all.extend(
+        releases.earlier.iter().map(|earlier| &earlier.shape).chain([shape]).flat_map(run_secrets),
+    );
+    let pending = releases.pending.iter().flat_map(|pending| pending.services.values());
+    all.extend(
+        pending.filter_map(|spec| spec.as_service()?.http.as_ref()?.options.basic_auth.clone()),
+    );
+    all
 }
 
 /// Offers those of `ids` that `store` has, and sends those that the other side wants.

@@ -1,7 +1,8 @@
 //! The failures of this crate. Each becomes a [`Failure`] with its exit code and next step.
 
-use std::{fmt::Display, io, path::PathBuf};
+use std::{collections::BTreeSet, fmt::Display, io, path::PathBuf};
 
+use driver_config::run_variables::UnfitGroup;
 use executor_remote::link::Target;
 use reconciler_core::id::{ProviderName, RunName, Uuid};
 
@@ -271,4 +272,38 @@ fn with_second_run(mut failure: Failure) -> Failure {
     let advice = "To keep this run and start a second one, give that another `run`.";
     failure.details.push(advice.to_owned());
     failure
+}
+
+/// A problem with the variables that the run owns.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum VariablesError {
+    #[error("the run has no variables yet; they come with its first deploy by this version")]
+    NotDeployed,
+    #[error("this server lacks the newest version of the run's variables")]
+    Lost { by_hand: BTreeSet<String> },
+    #[error(transparent)]
+    Unfit(UnfitGroup),
+    #[error("the deployed file uses {name} as a secret, and could not read it ({why})")]
+    InUse { name: String, why: String },
+    #[error("a driver on this machine reads only env files, and those lack the values of {}", .0.join(", "))]
+    NotInFiles(Vec<String>),
+}
+
+impl From<VariablesError> for Failure {
+    fn from(error: VariablesError) -> Self {
+        let mut failure = Self::new(Exit::Refused, error.to_string());
+        match error {
+            VariablesError::NotDeployed => failure.hint("levelhead up -d"),
+            VariablesError::Lost { by_hand } => {
+                if !by_hand.is_empty() {
+                    failure.details.push(format!("These came from `env set`: {}.", Vec::from_iter(by_hand).join(", ")));
+                }
+                failure.hint("bring back the server that has them; or put the present values into your env file, as from an `env export`, and run `levelhead up -d --force`")
+            }
+            VariablesError::Unfit(_) | VariablesError::InUse { .. } => {
+                Self { exit: Exit::Invalid, ..failure }.hint("give it a valid value, or first deploy a file that does not need it")
+            }
+            VariablesError::NotInFiles(_) => failure.hint("restore `[driver] host`, copy them from `levelhead env export FILE` into your env file, and deploy once before the move"),
+        }
+    }
 }

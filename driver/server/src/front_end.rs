@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
     pin::Pin,
     process::Command,
+    sync::Arc,
 };
 
 use checkpoint::{local::paths::StatePaths, sqlite::maintenance::backup::BackupError};
@@ -14,6 +15,7 @@ use driver_controller::Options;
 use driver_protocol::history::Undeployed;
 use executor_plugin::StageSink;
 use executor_remote::link::NoBinary;
+use executor_secret::variables::OwnedVariables;
 use reconciler_core::{
     desired::ClusterShape,
     id::{RunName, Uuid},
@@ -170,6 +172,7 @@ pub struct RunOnServer {
     pub live: Option<ClusterShape>,
     /// The checkout's state directory.
     pub cache: PathBuf,
+    pub variables: Arc<OwnedVariables>,
 }
 
 /// The streams of the person that a command on the server gets, beside stderr.

@@ -315,6 +315,7 @@ pub(crate) async fn leave(context: &Context, to: &Place, backup: &Path) -> Outco
         secrets: kept
             .unwrap_or_else(|| SecretValues::read(code::secrets(specs()), &context.base_dir())),
         keys,
+        variables: None,
         snapshots: code::snapshots(specs()),
     })
 }

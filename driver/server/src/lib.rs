@@ -36,4 +36,4 @@ pub use checkout::{
 };
 pub use error::{Outcome, cannot};
 pub use messages::Hello;
-pub use server::{RunningVisit, serve};
+pub use server::{Assignment, RunningVisit, VariablesChange, serve};

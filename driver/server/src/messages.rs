@@ -1,10 +1,14 @@
 //! The requests of a checkout to `levelhead serve-driver`. Both sides are the same binary.
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+};
 
-use driver_config::delivered::SecretValues;
+use driver_config::{delivered::SecretValues, run_variables::StoredVariables};
 use driver_relocation::keys::KeyChanges;
 use executor_remote::link::{Route, Target};
+use executor_secret::variables::RunVariables;
 use reconciler_core::{
     desired::ClusterShape,
     id::{Fence, RunName, Uuid},
@@ -14,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     journal::{Place, Standing},
-    visit::{Typed, Visit},
+    visit::{NewSets, Typed, Visit},
 };
 
 /// The first request. The response is a `Greeting`.
@@ -68,6 +72,7 @@ pub(crate) struct Greeting {
     /// The servers that the last `up` has given a driver of a run in etcd, this one included.
     pub(crate) drivers: Vec<Place>,
     pub(crate) lost: Vec<LostServer>,
+    pub(crate) variables: KnownVariables,
 }
 
 /// A server that had the run before a recovery.
@@ -104,11 +109,16 @@ pub(crate) enum Role {
     Stopped,
 }
 
-/// A set of secrets that a deploy is about to use. It has no `Debug`.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct StagedSecrets {
-    pub(crate) id: String,
-    pub(crate) values: SecretValues,
+/// The run's variables on a server. It has no `Debug`.
+#[derive(Default, Serialize, Deserialize)]
+pub(crate) struct KnownVariables {
+    /// Their id in the journal.
+    pub(crate) id: Option<String>,
+    pub(crate) stored: StoredVariables,
+    /// Those of the last `up`, which may have failed.
+    pub(crate) offered: Option<RunVariables>,
+    /// Set if this server lacks the newest version: the variables in it that no env file has.
+    pub(crate) lost: Option<BTreeSet<String>>,
 }
 
 /// The response to [`Request::Foresee`].
@@ -116,7 +126,7 @@ pub(crate) struct StagedSecrets {
 pub(crate) struct Forecast {
     /// True if the deploy restarts the driver, which a standby would take for its end.
     pub(crate) restarts_driver: bool,
-    pub(crate) secrets: Option<StagedSecrets>,
+    pub(crate) sets: NewSets,
 }
 
 /// A file that the driver reads or runs.
@@ -160,6 +170,8 @@ pub(crate) struct Finished {
     pub(crate) has_run: bool,
     /// True if the visit has made its file that of the run.
     pub(crate) is_committed: bool,
+    /// True if the command has ended because the run's variables changed while it was prepared.
+    pub(crate) is_outdated: bool,
     pub(crate) public_key: String,
     pub(crate) changes: KeyChanges,
 }
@@ -173,6 +185,7 @@ pub(crate) struct Parcel {
     pub(crate) snapshots: Vec<String>,
     /// The secrets of the releases, which the checkout may lack.
     pub(crate) secrets: SecretValues,
+    pub(crate) variables: Option<StoredVariables>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -246,8 +259,10 @@ pub(crate) enum Request {
     Start,
     /// Responds with a [`Forecast`] of the prepared deploy.
     Foresee,
-    /// Stores a set of secrets on a standby.
-    PutSecrets(StagedSecrets),
+    /// Stores sets of secrets and variables on a standby.
+    PutSets(NewSets),
+    /// Records that the file of `env export` has reached the checkout.
+    Exported,
     /// Records the servers that have a driver of the run.
     SetDrivers(Vec<Place>),
     /// Deletes the run's SSH key, so that the next [`Request::Pin`] makes another.

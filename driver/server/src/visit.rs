@@ -1,9 +1,17 @@
 //! The description of a command that a person typed in a checkout, and that runs on the server.
 
-use std::{collections::BTreeSet, ffi::OsString, path::PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ffi::OsString,
+    io,
+    path::{Path, PathBuf},
+};
 
 use checkpoint::local::paths::StatePaths;
-use driver_config::delivered::{Delivered, SecretValues};
+use driver_config::{
+    delivered::{self, Delivered, SecretValues},
+    run_variables::StoredVariables,
+};
 use driver_protocol::history::Undeployed;
 use reconciler_core::desired::{ClusterShape, SecretRef};
 use serde::{Deserialize, Serialize};
@@ -26,10 +34,13 @@ pub struct Visit {
     /// The checkout's file, for a verb that uses it in place of the server's.
     pub file: Option<Delivered>,
     pub secrets: SecretValues,
-    /// The secrets that only nodes use. A new value of one belongs to the release.
+    /// The secrets of nodes, logins and notifications. A new value of one belongs to the release.
     pub node_secrets: BTreeSet<SecretRef>,
     /// The set of secrets that the release names, if it changes any.
     pub staged: SecretValues,
+    /// The run's variables with the checkout's changes.
+    pub variables: Option<StoredVariables>,
+    pub sets: NewSets,
     /// The id of this build, if the command may switch the driver to it once its plan is confirmed.
     pub build: Option<String>,
     /// True if that would replace the driver's binary.
@@ -48,6 +59,30 @@ pub struct Visit {
     pub has_standbys: bool,
     /// True if the file names another server than the one that has the run. Only `up` changes that.
     pub moves_driver: bool,
+}
+
+/// The sets of secrets and variables that a release names. It has no `Debug`.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub struct NewSets {
+    /// The id of the variables that they were made from.
+    pub(crate) based_on: Option<String>,
+    /// The content by id.
+    pub(crate) contents: BTreeMap<String, String>,
+}
+
+impl NewSets {
+    /// Returns the id of the set.
+    pub(crate) fn add(&mut self, content: &[u8], salt: &[u8]) -> String {
+        let id = delivered::set_id(content, salt);
+        self.contents.insert(id.clone(), String::from_utf8_lossy(content).into_owned());
+        id
+    }
+
+    pub(crate) fn keep_in(&self, project: &Path) -> io::Result<()> {
+        self.contents
+            .iter()
+            .try_for_each(|(id, content)| delivered::keep_set(project, id, content.as_bytes()))
+    }
 }
 
 /// The arguments with which the person selected the run.

@@ -81,6 +81,11 @@ pub(super) fn of_output(output: &str) -> Result<Secret, SourceError> {
     checked(without_line_ending(output))
 }
 
+/// The value of a variable, if it can be a secret.
+pub(super) fn of_variable(value: Option<String>) -> Result<String, SourceError> {
+    Ok(checked(value.ok_or(SourceError::NotSet)?)?.expose().to_owned())
+}
+
 fn checked(text: String) -> Result<Secret, SourceError> {
     if text.len() as u64 > BYTES_MAX {
         return Err(SourceError::TooLarge);

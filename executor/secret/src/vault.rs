@@ -164,6 +164,14 @@ impl Secrets {
         self
     }
 
+    /// On one of several drivers' servers: a set that is missing is an error.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_peers(self) -> Self {
+        self.versions_mut().has_peers = true;
+        self
+    }
+
     fn versions_mut(&self) -> RwLockWriteGuard<'_, Versions> {
         self.0.versions.write().unwrap_or_else(PoisonError::into_inner)
     }
@@ -182,7 +190,11 @@ impl Secrets {
     /// unless they have just run, so call it on a thread that may block.
     #[doc(hidden)]
     pub fn refresh(&self, boot: &BootSpec) -> Result<SecretEnv, Vec<Missing>> {
-        self.resolve_with(boot, Rerun::IfOld)
+        let env = self.resolve_with(boot, Rerun::IfOld)?;
+        for (reference, value) in boot.secret_env.values().zip(env.values()) {
+            self.versions_mut().note_start(self.1, reference, value.expose());
+        }
+        Ok(env)
     }
 
     /// Like [`Self::refresh`] for the secrets of a plan. Each command runs once, and must succeed.
@@ -286,6 +298,11 @@ impl Secrets {
     }
 
     fn received(&self, reference: &SecretRef) -> Option<Shipped> {
+        if self.0.versions.read().unwrap_or_else(PoisonError::into_inner).lacks_sets() {
+            // It may have been fetched by now.
+            let values = self.versions_mut().load_sets();
+            self.hide(values);
+        }
         let versions = self.0.versions.read().unwrap_or_else(PoisonError::into_inner);
         if let Some(own) = versions.get(self.1, reference) {
             return Some(own);
@@ -295,6 +312,7 @@ impl Secrets {
             .into_iter()
             .find_map(|reader| all.get(&(reader, reference.clone())))
             .cloned()
+            .or_else(|| versions.staged(reference))
     }
 
     fn value(&self, reference: &SecretRef, rerun: Rerun) -> Result<Secret, String> {

@@ -6,7 +6,7 @@
 use std::{collections::BTreeMap, path::Path};
 
 use reconciler_model::{
-    desired::{ClusterShape, SecretRef},
+    desired::{ClusterShape, GroupKind, SecretRef},
     id::RevisionDigest,
     release::ValuesInUse,
 };
@@ -35,6 +35,11 @@ pub(super) struct Versions {
     sets: BTreeMap<String, Vec<Shipped>>,
     /// The values that variables had when a deploy last succeeded.
     pub(super) proven: BTreeMap<SecretRef, String>,
+    /// The values that the last node of each revision was started with. They win over those, because a
+    /// deploy that replaces no node proves nothing.
+    started: BTreeMap<(RevisionDigest, SecretRef), String>,
+    /// True if another server may have newer values, so that nothing can stand in for a missing set.
+    pub(super) has_peers: bool,
 }
 
 impl Versions {
@@ -45,7 +50,17 @@ impl Versions {
         if before.map_or(self.proven.is_empty(), |before| before.is_unproven) {
             self.accept_variables(shape, base_dir);
         }
-        let Some(load) = &self.load else { return Vec::new() };
+        self.load_sets()
+    }
+
+    pub(super) fn lacks_sets(&self) -> bool {
+        self.has_peers
+            && self.in_use.iter().flat_map(ValuesInUse::sets).any(|id| !self.sets.contains_key(id))
+    }
+
+    /// Returns the values of the sets that it has read for the first time.
+    pub(super) fn load_sets(&mut self) -> Vec<String> {
+        let (Some(load), Some(in_use)) = (&self.load, &self.in_use) else { return Vec::new() };
         let mut values = Vec::new();
         self.sets.retain(|id, _| in_use.sets().any(|used| used == id));
         for id in in_use.sets() {
@@ -65,6 +80,11 @@ impl Versions {
             return;
         }
         self.proven.clear();
+        self.started.retain(|(revision, _), _| {
+            shape
+                .groups()
+                .any(|group| group.revision == *revision && group.policy.kind == GroupKind::Service)
+        });
         for group in shape.groups() {
             for reference in group.spec.all_secrets().secret_env.values() {
                 let is_variable =
@@ -79,18 +99,51 @@ impl Versions {
         }
     }
 
+    pub(super) fn note_start(&mut self, reader: Reader, reference: &SecretRef, value: &str) {
+        let is_variable = matches!(reference, SecretRef::Env(_)) && reference.command().is_none();
+        if let Reader::Node(revision) = reader
+            && is_variable
+            && self.load.is_none()
+        {
+            self.started.insert((revision, reference.clone()), value.to_owned());
+        }
+    }
+
+    /// The value of a secret that only an open release has.
+    pub(super) fn staged(&self, reference: &SecretRef) -> Option<Shipped> {
+        let set = self.sets.get(self.in_use.as_ref()?.staged.as_ref()?.secrets.as_ref()?)?;
+        set.iter().find(|secret| secret.reference == *reference).cloned()
+    }
+
     /// The value that `reader` gets in place of the one at the source of `reference`, if any.
     pub(super) fn get(&self, reader: Reader, reference: &SecretRef) -> Option<Shipped> {
         let in_use = self.in_use.as_ref()?;
         let id = match reader {
-            Reader::Driver => None,
+            // Earlier versions kept the driver's own values outside the sets.
+            Reader::Driver => {
+                in_use.current.variables.as_ref().and(in_use.current.secrets.as_deref())
+            }
             Reader::Setup => in_use.set_of_setup(),
             Reader::Node(revision) if self.load.is_none() && in_use.protects(revision) => {
-                let value = Ok(self.proven.get(reference)?.clone());
+                let started = self.started.get(&(revision, reference.clone()));
+                let value = Ok(started.or(self.proven.get(reference))?.clone());
                 return Some(Shipped { reference: reference.clone(), value, whole: None, reader });
             }
             Reader::Node(revision) => in_use.set_of(revision),
         };
-        self.sets.get(id?)?.iter().find(|secret| secret.reference == *reference).cloned()
+        let Some(set) = self.sets.get(id?) else {
+            let is_error =
+                self.has_peers && in_use.current.variables.is_some() && reader != Reader::Driver;
+            let value =
+                Err("this server lacks the newest values; start the server that led before"
+                    .to_owned());
+            return is_error.then(|| Shipped {
+                reference: reference.clone(),
+                value,
+                whole: None,
+                reader,
+            });
+        };
+        set.iter().find(|secret| secret.reference == *reference).cloned()
     }
 }

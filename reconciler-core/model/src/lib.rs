@@ -31,6 +31,6 @@ pub mod release {
     pub use reconciler_spec::desired::settings::{
         code::{BUILT_REGISTRY, Install},
         releases::{FileCounts, KEPT},
-        values::{KeptVariable, ValuesInUse},
+        values::{KeptVariable, Offer, ValuesInUse},
     };
 }

@@ -214,6 +214,7 @@ fn removes(edit: &Edit, slot: &LogicalNodeId) -> bool {
         | Edit::Start { .. }
         | Edit::Restart { .. }
         | Edit::RollingRestart { .. }
+        | Edit::Variables(_)
         | Edit::Run { .. }
         | Edit::ClearExpiry { .. }
         | Edit::CancelDeferred
@@ -240,6 +241,7 @@ pub(crate) async fn report_kept(context: &Context, edit: &Edit, outcome: Exit) {
             | Edit::Rollback { .. }
             | Edit::Restore { .. }
             | Edit::RollingRestart { .. }
+            | Edit::Variables(_)
     );
     if !updates && !matches!(edit, Edit::Down | Edit::Remove { .. } | Edit::Counts { .. }) {
         return;

@@ -109,7 +109,8 @@ impl Cli<InCheckout> {
     fn load(&self, run: RunOnServer, purpose: Purpose) -> Result<Context, Failure> {
         let file = &self.side.file;
         let global = Global { state_dir: Some(run.cache), ..self.global.clone() };
-        let config = ConfigFile::of_server(&global, (file, purpose), (run.uuid, run.live));
+        let mut config = ConfigFile::of_server(&global, (file, purpose), (run.uuid, run.live));
+        config.inputs.owned = Some(run.variables);
         Context::with_config(&global, &self.catalogue, file, config)
     }
 }

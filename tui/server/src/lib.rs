@@ -17,6 +17,11 @@ mod terminal;
 mod visit;
 
 pub use checkout::{Checkout, Forwarded};
-pub use driver_server::{CommandLine, Deploy, Direction, Kind, ResetFlags};
+pub use driver_server::{
+    Assignment, CommandLine, Deploy, Direction, Kind, ResetFlags, RunningVisit,
+};
 pub use serve::serve;
-pub use visit::{Entered, before_change, enter, restore_images, upgrade_driver};
+pub use visit::{
+    Entered, before_change, enter, is_outdated, prepare_variables, restore_images, running,
+    upgrade_driver,
+};

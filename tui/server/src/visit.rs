@@ -1,17 +1,21 @@
 //! The hooks of a person's command line while it runs on the server.
 
 use std::{
+    collections::BTreeMap,
     ffi::OsString,
     fs::File,
     io::{self, IsTerminal as _},
     path::{Path, PathBuf},
-    sync::OnceLock,
+    sync::{Mutex, OnceLock},
     time::Duration,
 };
 
 use driver_controller::StartMode;
 use driver_protocol::{Edit, query};
-use driver_server::{RunningVisit, cannot, mark::MARK};
+use driver_server::{
+    Assignment, RunningVisit, VariablesChange, cannot, mark::MARK, visit::NewSets,
+};
+use executor_util::mutex::locked;
 use tui_session::{
     args::global::Global,
     context::Context,
@@ -21,6 +25,8 @@ use tui_session::{
 };
 
 static CURRENT: OnceLock<RunningVisit> = OnceLock::new();
+/// The sets that the edit of `env` names.
+static PREPARED: Mutex<Option<NewSets>> = Mutex::new(None);
 
 /// A visit that this process has begun.
 pub struct Entered {
@@ -52,6 +58,31 @@ pub fn enter(dir: &Path) -> Result<Entered, Failure> {
     })
 }
 
+/// The visit that this process runs, if any.
+pub fn running() -> Option<&'static RunningVisit> {
+    CURRENT.get()
+}
+
+/// Prepares a change of the run's variables. [`before_change`] stores its values.
+pub fn prepare_variables(
+    running: &RunningVisit,
+    assignments: &BTreeMap<String, Assignment>,
+) -> Result<VariablesChange, Failure> {
+    let change = running.prepare_variables(assignments)?;
+    *locked(&PREPARED) = Some(change.sets.clone());
+    Ok(change)
+}
+
+/// Call it when `edit` has its turn. True if it would undo a change of the run's variables that was made
+/// while it was prepared.
+pub fn is_outdated(edit: &Edit) -> Result<bool, Failure> {
+    let Some((running, visit)) = CURRENT.get().zip(visit::current()) else { return Ok(false) };
+    if edit.release_note().is_none_or(|note| note.values.variables.is_none()) {
+        return Ok(false);
+    }
+    Ok(running.is_outdated(locked(&PREPARED).as_ref().unwrap_or(&visit.sets))?)
+}
+
 /// Call it when the deploy of a visit has its turn. An earlier one may have removed its images.
 pub fn restore_images() {
     if let Some(running) = CURRENT.get() {
@@ -76,6 +107,10 @@ pub async fn upgrade_driver(context: &Context) -> Result<(), Failure> {
 pub async fn before_change(context: &Context, edit: &Edit) -> Result<Option<File>, Failure> {
     let Some(running) = CURRENT.get() else { return Ok(None) };
     let Some(visit) = visit::current() else { return Ok(None) };
+    if let (Edit::Variables(_), Some(sets)) = (edit, &*locked(&PREPARED)) {
+        let _lock = running.lock()?;
+        running.commit_variables(sets)?;
+    }
     if !matches!(edit, Edit::File { .. }) {
         return Ok(None);
     }

@@ -6,15 +6,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_secret::variables::Variables;
 use reconciler_core::{release::EnvFiles, tree::CollectTree as _};
 use sha2::{Digest as _, Sha256};
 use toml::de::{DeTable, DeValue};
 
-use super::{
-    env_files::EnvFile, environment::Environment, expansion::Expansion, fill::Filler,
-    node_env::NodeEnv, overlay, scope::Scope, templates, tree,
-};
+use super::{env_files::EnvFile, fill::Filler, overlay, templates, tree, wiring::Wiring};
 use crate::{
     applied::absolute_path,
     diagnostics::{
@@ -102,18 +98,9 @@ impl<'d> Document<'d> {
             syntax.extend(overlay::apply(&mut root, text, span.start, &mut report));
         }
         let version = FileVersion::read(&Section::root(&root, &mut Report::default()), &mut report);
-        let filler = Filler {
-            scope: Scope::new(Variables::new(texts.inputs.variables.clone())),
-            version,
-            base_dir: texts.base_dir.clone(),
-            files: Vec::new(),
-            filled: Vec::new(),
-            failed: Vec::new(),
-            node: NodeEnv::default(),
-            environment: Environment::default(),
-            bytes: 0,
-            expansion: Expansion::default(),
-        };
+        let Inputs { variables, owned, .. } = texts.inputs;
+        let filler =
+            Filler::new(variables.clone(), owned.as_ref(), version, texts.base_dir.clone());
         let mut document = Self { root, version, syntax, report, is_complete: true, filler, texts };
         document.read_env_files();
         let Self { root, filler, report, is_complete, .. } = &mut document;
@@ -125,6 +112,7 @@ impl<'d> Document<'d> {
         document.drop_groups_if_too_large();
         document.check_identity();
         document.filler.environment.warn_of_borrowed(&mut document.report);
+        document.filler.environment.warn_of_unreplaced(&mut document.report);
         document
     }
 
@@ -147,6 +135,8 @@ impl<'d> Document<'d> {
         environment.kept.clone_from(&self.texts.inputs.kept_env_files);
         environment.of_project = own.iter().map(|file| file.path.clone()).collect();
         environment.own = all().filter(|file| file.span.start >= base_len).cloned().collect();
+        let strict = self.root.get("deploy").and_then(|deploy| deploy.get_ref().get("strict"));
+        environment.is_strict = strict.and_then(|value| value.get_ref().as_bool()) == Some(true);
         if let Some(run) = self.root.get("run") {
             let is_variable = run.get_ref().as_str().is_some_and(|text| text.contains("${"));
             if run.span().start >= base_len || (is_variable && !environment.own.is_empty()) {
@@ -154,7 +144,9 @@ impl<'d> Document<'d> {
             }
         }
         for file in all() {
-            filler.read_env_file(file, out);
+            let file = filler.as_needed(file.clone());
+            filler.read_env_file(&file, out);
+            filler.environment.wiring.project.push(file);
         }
     }
 
@@ -252,6 +244,16 @@ impl<'d> Document<'d> {
     /// The env files that were read, without their secrets.
     pub(crate) fn env_files(&self) -> EnvFiles {
         self.filler.environment.read.clone()
+    }
+
+    /// The ways in which variables reach the groups.
+    pub(crate) fn wiring(&self) -> Wiring {
+        self.filler.wiring(self.report.rules)
+    }
+
+    /// By path, the secrets that this run takes from an env file of another run on this machine.
+    pub(crate) fn borrowed_secrets(&self) -> BTreeMap<String, BTreeSet<String>> {
+        self.filler.environment.borrowed_secrets(&self.texts.base_dir)
     }
 
     /// Every file that the document depends on, including optional ones that do not exist.

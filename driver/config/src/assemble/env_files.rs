@@ -4,6 +4,7 @@ use std::{io, ops::Range, path::Path};
 
 use executor_secret::variables::{EnvFileError, EnvFormat, Variables};
 use reconciler_core::release::EnvFiles;
+use serde::{Deserialize, Serialize};
 
 use super::tree::Value;
 use crate::{
@@ -16,12 +17,13 @@ use crate::{
 const FILES_MAX: usize = 32;
 
 /// An env file, and the place that names it.
-#[derive(Clone)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct EnvFile {
     /// The path, which may be relative to the config file's directory.
     pub(super) path: String,
     pub(super) is_required: bool,
     pub(super) format: EnvFormat,
+    #[serde(skip)]
     pub(super) span: Range<usize>,
 }
 

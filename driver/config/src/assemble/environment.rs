@@ -6,15 +6,17 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
+    path::Path,
 };
 
 use driver_syntax::diagnostics::diagnostic::{Diagnostic, Report};
+use executor_secret::variables::changed_on_reading;
 use reconciler_core::{
     redact::MARK,
     release::{EnvFiles, KeptVariable},
 };
 
-use super::{env_files::EnvFile, fill::Filler, scope::Use};
+use super::{env_files::EnvFile, fill::Filler, scope::Use, wiring::Wiring};
 
 #[derive(Clone, Default)]
 pub(super) struct Environment {
@@ -29,6 +31,11 @@ pub(super) struct Environment {
     /// The files that were read. A value is stored only if the nodes' specs have it too.
     pub(super) read: EnvFiles,
     borrowed: BTreeMap<String, Borrowed>,
+    /// True for `deploy.strict`, with which the files in `own` reach the groups of any run.
+    pub(super) is_strict: bool,
+    /// By the path in `own`, the variables whose values there do not reach a group that reads env files.
+    pub(super) unreplaced: BTreeMap<String, BTreeSet<String>>,
+    pub(super) wiring: Wiring,
 }
 
 /// The variables that a run takes from an env file of another run.
@@ -44,6 +51,12 @@ impl Filler {
     pub(super) fn is_of_other_run(&self, file: &EnvFile) -> bool {
         self.environment.base_len.is_some_and(|length| file.span.start < length)
             && self.filled.iter().all(|(span, _)| *span != file.span)
+    }
+
+    /// A run with env files of its own does not need those of another run.
+    pub(super) fn as_needed(&self, mut file: EnvFile) -> EnvFile {
+        file.is_required &= self.environment.own.is_empty() || !self.is_of_other_run(&file);
+        file
     }
 
     /// Adds the variables of `file` to the scope, and returns their names.
@@ -62,6 +75,19 @@ impl Filler {
         {
             self.environment.borrowed.entry(file.path.clone()).or_default().span =
                 file.span.clone();
+        }
+        if !self.environment.read.contains_key(&file.path) {
+            let is_set = |name: &str| self.scope.variables.get(name).is_some();
+            for (name, why) in
+                changed_on_reading(&self.base_dir.join(&file.path), file.format, is_set)
+            {
+                let message =
+                    format!("the value of {name} in {} changes when it is read ({why})", file.path);
+                out.warn(
+                    Diagnostic::new(file.span.clone(), message)
+                        .hint("write the exact value in single quotes"),
+                );
+            }
         }
         let read = self.environment.read.entry(file.path.clone()).or_default();
         for name in &names {
@@ -89,6 +115,9 @@ impl Filler {
             }
         }
         for part in variable.uses.iter().map(String::as_str).chain([name]) {
+            if variables.set_by_hand().any(|own| own == part) {
+                continue;
+            }
             let file = variables.files_of(part).pop();
             let Some(borrowed) = file.and_then(|file| self.environment.borrowed.get_mut(&file))
             else {
@@ -104,6 +133,25 @@ impl Filler {
 }
 
 impl Environment {
+    pub(super) fn borrowed_secrets(&self, base_dir: &Path) -> BTreeMap<String, BTreeSet<String>> {
+        let here = self.borrowed.iter().filter(|(path, _)| base_dir.join(path).exists());
+        let secrets = here.map(|(path, taken)| (path.clone(), &taken.secrets - &taken.others));
+        secrets.filter(|(_, names)| !names.is_empty()).collect()
+    }
+
+    pub(super) fn warn_of_unreplaced(&self, out: &mut Report) {
+        for EnvFile { path, span, .. } in &self.own {
+            let Some(names) = self.unreplaced.get(path) else { continue };
+            let names: Vec<_> = names.iter().map(String::as_str).collect();
+            let message = format!(
+                "nodes do not get {} from {path}, because their `boot.env_file` names another file",
+                names.join(", ")
+            );
+            let hint = format!("set `strict = true` in [deploy], or add {path} to `boot.env_file`");
+            out.warn(Diagnostic::new(span.clone(), message).hint(hint));
+        }
+    }
+
     pub(super) fn warn_of_borrowed(&self, out: &mut Report) {
         for (path, Borrowed { span, secrets, others }) in &self.borrowed {
             let kinds = [("secrets", secrets - others), ("variables", others.clone())];

@@ -3,11 +3,11 @@
 //! It works on the tree, after commands have been split, so a value can add neither keys nor
 //! arguments. A credential is replaced by a reference to it.
 
-use std::{ops::Range, path::PathBuf};
+use std::{collections::BTreeMap, ops::Range, path::PathBuf, sync::Arc};
 
 use executor_secret::{
     credential,
-    variables::{EnvReference, ExpandError, Piece, expand},
+    variables::{EnvReference, ExpandError, OwnedVariables, Piece, Variables, expand},
 };
 use executor_util::placeholder::EMBEDDED_PREFIX;
 use reconciler_core::redact::ends_as_secret;
@@ -89,8 +89,35 @@ pub(super) struct Filler {
 }
 
 impl Filler {
+    pub(super) fn new(
+        environment: BTreeMap<String, String>,
+        owner: Option<&Arc<OwnedVariables>>,
+        version: FileVersion,
+        base_dir: PathBuf,
+    ) -> Self {
+        let mut scope = Scope::new(Variables::new(environment).owned_by(owner));
+        scope
+            .secret_names
+            .extend(owner.iter().flat_map(|owner| owner.run.secret_names.iter().cloned()));
+        Self {
+            scope,
+            version,
+            base_dir,
+            files: Vec::new(),
+            filled: Vec::new(),
+            failed: Vec::new(),
+            node: NodeEnv::default(),
+            environment: Environment::default(),
+            bytes: 0,
+            expansion: Expansion::default(),
+        }
+    }
+
     /// Fills every string in `value`, which is at `path`.
     pub(super) fn walk(&mut self, value: &mut Value<'_>, path: &[&str], out: &mut Report) {
+        if self.version == FileVersion::V2 {
+            self.environment.wiring.note_key(path, value);
+        }
         if let DeValue::Table(table) = value.get_mut() {
             if let ["group", _] = path {
                 if self.expansion.refusal.is_none() {

@@ -12,3 +12,4 @@ mod references;
 mod scope;
 mod templates;
 pub(crate) mod tree;
+pub(crate) mod wiring;

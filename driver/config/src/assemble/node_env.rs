@@ -5,7 +5,7 @@ use std::{
     ops::Range,
 };
 
-use executor_secret::variables::{EnvFormat, EnvReference, Piece};
+use executor_secret::variables::{EnvFormat, EnvReference, Piece, Variables};
 use executor_util::placeholder;
 use reconciler_core::tree::CollectTree as _;
 use toml::{
@@ -19,6 +19,7 @@ use super::{
     fill::{Filler, Place, Problem, holds_credential},
     scope::Use,
     tree::{self, Value},
+    wiring::{GroupFile, GroupWiring},
 };
 use crate::diagnostics::diagnostic::{Diagnostic, Report};
 
@@ -28,10 +29,14 @@ pub(super) struct NodeEnv {
     /// The names in the `secret_env` that the file has.
     declared: BTreeSet<String>,
     /// The references to add to it, with the places that need them.
-    added: BTreeMap<String, (String, Range<usize>)>,
+    pub(super) added: BTreeMap<String, (String, Range<usize>)>,
 }
 
 impl NodeEnv {
+    pub(super) const fn new(declared: BTreeSet<String>) -> Self {
+        Self { declared, added: BTreeMap::new() }
+    }
+
     pub(super) fn declares(&self, name: &str) -> bool {
         self.declared.contains(name)
     }
@@ -51,7 +56,8 @@ impl Filler {
         };
         let (declared, mut taken) = (names("secret_env"), names("env"));
         taken.extend(declared.iter().cloned());
-        self.node = NodeEnv { declared, added: BTreeMap::new() };
+        let mut wiring = GroupWiring::of(group.get("boot"), &declared, taken);
+        self.node = NodeEnv::new(declared);
         for (key, member) in group.iter_mut() {
             self.walk(member, &[path, &[key.get_ref().as_ref()]].concat(), out);
         }
@@ -60,9 +66,11 @@ impl Filler {
             self.each_in(boot, "secret_files", Self::secret, out);
             self.each_in(boot, "env", Self::variable, out);
             if let Some(files) = boot.remove("env_file") {
-                self.env_files(&files, &taken, boot, out);
+                wiring.files = self.group_files(&files, out);
+                self.env_files(&wiring, boot, out);
             }
         }
+        self.environment.wiring.groups.extend(path.last().map(|name| ((*name).to_owned(), wiring)));
         for (name, (reference, span)) in std::mem::take(&mut self.node.added) {
             if let Some(boot) = tree::ensure_table(group, "boot", &span) {
                 insert(boot, "secret_env", name, tree::string(span, reference));
@@ -98,7 +106,7 @@ impl Filler {
     }
 
     /// Fills a value of `env`. One that is only a credential moves to `secret_env`.
-    fn variable(
+    pub(super) fn variable(
         &mut self,
         key: &str,
         value: &Value<'_>,
@@ -121,37 +129,89 @@ impl Filler {
         self.join(&pieces, Place::Env(key), &value.span(), out).map(Filled::Text)
     }
 
-    /// Adds the variables of `boot.env_file` whose names are not `taken`.
-    fn env_files(
+    /// True for a file whose readers get all the variables of the run's own files, too.
+    fn is_of_project(&self, file: &EnvFile) -> bool {
+        file.path == ".env" || self.environment.of_project.contains(&file.path)
+    }
+
+    /// The files of `boot.env_file`, with the run's own files wherever their values win.
+    fn group_files(&self, value: &Value<'_>, out: &mut Report) -> Vec<GroupFile> {
+        let mut files = Vec::new();
+        for mut file in EnvFile::list(value, out) {
+            if file.format == EnvFormat::Compose {
+                file.format = EnvFormat::ComposeService;
+            }
+            let is_overridden = self.is_of_other_run(&file)
+                || (self.environment.is_strict && self.environment.base_len.is_none());
+            let adds_names = self.is_of_project(&file);
+            files.push(GroupFile {
+                file: self.as_needed(file),
+                adds_names: true,
+                is_override: false,
+            });
+            if is_overridden {
+                let own = self.environment.own.iter().cloned();
+                files.extend(own.map(|file| GroupFile { file, adds_names, is_override: true }));
+            }
+        }
+        files
+    }
+
+    /// Notes the values of `--env-file` that a group with these files and `listed` names does not get.
+    fn note_unreplaced(
         &mut self,
-        files: &Value<'_>,
-        taken: &BTreeSet<String>,
+        outer: &Variables,
+        group: &GroupWiring,
+        listed: &BTreeMap<String, Range<usize>>,
+    ) {
+        let gets_all = group.files.iter().any(|used| self.is_of_project(&used.file));
+        let environment = &mut self.environment;
+        for own in environment
+            .own
+            .iter()
+            .filter(|own| group.files.iter().all(|used| used.file.path != own.path))
+        {
+            for name in environment.read.get(&own.path).into_iter().flat_map(BTreeMap::keys) {
+                let [given, got] = [outer, &self.scope.variables]
+                    .map(|all| all.in_files(name).map(|variable| &variable.value));
+                let is_missed = if listed.contains_key(name) { given != got } else { gets_all };
+                if is_missed && !group.taken.contains(name) && environment.base_len.is_none() {
+                    environment
+                        .unreplaced
+                        .entry(own.path.clone())
+                        .or_default()
+                        .insert(name.clone());
+                }
+            }
+        }
+    }
+
+    /// Adds the variables of the group's files and of `env set`, unless it has its own of that name.
+    pub(super) fn env_files(
+        &mut self,
+        group: &GroupWiring,
         boot: &mut DeTable<'_>,
         out: &mut Report,
     ) {
         // The files' own variables count only for this group.
         let outer = self.scope.variables.clone();
         let mut listed = BTreeMap::new();
-        for mut file in EnvFile::list(files, out) {
-            if file.format == EnvFormat::Compose {
-                file.format = EnvFormat::ComposeService;
+        let mut span = 0..0;
+        for GroupFile { file, adds_names, is_override } in &group.files {
+            let names = if *is_override {
+                // Its problems were reported when it was first read.
+                self.read_env_file(file, &mut Report::default())
+            } else {
+                span = file.span.clone();
+                self.read_env_file(file, out)
+            };
+            if *adds_names {
+                let names = names.into_iter().chain(outer.set_by_hand().cloned());
+                listed.extend(names.map(|name| (name, span.clone())));
             }
-            let mut names = self.read_env_file(&file, out);
-            if self.is_of_other_run(&file) {
-                // The run's own values win. A group that gets the whole of the project's file gets all of them.
-                let gets_all =
-                    file.path == ".env" || self.environment.of_project.contains(&file.path);
-                for own in self.environment.own.clone() {
-                    // Its problems were reported when it was first read.
-                    let added = self.read_env_file(&own, &mut Report::default());
-                    if gets_all {
-                        names.extend(added);
-                    }
-                }
-            }
-            listed.extend(names.into_iter().map(|name| (name, file.span.clone())));
         }
-        for (name, span) in listed.into_iter().filter(|(name, _)| !taken.contains(name)) {
+        self.note_unreplaced(&outer, group, &listed);
+        for (name, span) in listed.into_iter().filter(|(name, _)| !group.taken.contains(name)) {
             match self.file_variable(&name, &span, out) {
                 Ok(Some(text)) => insert(boot, "env", name, tree::string(span, text)),
                 Ok(None) => {}
@@ -201,7 +261,7 @@ impl Filler {
 }
 
 /// The new state of a member of `env` or `secret_env`.
-enum Filled {
+pub(super) enum Filled {
     Text(String),
     /// It has the wrong type, which its reader reports.
     Unchanged,
@@ -209,7 +269,7 @@ enum Filled {
 }
 
 /// True for `{ optional = true }`, which passes on a variable only if it is set.
-fn is_optional(value: &Value<'_>) -> bool {
+pub(super) fn is_optional(value: &Value<'_>) -> bool {
     let table = value.get_ref().as_table().filter(|table| table.len() == 1);
     table.and_then(|table| table.get("optional")?.get_ref().as_bool()) == Some(true)
 }

@@ -25,19 +25,29 @@ pub(super) struct Scope {
     pub(super) variables: Variables,
     /// The variables that the file puts where a credential belongs.
     pub(super) used_as_credentials: BTreeSet<String>,
+    /// The variables that the run knows to be credentials.
+    pub(super) secret_names: BTreeSet<String>,
     uses: BTreeMap<String, Use>,
 }
 
 impl Scope {
     pub(super) const fn new(variables: Variables) -> Self {
-        Self { variables, used_as_credentials: BTreeSet::new(), uses: BTreeMap::new() }
+        Self {
+            variables,
+            used_as_credentials: BTreeSet::new(),
+            secret_names: BTreeSet::new(),
+            uses: BTreeMap::new(),
+        }
     }
 
     /// True if the name or the value of `variable`, or of one that it is made from, suggests a
     /// credential.
     pub(super) fn is_credential(&self, name: &str, variable: &Variable) -> bool {
         let is_part = |name: &String| self.variables.get(name).is_some_and(|it| suggests(name, it));
-        !variable.is_empty() && (suggests(name, variable) || variable.uses.iter().any(is_part))
+        let is_known =
+            self.secret_names.contains(name) || !self.secret_names.is_disjoint(&variable.uses);
+        !variable.is_empty()
+            && (is_known || suggests(name, variable) || variable.uses.iter().any(is_part))
     }
 
     /// Records a use of the variables of the environment among `names`.

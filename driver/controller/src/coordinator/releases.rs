@@ -45,16 +45,21 @@ impl Controller {
             (true, false) => (Kind::Rollback, source.who.as_str()),
             (false, _) => (Kind::Deploy, source.who.as_str()),
         };
+        let refresh = if matches!(edit, Edit::Variables(_)) {
+            Some(Refresh::Variables)
+        } else {
+            matches!(edit, Edit::RollingRestart { .. }).then_some(Refresh::Restart)
+        };
         let none = Origin::default();
         let file = if let Edit::File { shape, .. } = edit { shape.origin() } else { &none };
         let keys = &|old: &_, new: &_| changed_keys(old, new, file);
         decide(Deploy {
             kind,
-            refresh: matches!(edit, Edit::RollingRestart { .. }).then_some(Refresh::Restart),
+            refresh,
             reshapes: false,
             at,
             author,
-            note: &file.options.release,
+            note: edit.release_note().unwrap_or(&none.options.release),
             is_file: matches!(edit, Edit::File { .. }),
             is_reload: source.face == Frontend::File,
             is_prepared: false,

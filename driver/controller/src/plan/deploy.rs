@@ -43,6 +43,8 @@ impl StateRef<'_> {
         let mut shape = shape.at_generation(live.generation.next());
         shape.uuid = live.uuid;
         if !file.origin().options.keeps_release {
+            shape =
+                release::with_setups_repeated(live, &shape, &file.origin().options.release.values);
             shape = release::with_migrations_repeated(self.cluster, live, &shape);
         }
         shape.check().map_err(|error| invalid(&error))?;
@@ -52,7 +54,7 @@ impl StateRef<'_> {
     /// The next generation, in which an update replaces the nodes of the groups `names`.
     pub(super) fn restarted_rolling(&self, names: &[String]) -> Result<ClusterShape, Refusal> {
         let groups: Result<Vec<_>, _> = names.iter().map(|name| self.restartable(name)).collect();
-        Ok(self.shape.restarted_rolling(&groups?))
+        Ok(release::restarted(self.shape, &groups?))
     }
 
     fn restartable(&self, name: &str) -> Result<GroupId, Refusal> {

@@ -74,6 +74,7 @@ impl StateRef<'_> {
             Edit::Start { subjects } => self.with_run_state(subjects, RunStateChange::Start)?,
             Edit::Restart { subjects } => self.with_run_state(subjects, RunStateChange::Restart)?,
             Edit::RollingRestart { subjects } => self.restarted_rolling(subjects)?,
+            Edit::Variables(variables) => variables.applied_to(live),
             Edit::Run { groups } => self.run_again(groups)?,
             Edit::Remove { groups } => {
                 self.all_known(groups)?;
@@ -92,7 +93,7 @@ impl StateRef<'_> {
         self.refuse_during_move(edit, &target)?;
         let target = self.with_placement_checked(target, edit)?;
         // Other edits, and rollbacks in particular, must never be blocked by this check.
-        if matches!(edit, Edit::Counts { .. } | Edit::File { .. }) {
+        if matches!(edit, Edit::Counts { .. } | Edit::File { .. } | Edit::Variables(_)) {
             self.refuse_unsupported(&target)?;
         } else if matches!(
             edit,

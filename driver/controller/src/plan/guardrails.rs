@@ -27,6 +27,7 @@ pub(crate) const fn is_judged(edit: &Edit) -> bool {
         | Edit::Remove { .. }
         | Edit::Restore { .. }
         | Edit::RollingRestart { .. }
+        | Edit::Variables(_)
         | Edit::Orphans { .. }
         | Edit::Migrate { .. } => true,
         Edit::MoveVolume(request) => !request.is_restored,

@@ -53,6 +53,7 @@ impl StateRef<'_> {
             Edit::None
             | Edit::Counts { .. }
             | Edit::File { .. }
+            | Edit::Variables(_)
             | Edit::Down
             | Edit::Stop { .. }
             | Edit::Start { .. }

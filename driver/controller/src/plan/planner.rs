@@ -59,6 +59,7 @@ use crate::{
 };
 
 /// The inputs of one plan, captured at one moment. The records are shared with the controller.
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct PlanJob {
     cluster: ClusterState,
     secrets: Secrets,
@@ -89,6 +90,7 @@ pub struct PlanJob {
     retries: Vec<Fact>,
     /// The id of the set of secrets that the file brings, if they differ. The hash covers it.
     new_secrets: Option<String>,
+    sets_variables: bool,
     /// True for a rollback.
     goes_back: bool,
     /// The notes of a rollback to an earlier release.
@@ -277,6 +279,10 @@ impl PlanJob {
 
     /// The secrets that `plan` needs.
     fn needs(&self, plan: &LifecyclePlan) -> SecretNeeds {
+        // Its command has checked them, and stores them only once the plan is confirmed.
+        if self.sets_variables {
+            return SecretNeeds::default();
+        }
         SecretNeeds::of(plan, &self.cluster, &self.target)
     }
 
@@ -359,7 +365,7 @@ impl PlanJob {
             self.forgotten.is_empty() && self.retries.is_empty() && self.new_secrets.is_none();
         // A recovery changes its operation even if no step follows.
         view.empty &= self.recovers.is_none() && self.resources.is_empty();
-        view.empty &= self.given_up.is_empty();
+        view.empty &= self.given_up.is_empty() && !self.sets_variables;
         view.empty &= self.base.budget() == self.target.budget();
         view.empty &= self.base.supply() == self.target.supply();
         view
@@ -516,7 +522,8 @@ impl Planner {
             given_up,
             forgotten,
             retries,
-            new_secrets: options.and_then(|options| options.release.values.secrets.clone()),
+            new_secrets: edit.release_note().and_then(|note| note.values.secrets.clone()),
+            sets_variables: matches!(edit, Edit::Variables(_)),
             images: Images::new(needs, SupplyCheck::new(state.shape, &target)),
             warnings: Vec::new(),
             placed: OnceLock::new(),

@@ -41,7 +41,7 @@ impl StateRef<'_> {
     /// Refuses a deploy while another one is preparing, or if it would end a running migration.
     pub(super) fn check_turn(&self, edit: &Edit, target: &ClusterShape) -> Result<(), Refusal> {
         self.refuse_during_backup(target)?;
-        if !matches!(edit, Edit::File { .. }) {
+        if edit.release_note().is_none() {
             return Ok(());
         }
         let Some(busy) = release::busy(self.cluster, self.shape) else { return Ok(()) };
@@ -129,15 +129,27 @@ pub(super) const JOB_STAYS: &str =
 
 /// The sentences about the secrets of `group`, which goes back to `spec` of release `number`.
 pub(super) fn secrets_note(
-    _live: &ClusterShape,
-    _group: &GroupId,
+    live: &ClusterShape,
+    group: &GroupId,
     spec: &NodeSpec,
-    _number: Option<u64>,
+    number: Option<u64>,
 ) -> String {
     if spec.all_secrets().secret_env.is_empty() {
         return String::new();
     }
-    " Its secrets keep their current values.".to_owned()
+    let newer = release::newer_secrets(live, spec, number.unwrap_or(0));
+    let present = live.group(group).map_or(&spec.boot.env, |group| &group.spec.boot.env);
+    let older = spec.boot.env.iter().filter(|(name, value)| present.get(*name) != Some(value));
+    let older: Vec<_> = older.map(|(name, _)| name.as_str()).collect();
+    let note = " Its secrets keep their current values.";
+    if newer.is_empty() || older.is_empty() {
+        return note.to_owned();
+    }
+    format!(
+        "{note} Warning: this pairs the old value of {} with a secret that may be newer ({}).",
+        older.join(", "),
+        newer.join(", ")
+    )
 }
 
 /// Says what a rollback does to each group that the undone releases changed.

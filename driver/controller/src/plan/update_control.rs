@@ -31,6 +31,7 @@ pub(crate) fn pauses(edit: &Edit) -> impl Iterator<Item = Fact> + '_ {
         | Edit::Recover { .. }
         | Edit::Remove { .. }
         | Edit::RollingRestart { .. }
+        | Edit::Variables(_)
         | Edit::ClearExpiry { .. }
         | Edit::CancelDeferred
         | Edit::Hosts { .. }

@@ -7,6 +7,7 @@ use reconciler_core::{
     id::{GroupId, OperationId, ProviderName},
     orphan::OrphanAction,
     plan::DeleteVolumes,
+    release::VariablesEdit,
     volume_move::MoveRequest,
 };
 use serde::{Deserialize, Serialize};
@@ -116,6 +117,9 @@ pub struct Change {
     /// Moves a volume to another host. `edit` must then be [`Edit::None`].
     #[doc(hidden)]
     pub move_volume: Option<MoveRequest>,
+    /// Changes the run's variables. `edit` must then be [`Edit::None`].
+    #[doc(hidden)]
+    pub variables: Option<Box<VariablesEdit>>,
     #[doc(hidden)]
     pub non_exhaustive: (),
 }
@@ -145,6 +149,7 @@ impl From<Edit> for Change {
             override_maintenance: None,
             release: None,
             move_volume: None,
+            variables: None,
             non_exhaustive: (),
         }
     }
@@ -242,7 +247,14 @@ impl TryFrom<Change> for crate::Change {
 
     fn try_from(change: Change) -> Result<Self, Self::Error> {
         let Change {
-            edit, delete_volumes, fleet, override_maintenance, release, move_volume, ..
+            edit,
+            delete_volumes,
+            fleet,
+            override_maintenance,
+            release,
+            move_volume,
+            variables,
+            ..
         } = change;
         let edit = match (edit, fleet, release) {
             (edit, None, None) => edit.into(),
@@ -262,6 +274,13 @@ impl TryFrom<Change> for crate::Change {
             (crate::Edit::None, Some(request)) => crate::Edit::MoveVolume(request),
             (_, Some(_)) => {
                 return Err(refuse(RefusalKind::Invalid, "`move_volume` needs the edit `none`"));
+            }
+        };
+        let edit = match (edit, variables) {
+            (edit, None) => edit,
+            (crate::Edit::None, Some(variables)) => crate::Edit::Variables(variables),
+            (_, Some(_)) => {
+                return Err(refuse(RefusalKind::Invalid, "`variables` needs the edit `none`"));
             }
         };
         Ok(Self {
@@ -316,6 +335,7 @@ impl Change {
             }
             Internal::Orphans { action, orphans } => FleetEdit::Orphans { action, orphans }.into(),
             Internal::Migrate { group, to } => FleetEdit::Migrate { group, to }.into(),
+            Internal::Variables(edit) => Self { variables: Some(edit), ..Edit::None.into() },
             Internal::MoveVolume(request) => {
                 Self { move_volume: Some(request), ..Edit::None.into() }
             }

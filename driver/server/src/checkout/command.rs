@@ -99,6 +99,7 @@ impl Checkout {
         for (typed, direction) in &self.line.files {
             if *direction == Direction::Out {
                 fetch(server, &absolute_path(typed))?;
+                server.tell(&Request::Exported)?;
             }
         }
         Ok(code)

@@ -7,7 +7,7 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-use driver_config::delivered::{Delivered, SecretValues};
+use driver_config::delivered::Delivered;
 use executor_remote::wire::code::{ImageUpload, Parts};
 use executor_source::Store;
 use reconciler_core::{
@@ -16,7 +16,7 @@ use reconciler_core::{
     tree::CollectTree as _,
 };
 
-use super::{behind, pem, server::Server};
+use super::{behind, pem, server::Server, variables};
 use crate::{
     code,
     error::{InputError, Outcome, cannot},
@@ -82,12 +82,11 @@ pub(super) fn send(
         file.named.insert(within_project(path)?);
     }
     let named = send_named(context, &paths, server)?;
-    let mut references = code::secrets(code::specs(&file.shape));
-    visit.node_secrets = &references - &resolved.driver.secrets;
-    references.extend(resolved.driver.secrets.iter().cloned());
-    visit.secrets = SecretValues::read(references, &context.base_dir());
+    let stored = variables::read(context, resolved, &server.greeting.variables, visit)?;
     visit.file = Some(file);
     let Some(intent) = intent else { return Ok(()) };
+    visit.variables = Some(stored);
+    visit.sets.based_on.clone_from(&server.greeting.variables.id);
     if let Some(release) = send_release(front_end, context, server, intent)? {
         let (release, _paths) = pem::moved(&release, &base, &project);
         visit.release = Some(release);

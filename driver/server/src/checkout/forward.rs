@@ -27,7 +27,7 @@ use super::{
     standbys::Standbys,
 };
 use crate::{
-    error::{MoveError, Outcome, RunError},
+    error::{MoveError, Outcome, RunError, VariablesError},
     front_end::{CheckoutFrontEnd, Context, Intent, OpenRun, Purpose, RunOnServer},
     hosts::{self, Providers},
     journal::{self, Standing, came_from_path, read_json, write_json},
@@ -56,6 +56,8 @@ pub struct Checkout {
     pub(super) unreachable: RefCell<BTreeMap<Target, String>>,
     /// Set if the command has ended because it retired the server that it had found.
     pub(super) has_retired_server: Cell<bool>,
+    /// Set if it has ended because the run's variables changed while it was prepared.
+    pub(super) is_outdated: Cell<bool>,
     runtime: OnceCell<Runtime>,
 }
 
@@ -114,6 +116,7 @@ impl Checkout {
             standby: found.standby,
             unreachable: RefCell::default(),
             has_retired_server: Cell::new(false),
+            is_outdated: Cell::new(false),
             providers: found.providers,
             runtime: OnceCell::new(),
         })
@@ -141,6 +144,18 @@ impl Checkout {
 
     /// Runs the command where the run is.
     pub fn forward(&self) -> Outcome<Forwarded> {
+        loop {
+            let forwarded = self.forward_to_run()?;
+            // Each repetition follows another change that was accepted.
+            if !self.is_outdated.take()
+                || !matches!(self.line.kind, Kind::Deploy { how: Deploy::Ask { .. }, .. })
+            {
+                return Ok(forwarded);
+            }
+        }
+    }
+
+    fn forward_to_run(&self) -> Outcome<Forwarded> {
         if self.is_in_etcd {
             return self.forward_to_leader();
         }
@@ -227,12 +242,24 @@ impl Checkout {
 
     /// Loads the file of the run that `server` has or is to get.
     fn open(&self, server: &Server, purpose: Purpose) -> Outcome<Context> {
+        if let (Purpose::Apply(flags), Some(by_hand)) = (purpose, &server.greeting.variables.lost)
+            && !flags.force
+        {
+            return Err(VariablesError::Lost { by_hand: by_hand.clone() }.into());
+        }
         self.front_end.open_on_server(self.run_of(server)?, purpose)
     }
 
     fn run_of(&self, server: &Server) -> Outcome<RunOnServer> {
         let live = server.greeting.live.clone();
-        Ok(RunOnServer { uuid: self.uuid_on(server)?, live, cache: self.paths.dir().to_owned() })
+        let dir = absolute_path(&self.file).with_file_name("");
+        let variables = super::variables::owned(&server.greeting.variables, &dir);
+        Ok(RunOnServer {
+            variables,
+            uuid: self.uuid_on(server)?,
+            live,
+            cache: self.paths.dir().to_owned(),
+        })
     }
 
     /// Like [`Self::open`], for the verbs that work with an invalid file too.
@@ -486,6 +513,16 @@ impl Checkout {
         }
         if matches!(to, Location::Here) && self.declared.is_none() {
             return Err(MoveError::NeedsUuid { uuid: fleet.uuid }.into());
+        }
+        if let Location::On(old) = &mut from {
+            let known = std::mem::take(&mut old.greeting.variables);
+            let by_hand: Vec<_> =
+                known.stored.values.only_by_hand().into_keys().map(str::to_owned).collect();
+            match &mut to {
+                Location::On(new) => new.greeting.variables = known,
+                Location::Here if by_hand.is_empty() => {}
+                Location::Here => return Err(VariablesError::NotInFiles(by_hand).into()),
+            }
         }
         self.confirm_move(&mut from, &to, is_confirmed)?;
         let moved = self.prepare_and_transfer(context, &mut from, &mut to, intent, fleet);

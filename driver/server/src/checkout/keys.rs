@@ -80,8 +80,9 @@ impl Fleet<'_> {
 
     /// Ends a visit, and removes the keys and the copies of the journal that are no longer needed.
     pub(super) fn finish(&self, server: &mut Server) -> Outcome<Ending> {
-        let Finished { has_run, is_committed, public_key, mut changes } =
+        let Finished { has_run, is_committed, is_outdated, public_key, mut changes } =
             server.ask(&Request::Finish)?;
+        self.checkout.is_outdated.set(is_outdated);
         let ending = Ending { has_run, is_committed };
         if has_run && is_committed {
             let unfinished = self.retire_old_servers(server, &changes.sweep)?;

@@ -12,6 +12,8 @@ pub struct CommandLine {
     pub reads_input: bool,
     /// True if it reads or restores volumes, which may exist before the first `up`.
     pub uses_volumes: bool,
+    /// True if it may change the run's variables.
+    pub sets_variables: bool,
 }
 
 /// Whether a command reads a file or creates it.

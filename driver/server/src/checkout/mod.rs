@@ -14,6 +14,7 @@ mod probe;
 mod recovery;
 mod server;
 mod standbys;
+mod variables;
 
 pub(crate) use command::on_server;
 pub use forward::{Checkout, Forwarded, Selection};

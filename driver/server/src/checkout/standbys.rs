@@ -141,8 +141,8 @@ impl<'a> Standbys<'a> {
         if declared.is_empty() && self.recorded.is_empty() {
             return Ok(());
         }
-        let Forecast { restarts_driver, secrets } = leader.ask(&Request::Foresee)?;
-        let secrets = secrets.map(Request::PutSecrets);
+        let Forecast { restarts_driver, sets } = leader.ask(&Request::Foresee)?;
+        let sets = Request::PutSets(sets);
         let store = Store::of(self.checkout.paths.dir());
         let new = || release.into_iter().flat_map(ClusterShape::groups).map(|group| &*group.spec);
         let ids = code::snapshots(new().chain(leader.greeting.live.iter().flat_map(code::specs)));
@@ -151,7 +151,7 @@ impl<'a> Standbys<'a> {
         self.each(&declared, |standby| {
             send_code(front_end, standby, &store, &ids)?;
             images.iter().try_for_each(|image| send_image(front_end, standby, &store, image))?;
-            secrets.iter().try_for_each(|request| standby.tell(request))
+            standby.tell(&sets)
         });
         if restarts_driver {
             self.tell_all(leader, &Request::Pause);
@@ -181,8 +181,10 @@ impl<'a> Standbys<'a> {
     ) -> Outcome {
         let wanted = match &self.declared {
             Some(declared) if is_committed => declared.clone(),
-            // A command other than `up` may have started the run again.
-            Some(_) | None if self.was_down => self.recorded.clone(),
+            // A command other than `up` may have started the run again, or changed its variables.
+            Some(_) | None if self.was_down || self.checkout.line.sets_variables => {
+                self.recorded.clone()
+            }
             Some(_) | None => return Ok(()),
         };
         if wanted.is_empty() && self.recorded.is_empty() {

@@ -81,7 +81,8 @@ impl Server<'_> {
         }
         self.key_cleanup = Cleanup::Revoking(changes.revoke.clone());
         let public_key = self.with_access(|access| Ok(access.public_key()))?;
-        Ok(Finished { has_run, is_committed, public_key, changes })
+        let is_outdated = self.dir.join(super::variables::OUTDATED).exists();
+        Ok(Finished { has_run, is_committed, is_outdated, public_key, changes })
     }
 
     fn is_active(&self) -> Outcome<bool> {

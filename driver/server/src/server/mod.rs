@@ -10,7 +10,9 @@ mod recovery;
 mod secrets;
 mod serve;
 mod standby;
+mod variables;
 mod visit;
 
 pub use serve::serve;
+pub use variables::{Assignment, VariablesChange};
 pub use visit::RunningVisit;

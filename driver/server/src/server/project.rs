@@ -8,9 +8,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use driver_config::delivered::SecretValues;
+use driver_config::delivered::OFFERED;
 use driver_controller::Options;
 use executor_source::{Store, id_of};
+use executor_util::atomic_file::write_private;
 use executor_volume::create_private_dir;
 use reconciler_core::desired::{ClusterShape, NodeSpec};
 use tracing::debug;
@@ -40,6 +41,13 @@ pub(super) fn check_env_files(home: &Home, visit: &Visit) -> Outcome {
         }
     };
     let Some((file, lost)) = sent.lost_variables(&earlier) else { return Ok(()) };
+    if visit
+        .variables
+        .as_ref()
+        .is_some_and(|stored| stored.values.has_file(&file.to_string_lossy()))
+    {
+        return Ok(());
+    }
     let variables = lost.into_iter().map(str::to_owned).collect();
     Err(RunError::MissingEnvFile { file: file.to_owned(), variables }.into())
 }
@@ -54,23 +62,17 @@ pub(super) fn commit(dir: &Path, visit: &Visit) -> Outcome {
     let shapes = live.as_deref().into_iter().chain(&visit.release);
     let needed: Vec<&NodeSpec> = shapes.flat_map(code::specs).collect();
     super::secrets::settle(&home)?;
+    super::secrets::prune(&home)?;
     let write = || {
         fs::write(dir.join(COMMITTED), "")?;
         let mut secrets = home.secrets();
         secrets.update(&visit.immediate_secrets(&secrets));
-        let in_use = live.as_ref().map(|shape| &shape.origin().releases.values);
-        SecretValues::remove_sets(&project, |id| {
-            in_use.is_none_or(|values| values.sets().any(|used| used == id))
-        })?;
-        if let Some(id) = visit
-            .release
-            .as_ref()
-            .and_then(|shape| shape.origin().options.release.values.secrets.as_ref())
-        {
-            visit.staged.keep_as_set(&project, id)?;
+        visit.sets.keep_in(&project)?;
+        if let Some(stored) = &visit.variables {
+            write_private(&project.join(OFFERED), &stored.to_bytes())?;
         }
         // A rollback needs those of earlier releases.
-        let mut used = code::secrets(needed.iter().copied());
+        let mut used = live.as_deref().map(code::all_secrets).unwrap_or_default();
         used.extend(visit.secrets.references().cloned());
         secrets.retain(|reference| live.is_none() || used.contains(reference));
         secrets.keep_in(&project)?;

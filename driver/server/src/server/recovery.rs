@@ -90,6 +90,13 @@ impl Server<'_> {
                     }
                 }
                 Step::RemoveSecrets => {
+                    if let Some(path) = super::variables::rescue(&self.home)? {
+                        self.front_end.note(&format!(
+                            "warning: {} on {} keeps the values of `env set` that only that server had",
+                            path.display(),
+                            journal::host_name()
+                        ));
+                    }
                     self.remove_secrets()?;
                     if_found(fs::remove_dir_all(self.home.ssh()))
                         .map_err(cannot("remove the run's SSH key"))?;
@@ -110,6 +117,7 @@ impl Server<'_> {
         for name in keys.keys() {
             journal::remove(&state.dir().join(name))?;
         }
+        super::variables::remove(&self.home)?;
         SecretValues::remove_from(&self.home.project()).map_err(cannot("remove the secrets"))
     }
 }

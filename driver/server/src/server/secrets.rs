@@ -5,37 +5,44 @@
 
 use std::{fs::File, io::Read};
 
-use driver_config::delivered::SecretValues;
-use reconciler_core::desired::{ClusterShape, GroupKind, SecretRef};
-
-use super::home::Home;
-use crate::{
-    error::{Outcome, cannot},
-    front_end::ServerFrontEnd,
-    journal::{live_shape, read_json, write_json},
-    visit::Visit,
+use driver_config::delivered::{SALT, SecretValues, set_path};
+use reconciler_core::{
+    desired::{ClusterShape, GroupKind, SecretRef},
+    release::Values,
 };
 
-/// Keeps the id of a set from revealing its values.
-pub(super) const SALT: &str = "salt.json";
+use super::{home::Home, variables};
+use crate::{
+    code,
+    error::{Outcome, cannot},
+    front_end::ServerFrontEnd,
+    journal::{self, live_shape, read_json, write_json},
+    visit::{NewSets, Visit},
+};
 
 /// The values of the last deploy that succeeded.
-fn current(home: &Home) -> Outcome<SecretValues> {
+pub(super) fn current(home: &Home) -> Outcome<SecretValues> {
     let mut values = home.secrets();
-    if let Some(shape) = live_shape(home.state().dir())
-        && let Some(id) = &shape.origin().releases.values.current.secrets
-        && let Some(mut set) =
-            SecretValues::set_in(&home.project(), id).map_err(cannot("read the secrets"))?
-    {
-        set.retain(|secret| values.has(secret));
+    if let Some(shape) = live_shape(home.state().dir()) {
+        let mut set = set_of(home, &shape.origin().releases.values.current)?;
+        let needed = code::all_secrets(&shape);
+        set.retain(|secret| values.has(secret) || needed.contains(secret));
         values.update(&set);
     }
     Ok(values)
 }
 
+fn set_of(home: &Home, values: &Values) -> Outcome<SecretValues> {
+    let Some(id) = &values.secrets else { return Ok(SecretValues::default()) };
+    Ok(SecretValues::set_in(&home.project(), id)
+        .map_err(cannot("read the secrets"))?
+        .unwrap_or_default())
+}
+
 /// Copies the current set to the file that a move and earlier versions read. The caller holds the lock
 /// of the home.
 pub(super) fn settle(home: &Home) -> Outcome {
+    variables::settle(home)?;
     let values = current(home)?;
     if values.differing(&home.secrets()).next().is_none() {
         return Ok(());
@@ -43,24 +50,68 @@ pub(super) fn settle(home: &Home) -> Outcome {
     values.keep_in(&home.project()).map_err(cannot("keep the secrets"))
 }
 
-/// Gives the release of `visit` a set of secrets if any differ, and adds the notes about them.
+/// Gives the release of `visit` its variables, and a set of secrets if any differ. Adds the notes about those.
 pub(super) fn stage(front_end: &dyn ServerFrontEnd, home: &Home, visit: &mut Visit) -> Outcome {
-    let mut values = current(home)?;
-    visit.notes.extend(notes(front_end, home, visit, &values));
+    visit.notes.extend(notes(front_end, home, visit, &current(home)?));
     let Some(release) = &mut visit.release else { return Ok(()) };
-    if visit.secrets.differing(&values).next().is_none() {
-        return Ok(());
-    }
-    values.update(&visit.secrets);
     let mut origin = release.origin().clone();
-    origin.options.release.values.secrets = Some(values.id(&salt(home)?));
+    let values = &mut origin.options.release.values;
+    let belongs = |secret: &SecretRef| {
+        visit.node_secrets.contains(secret) || visit.secrets.references().all(|sent| sent != secret)
+    };
+    visit.staged = stage_set(home, &visit.secrets, belongs, values, &mut visit.sets)?;
+    if let Some(stored) = &visit.variables {
+        variables::stage(home, stored, values, &mut visit.sets)?;
+    }
     *release = release.with_origin(origin);
-    visit.staged = values.clone();
-    visit.staged.retain(|secret| visit.node_secrets.contains(secret) && values.has(secret));
     Ok(())
 }
 
-fn salt(home: &Home) -> Outcome<[u8; 32]> {
+/// Makes a set of the newest secrets with those that are `offered`, unless it would be the current one.
+/// It has those that `belongs` to a release. Names it in `values`, and returns it.
+pub(super) fn stage_set(
+    home: &Home,
+    offered: &SecretValues,
+    belongs: impl Fn(&SecretRef) -> bool,
+    values: &mut Values,
+    sets: &mut NewSets,
+) -> Outcome<SecretValues> {
+    let live = live_shape(home.state().dir());
+    let in_use =
+        live.as_ref().map(|live| live.origin().releases.values.clone()).unwrap_or_default();
+    let current = current(home)?;
+    // A deploy that supersedes a rotation must carry it on.
+    let mut newest = current.clone();
+    newest.update(&set_of(home, in_use.newest())?);
+    let mut set = newest.clone();
+    set.update(offered);
+    let changed = set.differing(&current).chain(set.differing(&newest));
+    values.rotated =
+        changed.filter(|secret| newest.has(secret) && belongs(secret)).cloned().collect();
+    // Standbys cannot fall back to the values outside the sets.
+    let is_missing =
+        in_use.current.secrets.is_some_and(|id| !set_path(&home.project(), &id).exists());
+    if set.differing(&current).next().is_none()
+        && !(is_missing && journal::is_in_etcd(&home.state()))
+    {
+        return Ok(SecretValues::default());
+    }
+    let mut needed = live.as_deref().map(code::all_secrets).unwrap_or_default();
+    needed.extend(offered.references().cloned());
+    needed.retain(|secret| belongs(secret) && set.has(secret));
+    set.retain(|secret| needed.contains(secret));
+    values.secrets = Some(sets.add(&set.to_bytes(), &salt(home)?));
+    Ok(set)
+}
+
+/// Removes the sets that the journal does not name. The caller holds the lock of the home.
+pub(super) fn prune(home: &Home) -> Outcome {
+    let Some(live) = live_shape(home.state().dir()) else { return Ok(()) };
+    let is_needed = |id: &str| live.origin().releases.values.files().any(|used| used == id);
+    SecretValues::remove_sets(&home.project(), is_needed).map_err(cannot("remove old secrets"))
+}
+
+pub(super) fn salt(home: &Home) -> Outcome<[u8; 32]> {
     let _lock = home.lock()?;
     let path = home.dir.join(SALT);
     if let Some(salt) = read_json(&path)? {
@@ -135,6 +186,7 @@ fn unchanged_services_using(home: &Home, visit: &Visit, secrets: &[&SecretRef]) 
                 live.spec.written_digest() == group.spec.written_digest()
                     && live.spec.source() == group.spec.source()
             })
+            && !group.spec.setup_secrets().any(|secret| secrets.contains(&secret))
             && group.spec.all_secrets().secret_env.values().any(|secret| secrets.contains(&secret))
     });
     groups.map(|group| group.group.to_string()).collect()

@@ -25,7 +25,7 @@ use super::{
     home::{Home, discard_dir},
     images,
     project::{self, COMMITTED, NAMED},
-    secrets,
+    secrets, variables,
     visit::{self, VISIT},
 };
 use crate::{
@@ -34,7 +34,9 @@ use crate::{
     front_end::{Context, Control, ServerFrontEnd},
     hosts,
     journal::{self, Place, Standing, read_json, write_json},
-    messages::{Greeting, Hello, NamedFile, OutputFile, Parcel, Request, Role, WantedFiles},
+    messages::{
+        Greeting, Hello, KnownVariables, NamedFile, OutputFile, Parcel, Request, Role, WantedFiles,
+    },
     visit::{Visit, moved_path},
     wire::{Call, Wire, new_runtime},
 };
@@ -206,7 +208,8 @@ impl Server<'_> {
             Request::Stop => self.stop_driver(),
             Request::Start => self.start_driver(),
             Request::Foresee => call.send(&self.foresee()?),
-            Request::PutSecrets(staged) => self.keep_secrets(&staged),
+            Request::PutSets(sets) => self.keep_sets(&sets),
+            Request::Exported => variables::note_exported(&self.home, &self.dir),
             Request::SetDrivers(places) => write_json(&self.home.drivers(), &places),
             Request::DropKey => self.drop_key(),
             Request::ListShared => call.send(&self.shared_files()?),
@@ -239,7 +242,21 @@ impl Server<'_> {
         let live = journal::live_shape(state.dir()).as_deref().cloned();
         let is_down = journal::is_down(&state);
         let is_locked_out = is_down && standing.is_home();
+        // Only a deploy needs them, and it refuses to go on without.
+        let variables = variables::load(&self.home, live.as_ref()).unwrap_or_else(|failure| {
+            self.front_end.note(&format!("warning: {}", failure.message));
+            let newest = live
+                .as_ref()
+                .map(|live| live.origin().releases.values.newest().clone())
+                .unwrap_or_default();
+            KnownVariables {
+                id: newest.variables,
+                lost: Some(newest.set_by_hand),
+                ..KnownVariables::default()
+            }
+        });
         Ok(Greeting {
+            variables,
             id: journal::id(&self.home.dir),
             new_uuid: self.front_end.new_uuid(&self.hello.run, &journal::host_name(), &state),
             has_file: file.is_some(),
@@ -371,9 +388,13 @@ impl Server<'_> {
             return Ok(());
         }
         self.follow_journal()?;
-        if is_committed {
+        if is_committed || self.dir.join(visit::HAS_SETS).exists() {
             let _lock = self.home.lock()?;
             secrets::settle(&self.home)?;
+            // Another visit may have written a set that the journal is about to name.
+            if self.home.other_visits(&self.dir).is_empty() {
+                secrets::prune(&self.home)?;
+            }
         }
         let is_down = journal::is_down(&state);
         if moved_path(&state).exists() || !(is_committed || is_down || self.was_down) {
@@ -407,7 +428,9 @@ impl Server<'_> {
         let _lock = self.home.lock_for_move(&self.dir)?;
         secrets::settle(&self.home)?;
         let backup = self.dir.join(BACKUP);
-        let parcel = self.runtime.block_on(journal::leave(&self.context()?, to, &backup))?;
+        let mut parcel = self.runtime.block_on(journal::leave(&self.context()?, to, &backup))?;
+        let live = journal::live_shape(self.home.state().dir());
+        parcel.variables = Some(variables::load(&self.home, live.as_deref())?.stored);
         builds::forget(&self.home)?;
         call.send(&parcel)?;
         call.send_file(&backup)
@@ -433,6 +456,9 @@ impl Server<'_> {
             return Err(MoveError::StartedAtDestination.into());
         }
         parcel.secrets.keep_in(&self.home.project()).map_err(cannot("keep the secrets"))?;
+        if let Some(stored) = &parcel.variables {
+            variables::keep(&self.home, stored)?;
+        }
         // The driver needs the file and the secrets, even if their plan is declined afterwards.
         if let Some(visit) = &self.visit {
             project::commit(&self.dir, visit)?;

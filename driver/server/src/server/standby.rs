@@ -11,18 +11,13 @@ use std::{
 };
 
 use checkpoint::etcd;
-use driver_config::delivered::{Delivered, SecretValues};
+use driver_config::delivered::{Delivered, SALT, SecretValues};
 use executor_util::atomic_file::{self, if_found};
 use executor_volume::create_private_dir;
-use reconciler_core::{
-    desired::{ClusterShape, NodeSpec},
-    id::RevisionDigest,
-    tree::CollectTree as _,
-};
+use reconciler_core::{desired::NodeSpec, id::RevisionDigest, tree::CollectTree as _};
 
 use super::{
     builds, project,
-    secrets::SALT,
     serve::{Server, has_same, mode_of},
 };
 use crate::{
@@ -30,8 +25,8 @@ use crate::{
     error::{Outcome, cannot},
     front_end::Control,
     journal,
-    messages::{Forecast, NamedFile, StagedSecrets, WantedFiles},
-    visit::moved_path,
+    messages::{Forecast, NamedFile, WantedFiles},
+    visit::{NewSets, moved_path},
     wire::Call,
 };
 
@@ -83,7 +78,7 @@ impl Server<'_> {
 
     pub(super) fn foresee(&self) -> Outcome<Forecast> {
         let Some(visit) = &self.visit else {
-            return Ok(Forecast { restarts_driver: false, secrets: None });
+            return Ok(Forecast { restarts_driver: false, sets: NewSets::default() });
         };
         let startup = |file: &Delivered| file.startup.clone();
         let kept = self.home.secrets();
@@ -91,16 +86,12 @@ impl Server<'_> {
             || visit.has_new_access
             || self.home.delivered()?.as_ref().map(startup) != visit.file.as_ref().map(startup)
             || visit.immediate_secrets(&kept).differing(&kept).next().is_some();
-        let origin = visit.release.as_ref().map(ClusterShape::origin);
-        let id = origin.and_then(|origin| origin.options.release.values.secrets.clone());
-        let secrets = id.map(|id| StagedSecrets { id, values: visit.staged.clone() });
-        Ok(Forecast { restarts_driver, secrets })
+        Ok(Forecast { restarts_driver, sets: visit.sets.clone() })
     }
 
-    pub(super) fn keep_secrets(&self, staged: &StagedSecrets) -> Outcome {
+    pub(super) fn keep_sets(&self, sets: &NewSets) -> Outcome {
         let _lock = self.home.lock()?;
-        let kept = staged.values.keep_as_set(&self.home.project(), &staged.id);
-        kept.map_err(cannot("keep the secrets"))
+        sets.keep_in(&self.home.project()).map_err(cannot("keep the secrets"))
     }
 
     pub(super) fn shared_files(&self) -> Outcome<Vec<NamedFile>> {

@@ -1,6 +1,7 @@
 //! The process that runs a person's command line on the server.
 
 use std::{
+    collections::BTreeMap,
     env,
     fs::{self, File},
     io::{self, Write as _},
@@ -8,6 +9,7 @@ use std::{
 };
 
 use checkpoint::local::{make_dir, paths::StatePaths};
+use driver_config::run_variables::Listed;
 use driver_controller::Options;
 use rustix::process::{Pid, Signal, kill_process};
 use tracing::debug;
@@ -16,16 +18,19 @@ use super::{
     builds,
     home::{Home, is_locked},
     project, secrets,
+    variables::{self, Assignment, EXPORTED, OUTDATED, VariablesChange},
 };
 use crate::{
     error::{MoveError, Outcome, ServerError, cannot},
     failure::{Exit, Failure, chain},
-    journal::read_json,
-    visit::{Visit, moved_path},
+    journal::{self, live_shape, read_json, write_json},
+    visit::{NewSets, Visit, moved_path},
 };
 
 /// The file of a visit's directory with its [`Visit`].
 pub(super) const VISIT: &str = "visit.json";
+/// Exists once `env` has stored sets.
+pub(super) const HAS_SETS: &str = "has-sets";
 /// Has the process ID of the command, and is locked while that runs.
 const PID: &str = "pid";
 
@@ -68,6 +73,42 @@ impl RunningVisit {
         super::images::restore(&self.dir);
     }
 
+    pub fn variables(&self) -> Outcome<Vec<Listed>> {
+        variables::list(&self.home)
+    }
+
+    /// The variables of `env set` that are in no env file, and that nobody has exported.
+    pub fn unexported_variables(&self) -> Outcome<Vec<String>> {
+        variables::unexported(&self.home)
+    }
+
+    /// Gives `write` an env file with all variables.
+    pub fn export_variables(&self, write: impl FnOnce(&str) -> Outcome) -> Outcome {
+        let (text, digests) = variables::export(&self.home)?;
+        write(&text)?;
+        write_json(&self.dir.join(EXPORTED), &digests)
+    }
+
+    pub fn prepare_variables(
+        &self,
+        assignments: &BTreeMap<String, Assignment>,
+    ) -> Outcome<VariablesChange> {
+        journal::remove(&self.dir.join(OUTDATED))?;
+        variables::prepare(&self.home, assignments)
+    }
+
+    /// True if the run's variables have changed since `sets` were made. The checkout then starts again.
+    pub fn is_outdated(&self, sets: &NewSets) -> Outcome<bool> {
+        let live = live_shape(self.state().dir());
+        let newest = live.and_then(|live| live.origin().releases.values.newest().variables.clone());
+        let is_outdated =
+            newest != sets.based_on && newest.is_none_or(|id| !sets.contents.contains_key(&id));
+        if is_outdated {
+            write_json(&self.dir.join(OUTDATED), &true)?;
+        }
+        Ok(is_outdated)
+    }
+
     /// Keeps other commands from changing the project or the driver. The methods below need it.
     pub fn lock(&self) -> Outcome<File> {
         self.home.lock()
@@ -90,6 +131,15 @@ impl RunningVisit {
         project::commit(&self.dir, visit)?;
         project::unpack_boot_files(&self.dir, visit, options)?;
         make_dir(options.paths.dir()).map_err(|error| Failure::new(Exit::Journal, chain(&error)))
+    }
+
+    /// Stores the sets of `env`, once its plan is confirmed.
+    pub fn commit_variables(&self, sets: &NewSets) -> Outcome {
+        if moved_path(&self.state()).exists() {
+            return Err(MoveError::UnderWay.into());
+        }
+        write_json(&self.dir.join(HAS_SETS), &true)?;
+        sets.keep_in(&self.home.project()).map_err(cannot("keep the variables"))
     }
 
     /// A driver of a release up to 0.1.2 knows no sets of secrets, so all its nodes get the new

@@ -6,7 +6,9 @@ use std::{
     path::Path,
 };
 
+use reconciler_model::{desired::is_variable_name, redact::is_secret_key};
 use rustix::fs::{Mode, OFlags};
+use serde::{Deserialize, Serialize};
 
 /// The maximum size of an env file.
 const BYTES_MAX: u64 = 1 << 20;
@@ -33,7 +35,8 @@ pub enum EnvFileError {
 }
 
 /// How the values of an env file are read.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub enum EnvFormat {
     /// Only `${NAME}` is a variable, and it must be set.
     #[default]
@@ -48,11 +51,81 @@ pub enum EnvFormat {
 }
 
 /// One variable of a file.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(test, derive(Debug))]
 pub(super) struct Entry {
     pub(super) name: String,
     /// The value before expansion. `None` for a bare name, which takes the value that it has.
     pub(super) template: Option<String>,
+}
+
+impl Entry {
+    pub(super) fn literal(name: &str, value: &str) -> Self {
+        Self { name: name.to_owned(), template: Some(value.replace('$', "$$")) }
+    }
+
+    /// The template in the syntax of [`EnvFormat::Strict`].
+    pub(super) fn template_as(&self, format: EnvFormat) -> Option<String> {
+        match format {
+            EnvFormat::Strict | EnvFormat::Raw => self.template.clone(),
+            EnvFormat::Compose | EnvFormat::ComposeService => {
+                self.template.as_deref().map(with_defaults)
+            }
+        }
+    }
+}
+
+/// The line that gives `name` exactly this value, in any format but the raw one.
+#[doc(hidden)]
+pub fn line_of(name: &str, value: &str) -> String {
+    if value.chars().all(|c| c.is_ascii_alphanumeric() || "_-.,:/@+=%".contains(c)) {
+        return format!("{name}={value}");
+    }
+    if !value.contains(['\'', '\\', '\n', '\r']) {
+        return format!("{name}='{value}'");
+    }
+    let pairs = [("\\", "\\\\"), ("\"", "\\\""), ("$", "\\$"), ("\n", "\\n"), ("\r", "\\r")];
+    let escaped = pairs.iter().fold(value.to_owned(), |text, (from, to)| text.replace(from, to));
+    format!("{name}=\"{escaped}\"")
+}
+
+/// The variables of the file whose values are not what they seem, each with the reason.
+#[doc(hidden)]
+pub fn changed_on_reading(
+    path: &Path,
+    format: EnvFormat,
+    is_set: impl Fn(&str) -> bool,
+) -> Vec<(String, &'static str)> {
+    let mut found = Vec::new();
+    // Its reader reports a file that cannot be read.
+    let text =
+        if format == EnvFormat::Raw { String::new() } else { text_of(path).unwrap_or_default() };
+    for line in text.trim_start_matches('\u{feff}').lines() {
+        let Ok((Entry { name, template: Some(template) }, _)) = entry(line.trim_start()) else {
+            continue;
+        };
+        let written = line.split_once(['=', ':']).map_or("", |(_, value)| value.trim());
+        let names = template.split("$$").flat_map(|part| part.split('$').skip(1));
+        let mut names = names
+            .filter_map(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next());
+        let comment =
+            written.strip_prefix(&template).and_then(|rest| rest.trim_start().strip_prefix('#'));
+        if written.starts_with('\'') {
+            continue;
+        }
+        if written.contains("$$") && template.contains("$$") {
+            found.push((name, "`$$` becomes `$`"));
+        } else if format != EnvFormat::Strict
+            && names.any(|name| is_variable_name(name) && !is_set(name))
+        {
+            found.push((name, "the word after `$` is dropped, as a variable that is not set"));
+        } else if comment.is_some_and(|text| !text.is_empty() && !text.contains(BLANKS))
+            && is_secret_key(&name)
+        {
+            found.push((name, "the text from `#` on is dropped, as a comment"));
+        }
+    }
+    found
 }
 
 /// With `is_tolerant`, a malformed line is no error, and spoils only the variable that it names.
@@ -61,6 +134,14 @@ pub(super) fn read(
     format: EnvFormat,
     is_tolerant: bool,
 ) -> Result<Vec<Entry>, EnvFileError> {
+    let text = text_of(path)?;
+    if format == EnvFormat::Raw {
+        return Ok(parse_raw(&text));
+    }
+    parse(&if is_tolerant { without_malformed_lines(&text) } else { text })
+}
+
+fn text_of(path: &Path) -> Result<String, EnvFileError> {
     // Without `NONBLOCK`, opening a FIFO that has no writer would block forever.
     let flags = OFlags::RDONLY | OFlags::CLOEXEC | OFlags::NOCTTY | OFlags::NONBLOCK;
     let file = File::from(rustix::fs::open(path, flags, Mode::empty()).map_err(io::Error::from)?);
@@ -72,20 +153,7 @@ pub(super) fn read(
         return Err(io::Error::other("it is larger than 1 MiB").into());
     }
     let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
-    let text = text.ok_or_else(|| io::Error::other("it is not UTF-8 text"))?;
-    let text =
-        if is_tolerant && format != EnvFormat::Raw { without_malformed_lines(&text) } else { text };
-    match format {
-        EnvFormat::Strict => parse(&text),
-        EnvFormat::Compose | EnvFormat::ComposeService => {
-            let lenient = |entry: Entry| Entry {
-                template: entry.template.as_deref().map(with_defaults),
-                ..entry
-            };
-            Ok(parse(&text)?.into_iter().map(lenient).collect())
-        }
-        EnvFormat::Raw => Ok(parse_raw(&text)),
-    }
+    Ok(text.ok_or_else(|| io::Error::other("it is not UTF-8 text"))?)
 }
 
 /// Rewrites `$NAME` and `${NAME}` to `${NAME-}`.
@@ -115,9 +183,7 @@ fn with_defaults(template: &str) -> String {
 fn parse_raw(text: &str) -> Vec<Entry> {
     let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim_start);
     let entry = |line: &str| match line.split_once('=') {
-        Some((name, value)) => {
-            Entry { name: name.to_owned(), template: Some(value.replace('$', "$$")) }
-        }
+        Some((name, value)) => Entry::literal(name, value),
         None => Entry { name: line.trim_end().to_owned(), template: None },
     };
     lines.filter(|line| !line.is_empty() && !line.starts_with('#')).map(entry).collect()
@@ -265,6 +331,31 @@ mod tests {
     fn a_malformed_line_spoils_only_its_own_variable() {
         let text = without_malformed_lines("A=1\r\n<<<<<<< HEAD\nB=2\nexport B=\"open\nC=3");
         assert_eq!(text, "A=1\n\nB=2\nB=${\nC=3");
+    }
+
+    #[test]
+    fn an_exported_line_gives_the_value_back() {
+        for value in ["", "a=b", "a b #c", "p$$w${X}", "it's \"\\n\"\r\n$HOME\\", " é\t"] {
+            assert_eq!(parse(&line_of("A", value)).unwrap(), [Entry::literal("A", value)]);
+        }
+    }
+
+    #[test]
+    fn values_that_change_on_reading_are_found() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let text = "A=p$$w\nB=\"p$$w\"\nC='p$$w'\nD=p$word\nE=$SET/x\nF=\"\\$5\"\nPASSWORD=a #1b\nG=1 # $$ note\n";
+        std::fs::write(&file, text).unwrap();
+        for (format, names) in [
+            (EnvFormat::Strict, "A B PASSWORD"),
+            (EnvFormat::Compose, "A B D PASSWORD"),
+            (EnvFormat::Raw, ""),
+        ] {
+            let found = changed_on_reading(file.path(), format, |name| name == "SET");
+            assert_eq!(
+                found.into_iter().map(|(name, _)| name).collect::<Vec<_>>().join(" "),
+                names
+            );
+        }
     }
 
     #[test]

@@ -4,10 +4,13 @@
 
 mod env_file;
 mod expand;
+mod owned;
 mod reference;
 mod set;
 
-pub use env_file::{EnvFileError, EnvFormat};
+pub use env_file::{EnvFileError, EnvFormat, changed_on_reading, line_of};
 pub use expand::{ExpandError, Piece, expand};
+#[doc(hidden)]
+pub use owned::{CheckoutId, OwnedVariables, RunVariables};
 pub use reference::EnvReference;
-pub use set::{Variable, Variables};
+pub use set::{Variable, Variables, names_in};

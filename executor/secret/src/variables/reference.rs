@@ -3,9 +3,9 @@
 //! A reference names its files, so every program that has a node's spec can read its secrets, also
 //! after a rollback to a revision that was loaded with other files.
 
-use std::{fmt, path::Path};
+use std::{fmt, path::Path, sync::Arc};
 
-use super::{env_file::EnvFormat, set::Variables};
+use super::{env_file::EnvFormat, owned::OwnedVariables, set::Variables};
 
 /// The mark before a file that is not in the default format. A `%` in a path is escaped.
 const MARKS: [(&str, EnvFormat); 3] =
@@ -38,6 +38,40 @@ impl EnvReference {
         Self::parse(text).into_iter().flat_map(|it| it.files).map(|(file, _)| file).collect()
     }
 
+    /// The variable that the text after `env:` names.
+    #[doc(hidden)]
+    pub fn name_of(text: &str) -> &str {
+        text.split_once(['@', '#']).map_or(text, |(name, _)| name)
+    }
+
+    /// Reads the text after `env:` with the variables of a run. `None` if it is a variable of the shell.
+    #[doc(hidden)]
+    pub fn read_owned(
+        text: &str,
+        base_dir: &Path,
+        owner: &Arc<OwnedVariables>,
+    ) -> Option<Result<String, String>> {
+        let environment = match owner.checkout {
+            Some(_) => Variables::of_process().collect(),
+            None => owner.run.environment.clone(),
+        };
+        let variables = Variables::new(environment).owned_by(Some(owner));
+        let value = if let Some(value) = owner.run.by_hand.get(Self::name_of(text)) {
+            Ok(Some(value.clone()))
+        } else {
+            let reference = Self::parse(text)?;
+            if reference.environment_wins && variables.in_environment(&reference.name).is_some() {
+                return None;
+            }
+            reference.read_from(variables, base_dir)
+        };
+        Some(
+            value.and_then(|value| {
+                crate::source::of_variable(value).map_err(|error| error.to_string())
+            }),
+        )
+    }
+
     /// Parses a reference that names files.
     pub(crate) fn parse(text: &str) -> Option<Self> {
         let (name, files) = text.split_once(['@', '#'])?;
@@ -62,6 +96,14 @@ impl EnvReference {
     fn read_with(&self, base_dir: &Path, is_tolerant: bool) -> Result<Option<String>, String> {
         let mut variables = Variables::new(Variables::of_process());
         variables.is_tolerant = is_tolerant;
+        self.read_from(variables, base_dir)
+    }
+
+    fn read_from(
+        &self,
+        mut variables: Variables,
+        base_dir: &Path,
+    ) -> Result<Option<String>, String> {
         let overridden = variables.in_environment(&self.name).filter(|_| self.environment_wins);
         if let Some(variable) = overridden {
             return variable.value.clone().map(Some);

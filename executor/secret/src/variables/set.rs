@@ -12,6 +12,7 @@ use reconciler_model::{release::KeptVariable, tree::CollectTree as _};
 use super::{
     env_file::{self, EnvFileError, EnvFormat},
     expand::{Piece, expand},
+    owned::OwnedVariables,
 };
 
 /// The most text that the env files may expand to. It stops values that double on every line.
@@ -42,6 +43,13 @@ impl Variable {
     }
 }
 
+/// The variables that `template` may use.
+#[doc(hidden)]
+pub fn names_in(template: &str) -> impl Iterator<Item = &str> {
+    let parts = template.split("$$").flat_map(|part| part.split("${").skip(1));
+    parts.filter_map(|rest| rest.split(|c: char| !c.is_ascii_alphanumeric() && c != '_').next())
+}
+
 /// Variables by name.
 type ByName = BTreeMap<String, Arc<Variable>>;
 
@@ -57,6 +65,7 @@ pub struct Variables {
     bytes: usize,
     /// True if a malformed line spoils only the variable that it names.
     pub(super) is_tolerant: bool,
+    owner: Option<Arc<OwnedVariables>>,
 }
 
 impl Variables {
@@ -71,7 +80,62 @@ impl Variables {
             files: Vec::new(),
             bytes: 0,
             is_tolerant: false,
+            owner: None,
         }
+    }
+
+    /// Reads env files with the values of a run on a server. Call it before the first file.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn owned_by(mut self, owner: Option<&Arc<OwnedVariables>>) -> Self {
+        for (name, value) in owner.iter().flat_map(|owner| &owner.run.by_hand) {
+            Arc::make_mut(&mut self.environment).remove(name);
+            self.from_files.insert(name.clone(), Arc::new(Variable::new(Ok(value.clone()))));
+        }
+        self.owner = owner.cloned();
+        self
+    }
+
+    /// The names that `env set` has given a value.
+    #[doc(hidden)]
+    pub fn set_by_hand(&self) -> impl Iterator<Item = &String> {
+        self.owner.iter().flat_map(|owner| owner.run.by_hand.keys())
+    }
+
+    fn by_hand(&self, name: &str) -> Option<&String> {
+        self.owner.as_ref()?.run.by_hand.get(name)
+    }
+
+    fn entries(
+        &mut self,
+        base_dir: &Path,
+        file: &str,
+        format: EnvFormat,
+    ) -> Result<Vec<env_file::Entry>, EnvFileError> {
+        let Some(owner) = &self.owner else {
+            return env_file::read(&base_dir.join(file), format, self.is_tolerant);
+        };
+        let mut merged = owner.read(base_dir, file, format)?;
+        for entry in &mut merged.entries {
+            if let Some(value) = owner.run.by_hand.get(&entry.name) {
+                *entry = env_file::Entry::literal(&entry.name, value);
+            } else if merged.of_checkout.is_none() {
+                // A machine without the file usually lacks the shell's variables that it uses, too.
+                let template =
+                    entry.template_as(format).unwrap_or_else(|| format!("${{{}}}", entry.name));
+                let used =
+                    names_in(&template).filter(|name| !owner.run.by_hand.contains_key(*name));
+                for (name, value) in
+                    used.filter_map(|name| owner.run.environment.get_key_value(name))
+                {
+                    let variable = || Arc::new(Variable::new(Ok(value.clone())));
+                    Arc::make_mut(&mut self.environment)
+                        .entry(name.clone())
+                        .or_insert_with(variable);
+                }
+            }
+        }
+        Ok(merged.entries)
     }
 
     /// The variables of this process, without those that are not UTF-8.
@@ -101,10 +165,12 @@ impl Variables {
         file: &str,
         format: EnvFormat,
     ) -> Result<Vec<String>, EnvFileError> {
-        let entries = env_file::read(&base_dir.join(file), format, self.is_tolerant)?;
+        let entries = self.entries(base_dir, file, format)?;
         let position = self.begin_file(file, format);
         let mut names = Vec::new();
-        for env_file::Entry { name, template } in entries {
+        for entry in entries {
+            let template = entry.template_as(format);
+            let name = entry.name;
             let template = match template {
                 Some(template) => Some(template),
                 None => self.get(&name).map(|_| format!("${{{name}}}")),
@@ -137,7 +203,7 @@ impl Variables {
                     files.extend(self.visible_in_files(used).iter().flat_map(|used| &used.files));
                 }
             }
-            let value = value.clone().ok_or_else(|| {
+            let value = self.by_hand(name).or(value.as_ref()).cloned().ok_or_else(|| {
                 format!("the server lacks it; deploy once from a checkout that has {file}")
             });
             self.from_files

@@ -12,6 +12,7 @@ mod record;
 mod rename;
 mod restore;
 mod retry;
+mod rotation;
 mod routes;
 mod stage;
 mod turn;
@@ -30,6 +31,7 @@ pub use self::{
     record::{Deploy, abandoned, after_deploy, after_file, preparing},
     restore::{NoRollback, Restore, jobs_released_with, restore, rollback_number, runs_at_deploy},
     retry::retries,
+    rotation::{BootEdit, VariablesEdit, newer_secrets, restarted, with_setups_repeated},
     routes::loosened_login,
     stage::{Course, Stage},
     turn::{Busy, busy, newer_release},
@@ -41,5 +43,5 @@ pub use crate::desired::settings::{
     releases::{
         End, FileCounts, KEPT, Kept, Kind, Outcome, Refresh, Release, ReleaseNote, Releases, Step,
     },
-    values::{EnvFiles, KeptVariable, Values, ValuesInUse},
+    values::{EnvFiles, Fallback, KeptVariable, Values, ValuesInUse},
 };

@@ -139,12 +139,15 @@ pub fn after_deploy(
     }
     let progress = Progress::of(observed, new);
     releases.retiring = rename::after_deploy(old, &progress, deploy);
+    values::follow_fallbacks(&mut releases.values, old, &progress);
     // A saved count proves nothing about the secrets of a deploy that has failed.
-    if is_release || (deploy.is_file && !deploy.is_reload) || new.origin().down {
+    let has_values =
+        (deploy.is_file && !deploy.is_reload) || deploy.refresh == Some(Refresh::Variables);
+    if is_release || has_values || new.origin().down {
         values::after_deploy(&mut releases, &progress, deploy);
         // No node is left that could need the earlier values.
         if old.origin().down {
-            values::accept(&mut releases);
+            values::accept(&mut releases, &progress);
         }
     }
     (releases != new.origin().releases).then_some(releases)

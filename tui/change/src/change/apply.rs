@@ -133,12 +133,8 @@ pub async fn change(
             execute(&confirmed_request, edit.clone(), shown, &deletion, (&mut log, &mut turn))
                 .await;
         yield_to_newer(&mut edit);
-        // Another plan of a rollback would undo whatever was deployed in the meantime.
-        if let (Err(_), Edit::Restore { to: to @ None, .. }) = (&outcome, &mut edit) {
-            *to = plan.returns_to;
-            if to.is_none() {
-                return outcome;
-            }
+        if outcome.is_err() && !keep_target(&mut edit, plan.returns_to) {
+            return outcome;
         }
         if let Err(failure) = &outcome
             && let Some(RefusalCode::DeployInProgress { deploying }) = failure.refusal.as_deref()
@@ -163,6 +159,14 @@ pub async fn change(
             }
         }
     }
+}
+
+/// Gives a rollback the number of the release that its first plan `returns_to`. Another plan would
+/// otherwise undo whatever was deployed in the meantime. Returns false if that is unknown.
+fn keep_target(edit: &mut Edit, returns_to: Option<u64>) -> bool {
+    let Edit::Restore { to, .. } = edit else { return true };
+    *to = to.or(returns_to);
+    to.is_some()
 }
 
 /// True if a stale plan is made again. `autoscale` can make one stale while a person reads it, and
@@ -239,6 +243,12 @@ async fn execute(
     (log, turn): (&mut Option<logging::Guard>, &mut Turn),
 ) -> Outcome {
     let ChangeRequest { context, flags, deadline, .. } = request;
+    if tui_server::is_outdated(&edit)? {
+        print::note(
+            "the run's variables have changed in the meantime, so this plan is not applied",
+        );
+        return Ok(Exit::Stale);
+    }
     let mut is_outdated =
         deadline.wait("the driver's response", Renewed::is_due(context, &edit)).await??;
     let mut fence = shown.fence;

@@ -23,7 +23,10 @@ const RECOVERY_MAX: Duration = Duration::from_secs(5);
 const POLL_PERIOD: Duration = Duration::from_millis(250);
 
 const fn is_deploy(edit: &Edit) -> bool {
-    matches!(edit, Edit::File { .. } | Edit::Restore { .. } | Edit::Rollback { .. })
+    matches!(
+        edit,
+        Edit::File { .. } | Edit::Variables(_) | Edit::Restore { .. } | Edit::Rollback { .. }
+    )
 }
 
 fn login(service: &ServiceSpec) -> Option<&SecretRef> {

@@ -33,13 +33,13 @@ pub(super) struct Turn {
 }
 
 impl Turn {
-    /// If `edit` applies the file, waits until no other deploy is preparing or running a migration.
+    /// If `edit` applies the file or variables, waits until no other deploy is preparing or running a migration.
     pub(super) async fn take(
         &mut self,
         request: &ChangeRequest<'_>,
         edit: &mut Edit,
     ) -> Result<(), Failure> {
-        while matches!(edit, Edit::File { .. }) {
+        while edit.release_note().is_some() {
             let holder = self.try_lock(request);
             let answer =
                 request.context.query_driver(async |link| link.query(query::Features).await);

@@ -389,9 +389,12 @@ fn summary(
         let again = context.command(&format!("restart --rolling {}", groups.join(" ")));
         print::note("fix the code and repeat the restart, or run `up` to stay on the old nodes");
         print::note(
-            "if a secret has changed, correct it and run `up` now: old nodes get it at their next start",
+            "if a secret has changed, the old nodes keep its earlier value; correct it, and run `up` first",
         );
         print::note(format!("next: {again}"));
+    }
+    if matches!(edit, Edit::Variables(_)) && is_rolled_back(view) {
+        print::note("the run keeps its earlier variables; repeat the command with other values");
     }
     if held {
         return Ok(Exit::Partial);

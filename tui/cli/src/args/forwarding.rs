@@ -14,9 +14,10 @@ use tui_session::args::global::OutputFormat;
 use super::help;
 
 /// The arguments that name a file on the user's machine, by verb and id.
-const FILES: [(&str, &str, Direction); 9] = [
+const FILES: [(&str, &str, Direction); 10] = [
     ("apply", "plan", Direction::In),
     ("console", "record", Direction::Out),
+    ("env export", "target", Direction::Out),
     ("journal backup", "target", Direction::Out),
     ("journal compact", "backup", Direction::In),
     ("journal export", "target", Direction::Out),
@@ -45,10 +46,15 @@ pub(crate) fn describe(mut words: Vec<OsString>, matches: &ArgMatches) -> Option
         }
     }
     let may_ask = value(args, "yes") == Some(&false) && !is_set(args, "dry_run");
+    let mut assignments =
+        args.try_get_many::<String>("assignments").into_iter().flatten().flatten();
+    let reads_value = assignments.any(|word| !word.contains('='));
     let reads_input = matches!(names[..], ["attach" | "console" | "exec" | "fetch" | "run"])
+        || reads_value
         || (may_ask && io::stdin().is_terminal());
     let uses_volumes = matches!(names[..], ["volume", "backup" | "list" | "restore" | "snapshot"]);
-    Some(CommandLine { words, kind, files, reads_input, uses_volumes })
+    let sets_variables = matches!(names[..], ["env", "set" | "unset"]) && !is_set(args, "dry_run");
+    Some(CommandLine { words, kind, files, reads_input, uses_volumes, sets_variables })
 }
 
 /// The value of the argument `id` of the innermost verb, if that is a file.
@@ -136,9 +142,9 @@ fn kind(names: &[&str], args: &ArgMatches) -> Option<Kind> {
         ["restart"] => Kind::Restart,
         ["export"] => Kind::Export,
         ["console"] => Kind::Console,
-        [] | ["events" | "explain" | "history" | "metrics" | "names" | "port" | "trace"] => {
-            Kind::Read
-        }
+        []
+        | ["env", "export" | "list"]
+        | ["events" | "explain" | "history" | "metrics" | "names" | "port" | "trace"] => Kind::Read,
         _ => Kind::Other,
     })
 }

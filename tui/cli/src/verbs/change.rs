@@ -16,7 +16,7 @@ use tui_session::{
 
 use super::target::Target;
 use crate::commands::deploy::{
-    apply, down, migrate, plan, scale,
+    apply, down, env, migrate, plan, scale,
     start_stop::{self, Action},
     up, update,
 };
@@ -136,13 +136,17 @@ pub(crate) enum ChangeVerb {
     Resume(UpdateArgs),
     /// Go back to an earlier release.
     Rollback(update::Rollback),
+    /// Change or show the variables of a run on a server.
+    #[command(subcommand)]
+    Env(env::EnvVerb),
     /// Move a group to another provider.
     Migrate(migrate::Migrate),
 }
 
 impl ChangeVerb {
     pub(crate) async fn run(self, target: &Target<'_>) -> Outcome {
-        let act = async |action, how| start_stop::run(&target.open()?, action, &how).await;
+        let act =
+            async |action, how| Box::pin(start_stop::run(&target.open()?, action, &how)).await;
         let update = async |what, args| update::run(&target.open()?, what, args).await;
         if matches!(self, Self::Plan { .. } | Self::Apply { .. } | Self::Up { .. })
             && driver_config::stand_in::is_used(target.file)
@@ -179,6 +183,7 @@ impl ChangeVerb {
             Self::Update { what, args } => update(what, args).await,
             Self::Resume(args) => update(UpdateAction::RESUME, args).await,
             Self::Rollback(args) => update::roll_back(&target.open()?, args).await,
+            Self::Env(verb) => Box::pin(env::run(target, verb)).await,
             Self::Migrate(args) => migrate::run(&target.open()?, args).await,
         }
     }

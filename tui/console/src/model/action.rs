@@ -74,6 +74,7 @@ pub(crate) fn describe(edit: &Edit) -> Option<String> {
         | Edit::Migrate { .. } => None,
         Edit::File { .. } if is_deploy(edit) => Some("up".to_owned()),
         Edit::File { .. } => Some("the file".to_owned()),
+        Edit::Variables(_) => Some("env".to_owned()),
         Edit::Down => Some("down".to_owned()),
         Edit::Stop { subjects } => Some(format!("stop {}", subjects.join(" "))),
         Edit::Start { subjects } => Some(format!("start {}", subjects.join(" "))),

@@ -43,7 +43,7 @@ pub struct ResetFlags {
     /// Replace the automatic certificates and their keys now.
     #[arg(long)]
     pub renew_certificates: bool,
-    /// Deploy an older commit, or secrets from another run's env file, although `strict` is set.
+    /// Deploy despite an older commit, secrets of another run, or variables that were lost.
     #[arg(long)]
     pub force: bool,
 }

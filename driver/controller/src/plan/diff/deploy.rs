@@ -16,6 +16,7 @@ use super::{
 
 /// The length of an abbreviated image id, as `docker images` shows it.
 const SHORT_ID: usize = 12;
+const SETUP_VALUES: &str = "boot.setup_values";
 
 /// Replaces the mark of a redeploy, which means nothing to the user, by its cause.
 pub(super) fn describe_redeploy(old: &mut Keys, new: &mut Keys, file: &Origin, group: &GroupId) {
@@ -29,6 +30,11 @@ pub(super) fn describe_redeploy(old: &mut Keys, new: &mut Keys, file: &Origin, g
         let entry = Entry { value: Value::Literal(text.to_owned()), is_default: false };
         keys.0.insert(key.to_owned(), entry);
     };
+    if old.0.remove(SETUP_VALUES).map(|entry| entry.value)
+        != new.0.remove(SETUP_VALUES).map(|entry| entry.value)
+    {
+        set(new, "setup", "for other values of its secrets");
+    }
     if let Some((files, entry)) = file.options.release.files.get(group).zip(new.0.get_mut(SNAPSHOT))
         && let Value::Literal(id) = &entry.value
     {

@@ -13,7 +13,7 @@ use alloc::{
 };
 
 use crate::{
-    desired::{ClusterShape, NodeSpec, RunNodeGroupSpec},
+    desired::{ClusterShape, GroupKind, NodeSpec, RunNodeGroupSpec, SecretRef},
     id::{GroupId, RevisionDigest},
 };
 
@@ -28,6 +28,8 @@ const SNAPSHOT: &str = "snapshot";
 const SETUP: &str = "setup";
 const BUILT: &str = "built";
 const SETUP_ENV: &str = "setup_env";
+/// Names the values of the secrets in `setup_env`, once those have changed.
+const SETUP_VALUES: &str = "setup_values";
 const INSTALL: &str = "install";
 const INSTALL_COMMAND: &str = "install.command";
 const INSTALL_INPUTS: &str = "install.inputs";
@@ -101,7 +103,23 @@ impl NodeSpec {
         for mount in self.volume_mounts() {
             words.extend(mount.path.map(|path| format!("{}:{path}", mount.name)));
         }
+        words.extend(self.setup_values().map(str::to_owned));
         words
+    }
+
+    /// The secrets that the setup gets.
+    pub fn setup_secrets(&self) -> impl Iterator<Item = &SecretRef> {
+        self.settings_in(SETUP_ENV).filter_map(|(_, name)| self.boot.secret_env.get(name))
+    }
+
+    pub fn setup_values(&self) -> Option<&str> {
+        self.setting(SETUP_VALUES)
+    }
+
+    #[must_use]
+    pub fn with_setup_values(mut self, mark: Option<&str>) -> Self {
+        self.set_setting(SETUP_VALUES, mark.map(str::to_owned));
+        self
     }
 
     fn list_in(&self, table: &str) -> Vec<String> {
@@ -153,6 +171,7 @@ impl NodeSpec {
             self.files().map(|(path, _)| (path.to_owned(), String::new())).collect();
         let mut spec = self.clone().with_files(paths);
         spec.set_setting(SNAPSHOT, None);
+        spec.set_setting(SETUP_VALUES, None);
         spec.set_setting(Self::REDEPLOY, None);
         if spec.is_built() { spec.with_built_image(UNBUILT) } else { spec }
     }
@@ -228,6 +247,16 @@ impl ClusterShape {
         if spec.setting(SOURCE).is_some() && spec.setting(SNAPSHOT).is_none() {
             let same = known().find(|other| other.setting(SOURCE) == spec.setting(SOURCE));
             spec.set_setting(SNAPSHOT, same.and_then(|it| it.setting(SNAPSHOT)).map(str::to_owned));
+        }
+        if spec.setup_secrets().next().is_some() {
+            // A job keeps its mark at a rotation. With new code, it shares the directory of the services again.
+            let same_code = own.filter(|own| own.spec.source() == spec.source());
+            let alike = self.groups().find(|other| {
+                other.policy.kind == GroupKind::Service
+                    && other.spec.setup_secrets().eq(spec.setup_secrets())
+            });
+            let mark = same_code.or(alike).or(own).and_then(|other| other.spec.setup_values());
+            spec = spec.with_setup_values(mark);
         }
         if spec.is_unbuilt()
             && let Some(own) = own.filter(|own| own.spec.is_built())

@@ -9,7 +9,11 @@ use alloc::{
 use serde::{Deserialize, Serialize};
 
 use super::releases::Releases;
-use crate::{desired::compact_serde::is_default, id::RevisionDigest};
+use crate::{
+    desired::{SecretRef, compact_serde::is_default},
+    id::{GroupId, RevisionDigest},
+    time::Timestamp,
+};
 
 /// The variables of env files, by path and name.
 pub type EnvFiles = BTreeMap<String, BTreeMap<String, KeptVariable>>;
@@ -35,10 +39,65 @@ pub struct Values {
     pub secrets: Option<String>,
     #[serde(skip_serializing_if = "is_default")]
     pub env_files: EnvFiles,
+    /// The id of the run's variables on the server.
+    #[serde(skip_serializing_if = "is_default")]
+    pub variables: Option<String>,
+    /// The names among them that `env set` has given a value.
+    #[serde(skip_serializing_if = "is_default")]
+    pub set_by_hand: BTreeSet<String>,
+    /// The secrets that get another value.
+    #[serde(skip_serializing_if = "is_default")]
+    pub rotated: BTreeSet<SecretRef>,
 }
 
 impl Values {
-    pub(crate) const NONE: Self = Self { secrets: None, env_files: BTreeMap::new() };
+    pub(crate) const NONE: Self = Self {
+        secrets: None,
+        env_files: BTreeMap::new(),
+        variables: None,
+        set_by_hand: BTreeSet::new(),
+        rotated: BTreeSet::new(),
+    };
+}
+
+/// The secrets that a service was running with when they changed without a new revision.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fallback {
+    pub revision: RevisionDigest,
+    pub set: String,
+    /// The nodes that have been ready since this time, or longer, have those values.
+    pub ready_since: Timestamp,
+    /// True once an update tries the new values. The old nodes then keep these.
+    pub is_active: bool,
+}
+
+/// One variable as a checkout offers it to the run. Each value is a digest, or `None` if it is unset.
+#[derive(Clone, Copy, Debug)]
+pub struct Offer {
+    pub of_run: Option<RevisionDigest>,
+    pub of_checkout: Option<RevisionDigest>,
+    /// False if this checkout has never deployed the variable's file.
+    pub has_deployed: bool,
+    /// The value that the checkout had at its last deploy.
+    pub at_last_deploy: Option<RevisionDigest>,
+    /// True if the run once had the checkout's value, and has replaced it.
+    pub was_replaced: bool,
+    pub is_empty: bool,
+}
+
+impl Offer {
+    /// True if the run takes the checkout's value. A checkout sends only what it has changed, and only
+    /// one that knew the run's value can erase that or bring an earlier one back.
+    pub fn is_taken(&self) -> bool {
+        if self.of_checkout == self.of_run
+            || (self.has_deployed && self.at_last_deploy == self.of_run)
+        {
+            return true;
+        }
+        let is_unchanged = self.has_deployed && self.at_last_deploy == self.of_checkout;
+        let erases = self.of_checkout.is_none() || (self.is_empty && self.of_run.is_some());
+        !(is_unchanged || erases || self.was_replaced)
+    }
 }
 
 /// Keeps the values of a deploy from older nodes until that deploy has succeeded.
@@ -60,6 +119,14 @@ pub struct ValuesInUse {
     /// True from the confirmation of a deploy until one has succeeded.
     #[serde(skip_serializing_if = "is_default")]
     pub is_unproven: bool,
+    /// True if the staged values came without new code, and so wait for no migration.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_refresh: bool,
+    #[serde(skip_serializing_if = "is_default")]
+    pub fallbacks: BTreeMap<GroupId, Fallback>,
+    /// For each secret that has changed, the first release that had its present value.
+    #[serde(skip_serializing_if = "is_default")]
+    pub changed_in: BTreeMap<SecretRef, u64>,
 }
 
 impl ValuesInUse {
@@ -69,12 +136,32 @@ impl ValuesInUse {
         preparing: None,
         on_trial: BTreeMap::new(),
         is_unproven: false,
+        is_refresh: false,
+        fallbacks: BTreeMap::new(),
+        changed_in: BTreeMap::new(),
     };
+
+    /// The values that the next change builds on.
+    pub fn newest(&self) -> &Values {
+        self.staged.as_ref().filter(|staged| staged.variables.is_some()).unwrap_or(&self.current)
+    }
+
+    /// Every set of secrets or variables that is still needed.
+    pub fn files(&self) -> impl Iterator<Item = &str> {
+        let variables = self
+            .staged
+            .iter()
+            .chain([&self.current])
+            .filter_map(|values| values.variables.as_deref());
+        self.sets().chain(variables)
+    }
 
     /// The set of secrets for the nodes of `revision`.
     pub fn set_of(&self, revision: RevisionDigest) -> Option<&str> {
         let own = self.on_trial.get(&revision).and_then(Option::as_deref);
-        own.or(self.current.secrets.as_deref())
+        let fallback =
+            self.fallbacks.values().find(|old| old.is_active && old.revision == revision);
+        own.or(fallback.map(|old| old.set.as_str())).or(self.current.secrets.as_deref())
     }
 
     /// The set of secrets for the setup of the release that is preparing.
@@ -91,7 +178,9 @@ impl ValuesInUse {
     pub fn sets(&self) -> impl Iterator<Item = &str> {
         let staged = self.staged.iter().map(|staged| &staged.secrets);
         let all = self.on_trial.values().chain([&self.current.secrets, &self.preparing]);
-        all.chain(staged).filter_map(Option::as_deref)
+        all.chain(staged)
+            .filter_map(Option::as_deref)
+            .chain(self.fallbacks.values().map(|old| old.set.as_str()))
     }
 }
 

@@ -67,7 +67,13 @@ pub(crate) async fn run(context: &Context, args: &StatusArgs) -> Outcome {
         crate::commands::repair::provider::warn(context).await;
     }
     check_names(context, &args.selection, &status.view)?;
+    let has_standby =
+        tui_session::visit::current().is_some_and(|visit| visit.has_standbys)
+            && status.features.problems.iter().all(|problem| {
+                problem.kind != reconciler_core::problem::ProblemKind::StandbyMissing
+            });
     show(context, args, status)?;
+    crate::commands::deploy::env::warn_of_single_copies(context, has_standby);
     Ok(Exit::Done)
 }
 

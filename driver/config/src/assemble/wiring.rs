@@ -1,0 +1,258 @@
+//! Records how variables reach each group, so that a server can fill in other values without the file.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+    sync::Arc,
+};
+
+use executor_secret::variables::{EnvFormat, OwnedVariables, names_in};
+use reconciler_core::{desired::BootSpec, tree::CollectTree as _};
+use serde::{Deserialize, Serialize};
+use toml::{
+    Spanned,
+    de::{DeTable, DeValue},
+};
+
+use super::{
+    env_files::EnvFile,
+    fill::{Filler, holds_credential},
+    node_env::{Filled, NodeEnv, is_optional},
+    tree::{self, Value},
+};
+use crate::{
+    diagnostics::diagnostic::{Report, Rules},
+    parse::version::FileVersion,
+};
+
+/// The uses of variables in one cluster file.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Wiring {
+    is_version_1: bool,
+    warns_of_credentials: bool,
+    has_lenient_placeholders: bool,
+    /// The files for `${NAME}`, in order.
+    pub(super) project: Vec<EnvFile>,
+    pub(super) groups: BTreeMap<String, GroupWiring>,
+    credentials: BTreeSet<String>,
+    /// For each variable, the keys with it that only `up` fills again.
+    pub(crate) other_keys: BTreeMap<String, BTreeSet<String>>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct GroupWiring {
+    pub(super) files: Vec<GroupFile>,
+    /// The names in `env` and `secret_env`, and those in the latter.
+    pub(super) taken: BTreeSet<String>,
+    declared: BTreeSet<String>,
+    /// The values of `env` that have a variable. `None` stands for `{ optional = true }`.
+    env: BTreeMap<String, Option<String>>,
+    /// The command, if it has a variable.
+    command: Vec<String>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct GroupFile {
+    pub(super) file: EnvFile,
+    /// False if it only changes the values of the variables that other files add.
+    pub(super) adds_names: bool,
+    /// True if it comes from an overlay or from `--env-file`.
+    pub(super) is_override: bool,
+}
+
+/// One variable of a run. It has no `Debug`.
+#[derive(PartialEq, Eq)]
+pub struct Listed {
+    pub name: String,
+    pub value: String,
+    pub is_secret: bool,
+    /// Its env file, or `None` for a value of `env set`.
+    pub file: Option<String>,
+}
+
+/// The strings of a value, or of its list.
+fn texts<'v>(value: &'v Value<'_>) -> impl Iterator<Item = &'v str> {
+    let items = value.get_ref().as_array().map_or(std::slice::from_ref(value), |items| items);
+    items.iter().filter_map(|item| item.get_ref().as_str())
+}
+
+impl GroupWiring {
+    pub(super) fn of(
+        boot: Option<&Value<'_>>,
+        declared: &BTreeSet<String>,
+        taken: BTreeSet<String>,
+    ) -> Self {
+        let mut wiring = Self { taken, declared: declared.clone(), ..Self::default() };
+        let get = |key| boot?.get_ref().get(key);
+        for (name, value) in
+            get("env").and_then(|env| env.get_ref().as_table()).into_iter().flatten()
+        {
+            if is_optional(value) || texts(value).flat_map(names_in).next().is_some() {
+                wiring.env.insert(
+                    name.get_ref().to_string(),
+                    value.get_ref().as_str().map(str::to_owned),
+                );
+            }
+        }
+        if let Some(command) =
+            get("command").filter(|command| texts(command).flat_map(names_in).next().is_some())
+        {
+            wiring.command = texts(command).map(str::to_owned).collect();
+        }
+        wiring
+    }
+}
+
+impl Wiring {
+    pub(super) fn note_key(&mut self, path: &[&str], value: &Value<'_>) {
+        if !matches!(path, ["group", _, "boot", "command"]) {
+            for name in texts(value).flat_map(names_in) {
+                self.other_keys.entry(name.to_owned()).or_default().insert(path.join("."));
+            }
+        }
+    }
+
+    fn all_files(&self) -> impl Iterator<Item = &EnvFile> {
+        let of_groups = self.groups.values().flat_map(|group| &group.files).map(|used| &used.file);
+        self.project.iter().chain(of_groups)
+    }
+
+    /// Each env file once, with its format.
+    pub fn files(&self) -> Vec<(&str, EnvFormat)> {
+        let mut files = Vec::new();
+        for file in self.all_files().map(|file| (file.path.as_str(), file.format)) {
+            if !files.contains(&file) {
+                files.push(file);
+            }
+        }
+        files
+    }
+
+    /// Adds the groups of `earlier` that a rollback may bring back.
+    pub fn keep_groups_of(&mut self, earlier: &Self, is_needed: impl Fn(&str) -> bool) {
+        for (name, group) in earlier.groups.iter().filter(|(name, _)| is_needed(name)) {
+            self.groups.entry(name.clone()).or_insert_with(|| group.clone());
+        }
+    }
+
+    fn filler(&self, owner: &Arc<OwnedVariables>) -> (Filler, Report) {
+        let version = if self.is_version_1 { FileVersion::V1 } else { FileVersion::V2 };
+        // No path below this exists, and the files are those of the run.
+        let nowhere = PathBuf::from("/dev/null");
+        let mut filler = Filler::new(owner.run.environment.clone(), Some(owner), version, nowhere);
+        filler.scope.used_as_credentials.clone_from(&self.credentials);
+        let rules = Rules {
+            warn_credentials: self.warns_of_credentials,
+            lenient_placeholders: self.has_lenient_placeholders,
+        };
+        let mut out = Report::with_rules(rules);
+        for file in &self.project {
+            filler.read_env_file(file, &mut out);
+        }
+        (filler, out)
+    }
+
+    /// The parts of the `boot` of `group` that variables decide.
+    pub(crate) fn fill(
+        &self,
+        group: &str,
+        owner: &Arc<OwnedVariables>,
+    ) -> Result<BootSpec, Box<Report>> {
+        let Some(wiring) = self.groups.get(group) else { return Ok(BootSpec::default()) };
+        let (mut filler, mut out) = self.filler(owner);
+        // A variable that turns out to be a credential is one in the strings before that, too.
+        filler.fill_group(group, wiring, &mut out);
+        let boot = filler.fill_group(group, wiring, &mut out);
+        if out.is_empty() { Ok(boot) } else { Err(Box::new(out)) }
+    }
+
+    /// The variables in use, by name. One that has different values in different groups is there with each.
+    pub(crate) fn list(&self, owner: &Arc<OwnedVariables>) -> Vec<Listed> {
+        let (project, mut out) = self.filler(owner);
+        let mut all = Vec::new();
+        for files in [&[][..]].into_iter().chain(self.groups.values().map(|group| &group.files[..]))
+        {
+            let mut filler = project.clone();
+            for used in files {
+                filler.read_env_file(&used.file, &mut out);
+            }
+            let scope = &filler.scope;
+            for name in filler
+                .environment
+                .read
+                .values()
+                .flat_map(BTreeMap::keys)
+                .chain(owner.run.by_hand.keys())
+            {
+                let Some(variable) = scope.variables.in_files(name) else { continue };
+                let Ok(value) = variable.value.clone() else { continue };
+                let is_secret = scope.is_credential(name, variable)
+                    || holds_credential(name, &value, &out)
+                    || variable
+                        .uses
+                        .iter()
+                        .chain([name])
+                        .any(|part| self.credentials.contains(part));
+                let file = if owner.run.by_hand.contains_key(name) {
+                    None
+                } else {
+                    scope.variables.files_of(name).pop()
+                };
+                all.push(Listed { name: name.clone(), value, is_secret, file });
+            }
+        }
+        all.sort_by(|one, other| (&one.name, &one.file).cmp(&(&other.name, &other.file)));
+        all.dedup();
+        all
+    }
+}
+
+impl Filler {
+    pub(super) fn wiring(&self, rules: Rules) -> Wiring {
+        Wiring {
+            is_version_1: self.version == FileVersion::V1,
+            warns_of_credentials: rules.warn_credentials,
+            has_lenient_placeholders: rules.lenient_placeholders,
+            credentials: self.scope.used_as_credentials.clone(),
+            ..self.environment.wiring.clone()
+        }
+    }
+
+    fn fill_group(&mut self, name: &str, group: &GroupWiring, out: &mut Report) -> BootSpec {
+        let mut boot = BootSpec::default();
+        self.node = NodeEnv::new(group.declared.clone());
+        let words = group.command.iter().map(|word| tree::string(0..0, word.clone()));
+        let mut command = Spanned::new(0..0, DeValue::Array(words.collect()));
+        self.walk(&mut command, &["group", name, "boot", "command"], out);
+        boot.command = texts(&command).map(str::to_owned).collect();
+        for (key, template) in &group.env {
+            let optional = [(
+                Spanned::new(0..0, "optional".into()),
+                Spanned::new(0..0, DeValue::Boolean(true)),
+            )];
+            let value =
+                template.clone().map_or(DeValue::Table(optional.into_iter().collect()), |text| {
+                    DeValue::String(text.into())
+                });
+            match self.variable(key, &Spanned::new(0..0, value), out) {
+                Ok(Filled::Text(text)) => boot.env.extend([(key.clone(), text)]),
+                Ok(Filled::Unchanged | Filled::Removed) => {}
+                Err(problem) => self.fail(0..0, problem, out),
+            }
+        }
+        let mut table = DeTable::default();
+        self.env_files(group, &mut table, out);
+        for (key, value) in
+            table.get("env").and_then(|env| env.get_ref().as_table()).into_iter().flatten()
+        {
+            boot.env.insert(key.get_ref().to_string(), texts(value).collect());
+        }
+        let added = self.node.added.iter();
+        boot.secret_env = added
+            .filter_map(|(key, (reference, _))| Some((key.clone(), reference.parse().ok()?)))
+            .collect_tree();
+        boot
+    }
+}

@@ -1,0 +1,109 @@
+//! Merges a checkout's env files and secrets into the variables of its run.
+
+use std::{collections::BTreeSet, os::unix::fs::MetadataExt as _, path::Path, sync::Arc};
+
+use driver_config::{Resolved, delivered::SecretValues, run_variables::StoredVariables};
+use executor_secret::variables::{CheckoutId, OwnedVariables};
+use reconciler_core::{
+    desired::{ClusterShape, SecretRef},
+    tree::CollectTree as _,
+};
+
+use super::{behind::git, command::person};
+use crate::{
+    code,
+    error::{Outcome, cannot},
+    front_end::Context,
+    messages::KnownVariables,
+    visit::Visit,
+};
+
+/// The run's variables for the checkout in `dir`.
+pub(super) fn owned(known: &KnownVariables, dir: &Path) -> Arc<OwnedVariables> {
+    // After a loss, the env files are all that is known to be current.
+    let mut run =
+        if known.lost.is_some() { StoredVariables::default() } else { known.stored.clone() }.values;
+    if let Some(offered) = known.offered.as_ref().filter(|_| known.lost.is_none()) {
+        run.add_new_of(offered, dir);
+    }
+    // A new clone at the same path is another checkout, and a folder that was moved is the same.
+    let folder = dir.metadata().map(|dir| (dir.ino(), dir.created().ok())).ok();
+    let tracked = git(dir, &["ls-files", "-z", ":/"]).unwrap_or_default();
+    let tracked = tracked.split('\0').map(str::to_owned).collect_tree();
+    let checkout = Some(CheckoutId { id: format!("{} {folder:?}", person()), tracked });
+    Arc::new(OwnedVariables { run, checkout })
+}
+
+/// Adds the secrets of `file` to `visit`. Returns the run's variables as they are once it is deployed.
+pub(super) fn read(
+    context: &Context,
+    file: &Resolved,
+    known: &KnownVariables,
+    visit: &mut Visit,
+) -> Outcome<StoredVariables> {
+    let base = context.base_dir();
+    // A run that moves here from this machine has none yet.
+    let owner = context.inputs().owned.clone().unwrap_or_else(|| owned(known, &base));
+    let shape = &file.loaded.shape;
+    let of_driver = &file.driver.secrets - &code::run_secrets(shape).collect_tree();
+    let mut next = StoredVariables {
+        version: known.stored.version,
+        values: owner.run.clone(),
+        wiring: file.driver.wiring.clone(),
+        of_driver,
+    };
+    visit.node_secrets = &code::all_secrets(shape) - &next.of_driver;
+    visit.secrets = read_secrets(&visit.node_secrets | &next.of_driver, &base, &owner, &mut next);
+
+    let ignored = owner.deploy_files(&base, &next.wiring.files(), &mut next.values);
+    for (path, names) in
+        ignored.map_err(std::io::Error::other).map_err(cannot("read an env file"))?
+    {
+        if base.join(&path).exists() {
+            visit.notes.push(format!(
+                "note: {path} differs from the run in {}; the run's state stays, and `levelhead env set` or `unset` changes it",
+                Vec::from_iter(names).join(", ")
+            ));
+        }
+    }
+    let from_shell =
+        context.inputs().variables.iter().filter(|(name, _)| file.variables.contains_key(*name));
+    next.values.environment.retain(|name, _| file.variables.contains_key(name));
+    next.values.environment.extend(from_shell.map(|(name, value)| (name.clone(), value.clone())));
+    next.wiring.keep_groups_of(&known.stored.wiring, |name| {
+        context.applied().is_some_and(|live| may_return(live, name))
+    });
+    if next.version == 0 || next.to_bytes() != known.stored.to_bytes() {
+        next.version += 1;
+    }
+    Ok(next)
+}
+
+fn read_secrets(
+    mut references: BTreeSet<SecretRef>,
+    base: &Path,
+    owner: &Arc<OwnedVariables>,
+    next: &mut StoredVariables,
+) -> SecretValues {
+    let of_run = SecretValues::read_owned(&references, base, owner);
+    references.retain(|secret| of_run.references().all(|owned| owned != secret));
+    let mut secrets = SecretValues::read(references.clone(), base);
+    // A command asks a secret manager, which is never out of date.
+    for secret in references.into_iter().filter(|secret| secret.command().is_none()) {
+        if let Some(value) = secrets.value_of(&secret)
+            && !owner.deploy_secret(&secret.to_string(), value, &mut next.values)
+        {
+            secrets.insert(
+                secret,
+                Err("this checkout has a value that the run has replaced".to_owned()),
+            );
+        }
+    }
+    secrets.update(&of_run);
+    secrets
+}
+
+fn may_return(live: &ClusterShape, group: &str) -> bool {
+    let earlier = live.origin().releases.earlier.iter().map(|earlier| &earlier.shape);
+    earlier.chain([live]).flat_map(ClusterShape::groups).any(|known| known.group.as_str() == group)
+}

@@ -1,0 +1,283 @@
+//! Keeps the run's variables on its server, and prepares the changes of `env`.
+//!
+//! Each version is a set that the journal names, so it counts exactly if its release does. The last one
+//! that succeeded also has a file of its own, which a move carries and a restored journal falls back to.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::{Path, PathBuf},
+};
+
+use driver_config::{
+    delivered::{self, OFFERED, SecretValues, VARIABLES},
+    run_variables::{Listed, StoredVariables},
+};
+use executor_secret::variables::{EnvReference, line_of};
+use executor_util::atomic_file::write_private;
+use reconciler_core::{
+    desired::{ClusterShape, SecretRef},
+    id::RevisionDigest,
+    release::{Values, VariablesEdit},
+    tree::CollectTree as _,
+};
+
+use super::{home::Home, secrets};
+use crate::{
+    code,
+    error::{Outcome, VariablesError, cannot},
+    journal::{self, live_shape, read_json, write_json},
+    messages::KnownVariables,
+    visit::NewSets,
+};
+
+/// The digests of the values that `env export` has taken to another machine. A visit has it first.
+pub(super) const EXPORTED: &str = "exported.json";
+/// Exists in a visit whose change was made for variables that are no longer the newest.
+pub(super) const OUTDATED: &str = "outdated";
+
+/// The new state of one variable. It has no `Debug`.
+pub enum Assignment {
+    Value(String),
+    /// A value that is a secret, whatever its name suggests.
+    Secret(String),
+    Unset,
+}
+
+/// A change of `env set` or `env unset`, ready to be planned.
+pub struct VariablesChange {
+    pub edit: VariablesEdit,
+    pub sets: NewSets,
+    pub notes: Vec<String>,
+}
+
+fn read(path: &Path) -> Outcome<Option<StoredVariables>> {
+    StoredVariables::read(path).map_err(cannot(format!("read the variables in {}", path.display())))
+}
+
+fn has_standbys(home: &Home) -> Outcome<bool> {
+    Ok(home.delivered()?.is_some_and(|file| file.standbys > 0))
+}
+
+/// The newest variables of the run whose shape is `live`.
+pub(super) fn load(home: &Home, live: Option<&ClusterShape>) -> Outcome<KnownVariables> {
+    let project = home.project();
+    let releases = live.map(|live| live.origin().releases.clone()).unwrap_or_default();
+    let Values { variables: id, set_by_hand, .. } = releases.values.newest().clone();
+    let named = id.as_ref().map_or(Ok(None), |id| read(&delivered::set_path(&project, id)))?;
+    let settled = read(&project.join(VARIABLES))?;
+    let is_lost = id.is_some()
+        && named.is_none()
+        && (has_standbys(home)? || (settled.is_none() && !set_by_hand.is_empty()));
+    // A restored journal may name an older version.
+    let stored = match settled.into_iter().chain(named).max_by_key(|stored| stored.version) {
+        Some(stored) => stored,
+        None if id.is_some() || !SecretValues::are_kept_in(&project) => StoredVariables::default(),
+        None => StoredVariables::adopted(&releases.env_files(), &secrets::current(home)?),
+    };
+    let offered = read(&project.join(OFFERED))?.map(|offered| offered.values);
+    Ok(KnownVariables { id, stored, offered, lost: is_lost.then_some(set_by_hand) })
+}
+
+/// Like [`load`], for a command that cannot do without them.
+fn require(home: &Home) -> Outcome<KnownVariables> {
+    let known = load(home, live_shape(home.state().dir()).as_deref())?;
+    if let Some(by_hand) = known.lost {
+        return Err(VariablesError::Lost { by_hand }.into());
+    }
+    Ok(known)
+}
+
+/// Copies the version that has succeeded to its own file. The caller holds the lock of the home.
+pub(super) fn settle(home: &Home) -> Outcome {
+    let project = home.project();
+    let live = live_shape(home.state().dir());
+    let Some(id) = live.and_then(|live| live.origin().releases.values.current.variables.clone())
+    else {
+        return Ok(());
+    };
+    let Some(current) = read(&delivered::set_path(&project, &id))? else { return Ok(()) };
+    if read(&project.join(VARIABLES))?.is_some_and(|settled| settled.version >= current.version) {
+        return Ok(());
+    }
+    keep(home, &current)
+}
+
+pub(super) fn keep(home: &Home, stored: &StoredVariables) -> Outcome {
+    write_private(&home.project().join(VARIABLES), &stored.to_bytes())
+        .map_err(cannot("keep the variables"))
+}
+
+pub(super) fn remove(home: &Home) -> Outcome {
+    [VARIABLES, OFFERED].iter().try_for_each(|name| journal::remove(&home.project().join(name)))
+}
+
+/// Names `stored` in `values`, and adds it to the sets to write.
+pub(super) fn stage(
+    home: &Home,
+    stored: &StoredVariables,
+    values: &mut Values,
+    sets: &mut NewSets,
+) -> Outcome {
+    values.variables = Some(sets.add(&stored.to_bytes(), &secrets::salt(home)?));
+    values.set_by_hand = stored.values.only_by_hand().into_keys().map(str::to_owned).collect_tree();
+    Ok(())
+}
+
+pub(super) fn list(home: &Home) -> Outcome<Vec<Listed>> {
+    Ok(deployed(home)?.stored.list())
+}
+
+fn deployed(home: &Home) -> Outcome<KnownVariables> {
+    let known = require(home)?;
+    if known.stored.version == 0 {
+        return Err(VariablesError::NotDeployed.into());
+    }
+    Ok(known)
+}
+
+/// The text of an env file with all values, and the digests of those that `env set` has given.
+pub(super) fn export(home: &Home) -> Outcome<(String, Vec<RevisionDigest>)> {
+    let stored = deployed(home)?.stored;
+    let mut rows = stored.list();
+    // Of two lines with one name, the later one wins.
+    let files = stored.wiring.files();
+    rows.sort_by_key(|row| {
+        files.iter().position(|(path, _)| row.file.as_deref() == Some(path)).unwrap_or(usize::MAX)
+    });
+    let mut lines = Vec::new();
+    for section in rows.chunk_by(|one, other| one.file == other.file) {
+        let source = section[0].file.as_deref().unwrap_or("levelhead env set");
+        lines.push(format!("# From {}\n", source.escape_debug()));
+        lines.extend(section.iter().map(|row| line_of(&row.name, &row.value) + "\n"));
+    }
+    Ok((lines.concat(), stored.values.only_by_hand().into_values().collect()))
+}
+
+/// The variables of `env set` that are in no env file, and that nobody has exported.
+pub(super) fn unexported(home: &Home) -> Outcome<Vec<String>> {
+    let exported: Vec<RevisionDigest> = read_json(&home.dir.join(EXPORTED))?.unwrap_or_default();
+    let values = require(home)?.stored.values;
+    let left = values.only_by_hand().into_iter().filter(|(_, digest)| !exported.contains(digest));
+    Ok(left.map(|(name, _)| name.to_owned()).collect())
+}
+
+/// Saves the values that only this server has, before its secrets are removed. Returns that file.
+pub(super) fn rescue(home: &Home) -> Outcome<Option<PathBuf>> {
+    let known = load(home, live_shape(home.state().dir()).as_deref())?;
+    if has_standbys(home)? || known.lost.is_some() {
+        return Ok(None);
+    }
+    let names = unexported(home)?;
+    let only_here = known.stored.values.by_hand.iter().filter(|(name, _)| names.contains(name));
+    let text: String = only_here.map(|(name, value)| line_of(name, value) + "\n").collect();
+    if text.is_empty() {
+        return Ok(None);
+    }
+    let path = home.dir.join(format!("variables-{}.env", known.stored.version));
+    write_private(&path, text.as_bytes()).map_err(cannot("keep the variables"))?;
+    Ok(Some(path))
+}
+
+/// Records that the export of the visit in `dir` has arrived.
+pub(super) fn note_exported(home: &Home, dir: &Path) -> Outcome {
+    let digests: Option<Vec<RevisionDigest>> = read_json(&dir.join(EXPORTED))?;
+    digests.map_or(Ok(()), |digests| write_json(&home.dir.join(EXPORTED), &digests))
+}
+
+pub(super) fn prepare(
+    home: &Home,
+    assignments: &BTreeMap<String, Assignment>,
+) -> Outcome<VariablesChange> {
+    let KnownVariables { id, stored, offered, .. } = deployed(home)?;
+    let live = live_shape(home.state().dir()).ok_or(VariablesError::NotDeployed)?;
+    let mut next = StoredVariables { version: stored.version + 1, ..stored.clone() };
+    let mut notes = Vec::new();
+    let rows = stored.list();
+    for (name, assignment) in assignments {
+        let (Assignment::Value(value) | Assignment::Secret(value)) = assignment else {
+            if !next.values.unset(name, offered.as_ref()) {
+                notes.push(format!("note: the run has no variable {name}"));
+            }
+            continue;
+        };
+        next.values.set(name, value);
+        if matches!(assignment, Assignment::Secret(_))
+            || rows.iter().any(|row| row.name == *name && row.is_secret)
+        {
+            next.values.secret_names.insert(name.clone());
+        }
+    }
+    let named: BTreeSet<String> = assignments.keys().cloned().collect_tree();
+    let rewiring = stored.rewire(&next, &named, &live).map_err(VariablesError::Unfit)?;
+    let mut edit = VariablesEdit { groups: rewiring.groups, ..VariablesEdit::default() };
+    let read = read_secrets(home, &next, assignments, &edit.applied_to(&live))?;
+    let mut later = rewiring.later;
+    let of_driver = read
+        .differing(&home.secrets())
+        .filter(|secret| next.of_driver.contains(secret))
+        .map(ToString::to_string)
+        .collect::<Vec<_>>();
+    later.extend(of_driver);
+    if !later.is_empty() {
+        notes.push(format!(
+            "warning: these keep their old values until the next `up`: {}",
+            Vec::from_iter(later).join(", ")
+        ));
+    }
+    let mut sets = NewSets { based_on: id, ..NewSets::default() };
+    let values = &mut edit.note.values;
+    secrets::stage_set(home, &read, |secret| !next.of_driver.contains(secret), values, &mut sets)?;
+    if !live.origin().releases.values.fallbacks.is_empty() {
+        // Some nodes have not been restarted since `up` brought this value.
+        values
+            .rotated
+            .extend(read.references().filter(|secret| named.contains(name_of(secret))).cloned());
+    }
+    stage(home, &next, values, &mut sets)?;
+    Ok(VariablesChange { edit, sets, notes })
+}
+
+fn name_of(secret: &SecretRef) -> &str {
+    match secret {
+        SecretRef::Env(text) => EnvReference::name_of(text),
+        SecretRef::File(_) => "",
+    }
+}
+
+/// Reads the secrets of `target` from `next`. Fails if the change takes away one that is in use.
+fn read_secrets(
+    home: &Home,
+    next: &StoredVariables,
+    assignments: &BTreeMap<String, Assignment>,
+    target: &ClusterShape,
+) -> Outcome<SecretValues> {
+    let all = &code::all_secrets(target) | &next.of_driver;
+    let mut read = SecretValues::read_owned(&all, &home.project(), &next.owned());
+    let running = target
+        .groups()
+        .filter(|group| !reconciler_core::release::runs_at_deploy(target, &group.group));
+    let mut in_use = code::secrets(running.map(|group| &*group.spec));
+    in_use.extend(code::run_secrets(target).chain(next.of_driver.iter().cloned()));
+    if let Some(secret) =
+        in_use.iter().find(|secret| assignments.contains_key(name_of(secret)) && !read.has(secret))
+    {
+        let why = read.problem_of(secret).unwrap_or("it is not set").to_owned();
+        return Err(VariablesError::InUse { name: name_of(secret).to_owned(), why }.into());
+    }
+    let vault = read.vault(&home.project());
+    let routes = target.services().filter_map(|(_, service)| service.http.as_ref());
+    for login in
+        routes.filter_map(|http| http.options.basic_auth.as_ref()).filter(|login| read.has(login))
+    {
+        if let Err(error) = driver_runtime::read_login(&vault, login) {
+            return Err(VariablesError::InUse {
+                name: name_of(login).to_owned(),
+                why: error.to_string(),
+            }
+            .into());
+        }
+    }
+    let readable = read.clone();
+    read.retain(|secret| readable.has(secret));
+    Ok(read)
+}

@@ -1,0 +1,398 @@
+//! The variables that a run on a server owns, and how a checkout's env files are merged into them.
+//!
+//! These types hold secrets, so they have no `Debug`.
+#![allow(missing_docs, reason = "internal")]
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    io,
+    path::Path,
+};
+
+use reconciler_model::{id::RevisionDigest, release::Offer, tree::CollectTree as _};
+use serde::{Deserialize, Serialize};
+
+use super::env_file::{self, Entry, EnvFileError, EnvFormat};
+
+/// The most replaced values and checkouts that are remembered. The oldest are forgotten first.
+const REPLACED_MAX: usize = 4_096;
+const CHECKOUTS_MAX: usize = 64;
+/// Beyond this number of env files, those that a deploy does not read are dropped.
+const FILES_MAX: usize = 32;
+
+/// A digest of each variable's name and value, by that name.
+type Digests = BTreeMap<String, RevisionDigest>;
+
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct RunVariables {
+    files: BTreeMap<String, Vec<Entry>>,
+    /// The files that are read in the raw format, where the same text has other values.
+    raw_files: BTreeMap<String, Vec<Entry>>,
+    /// The values of `env set`. They win over all others.
+    pub by_hand: BTreeMap<String, String>,
+    /// The variables that are secrets whatever their names and values suggest.
+    pub secret_names: BTreeSet<String>,
+    /// The variables that deploys have taken from their shells.
+    pub environment: BTreeMap<String, String>,
+    /// The secrets from files and shells, by reference.
+    secrets: Digests,
+    replaced: Vec<RevisionDigest>,
+    checkouts: Vec<(String, Deployed)>,
+    /// A file that git tracks is the same in every checkout, so they share its record.
+    tracked: Deployed,
+}
+
+/// The values that a checkout had at its last deploy.
+#[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+struct Deployed {
+    files: BTreeMap<String, Digests>,
+    secrets: Digests,
+}
+
+fn digests(entries: &[Entry]) -> Digests {
+    let mut all = Digests::new();
+    for Entry { name, template } in entries {
+        // A later line may build on an earlier one of the same name.
+        let text = serde_json::json!([name, template, all.get(name)]).to_string();
+        all.insert(name.clone(), RevisionDigest::of(text.as_bytes()));
+    }
+    all
+}
+
+fn digest(name: &str, value: &str) -> Option<RevisionDigest> {
+    digests(&[Entry::literal(name, value)]).remove(name)
+}
+
+impl RunVariables {
+    pub fn set(&mut self, name: &str, value: &str) {
+        let old = self.by_hand.insert(name.to_owned(), value.to_owned());
+        self.note_replaced(old.filter(|old| old != value).and_then(|old| digest(name, &old)));
+    }
+
+    /// Returns false if there is no such variable, also among those that a `failed` deploy has added.
+    pub fn unset(&mut self, name: &str, failed: Option<&Self>) -> bool {
+        let values = [self.by_hand.remove(name), self.environment.remove(name)];
+        let mut removed: Vec<_> =
+            values.iter().flatten().filter_map(|old| digest(name, old)).collect();
+        for entries in self.files.values_mut().chain(self.raw_files.values_mut()) {
+            removed.extend(digests(entries).get(name));
+            entries.retain(|entry| entry.name != name);
+        }
+        let offered = failed
+            .into_iter()
+            .flat_map(|failed| failed.files.values().chain(failed.raw_files.values()));
+        let offered = offered.filter_map(|entries| digests(entries).remove(name));
+        removed.extend(offered.filter(|digest| !self.replaced.contains(digest)));
+        let was_set = !removed.is_empty();
+        self.note_replaced(removed);
+        was_set
+    }
+
+    /// A digest of each value of `env set` that no env file has.
+    pub fn only_by_hand(&self) -> BTreeMap<&str, RevisionDigest> {
+        let files = self.files.values().chain(self.raw_files.values());
+        let in_files: BTreeSet<_> =
+            files.flat_map(|entries| digests(entries).into_values()).collect_tree();
+        let all = self
+            .by_hand
+            .iter()
+            .filter_map(|(name, value)| Some((name.as_str(), digest(name, value)?)));
+        all.filter(|(_, digest)| !in_files.contains(digest)).collect_tree()
+    }
+
+    /// Adds a file of a run that an earlier version has deployed. A value is `None` if that did not keep it.
+    pub fn adopt(&mut self, path: &str, values: BTreeMap<String, Option<String>>) {
+        let entries = values.into_iter().map(|(name, value)| if let Some(value) = value {
+            Entry::literal(&name, &value)
+        } else {
+            let template = format!("${{{name}?the server lacks it; deploy once from a checkout that has its env file}}");
+            Entry { name, template: Some(template) }
+        });
+        self.files.insert(path.to_owned(), entries.collect());
+    }
+
+    /// Adds the variables that a failed deploy has added to the files that `base_dir` lacks. Its fix
+    /// may need them. Its changed values stay out, because they may be the cause.
+    pub fn add_new_of(&mut self, failed: &Self, base_dir: &Path) {
+        for (own, theirs) in
+            [(&mut self.files, &failed.files), (&mut self.raw_files, &failed.raw_files)]
+        {
+            for (path, entries) in theirs {
+                if base_dir.join(path).metadata().is_ok_and(|file| file.len() > 0) {
+                    continue;
+                }
+                let own = own.entry(path.clone()).or_default();
+                let known = digests(own);
+                let mut added = digests(entries);
+                added.retain(|name, digest| {
+                    !known.contains_key(name) && !self.replaced.contains(digest)
+                });
+                own.extend(entries.iter().filter(|entry| added.contains_key(&entry.name)).cloned());
+            }
+        }
+        for (name, value) in &failed.environment {
+            self.environment.entry(name.clone()).or_insert_with(|| value.clone());
+        }
+    }
+
+    pub fn has_file(&self, path: &str) -> bool {
+        self.files.contains_key(path) || self.raw_files.contains_key(path)
+    }
+
+    fn note_replaced(&mut self, digests: impl IntoIterator<Item = RevisionDigest>) {
+        self.replaced.extend(digests);
+        self.replaced.drain(..self.replaced.len().saturating_sub(REPLACED_MAX));
+    }
+
+    fn file(&self, path: &str, format: EnvFormat) -> Option<&Vec<Entry>> {
+        if format == EnvFormat::Raw { self.raw_files.get(path) } else { self.files.get(path) }
+    }
+
+    fn record_of(&mut self, checkout: &CheckoutId) -> &mut Deployed {
+        let known = self.checkouts.iter().position(|(id, _)| *id == checkout.id);
+        let record = known.map_or_else(
+            || (checkout.id.clone(), Deployed::default()),
+            |at| self.checkouts.remove(at),
+        );
+        self.checkouts.truncate(CHECKOUTS_MAX - 1);
+        self.checkouts.insert(0, record);
+        &mut self.checkouts[0].1
+    }
+}
+
+#[derive(Clone, PartialEq, Eq)]
+pub struct CheckoutId {
+    pub id: String,
+    /// The files that git tracks, relative to the cluster file.
+    pub tracked: BTreeSet<String>,
+}
+
+/// The run's variables as one machine sees them.
+#[derive(Clone, PartialEq, Eq)]
+pub struct OwnedVariables {
+    pub run: RunVariables,
+    /// `None` on the server, which reads no env file.
+    pub checkout: Option<CheckoutId>,
+}
+
+/// An env file with the run's values.
+pub(super) struct Merged {
+    pub(super) entries: Vec<Entry>,
+    /// `None` if the checkout lacks the file, or has an empty one.
+    pub(super) of_checkout: Option<Vec<Entry>>,
+}
+
+impl OwnedVariables {
+    pub(super) fn read(
+        &self,
+        base_dir: &Path,
+        path: &str,
+        format: EnvFormat,
+    ) -> Result<Merged, EnvFileError> {
+        let local = match &self.checkout {
+            Some(_) => env_file::read(&base_dir.join(path), format, false),
+            None => Err(io::Error::from(io::ErrorKind::NotFound).into()),
+        };
+        let Some(own) = self.run.file(path, format) else {
+            return local.map(|entries| Merged { of_checkout: Some(entries.clone()), entries });
+        };
+        let local = match local {
+            Err(EnvFileError::Io(error)) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+            local => local?,
+        };
+        if local.is_empty() {
+            return Ok(Merged { entries: own.clone(), of_checkout: None });
+        }
+        Ok(Merged { entries: self.merged(path, own, &local), of_checkout: Some(local) })
+    }
+
+    fn deployed(&self, path: Option<&str>) -> Option<&Deployed> {
+        let checkout = self.checkout.as_ref()?;
+        if path.is_some_and(|path| checkout.tracked.contains(path)) {
+            return Some(&self.run.tracked);
+        }
+        self.run.checkouts.iter().find(|(id, _)| *id == checkout.id).map(|(_, deployed)| deployed)
+    }
+
+    fn offer(
+        &self,
+        name: &str,
+        of_run: &Digests,
+        of_checkout: Option<RevisionDigest>,
+        last: Option<&Digests>,
+    ) -> Offer {
+        Offer {
+            of_run: of_run.get(name).copied(),
+            of_checkout,
+            has_deployed: last.is_some(),
+            at_last_deploy: last.and_then(|last| last.get(name)).copied(),
+            was_replaced: of_checkout.is_some_and(|digest| self.run.replaced.contains(&digest)),
+            is_empty: of_checkout == digest(name, ""),
+        }
+    }
+
+    fn merged(&self, path: &str, own: &[Entry], local: &[Entry]) -> Vec<Entry> {
+        let of_run = digests(own);
+        let of_checkout = digests(local);
+        let last = self.deployed(Some(path)).and_then(|deployed| deployed.files.get(path));
+        let names = of_run.keys().chain(of_checkout.keys());
+        let kept = names.filter(|name| {
+            !self.offer(name, &of_run, of_checkout.get(*name).copied(), last).is_taken()
+        });
+        let kept: BTreeSet<_> = kept.collect_tree();
+        if kept.is_empty() {
+            return local.to_vec();
+        }
+        let mut merged: Vec<_> =
+            local.iter().filter(|entry| !kept.contains(&entry.name)).cloned().collect();
+        // A value may use those before it, so each stays behind its predecessors.
+        let mut next = 0;
+        for entry in own {
+            if kept.contains(&entry.name) {
+                merged.insert(next, entry.clone());
+                next += 1;
+            } else if let Some(at) = merged.iter().position(|other| other.name == entry.name) {
+                next = next.max(at + 1);
+            }
+        }
+        merged
+    }
+
+    /// Records in `next` that the checkout deploys the env `files`. Returns, by file, the variables for
+    /// which the run keeps its own state.
+    ///
+    /// # Errors
+    ///
+    /// Fails if a file cannot be read.
+    pub fn deploy_files(
+        &self,
+        base_dir: &Path,
+        files: &[(&str, EnvFormat)],
+        next: &mut RunVariables,
+    ) -> Result<BTreeMap<String, BTreeSet<String>>, EnvFileError> {
+        let mut ignored = BTreeMap::<String, BTreeSet<String>>::new();
+        let Some(checkout) = &self.checkout else { return Ok(ignored) };
+        for &(path, format) in files {
+            let Merged { entries, of_checkout } = match self.read(base_dir, path, format) {
+                Err(EnvFileError::Io(error)) if error.kind() == io::ErrorKind::NotFound => continue,
+                merged => merged?,
+            };
+            let merged = digests(&entries);
+            let all = if format == EnvFormat::Raw { &mut next.raw_files } else { &mut next.files };
+            let before = digests(&all.insert(path.to_owned(), entries).unwrap_or_default());
+            next.note_replaced(
+                before
+                    .iter()
+                    .filter(|(name, old)| merged.get(*name) != Some(old))
+                    .map(|(_, old)| *old),
+            );
+            let local = digests(of_checkout.as_deref().unwrap_or_default());
+            for name in merged.keys().chain(local.keys()) {
+                let used = self
+                    .run
+                    .by_hand
+                    .get(name)
+                    .map_or(merged.get(name).copied(), |value| digest(name, value));
+                if used != local.get(name).copied() {
+                    ignored.entry(path.to_owned()).or_default().insert(name.clone());
+                }
+            }
+            if of_checkout.is_some() {
+                let record = if checkout.tracked.contains(path) {
+                    &mut next.tracked
+                } else {
+                    next.record_of(checkout)
+                };
+                record.files.insert(path.to_owned(), local);
+            }
+        }
+        if next.files.len() > FILES_MAX {
+            next.files.retain(|path, _| files.iter().any(|(used, _)| used == path));
+        }
+        Ok(ignored)
+    }
+
+    /// Records in `next` that the checkout has `value` for a secret of a file or of its shell. Returns
+    /// false if the run keeps its own.
+    pub fn deploy_secret(&self, reference: &str, value: &str, next: &mut RunVariables) -> bool {
+        let (Some(checkout), Some(offered)) = (&self.checkout, digest(reference, value)) else {
+            return true;
+        };
+        next.record_of(checkout).secrets.insert(reference.to_owned(), offered);
+        let last = self.deployed(None).map(|deployed| &deployed.secrets);
+        let is_taken = self.offer(reference, &self.run.secrets, Some(offered), last).is_taken();
+        if is_taken {
+            let old = next.secrets.insert(reference.to_owned(), offered);
+            next.note_replaced(old.filter(|old| *old != offered));
+        }
+        is_taken
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::variables::Variables;
+
+    /// Deploys `text` as the env file of `checkout`, and returns the values that the nodes get.
+    fn deploy(run: &mut RunVariables, checkout: &str, text: &str) -> String {
+        let dir = tempfile::tempdir().unwrap();
+        std::fs::write(dir.path().join(".env"), text.replace(' ', "\n")).unwrap();
+        let tracked = checkout.starts_with("git").then(|| ".env".to_owned()).into_iter().collect();
+        let checkout = Some(CheckoutId { id: checkout.to_owned(), tracked });
+        let owned = Arc::new(OwnedVariables { run: run.clone(), checkout });
+        owned.deploy_files(dir.path(), &[(".env", EnvFormat::Strict)], run).unwrap();
+        let mut variables = Variables::new([]).owned_by(Some(&owned));
+        let names = variables.read(dir.path(), ".env").unwrap();
+        let lines = names
+            .iter()
+            .map(|name| format!("{name}={}", variables.get(name).unwrap().value.as_ref().unwrap()));
+        lines.collect::<Vec<_>>().join(" ")
+    }
+
+    #[test]
+    fn a_checkout_sends_only_its_own_changes() {
+        let mut run = RunVariables::default();
+        for (checkout, text, expected) in [
+            ("ada", "A=1 B=1", "A=1 B=1"),
+            ("bob", "A=1 B=1", "A=1 B=1"),
+            ("ada", "A=2 B=1 C=${A}", "A=2 B=1 C=2"),
+            ("bob", "A=1 B=2", "A=2 B=2 C=2"),
+            ("new", "A=1 B= D=1", "A=2 B=2 C=2 D=1"),
+            ("ada", "", "A=2 B=2 C=2 D=1"),
+            ("ada", "A=3 B=1", "A=3 B=2 D=1"),
+            // A rotation that is copied late, and a removal by one who has missed it.
+            ("bob", "A=2 B=2", "A=3 B=2 D=1"),
+            ("bob", "B=2", "A=3 B=2 D=1"),
+            ("ada", "A=2 B=1", "A=2 B=2 D=1"),
+        ] {
+            assert_eq!(deploy(&mut run, checkout, text), expected, "{checkout}: {text}");
+        }
+    }
+
+    #[test]
+    fn a_tracked_file_follows_its_commits_in_any_clone() {
+        let mut run = RunVariables::default();
+        for (clone, text) in [("git1", "A=1 B=1"), ("git2", "A=2 B=1"), ("git3", "A=1")] {
+            assert_eq!(deploy(&mut run, clone, text), text);
+        }
+    }
+
+    #[test]
+    fn set_and_unset_outlast_any_file() {
+        let mut run = RunVariables::default();
+        deploy(&mut run, "ada", "A=1 B=1 URL=x${A}");
+        run.set("A", "$$2");
+        assert!(run.unset("B", None) && !run.unset("B", None));
+        for checkout in ["ada", "new"] {
+            assert_eq!(deploy(&mut run, checkout, "A=3 B=1 URL=x${A}"), "A=$$2 URL=x$$2");
+        }
+        assert!(run.only_by_hand().contains_key("A"));
+        deploy(&mut run, "ada", "A='$$2'");
+        assert!(run.only_by_hand().is_empty());
+    }
+}

@@ -1,0 +1,128 @@
+//! Gives the deployed code other variables, and repeats the setups that used a changed secret.
+
+use alloc::{
+    collections::BTreeMap,
+    string::{String, ToString as _},
+    sync::Arc,
+    vec::Vec,
+};
+
+use serde::{Deserialize, Serialize};
+
+use super::{ReleaseNote, Values, runs_at_deploy};
+use crate::{
+    desired::{ClusterShape, GroupKind, NodeSpec, SecretRef},
+    id::GroupId,
+};
+
+/// The request of `env set` or `env unset`. It has no value of a secret.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct VariablesEdit {
+    pub groups: BTreeMap<GroupId, BootEdit>,
+    pub note: ReleaseNote,
+}
+
+/// The changed keys of one group. `None` removes a variable.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct BootEdit {
+    pub env: BTreeMap<String, Option<String>>,
+    pub secret_env: BTreeMap<String, Option<SecretRef>>,
+    /// The command with the old values, and with the new ones.
+    pub command: Option<[Vec<String>; 2]>,
+}
+
+impl VariablesEdit {
+    /// The next generation of `live`. A job such as a migration stays, because it would run again.
+    pub fn applied_to(&self, live: &ClusterShape) -> ClusterShape {
+        let values = &self.note.values;
+        let mut specs = Vec::new();
+        let mut restarted = Vec::new();
+        for group in live
+            .groups()
+            .filter(|group| !group.spec.is_one_off() && !runs_at_deploy(live, &group.group))
+        {
+            let mut spec = NodeSpec::clone(&group.spec);
+            if let Some(edit) = self.groups.get(&group.group) {
+                patch(&mut spec.boot.env, &edit.env);
+                patch(&mut spec.boot.secret_env, &edit.secret_env);
+                if let Some([old, new]) = &edit.command
+                    && spec.boot.command == *old
+                {
+                    spec.boot.command.clone_from(new);
+                }
+            }
+            if group.policy.kind == GroupKind::Service
+                && group.count > 0
+                && uses_rotated(&spec, values)
+            {
+                restarted.push(group.group.clone());
+            }
+            specs.push((group.group.clone(), Arc::new(spec)));
+        }
+        let next =
+            live.with_specs(specs).at_generation(live.generation).restarted_rolling(&restarted);
+        with_setups_repeated(live, &next, values)
+    }
+}
+
+fn patch<T: Clone>(table: &mut BTreeMap<String, T>, changes: &BTreeMap<String, Option<T>>) {
+    for (name, value) in changes {
+        match value {
+            Some(value) => table.insert(name.clone(), value.clone()),
+            None => table.remove(name),
+        };
+    }
+}
+
+pub(super) fn uses_rotated(spec: &NodeSpec, values: &Values) -> bool {
+    spec.all_secrets().secret_env.values().any(|secret| values.rotated.contains(secret))
+}
+
+/// `target` with a new setup for each group that may have built a rotated secret into its files.
+pub fn with_setups_repeated(
+    live: &ClusterShape,
+    target: &ClusterShape,
+    values: &Values,
+) -> ClusterShape {
+    if values.rotated.is_empty() {
+        return target.clone();
+    }
+    let set = values.secrets.as_ref().or(live.origin().releases.values.current.secrets.as_ref());
+    target.with_code(|group| {
+        let spec = NodeSpec::clone(&group.spec);
+        let is_same = live.group(&group.group).is_some_and(|old| old.revision == group.revision);
+        let would_run_again =
+            is_same && (runs_at_deploy(target, &group.group) || spec.is_one_off());
+        if would_run_again || !spec.setup_secrets().any(|secret| values.rotated.contains(secret)) {
+            return spec;
+        }
+        spec.with_setup_values(set.map(String::as_str))
+    })
+}
+
+/// The next generation of `live`, in which an update replaces the nodes of `groups`.
+///
+/// Only a server knows whether a secret has changed, so any other driver repeats each setup that gets one.
+pub fn restarted(live: &ClusterShape, groups: &[GroupId]) -> ClusterShape {
+    let releases = &live.origin().releases;
+    let is_on_server = releases.values.current.secrets.is_some();
+    let mark = live.generation.to_string();
+    live.restarted_rolling(groups).with_code(|group| {
+        let spec = NodeSpec::clone(&group.spec);
+        let repeats =
+            !is_on_server && groups.contains(&group.group) && spec.setup_secrets().next().is_some();
+        if repeats { spec.with_setup_values(Some(&mark)) } else { spec }
+    })
+}
+
+/// The variables of `spec` whose secrets may have changed since release `number`.
+pub fn newer_secrets<'a>(live: &ClusterShape, spec: &'a NodeSpec, number: u64) -> Vec<&'a str> {
+    let values = &live.origin().releases.values;
+    let is_unknown = values.current.variables.is_none();
+    let newer = spec.boot.secret_env.iter().filter(|(_, secret)| {
+        is_unknown || values.changed_in.get(secret).is_some_and(|first| *first > number)
+    });
+    newer.map(|(name, _)| name.as_str()).collect()
+}

@@ -1,0 +1,215 @@
+//! `levelhead env`: changes and shows the variables that a run on a server owns.
+
+use std::{
+    collections::BTreeMap,
+    io::{self, IsTerminal as _, Read as _},
+    path::PathBuf,
+};
+
+use clap::Subcommand;
+use driver_protocol::Edit;
+use reconciler_core::{desired::is_variable_name, redact::MARK};
+use rustix::termios::{LocalModes, OptionalActions, tcgetattr, tcsetattr};
+use serde_json::json;
+use tui_server::{Assignment, RunningVisit};
+use tui_session::{
+    args::flags::ChangeFlags,
+    context::Context,
+    output::{
+        escape,
+        exit::{Exit, Failure, Outcome},
+        new_file::NewFile,
+        print,
+        table::table,
+    },
+};
+
+use crate::{change::entry, verbs::target::Target};
+
+/// The most bytes of a value.
+const VALUE_MAX: usize = 64 << 10;
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum EnvVerb {
+    /// Set variables, and replace the nodes that use them.
+    Set {
+        /// With a name alone, the value is read from stdin and is a secret.
+        #[arg(value_name = "NAME[=VALUE]", required = true)]
+        assignments: Vec<String>,
+        #[command(flatten)]
+        change: ChangeFlags,
+    },
+    /// Remove variables, and replace the nodes that had them.
+    Unset {
+        /// The variables to remove.
+        #[arg(value_name = "NAME", required = true)]
+        variables: Vec<String>,
+        #[command(flatten)]
+        change: ChangeFlags,
+    },
+    /// List the variables, without the values of secrets.
+    List,
+    /// Write all variables, with their secrets, to a new env file.
+    Export {
+        /// The file to create.
+        #[arg(value_name = "PATH")]
+        target: PathBuf,
+    },
+}
+
+pub(crate) async fn run(target: &Target<'_>, verb: EnvVerb) -> Outcome {
+    let Some(server) = tui_server::running() else {
+        let text = "only a deployed run with `[driver] host` owns its variables";
+        let hint = "edit the env file, and run `levelhead up -d`";
+        return Err(Failure::new(Exit::Refused, text).hint(hint));
+    };
+    match verb {
+        EnvVerb::Set { assignments, change } => {
+            // The command is repeated in hints, which must not show a secret.
+            let shown = assignments.iter().map(|word| {
+                word.split_once('=').map_or(word.clone(), |(name, _)| format!("{name}=VALUE"))
+            });
+            let words = shown.collect::<Vec<_>>().join(" ");
+            apply(&target.open()?, server, &parse(&assignments)?, ["set", &words], &change).await
+        }
+        EnvVerb::Unset { variables, change } => {
+            variables
+                .iter()
+                .enumerate()
+                .try_for_each(|(position, name)| check_name(position, name))?;
+            let all = variables.iter().map(|name| (name.clone(), Assignment::Unset)).collect();
+            apply(&target.open()?, server, &all, ["unset", &variables.join(" ")], &change).await
+        }
+        EnvVerb::List => list(server, target.global.json),
+        EnvVerb::Export { target: path } => {
+            server.export_variables(|text| Ok(NewFile::write_whole(&path, text.as_bytes())?))?;
+            print::note(format!(
+                "wrote {}; it has secrets, so keep it out of the project",
+                path.display()
+            ));
+            if target.global.json {
+                print::json(&json!({ "schema": 1, "path": path.to_string_lossy() }))?;
+            }
+            Ok(Exit::Done)
+        }
+    }
+}
+
+async fn apply(
+    context: &Context,
+    server: &RunningVisit,
+    assignments: &BTreeMap<String, Assignment>,
+    [verb, arguments]: [&str; 2],
+    flags: &ChangeFlags,
+) -> Outcome {
+    let names: Vec<_> = assignments.keys().map(String::as_str).collect();
+    loop {
+        let mut change = tui_server::prepare_variables(server, assignments)?;
+        change.notes.iter().for_each(print::note);
+        change.edit.note.message = Some(format!("env {verb} {}", names.join(" ")));
+        let edit = Edit::Variables(Box::new(change.edit));
+        let outcome =
+            entry::run(context, edit, &format!("env {verb} {arguments}"), &flags.how, &flags.flags)
+                .await?;
+        if outcome != Exit::Stale {
+            return Ok(outcome);
+        }
+    }
+}
+
+/// The error does not quote the word, which may be a secret that was typed in the wrong place.
+fn check_name(position: usize, name: &str) -> Result<(), Failure> {
+    if is_variable_name(name) {
+        return Ok(());
+    }
+    let text = format!("argument {} does not name a variable", position + 1);
+    Err(Failure::new(Exit::Usage, text)
+        .hint("use letters, digits and `_`, as in `env set NAME=VALUE` or `env unset NAME`"))
+}
+
+fn parse(words: &[String]) -> Result<BTreeMap<String, Assignment>, Failure> {
+    if words.iter().filter(|word| !word.contains('=')).count() > 1 {
+        let text = "only one value can be read from stdin";
+        return Err(
+            Failure::new(Exit::Usage, text).hint("write NAME=VALUE, without spaces around `=`")
+        );
+    }
+    let mut all = BTreeMap::new();
+    for (position, word) in words.iter().enumerate() {
+        let given = word.split_once('=');
+        let name = given.map_or(word.as_str(), |(name, _)| name);
+        check_name(position, name)?;
+        let invalid = |why: &str| Failure::new(Exit::Invalid, format!("cannot set {name} ({why})"));
+        let value = match given {
+            Some((_, value)) => value.to_owned(),
+            None => read_value(name).map_err(|error| invalid(&error.to_string()))?,
+        };
+        if value.len() > VALUE_MAX || value.contains('\0') {
+            return Err(
+                invalid("its value is not text of at most 64 KiB").hint("pass such data in a file")
+            );
+        }
+        if value.is_empty() && given.is_none() {
+            return Err(
+                invalid("stdin is empty").hint(format!("for an empty value, write {name}="))
+            );
+        }
+        all.insert(
+            name.to_owned(),
+            if given.is_some() { Assignment::Value(value) } else { Assignment::Secret(value) },
+        );
+    }
+    Ok(all)
+}
+
+/// Reads all of a pipe, or one line of a terminal without showing it. The last line ending is dropped.
+fn read_value(name: &str) -> io::Result<String> {
+    let stdin = io::stdin();
+    let mut value = String::new();
+    if stdin.is_terminal() {
+        let before = tcgetattr(&stdin)?;
+        let mut silent = before.clone();
+        silent.local_modes.remove(LocalModes::ECHO);
+        tcsetattr(&stdin, OptionalActions::Now, &silent)?;
+        print::note(format!("Type the value of {name}; it is not shown:"));
+        let read = stdin.read_line(&mut value);
+        tcsetattr(&stdin, OptionalActions::Now, &before)?;
+        read?;
+    } else {
+        stdin.take(2 * VALUE_MAX as u64).read_to_string(&mut value)?;
+    }
+    let line = value.strip_suffix('\n').map(|line| line.strip_suffix('\r').unwrap_or(line));
+    Ok(line.unwrap_or(&value).to_owned())
+}
+
+fn list(server: &RunningVisit, is_json: bool) -> Outcome {
+    let all = server.variables()?;
+    if is_json {
+        let rows = all.iter().map(|row| {
+            let value = (!row.is_secret).then_some(&row.value);
+            json!({ "name": row.name, "value": value, "secret": row.is_secret, "file": row.file })
+        });
+        print::json(&json!({ "schema": 1, "variables": rows.collect::<Vec<_>>() }))?;
+        return Ok(Exit::Done);
+    }
+    let rows = all.iter().map(|row| {
+        let value = if row.is_secret { MARK } else { &row.value };
+        let cells = [&row.name, row.file.as_deref().unwrap_or("env set"), value];
+        cells.map(|cell| escape::line(cell).to_string()).to_vec()
+    });
+    table("NAME FROM VALUE", rows).iter().for_each(print::line);
+    Ok(Exit::Done)
+}
+
+/// Warns of the values that would be lost with the driver's server. `has_copy` is true if a standby has them.
+pub(crate) fn warn_of_single_copies(context: &Context, has_copy: bool) {
+    match tui_server::running().map(RunningVisit::unexported_variables) {
+        Some(Ok(names)) if !names.is_empty() && !has_copy => print::note(format!(
+            "warning: only one machine, the driver's server, has the value of {}; keep a copy with `{}`",
+            names.join(", "),
+            context.command("env export FILE")
+        )),
+        Some(Err(failure)) => print::note(format!("warning: {}", failure.message)),
+        Some(Ok(_)) | None => {}
+    }
+}
