@@ -180,6 +180,25 @@ impl Sites for SshProvider {
         })
     }
 
+    fn fetch_file<'a>(
+        &'a self,
+        run: Uuid,
+        path: &'a std::path::Path,
+        is_right: &'a (dyn Fn(&[u8]) -> bool + Sync),
+    ) -> BoxFuture<'a, Option<Vec<u8>>> {
+        Box::pin(async move {
+            for host in self.hosts.iter() {
+                // Most hosts are no driver's server, and lack it.
+                if let Ok(content) = host.remote.read_file(run, path).await
+                    && is_right(&content)
+                {
+                    return Some(content);
+                }
+            }
+            None
+        })
+    }
+
     fn renew_orders<'a>(
         &'a self,
         permit: &'a Permit,

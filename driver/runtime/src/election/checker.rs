@@ -25,17 +25,17 @@ pub(super) struct Checked {
 
 /// Runs one check at a time. Dropping it ends that check.
 pub(super) struct Checker {
-    options: Options,
+    pub(super) options: Options,
     running: Option<(Instant, Obstacles, oneshot::Receiver<Findings>)>,
     latest: Option<Checked>,
     is_due: bool,
-    /// The generation of the shape whose files were last looked for.
-    generation: Option<Generation>,
+    /// The generation and the sets of the shape whose files were last looked for.
+    seen: Option<(Generation, Vec<String>)>,
 }
 
 impl Checker {
     pub(super) const fn new(options: Options) -> Self {
-        Self { options, running: None, latest: None, is_due: false, generation: None }
+        Self { options, running: None, latest: None, is_due: false, seen: None }
     }
 
     /// Makes the next poll start a check, unless one is running.
@@ -48,7 +48,9 @@ impl Checker {
     pub(super) fn follow_shape(&mut self) {
         let shape = read_journal(self.options.paths.dir()).and_then(|journal| journal.shape());
         let Ok(Some(row)) = shape else { return };
-        if self.generation.replace(row.shape.generation) == Some(row.shape.generation) {
+        let sets = row.shape.origin().releases.values.files().map(str::to_owned).collect();
+        let seen = Some((row.shape.generation, sets));
+        if std::mem::replace(&mut self.seen, seen) == self.seen {
             return;
         }
         let missing = missing_files(&self.options, &row.shape);

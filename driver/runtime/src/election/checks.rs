@@ -1,9 +1,20 @@
 //! Finds the parts of a leader's work that this machine could not do. It changes no node.
 
-use std::{collections::BTreeMap, fs::File, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs::{self, File},
+    io,
+    time::Duration,
+};
 
-use driver_config::{delivered::SecretValues, sections::provider::is_used};
-use driver_controller::{backend::check_declared, options::Options};
+use driver_config::{
+    delivered::{self, SecretValues},
+    sections::provider::is_used,
+};
+use driver_controller::{
+    backend::{Providers, check_declared},
+    options::Options,
+};
 use executor_plugin::Provider;
 use executor_secret::Missing;
 use executor_source::Store;
@@ -49,13 +60,17 @@ async fn try_check(mut options: Options) -> Result<Findings, String> {
         return Err(refusal.message);
     }
     let elsewhere = guards.elsewhere();
-    let mut findings = missing_secrets(&options, shape);
+    let mut findings = Findings::new();
     providers.retain(|name, _| {
         !elsewhere.contains(name) && (holdings.uses(name) || is_used(name, shape))
     });
     let reached = providers.iter().map(|(name, it)| unreachable(&options, name, it.as_ref()));
     findings.extend(join_all(reached).await.into_iter().flatten());
     code_of(&options).fetch(shape, &providers).await;
+    if let Err(error) = fetch_sets(&options, shape, &providers).await {
+        tracing::warn!(%error, "cannot fetch the run's secrets and variables");
+    }
+    findings.extend(missing_secrets(&options, shape));
     findings.extend(missing_files(&options, shape));
     for provider in elsewhere {
         let why = "only the driver of their machine can".to_owned();
@@ -65,11 +80,67 @@ async fn try_check(mut options: Options) -> Result<Findings, String> {
 }
 
 fn missing_secrets(options: &Options, shape: &ClusterShape) -> Findings {
+    // On a server, the sets may have secrets that are newer than this process.
+    let mut secrets = options.secrets.clone();
+    if SecretValues::are_kept_in(&options.base_dir) {
+        secrets = delivered::secrets(&options.base_dir);
+        secrets.follow(shape);
+    }
     let missing = shape.groups().filter(|it| it.count > 0).filter_map(|it| {
-        let missing = options.secrets.resolve(&it.spec.all_secrets()).err()?;
+        let missing = secrets.resolve(&it.spec.all_secrets()).err()?;
         Some((Obstacle::Secret { group: it.group.clone() }, Missing::summary(&missing)))
     });
     missing.collect_tree()
+}
+
+fn missing_sets<'a>(
+    options: &'a Options,
+    shape: &'a ClusterShape,
+) -> impl Iterator<Item = &'a str> {
+    shape
+        .origin()
+        .releases
+        .values
+        .files()
+        .filter(|id| !delivered::set_path(&options.base_dir, id).exists())
+}
+
+/// Gets the missing sets from the other drivers' servers, which have them at the same path. The id of
+/// a set proves its content, so no other host can make one up.
+async fn fetch_sets(
+    options: &Options,
+    shape: &ClusterShape,
+    providers: &Providers,
+) -> io::Result<()> {
+    let missing: BTreeSet<_> = missing_sets(options, shape).collect_tree();
+    if missing.is_empty() || !SecretValues::are_kept_in(&options.base_dir) {
+        return Ok(());
+    }
+    let project = std::path::absolute(&options.base_dir)?;
+    let salt: Vec<u8> =
+        serde_json::from_slice(&fs::read(project.with_file_name(delivered::SALT))?)?;
+    for id in missing {
+        let path = delivered::set_path(&project, id);
+        let is_right = |content: &[u8]| delivered::set_id(content, &salt) == id;
+        for sites in providers.values().filter_map(|provider| provider.sites()) {
+            if let Some(content) = sites.fetch_file(shape.uuid, &path, &is_right).await {
+                delivered::keep_set(&project, id, &content)?;
+                break;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The groups whose secrets or variables are in a set that this machine lacks.
+pub(super) fn missing_values(options: &Options, shape: &ClusterShape) -> Vec<Obstacle> {
+    if missing_sets(options, shape).next().is_none() {
+        return Vec::new();
+    }
+    let groups = shape
+        .groups()
+        .filter(|group| group.count > 0 && !group.spec.all_secrets().secret_env.is_empty());
+    groups.map(|group| Obstacle::Secret { group: group.group.clone() }).collect()
 }
 
 fn code_of(options: &Options) -> Code {
@@ -81,16 +152,13 @@ fn code_of(options: &Options) -> Code {
 pub(super) fn missing_files(options: &Options, shape: &ClusterShape) -> Findings {
     let code = code_of(options);
     let mut findings = Findings::new();
-    let lacks_set = |id| !matches!(SecretValues::set_in(&options.base_dir, id), Ok(Some(_)));
-    let lacks_secrets = shape.origin().releases.values.sets().any(lacks_set);
+    for obstacle in missing_values(options, shape) {
+        findings.insert(obstacle, "it lacks the values of the last deploy".to_owned());
+    }
     for group in shape.groups().filter(|group| group.count > 0) {
         if code.lacks(&group.spec) {
             let why = "`levelhead up` sends it".to_owned();
             findings.insert(Obstacle::Code { group: group.group.clone() }, why);
-        }
-        if lacks_secrets && !group.spec.all_secrets().secret_env.is_empty() {
-            let why = "it lacks the values of the last deploy".to_owned();
-            findings.insert(Obstacle::Secret { group: group.group.clone() }, why);
         }
     }
     for (name, service) in shape.services() {

@@ -170,6 +170,7 @@ impl Succession {
         let is_paused = snapshot.store_warning.iter().any(|it| it.severity == Severity::Error);
         let mut suspects: Obstacles =
             is_paused.then_some(Obstacle::Disk).into_iter().collect_tree();
+        suspects.extend(super::checks::missing_values(&self.checker.options, &snapshot.shape));
         let is_needed = |name: &ProviderName| {
             let records = snapshot.cluster.groups().flat_map(|(_, group)| group.records());
             is_used(name, &snapshot.shape)

@@ -21,6 +21,14 @@ pub(crate) fn can_lead(peer: &Peer) -> bool {
     !peer.obstacles().into_iter().flatten().any(Obstacle::is_total)
 }
 
+fn has_secrets(peer: &Peer) -> bool {
+    !peer
+        .obstacles()
+        .into_iter()
+        .flatten()
+        .any(|obstacle| matches!(obstacle, Obstacle::Secret { .. }))
+}
+
 pub(crate) struct CountStandbys;
 
 impl Work<Context> for CountStandbys {
@@ -60,7 +68,7 @@ impl Work<Context> for CountStandbys {
                 return Ok(StandbyCount { declared, ready: 0, at });
             }
             let standbys = cluster.peers().map_err(io::Error::other)?.standbys;
-            let ready = standbys.iter().filter(|peer| can_lead(peer)).count();
+            let ready = standbys.iter().filter(|peer| can_lead(peer) && has_secrets(peer)).count();
             Ok(StandbyCount { declared, ready, at })
         };
         Some(Box::pin(async { spawn_blocking(count).await? }))

@@ -138,6 +138,24 @@ impl RemoteProvider {
         Ok(())
     }
 
+    /// Reads a file of the host, or its first 64 MiB.
+    pub async fn read_file(
+        &self,
+        run: Uuid,
+        path: &std::path::Path,
+    ) -> Result<Vec<u8>, VolumeError> {
+        let mut ends =
+            self.begin(run, Stream::Archive(path.to_owned(), ArchiveCall::Fetch)).await?;
+        let mut content = Vec::new();
+        while content.len() < 64 << 20
+            && let Some(chunk) =
+                next_chunk(&mut ends.receiver).await.map_err(|error| self.failed(error))?
+        {
+            content.extend_from_slice(&chunk);
+        }
+        Ok(content)
+    }
+
     pub async fn delete_archive(&self, at: HostPath<'_>) -> Result<(), VolumeError> {
         let mut ends = self.begin_archive(at, ArchiveCall::Delete).await?;
         finish(&mut ends.receiver, |_, _| ()).await.map_err(|error| self.failed(error))

@@ -85,6 +85,17 @@ pub trait Sites: Send + Sync {
         Box::pin(std::future::ready(false))
     }
 
+    /// Reads a small file from the first site whose copy `is_right` accepts.
+    #[doc(hidden)]
+    fn fetch_file<'a>(
+        &'a self,
+        _run: Uuid,
+        _path: &'a std::path::Path,
+        _is_right: &'a (dyn Fn(&[u8]) -> bool + Sync),
+    ) -> BoxFuture<'a, Option<Vec<u8>>> {
+        Box::pin(std::future::ready(None))
+    }
+
     /// Tells `site` that this driver supervises the run. Returns false if it lacks the driver's orders.
     #[doc(hidden)]
     fn renew_orders<'a>(
