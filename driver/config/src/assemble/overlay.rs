@@ -1,4 +1,5 @@
 //! Merges an overlay into a config file: tables are merged, and other values are replaced.
+//! `false` removes a group, a service, a backup or the notifications.
 
 use std::ops::Range;
 
@@ -37,15 +38,25 @@ pub(super) fn apply<'d>(
     if overlay.contains_key("run") && get(&overlay, "run") != get(root, "run") {
         root.remove("uuid");
     }
-    merge(root, overlay);
+    merge(root, overlay, &[]);
     errors
 }
 
-fn merge<'d>(base: &mut DeTable<'d>, overlay: DeTable<'d>) {
+fn merge<'d>(base: &mut DeTable<'d>, overlay: DeTable<'d>, parents: &[&str]) {
     for (key, mut value) in overlay {
+        let path = [parents, &[key.get_ref().as_ref()]].concat();
+        let can_be_removed =
+            matches!(*path, ["notify"] | ["group" | "service", _] | ["volume", _, "backup"]);
+        // A mistyped name removes nothing, and so is reported as a wrong value.
+        if can_be_removed
+            && value.get_ref().as_bool() == Some(false)
+            && (base.remove(&key).is_some() || path.len() != 2)
+        {
+            continue;
+        }
         let below = base.get_mut(&key).map(Spanned::get_mut);
         if let (Some(DeValue::Table(below)), DeValue::Table(above)) = (below, value.get_mut()) {
-            merge(below, std::mem::take(above));
+            merge(below, std::mem::take(above), &path);
         } else {
             // Inserting alone would keep the place of the old key.
             base.remove(&key);
