@@ -108,6 +108,11 @@ pub fn moved_path(paths: &StatePaths) -> PathBuf {
     paths.dir().join("moved.json")
 }
 
+/// The machine that the run of `paths` has gone to, if any.
+pub fn moved_to(paths: &StatePaths) -> Option<String> {
+    Some(crate::journal::Standing::of(paths).ok()?.moved_to?.to_string())
+}
+
 /// A time zone, in a form that another machine can use.
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub struct Zone {

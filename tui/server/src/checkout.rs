@@ -78,6 +78,11 @@ impl Checkout {
         Some(Self { cli, command })
     }
 
+    /// See [`driver_server::Checkout::ask_server`].
+    pub fn ask_server(&self) -> Result<Option<(String, Vec<u8>)>, Failure> {
+        Ok(self.command.ask_server()?)
+    }
+
     /// Runs the command where the run is.
     pub fn forward(&self) -> Result<Forwarded, Failure> {
         let _log = self.cli.log_filter().as_deref().map(logging::to_stderr);

@@ -18,7 +18,7 @@ mod visit;
 
 pub use checkout::{Checkout, Forwarded};
 pub use driver_server::{
-    Assignment, CommandLine, Deploy, Direction, Kind, ResetFlags, RunningVisit,
+    Assignment, CommandLine, Deploy, Direction, Kind, ResetFlags, RunningVisit, visit::moved_to,
 };
 pub use serve::serve;
 pub use visit::{

@@ -105,6 +105,27 @@ impl Checkout {
         Ok(code)
     }
 
+    /// Runs the command line on the server that the file names, whether or not the run is there. Returns
+    /// that server and the command's stdout.
+    pub fn ask_server(&self) -> Outcome<Option<(String, Vec<u8>)>> {
+        let Some(host) = &self.host else { return Ok(None) };
+        let mut server = self.connect(&self.providers, host)?;
+        let visit = Visit { words: self.line.words.clone(), ..self.front_end.new_visit() };
+        server.tell(&Request::Prepare(Box::new(visit)))?;
+        let dir = server.greeting.visit.to_string_lossy().into_owned();
+        let argv = [server.program.as_str(), VERB, "--visit", &dir];
+        let failed = cannot(format!("run a command on {}", server.target));
+        let mut ssh = self.block_on(server.link.attach(&argv, false))?.map_err(&failed)?;
+        let mut stdout =
+            ssh.stdin(Stdio::null()).stderr(Stdio::inherit()).output().map_err(failed)?.stdout;
+        let mark = crate::mark::MARK;
+        let start = stdout.windows(mark.len()).position(|bytes| bytes == mark);
+        Ok(Some((
+            server.target.to_string(),
+            stdout.split_off(start.map_or(0, |at| at + mark.len())),
+        )))
+    }
+
     /// Runs a prepared command of our own, whose result is only its exit code and its messages.
     pub(super) fn execute_silently(&self, server: &Server) -> Outcome<ExitStatus> {
         let visit = server.greeting.visit.to_string_lossy().into_owned();

@@ -113,7 +113,7 @@ impl InspectVerb {
         match self {
             Self::Status(args) if args.all => {
                 let target = target.local("status --all")?;
-                Box::pin(status_all::run(target.global, target.catalogue, args.prune)).await
+                Box::pin(status_all::run(target, args.prune)).await
             }
             Self::Status(args) => {
                 let target = target.local_if(args.fixture, "status --fixture")?;

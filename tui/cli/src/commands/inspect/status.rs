@@ -41,7 +41,7 @@ pub(crate) struct StatusArgs {
     /// List only the nodes that have a problem.
     #[arg(long)]
     problems: bool,
-    /// List all runs in the default state directory, one per line.
+    /// List all runs on this machine, and those on the server that the file names.
     #[arg(long, conflicts_with_all = ["problems", "names_or_file"])]
     pub(crate) all: bool,
     /// Drop the runs that are down from that list, until they start again. Nothing is deleted.

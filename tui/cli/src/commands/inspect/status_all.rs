@@ -1,6 +1,10 @@
-//! `levelhead status --all`: lists every run in the default state directory.
+//! `levelhead status --all`: lists every run in the default state directory, and on the file's server.
 
-use std::{fs, path::Path, time::Duration};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use checkpoint::{local::paths::StatePaths, store::OpenError};
 use driver_api::Client;
@@ -8,9 +12,11 @@ use driver_config::ProviderRegistry;
 use driver_controller::system_clock;
 use driver_protocol::{RunState, query};
 use driver_runtime::{Offline, OfflineError};
-use executor_util::task::SpawnBoxed as _;
+use executor_util::task::{SpawnBoxed as _, spawn_blocking};
 use reconciler_core::id::{Generation, RunName, Uuid};
+use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use tui_server::{Checkout, CommandLine, Kind};
 use tui_session::{
     args::global::Global,
     context::Context,
@@ -23,13 +29,19 @@ use tui_session::{
     ping::is_stopped,
 };
 
+use crate::verbs::target::Target;
+
 /// The timeout for each driver's response. Drivers are queried concurrently.
 const TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The file in a state directory that names the generation at which the run is left out.
 const UNLISTED: &str = "unlisted";
 
+/// The state of a run on a server that was not asked.
+const ELSEWHERE: &str = "elsewhere";
+
 /// One row of the table.
+#[derive(Serialize, Deserialize)]
 struct Line {
     run: String,
     uuid: String,
@@ -43,19 +55,60 @@ struct Line {
     dir: String,
     /// The error, if the run cannot be read.
     problem: Option<String>,
+    /// The server that has the run, unless this machine does.
+    server: Option<String>,
+}
+
+fn state_dirs() -> Result<Vec<PathBuf>, Failure> {
+    if let Some(server) = tui_server::running() {
+        return Ok(server.all_runs()?);
+    }
+    let home = StatePaths::home().map_err(|error| Failure::new(Exit::Journal, chain(&error)))?;
+    match fs::read_dir(&home) {
+        Ok(dirs) => Ok(dirs.filter_map(Result::ok).map(|dir| dir.path()).collect()),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
+        Err(error) => {
+            Err(Failure::new(Exit::Journal, format!("cannot read {}: {error}", home.display())))
+        }
+    }
+}
+
+/// Replaces the rows of the server that the file names, if any, by those that it reports.
+async fn add_server(
+    lines: &mut Vec<Line>,
+    target: &Target<'_>,
+    prune: bool,
+) -> Result<(), Failure> {
+    let words = ["levelhead", "status", "--all"].into_iter().chain(prune.then_some("--prune"));
+    let words = words.map(Into::into).collect();
+    let line = CommandLine {
+        words,
+        kind: Kind::Read,
+        files: Vec::new(),
+        reads_input: false,
+        uses_volumes: false,
+        sets_variables: false,
+    };
+    let global = target.global.clone();
+    let catalogue = target.catalogue.clone();
+    let file = target.file.to_owned();
+    let asked = spawn_blocking(move || {
+        Checkout::find(&global, &catalogue, &file, line)
+            .map_or(Ok(None), |checkout| checkout.ask_server())
+    });
+    let answer = asked.await.map_err(|error| Failure::internal("cannot ask the server", &error))?;
+    let Some((server, rows)) = answer? else { return Ok(()) };
+    let rows: Vec<Line> = serde_json::from_slice(&rows)
+        .map_err(|error| Failure::internal("cannot read the server's answer", &error))?;
+    lines.retain(|line| line.server.as_ref() != Some(&server));
+    lines.extend(rows.into_iter().map(|row| Line { server: Some(server.clone()), ..row }));
+    Ok(())
 }
 
 /// Lists all runs. A run that cannot be read gets a row too, and does not fail the command.
-pub(crate) async fn run(global: &Global, catalogue: &ProviderRegistry, prune: bool) -> Outcome {
-    let home = StatePaths::home().map_err(|error| Failure::new(Exit::Journal, chain(&error)))?;
-    let mut dirs = match fs::read_dir(&home) {
-        Ok(dirs) => dirs.filter_map(Result::ok).map(|dir| dir.path()).collect::<Vec<_>>(),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
-        Err(error) => {
-            let message = format!("cannot read {}: {error}", home.display());
-            return Err(Failure::new(Exit::Journal, message));
-        }
-    };
+pub(crate) async fn run(target: &Target<'_>, prune: bool) -> Outcome {
+    let Target { global, catalogue, .. } = *target;
+    let mut dirs = state_dirs()?;
     dirs.retain(|dir| dir.is_dir());
     dirs.sort();
     let mut queries = tokio::task::JoinSet::new();
@@ -69,8 +122,15 @@ pub(crate) async fn run(global: &Global, catalogue: &ProviderRegistry, prune: bo
     for line in lines.extract_if(.., |line| prune && line.down_at.is_some()) {
         line.unlist()?;
     }
+    if tui_server::running().is_some() {
+        print::json(&lines)?;
+        return Ok(Exit::Done);
+    }
     for line in lines.iter_mut().filter(|line| line.stale && line.driver.is_none()) {
         line.inspect(global, catalogue).await;
+    }
+    if let Err(failure) = add_server(&mut lines, target, prune).await {
+        print::note(format!("warning: the runs on the server are not listed: {}", failure.message));
     }
     if global.json {
         let runs: Vec<Value> = lines.iter().map(Line::json).collect();
@@ -111,9 +171,15 @@ async fn line(paths: &StatePaths) -> Line {
             stale: false,
             down_at: None,
             problem,
+            server: None,
             dir: dir.clone(),
         }
     };
+    if let Some(server) = tui_server::moved_to(paths) {
+        let name = paths.dir().file_name().unwrap_or_default().to_string_lossy();
+        let run = name.rsplit_once('-').map_or(&*name, |(run, _uuid)| run).to_owned();
+        return Line { run, server: Some(server), ..unreadable(ELSEWHERE, None) };
+    }
     let offline = match Offline::open(paths) {
         Ok(offline) => offline,
         Err(error) => return unreadable(error_state(&error), Some(chain(&error))),
@@ -146,6 +212,7 @@ async fn line(paths: &StatePaths) -> Line {
             .map(|known| known.shape.generation),
         dir,
         problem: None,
+        server: None,
     }
 }
 
@@ -207,7 +274,8 @@ impl Line {
             || ("-".to_owned(), "-".to_owned()),
             |(ready, want, held)| (format!("{ready}/{want}{mark}"), held.to_string()),
         );
-        let Self { run, dir, .. } = self;
+        let run = &self.run;
+        let dir = self.server.as_ref().map_or(self.dir.clone(), |server| format!("on {server}"));
         let state = if self.down_at.is_some() { "down" } else { &self.state };
         format!("{run:<20} {uuid:<10} {driver:>8} {state:<12} {ready:>11} {held:>6}  {dir}")
     }
@@ -219,7 +287,7 @@ impl Line {
         json!({
             "run": self.run, "uuid": self.uuid, "driver": self.driver, "state": self.state,
             "ready": ready, "want": want, "held": held, "dir": self.dir, "problem": self.problem,
-            "stale": self.stale,
+            "stale": self.stale, "server": self.server,
         })
     }
 }
