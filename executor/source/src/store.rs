@@ -193,6 +193,10 @@ impl Store {
         Err(io::Error::other("a file of the snapshot was damaged; run `levelhead up` again"))
     }
 
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
     /// Removes the snapshots for which `is_needed` is false, and the files that only they had.
     pub fn prune(&self, is_needed: impl Fn(&str) -> bool) -> io::Result<()> {
         self.prune_older(GRACE, is_needed)

@@ -40,7 +40,11 @@ struct Listed {
 
 /// The data that a change deletes. Empty without `--volumes`.
 #[derive(Default)]
-pub(crate) struct Deletion(Option<Vec<Listed>>);
+pub(crate) struct Deletion {
+    of_slots: Option<Vec<Listed>>,
+    /// The code, images and secrets on the driver's server.
+    on_server: Vec<String>,
+}
 
 impl Deletion {
     /// Lists the data of the slots that `edit` removes, including what earlier commands kept of
@@ -57,7 +61,11 @@ impl Deletion {
                 Failure::new(Exit::Unavailable, text).hint(AGAIN)
             })?);
         }
-        Ok(Self(Some(all)))
+        let on_server = match tui_server::running() {
+            Some(server) if *edit == Edit::Down => server.purgeable(),
+            Some(_) | None => Vec::new(),
+        };
+        Ok(Self { of_slots: Some(all), on_server })
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -72,10 +80,10 @@ impl Deletion {
 
     /// `plan` as it is shown and confirmed: its hash also covers the data.
     pub(crate) fn bind(&self, mut plan: Plan) -> Plan {
-        if self.0.is_some() {
+        if self.of_slots.is_some() {
             let ids: Vec<_> = self.data().map(|data| &data.id).collect();
             plan.hash = PlanHash::of(json!([plan.hash, "volumes", ids]).to_string().as_bytes());
-            plan.empty &= self.is_empty();
+            plan.empty &= self.is_empty() && self.on_server.is_empty();
         }
         plan
     }
@@ -84,7 +92,9 @@ impl Deletion {
     pub(crate) fn lines(&self, plan: &Plan) -> Vec<String> {
         let deletes =
             self.locations().into_iter().map(|(slot, at)| format!("delete data of {slot}: {at}"));
-        plan_text::lines_with(plan, deletes.collect())
+        let on_server =
+            self.on_server.iter().map(|what| format!("delete on the driver's server: {what}"));
+        plan_text::lines_with(plan, deletes.chain(on_server).collect())
     }
 
     /// Prints a plan that was bound, with the command that applies it.
@@ -93,6 +103,9 @@ impl Deletion {
             let env = |(slot, location)| json!({ "slot": slot, "location": location });
             let mut document = json!(plan);
             document["delete_data"] = self.locations().into_iter().map(env).collect::<Value>();
+            if !self.on_server.is_empty() {
+                document["delete_on_server"] = json!(self.on_server);
+            }
             print::json(&document)?;
         } else {
             self.lines(plan).iter().for_each(print::line);
@@ -105,7 +118,7 @@ impl Deletion {
 
     fn action(&self) -> DataAction {
         let mut sets = Vec::new();
-        for Listed { provider, data } in self.0.iter().flatten() {
+        for Listed { provider, data } in self.of_slots.iter().flatten() {
             sets.extend(data.iter().map(|data| SlotDataSet {
                 provider: provider.clone(),
                 id: data.id.clone(),
@@ -183,7 +196,7 @@ impl Deletion {
     }
 
     fn data(&self) -> impl Iterator<Item = &SlotData> {
-        self.0.iter().flatten().flat_map(|listed| &listed.data)
+        self.of_slots.iter().flatten().flat_map(|listed| &listed.data)
     }
 
     /// Slots and locations, each once: two providers on one engine list the same volumes.

@@ -14,7 +14,7 @@ use executor_plugin::{BoxFuture, ImageLoader};
 use executor_remote::wire::{calls::not_begun, code};
 use executor_util::task::spawn_blocking;
 use reconciler_core::{
-    desired::NodeSpec,
+    desired::{ClusterShape, NodeSpec},
     effect::{EffectFailure, FailureClass},
 };
 use tokio::sync::mpsc;
@@ -77,6 +77,21 @@ pub(super) fn remove_others(needed: &[&NodeSpec]) {
     if let Err(error) = untag_others(repository_of(image), &keep) {
         debug!(%error, "cannot list old images");
     }
+}
+
+/// The built images of the run that the engine has.
+pub(super) fn of_run(live: &ClusterShape) -> Vec<String> {
+    let Some(image) = live.needed_specs().find_map(|spec| spec.unpushed_image()) else {
+        return Vec::new();
+    };
+    list(repository_of(image)).unwrap_or_else(|error| {
+        debug!(%error, "cannot list the run's images");
+        Vec::new()
+    })
+}
+
+pub(super) fn remove(image: &str) -> io::Result<()> {
+    docker(&["rmi", image]).map(drop)
 }
 
 /// Only a load runs beside a transfer, so the other methods may block.

@@ -6,6 +6,7 @@ mod home;
 mod images;
 mod leftovers;
 mod project;
+mod purge;
 mod recovery;
 mod secrets;
 mod serve;

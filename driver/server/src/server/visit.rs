@@ -109,6 +109,29 @@ impl RunningVisit {
         Ok(is_outdated)
     }
 
+    /// The state directories of all runs that this login has on the server.
+    pub fn all_runs(&self) -> Outcome<Vec<PathBuf>> {
+        let failed = cannot("list the runs");
+        let mut dirs = Vec::new();
+        for entry in fs::read_dir(self.home.dir.with_file_name("")).map_err(&failed)? {
+            let state = Home { dir: entry.map_err(&failed)?.path() }.state();
+            if journal::has_journal(&state) && !moved_path(&state).exists() {
+                dirs.push(state.dir().to_owned());
+            }
+        }
+        Ok(dirs)
+    }
+
+    /// Describes the code, images and secrets that [`Self::purge`] deletes.
+    pub fn purgeable(&self) -> Vec<String> {
+        super::purge::list(&self.home)
+    }
+
+    pub fn purge(&self) -> Outcome {
+        let _lock = self.home.lock()?;
+        super::purge::remove(&self.home)
+    }
+
     /// Keeps other commands from changing the project or the driver. The methods below need it.
     pub fn lock(&self) -> Outcome<File> {
         self.home.lock()

@@ -7,10 +7,11 @@ use std::{
 
 use bollard::{Docker, query_parameters::ListVolumesOptions};
 use executor_kit::ledger::DataSet;
-use executor_plugin::{BoxFuture, DataStore, SlotData};
+use executor_plugin::{BoxFuture, DataStore, ReleaseContent, SlotData};
 use executor_util::atomic_file::if_found;
 use reconciler_model::{
     id::{LogicalNodeId, Uuid},
+    release::BUILT_REGISTRY,
     tree::CollectTree as _,
 };
 
@@ -18,6 +19,7 @@ use super::release::{anonymous_volumes, remove_volume};
 use crate::{
     context::DockerContext,
     error::EngineError,
+    images::loader,
     lease::labels::{self, Identity, Role},
     written::Archives,
 };
@@ -49,6 +51,7 @@ impl DataStore for Store {
             let mut all = found.into_iter().map(describe).collect::<io::Result<Vec<_>>>()?;
             let own = nodes.into_values().filter(|node| node.provider == self.provider.name);
             all.extend(self.archives().as_data(own.map(|node| node.slot).min())?);
+            all.extend(self.built_images().await?);
             all.sort_by(|one, other| one.slot.cmp(&other.slot));
             Ok(all)
         })
@@ -59,6 +62,10 @@ impl DataStore for Store {
             for one in data {
                 if let Some(dir) = self.archives().dir_of(one) {
                     if_found(tokio::fs::remove_dir_all(dir).await)?;
+                    continue;
+                }
+                if one.releases.is_some() && one.id.starts_with(&self.repository()) {
+                    self.remove_image(one.id.clone()).await?;
                     continue;
                 }
                 let removed =
@@ -76,6 +83,46 @@ impl DataStore for Store {
 }
 
 impl Store {
+    fn repository(&self) -> String {
+        format!("{BUILT_REGISTRY}{}", self.run)
+    }
+
+    /// The images that `up` has built for the run.
+    async fn built_images(&self) -> io::Result<Vec<SlotData>> {
+        let repository = self.repository();
+        let images = loader::list(&self.provider, Some(&repository)).await;
+        let images = images.map_err(|failure| io::Error::other(failure.message.to_string()))?;
+        let names = images.into_iter().flat_map(|image| image.repo_tags);
+        // They belong to no slot.
+        let slot: LogicalNodeId = "images-0".parse().map_err(io::Error::other)?;
+        let own = names.filter(|name| name.starts_with(&repository)).map(|name| {
+            let location = format!("image {name}");
+            SlotData {
+                releases: Some(ReleaseContent::Code),
+                ..SlotData::new(slot.clone(), name, location)
+            }
+        });
+        Ok(own.collect())
+    }
+
+    async fn remove_image(&self, name: String) -> io::Result<()> {
+        // Another provider on this engine may have removed it already.
+        if self.built_images().await?.iter().all(|image| image.id != name) {
+            return Ok(());
+        }
+        let remove = |client: bollard::Docker| async move {
+            client
+                .remove_image(&name, None::<bollard::query_parameters::RemoveImageOptions>, None)
+                .await
+        };
+        self.provider
+            .engine
+            .call(DockerContext::inspect_deadline(), remove)
+            .await
+            .map(drop)
+            .map_err(io::Error::other)
+    }
+
     fn archives(&self) -> Archives {
         Archives::new(&self.provider.env.state_dir)
     }

@@ -91,7 +91,7 @@ impl ImageLoader for DockerContext {
     }
 }
 
-async fn list(
+pub(crate) async fn list(
     provider: &DockerContext,
     repository: Option<&str>,
 ) -> Result<Vec<ImageSummary>, EffectFailure> {

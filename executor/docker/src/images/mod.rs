@@ -1,7 +1,7 @@
 //! Resolves, pulls and locks the image of each revision, and removes unused ones.
 
 mod digests;
-mod loader;
+pub(crate) mod loader;
 mod locks;
 mod login;
 mod pins;

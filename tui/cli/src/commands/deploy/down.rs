@@ -30,6 +30,12 @@ pub(crate) async fn run(context: &Context, args: &Down) -> Outcome {
         entry::removing(context, Edit::Down, "down", args.data, &args.how, &args.flags).await?;
     if args.data.volumes {
         volume::note_snapshots(context);
+        if exit == Exit::Done
+            && !args.how.dry_run
+            && let Some(server) = tui_server::running()
+        {
+            server.purge()?;
+        }
     }
     if matches!(exit, Exit::Done | Exit::Partial) && !args.how.dry_run {
         background::stop_after_down(context, !args.flags.detach).await?;
