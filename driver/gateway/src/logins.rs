@@ -8,7 +8,7 @@ use executor_plugin::permit::Permit;
 use executor_secret::Secrets;
 use reconciler_core::{desired::SecretRef, id::PlanHash, time::Timestamp};
 
-use crate::{driver::GatewayDriver, storage::blocking, stored::READ_MAX};
+use crate::{driver::GatewayDriver, stored::READ_MAX};
 
 /// How often a secret is read again.
 const PERIOD: Duration = Duration::from_secs(5);
@@ -80,10 +80,8 @@ impl<D: GatewayDriver> Work<D> for ReadLogins {
     ) -> Option<Task<PlanHash, LoginError>> {
         let secrets = driver.hub().around.secrets.clone();
         let salt = driver.hub().around.run;
-        let reference = wanted.reference.clone();
-        Some(blocking(move || {
-            Ok(Login::digest_of(salt, read_login(&secrets, &reference)?.as_bytes()))
-        }))
+        let login = driver.hub().around.storage.login(secrets, wanted.reference.clone());
+        Some(Box::pin(async move { Ok(Login::digest_of(salt, login.await?.as_bytes())) }))
     }
 
     fn fold(

@@ -6,10 +6,15 @@ use driver_work::Task;
 use executor_gateway::protocol::Pem;
 use executor_plugin::permit::Permit;
 use executor_proxy::gateway_status::GatewayStatus;
+use executor_secret::Secrets;
 use executor_util::{documents::Documents, task::spawn_blocking};
-use reconciler_core::{id::Uuid, tree::CollectTree as _};
+use reconciler_core::{desired::SecretRef, id::Uuid, tree::CollectTree as _};
 
-use crate::{certificates, machine::Machine};
+use crate::{
+    certificates,
+    logins::{LoginError, read_login},
+    machine::Machine,
+};
 
 /// The folder of the gateways' documents and keys.
 pub(crate) const FOLDER: &str = "gateways";
@@ -27,6 +32,11 @@ pub trait Storage: Send + Sync {
     fn write_status(&self, permit: &Permit, status: GatewayStatus) -> Task<(), io::Error>;
     /// Reads or makes the certificate that the run's gateways show each other.
     fn identity(&self, permit: &Permit, run: Uuid) -> Task<Pem, io::Error>;
+
+    /// Reads the `USER:PASSWORD` that `reference` stands for.
+    fn login(&self, secrets: Secrets, reference: SecretRef) -> Task<String, LoginError> {
+        blocking(move || read_login(&secrets, &reference))
+    }
 }
 
 /// The journal and the state directory.

@@ -108,6 +108,10 @@ defects! {
     SecretsPromoted => "secrets-belong",
     /// The file's `deploy.atomic` is not read.
     AtomicIgnored => "atomic-goes-back",
+    /// A new driver has lost the shape from before the open release.
+    BaselineForgotten => "atomic-restores-all",
+    /// A new driver does not know for which groups the rest of a release waits.
+    AwaitedForgotten => "logins-stay",
     /// A host denies that it reaches a gateway which the driver cannot.
     DialDenied => "gateway-keeps-node",
     /// A gateway confirms a table, and keeps its old routes.
@@ -308,6 +312,12 @@ pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
                 Arc::make_mut(release).kind = Kind::Deploy;
             }
             releases.undone.clear();
+        } else if defect == Some(Defect::BaselineForgotten) {
+            releases.earlier.clear();
+        } else if defect == Some(Defect::AwaitedForgotten) {
+            if let Some(pending) = &mut releases.pending {
+                Arc::make_mut(pending).awaited.clear();
+            }
         } else if defect == Some(Defect::ResultsForgotten) {
             releases.abandoned.clear();
         } else if defect == Some(Defect::SecretsPromoted) {

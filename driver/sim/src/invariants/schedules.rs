@@ -52,7 +52,7 @@ pub(crate) fn run_starts_current(sim: &Simulation, event: &Event<'_>) -> CheckRe
                 .values()
                 .any(|life| life.slot == intent.slot && life.revision != group.revision)
         }));
-        unless(is_old && !super::deploys::is_migration_open(sim, &row.shape), || {
+        unless(is_old && !super::deploys::course::is_migration_open(sim, &row.shape), || {
             format!("{} starts a run with a revision that was replaced", intent.slot)
         })
     })

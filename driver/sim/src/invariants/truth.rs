@@ -93,6 +93,8 @@ pub(crate) struct Spend {
 pub(crate) struct Truth {
     pub(crate) lives: BTreeMap<Uuid, Life>,
     pub(crate) spend: Spend,
+    /// The shape that each release has replaced, by the number of that release.
+    pub(crate) replaced: BTreeMap<u64, ClusterShape>,
     pub(crate) training: super::jobs::Training,
     /// When each group got its first lease since it last had a count of zero.
     pub(crate) first_lease: BTreeMap<GroupId, u64>,
@@ -334,7 +336,13 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
     fired(sim, written);
     if let Some(row) = &written.commit.shape {
         reshaped(sim, written, &row.shape);
-        if !revised(written.shape, &row.shape).is_empty() {
+        if !revised(written.shape, &row.shape).is_empty()
+            || rejects_release(written.shape, &row.shape)
+        {
+            let last = row.shape.origin().releases.list.last();
+            sim.truth
+                .replaced
+                .extend(last.map(|release| release.number).zip(written.shape.cloned()));
             sim.truth
                 .releases
                 .push(row.shape.groups().map(|it| (it.group.clone(), it.revision)).collect());
@@ -379,6 +387,17 @@ fn is_restart(sim: &Simulation, before: &NodeRecord, after: &NodeRecord) -> bool
         && (before.revision, before.round) == (after.revision, after.round)
         && life.is_some_and(|life| life.has_run && life.was_seen && life.has_failed)
         && wanted.is_some_and(|wanted| !wanted.power.is_off(after.slot.index))
+}
+
+/// True if `new` undoes an open atomic release. That is a release even if no revision goes back.
+fn rejects_release(old: Option<&ClusterShape>, new: &ClusterShape) -> bool {
+    let Some(before) = old.map(|old| &old.origin().releases) else { return false };
+    let last = new.origin().releases.list.last();
+    before.baseline().is_some()
+        && last.is_some_and(|last| {
+            last.number > before.last_number()
+                && last.kind != reconciler_core::release::Kind::Deploy
+        })
 }
 
 /// The groups of `new` that have another revision than in `old`.

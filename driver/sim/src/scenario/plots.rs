@@ -280,6 +280,10 @@ fn ranks(plot: &mut Plot) {
 
 /// Two services restart during a takeover. Then a release fails in its setup, and one in a node.
 fn atomic_release(plot: &mut Plot) {
+    let turn = plot.script.scenario.seed / 4 / PLOTS.len() as u64;
+    if turn % 2 == 1 {
+        return edited_site(plot);
+    }
     let db = plot.service(DB, "strict");
     plot.add_group(db);
     let web = plot.service(WEB, "strict");
@@ -293,4 +297,19 @@ fn atomic_release(plot: &mut Plot) {
     plot.wait(5..15).deploy(&[WEB], BAD_SETUP);
     plot.wait(15..20).deploy(&[DB, WEB], 1);
     plot.wait(12..16).keep_failing("web-0", 24);
+}
+
+/// Each release of a site edits its groups, routes and schedules. Two of three fail.
+fn edited_site(plot: &mut Plot) {
+    let web = plot.service(WEB, OWN);
+    plot.add_group(Group { surge: 1, ..web });
+    plot.setup.host_nodes = Some(3);
+    plot.setup.site = Some(WEB.to_owned());
+    plot.setup.atomic = true;
+    plot.setup.edits = Some(plot.rng.below(1_000_000));
+    plot.setup.visitors =
+        Some(Visitors { per_second: 80, broken: Some(1), seed: plot.rng.below(1_000_000) });
+    plot.wait(20..25).deploy(&[WEB], 1);
+    plot.wait(40..50).deploy(&[WEB], 2);
+    plot.wait(50..70).deploy(&[WEB], 1);
 }

@@ -78,6 +78,8 @@ pub struct Setup {
     pub shipped: Option<String>,
     /// Sets `deploy.atomic`.
     pub atomic: bool,
+    /// The seed of further keys, groups and routes, which differ for each revision of the site `web`.
+    pub edits: Option<u64>,
     /// Each content of the file comes with other secrets, as if from a checkout.
     pub secrets: bool,
     /// Adds the scheduled job `cron` on `strict`.

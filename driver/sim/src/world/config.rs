@@ -15,6 +15,7 @@ use reconciler_core::{
 };
 
 use super::{
+    edits::Edits,
     hosts::{HOSTS, OWN},
     images::image,
     provider::capabilities,
@@ -176,8 +177,19 @@ impl ConfigFile {
         }
         lines.extend(self.setup.supply.then(|| "supply.images = 'digests'".to_owned()));
         lines.extend(self.groups.iter().map(|(group, revision)| self.group_text(group, *revision)));
-        lines.extend(self.setup.site.as_deref().map(super::gateways::tables));
+        lines.extend(
+            self.setup.site.as_deref().map(|site| super::gateways::tables(site, &self.edits())),
+        );
         lines.join("\n")
+    }
+
+    fn edits(&self) -> Edits {
+        let served =
+            self.groups.iter().find(|(group, _)| self.setup.site.as_ref() == Some(&group.name));
+        match (self.setup.edits, served) {
+            (Some(seed), Some((_, revision))) => Edits::new(seed, *revision),
+            _ => Edits::default(),
+        }
     }
 
     fn group_text(&self, group: &Group, revision: u32) -> String {
@@ -219,6 +231,7 @@ impl ConfigFile {
             add(&format!("boot.ports.http = '{port}'"));
         } else if setup.site.as_ref() == Some(name) {
             add("boot.ports.http = 'auto'");
+            add(&self.edits().group);
         }
         if setup.supply {
             add(&format!("shape.image = '{}'", image(revision)));

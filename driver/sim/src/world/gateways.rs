@@ -4,12 +4,14 @@
 
 use std::{collections::BTreeMap, io, net::SocketAddr};
 
-use driver_gateway::{Addresses, Storage};
+use driver_gateway::{Addresses, LoginError, Storage};
 use driver_work::Task;
 use executor_gateway::protocol::{Entry, PEER_PORTS, Pem, Reply, Report, Request};
 use executor_plugin::{BoxFuture, Gateways, permit::Permit};
 use executor_proxy::gateway_status::GatewayStatus;
+use executor_secret::Secrets;
 use reconciler_core::{
+    desired::SecretRef,
     id::{Fence, Uuid},
     observed::{Endpoint, LeaseFacts},
     redact::Redacted,
@@ -62,8 +64,11 @@ impl Gateway {
 }
 
 /// The tables of the file that put `group` behind the domain.
-pub(crate) fn tables(group: &str) -> String {
-    format!("[ingress]\nhosts = {INGRESS:?}\n[service.{group}]\ndomains = ['{DOMAIN}']\n")
+pub(crate) fn tables(group: &str, edits: &super::edits::Edits) -> String {
+    format!(
+        "[ingress]\nhosts = {INGRESS:?}\n{}\n[service.{group}]\ndomains = ['{DOMAIN}']\n{}\n{}",
+        edits.ingress, edits.service, edits.tables
+    )
 }
 
 /// Makes the gateway of `host` start again without its entry, as after a power cut.
@@ -218,5 +223,9 @@ impl Storage for Worker {
 
     fn identity(&self, _permit: &Permit, _run: Uuid) -> Task<Pem, io::Error> {
         self.at_once(|_| Pem::default())
+    }
+
+    fn login(&self, _secrets: Secrets, _reference: SecretRef) -> Task<String, LoginError> {
+        Box::pin(async { Ok("visitor:password".to_owned()) })
     }
 }

@@ -4,6 +4,7 @@ pub(crate) mod attachments;
 pub(crate) mod authority;
 pub(crate) mod config;
 pub(crate) mod data_tasks;
+mod edits;
 pub(crate) mod effect;
 pub(crate) mod faults;
 pub(crate) mod gateways;

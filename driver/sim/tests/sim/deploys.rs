@@ -126,3 +126,23 @@ fn a_gateway_without_ssh_keeps_its_last_node() {
     let steps = json!([[19, {"gateway-cut-off": ["b", 120_000]}], [40, {"revise": ["web", 1]}], [100, crash()]]);
     assert_found("dial-denied", script(&group, &json!({"host-nodes": 3, "site": "web"}), &steps));
 }
+
+/// A release with the random edits of `seed` fails, and its driver crashes meanwhile.
+fn failed_edits(seed: u64, is_atomic: bool) -> Script {
+    let visitors = json!({"per-second": 80, "broken": 1});
+    let setup = json!({"host-nodes": 3, "site": "web", "atomic": is_atomic, "edits": seed, "visitors": visitors});
+    let steps = json!([[30, {"revise": ["web", 1]}], [36, crash()]]);
+    script(&json!({"provider": "own", "surge": 1}), &setup, &steps)
+}
+
+#[test]
+fn failed_releases_with_random_edits_leave_the_site_as_it_was() {
+    for seed in 0..16 {
+        assert_shows(failed_edits(seed, seed % 4 != 0), ["automatic rollback", "release 2"]);
+    }
+}
+
+#[test]
+fn a_release_that_is_undone_in_part_or_opens_a_login_is_found() {
+    assert_all_found(&["baseline-forgotten", "awaited-forgotten"], failed_edits(1, true));
+}

@@ -12,8 +12,8 @@ use reconciler_core::{
     release::{Kind, Outcome, Release},
 };
 
-use super::registry::{CheckResult, Invariant, invariant, unless};
 use crate::{
+    invariants::registry::{CheckResult, Invariant, invariant, unless},
     scenario::{event::Event, script::Command},
     simulation::Simulation,
     world::data_tasks::stored_record,
@@ -23,7 +23,7 @@ use crate::{
 /// The time in which a driver learns what another host has seen, in milliseconds.
 const WITNESS_MS: u64 = 5_000;
 
-pub(super) const INVARIANTS: [Invariant; 7] = [
+pub(crate) const INVARIANTS: [Invariant; 7] = [
     invariant(
         "results-final",
         "releases",
@@ -69,12 +69,15 @@ pub(super) const INVARIANTS: [Invariant; 7] = [
 ];
 
 /// The shapes before and after a commit that has one.
-fn shapes<'a>(event: &'a Event<'_>) -> Option<(&'a ClusterShape, &'a ClusterShape)> {
+pub(super) fn shapes<'a>(event: &'a Event<'_>) -> Option<(&'a ClusterShape, &'a ClusterShape)> {
     let Event::Written(written) = event else { return None };
     Some((written.shape?, &written.commit.shape.as_ref()?.shape))
 }
 
-fn nodes<'a>(sim: &'a Simulation, group: &'a GroupId) -> impl Iterator<Item = &'a NodeRecord> {
+pub(super) fn nodes<'a>(
+    sim: &'a Simulation,
+    group: &'a GroupId,
+) -> impl Iterator<Item = &'a NodeRecord> {
     sim.disk
         .records()
         .filter(move |record| record.slot.group == *group)
@@ -93,7 +96,7 @@ fn migrations(shape: &ClusterShape) -> Vec<&Arc<RunNodeGroupSpec>> {
 }
 
 /// True if a migration has not completed at its declared revision.
-pub(super) fn is_migration_open(sim: &Simulation, shape: &ClusterShape) -> bool {
+pub(crate) fn is_migration_open(sim: &Simulation, shape: &ClusterShape) -> bool {
     migrations(shape).into_iter().any(|job| {
         let completed = nodes(sim, &job.group)
             .filter(|node| node.revision == job.revision && node.is_completed());
@@ -101,7 +104,7 @@ pub(super) fn is_migration_open(sim: &Simulation, shape: &ClusterShape) -> bool 
     })
 }
 
-fn result_of(sim: &Simulation, release: &Release) -> Option<Outcome> {
+pub(super) fn result_of(sim: &Simulation, release: &Release) -> Option<Outcome> {
     stored_record(sim).results.get(&release.number).copied()
 }
 

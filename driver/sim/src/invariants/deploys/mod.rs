@@ -1,0 +1,4 @@
+//! Invariants of deploys.
+
+pub(super) mod application;
+pub(super) mod course;
