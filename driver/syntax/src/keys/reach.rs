@@ -1,4 +1,4 @@
-//! Fails for a new key until its effect on a read-only plan, and on redaction, has been decided.
+//! Fails for a new key until its effect on a read-only plan, on redaction and on a rollback has been decided.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,11 +48,11 @@ impl Keys {
     }
 }
 
-#[test]
-fn every_key_has_exactly_one_class() {
+/// Reads the class of each key from the `text` of `file`. Every key must have exactly one.
+fn classes<'a>(file: &str, text: &'a str) -> BTreeMap<String, &'a str> {
     let mut classes = BTreeMap::new();
     let mut class = "";
-    for line in include_str!("reach.txt").lines().filter(|line| !line.starts_with('#')) {
+    for line in text.lines().filter(|line| !line.starts_with('#')) {
         if line.starts_with('[') {
             class = line;
         } else if let Some((table, names)) = line.split_once(' ') {
@@ -64,8 +64,23 @@ fn every_key_has_exactly_one_class() {
     let keys = Keys::of_file();
     let listed = classes.keys().cloned().collect();
     let differing: Vec<_> = keys.all.symmetric_difference(&listed).collect();
-    assert!(differing.is_empty(), "classify these in reach.txt, or remove them: {differing:?}");
-    for key in &keys.commands {
+    assert!(differing.is_empty(), "classify these in {file}, or remove them: {differing:?}");
+    classes
+}
+
+#[test]
+fn every_key_is_classified_for_a_failed_release() {
+    for (key, class) in classes("rollback.txt", include_str!("rollback.txt")) {
+        let is_observable =
+            ["BOOT.", "SHAPE.", "SERVICE."].iter().any(|table| key.starts_with(table));
+        assert!(!is_observable || class == "[restored]", "a node or a visitor observes {key}");
+    }
+}
+
+#[test]
+fn every_key_has_exactly_one_reach() {
+    let classes = classes("reach.txt", include_str!("reach.txt"));
+    for key in &Keys::of_file().commands {
         assert!(!matches!(classes[key], "[plain]" | "[selects]"), "{key} holds a command");
     }
 }
