@@ -30,6 +30,7 @@ impl Site {
         let must_keep_serving = matches!(
             action,
             Action::Bad { .. }
+                | Action::Edit { .. }
                 | Action::Rename { .. }
                 | Action::Rollback { .. }
                 | Action::RollbackTo { .. }
@@ -73,6 +74,8 @@ impl Site {
             Action::Interrupt { how, fault, millis } => {
                 self.interrupt(how, fault, Duration::from_millis(millis))
             }
+            Action::From { checkout } => self.deploy_from(checkout),
+            Action::Edit { route, groups, fault } => self.deploy_edit(route, groups, fault),
             Action::Again => self.try_up(),
             Action::Race { fault, millis } => self.race(fault, Duration::from_millis(millis)),
             Action::ToggleAtomic => {
@@ -84,6 +87,7 @@ impl Site {
                 self.try_up()
             }
             Action::Save { role } => {
+                self.project.waits_for_up = false;
                 *self.project.edits.entry(role).or_default() += 1;
                 self.save()?;
                 thread::sleep(RELOAD_TIME);
@@ -248,7 +252,7 @@ impl Site {
         if !self.project.has(Role::Migrate) {
             self.ungated.extend(self.project.versions());
         }
-        self.project.save(&self.machines)
+        self.project.save(&self.client.checkout, &self.machines)
     }
 
     fn up_line(&self) -> String {
@@ -267,6 +271,7 @@ impl Site {
             Promise::Ships.within(self.patience, || self.runs_only_working_copy())?;
             if self.project.fault(self.project.version) == Fault::None {
                 self.last_good = self.project.version;
+                self.deployed_secret = self.project.version;
             }
         }
         Ok(ended)
@@ -314,7 +319,7 @@ impl Site {
     }
 }
 
-fn toggle(roles: &mut BTreeSet<Role>, role: Role) {
+pub(super) fn toggle(roles: &mut BTreeSet<Role>, role: Role) {
     if !roles.remove(&role) {
         roles.insert(role);
     }

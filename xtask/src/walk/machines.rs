@@ -179,14 +179,19 @@ impl Machines {
         }
     }
 
-    /// Requests `path` from a port of the driver's machine. Returns `None` if the request fails.
-    pub(super) fn get(&self, port: u16, path: &str) -> Result<Option<String>> {
+    /// A `curl` on the driver's machine.
+    pub(super) fn curl(&self) -> Command {
         let mut curl = Command::new("env");
         if self.place == Place::Hosts {
             curl.args(["ip", "netns", "exec", self.address(Host::Driver)]);
         }
         curl.args(["curl", "-q", "--fail", "--max-time", "5", "--noproxy", "*"]);
-        let output = curl.arg(format!("http://127.0.0.1:{port}{path}")).output()?;
+        curl
+    }
+
+    /// Requests `path` from a port of the driver's machine. Returns `None` if the request fails.
+    pub(super) fn get(&self, port: u16, path: &str) -> Result<Option<String>> {
+        let output = self.curl().arg(format!("http://127.0.0.1:{port}{path}")).output()?;
         if !output.status.success() {
             return Ok(None);
         }

@@ -16,6 +16,7 @@ mod project;
 mod promise;
 mod reports;
 mod run;
+mod settings;
 mod site;
 mod step;
 

@@ -6,7 +6,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
-    path::PathBuf,
+    path::{Path, PathBuf},
 };
 
 use anyhow::Result;
@@ -20,6 +20,9 @@ const DATABASE: &str = "cd {volume:data}; exec 9>lock; flock -n 9 || echo two wr
 
 /// Each version has a secret of its own: this and its number.
 pub(super) const TOKEN_PREFIX: &str = "secret-of-";
+
+pub(super) const DOMAIN: &str = "walk.test";
+pub(super) const INGRESS_PORT: u16 = 8800;
 
 /// The number of an edit of the application. It is also the message of its deploys.
 pub(super) type Version = usize;
@@ -66,6 +69,18 @@ pub(super) enum Fault {
     DeafWeb,
 }
 
+/// The way from the domain to the web group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum Route {
+    Absent,
+    Open,
+    Login,
+}
+
+pub(super) fn env_file(version: Version) -> String {
+    format!("WALK_TOKEN={TOKEN_PREFIX}{version}\nSITE_PASSWORD=team:long-password\n")
+}
+
 /// The spelling of `value` in a step, which `app.sh` uses too.
 fn word(value: &impl ValueEnum) -> String {
     value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
@@ -84,6 +99,9 @@ pub(super) struct Project {
     pub(super) edits: BTreeMap<Role, u32>,
     pub(super) has_canary: bool,
     pub(super) is_atomic: bool,
+    /// True if a driver must not apply the file when it is saved.
+    pub(super) waits_for_up: bool,
+    pub(super) route: Route,
     pub(super) web_port: u16,
     pub(super) db_port: u16,
     pub(super) port_name: &'static str,
@@ -91,8 +109,6 @@ pub(super) struct Project {
 
 impl Project {
     pub(super) fn new(dir: PathBuf) -> Result<Self> {
-        fs::create_dir_all(dir.join("app"))?;
-        fs::write(dir.join("app/app.sh"), include_str!("app.sh"))?;
         Ok(Self {
             dir,
             uuid: fs::read_to_string("/proc/sys/kernel/random/uuid")?.trim().to_owned(),
@@ -103,6 +119,8 @@ impl Project {
             edits: BTreeMap::new(),
             has_canary: false,
             is_atomic: false,
+            waits_for_up: false,
+            route: Route::Absent,
             web_port: 8000,
             db_port: 5000,
             port_name: "http",
@@ -148,18 +166,23 @@ impl Project {
         slots
     }
 
-    /// Writes the application and the cluster file.
-    pub(super) fn save(&self, machines: &Machines) -> Result<()> {
+    /// Writes the application and the cluster file to `checkout`. Only the user's own gets the env file.
+    pub(super) fn save(&self, checkout: &Path, machines: &Machines) -> Result<()> {
+        if !checkout.join("app").exists() {
+            fs::create_dir_all(checkout.join("app"))?;
+            fs::write(checkout.join("app/app.sh"), include_str!("app.sh"))?;
+        }
         let release = format!("{} {}\n", self.version, word(&self.fault(self.version)));
-        fs::write(self.dir.join("app/release"), release)?;
-        fs::write(
-            self.dir.join("next.env"),
-            format!("WALK_TOKEN={TOKEN_PREFIX}{}\n", self.version),
-        )?;
-        fs::rename(self.dir.join("next.env"), self.dir.join(".env"))?;
+        fs::write(checkout.join("app/release"), release)?;
+        if checkout == self.dir {
+            fs::write(checkout.join("next.env"), env_file(self.version))?;
+            fs::rename(checkout.join("next.env"), checkout.join(".env"))?;
+        }
         let mut tables = vec![format!(
             "run = 'walk'
              uuid = '{uuid}'
+             env_file = '.env'
+             {confirm}
              deploy.atomic = {atomic}
              {machines}
              [template.base]
@@ -173,19 +196,28 @@ impl Project {
              boot.setup = 'sh app.sh setup'
              boot.env.WALK_DB = '{{service:db}}'",
             uuid = self.uuid,
+            confirm = if self.waits_for_up { "confirm = 'manual'" } else { "" },
             atomic = self.is_atomic,
             machines = machines.tables(),
             provider = machines.provider(),
         )];
         tables.extend(self.roles().map(|role| self.group(role)));
-        for (role, port) in [(Role::Web, self.web_port), (Role::Db, self.db_port)] {
+        for (role, port) in [(Role::Db, self.db_port), (Role::Web, self.web_port)] {
             let group = self.name(role);
             tables.push(format!("[service.{}]\ngroup = '{group}'\nlisten = {port}\n", word(&role)));
         }
+        if self.route == Route::Login {
+            tables.push("basic_auth = 'env:SITE_PASSWORD'".to_owned());
+        }
+        if self.route != Route::Absent {
+            tables.push(format!(
+                "domains = ['{DOMAIN}']\ntls = false\n[ingress]\nhttp = {INGRESS_PORT}"
+            ));
+        }
         // A driver watches the file, and must not see half of it.
-        let next = self.dir.join("next.toml");
+        let next = checkout.join("next.toml");
         fs::write(&next, tables.join("\n"))?;
-        Ok(fs::rename(next, self.dir.join("cluster.toml"))?)
+        Ok(fs::rename(next, checkout.join("cluster.toml"))?)
     }
 
     fn group(&self, role: Role) -> String {

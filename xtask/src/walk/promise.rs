@@ -32,6 +32,12 @@ pub(super) enum Promise {
     Gated,
     /// No node of other code gets the secret of a deploy that has failed or was cancelled.
     SecretsBelong,
+    /// A checkout with an old, empty or missing env file neither undoes nor erases a value.
+    KeepsValues,
+    /// A deploy that fails takes no login from the old code.
+    KeepsLogin,
+    /// With `atomic`, a deploy that fails leaves the routes and the groups as they were.
+    Restores,
     /// A second deploy lets the migration of the first one finish.
     TakesTurns,
     /// A release that `history` has called failed stays so, and none stays in its preparation.

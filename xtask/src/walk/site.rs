@@ -27,6 +27,8 @@ pub(super) struct Site {
     /// The timeout of each command, and of each wait for a condition.
     pub(super) patience: Duration,
     pub(super) last_good: Version,
+    /// The version whose secret the user's own checkout has last deployed with success.
+    pub(super) deployed_secret: Version,
     /// True after a `scale` or a `stop`. They outlast `up`, until `--reset`.
     pub(super) has_live_edits: bool,
     /// The versions that existed while the file had no migration, and so may run without theirs.
@@ -55,6 +57,7 @@ impl Site {
             client,
             patience,
             last_good: 0,
+            deployed_secret: 0,
             has_live_edits: false,
             ungated: BTreeSet::new(),
             advice: Vec::new(),

@@ -7,7 +7,8 @@ use clap::{Parser, ValueEnum};
 
 use super::{
     machines::{Host, Place},
-    project::{Fault, Role},
+    project::{Fault, Role, Route},
+    settings::{Checkout, GroupEdit},
 };
 
 /// The weight of each kind of step, and its pattern. `|` separates the choices for a word, and `..N`
@@ -19,7 +20,12 @@ const PATTERNS: &[(usize, &str)] = &[
     (10, "detach:none|slow-migrate|slow-web|deaf-web|web|late-web|late-worker"),
     (12, "interrupt:ctrl-c|kill|kill-driver:none|none|web|migrate|slow-setup:..1000|..4000"),
     (8, "race:none|slow-setup|slow-migrate|migrate|web:..2000"),
-    (8, "toggle-atomic"),
+    (20, "toggle-atomic"),
+    (8, "edit:open|login|login:same:none"),
+    (
+        20,
+        "edit:absent|open|login:same|toggle-worker|toggle-tick|rename-worker:none|web|migrate|worker",
+    ),
     (5, "again|revert"),
     (3, "save:web|db"),
     (4, "rename:web|worker|db|migrate"),
@@ -44,6 +50,7 @@ const PATTERNS: &[(usize, &str)] = &[
     (20, "advice:0|1|2"),
 ];
 const PATTERNS_ON_HOSTS: &[(usize, &str)] = &[
+    (30, "from:stale|ci|empty"),
     (20, "partition"),
     (10, "power-cut:driver|database|spare"),
     (8, "full-disk:driver|database|spare"),
@@ -67,6 +74,10 @@ pub(super) enum Action {
     Race { fault: Fault, millis: u64 },
     /// Turn `deploy.atomic` on or off for the next deploy
     ToggleAtomic,
+    /// Deploy good code from another checkout; only on hosts
+    From { checkout: Checkout },
+    /// Deploy code together with edits of the route and the groups
+    Edit { route: Route, groups: GroupEdit, fault: Fault },
     /// Repeat `up`
     Again,
     /// Deploy the last good code again
@@ -219,7 +230,7 @@ mod tests {
 
     #[test]
     fn seeds_reach_every_action() {
-        let Sequence { steps } = Sequence::of_seed(0, 1_000, Place::Hosts).unwrap();
+        let Sequence { steps } = Sequence::of_seed(0, 3_000, Place::Hosts).unwrap();
         for action in Action::command().get_subcommands() {
             let name = action.get_name();
             assert!(steps.iter().any(|step| step.text.split(':').next() == Some(name)), "{name}");
