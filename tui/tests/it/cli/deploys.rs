@@ -283,6 +283,59 @@ fn all_groups_of_an_atomic_release_go_back() {
 }
 
 #[test]
+fn groups_go_back_with_a_failed_release_and_with_a_strict_rollback() {
+    let project = Project::deployed("deploy = { atomic = true, strict = true }", "");
+    let world = &project.0;
+    let file = project.read("cluster.toml").replace("[group.worker]", "[group.mailer]");
+    project.put("cluster.toml", &file);
+    let worker = project.read("pid-worker");
+    project.put("fail-worker-2", "");
+    project.up(72, 2);
+    assert_eq!([project.served(), project.sh("worker", "cat version")], ["1", "1"]);
+    assert!(Path::new("/proc").join(worker.trim()).exists(), "the old worker was replaced");
+    assert!(world.expect(0, &["logs", "mailer"]).out.contains("worker of 2 fails"));
+
+    project.up(0, 3);
+    assert!(!world.expect(0, &["status"]).out.contains("worker-0"));
+    assert_eq!(project.sh("mailer", "echo $LEVELHEAD_RUN_NAME $LEVELHEAD_RELEASE"), "it 4\n");
+    world.expect(0, &["restart", "--rolling", "web", "--yes"]);
+    world.expect(0, &["rollback", "--yes"]);
+    assert_eq!([project.served(), project.sh("worker", "cat version")], ["1", "1"]);
+    assert!(!world.expect(0, &["status"]).out.contains("mailer-0"));
+    project.down();
+}
+
+#[test]
+fn rejecting_the_canary_of_one_group_undoes_an_atomic_release() {
+    let project = Project::deployed("deploy.atomic = true", "");
+    let keys = "[group.web]\ncount = 2\npolicy.update.canary = 1";
+    project.put("cluster.toml", &project.read("cluster.toml").replace("[group.web]", keys));
+    project.up(0, 1);
+    project.up(72, 2);
+    project.0.expect(0, &["rollback", "web", "--yes"]);
+    assert_eq!([project.served(), project.sh("worker", "cat version")], ["1", "1"]);
+    project.down();
+}
+
+#[test]
+fn a_waiting_rollback_keeps_the_target_that_it_showed() {
+    let project = Project::deployed("", "");
+    project.up(0, 2);
+    project.put("wait-setup-3", "");
+    let fix = project.spawn_up(3);
+    project.until_has("log", "setup 3");
+    let errors = fs::File::create(project.0.dir().join("rollback")).unwrap();
+    let rollback = project.0.command(&["rollback", "--yes"]).stderr(errors).spawn().unwrap();
+    project.until_has("rollback", "back to release 1");
+    project.remove("wait-setup-3");
+    for mut command in [fix, rollback] {
+        ended(&mut command);
+    }
+    assert_eq!(project.served(), "1", "{}", project.read("rollback"));
+    project.down();
+}
+
+#[test]
 fn dependencies_are_installed_once_and_written_files_move_into_a_volume() {
     let install = "boot.install = { inputs = 'needs', creates = 'deps', command = ['sh', '-c', \
                    'ls >> $DIR/installs; mkdir -p deps/bin; ln -s /bin/cat deps/bin/show'] }";

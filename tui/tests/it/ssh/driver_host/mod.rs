@@ -1,9 +1,11 @@
 //! `[driver] host`: the driver on one of the hosts, and checkouts that only talk to it.
 
+mod branches;
 mod deploys;
 mod drill;
 mod etcd_members;
 mod keys;
+mod migrations;
 mod moves;
 mod recovery;
 mod results;
@@ -12,3 +14,4 @@ mod standbys;
 mod standing_orders;
 pub(crate) mod support;
 mod team;
+mod variables;

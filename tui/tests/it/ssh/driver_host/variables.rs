@@ -1,0 +1,135 @@
+//! The variables that a run on a server owns, with checkouts that know less than it does.
+
+use std::fs;
+
+use super::support::{Checkout, assert_has};
+use crate::{
+    ssh::support::Rig,
+    support::world::{kill, until_true},
+};
+
+/// Its node fails with a bad secret or a bad version. Its setup builds the secret into a file.
+const APP: &str = r#"
+[group.web]
+provider = "own"
+boot.source = "app"
+boot.env_file = ".env"
+boot.setup = ["sh", "-c", "printenv API_TOKEN >built"]
+boot.setup_env = ["API_TOKEN"]
+boot.command = ["sh", "-c", "case $API_TOKEN$(cat version) in *bad*) exit 3 ;; esac; exec sleep 600"]
+policy.restart.initial = "10ms"
+policy.update = { max_surge = 1, observation = "1s" }
+"#;
+
+fn deployed(rig: &Rig) -> Checkout {
+    let ada = Checkout::new(rig, "ada");
+    ada.declare(rig, Some(1), APP);
+    ada.write(".env", "API_TOKEN=first-7f3a\nMODE=live\n");
+    ada.expect(0, "levelhead up -d --yes");
+    ada
+}
+
+/// A variable of the node's process.
+fn value(checkout: &Checkout, name: &str) -> Option<String> {
+    let pid = *checkout.nodes().get("web-0")?.first()?;
+    let all = fs::read_to_string(format!("/proc/{pid}/environ")).ok()?;
+    all.split('\0').find_map(|entry| Some(entry.strip_prefix(name)?.strip_prefix('=')?.to_owned()))
+}
+
+#[track_caller]
+fn assert_restarts_with(checkout: &Checkout, token: &str) {
+    let old = checkout.nodes()["web-0"].clone();
+    kill(old[0]);
+    until_true(token, || {
+        checkout.nodes().get("web-0").is_some_and(|new| *new != old)
+            && value(checkout, "API_TOKEN").as_deref() == Some(token)
+    });
+    checkout.expect(0, "levelhead wait");
+}
+
+#[test]
+fn a_rotation_needs_no_code_and_outlasts_stale_checkouts_and_rollbacks() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = deployed(&rig);
+    ada.expect(0, "echo 2 >app/version; levelhead up -d --yes");
+    let bob = ada.copy_for("bob");
+    let set = bob.expect(0, "rm -r app .env; echo second-9b2e | levelhead env set API_TOKEN --yes");
+    assert_eq!(value(&ada, "API_TOKEN").unwrap(), "second-9b2e");
+    assert_eq!(bob.expect(0, "levelhead exec web -- cat built").out, "second-9b2e\n");
+    let shown = bob.expect(
+        0,
+        "levelhead env list; levelhead env list --json; levelhead history; levelhead status",
+    );
+    assert_has(&shown.out, &["MODE", "live", "env set API_TOKEN"]);
+    assert_has(&shown.err, &["only one machine", "API_TOKEN"]);
+    assert!(!format!("{set:?}{shown:?}").contains("second-9b2e"));
+    let exported = bob.expect(0, "levelhead env export saved && cat saved && levelhead status");
+    assert_has(&exported.out, &["second-9b2e"]);
+    assert!(!exported.err.contains("only one machine"));
+
+    assert_has(
+        &ada.expect(0, "levelhead up -d --yes").err,
+        &["differs from the run", "No changes"],
+    );
+    assert_eq!(
+        bob.expect(0, "levelhead rollback --yes >&2 && levelhead exec web -- cat version").out,
+        "1"
+    );
+    assert_eq!(value(&ada, "API_TOKEN").unwrap(), "second-9b2e");
+    bob.expect(0, "levelhead env unset MODE --yes");
+    ada.expect(0, "levelhead up -d --yes");
+    assert_eq!(value(&ada, "MODE"), None);
+}
+
+#[test]
+fn old_nodes_keep_their_secret_after_a_bad_one_and_ci_deploys_a_fix() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = deployed(&rig);
+    ada.expect(72, "levelhead env set API_TOKEN=bad-5c1d --yes");
+    assert_restarts_with(&ada, "first-7f3a");
+
+    ada.write(".env", "API_TOKEN=bad-1e8f\nMODE=live\nMAIL_PASSWORD=added-4d2c\n");
+    ada.expect(72, "levelhead up -d --yes");
+    ada.copy_for("ci").expect(0, "rm .env; echo fix >app/version; levelhead up -d --yes");
+    assert_eq!(value(&ada, "API_TOKEN").unwrap(), "first-7f3a");
+    assert_eq!(value(&ada, "MAIL_PASSWORD").unwrap(), "added-4d2c");
+}
+
+#[test]
+fn old_nodes_keep_their_secret_if_the_restart_after_an_edit_fails() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    ada.declare(&rig, Some(1), &APP.replace("boot.setup", "# boot.setup"));
+    for token in ["first-7f3a", "bad-5c1d"] {
+        ada.write(".env", &format!("API_TOKEN={token}\n"));
+        ada.expect(0, "levelhead up -d --yes");
+    }
+    ada.expect(72, "levelhead restart --rolling web --yes");
+    kill(ada.driver_pid().unwrap());
+    until_true("the driver is gone", || ada.driver_pid().is_none());
+    ada.expect(0, "levelhead driver -d");
+    assert_restarts_with(&ada, "first-7f3a");
+}
+
+#[test]
+fn a_late_job_with_a_shallow_clone_cannot_ship_an_older_commit() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    ada.declare(&rig, Some(1), &format!("{APP}[deploy]\nstrict = true\n"));
+    ada.write(".env", "API_TOKEN=first-7f3a\n");
+    ada.expect(
+        0,
+        "git init -q; for n in 1 2; do echo $n >app/version; git add -A; \
+         GIT_COMMITTER_DATE=2020-01-0${n}T00:00:00Z git -c user.name=a -c user.email=a@a.invalid commit -qm $n; \
+         git clone -q --depth 1 file://$PWD ../job$n; done",
+    );
+    ada.expect(0, "cd ../job1 && levelhead up -d --yes");
+    assert!(!ada.expect(0, "cd ../job2 && levelhead up -d --yes").err.contains("behind"));
+    let commit = value(&ada, "LEVELHEAD_COMMIT").unwrap();
+    assert!(ada.expect(0, "git rev-parse HEAD").out.starts_with(&commit), "{commit}");
+    assert_has(
+        &ada.expect(71, "cd ../job1 && levelhead up -d --yes").err,
+        &["newer commit", "--force"],
+    );
+    ada.expect(0, "cd ../job1 && levelhead up -d --yes --force");
+}
