@@ -4,7 +4,8 @@ use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     fs::{self, Metadata},
-    io,
+    io::{self, Read as _},
+    os::unix::fs::MetadataExt as _,
     path::{Component, Path, PathBuf},
 };
 
@@ -19,6 +20,8 @@ pub const FILES_MAX: usize = 200_000;
 /// Has the syntax of `.gitignore`, and wins over it.
 pub const IGNORE_FILE: &str = ".levelheadignore";
 pub const IGNORE_FILES: [&str; 2] = [".gitignore", IGNORE_FILE];
+/// The first line of a file from `env export`.
+pub const EXPORT_HEADER: &str = "# Secrets from `levelhead env export`. Keep this file private.\n";
 /// The number of folders that the refusal of a large snapshot names.
 const NAMED: usize = 3;
 
@@ -95,6 +98,16 @@ pub fn looks_secret(path: &Path) -> bool {
             | ["id_rsa" | "id_ecdsa" | "id_ed25519" | "credentials" | "secrets"]
             | ["credentials" | "secrets", .., "json" | "toml" | "txt" | "yaml" | "yml"]
     )
+}
+
+/// True for a file from `env export`. Only files with its mode are read.
+pub fn is_export(path: &Path, metadata: &Metadata) -> bool {
+    // tidy: reads the format of an export
+    let mut start = [0; EXPORT_HEADER.len()];
+    metadata.is_file()
+        && metadata.mode() & 0o777 == 0o600
+        && fs::File::open(path).and_then(|mut file| file.read_exact(&mut start)).is_ok()
+        && start == EXPORT_HEADER.as_bytes()
 }
 
 /// Removes `.` and resolves `..`, without following links. `.` becomes the empty path.
@@ -186,7 +199,9 @@ impl Listing {
             }
             if entry.file_type().is_some_and(|kind| kind.is_file() || kind.is_symlink()) {
                 let metadata = entry.path().symlink_metadata().map_err(unreadable(entry.path()))?;
-                self.add(path.to_owned(), metadata)?;
+                if !is_export(entry.path(), &metadata) {
+                    self.add(path.to_owned(), metadata)?;
+                }
             }
         }
         self.within_limit()

@@ -72,7 +72,10 @@ impl BuildContext {
     }
 
     fn is_secret(&self, path: &Path) -> bool {
-        self.private.contains(path) || (looks_secret(path) && !self.is_tracked(path))
+        let full = self.root.join(path);
+        let is_export = || full.metadata().is_ok_and(|metadata| scan::is_export(&full, &metadata));
+        self.private.contains(path)
+            || (!self.is_tracked(path) && (looks_secret(path) || is_export()))
     }
 
     /// The lines to show with a plan.

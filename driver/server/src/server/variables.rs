@@ -144,7 +144,7 @@ pub(super) fn export(home: &Home) -> Outcome<(String, Vec<RevisionDigest>)> {
     rows.sort_by_key(|row| {
         files.iter().position(|(path, _)| row.file.as_deref() == Some(path)).unwrap_or(usize::MAX)
     });
-    let mut lines = Vec::new();
+    let mut lines = vec![executor_source::scan::EXPORT_HEADER.to_owned()];
     for section in rows.chunk_by(|one, other| one.file == other.file) {
         let source = section[0].file.as_deref().unwrap_or("levelhead env set");
         lines.push(format!("# From {}\n", source.escape_debug()));
