@@ -202,11 +202,7 @@ impl Store {
         self.prune_older(GRACE, is_needed)
     }
 
-    pub(crate) fn prune_older(
-        &self,
-        grace: Duration,
-        is_needed: impl Fn(&str) -> bool,
-    ) -> io::Result<()> {
+    pub fn prune_older(&self, grace: Duration, is_needed: impl Fn(&str) -> bool) -> io::Result<()> {
         let Some(lock) = if_found(lock_file::open(&self.dir.join("lock")))? else { return Ok(()) };
         if lock.try_lock().is_err() {
             return Ok(());

@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     io,
     path::{Path, PathBuf},
+    time::Duration,
 };
 
 use executor_kit::ledger::{DataSet, Ledgers, at, names_in};
@@ -82,6 +83,11 @@ fn delete(state_dir: &Path, ids: &BTreeSet<String>) -> io::Result<()> {
         if data.releases.is_some() {
             let trees = Trees::of_sources(state_dir);
             trees.delete_all().map_err(at(trees.root()))?;
+            // A host has a store of its own. That of the driver serves its other providers too.
+            let store = executor_source::Store::of(state_dir);
+            if store.dir().starts_with(state_dir) {
+                store.prune_older(Duration::ZERO, |_| false).map_err(at(store.dir()))?;
+            }
             continue;
         }
         let path = ledgers.dir().join(&data.id);
