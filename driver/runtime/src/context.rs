@@ -11,6 +11,7 @@ use driver_controller::{Controller, clock::Clock};
 use executor_dispatch::{Dispatcher, supply::Verifier};
 use executor_plugin::ResourceDirectory;
 use reconciler_core::{
+    desired::ClusterShape,
     effect::{Certainty, EffectFailure, FailureClass},
     redact::Redacted,
     resource::ResourceFact,
@@ -65,7 +66,14 @@ impl Context {
                     }
                 }
             }
+            let has_new_logins =
+                self.directory.live_shape().is_some_and(|known| may_change_logins(&known, shape));
             self.directory.set_shape(Arc::clone(shape));
+            if has_new_logins {
+                // This has them read again, and the deploy's command waits for that.
+                self.controller.retry_orders(false, self.now());
+                self.work.gateways.mark_stale();
+            }
         }
         if !self.journal.keeps_resources() {
             self.refuse_intents(&resources);
@@ -93,4 +101,11 @@ impl Context {
             self.facts.push_resource(record.id.clone(), fact);
         }
     }
+}
+
+/// True if `new` has a `basic_auth`, and has accepted other secrets than `old`.
+fn may_change_logins(old: &ClusterShape, new: &ClusterShape) -> bool {
+    let mut routes = new.services().filter_map(|(_, service)| service.http.as_ref());
+    old.origin().releases.values.current.secrets != new.origin().releases.values.current.secrets
+        && routes.any(|route| route.options.basic_auth.is_some())
 }
