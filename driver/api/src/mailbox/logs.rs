@@ -80,7 +80,9 @@ pub fn slots(snapshot: &Snapshot, subjects: &[String]) -> Vec<LogSlot> {
     });
     let unknown: BTreeSet<_> = kept.chain(named).collect_tree();
     for slot in unknown.into_iter().filter(|slot| snapshot.cluster.record(slot).is_none()) {
-        let provider = snapshot.shape.group(&slot.group).map(|it| it.spec.provider.clone());
+        let declared = snapshot.shape.group(&slot.group).map(|group| &group.spec.provider);
+        let last = snapshot.shape.origin().releases.list.last();
+        let provider = declared.or_else(|| last?.removed.get(&slot.group)).cloned();
         slots.extend(provider.map(|provider| LogSlot::new(slot, provider)));
     }
     // The setup of a new group has output before the group has a slot.

@@ -64,6 +64,7 @@ impl Deploy<'_> {
             committed_at: self.note.committed_at,
             old_result: None,
             setups: BTreeMap::new(),
+            removed: BTreeMap::new(),
             parent: self.note.ancestors.get(1).cloned(),
             refresh: self.refresh,
             reshapes: self.reshapes,

@@ -185,6 +185,12 @@ fn note_restored(origin: &mut Origin, [old, new]: [&ClusterShape; 2], earlier: &
         .groups
         .retain(|name, _| count(new, name) > Some(0) || count(new, name) == count(old, name));
     // They say why a new group has failed.
-    let removed = old.counts().into_iter().filter(|(name, _)| new.group(name).is_none());
-    origin.kept_logs.extend(removed);
+    for group in old.groups().filter(|group| new.group(&group.group).is_none()) {
+        origin.kept_logs.insert(group.group.clone(), group.count);
+        if let Some(rollback) = origin.releases.list.last_mut() {
+            Arc::make_mut(rollback)
+                .removed
+                .insert(group.group.clone(), group.spec.provider.clone());
+        }
+    }
 }

@@ -72,6 +72,7 @@ fn rolled_back(shape: &ClusterShape) -> ClusterShape {
     let release = Release {
         committed_at: None,
         setups: std::collections::BTreeMap::new(),
+        removed: std::collections::BTreeMap::new(),
         old_result: None,
         parent: None,
         refresh: None,

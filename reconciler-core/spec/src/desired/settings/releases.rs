@@ -258,6 +258,9 @@ pub struct Release {
     /// While it is preparing, or has ended there: the provider that has the output of each group's setup.
     #[serde(default, skip_serializing_if = "is_default")]
     pub setups: BTreeMap<GroupId, ProviderName>,
+    /// The groups that a rollback has removed, each with the provider that has its output.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub removed: BTreeMap<GroupId, ProviderName>,
     /// The first parent of `commit`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub parent: Option<String>,
