@@ -158,6 +158,9 @@ pub struct Features {
     /// The tables and keys of the file whose changes wait until the new nodes have succeeded.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub after_success: Vec<String>,
+    /// The migrations that the restore of a volume has undone.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub undone_migrations: Vec<String>,
     /// The latest release, if it ended during its preparation.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub abandoned_release: Option<HistoryEntry>,

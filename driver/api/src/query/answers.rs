@@ -110,6 +110,7 @@ fn features_of(
         support_bundles: BundleView::all(&paths),
         deploying: snapshot.deploying(),
         after_success: snapshot.after_success(),
+        undone_migrations: snapshot.undone_migrations(),
         abandoned_release: snapshot.abandoned_release(),
         outdated_gateways: snapshot.outdated_gateways(),
         update_errors: snapshot.update_errors(),

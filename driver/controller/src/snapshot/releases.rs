@@ -31,6 +31,12 @@ impl Snapshot {
         self.shape.origin().releases.pending.iter().flat_map(|pending| pending.tables()).collect()
     }
 
+    #[doc(hidden)]
+    pub fn undone_migrations(&self) -> Vec<String> {
+        let jobs = reconciler_core::release::undone_migrations(&self.cluster, &self.shape);
+        jobs.iter().map(ToString::to_string).collect()
+    }
+
     /// The latest release, if it ended during its preparation.
     #[doc(hidden)]
     pub fn abandoned_release(&self) -> Option<HistoryEntry> {

@@ -72,6 +72,11 @@ fn release_lines(features: &Features) -> Vec<String> {
             features.after_success.join(", ")
         ));
     }
+    for job in &features.undone_migrations {
+        lines.push(format!(
+            "warning: a restore has undone the migration `{job}`; `up` runs it again"
+        ));
+    }
     if let Some(release) = &features.abandoned_release {
         let end = match &release.preparation {
             Some(Preparation::Failed { error }) => {

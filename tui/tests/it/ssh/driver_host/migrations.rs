@@ -34,6 +34,7 @@ fn a_restore_repeats_a_migration_and_the_loss_of_its_host_does_not() {
     deploy(2, "'10.77.0.12'");
     let restore = ada.expect(0, "levelhead volume restore data old.tar --stop").err;
     assert_has(&restore, &["release 1", "undoes the migration `migrate`"]);
+    assert_has(&ada.expect(0, "levelhead status").out, &["a restore has undone"]);
     assert_has(&deploy(2, "'10.77.0.12'"), &["so it runs again"]);
     deploy(2, "'10.77.0.12', '10.77.0.11'");
     assert_eq!(fs::read_to_string(&log).unwrap(), "122");
