@@ -121,6 +121,11 @@ impl StoredVariables {
                 secret_env: changes(&old.secret_env, &new.secret_env, named),
                 command: None,
             };
+            // A rollback may have given the group a variable that the run no longer has.
+            for key in named.iter().filter(|key| self.wiring.is_left_to_files(name.as_str(), key)) {
+                edit.env.entry(key.clone()).or_default();
+                edit.secret_env.entry(key.clone()).or_default();
+            }
             if old.command != new.command && old.command == group.spec.boot.command {
                 edit.command = Some([old.command, new.command]);
             } else if old.command != new.command {

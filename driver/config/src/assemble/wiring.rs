@@ -168,6 +168,13 @@ impl Wiring {
         if out.is_empty() { Ok(boot) } else { Err(Box::new(out)) }
     }
 
+    /// True if `group` can have the variable `name` only from an env file.
+    pub(crate) fn is_left_to_files(&self, group: &str, name: &str) -> bool {
+        self.groups
+            .get(group)
+            .is_some_and(|group| !group.files.is_empty() && !group.taken.contains(name))
+    }
+
     /// The variables in use, by name. One that has different values in different groups is there with each.
     pub(crate) fn list(&self, owner: &Arc<OwnedVariables>) -> Vec<Listed> {
         let (project, mut out) = self.filler(owner);

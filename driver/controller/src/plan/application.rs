@@ -127,7 +127,7 @@ fn notes(
                 .map_or("its previous release".to_owned(), |number| format!("release {number}"));
             format!(
                 "It goes back to {release}.{}",
-                super::releases::secrets_note(live, name, &group.spec, number)
+                super::releases::variables_note(live, name, &group.spec, number)
             )
         } else if has_other(&earlier.shape) && release::runs_at_deploy(target, name) {
             super::releases::JOB_STAYS.to_owned()

@@ -127,8 +127,31 @@ pub(crate) fn deploy_in_progress(busy: Busy<'_>) -> Refusal {
 pub(super) const JOB_STAYS: &str =
     "This job does not run again, and what it changed, such as a schema, is not undone.";
 
-/// The sentences about the secrets of `group`, which goes back to `spec` of release `number`.
-pub(super) fn secrets_note(
+/// The sentences about the variables of `group`, which goes back to `spec` of release `number`.
+pub(super) fn variables_note(
+    live: &ClusterShape,
+    group: &GroupId,
+    spec: &NodeSpec,
+    number: Option<u64>,
+) -> String {
+    let note = secrets_note(live, group, spec, number);
+    let later = live.origin().releases.split_after(number.unwrap_or(0)).1;
+    let was_edited = later.iter().any(|release| {
+        release.refresh == Some(release::Refresh::Variables) && release.groups.contains_key(group)
+    });
+    let differs = live.group(group).is_some_and(|present| {
+        present.spec.boot.env != spec.boot.env
+            || !present.spec.boot.secret_env.keys().eq(spec.boot.secret_env.keys())
+    });
+    if !(was_edited && differs) {
+        return note;
+    }
+    format!(
+        "{note} Warning: it gets the variables of that release, without the later changes of `env`, until you repeat those or run `up`."
+    )
+}
+
+fn secrets_note(
     live: &ClusterShape,
     group: &GroupId,
     spec: &NodeSpec,
@@ -172,7 +195,7 @@ pub(super) fn rollback_notes(
                 cluster.result_of(release) == Some(release::Outcome::Failed)
             });
         let warning = if has_failed { ", which failed" } else { "" };
-        let secrets = secrets_note(live, &kept.group, &kept.spec, number);
+        let secrets = variables_note(live, &kept.group, &kept.spec, number);
         (kept.group.clone(), format!("It goes back to {name}{warning}.{secrets}"))
     });
     // A job that the named groups wait for is left alone too.

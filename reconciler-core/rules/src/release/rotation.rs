@@ -61,9 +61,12 @@ impl VariablesEdit {
             }
             specs.push((group.group.clone(), Arc::new(spec)));
         }
-        let next =
-            live.with_specs(specs).at_generation(live.generation).restarted_rolling(&restarted);
-        with_setups_repeated(live, &next, values)
+        let mut next = live.with_specs(specs).at_generation(live.generation);
+        // A revision that the run has never had comes without the options of its probes.
+        for name in live.groups().map(|group| &group.group) {
+            next = next.with_settings(name, live.settings(name).cloned().unwrap_or_default());
+        }
+        with_setups_repeated(live, &next.restarted_rolling(&restarted), values)
     }
 }
 

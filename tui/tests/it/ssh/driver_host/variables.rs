@@ -44,7 +44,7 @@ fn assert_restarts_with(checkout: &Checkout, token: &str) {
         checkout.nodes().get("web-0").is_some_and(|new| *new != old)
             && value(checkout, "API_TOKEN").as_deref() == Some(token)
     });
-    checkout.expect(0, "levelhead wait");
+    until_true("it is ready", || checkout.json("levelhead status")["nodes"][0]["ready"] == true);
 }
 
 #[test]
@@ -78,6 +78,14 @@ fn a_rotation_needs_no_code_and_outlasts_stale_checkouts_and_rollbacks() {
     assert_eq!(value(&ada, "API_TOKEN").unwrap(), "second-9b2e");
     bob.expect(0, "levelhead env unset MODE --yes");
     ada.expect(0, "levelhead up -d --yes");
+    assert_eq!(value(&ada, "MODE"), None);
+    ada.expect(0, "levelhead env set COLOUR=red --yes");
+    assert_has(
+        &ada.expect(0, "levelhead env export app/saved && levelhead plan").out,
+        &["No changes"],
+    );
+    assert_has(&ada.expect(0, "levelhead rollback --to 1 --yes").err, &["later changes of `env`"]);
+    ada.expect(0, "levelhead env unset MODE --yes");
     assert_eq!(value(&ada, "MODE"), None);
 }
 
@@ -132,4 +140,36 @@ fn a_late_job_with_a_shallow_clone_cannot_ship_an_older_commit() {
         &["newer commit", "--force"],
     );
     ada.expect(0, "cd ../job1 && levelhead up -d --yes --force");
+}
+
+#[test]
+fn env_set_keeps_the_probes_and_returns_once_a_new_login_counts() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    let site = "[ingress]
+                http = 8080
+                [service.web]
+                domains = ['shop.test']
+                tls = false
+                basic_auth = 'env:SITE_PASSWORD'
+                [group.web]
+                provider = 'own'
+                boot.source = 'app'
+                boot.env_file = '.env'
+                boot.ports = ['http']
+                boot.command = 'busybox httpd -f -p 127.0.0.1:{port}'
+                policy.probes.startup = { http = '/absent', statuses = [404] }
+                policy.update.observation = '1s'";
+    ada.write_file(&format!(
+        "env_file = '.env'\ndriver.host = '10.77.0.11'\n{}{site}",
+        rig.provider("own")
+    ));
+    ada.write(".env", "SITE_PASSWORD=team:first-7f3a\n");
+    ada.expect(
+        0,
+        "levelhead up -d --yes && levelhead env set MODE=live SITE_PASSWORD=team:second-9b2e --yes",
+    );
+    let get = "curl -sf --noproxy '*' -H 'Host: shop.test' 10.77.0.11:8080/version -u team";
+    ada.expect(22, &format!("{get}:first-7f3a"));
+    ada.expect(0, &format!("{get}:second-9b2e"));
 }
