@@ -30,7 +30,6 @@ pub mod release {
 
     pub use reconciler_spec::desired::settings::{
         code::{BUILT_REGISTRY, Install},
-        releases::{FileCounts, KEPT},
-        values::{KeptVariable, Offer, ValuesInUse},
+        releases::{FileCounts, KEPT, KeptVariable, Offer, ValuesInUse},
     };
 }

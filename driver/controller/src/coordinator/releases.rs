@@ -15,6 +15,7 @@ use reconciler_core::{
     desired::{ClusterShape, Origin},
     fold::Fact,
     id::LogicalNodeId,
+    reconcile::standing,
     redact::Redacted,
     release::{self, Busy, Deploy, Kept, Kind, Refresh, Release, Stage, after_deploy},
     resource::ResourceFact,
@@ -217,7 +218,10 @@ impl Controller {
     /// Ends the pending part of the release, if that is due. Returns true if the next pass has work.
     pub(super) fn conclude_release(&mut self, commit: &mut Commit) -> bool {
         let old = Arc::clone(self.shape());
-        let Some(conclusion) = release::conclusion(&self.cluster, &old) else { return false };
+        let has_converged = || standing(&self.cluster, &old).converged;
+        let Some(conclusion) = release::conclusion(&self.cluster, &old, has_converged) else {
+            return false;
+        };
         let tables = old.origin().releases.pending.iter().flat_map(|pending| pending.tables());
         let tables = tables.collect::<Vec<_>>().join(", ");
         if !tables.is_empty() {

@@ -38,10 +38,9 @@ pub use self::{
     undo::{Undo, course_of_rollback},
 };
 pub use crate::desired::settings::{
-    application::{Earlier, Pending},
     code::{BUILT_REGISTRY, Install, Source, UNBUILT},
     releases::{
-        End, FileCounts, KEPT, Kept, Kind, Outcome, Refresh, Release, ReleaseNote, Releases, Step,
+        Earlier, End, EnvFiles, Fallback, FileCounts, KEPT, Kept, KeptVariable, Kind, Outcome,
+        Pending, Refresh, Release, ReleaseNote, Releases, Step, Values, ValuesInUse,
     },
-    values::{EnvFiles, Fallback, KeptVariable, Values, ValuesInUse},
 };

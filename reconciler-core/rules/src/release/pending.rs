@@ -11,7 +11,6 @@ use crate::{
     id::GroupId,
     observed::ClusterState,
     placement::remember_data,
-    reconcile::standing,
     util::tree::CollectTree as _,
 };
 
@@ -122,7 +121,11 @@ pub struct Conclusion {
 }
 
 /// Ends the pending part of the live release, if that is due.
-pub fn conclusion(observed: &ClusterState, live: &ClusterShape) -> Option<Conclusion> {
+pub fn conclusion(
+    observed: &ClusterState,
+    live: &ClusterShape,
+    has_converged: impl Fn() -> bool,
+) -> Option<Conclusion> {
     let pending = live.origin().releases.pending.as_ref()?;
     let is_cut_short =
         live.origin().down || pending.awaited.iter().any(|name| !live.needs_image(name));
@@ -130,7 +133,7 @@ pub fn conclusion(observed: &ClusterState, live: &ClusterShape) -> Option<Conclu
         return Some(Conclusion { shape: without_pending(live), applied: None });
     }
     let progress = Progress::of(observed, live);
-    if !pending.awaited.iter().all(|name| has_succeeded(&progress, name)) {
+    if !pending.awaited.iter().all(|name| has_succeeded(&progress, name, &has_converged)) {
         return None;
     }
     let next = applied(live, pending).ok()?;
@@ -142,7 +145,11 @@ pub fn conclusion(observed: &ClusterState, live: &ClusterShape) -> Option<Conclu
     Some(Conclusion { shape: without_pending(&next), applied: Some(Arc::clone(pending)) })
 }
 
-fn has_succeeded(progress: &Progress<'_>, name: &GroupId) -> bool {
+fn has_succeeded(
+    progress: &Progress<'_>,
+    name: &GroupId,
+    has_converged: impl Fn() -> bool,
+) -> bool {
     let Progress { observed, live, .. } = *progress;
     let Some(group) = live.group(name) else { return false };
     if group.count > 0 && group.count_on() == 0 {
@@ -151,8 +158,7 @@ fn has_succeeded(progress: &Progress<'_>, name: &GroupId) -> bool {
     let ready = observed.group(name).map_or(0, |seen| seen.ready_at(group.revision));
     let is_serving = group.policy.kind == GroupKind::Job || ready >= group.count_on();
     // The update of a group with a stopped node stays open, although the run has converged.
-    (is_serving && progress.of_group(name) == Outcome::Deployed)
-        || standing(observed, live).converged
+    (is_serving && progress.of_group(name) == Outcome::Deployed) || has_converged()
 }
 
 fn applied(live: &ClusterShape, pending: &Pending) -> Result<ClusterShape, ShapeError> {

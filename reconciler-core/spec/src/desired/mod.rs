@@ -13,7 +13,7 @@ mod policy;
 mod probe;
 #[doc(hidden)]
 pub mod problem;
-mod resources;
+pub(crate) mod resources;
 pub mod revision;
 mod run_state;
 mod schedule;

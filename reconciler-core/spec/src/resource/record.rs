@@ -4,6 +4,7 @@ use alloc::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
+pub use crate::desired::resources::action::ResourceAction;
 use crate::{
     desired::{ResourceSpec, compact_serde::is_default},
     effect::lease::ProviderMetadata,
@@ -14,19 +15,6 @@ use crate::{
 
 /// The number of consecutive failures after which a command stops waiting for a resource.
 const TRIES_AWAITED: u32 = 4;
-
-/// An effect on a resource. Each one is idempotent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum ResourceAction {
-    /// Creates the resource, or changes it to match its spec.
-    Ensure,
-    /// Removes the resource, with any data in it.
-    Remove,
-    /// Makes a verified backup, and only then removes the resource.
-    BackUpAndRemove,
-}
 
 /// An effect that is journaled and has no known outcome yet.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

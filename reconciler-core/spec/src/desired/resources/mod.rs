@@ -1,5 +1,6 @@
 //! Declared resources other than nodes: volumes, networks and services.
 
+pub(crate) mod action;
 pub(crate) mod claims;
 pub(crate) mod dns;
 pub(crate) mod ingress;

@@ -1,6 +1,5 @@
 //! Settings of nodes, groups and the cluster that are stored outside the specification's types.
 
-pub mod application;
 pub(crate) mod attachments;
 pub(crate) mod autoscale;
 pub mod code;
@@ -25,4 +24,3 @@ pub(crate) mod shape;
 pub(crate) mod signal;
 mod stored;
 pub(crate) mod supply;
-pub mod values;

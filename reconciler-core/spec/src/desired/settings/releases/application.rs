@@ -12,9 +12,11 @@ use alloc::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::{Backup, ClusterShape, Cron, Ingress, Resources, RunNodeGroupSpec, ShapeError},
+    desired::{
+        Backup, ClusterShape, Cron, Ingress, Resources, RunNodeGroupSpec, ShapeError,
+        resources::action::ResourceAction,
+    },
     id::{GroupId, ResourceId, ResourceName},
-    resource::ResourceAction,
     util::tree::CollectTree as _,
 };
 

@@ -8,7 +8,7 @@ use alloc::{
 
 use serde::{Deserialize, Serialize};
 
-use super::releases::Releases;
+use super::Releases;
 use crate::{
     desired::{SecretRef, compact_serde::is_default},
     id::{GroupId, RevisionDigest},
