@@ -253,3 +253,23 @@ fn a_placeholder_in_an_env_file_gets_a_warning() {
     assert_eq!(warnings.matches("is not filled").count(), 1, "{warnings}");
     assert!(warnings.contains("`{service:cache}` in URL"), "{warnings}");
 }
+
+#[test]
+fn an_env_file_of_the_command_line_reaches_the_nodes_or_is_reported() {
+    for (top, mode, warnings) in [("", "MODE=dev", 1), ("deploy.strict = true", "MODE=prod", 0)] {
+        let mut project = Project::new(top, "boot.command = 'run'\nboot.env_file = '.env'", &[])
+            .with(".env", "MODE=dev")
+            .with("prod.env", "MODE=prod");
+        project.inputs.env_files = vec![project.dir.path().join("prod.env")];
+        assert_eq!(pairs(&project.boot().env), [mode]);
+        assert_eq!(project.resolved().warnings.len(), warnings);
+    }
+}
+
+#[test]
+fn a_value_that_changes_when_it_is_read_is_named_but_not_shown() {
+    let project = Project::new("", "boot.command = 'run'\nboot.env_file = '.env'", &[])
+        .with(".env", "DB_PASSWORD=hunter$$2\nAPI_TOKEN='kept$$2'\n");
+    let [warning] = &*project.resolved().warnings else { panic!("expected one warning") };
+    assert!(warning.message.contains("DB_PASSWORD") && !format!("{warning:?}").contains("hunter"));
+}

@@ -33,6 +33,16 @@ fn a_standby_with_etcd_takes_over_with_the_code_and_the_secrets() {
     until_true("one is left", || ready_standbys() == 1);
     assert!(!home(&rig, 3).join("ssh/id_ed25519").exists());
 
+    // Without its sets, the standby is like one that was off during the last deploys.
+    ada.expect(0, "levelhead env set COLOUR=red --yes");
+    let sets = home(&rig, 2).join("project/.levelhead-secret-sets");
+    std::fs::rename(&sets, sets.with_extension("lost")).unwrap();
+    ada.expect(0, "levelhead scale web=3 --yes");
+    until_true("the standby has fetched its sets", || {
+        let search = format!("grep -qrs COLOUR {0} && grep -qrs hush {0}", sets.display());
+        ada.shell(&search).status().unwrap().success() && ready_standbys() == 1
+    });
+
     rig.power_off(1);
     until_true("the standby leads", || ada.driver_host(&rig) == Some(2));
     ada.expect(0, "levelhead host forget 10.77.0.11 --yes");
@@ -40,4 +50,5 @@ fn a_standby_with_etcd_takes_over_with_the_code_and_the_secrets() {
     ada.expect(0, "levelhead rollback --yes && levelhead scale web=4 --yes");
     let printed = ada.expect(0, "levelhead exec web-3 -- sh -c 'cat version; echo $TOKEN'").out;
     assert_has(&printed, &["1hush"]);
+    assert_has(&ada.expect(0, "levelhead env list").out, &["COLOUR", "red"]);
 }
