@@ -21,6 +21,8 @@ pub(crate) struct Recovery {
     pub(super) copy: MemoryStore,
     /// The number of releases that the copy has.
     releases: usize,
+    /// The attempts that had begun when the copy was made.
+    attempts: BTreeSet<Uuid>,
     /// True from the loss until `up` is answered. Drivers only observe meanwhile.
     pub(crate) awaits_up: bool,
     /// The version of the file at the loss, if there was one.
@@ -35,6 +37,7 @@ pub(crate) struct Recovery {
 pub(crate) fn copy_journal(sim: &mut Simulation) {
     sim.recovery.copy = sim.disk.restart().0;
     sim.recovery.releases = sim.truth.releases.len();
+    sim.recovery.attempts = sim.truth.lives.keys().copied().collect();
 }
 
 /// Kills the driver, replaces the journal with its copy, and requests `up`.
@@ -55,6 +58,8 @@ pub(crate) fn lose_server(sim: &mut Simulation) {
     sim.recovery.file_at_loss = Some(sim.file.0);
     sim.recovery.awaits_up = true;
     forget_journal(&mut sim.history);
+    // No driver can know of an attempt that both began and ended after the copy.
+    sim.history.destroyed.retain(|attempt| sim.recovery.attempts.contains(attempt));
     sim.requests.clear();
     sim.command(Command::Up);
 }

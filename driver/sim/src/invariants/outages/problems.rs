@@ -152,6 +152,7 @@ fn backup_starts_writers(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let (Event::Settled { .. }, Some(row)) = (event, sim.disk.shape()) else { return Ok(()) };
     if let Some(writer) = writer_left_to_backups(sim)
         && !row.shape.origin().down
+        && !row.shape.is_blank()
     {
         sim.coverage.count();
         unless(running(sim, writer).next().is_none(), || {
