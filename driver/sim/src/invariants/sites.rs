@@ -100,7 +100,7 @@ fn has_reason_to_fail(sim: &Simulation, group: &RunNodeGroupSpec) -> bool {
             && life.revision == group.revision
             && (life.was_troubled || sim.history.causes.contains(attempt))
     });
-    let revised_at = sim.truth.revised_at.get(&group.group);
+    let revised_at = sim.truth.declared_at.get(&(group.group.clone(), group.revision));
     let is_late =
         revised_at.is_some_and(|at| sim.wall().since(*at) >= group.policy.update.progress_deadline);
     had_trouble || is_late || sim.history.jumped || !sim.truth.refused.is_empty()

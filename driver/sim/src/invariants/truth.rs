@@ -102,6 +102,8 @@ pub(crate) struct Truth {
     pub(crate) changed_at: BTreeMap<GroupId, u64>,
     /// When the revision of each group was decided.
     pub(crate) revised_at: BTreeMap<GroupId, Timestamp>,
+    /// The same for each revision, also once a rollback has replaced it.
+    pub(crate) declared_at: BTreeMap<(GroupId, RevisionDigest), Timestamp>,
     /// When each restart was decided.
     pub(crate) restarts: Vec<Timestamp>,
     /// Each reading of the load, with the time at which it was taken.
@@ -455,6 +457,7 @@ fn reshaped(sim: &mut Simulation, written: &Written<'_>, shape: &ClusterShape) {
         let (name, old) = (&group.group, written.shape.and_then(|old| old.group(&group.group)));
         if old.is_none_or(|old| old.revision != group.revision) {
             sim.truth.revised_at.insert(name.clone(), written.commit.at);
+            sim.truth.declared_at.insert((name.clone(), group.revision), written.commit.at);
             let by_driver = shape.failed_updates().any(|(failed, _)| failed == name);
             if by_driver || is_rollback(sim, written) {
                 sim.truth.rolled_back.insert(name.clone());
