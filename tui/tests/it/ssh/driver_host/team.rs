@@ -87,6 +87,8 @@ fn staging_gets_its_own_values_and_names_those_of_production() {
     let ada = deployed(&rig);
     ada.write("staging.toml", recipe("shop-staging"));
     ada.write("staging.env", "MODE=test\nAPI_TOKEN=staging-token\n");
+    assert_has(&ada.expect(71, recipe("--overlay staging.toml")).err, &["MAIL_PASSWORD"]);
+    ada.expect(0, "sed -i '/^strict/d' cluster.toml");
     let up = ada.expect(0, recipe("--overlay staging.toml"));
     assert_has(&up.err, &["takes the secrets MAIL_PASSWORD from .env"]);
     assert_eq!(last(&rig, "release"), "1 test staging-token for-live-mail");
