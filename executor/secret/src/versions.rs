@@ -38,7 +38,7 @@ pub(super) struct Versions {
     /// The values that the last node of each revision was started with. They win over those, because a
     /// deploy that replaces no node proves nothing.
     started: BTreeMap<(RevisionDigest, SecretRef), String>,
-    /// True if another server may have newer values, so that nothing can stand in for a missing set.
+    /// True if another server may have newer values, so that a missing set is an error.
     pub(super) has_peers: bool,
 }
 
