@@ -115,6 +115,10 @@ fn first_newest_key(file: &ClusterShape) -> Option<&'static str> {
     {
         return Some("`ingress.trusted_headers` and `ingress.acme.profile`");
     }
+    let mut volumes = file.resources().values().filter_map(|spec| spec.as_volume());
+    if volumes.any(|volume| volume.files_from.is_some()) {
+        return Some("`files_from`");
+    }
     file.run_settings().strict.then_some("`deploy.strict`")
 }
 

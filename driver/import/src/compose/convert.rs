@@ -36,7 +36,7 @@ pub(crate) fn convert(
     let (first, more) =
         sources.split_first().ok_or_else(|| ImportError::general("no file to import"))?;
     let root = load::load(first, more, directory, variables)?;
-    write(&root, directory, profiles, variables, target, None)
+    write(&root, directory, profiles, variables, target, None, &BTreeMap::new())
 }
 
 pub(super) fn write(
@@ -46,6 +46,7 @@ pub(super) fn write(
     variables: &Variables,
     target: Target<'_>,
     front: Option<&Front>,
+    built_volumes: &BTreeMap<String, String>,
 ) -> Result<Imported> {
     let site = target.site;
     let project = Project::read(root, directory, profiles, variables, target)?;
@@ -107,7 +108,7 @@ pub(super) fn write(
     groups.extend(site.zip(web).map(|(site, web)| site.service(web, None)));
     let needs = ProviderNeeds { packages: [].into(), service_names: true };
     let mut resources = site.map(|site| site.tables(&needs)).unwrap_or_default();
-    for mut volume in volumes.tables()? {
+    for mut volume in volumes.tables(built_volumes)? {
         volume.set("host", remote.and_then(Site::first_host));
         resources.push(volume);
     }

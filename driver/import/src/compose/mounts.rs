@@ -150,11 +150,14 @@ impl<'a> Volumes<'a> {
     }
 
     /// The `[volume]` tables of the volumes in use.
-    pub(super) fn tables(&self) -> Result<Vec<Table>> {
+    /// `built` names the service whose image fills a volume.
+    pub(super) fn tables(&self, built: &BTreeMap<String, String>) -> Result<Vec<Table>> {
         let mut tables = Vec::new();
         for (key, writers) in &self.writers {
             let mut table = Table::new("volume", &self.name(key));
             table.set("access", (*writers > 1).then(|| Value::text("shared")));
+            let builder = built.get(key).and_then(|name| self.project.find(name));
+            table.set("files_from", builder.map(|service| Value::text(&service.group)));
             if let Some(volume) = self.declared(key) {
                 networks::identity(self.project, volume, &self.name(key), true, &mut table)?;
                 if let Some(driver) =

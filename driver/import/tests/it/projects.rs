@@ -482,12 +482,12 @@ fn nothing_is_opened_or_left_out_without_a_word() {
     let compose = (
         "compose.yaml",
         "services:
-  web: {build: .}
+  web: {build: ., volumes: ['files:/app/out']}
   maildev: {build: mail, ports: ['1080']}
   front: {image: nginx, ports: ['80'], volumes: ['./a.conf:/a.conf', 'files:/static']}",
     );
     for (rule, words) in [
-        ("return 403;", "hides a new image's files"),
+        ("return 403;", "files_from = \"web\""),
         ("internal;", "[group.front]"),
         ("return 404;", "--web front"),
     ] {

@@ -96,6 +96,8 @@ tables! {
         reclaim: Words(&["keep", "delete", "backup-then-delete"]),
         /// The free space needed to create it or a node that writes to it, or 0. Default: 64M.
         min_free: Either(&[Size, Whole(0, 0), Words(&["0"])]),
+        /// The group whose image keeps its files in the volume current, such as static files.
+        files_from: Text,
         /// Uses a volume or directory that someone else creates. It is never deleted.
         external: SWITCH,
         /// The name of the Docker volume, or the path of the directory.

@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use bollard::query_parameters::{CreateContainerOptions, RemoveContainerOptions};
 use executor_kit::template::{Values, check, mount_paths, port_names};
 use executor_plugin::{EffectContext, Leased};
+use executor_util::task::spawn_blocking;
 use reconciler_model::{
     effect::{EffectFailure, NodeRequest},
     observed::LeaseFacts,
@@ -240,6 +241,15 @@ pub(crate) async fn destroy(
             .await
             .map_err(|problem| problem.partial_failure())?;
     }
+    let shared = Arc::clone(provider);
+    let effect = ctx.clone();
+    let refreshed = spawn_blocking(move || {
+        written::image_files::after_removal(&shared, effect.run, &effect.slot)
+    });
+    refreshed.await.unwrap_or_else(|crash| Err(crash.into())).map_err(|error| {
+        Problem::Unavailable(format!("cannot copy the image's files to a volume: {error}"))
+            .partial_failure()
+    })?;
     of_host::remove_if_unused(provider, ctx).await.map_err(|problem| problem.partial_failure())?;
     provider.forget(ctx.attempt.uuid);
     // If the container was removed from outside, its watcher must inspect it.

@@ -92,6 +92,9 @@ pub(crate) async fn attach(
             } else if !mount.read_only {
                 written::before_start(&provider, volume, &slot)?;
             }
+            if let (Some(id), Some(path)) = (&container, &mount.path) {
+                written::image_files::refresh(&provider, volume, &slot, id.as_str(), path)?;
+            }
         }
         container.map_or(Ok(()), |id| make_writable(&provider.engine, id.as_str(), &mounted))?;
         Ok(locks)

@@ -12,7 +12,7 @@ use std::{
 use bollard::{
     Docker, body_full, body_stream,
     errors::Error,
-    models::{ContainerCreateBody, HostConfig},
+    models::{ContainerCreateBody, HostConfig, Mount},
     query_parameters::{
         CreateContainerOptions, CreateImageOptions, DownloadFromContainerOptions,
         RemoveContainerOptions, RemoveImageOptions, UploadToContainerOptions,
@@ -35,7 +35,7 @@ use super::{
     named::{engine_name, wait},
     node::mount_of,
 };
-use crate::{engine::Engine, error::EngineError};
+use crate::{engine::Engine, error::EngineError, written::engine_error};
 
 /// The directory of the container at which the volume is mounted.
 const ROOT: &str = "volume";
@@ -59,16 +59,23 @@ pub(crate) enum Purpose {
     Seed,
     /// Reading those from a slot's volume.
     SeedSource,
+    /// Giving it the files of an image.
+    Refresh,
+    /// Reading those.
+    Image,
 }
 
 impl Purpose {
-    pub(super) const ALL: [Self; 3] = [Self::Command, Self::Seed, Self::SeedSource];
+    pub(super) const ALL: [Self; 5] =
+        [Self::Command, Self::Seed, Self::SeedSource, Self::Refresh, Self::Image];
 
     pub(super) fn tag(self, volume: &Volume) -> String {
         let word = match self {
             Self::Command => "transfer",
             Self::Seed => "seed",
             Self::SeedSource => "source",
+            Self::Refresh => "refresh",
+            Self::Image => "image",
         };
         format!("{}-{word}-{}", volume.run, volume.name)
     }
@@ -100,7 +107,7 @@ pub(super) async fn unless_absent<T>(
 pub(super) fn clean_up(engine: &Engine, tag: &str) -> io::Result<()> {
     let name = name(tag);
     let image = format!("{REPOSITORY}:{tag}");
-    let options = Some(RemoveContainerOptions { force: true, ..Default::default() });
+    let options = Some(RemoveContainerOptions { force: true, v: true, link: false });
     let remove = |client: Docker| async move { client.remove_container(&name, options).await };
     wait(unless_absent(engine.call(deadline(), remove)))?;
     let remove = |client: Docker| async move {
@@ -146,20 +153,44 @@ impl<'a> Transfer<'a> {
             client.create_image(Some(options), Some(empty), None).try_collect::<Vec<_>>().await
         };
         wait(engine.call(deadline(), import))?;
+        let mount = mount_of(source, format!("/{ROOT}"), false, false);
+        transfer.create(format!("{REPOSITORY}:{tag}"), vec![mount])?;
+        Ok(transfer)
+    }
+
+    /// Opens the files of `image` on behalf of `volume`.
+    pub(crate) fn of_image(engine: &'a Engine, volume: &Volume, image: &str) -> io::Result<Self> {
+        let transfer = Self { engine, tag: Purpose::Image.tag(volume) };
+        clean_up(engine, &transfer.tag)?;
+        transfer.create(image.to_owned(), Vec::new())?;
+        Ok(transfer)
+    }
+
+    fn create(&self, image: String, mounts: Vec<Mount>) -> io::Result<()> {
         let body = ContainerCreateBody {
-            image: Some(format!("{REPOSITORY}:{tag}")),
+            image: Some(image),
             cmd: Some(vec!["never-started".to_owned()]),
             host_config: Some(HostConfig {
-                mounts: Some(vec![mount_of(source, format!("/{ROOT}"), false, false)]),
+                mounts: Some(mounts),
                 network_mode: Some("none".to_owned()),
                 ..Default::default()
             }),
             ..Default::default()
         };
-        let options = Some(CreateContainerOptions { name: Some(name(&tag)), ..Default::default() });
+        let options =
+            Some(CreateContainerOptions { name: Some(name(&self.tag)), ..Default::default() });
         let create = |client: Docker| async move { client.create_container(options, body).await };
-        wait(Box::pin(engine.call(deadline(), create)))?;
-        Ok(transfer)
+        wait(Box::pin(self.engine.call(deadline(), create))).map(drop)
+    }
+
+    /// Passes the content of `folder` to `sink`, if the image has it.
+    pub(crate) fn download_folder(&self, folder: &str, sink: Sink<'_>) -> io::Result<()> {
+        let top = Path::new(Path::new(folder).file_name().unwrap_or_default());
+        let mut below = |entry: &Item, data: &mut dyn Read| sink(&entry.below(top)?, data);
+        match download(self.engine, &name(&self.tag), &format!("{folder}/"), &mut below, |_| ()) {
+            Err(error) if engine_error(&error).is_some_and(EngineError::is_absence) => Ok(()),
+            result => result,
+        }
     }
 
     pub(crate) fn download(&self, sink: Sink<'_>, losses: &mut Losses) -> io::Result<()> {

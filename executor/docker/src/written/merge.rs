@@ -19,13 +19,13 @@ use super::selection::size;
 use crate::volume::Transfer;
 
 #[derive(PartialEq, Eq)]
-struct Entry {
-    kind: Kind,
+pub(super) struct Entry {
+    pub(super) kind: Kind,
     digest: [u8; 32],
 }
 
 impl Entry {
-    fn version(&self, path: &Path) -> String {
+    pub(super) fn version(&self, path: &Path) -> String {
         format!("{} {:?} {}", hex::encode(self.digest), self.kind, path.display())
     }
 }
@@ -33,8 +33,21 @@ impl Entry {
 /// Identifies files by their paths and content.
 pub(super) type Versions = BTreeSet<String>;
 
-/// The entries of a volume that must not be replaced.
-type Content = BTreeMap<PathBuf, Entry>;
+/// The entries of a volume or a folder.
+pub(super) type Content = BTreeMap<PathBuf, Entry>;
+
+pub(super) fn content_of(source: Source<'_>) -> io::Result<Content> {
+    let mut content = Content::new();
+    source(&mut |item, data| {
+        content.insert(item.path.clone(), Hashed::new(data).finish(item)?);
+        Ok(())
+    })?;
+    Ok(content)
+}
+
+pub(super) fn versions_of(content: &Content) -> Versions {
+    content.iter().map(|(path, entry)| entry.version(path)).collect_tree()
+}
 
 #[derive(Default)]
 pub(super) struct Outcome {
@@ -58,17 +71,12 @@ impl<'a> Target<'a> {
 
     /// A volume whose present files all stay.
     pub(super) fn in_use(transfer: Transfer<'a>, initial: Versions) -> io::Result<Self> {
-        let mut content = Content::new();
-        let mut note = |item: &Item, data: &mut dyn Read| {
-            content.insert(item.path.clone(), Hashed::new(data).finish(item)?);
-            Ok(())
-        };
-        transfer.download(&mut note, &mut Losses::default())?;
+        let content = content_of(&|sink| transfer.download(sink, &mut Losses::default()))?;
         Ok(Self { transfer, content, initial })
     }
 
     pub(super) fn versions(&self) -> Versions {
-        self.content.iter().map(|(path, entry)| entry.version(path)).collect_tree()
+        versions_of(&self.content)
     }
 
     /// Adds the items of `source` below `root` whose names are free.

@@ -2,9 +2,10 @@
 //!
 //! `layer` finds them, and `selection` tells data from caches. `report` names them for a plan. `save`
 //! copies them to `archives` before the container is removed, and `seed` from there to a new volume,
-//! by the rules of `merge`.
+//! by the rules of `merge`. `image_files` gives a volume the files of each new image.
 
 mod archives;
+pub(super) mod image_files;
 mod layer;
 mod merge;
 mod report;
@@ -16,3 +17,4 @@ pub(super) use archives::Archives;
 pub(super) use report::of_nodes;
 pub(super) use save::before_removal;
 pub(super) use seed::{before_create, before_start, forget_volume};
+pub(super) use selection::engine_error;

@@ -101,6 +101,7 @@ pub(super) fn after_save(
 
 /// Drops the stage of a volume whose content is replaced or deleted.
 pub(crate) fn forget_volume(state_dir: &Path, part: Part<'_>) -> io::Result<()> {
+    super::image_files::forget(state_dir, part)?;
     if_found(fs::remove_file(stage_file(state_dir, part)))?;
     if_found(fs::remove_file(versions_file(state_dir, part))).map(drop)
 }

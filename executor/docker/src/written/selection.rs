@@ -241,6 +241,6 @@ pub(super) const fn stop_if(is_done: bool) -> ControlFlow<()> {
     if is_done { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
 }
 
-pub(super) fn engine_error(error: &io::Error) -> Option<&EngineError> {
+pub(crate) fn engine_error(error: &io::Error) -> Option<&EngineError> {
     error.get_ref()?.downcast_ref()
 }

@@ -1,9 +1,10 @@
 //! Makes the project's own services run its code for production, with what its other files add.
 
-use std::path::Path;
+use std::{collections::BTreeMap, path::Path};
 
 use super::{
     credentials::reference,
+    restarts,
     roles::{self, Reader, Role, services_mut},
 };
 use crate::{
@@ -157,7 +158,7 @@ pub(super) fn add_facts(
             .iter()
             .flat_map(Node::texts)
             .map(|path| env_files::values(reader.folder, path));
-        let in_files: Vec<_> = files.flat_map(std::collections::BTreeMap::into_keys).collect();
+        let in_files: Vec<_> = files.flat_map(BTreeMap::into_keys).collect();
         for (name, kind) in &own.secrets {
             if *kind == Secret::Random
                 && !is_set(service, name)
@@ -210,7 +211,7 @@ pub(super) fn add_facts(
     }
 }
 
-/// Warns of the files that a web server would publish, or would serve from an old release.
+/// Warns of the files that a web server would publish.
 pub(super) fn check_served_files(root: &Node, reader: Reader<'_>, facts: &mut Facts) {
     let all = root.children_of("services");
     for server in all.iter().filter(|service| reader.role(service) == Role::WebServer) {
@@ -224,13 +225,45 @@ pub(super) fn check_served_files(root: &Node, reader: Reader<'_>, facts: &mut Fa
                         server.key
                     ),
                 );
-            } else if source.starts_with(char::is_alphabetic)
-                && meaning::ends_in(&target, "static staticfiles assets public")
-            {
-                facts.warn(&source, format!("this volume hides a new image's files in {target}, unless the application copies them there when it starts"));
             }
         }
     }
+}
+
+/// The volumes that would hide a new image's files, each with the service that has that image.
+pub(super) fn built_volumes(root: &Node, reader: Reader<'_>) -> BTreeMap<String, String> {
+    let all = root.children_of("services");
+    let mut built: Vec<_> = all
+        .iter()
+        .filter(|service| service.peek("build").is_some() && reader.role(service) != Role::Store)
+        .filter(|service| service.peek("profiles").is_none())
+        .collect();
+    built.sort_by_key(|service| {
+        (
+            reader.role(service) == Role::WebServer,
+            service.key == RELEASE,
+            restarts::is_worker(service),
+        )
+    });
+    let servers = all.iter().filter(|service| reader.role(service) == Role::WebServer);
+    let served: Vec<_> =
+        servers.flat_map(|server| reader.mounts(server)).map(|(source, _)| source).collect();
+    let mut found = BTreeMap::new();
+    for service in built {
+        let workdir = reader.dockerfile(service).map(|file| file.stage().workdir);
+        for (source, target) in reader.mounts(service) {
+            let is_built = meaning::ends_in(
+                &target,
+                "static staticfiles assets public dist build modules vendor",
+            ) || workdir
+                .as_ref()
+                .is_some_and(|workdir| Path::new(workdir) == Path::new(&target));
+            if is_built || served.contains(&source) {
+                found.entry(source).or_insert_with(|| service.key.clone());
+            }
+        }
+    }
+    found
 }
 
 /// The application that the service `front` passes its requests to, or else that service.

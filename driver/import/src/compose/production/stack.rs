@@ -214,7 +214,8 @@ impl Stack {
         if site.has_hosts() {
             join_networks(&mut root, facts);
         }
-        convert::write(&root, folder.dir, &[], &variables, target, front.as_ref())
+        let built = application::built_volumes(&root, Reader { folder, variables: &variables });
+        convert::write(&root, folder.dir, &[], &variables, target, front.as_ref(), &built)
     }
 }
 

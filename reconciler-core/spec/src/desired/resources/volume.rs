@@ -43,6 +43,10 @@ pub struct VolumeSpec {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub copy_of: Option<ResourceName>,
+    /// The group whose image keeps its files in the volume current.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub files_from: Option<crate::id::GroupId>,
 }
 
 impl VolumeSpec {
@@ -59,6 +63,7 @@ impl VolumeSpec {
             for_containers: false,
             adopt: false,
             copy_of: None,
+            files_from: None,
         }
     }
 }

@@ -150,6 +150,7 @@ fn spec(
     spec.min_free_mib = min_free(table, out);
     spec.external = table.flag("external", out);
     spec.name = table.text("name", out).map(|name| name.value.to_owned());
+    spec.files_from = files_from(file, table, users, &spec, out);
     let mut refuse = |key: &str, message: &str, hint: &str| {
         let span = table.raw(key).map_or_else(|| table.span.clone(), toml::Spanned::span);
         out.push(Diagnostic::new(span, message).hint(hint));
@@ -175,6 +176,29 @@ fn spec(
         refuse("access", "an external volume cannot be `per-slot`", "remove `external`");
     }
     spec
+}
+
+fn files_from(
+    file: &Declarations<'_, '_>,
+    table: &Section<'_>,
+    users: &[User<'_, '_>],
+    spec: &VolumeSpec,
+    out: &mut Report,
+) -> Option<reconciler_core::id::GroupId> {
+    let name = table.text("files_from", out)?;
+    if !spec.for_containers && file.providers.capabilities(&spec.provider)?.kind != "docker" {
+        let message = "`files_from` needs a volume of Docker containers";
+        out.push(Diagnostic::new(name.span, message).hint("remove `files_from`"));
+        return None;
+    }
+    let mut groups = users.iter().map(|user| &user.group.group.group);
+    let found = groups.find(|group| group.as_str() == name.value);
+    if found.is_none() {
+        let message = format!("no group `{}` mounts this volume", name.value);
+        let hint = "name a group that has the volume in `boot.volumes`";
+        out.push(Diagnostic::new(name.span, message).hint(hint));
+    }
+    found.cloned()
 }
 
 fn is_engine_name(name: &str) -> bool {

@@ -15,7 +15,7 @@ use crate::{
 
 /// A group that mounts the volume.
 pub(super) struct User<'g, 'd> {
-    group: &'g ParsedGroup<'d>,
+    pub(super) group: &'g ParsedGroup<'d>,
     /// The location of the mount.
     pub(super) span: Range<usize>,
     writes: bool,
