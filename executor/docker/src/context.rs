@@ -144,7 +144,9 @@ impl DockerContext {
         limit: Instant,
     ) -> Result<Option<Container>, EngineError> {
         match self.engine.inspect_container(id, limit).await {
-            Ok(found) => Container::of(found).map(Some),
+            Ok(found) => {
+                Ok(Some(crate::lease::interruptions::applied(self, Container::of(found)?)))
+            }
             Err(error) if error.is_absence() => Ok(None),
             Err(error) => Err(error),
         }

@@ -121,8 +121,7 @@ pub(super) fn write(
     header.set_list("env_file", env_files);
     let general = |rank, message| Note::general(&root.origin.path, message).ranked(rank);
     let mut notes = report::notes(root);
-    let rank = if site.is_some() { Rank::Action } else { Rank::Harmless };
-    notes.extend(dependencies.advice(&project).map(|message| general(rank, message)));
+    notes.extend(dependencies.advice(&project).map(|message| general(Rank::Harmless, message)));
     let unset = variables.unset().join(", ");
     if !unset.is_empty() {
         let message = format!("these variables are not set in `.env` or the environment: {unset}");

@@ -111,15 +111,9 @@ impl<'a> Dependencies<'a> {
             .filter(|service| !has_policy(service.node))
             .map(|it| it.group.as_str());
         let groups: Vec<&str> = groups.filter(|group| !self.jobs.contains(group)).collect();
-        let after_restart = match project.target.site {
-            Some(_) => {
-                "; they may stay stopped after a restart of Docker, so delete `policy.restart.when` of those that are no one-time scripts"
-            }
-            None => "",
-        };
         (!groups.is_empty()).then(|| {
             format!(
-                "without `restart`, these are still restarted when they fail: {}{after_restart}",
+                "without `restart`, these are still restarted when they fail: {}",
                 groups.join(", ")
             )
         })

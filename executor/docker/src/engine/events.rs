@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use bollard::query_parameters::EventsOptions;
+use bollard::{models::EventActor, query_parameters::EventsOptions};
 use executor_plugin::Exit;
 use executor_util::task;
 use futures_util::StreamExt as _;
@@ -21,7 +21,7 @@ use super::exit_waiters::Waiter;
 use crate::{
     context::DockerContext,
     error::EngineError,
-    lease::{container_state::Run, labels},
+    lease::{container_state::Run, interruptions, labels},
     logs::tail::tail,
 };
 
@@ -165,8 +165,11 @@ async fn follow_stream(provider: &DockerContext) -> Result<(), EngineError> {
     let since = seconds(&now).ok_or_else(|| {
         EngineError::BadResponse(format!("the system time `{now}` is not a valid timestamp"))
     })?;
-    let filters: [(&str, &[&str]); 3] =
-        [("type", &["container"]), ("event", &["die", HEALTH_EVENT]), ("label", &[labels::RUN])];
+    let filters: [(&str, &[&str]); 3] = [
+        ("type", &["container"]),
+        ("event", &["die", "kill", HEALTH_EVENT]),
+        ("label", &[labels::RUN]),
+    ];
     let owned = |values: &[&str]| values.iter().copied().map(str::to_owned).collect();
     let filters = filters.map(|(name, values)| (name.to_owned(), owned(values)));
     let filters = Some(HashMap::from(filters));
@@ -177,7 +180,17 @@ async fn follow_stream(provider: &DockerContext) -> Result<(), EngineError> {
     provider.exit_waiters.wake_all();
     while let Some(event) = events.next().await {
         let event = event.map_err(EngineError::from)?;
-        let Some(id) = event.actor.and_then(|actor| actor.id) else { continue };
+        let Some(EventActor { id: Some(id), attributes }) = event.actor else { continue };
+        if event.action.as_deref() == Some("kill") {
+            let signal = attributes.unwrap_or_default().remove("signal").unwrap_or_default();
+            if interruptions::STOP_SIGNALS.contains(&signal.as_str())
+                && provider.exit_waiters.is_watched(&id)
+                && !provider.exit_waiters.is_muted(&id)
+            {
+                interruptions::note(provider, &id, event.time_nano.unwrap_or_default());
+            }
+            continue;
+        }
         provider.health.forget(&id);
         if !event.action.is_some_and(|action| action.starts_with(HEALTH_EVENT)) {
             provider.exit_waiters.handle_event(&id);

@@ -281,6 +281,7 @@ async fn remove_with(
         Ok(()) | Err(_) => {}
     }
     provider.created.forget(id);
+    super::interruptions::forget(provider, id);
     provider.exit_waiters.removed(id);
     Ok(())
 }

@@ -6,6 +6,7 @@ pub(crate) mod create_request;
 pub(crate) mod created_cache;
 pub(crate) mod fence_file;
 pub(crate) mod inspect;
+pub(super) mod interruptions;
 pub(crate) mod labels;
 pub(crate) mod lifecycle;
 pub(crate) mod mounts;

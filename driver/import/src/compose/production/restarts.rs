@@ -1,6 +1,6 @@
 //! Chooses the services without `restart` that are always restarted.
 //!
-//! A server exits with 0 when its engine restarts, and would then count as completed. But a script that
+//! A worker may exit with 0 to free its memory, and would then count as completed. But a script that
 //! runs again may destroy data, so any doubt leaves a service alone.
 
 use super::roles::{self, Reader, Role, services_mut};
