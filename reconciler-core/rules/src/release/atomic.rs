@@ -2,7 +2,9 @@
 
 use alloc::{collections::BTreeSet, vec::Vec};
 
-use super::{Kept, Kind, Outcome, Refresh, restore::last_restorable, runs_at_deploy};
+use super::{
+    Kept, Kind, Outcome, Refresh, outcome::of_caller, restore::last_restorable, runs_at_deploy,
+};
 use crate::{
     desired::{ClusterShape, OnFailure},
     id::GroupId,
@@ -42,12 +44,18 @@ pub fn going_back_together<'a>(observed: &ClusterState, live: &'a ClusterShape) 
     groups.filter_map(|name| last_restorable(observed, live, name)).collect()
 }
 
-/// A group that fails the open release although it has nothing to roll back itself: a job, or a new
-/// group.
+/// A group that fails the open release although it has nothing to roll back itself: a job, a new
+/// group, or a caller that was restarted for it.
 pub fn failed_release<'a>(observed: &ClusterState, live: &'a ClusterShape) -> Option<&'a GroupId> {
     let releases = &live.origin().releases;
     let last = releases.list.last()?;
     let mut changed = open_groups(observed, live);
+    if !changed.is_empty()
+        && let Some(caller) =
+            last.callers.iter().find(|name| of_caller(observed, live, name) == Outcome::Held)
+    {
+        return Some(caller);
+    }
     changed.retain(|name| last.refresh.is_none() && last.groups.contains_key(*name));
     if let Some(pending) = releases.pending.as_ref().filter(|pending| pending.is_atomic) {
         changed.extend(&pending.awaited);

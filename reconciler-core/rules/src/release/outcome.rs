@@ -110,7 +110,14 @@ impl<'a> Progress<'a> {
         let is_replaced = update.is_none() && state.outdated(revision).0 == 0;
         if is_replaced && !self.migrations.contains(name) && (group.count_on() == 0 || has_served())
         {
-            Outcome::Deployed
+            let open = self.live.origin().releases.list.last().filter(|last| {
+                last.groups.contains_key(name) && self.observed.result_of(last).is_none()
+            });
+            let callers = open.into_iter().flat_map(|release| &release.callers);
+            callers
+                .map(|caller| of_caller(self.observed, self.live, caller))
+                .max()
+                .unwrap_or(Outcome::Deployed)
         } else if state.hold().is_some() || state.stuck(revision) > 0 {
             Outcome::Held
         } else if update.is_some_and(|update| update.paused) {
@@ -118,5 +125,24 @@ impl<'a> Progress<'a> {
         } else {
             Outcome::InProgress
         }
+    }
+}
+
+/// How far the restart of a release's caller has come. A web server's probe may be the only check of the
+/// application behind it, as with FastCGI.
+pub(super) fn of_caller(observed: &ClusterState, live: &ClusterShape, name: &GroupId) -> Outcome {
+    let (Some(group), Some(seen)) = (live.group(name), observed.group(name)) else {
+        return Outcome::Deployed;
+    };
+    if group.count_on() == 0 {
+        Outcome::Deployed
+    } else if seen.is_behind(&group.power) {
+        Outcome::InProgress
+    } else if seen.ready() > 0 || seen.completed() > 0 {
+        Outcome::Deployed
+    } else if seen.failing() > 0 || seen.held() > 0 {
+        Outcome::Held
+    } else {
+        Outcome::InProgress
     }
 }

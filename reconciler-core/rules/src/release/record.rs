@@ -68,6 +68,7 @@ impl Deploy<'_> {
             parent: self.note.ancestors.get(1).cloned(),
             refresh: self.refresh,
             reshapes: self.reshapes,
+            callers: Vec::new(),
             end: None,
         }
     }
@@ -138,6 +139,12 @@ pub fn after_deploy(
         releases.values.preparing = None;
     }
     end_steps(&mut releases, &Progress::of(observed, old), new, deploy.kind);
+    if deploy.kind == Kind::Deploy {
+        let is_ready = |name: &GroupId| {
+            observed.group(name).is_some_and(|seen| seen.ready() > seen.completed())
+        };
+        release.callers = new.stale_callers(old).into_keys().filter(is_ready).collect();
+    }
     if deploy.kind == Kind::Rollback {
         end_skipped_steps(&mut releases, &release);
     }

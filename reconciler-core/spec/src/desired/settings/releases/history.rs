@@ -293,6 +293,9 @@ pub struct Release {
     /// True if it has changed the list of groups, a route or a schedule, and a rollback undoes that.
     #[serde(default, skip_serializing_if = "is_default")]
     pub reshapes: bool,
+    /// The groups that were ready, and are restarted to find its new nodes. It needs them ready again.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub callers: Vec<GroupId>,
     /// Set once the whole shape from before it was restored.
     #[serde(default, skip_serializing_if = "is_default")]
     pub end: Option<End>,
