@@ -303,9 +303,9 @@ fn trusted_headers_are_whole_names() {
 }
 
 #[test]
-fn after_between_pages_and_their_assets_is_warned_of() {
+fn assets_without_surge_are_warned_of() {
     for (path, count) in [("/static", 1), ("/api", 0)] {
-        let other = WEB.replace("web", "other").replace("count = 1", "after = { web = 'started' }");
+        let other = WEB.replace("web", "other").replace("count = 1", "policy.update.max_surge = 0");
         let head = HEAD.replace("version = 1", "version = 2");
         let text =
             format!("{head}{WEB}domains = 'a.test'\n{other}domains = 'a.test'\npath = '{path}'");

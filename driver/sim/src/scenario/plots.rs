@@ -229,9 +229,13 @@ fn quiet_site(plot: &mut Plot) {
 
 /// Two groups of one domain are deployed together, and the one with the assets is much quicker.
 fn site_with_assets(plot: &mut Plot) {
+    let first = *plot.rng.pick(&[None, Some(WEB), Some("www")]);
     for (name, count) in [(WEB, 3), ("www", 1)] {
         let group = plot.service(name, OWN);
-        plot.add_group(Group { count, surge: 1, ..group });
+        let after = first
+            .filter(|first| *first != name)
+            .map(|first| (first.to_owned(), GateCondition::Ready));
+        plot.add_group(Group { count, surge: 1, after, ..group });
     }
     plot.setup.host_nodes = Some(3);
     plot.setup.site = Some(WEB.to_owned());

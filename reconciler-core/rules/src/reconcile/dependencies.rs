@@ -12,6 +12,7 @@ use core::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use super::rollout::neighbours::switch_together;
 use crate::{
     desired::{ClusterShape, Dependents, GateCondition, Gates, GroupKind, RunNodeGroupSpec},
     id::{GroupId, RevisionDigest},
@@ -133,7 +134,13 @@ pub(crate) fn unmet(
     let lack = move |(on, condition): (&GroupId, &GateCondition)| {
         let wanted = desired.group(on).filter(|wanted| wanted.count != 0)?;
         let seen = observed.group(on).map(AsRef::as_ref);
-        let only = desired_only.then_some(wanted.revision);
+        // Its own dependencies, such as a migration, still come first.
+        let is_paired = || {
+            seen.is_some_and(|seen| seen.outdated(wanted.revision).0 > 0)
+                && switch_together(desired, &spec.group, on)
+                && lacks(observed, desired, wanted).is_empty()
+        };
+        let only = (desired_only && !is_paired()).then_some(wanted.revision);
         let have = seen.map_or(0, |seen| {
             reached(seen, *condition, only).saturating_sub(surplus(seen, wanted, *condition, only))
         });

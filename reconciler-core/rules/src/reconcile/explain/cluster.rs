@@ -19,6 +19,7 @@ use crate::{
     limits,
     observed::{ClusterState, Freeze, GroupState, NodeRecord},
     placement::misplaced,
+    reconcile::rollout::neighbours,
     reconcile::{
         dependencies::lacks,
         node::probes,
@@ -197,6 +198,16 @@ impl Group<'_> {
             if rows.is_empty() || (is_stuck && hold.is_none() && caution.trial_ends().is_some()) {
                 rows.push(self.about(Why::Rung(Rule::Observing), WaitsFor::Itself, 1));
             }
+        }
+        if let Some(pages) = neighbours::frozen_pages(self.observed, self.desired, self.name)
+            && self.wanted.is_some_and(|wanted| {
+                neighbours::keeps_old_nodes(self.observed, self.desired, wanted, self.now)
+            })
+        {
+            let paused = self.about(Why::Rung(Rule::UpdatePaused), WaitsFor::Person, 1);
+            let way_out = Some(alloc::format!("levelhead resume {pages}"));
+            rows.retain(|row| row.waits_for == WaitsFor::Person);
+            rows.push(Outstanding { way_out, ..paused });
         }
         let orphans = self.seen.into_iter().flat_map(GroupState::orphans);
         let taking = orphans.filter(|(_, owned)| !owned.site.spent);

@@ -31,6 +31,7 @@ pub(crate) struct Caution {
     errors: Option<Judgement>,
     /// Set while a node has been ready for its observation time, and its errors are still open.
     recheck_at: Option<Timestamp>,
+    lacks_assets: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -69,7 +70,12 @@ impl Caution {
             };
             recheck_at = since.any(is_open).then(|| now.after(RECHECK));
         }
+        let lacks_assets = neighbours::lacks_new_assets(observed, desired, wanted, now);
+        if lacks_assets {
+            recheck_at = Some(now.after(RECHECK));
+        }
         Self {
+            lacks_assets,
             errors,
             recheck_at,
             trial: trial.flatten(),
@@ -113,6 +119,9 @@ impl Caution {
         state: &GroupState,
         wanted: &RunNodeGroupSpec,
     ) -> (u32, u32) {
+        if self.lacks_assets {
+            may_take = 0;
+        }
         if self.trial.is_some() {
             // A candidate proves the revision without stopping anything.
             let is_first = may_add == 0 && begun(state, wanted, false) == 0;

@@ -3,7 +3,7 @@
 //! The deadline judges the new revision, so it does not run while something else keeps that
 //! revision from being tried. `progress` handles an expired deadline.
 
-use super::budget::Budget;
+use super::{budget::Budget, neighbours::frozen_pages};
 use crate::{
     desired::{GroupKind, RunNodeGroupSpec},
     fold::RolloutChange,
@@ -42,6 +42,7 @@ pub(crate) fn decide(
             || group.dependency_status != DependencyStatus::Open
             || group.lacks_resources()
             || state.cut_off() > 0
+            || frozen_pages(group.observed, group.shape, &group.name).is_some()
             || group.traffic.as_deref().is_some_and(Traffic::lacks_gateway)
             || is_blocked_by_orphan(group, state, wanted);
         // A job may take any amount of time.

@@ -11,9 +11,71 @@ use super::errors::Judgement;
 use crate::{
     desired::{ClusterShape, HttpRoute, RunNodeGroupSpec},
     id::GroupId,
-    observed::ClusterState,
+    observed::{ClusterState, Freeze},
     time::{Millis, Timestamp},
 };
+
+fn routes<'a>(
+    desired: &'a ClusterShape,
+    group: &'a GroupId,
+) -> impl Iterator<Item = &'a HttpRoute> {
+    let own = desired.services().filter(move |(_, service)| service.group == *group);
+    own.filter_map(|(_, service)| service.http.as_ref())
+}
+
+/// True if `group` serves the assets of `pages`, and nothing else.
+fn has_assets_of(desired: &ClusterShape, group: &GroupId, pages: &GroupId) -> bool {
+    routes(desired, group).next().is_some()
+        && routes(desired, group)
+            .all(|own| routes(desired, pages).any(|theirs| own.has_assets_of(theirs)))
+}
+
+/// True if an `after` between the two must not order their updates, because either order loses assets.
+pub(crate) fn switch_together(desired: &ClusterShape, one: &GroupId, other: &GroupId) -> bool {
+    has_assets_of(desired, one, other) || has_assets_of(desired, other, one)
+}
+
+/// The group whose paused update still serves old pages with the assets of `group`.
+pub(crate) fn frozen_pages<'a>(
+    observed: &ClusterState,
+    desired: &'a ClusterShape,
+    group: &GroupId,
+) -> Option<&'a GroupId> {
+    observed.update_of(group)?;
+    let mut updated = observed.rollouts().filter_map(|(name, _)| desired.group(name));
+    let pages = updated.find(|pages| {
+        observed.freeze(&pages.group, pages.revision) == Some(Freeze::Paused)
+            && has_assets_of(desired, group, &pages.group)
+            && has_old_node(observed, pages)
+    })?;
+    Some(&pages.group)
+}
+
+/// True if the update of `wanted` may wait for a neighbour. That takes at most half of its deadline.
+fn has_time(observed: &ClusterState, wanted: &RunNodeGroupSpec, now: Timestamp) -> bool {
+    let half = Millis::new(wanted.policy.update.progress_deadline.get() / 2);
+    let update = observed.rollout(&wanted.group).filter(|update| update.target == wanted.revision);
+    update.is_none_or(|update| {
+        update.deadline > Some(now.after(half)) || update.respite.left > Some(half)
+    })
+}
+
+/// True while no old node of `wanted` may make way, because its successor's pages would lack their assets.
+pub(super) fn lacks_new_assets(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    wanted: &RunNodeGroupSpec,
+    now: Timestamp,
+) -> bool {
+    let mut others = desired.services().filter_map(|(_, service)| desired.group(&service.group));
+    has_time(observed, wanted, now)
+        && others.any(|other| {
+            has_assets_of(desired, &other.group, &wanted.group)
+                && other.count_on() > 0
+                && has_old_node(observed, other)
+                && serving(observed, &other.group).all(|(node, _)| node.revision != other.revision)
+        })
+}
 
 /// The groups on a domain of `route` whose updates can advance without that of `group`.
 fn updating<'a>(
@@ -29,7 +91,8 @@ fn updating<'a>(
             && observed.update_of(&other.group).is_some()
             && observed.freeze(&other.group, other.revision).is_none()
             && other.count_on() > 0
-            && !other.policy.after.contains_key(group)
+            && (!other.policy.after.contains_key(group)
+                || switch_together(desired, group, &other.group))
         {
             found.push((other.as_ref(), theirs));
         }
@@ -63,20 +126,19 @@ fn can_switch(
     !has_old_node(observed, group) || has_successors(observed, group, cleared)
 }
 
-/// True while the last old nodes of `wanted` stay for a neighbour. That takes at most half of its deadline.
-pub(super) fn keeps_old_nodes(
+/// True while the last old nodes of `wanted` stay for a neighbour.
+pub(crate) fn keeps_old_nodes(
     observed: &ClusterState,
     desired: &ClusterShape,
     wanted: &RunNodeGroupSpec,
     now: Timestamp,
 ) -> bool {
     let name = &wanted.group;
-    let own = desired.services().filter(|(_, service)| service.group == *name);
-    let routes = own.filter_map(|(_, service)| service.http.as_ref());
-    let mut neighbours = routes.flat_map(|route| updating(observed, desired, name, route));
-    let half = Millis::new(wanted.policy.update.progress_deadline.get() / 2);
-    neighbours.any(|(other, _)| !can_switch(observed, desired, other, now))
-        && observed.rollout(name).is_some_and(|update| update.deadline > Some(now.after(half)))
+    let mut neighbours =
+        routes(desired, name).flat_map(|route| updating(observed, desired, name, route));
+    let is_awaited = neighbours.any(|(other, _)| !can_switch(observed, desired, other, now))
+        && has_time(observed, wanted, now);
+    (is_awaited || frozen_pages(observed, desired, name).is_some())
         && has_old_node(observed, wanted)
         && has_successors(observed, wanted, Timestamp::MAX)
 }

@@ -121,6 +121,18 @@ pub struct Acme {
 }
 
 impl HttpRoute {
+    /// True if its path is usual for the style sheets and scripts of `pages`.
+    #[doc(hidden)]
+    pub fn has_assets_of(&self, pages: &Self) -> bool {
+        let is_for_assets = |path: &str| {
+            path.split('/')
+                .any(|part| matches!(part, "static" | "assets" | "build" | "dist" | "css" | "js"))
+        };
+        is_for_assets(&self.path)
+            && !is_for_assets(&pages.path)
+            && self.domains.iter().any(|domain| pages.domains.contains(domain))
+    }
+
     /// The domain that takes every name which no service has.
     pub const ANY: &str = "*";
 

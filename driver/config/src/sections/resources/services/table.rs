@@ -58,7 +58,7 @@ pub(crate) fn read<'d>(
     }
     for group in &*groups {
         check_max_errors(group, &services, out);
-        check_asset_order(group, &services, out);
+        check_assets(group, &services, out);
     }
     references::resolve(file, &services, groups, out);
     if file.version == FileVersion::V2 {
@@ -71,32 +71,26 @@ pub(crate) fn read<'d>(
 }
 
 /// `after` updates two groups in turn. That suits an API, but not the assets of a page.
-fn check_asset_order(
+fn check_assets(
     group: &ParsedGroup<'_>,
     services: &[(ResourceName, ServiceSpec)],
     out: &mut Report,
 ) {
-    let routes = |name| {
-        let own = services.iter().filter(move |(_, service)| &service.group == name);
-        own.filter_map(|(_, service)| service.http.as_ref())
+    let spec = &group.group;
+    let routes = || {
+        services.iter().filter_map(|(_, service)| Some((&service.group, service.http.as_ref()?)))
     };
-    let is_for_assets = |path: &str| {
-        path.split('/')
-            .any(|part| matches!(part, "static" | "assets" | "build" | "dist" | "css" | "js"))
-    };
-    for other in group.group.policy.after.keys() {
-        if routes(&group.group.group).any(|own| {
-            routes(other).any(|theirs| {
-                own.domains.iter().any(|domain| theirs.domains.contains(domain))
-                    && is_for_assets(&own.path) != is_for_assets(&theirs.path)
-            })
-        }) {
-            let message = format!(
-                "this group is updated after `{other}`, so pages may lack their assets during a deploy"
-            );
-            let hint = format!("remove `{other}` from `after`, so that both switch together");
-            out.warn(Diagnostic::new(span_of(&group.table(&[]), "after"), message).hint(hint));
-        }
+    let has_assets = routes().any(|(owner, own)| {
+        *owner == spec.group
+            && routes().any(|(other, pages)| other != owner && own.has_assets_of(pages))
+    });
+    let sleeps = group.settings.autoscale.as_ref().is_some_and(|scale| scale.min == 0);
+    let has_surge = spec.policy.update.surge(spec.count.max(1)) > 0;
+    // Files in a volume outlive their node.
+    if has_assets && (sleeps || !has_surge) && spec.spec.volume_mounts().is_empty() {
+        let message = "old and new nodes of this group do not run together, so pages may lack their assets during a deploy";
+        let hint = "set `policy.update.max_surge = 1`, and keep at least one node running";
+        out.warn(Diagnostic::new(span_of(&group.table(&[]), "policy"), message).hint(hint));
     }
 }
 
