@@ -34,7 +34,11 @@ use crate::{
     mailbox::{handle::Handle, message},
     pulls::timeout_unless_pulling,
     query::{answer::blocking, answers},
-    security::auth::{Caller, Credential, Guard},
+    security::{
+        auth::{Caller, Credential, Guard},
+        grants::Grant,
+        quoted_paths,
+    },
     wire::{ApplyCall, PlanCall, ReleaseCall, SnapshotQuery},
 };
 
@@ -143,9 +147,15 @@ async fn handle_request(
 /// Answers a request. A streamed answer ends when the client's credential is revoked.
 async fn until_revoked(request: Request, next: Next) -> Response {
     let credential = request.extensions().get::<Credential>().cloned();
-    let response = next.run(request).await;
+    let mut response = next.run(request).await;
+    let is_streamed = response.body().size_hint().exact().is_none();
+    if credential.as_ref().is_some_and(|credential| !credential.has(Grant::Logs))
+        && !response.status().is_informational()
+    {
+        response = quoted_paths::hide(response);
+    }
     match credential {
-        Some(credential) if response.body().size_hint().exact().is_none() => response.map(|body| {
+        Some(credential) if is_streamed => response.map(|body| {
             axum::body::Body::from_stream(body.into_data_stream().take_until(credential.revoked()))
         }),
         Some(_) | None => response,

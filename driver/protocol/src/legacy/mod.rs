@@ -7,7 +7,9 @@
 mod event;
 pub(crate) mod plan_header;
 pub(crate) mod plan_wording;
+mod quotes;
 pub(crate) mod refusal;
 pub(crate) mod run;
 
 pub use event::{event_data, failed_update, stage_change};
+pub use quotes::QUOTED_OUTPUT;

@@ -3,6 +3,7 @@
 //! A bundle leaves the machine, so these rules are stricter than those of `status` and `logs`: they
 //! also remove the values of all variables and headers, and the output that errors quote.
 
+use driver_protocol::legacy::QUOTED_OUTPUT;
 use executor_secret::{Secrets, credential::has_token};
 use reconciler_core::redact::{MARK, arguments, output_line};
 use regex::{Captures, Regex};
@@ -12,9 +13,6 @@ use serde_json::Value;
 const TOML_DATE: &str = "$__toml_private_datetime";
 /// The text that replaces the output of a node.
 const LEFT_OUT: &str = "[node output left out]";
-/// The phrases after which a message quotes a workload, a hook or a probe command.
-const QUOTED_OUTPUT: &str = "(last output(?: [(]repeated[)])?|workload output|exit status is \
-    unknown|did not finish|exited with (?:status )?-?[0-9]+|killed by signal [0-9]+): ";
 /// The rest of a message, and then the fields that the driver's log adds to an event.
 const REST: &str = r#".*?((?: subject=[a-z0-9.-]+ kind="[a-z-]+")?)$"#;
 const PRIVATE_KEY: &str =

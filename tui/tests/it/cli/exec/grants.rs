@@ -49,6 +49,18 @@ fn tokens_and_certificates_get_only_their_own_grants() {
     assert_eq!(codes("--token-file plain"), [0, 71, 71]);
     assert_eq!(codes("--token-file ada"), [0, 71, 0]);
     assert_eq!(codes("--token-file reader"), [0, 0, 71]);
+    let crash = group("bad", 1, r#"["sh", "-c", "echo GET /reset/$((6 * 7)); exit 1"]"#);
+    world.write(
+        &(group("web", 1, r#"["sleep", "3600"]"#)
+            + &crash
+            + "\n[group.bad.policy.restart]\nwhen = 'never'"),
+    );
+    assert_ne!(run("up --yes").code, 0);
+    for verb in ["events", "status --json", "explain bad-0"] {
+        assert!(remote("--token-file reader", verb).out.contains("GET /reset/42"), "{verb}");
+        let shown = remote("--token-file plain", verb).out;
+        assert!(shown.contains("GET /...") && !shown.contains("/reset/42"), "{shown}");
+    }
     assert_eq!(run("token grant reader --allow exec").code, 65);
     assert_eq!(run("token revoke ada").code, 0);
     add("ada", "");

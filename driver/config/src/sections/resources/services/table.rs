@@ -70,7 +70,7 @@ pub(crate) fn read<'d>(
     services.into_iter().map(|(name, spec)| (name, ResourceSpec::Service(spec))).collect()
 }
 
-/// `after` updates two groups in turn. That suits an API, but not the assets of a page.
+/// Old and new pages need both revisions of their assets.
 fn check_assets(
     group: &ParsedGroup<'_>,
     services: &[(ResourceName, ServiceSpec)],
