@@ -19,7 +19,7 @@ pub(super) const INVARIANTS: [Invariant; 6] = [
     invariant(
         "late-failure-undone",
         "releases",
-        "with judge_for, a finished release that fails every request does not stay",
+        "with judge_for, a finished release is judged, and does not stay if it fails every request",
         late_failure_undone,
     ),
     invariant(
@@ -76,18 +76,26 @@ fn broken_release_stops(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 }
 
 fn late_failure_undone(sim: &Simulation, event: &Event<'_>) -> CheckResult {
-    let (Event::Settled { driver }, Some(proof)) = (event, &sim.site.traffic.proof) else {
-        return Ok(());
-    };
-    let is_late =
-        sim.setup().and_then(|setup| setup.visitors).is_some_and(|visitors| visitors.late);
-    if !is_late || sim.history.jumped {
+    let (Event::Settled { driver }, Some(setup)) = (event, sim.setup()) else { return Ok(()) };
+    let Some(visitors) = setup.visitors.filter(|visitors| visitors.late) else { return Ok(()) };
+    if sim.history.jumped {
         return Ok(());
     }
     sim.coverage.count();
-    let stays =
-        driver.controller().shape().groups().any(|group| group.revision == proof.update.target);
-    unless(stays, || "the broken release is still deployed".to_owned())
+    let controller = driver.controller();
+    let Some(broken) = controller.shape().groups().find(|group| visitors.is_broken(&group.spec))
+    else {
+        return Ok(());
+    };
+    let proof = sim.site.traffic.proof.as_ref();
+    unless(proof.is_some_and(|proof| proof.update.target == broken.revision), || {
+        "the broken release is still deployed".to_owned()
+    })?;
+    let probation = controller.cluster().run_record().probations.get(&broken.group);
+    let is_judged = probation.is_some_and(|probation| probation.update.target == broken.revision);
+    unless(!is_judged && controller.cluster().rollout(&broken.group).is_none(), || {
+        "the broken release is deployed, and nothing judges it".to_owned()
+    })
 }
 
 fn assets_stay(sim: &Simulation, event: &Event<'_>) -> CheckResult {

@@ -236,3 +236,54 @@ fn another_builder_makes_the_image() {
     assert!(world.expect(0, &["plan"]).out.contains("No changes"));
     world.expect(0, &["down", "--yes"]);
 }
+
+/// `front` stands for an nginx that serves the files of `app`, and is its only check.
+#[test]
+fn a_shared_volume_and_a_caller_follow_the_release() {
+    let Some(fleet) = Fleet::new("") else { return };
+    let world = &fleet.world;
+    let Some(_builds) = Builds::of(world) else { return };
+    world.write_raw(&format!(
+        "run = 'it'
+        uuid = '{}'
+        deploy.atomic = true
+        network.inner = {{}}
+        volume.static = {{ access = 'shared', files_from = 'app' }}
+        [template.both]
+        boot = {{ volumes = ['static:/static'], networks = ['inner'], stop_grace = '100ms' }}
+        policy.update = {{ observation = '0s', max_surge = 1 }}
+        [group.app]
+        extends = 'both'
+        shape.build = 'app'
+        boot.command = ['/busybox', 'sh', '-c', '/busybox grep crash /version || exec /busybox sleep 600']
+        policy.probes.readiness = {{ exec = '/busybox true', interval = '1s' }}
+        [group.front]
+        extends = 'both'
+        after.app = 'started'
+        shape.image = '{}'
+        boot.command = 'sleep 600'
+        policy.probes.startup = {{ exec = 'grep -v bad /static/style', interval = '1s', failures = 3 }}",
+        world.uuid(),
+        super::support::fleet::IMAGE,
+    ));
+    let deploy = |version: &str| {
+        write_project(world, version);
+        let base = fs::read_to_string(world.dir().join("app/Dockerfile")).unwrap();
+        put(
+            world,
+            "app/Dockerfile",
+            &(base + "COPY version /static/style\nCOPY version /static/logo\n"),
+        );
+        world.run(&["up", "--yes"])
+    };
+    let in_front = |script| world.expect(0, &["exec", "front", "--", "sh", "-c", script]).out;
+    let first = deploy("1");
+    assert_eq!(first.code, 0, "{first:?}");
+    in_front("echo -n uploaded > /static/logo");
+    for (version, is_good) in [("2", true), ("crash", false), ("bad", false)] {
+        let result = deploy(version);
+        assert_eq!(result.code == 0, is_good, "{result:?}");
+        assert_eq!(in_front("cat /static/style /static/logo"), "2uploaded", "{result:?}");
+    }
+    world.expect(0, &["down", "--volumes", "--yes"]);
+}

@@ -5,14 +5,15 @@ use crate::{
     support::world::{World, node, until_true},
 };
 
-/// The outage does not count as a node failure, and the nodes return with the engine.
+/// The outage does not count as a node failure or a completion, and the nodes return with the engine.
 #[test]
 fn nodes_return_after_an_engine_restart() {
     let Some(mut engine) = PrivateEngine::new() else { return };
     let file = format!(
         "[provider.box]\nkind = \"docker\"\ninit = true\nnetworks = [\"none\"]\nhost = \"unix://{}\"\n{}",
         engine.socket().display(),
-        group("web", 2, r#"["sleep", "3600"]"#, "")
+        group("web", 2, r#"["sh", "-c", "trap 'exit 0' TERM; sleep 3600 & wait"]"#, "")
+            + "restart.when = 'failure'"
     );
     let mut world = World::new(&file);
     world.drive();

@@ -91,6 +91,40 @@ fn errors_judge_a_release_and_no_page_loses_its_style_sheet() {
 }
 
 #[test]
+fn another_group_keeps_the_style_sheets_through_after_a_canary_and_no_surge() {
+    let Some(rig) = Rig::start(0) else { return };
+    let file = |release, update, [of_pages, of_files]: [&str; 2]| {
+        let pages = shop(release, "", update).replace("count = 2", of_pages);
+        let files = shop(release, "", "").replace("web", "files").replace("count = 2", of_files);
+        pages + &files.replace("RELEASE =", "DELAY = '3', RELEASE =") + "path = '/static'"
+    };
+    let world = world(&rig, &file(1, "", ["count = 1"; 2]));
+    let delay = "import os, time\ntime.sleep(int(os.environ.get('DELAY', 0)))";
+    fs::write(world.dir().join("shop.py"), delay.to_owned() + &SHOP.replace("/%s", "/static/%s"))
+        .unwrap();
+    world.expect(0, &["up", "--yes"]);
+    let visitor = visitor(&rig);
+    for (release, update, keys) in [
+        (2, "", ["after.files = 'ready'", ""]),
+        (3, "", ["", "after.web = 'ready'"]),
+        (4, "max_surge = 0", ["", ""]),
+        (4, "", ["count = 2", ""]),
+    ] {
+        write(&world, &file(release, update, keys));
+        world.expect(0, &["up", "--yes"]);
+    }
+    write(&world, &file(5, "canary = 1", ["count = 2", ""]));
+    world.expect(72, &["up", "--yes"]);
+    assert_eq!(
+        sh(&rig, None, "curl -fsS -H 'Host: a.test' 127.0.0.1/static/4.css"),
+        "/static/4.css"
+    );
+    world.expect(0, &["update", "web", "--resume", "--yes"]);
+    let visited = visitor.wait_with_output().unwrap();
+    assert!(visited.status.success() && visited.stdout.is_empty(), "{visited:?}");
+}
+
+#[test]
 fn release_that_fails_later_visitors_is_undone_with_its_route_or_is_a_problem() {
     let Some(rig) = Rig::start(1) else { return };
     let judged = "max_errors = '5%', judge_for = '1h'";
