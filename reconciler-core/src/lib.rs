@@ -73,7 +73,7 @@ pub use reconciler_plan::{drift, orphan, plan, run};
 #[doc(inline)]
 pub use reconciler_rules::{cost, node_manager};
 #[doc(hidden)]
-pub use reconciler_rules::{job, problem, release, standing_order};
+pub use reconciler_rules::{expulsion, job, problem, release, standing_order};
 #[doc(hidden)]
 pub use reconciler_spec::util::tree;
 #[doc(inline)]

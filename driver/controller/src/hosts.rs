@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use driver_protocol::{Change, Edit, HostAction, Refusal, RefusalKind, refusal::refuse};
 use reconciler_core::{
     desired::{ClusterShape, SiteMark},
+    expulsion,
     id::{GroupId, LogicalNodeId, ProviderName, ResourceName},
     job::JobChange,
     observed::{ClusterState, NodeRecord},
     placement::has_slot_data,
+    run_record::RunFact,
     time::Timestamp,
     tree::CollectTree as _,
     volume_move::MoveRequest,
@@ -37,8 +39,8 @@ pub(crate) fn attempts_on<'a>(
         .filter(move |one| one.is_on(provider, host) && !one.is_destroyed() && !one.is_released())
 }
 
-/// Keeps the results of the migrations on the hosts that `change` forgets. Returns their slots.
-pub(crate) fn keep_migrations(
+/// Keeps the results of the jobs on the hosts that `change` forgets. Returns their slots.
+pub(crate) fn keep_results(
     cluster: &mut ClusterState,
     shape: &ClusterShape,
     change: &Change,
@@ -47,7 +49,7 @@ pub(crate) fn keep_migrations(
     let Edit::Hosts { action: HostAction::Forget, hosts, .. } = &change.edit else {
         return Vec::new();
     };
-    let slots = reconciler_core::release::migrations_done_on(cluster, shape, hosts);
+    let slots = reconciler_core::release::jobs_done_on(cluster, shape, hosts);
     for slot in &slots {
         cluster.keep_result(slot, now);
     }
@@ -66,6 +68,9 @@ pub(crate) fn forget(
     };
     let named = declared(shape).filter(|(_, host)| hosts.iter().any(|name| name == host));
     let forget = |(provider, host)| {
+        cluster.fold_run_record(RunFact::Expelled(expulsion::after_forget(
+            cluster, provider, host, now,
+        )));
         cluster.forget_volumes(shape, provider, host, now);
         cluster.forget_site(provider, host, now)
     };
@@ -109,7 +114,9 @@ pub(crate) fn note_given_up(notes: &mut BTreeMap<GroupId, Vec<String>>, slots: &
 pub(crate) fn note_forgotten(notes: &mut BTreeMap<GroupId, Vec<String>>, slots: &[LogicalNodeId]) {
     for group in slots.iter().map(|slot| &slot.group).collect_tree::<BTreeSet<_>>() {
         let slots = named(slots.iter().filter(|slot| slot.group == *group));
-        let note = format!("Forgotten without being stopped, and may still run there: {slots}");
+        let note = format!(
+            "Forgotten without being stopped, and may run until that host reaches the others: {slots}"
+        );
         notes.entry(group.clone()).or_default().push(note);
     }
 }
@@ -146,6 +153,17 @@ impl StateRef<'_> {
         for host in declared(self.shape).filter(|host| names.iter().any(|it| is_named(*host, it))) {
             if action == HostAction::Forget {
                 self.refuse_reachable(host)?;
+            }
+            if action == HostAction::Forget
+                && !abandon_data
+                && let Some(writer) = expulsion::serving_writer(self.cluster, self.shape, host.1)
+            {
+                let message = format!(
+                    "host {} still accepts connections, so {} may still take writes",
+                    host.1, writer.slot
+                );
+                let hint = "repair its SSH login or power it off; if another machine has its address now, pass --abandon-data";
+                return Err(refuse(RefusalKind::Forbidden, message).with_hint(hint));
             }
             if action == HostAction::Drain {
                 self.refuse_volumes(host)?;

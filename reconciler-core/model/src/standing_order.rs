@@ -1,12 +1,14 @@
 //! A host's order to restart a crashed service while no driver supervises it, and its backoff.
 #![allow(missing_docs, reason = "internal")]
 
+use alloc::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    desired::RestartPolicy,
+    desired::{ClusterShape, RestartPolicy},
     effect::{ExitStatus, NodeRequest},
-    id::SessionId,
+    id::{GroupId, SessionId},
     observed::{LeaseFacts, delay},
     time::{Millis, Timestamp},
 };
@@ -17,6 +19,19 @@ pub const RENEWAL_PERIOD: Millis = Millis::from_secs(3);
 pub const SILENCE: Millis = Millis::from_secs(10);
 /// The backoff begins again after a workload has run for this long.
 const STABLE_AFTER: Millis = Millis::from_secs(10);
+
+/// The length of the longest chain of `after` from `group`. A host stops the deepest groups first.
+pub fn depth(shape: &ClusterShape, group: &GroupId) -> u32 {
+    let mut level = BTreeSet::from([group]);
+    for (depth, _) in (0..).zip(shape.groups()) {
+        let groups = level.into_iter().filter_map(|name| shape.group(name));
+        level = groups.flat_map(|group| group.policy.after.keys()).collect();
+        if level.is_empty() {
+            return depth;
+        }
+    }
+    0
+}
 
 /// The order to start one workload again on its lease.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

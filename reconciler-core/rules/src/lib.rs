@@ -9,6 +9,8 @@ extern crate alloc;
 mod compat;
 pub mod cost;
 #[doc(hidden)]
+pub mod expulsion;
+#[doc(hidden)]
 pub mod job;
 pub mod maintenance;
 pub mod node_manager;

@@ -199,7 +199,7 @@ impl Controller {
         for fact in self.state().recovery_facts(edit) {
             self.fold(fact, now);
         }
-        let mut touched = hosts::keep_migrations(&mut self.cluster, &target, change, now);
+        let mut touched = hosts::keep_results(&mut self.cluster, &target, change, now);
         touched.extend(hosts::forget(&mut self.cluster, &target, change, now));
         touched.extend(hosts::give_up(&mut self.cluster, change, now));
         let has_retries = !retries.is_empty();

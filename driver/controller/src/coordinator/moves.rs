@@ -7,6 +7,20 @@ use super::state::Controller;
 use crate::moves::orphans::Claims;
 
 impl Controller {
+    /// Adopts the nodes that the recovered copy of the journal does not know.
+    pub fn adopt_successors(&mut self, commit: &mut Commit) {
+        let live = self.shape();
+        let mut claims = Claims::default();
+        claims.taken = reconciler_core::orphan::Claim::take_over(
+            &mut self.cluster.snapshot(),
+            live,
+            live,
+            self.fence(),
+            commit.at,
+        );
+        self.record_claims(&claims, "the recovery", commit);
+    }
+
     /// Gives the orphans of a confirmed plan their records, in the commit that confirms it.
     pub(super) fn record_claims(&mut self, claims: &Claims, who: &str, commit: &mut Commit) {
         let mut ended = Vec::new();

@@ -477,7 +477,7 @@ impl Planner {
             let _as_it_would_be = cluster.fold(fact, now);
         }
         cluster.leave_out_runs(state.shape, &target);
-        hosts::keep_migrations(&mut cluster, &target, change, now);
+        hosts::keep_results(&mut cluster, &target, change, now);
         let forgotten = hosts::forget(&mut cluster, &target, change, now);
         let given_up = hosts::give_up(&mut cluster, change, now);
         let claims = state.claim_orphans(change, &target, &mut cluster, now)?;

@@ -1,12 +1,9 @@
 //! Brings the run of a lost server to a new one, from the copies of its journal on the hosts.
 
 use reconciler_core::id::Fence;
+pub use reconciler_core::run_record::LOST_STARTS_MAX;
 
 use super::directory::Directory;
-
-/// The driver of a lost server has raised the fence of the hosts at each start since the backup. A
-/// journal on a new server stays above that for this many starts.
-pub const LOST_STARTS_MAX: u64 = 100_000;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Observed {

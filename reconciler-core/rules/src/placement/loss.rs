@@ -18,6 +18,7 @@ use crate::{
     id::{GroupId, LogicalNodeId, ProviderName, ResourceName},
     observed::{ClusterState, NodeRecord},
     redact::Redacted,
+    run_record::SupportKind,
     time::{Millis, Timestamp},
     util::tree::CollectTree as _,
 };
@@ -35,6 +36,10 @@ pub struct Server<'a> {
 pub struct Loss {
     pub host: String,
     pub loses_driver: bool,
+    /// True if too few members of etcd are left for any driver to work.
+    pub loses_quorum: bool,
+    /// The services that some other host reaches only through this one.
+    pub tunnels: BTreeSet<ResourceName>,
     pub nodes: Vec<LostNode>,
     /// The services whose ready nodes are all there.
     pub groups_down: BTreeSet<GroupId>,
@@ -113,6 +118,8 @@ impl Server<'_> {
         Loss {
             host: self.host.into(),
             loses_driver: self.has_driver,
+            loses_quorum: self.loses_quorum(observed),
+            tunnels: self.tunnels(observed).map(|(_, service)| service.clone()).collect_tree(),
             nodes: there
                 .iter()
                 .filter_map(|node| {
@@ -128,6 +135,28 @@ impl Server<'_> {
                 .map(|node| node.slot.clone())
                 .collect(),
         }
+    }
+
+    fn loses_quorum(&self, observed: &ClusterState) -> bool {
+        let supports = observed.run_record().supports.iter();
+        let (left, lost): (Vec<_>, Vec<_>) = supports
+            .filter(|support| matches!(support.kind, SupportKind::EtcdMember { .. }))
+            .partition(|member| {
+                member.trouble.is_none() && member.host.as_deref() != Some(self.host)
+            });
+        !lost.is_empty() && left.len() <= lost.len()
+    }
+
+    /// The other hosts with the services that they reach through this one.
+    fn tunnels<'a>(
+        &'a self,
+        observed: &'a ClusterState,
+    ) -> impl Iterator<Item = (&'a str, &'a ResourceName)> {
+        observed.run_record().supports.iter().filter_map(|support| {
+            let SupportKind::Tunnel { service } = &support.kind else { return None };
+            let host = support.host.as_deref()?;
+            (self.has_driver && host != self.host).then_some((host, service))
+        })
     }
 
     fn has(&self, provider: &ProviderName, site: Option<&str>) -> bool {
@@ -182,17 +211,30 @@ impl Server<'_> {
         let lost = ingress.iter().filter(|at| self.has(&at.provider, at.site.as_deref())).count();
         let has_gateway = if ingress.is_empty() { !self.has_driver } else { lost < ingress.len() };
         let mut domains = Vec::new();
-        for (_, service) in desired.services() {
+        let mut unreachable = down.clone();
+        for (name, service) in desired.services() {
+            if self.tunnels(observed).any(|(_, tunnelled)| tunnelled == name) {
+                unreachable.insert(service.group.clone());
+            }
+        }
+        for (name, service) in desired.services() {
             let Some(http) = &service.http else { continue };
             let mut nodes =
                 observed.group(&service.group).into_iter().flat_map(|seen| seen.records());
+            let is_tunnelled = self.tunnels(observed).any(|(host, tunnelled)| {
+                tunnelled == name && ingress.iter().any(|at| at.site.as_deref() == Some(host))
+            });
             let effect = if !has_gateway {
                 Effect::NoGateway
             } else if down.contains(&service.group) {
                 Effect::NoNodes { group: service.group.clone() }
-            } else if self.has_driver && nodes.any(|node| node.spec.site().is_none()) {
+            } else if is_tunnelled
+                || (self.has_driver && nodes.any(|node| node.spec.site().is_none()))
+            {
                 Effect::NoTunnel
-            } else if let Some(group) = used_by(desired, &service.group).intersection(down).next() {
+            } else if let Some(group) =
+                used_by(desired, &service.group).intersection(&unreachable).next()
+            {
                 Effect::NoBackend { group: group.clone() }
             } else if lost > 0 {
                 Effect::FewerGateways

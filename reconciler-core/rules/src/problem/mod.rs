@@ -9,6 +9,7 @@ mod data_tasks;
 mod exposure;
 mod machines;
 mod outputs;
+mod returns;
 mod schedules;
 mod services;
 mod survey;

@@ -6,11 +6,12 @@ use super::{ProblemKind, survey::Survey};
 use crate::{
     desired::{GroupKind, ProbeKind},
     id::GroupId,
-    observed::{NodeRecord, ProbeVerdict},
+    observed::{NodeRecord, ProbeVerdict, conditions::CRASHES_MAX},
     reconcile::{ErrorComparison, ErrorVerdict, serving_without_ssh},
     time::Millis,
 };
 
+const CRASH_WINDOW: Millis = Millis::from_secs(3_600);
 const START_MAX: Millis = Millis::from_secs(5 * 60);
 
 impl Survey<'_> {
@@ -31,6 +32,25 @@ impl Survey<'_> {
                 }
                 // Its nodes are starting, as in a deploy.
                 None => self.keep(ProblemKind::ServiceDown, name.as_str()),
+            }
+        }
+    }
+
+    /// A node that is stable between its crashes is never put on hold, and is down too briefly to be noticed.
+    pub(super) fn add_crashes(&mut self) {
+        for (slot, crashes) in &self.observed.conditions().crashes {
+            let name = &slot.group;
+            let recent =
+                crashes.times.iter().filter(|at| self.now.since(**at) < CRASH_WINDOW).count();
+            let is_reported = self.reported(ProblemKind::ServiceCrashing, name.as_str()).is_some();
+            let is_current = self.desired.wanted(slot).is_some_and(|group| {
+                group.revision == crashes.revision && !group.power.is_off(slot.index)
+            });
+            if is_current && recent >= if is_reported { 1 } else { CRASHES_MAX } {
+                let message = format!(
+                    "{slot} is restarted again and again; see `levelhead logs {slot} --previous`"
+                );
+                self.add(ProblemKind::ServiceCrashing, name.as_str(), Some(name), &message);
             }
         }
     }

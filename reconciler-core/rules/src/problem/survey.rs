@@ -15,7 +15,10 @@ pub fn present(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) 
         return survey.found;
     }
     survey.add_machines();
+    survey.add_returns();
+    survey.add_supports();
     survey.add_services();
+    survey.add_crashes();
     survey.add_failing_releases();
     survey.add_exposures();
     survey.add_schedules();

@@ -11,16 +11,15 @@ use crate::{
     run_record::Restored,
 };
 
-/// The slots of the migrations that have completed on one of `hosts`, and need nothing from there.
-pub fn migrations_done_on(
+/// The slots of the jobs that have completed on one of `hosts`, and need nothing from there.
+pub fn jobs_done_on(
     observed: &ClusterState,
     live: &ClusterShape,
     hosts: &[String],
 ) -> Vec<LogicalNodeId> {
-    let jobs =
-        migration::matching(live, |_| true).into_iter().filter_map(|job| observed.group(job));
-    let done = jobs.flat_map(|job| job.records()).filter(|node| {
+    let done = observed.groups().flat_map(|(_, group)| group.records()).filter(|node| {
         hosts.iter().any(|host| node.spec.site() == Some(host))
+            && node.policy.kind == crate::desired::GroupKind::Job
             && node.is_completed()
             && !(node.is_open() || node.has_unfetched_outputs() || has_slot_data(live, node))
     });

@@ -22,8 +22,7 @@ mod values;
 pub use self::{
     atomic::{can_go_back, failed_release, going_back_together},
     migrated::{
-        migrated_release, migrations_done_on, undone_by, undone_migrations,
-        with_migrations_repeated,
+        jobs_done_on, migrated_release, undone_by, undone_migrations, with_migrations_repeated,
     },
     migration::stand_in,
     outcome::{outcome, results, settled},

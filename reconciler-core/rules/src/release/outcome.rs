@@ -129,7 +129,7 @@ impl<'a> Progress<'a> {
 }
 
 /// How far the restart of a release's caller has come. A web server's probe may be the only check of the
-/// application behind it, as with FastCGI.
+/// application behind it, as with PHP-FPM.
 pub(super) fn of_caller(observed: &ClusterState, live: &ClusterShape, name: &GroupId) -> Outcome {
     let (Some(group), Some(seen)) = (live.group(name), observed.group(name)) else {
         return Outcome::Deployed;

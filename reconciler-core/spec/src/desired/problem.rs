@@ -23,13 +23,17 @@ pub enum ProblemKind {
     OutputsAtRisk,
     ReleaseFailing,
     NodeExposed,
+    HostReturned,
+    ServiceCrashing,
+    EtcdMemberDown,
+    TunnelDown,
     /// A kind of a later version.
     #[serde(other)]
     Other,
 }
 
 impl ProblemKind {
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 16] = [
         Self::HostUnreachable,
         Self::ServiceDown,
         Self::GatewayDown,
@@ -42,6 +46,10 @@ impl ProblemKind {
         Self::OutputsAtRisk,
         Self::ReleaseFailing,
         Self::NodeExposed,
+        Self::HostReturned,
+        Self::ServiceCrashing,
+        Self::EtcdMemberDown,
+        Self::TunnelDown,
     ];
 
     pub const fn as_str(self) -> &'static str {
@@ -58,6 +66,10 @@ impl ProblemKind {
             Self::OutputsAtRisk => "outputs-at-risk",
             Self::ReleaseFailing => "release-failing",
             Self::NodeExposed => "node-exposed",
+            Self::HostReturned => "host-returned",
+            Self::ServiceCrashing => "service-crashing",
+            Self::EtcdMemberDown => "etcd-member-down",
+            Self::TunnelDown => "tunnel-down",
             Self::Other => "other",
         }
     }
@@ -77,6 +89,10 @@ impl ProblemKind {
             Self::OutputsAtRisk => "may lose its progress",
             Self::ReleaseFailing => "fails more requests since its update",
             Self::NodeExposed => "can be reached around its TLS or login",
+            Self::HostReturned => "is back",
+            Self::ServiceCrashing => "keeps crashing",
+            Self::EtcdMemberDown => "does not answer",
+            Self::TunnelDown => "has a broken tunnel or relay",
             Self::Other => "has a problem",
         }
     }

@@ -47,6 +47,17 @@ pub struct NodePort {
     pub port: u16,
 }
 
+/// This many recent crashes of one service node are a problem.
+pub const CRASHES_MAX: usize = 4;
+
+/// The last crashes of a service node that followed a stable time.
+#[derive(Clone, Debug)]
+pub struct Crashes {
+    pub revision: RevisionDigest,
+    pub times: Vec<Timestamp>,
+    is_failing: bool,
+}
+
 /// A machine that is not listed has not been measured yet.
 #[derive(Clone, Debug, Default)]
 pub struct Conditions {
@@ -60,6 +71,7 @@ pub struct Conditions {
     /// The result of the last try to back the journal up on other hosts.
     pub journal_backup: Option<Result<(), Redacted>>,
     pub standbys: Option<StandbyCount>,
+    pub crashes: BTreeMap<LogicalNodeId, Crashes>,
     /// The first of the counts in a row that have found too few standbys.
     pub lacks_standby_since: Option<Timestamp>,
     /// The revisions whose code the driver cannot send to a host.
@@ -83,6 +95,24 @@ pub enum ConditionFact {
 impl ClusterState {
     pub fn conditions(&self) -> &Conditions {
         &self.conditions
+    }
+
+    /// Call it when the record of `slot` has changed. Failures in a row count once, since they lead to a hold.
+    pub fn count_crash(&mut self, slot: &LogicalNodeId, now: Timestamp) {
+        let Some(node) = self.record(slot).filter(|node| !node.counts_whole_run()) else { return };
+        let revision = node.revision;
+        let is_failing = node.backoff.failures > 0;
+        if is_failing == self.conditions.crashes.get(slot).is_some_and(|known| known.is_failing) {
+            return;
+        }
+        let all = &mut Arc::make_mut(&mut self.conditions).crashes;
+        let known = all.remove(slot).filter(|known| known.revision == revision);
+        let mut times = known.map(|known| known.times).unwrap_or_default();
+        if is_failing {
+            times.insert(0, now);
+            times.truncate(CRASHES_MAX);
+        }
+        all.insert(slot.clone(), Crashes { revision, times, is_failing });
     }
 
     pub fn fold_condition(&mut self, fact: ConditionFact) {

@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use super::{
     action::DataAction,
+    expulsion::Expulsions,
+    support::Support,
     task::{DataTask, TaskStage},
 };
 use crate::{
@@ -41,6 +43,10 @@ pub struct RunRecord {
     pub restored: BTreeMap<ResourceName, Restored>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub probations: BTreeMap<GroupId, Probation>,
+    #[serde(skip_serializing_if = "Expulsions::is_empty")]
+    pub expelled: Expulsions,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub supports: Vec<Support>,
 }
 
 /// Identifies one update. A second try of a revision is not judged by the errors of the first.
@@ -103,12 +109,16 @@ pub enum RunFact {
     Restored(ResourceName, Restored),
     /// With `None`, it has ended.
     Probation(GroupId, Option<Probation>),
+    Expelled(Expulsions),
+    Supports(Vec<Support>),
 }
 
 impl RunRecord {
     pub fn fold(&mut self, fact: RunFact) {
         match fact {
             RunFact::Problems(problems) => self.problems = problems,
+            RunFact::Expelled(expelled) => self.expelled = expelled,
+            RunFact::Supports(supports) => self.supports = supports,
             RunFact::Task(task) => self.put_task(*task),
             RunFact::Arrival(arrival) => self.arrival = arrival,
             RunFact::PlanFence(fence) => self.plan_fence = Some(fence),

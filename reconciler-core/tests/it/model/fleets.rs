@@ -85,6 +85,7 @@ fn rolled_back(shape: &ClusterShape) -> ClusterShape {
         parent: None,
         refresh: None,
         reshapes: false,
+        callers: Vec::new(),
         end: None,
         number: 1,
         at: at(0),

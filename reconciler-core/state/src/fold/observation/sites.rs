@@ -4,9 +4,10 @@ use alloc::{boxed::Box, collections::BTreeMap, format, string::String, sync::Arc
 
 use super::listing::ListingContext;
 use crate::{
-    desired::{ClusterShape, VolumeSpec},
+    desired::{ClusterShape, GroupKind, VolumeSpec},
     effect::OwnedLease,
     fold::{EventKind, StepEnd, Verdict, failure::classify, node_update::NodeUpdate},
+    hold::HoldCode,
     id::{LogicalNodeId, ProviderName},
     observed::{
         AttemptSide, ClusterState, DeleteReason, Deletion, NodeRecord, NodeStage, Outage, Outages,
@@ -51,6 +52,13 @@ impl ClusterState {
         };
         let slots = self.slots_where(is_there);
         for slot in &slots {
+            let may_have_finished = self.record(slot).is_some_and(|job| {
+                is_there(job)
+                    && job.policy.kind == GroupKind::Job
+                    && job.is_live()
+                    && job.may_run()
+                    && !(job.is_completed() || job.is_resumable())
+            });
             for side in [AttemptSide::Present, AttemptSide::Second] {
                 if self.record(slot).and_then(|record| record.side(side)).is_some_and(is_there) {
                     let _applied = self.leave_behind(slot, side, now);
@@ -58,6 +66,11 @@ impl ClusterState {
             }
             let _applied = self.with_current(slot, now, |f| {
                 f.record.left_behind.retain(|old| !is_there(old));
+                if may_have_finished {
+                    let message =
+                        format!("it had started on host {site}, and may have finished there");
+                    classify::hold(f, HoldCode::ExitUnknown, &Redacted::new(&message));
+                }
                 Verdict::Applied
             });
         }

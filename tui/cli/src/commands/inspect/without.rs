@@ -60,11 +60,13 @@ pub(crate) fn run(context: &Context, host: &str) -> Outcome {
 }
 
 fn lines(loss: &Loss, run: (&ClusterState, &ClusterShape), now: Timestamp) -> Vec<String> {
-    let driver = if loss.loses_driver {
+    let driver = if loss.loses_quorum {
+        "stops on every server, because etcd loses its quorum"
+    } else if loss.loses_driver {
         if tui_session::visit::current().is_some_and(|visit| visit.has_standbys) {
             "is lost, and a standby takes over if etcd keeps its quorum"
         } else {
-            "is lost; nothing moves or notifies until you change `[driver] host` and run `levelhead up`"
+            "is lost; nothing moves or notifies until you change `[driver] host` and run `levelhead driver -d`"
         }
     } else {
         "keeps running"
@@ -72,6 +74,9 @@ fn lines(loss: &Loss, run: (&ClusterState, &ClusterShape), now: Timestamp) -> Ve
     let mut lines = vec![format!("driver: {driver}")];
     for lost in &loss.domains {
         lines.push(format!("domain {}: {}", lost.domain, effect(&lost.effect)));
+    }
+    for service in &loss.tunnels {
+        lines.push(format!("service {service}: other hosts reach it only through this one"));
     }
     for group in &loss.groups_down {
         lines.push(format!("group {group}: has no ready node left"));
