@@ -21,6 +21,7 @@ use reconciler_core::{
     desired::SecretRef,
     id::{ResourceName, Uuid},
     observed::gateways::{CertificateFact, GatewayFact, Gateways},
+    run_record::Expulsions,
     time::Timestamp,
     tree::CollectTree as _,
 };
@@ -331,12 +332,29 @@ impl Hub {
             falls_back: !blocked.is_empty(),
             tunnels: BTreeMap::new(),
             lineups: needs.lineups.clone(),
+            expelled: if *machine == Machine::Driver {
+                Expulsions::default()
+            } else {
+                view.observed.run_record().expelled.notice()
+            },
             ingress,
             peers,
             pools,
             outlets,
         };
         Some(Table { entry, tunnels })
+    }
+
+    /// The services that `machine` reaches only through the driver's machine.
+    pub fn tunnelled(&self, machine: &Machine) -> Vec<ResourceName> {
+        let Some(needs) = self.layout.get(machine) else { return Vec::new() };
+        let blocked = self.blocked_peers(machine, needs);
+        let is_blocked = |via: &String| blocked.iter().any(|other| member_name(other.peer) == *via);
+        let pools = needs.pools.iter().filter(|(_, pool)| {
+            !pool.nodes.is_empty()
+                && pool.nodes.iter().all(|route| route.via.as_ref().is_some_and(is_blocked))
+        });
+        pools.filter_map(|(name, _)| name.parse().ok()).collect()
     }
 
     pub(crate) fn blocked_peers<'a>(

@@ -38,6 +38,6 @@ pub use driver::{GatewayDriver, register};
 pub use hub::{Hub, Surroundings, refresh};
 pub use logins::{LoginError, read_login};
 pub use progress::{Challenges, SETTLE_MAX};
-pub use requests::{access_log, check, inspect};
+pub use requests::{access_log, check, inspect, leave_this_machine};
 pub use storage::{Addresses, Disk, Storage};
 pub use visits::{guarded_ports, open_ports, visit};

@@ -201,3 +201,8 @@ pub async fn access_log(
     page.cursor = serde_json::to_string(&cursor).unwrap_or_default();
     page
 }
+
+/// Ends the ingress that `run` has on the driver's machine, for a driver that was replaced.
+pub async fn leave_this_machine(run: reconciler_core::id::Uuid) -> std::io::Result<()> {
+    executor_gateway::remove_host(&executor_gateway::local_root()?, run, "").await
+}

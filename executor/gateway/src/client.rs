@@ -66,6 +66,16 @@ pub fn has_entry(root: &Path, run: Uuid) -> bool {
     running::directory(root).is_ok_and(|dir| Stored::exists_for(&dir, run))
 }
 
+/// Removes the tables that `run` has for `host` from the gateway below `root`.
+pub async fn remove_host(root: &Path, run: Uuid, host: &str) -> io::Result<()> {
+    for Stored { member, .. } in Stored::all(&running::directory(root)?) {
+        if member.run == run && member.host() == host {
+            send(root, &Request::Remove { member, fence: None }).await?;
+        }
+    }
+    Ok(())
+}
+
 /// Starts the gateway below `root` again if it is dead or frozen, and has a stored table of `run`.
 pub async fn revive(root: &Path, run: Uuid) -> io::Result<()> {
     let dir = running::directory(root)?;

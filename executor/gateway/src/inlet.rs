@@ -1,7 +1,8 @@
 //! Serves a connection from the gateway of another host. `peer` describes the protocol.
 
-use std::{io, sync::Arc, time::Duration};
+use std::{io, str::Split, sync::Arc, time::Duration};
 
+use reconciler_model::id::Uuid;
 use rustls::server::Acceptor;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional_with_sizes},
@@ -10,7 +11,10 @@ use tokio::{
 };
 use tokio_rustls::{LazyConfigAcceptor, server::TlsStream};
 
-use crate::{node_stream::NodeStream, peer::ACCEPTED, protocol::Member, state::Shared};
+use crate::{
+    expelled, node_stream::NodeStream, peer::ACCEPTED, protocol::Member, share::Share,
+    state::Shared,
+};
 
 /// How long a caller may take to prove who it is and to say what it wants.
 const GREETING_MAX: Duration = Duration::from_secs(5);
@@ -24,11 +28,40 @@ fn refused() -> io::Error {
     io::ErrorKind::PermissionDenied.into()
 }
 
+struct Greeting {
+    stream: TlsStream<TcpStream>,
+    run: Uuid,
+    /// Empty for a gateway of an earlier release.
+    caller: Vec<u8>,
+    line: String,
+}
+
 pub(crate) async fn serve(stream: TcpStream, shared: Arc<Shared>) -> io::Result<()> {
-    let (mut stream, run, line) = timeout(GREETING_MAX, Box::pin(greet(stream, &shared))).await??;
+    let Greeting { mut stream, run, caller, line } =
+        timeout(GREETING_MAX, Box::pin(greet(stream, &shared))).await??;
     let mut words = line.split(' ');
     let member = Member { run, name: words.next().unwrap_or_default().to_owned() };
     let share = shared.share(&member).ok_or_else(refused)?;
+    let mut list = share.expelled.subscribe();
+    let told = expelled::notice_for(&list.borrow(), run, &caller);
+    if let Some(notice) = &told {
+        timeout(GREETING_MAX, expelled::tell(&mut stream, notice)).await??;
+    }
+    // A connection can outlast the outage in which its node was given up.
+    let is_new =
+        |list: &_| expelled::notice_for(list, run, &caller).is_some_and(|new| Some(new) != told);
+    tokio::select! {
+        ended = Box::pin(pass_on(stream, words, share, &shared)) => ended,
+        true = async { list.wait_for(is_new).await.is_ok() } => Err(refused()),
+    }
+}
+
+async fn pass_on(
+    mut stream: TlsStream<TcpStream>,
+    mut words: Split<'_, char>,
+    share: Arc<Share>,
+    shared: &Shared,
+) -> io::Result<()> {
     let Some(attempt) = words.next() else {
         drop(share);
         return tokio::select! {
@@ -48,21 +81,20 @@ pub(crate) async fn serve(stream: TcpStream, shared: Arc<Shared>) -> io::Result<
 }
 
 /// The server name selects the run, whose certificate the caller must have.
-async fn greet(
-    stream: TcpStream,
-    shared: &Shared,
-) -> io::Result<(TlsStream<TcpStream>, reconciler_model::id::Uuid, String)> {
+async fn greet(stream: TcpStream, shared: &Shared) -> io::Result<Greeting> {
     let begun = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
     let run = begun
         .client_hello()
         .server_name()
         .and_then(|name| name.parse().ok())
         .ok_or_else(refused)?;
-    let config = shared.find(run, crate::share::Share::acceptor).ok_or_else(refused)?;
+    let caller =
+        begun.client_hello().alpn().and_then(|mut names| names.next()).unwrap_or_default().to_vec();
+    let config = shared.find(run, Share::acceptor).ok_or_else(refused)?;
     let (mut stream, mut line) = (begun.into_stream(config).await?, String::new());
     while line.len() < LINE_MAX {
         match stream.read_u8().await? {
-            b'\n' => return Ok((stream, run, line)),
+            b'\n' => return Ok(Greeting { stream, run, caller, line }),
             byte => line.push(byte.into()),
         }
     }

@@ -19,6 +19,7 @@
 
 mod client;
 mod entry;
+mod expelled;
 mod http;
 mod inlet;
 mod listeners;
@@ -33,6 +34,6 @@ mod state;
 mod tls;
 mod visit;
 
-pub use client::{dial, has_entry, local_root, revive, send, send_encoded};
+pub use client::{dial, has_entry, local_root, remove_host, revive, send, send_encoded};
 pub use entry::run_if_daemon;
 pub use tls::certified_key;

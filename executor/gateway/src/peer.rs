@@ -23,7 +23,7 @@ use tokio::{
 };
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
-use crate::tls::Identity;
+use crate::{expelled, tls::Identity};
 
 pub(crate) const ACCEPTED: u8 = 1;
 /// How long a host may take to accept a connection. It allows one retransmission.
@@ -60,7 +60,12 @@ impl Target {
             let mut stream = connector.connect(self.identity.name.clone(), stream).await?;
             stream.write_all(format!("{}{node}\n", self.member).as_bytes()).await?;
             stream.flush().await?;
-            if stream.read_u8().await.is_ok_and(|answer| answer == ACCEPTED) {
+            let mut answer = stream.read_u8().await;
+            if matches!(answer, Ok(expelled::EXPELLED)) {
+                expelled::hear(&mut stream, self.identity.run).await?;
+                answer = stream.read_u8().await;
+            }
+            if matches!(answer, Ok(ACCEPTED)) {
                 return Ok(stream);
             }
             Err(io::Error::other("the gateway there refused the connection"))

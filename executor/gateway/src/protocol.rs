@@ -21,13 +21,14 @@ use reconciler_model::{
         gateways::SiteVisit,
         pages::{Figures, Judging},
     },
+    run_record::Expulsions,
     time::Timestamp,
     tree::CollectTree as _,
 };
 use serde::{Deserialize, Serialize};
 
 /// Raise it when fields are added. A gateway is never replaced by a build with a lower one.
-pub(crate) const LEVEL: u32 = 6;
+pub(crate) const LEVEL: u32 = 7;
 /// The control socket, in the gateway's directory.
 pub(crate) const SOCKET: &str = executor_proxy::daemon::SOCKET;
 /// The name that it has until its gateway has taken over.
@@ -66,6 +67,8 @@ pub struct Entry {
     pub ingress: Option<Ingress>,
     /// For the ingress, by service.
     pub lineups: BTreeMap<String, Lineup>,
+    /// The hosts whose connections are refused.
+    pub expelled: Expulsions,
 }
 
 /// The revisions of a service's nodes.
@@ -339,6 +342,11 @@ impl Ingress {
 }
 
 impl Member {
+    /// The name without its provider. Empty for the driver's machine.
+    pub(crate) fn host(&self) -> &str {
+        self.name.split_once('/').map_or("", |(_, host)| host)
+    }
+
     /// The name of the driver's machine.
     pub const DRIVER: &str = "driver";
     /// The file in a run's state directory with the certificate that its members share.

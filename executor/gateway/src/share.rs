@@ -9,11 +9,13 @@ use executor_proxy::{
 use reconciler_model::{
     id::Uuid,
     observed::{answers::Answers, pages::Figures},
+    run_record::Expulsions,
     tree::CollectTree as _,
 };
 use rustls::{ServerConfig, sign::CertifiedKey};
 use tokio::{
     runtime::Handle,
+    sync::watch,
     time::{Instant, sleep_until},
 };
 
@@ -47,6 +49,8 @@ pub(crate) struct Share {
     pub(crate) services: BTreeMap<String, Arc<Service>>,
     outlets: BTreeMap<SocketAddr, String>,
     falls_back: bool,
+    /// Open connections watch it.
+    pub(crate) expelled: watch::Sender<Expulsions>,
     pub(crate) certificates: BTreeMap<String, (Pem, Arc<CertifiedKey>)>,
     pub(crate) log: Arc<AccessLog>,
 }
@@ -107,8 +111,7 @@ impl Share {
     ) -> Self {
         let known =
             previous.and_then(|it| it.identity.clone()).filter(|it| it.pem == entry.identity);
-        let identity =
-            known.or_else(|| Identity::new(member.run, &entry.identity).ok().map(Arc::new));
+        let identity = known.or_else(|| Identity::new(member, &entry.identity).ok().map(Arc::new));
         let peer = |(name, address): (&String, &String)| {
             let known = previous.and_then(|it| it.peers.get(name)).cloned();
             let peer = known.unwrap_or_else(|| Peer::new(name));
@@ -146,7 +149,12 @@ impl Share {
         {
             gone.pool.replace_with(&Table::default(), |_| None);
         }
+        let expelled = previous.map(|known| known.expelled.clone()).unwrap_or_default();
+        if *expelled.borrow() != entry.expelled {
+            expelled.send_replace(entry.expelled.clone());
+        }
         Self {
+            expelled,
             certificates: certificates(entry, previous),
             inlets: entry.inlets.iter().map(inlet).collect_tree(),
             outlets: entry.outlets.clone(),

@@ -279,7 +279,9 @@ impl State {
                 wanted.entry(address).or_default().add(ingress, &share);
             }
         }
-        let has_inlets = self.entries.values().any(|stored| !stored.entry.inlets.is_empty());
+        let has_inlets = self.entries.values().any(|stored| {
+            !stored.entry.inlets.is_empty() || !stored.entry.expelled.hosts.is_empty()
+        });
         let failed = self.listeners.set(wanted, has_inlets).await;
         let obstacle =
             |stored: &Stored| stored.served()?.addresses().find_map(|it| failed.get(&it)).cloned();

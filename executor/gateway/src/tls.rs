@@ -16,10 +16,14 @@ use rustls::{
     version::TLS13,
 };
 
-use crate::protocol::Pem;
+use crate::{
+    expelled::caller_name,
+    protocol::{Member, Pem},
+};
 
 /// The run's certificate, as the only one that either end accepts.
 pub(crate) struct Identity {
+    pub(crate) run: Uuid,
     pub(crate) pem: Pem,
     pub(crate) name: ServerName<'static>,
     pub(crate) client: Arc<ClientConfig>,
@@ -85,15 +89,17 @@ pub(crate) fn for_ingress(
 
 impl Identity {
     /// `pem` is signed by itself, for the UUID of the run as its name.
-    pub(crate) fn new(run: Uuid, pem: &Pem) -> Result<Self, Box<dyn std::error::Error>> {
+    pub(crate) fn new(member: &Member, pem: &Pem) -> Result<Self, Box<dyn std::error::Error>> {
+        let run = member.run;
         let (chain, key) = parse(pem)?;
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(chain.iter().cloned());
         let roots = Arc::new(roots);
-        let client = ClientConfig::builder_with_provider(provider())
+        let mut client = ClientConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&TLS13])?
             .with_root_certificates(Arc::clone(&roots))
             .with_client_auth_cert(chain.clone(), key.clone_key())?;
+        client.alpn_protocols = vec![caller_name(run, member.host())];
         let server = ServerConfig::builder_with_provider(provider())
             .with_protocol_versions(&[&TLS13])?
             .with_client_cert_verifier(
@@ -101,6 +107,6 @@ impl Identity {
             )
             .with_single_cert(chain, key)?;
         let name = run.to_string().try_into()?;
-        Ok(Self { pem: pem.clone(), name, client: Arc::new(client), server: Arc::new(server) })
+        Ok(Self { run, pem: pem.clone(), name, client: Arc::new(client), server: Arc::new(server) })
     }
 }

@@ -47,6 +47,7 @@ pub(super) async fn perform(
         Ok(turns) => turns,
         Err(failure) => return reply(Err::<(), _>(failure)),
     };
+    crate::orders::stop::prepare(host).await;
     match effect {
         Effect::Create(mut request) => {
             if host.lacks_code(&request.spec).await {

@@ -30,7 +30,11 @@ use reconciler_model::{
     tree::CollectTree as _,
 };
 
-use super::{directory::Directory, hold::Hold, orders::files::OrderFiles};
+use super::{
+    directory::Directory,
+    hold::Hold,
+    orders::files::{OrderFiles, Stop},
+};
 
 /// The factory of the provider that runs containers on a host, if this build has one.
 pub fn containers() -> Option<&'static dyn ProviderFactory> {
@@ -47,6 +51,8 @@ pub(super) struct Host {
     pub(super) directory: Directory,
     pub(super) hold: Hold,
     pub(super) orders: OrderFiles,
+    /// Set once this connection has arranged for a stop without a driver.
+    pub(super) is_stoppable: tokio::sync::OnceCell<()>,
     pub(super) snapshots: Store,
     /// The directories of `boot.files`, and those of `boot.source`.
     pub(super) files: Trees,
@@ -115,6 +121,7 @@ impl Host {
             files: Trees::new(root.join("files")),
             sources: Trees::of_sources(&root.join("process")),
             orders: OrderFiles::new(&root),
+            is_stoppable: tokio::sync::OnceCell::new(),
             directory: Directory::open(root, hello.connection.clone())?,
             hold,
             hello,
@@ -134,6 +141,16 @@ impl Host {
         if let Some((group, grace)) = supplies.stop_grace {
             self.secrets.add_public_names([group.as_str()]);
             self.resources.set_stop_grace(group, grace);
+        }
+    }
+
+    /// Records how to stop the node of `lease`, for which `supplies` have come.
+    pub(super) fn note_stop(&self, lease: &LeaseFacts, supplies: &Supplies) {
+        if let Some((_, grace)) = supplies.stop_grace
+            && let Err(error) =
+                self.orders.set_stop(&lease.id, Stop { grace, depth: supplies.depth })
+        {
+            tracing::warn!(%error, "cannot record the grace of a node");
         }
     }
 

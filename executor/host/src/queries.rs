@@ -11,7 +11,7 @@ use executor_plugin::{
 use executor_remote::wire::{calls::Query, frame::Refusal};
 use executor_util::task::spawn_blocking;
 use reconciler_model::{
-    effect::{Inspection, Listing},
+    effect::{Inspection, Listing, WorkloadState},
     id::{AttemptId, LogicalNodeId},
     image::StoredImage,
     observed::{LeaseFacts, ProviderMetadata},
@@ -58,6 +58,13 @@ pub(super) async fn answer(host: &Host, query: Query) -> Result<Value, Refusal> 
                     .await
                     .map_err(io::Error::from)?,
             )
+        }
+        Query::DeadRelays(mut dirs) => {
+            dirs.retain(|dir| !executor_proxy::relay::is_running(dir.as_ref()));
+            reply(dirs)
+        }
+        Query::HasAddress(name) => {
+            reply(tokio::net::UdpSocket::bind((name.as_str(), 0)).await.is_ok())
         }
         Query::Machine => reply(executor_remote::wire::calls::this_machine()?),
         Query::Gpus => reply(gpus::survey().await),
@@ -115,7 +122,8 @@ async fn watch(
     let mut workload = host.orders.successor(&lease.id).unwrap_or(workload);
     loop {
         let Some(exit) = provider.watch(&lease, &workload) else { return Ok(None) };
-        let exit = exit.await;
+        let mut exit = exit.await;
+        host.orders.correct(&lease.id, &mut exit.status);
         match host.orders.successor(&lease.id) {
             Some(successor) if successor != workload => workload = successor,
             Some(_) | None => return Ok(Some(exit)),
@@ -131,7 +139,7 @@ async fn await_creates(host: &Host, key: &str) -> io::Result<()> {
     Ok(())
 }
 
-async fn list(host: &Host) -> io::Result<Listing> {
+pub(super) async fn list(host: &Host) -> io::Result<Listing> {
     let mut gap = await_creates(host, CREATES).await.err().map(|it| Redacted::from(it.to_string()));
     let mut all = Vec::new();
     for runner in host.in_use() {
@@ -171,8 +179,11 @@ async fn inspect(
     for runner in runners {
         let inspecting = runner.provider()?.inspect(host.hello.run, slot, attempt, lease.as_ref());
         let mut found = inspecting.await;
-        if let Inspection::Present { lease, .. } = &mut found {
+        if let Inspection::Present { lease, workload, .. } = &mut found {
             host.stamp_lease(lease, slot, runner);
+            if let WorkloadState::Exited { status, .. } = workload {
+                host.orders.correct(&lease.id, status);
+            }
         }
         if found != Inspection::Absent {
             return Ok(found);

@@ -3,7 +3,7 @@
 use std::{fs, io, sync::Arc, time::Duration};
 
 use executor_remote::wire::{
-    calls::{Call, Hello, Request, Welcome},
+    calls::{Call, Effect, Hello, Request, Welcome},
     frame::Refusal,
     peer::{Ends, Peer, Receiver, Sender, parse},
     pipes,
@@ -18,7 +18,7 @@ use tokio::{
 use super::{
     effects::{self, reply},
     hold::{Hold, on_host},
-    orders::{keeper, relay},
+    orders::{keeper, relay, stop},
     providers::{Host, root_of},
     queries, streams, volumes,
 };
@@ -33,6 +33,9 @@ const PATIENCE: Duration = Duration::from_mins(1);
 /// # Errors
 /// Fails if no runtime can be started, or standard output is closed.
 pub fn serve() -> io::Result<()> {
+    if let Some(stopped) = stop::run_if_asked() {
+        return stopped;
+    }
     if keeper::is_this_process() {
         return keeper::serve();
     }
@@ -104,6 +107,11 @@ fn welcome(hello: Hello, host: &mut Option<Arc<Host>>) -> io::Result<Welcome> {
 /// Starts a call. Supplies and notifications take effect here, in the order of their arrival.
 fn accept(host: &Arc<Host>, request: Value, ends: Ends, bulk: &Handle, busy: mpsc::Sender<()>) {
     let call = parse(request).and_then(|Request { call, supplies }| {
+        if let Call::Effect(_, effect) = &call
+            && let Effect::Start(start) = effect.as_ref()
+        {
+            host.note_stop(&start.lease, &supplies);
+        }
         host.receive(supplies);
         notify(host, &call)?;
         Ok(call)
@@ -171,6 +179,9 @@ async fn execute(
         Call::DeleteData(data) => reply(queries::delete_data(host, &data).await?),
         Call::RemoveImage(image) => reply(queries::remove_image(host, *image).await),
         Call::Gateway(request) => {
+            if host.directory.identity()?.is_some() {
+                stop::prepare(host).await;
+            }
             reply(executor_gateway::send_encoded(host.top()?, &request).await?)
         }
         Call::GiveOrders(fence, orders) => reply(relay::give(host, fence, orders).await?),

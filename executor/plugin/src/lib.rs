@@ -4,6 +4,8 @@
 //! `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
+#[doc(hidden)]
+pub mod expelled;
 pub mod gpus;
 #[doc(hidden)]
 pub mod journal_copy;

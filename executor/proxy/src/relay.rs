@@ -56,6 +56,12 @@ pub fn gateway_dir(root: &Path) -> PathBuf {
     root.join("gateway").join(&*rustix::system::uname().nodename().to_string_lossy())
 }
 
+/// True if the relay in `dir` holds its lock.
+#[doc(hidden)]
+pub fn is_running(dir: &Path) -> bool {
+    dir.is_dir() && matches!(lock_file::try_lock(&dir.join("lock")), Ok(None))
+}
+
 /// Lets the relay in `dir` offer its connections to the gateway, under the name `destination`.
 #[doc(hidden)]
 pub fn offer_as(dir: &Path, destination: &str) -> io::Result<()> {

@@ -148,6 +148,24 @@ impl Sites for SshProvider {
         Box::pin(async move { self.hosts.get(site)?.remote.disks(*self.run.get()?, paths).await })
     }
 
+    fn repair_relays<'a>(
+        &'a self,
+        _permit: &'a Permit,
+        site: &'a str,
+        run: Uuid,
+    ) -> BoxFuture<'a, Option<Result<(), Redacted>>> {
+        Box::pin(async move { self.hosts.get(site)?.tunnels.repair_relays(run).await })
+    }
+
+    fn has_address<'a>(
+        &'a self,
+        site: &'a str,
+        run: Uuid,
+        address: &'a str,
+    ) -> BoxFuture<'a, Option<bool>> {
+        Box::pin(async move { self.hosts.get(site)?.tunnels.has_address(run, address).await })
+    }
+
     fn forwards<'a>(&'a self, site: &'a str) -> BoxFuture<'a, Option<bool>> {
         Box::pin(async move { self.hosts.get(site)?.tunnels.forwards().await })
     }

@@ -12,13 +12,25 @@ use std::{
 use executor_util::atomic_file::{self, if_found};
 use executor_volume::create_private_dir;
 use reconciler_model::{
-    effect::{OwnedLease, WorkloadState},
+    effect::{ExitStatus, OwnedLease, WorkloadState},
     observed::{LeaseId, ProviderMetadata},
+    time::Millis,
 };
 use serde::{Deserialize, Serialize};
 
 const ARMED: &str = "armed";
 const RESTARTS: &str = "restarts";
+const STOP: &str = "stop";
+/// Exists once the host has stopped the workload by itself.
+const INTERRUPTED: &str = "interrupted";
+
+/// How the host stops a workload without a driver.
+#[derive(Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Stop {
+    pub(crate) grace: Millis,
+    /// The length of its longest chain of dependencies. The highest stops first.
+    pub(crate) depth: u32,
+}
 
 #[derive(Default, Serialize, Deserialize)]
 struct Restarts {
@@ -67,14 +79,57 @@ impl OrderFiles {
 
     /// Forgets the keeper's workload, before the driver starts one of its own.
     pub(crate) fn note_driver_start(&self, lease: &LeaseId) -> io::Result<()> {
+        if_found(fs::remove_file(self.path(lease, INTERRUPTED)))?;
         let Restarts { count, workload: Some(_) } = self.read(lease) else { return Ok(()) };
         self.write(lease, &Restarts { count, workload: None })
     }
 
-    /// Deletes the record of a lease that is destroyed.
+    /// Deletes the records of a lease that is destroyed.
     pub(crate) fn forget(&self, lease: &LeaseId) {
-        if let Err(error) = if_found(fs::remove_file(self.path(lease, RESTARTS))) {
-            tracing::warn!(%error, %lease, "cannot delete the record of restarts");
+        for extension in [RESTARTS, STOP, INTERRUPTED] {
+            if let Err(error) = if_found(fs::remove_file(self.path(lease, extension))) {
+                tracing::warn!(%error, %lease, "cannot delete the record `{extension}`");
+            }
+        }
+    }
+
+    pub(crate) fn set_stop(&self, lease: &LeaseId, stop: Stop) -> io::Result<()> {
+        let path = self.path(lease, STOP);
+        let text = serde_json::to_vec(&stop)?;
+        if fs::read(&path).is_ok_and(|known| known == text) {
+            return Ok(());
+        }
+        create_private_dir(&self.dir)?;
+        fs::write(path, text)
+    }
+
+    /// A node of an earlier release has no record.
+    pub(super) fn stop_of(&self, lease: &LeaseId) -> Stop {
+        let bytes = fs::read(self.path(lease, STOP)).unwrap_or_default();
+        serde_json::from_slice(&bytes).unwrap_or(Stop { grace: Millis::from_secs(10), depth: 0 })
+    }
+
+    pub(super) fn interrupt(&self, lease: &LeaseId) {
+        if let Err(error) = File::create(self.path(lease, INTERRUPTED)) {
+            tracing::warn!(%error, %lease, "cannot record a stop");
+        }
+    }
+
+    /// Marks the services that a driver knew to run, and that a listing has missed.
+    pub(super) fn interrupt_unlisted(&self, listed: &[OwnedLease]) {
+        for file in fs::read_dir(&self.dir).into_iter().flatten().flatten() {
+            if let Some((id, ARMED)) = file.file_name().to_string_lossy().rsplit_once('.')
+                && listed.iter().all(|node| node.lease.id.as_str() != id)
+            {
+                self.interrupt(&LeaseId::new(id));
+            }
+        }
+    }
+
+    /// A workload that exits with 0 because the host has stopped it has not completed.
+    pub(crate) fn correct(&self, lease: &LeaseId, status: &mut ExitStatus) {
+        if *status == ExitStatus::Code(0) && self.path(lease, INTERRUPTED).exists() {
+            *status = ExitStatus::Signal(rustix::process::Signal::TERM.as_raw());
         }
     }
 
@@ -88,6 +143,9 @@ impl OrderFiles {
         let Restarts { count, workload: successor } = self.read(&listed.lease.id);
         if count > 0 {
             listed.lease.handle = listed.lease.handle.with_host_restarts(count);
+        }
+        if let WorkloadState::Exited { status, .. } = &mut listed.workload {
+            self.correct(&listed.lease.id, status);
         }
         // A listing of containers does not identify their workloads.
         if let WorkloadState::Running { workload } = &mut listed.workload

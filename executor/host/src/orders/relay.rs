@@ -52,6 +52,10 @@ pub(crate) async fn give(host: &Host, fence: Fence, orders: Vec<SuppliedOrder>) 
         return Ok(());
     }
     let fence = admit(host, fence)?;
+    super::stop::prepare(host).await;
+    for supplied in &orders {
+        host.note_stop(&supplied.order.lease, &supplied.supplies);
+    }
     if !has_keeper {
         start_keeper(host)?;
     }

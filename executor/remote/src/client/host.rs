@@ -331,6 +331,9 @@ impl Host {
             ticket: grants.map(|grants| grants.ticket(attempt.uuid, address)),
             volumes: spec.volume_mounts().into_iter().filter_map(|it| volume(it.name)).collect(),
             stop_grace: grace.map(|grace| (slot.group.clone(), grace)),
+            depth: resources
+                .and_then(ResourceDirectory::live_shape)
+                .map_or(0, |shape| reconciler_model::standing_order::depth(&shape, &slot.group)),
             mounts: None,
         }
     }

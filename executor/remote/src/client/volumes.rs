@@ -53,11 +53,17 @@ impl RemoteProvider {
     }
 
     /// `None` unless the host is connected and answers.
+    pub(crate) async fn query_now<T: serde::de::DeserializeOwned>(
+        &self,
+        run: Uuid,
+        query: Query,
+    ) -> Option<T> {
+        let answer = self.plain(run, Call::Query(query)).await;
+        answer.inspect_err(|error| tracing::debug!(%error, "a host does not answer")).ok()
+    }
+
     pub async fn disks(&self, run: Uuid, paths: Vec<PathBuf>) -> Option<Vec<Disk>> {
-        let disks = self.plain(run, Call::Query(Query::Disks(paths))).await;
-        disks
-            .inspect_err(|error| tracing::debug!(%error, "cannot measure the disks of a host"))
-            .ok()
+        self.query_now(run, Query::Disks(paths)).await
     }
 
     pub async fn list_data(&self, run: Uuid) -> io::Result<Vec<SlotData>> {

@@ -22,5 +22,6 @@ pub(crate) use files::short_name;
 pub(crate) use forwarder::{Forwarder, Forwarding};
 pub(crate) use install::complaint;
 pub use options::SshOptions;
+pub use quote::command_line;
 pub use route::Route;
 pub use target::Target;

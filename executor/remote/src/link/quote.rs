@@ -3,7 +3,7 @@
 /// Joins `argv` into a command that gives the program exactly these words.
 ///
 /// Fish reads backslashes and csh reads `!` even within single quotes, so both go outside.
-pub(super) fn command_line(argv: &[&str]) -> String {
+pub fn command_line(argv: &[&str]) -> String {
     let mut line = String::from("exec");
     for word in argv {
         line.push_str(" '");

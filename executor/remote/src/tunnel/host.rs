@@ -316,6 +316,34 @@ impl HostTunnels {
         Ok(())
     }
 
+    /// The directories of the relays that were opened.
+    pub(super) async fn open_relays(&self) -> Vec<String> {
+        self.relays.lock().await.keys().cloned().collect()
+    }
+
+    /// Has the relays in `dirs` started again, because they were killed or removed.
+    pub(super) async fn note_dead_relays(&self, dirs: &[String]) {
+        let mut relays = self.relays.lock().await;
+        let mut forwardings = Vec::new();
+        for node in self.store().nodes().values_mut() {
+            for tunnel in node.record.from_node.iter().filter(|tunnel| dirs.contains(&tunnel.dir)) {
+                node.open = None;
+                forwardings.extend(relays.remove(&tunnel.dir).map(|(connection, _)| {
+                    (tunnel.forwarding(&connection), format!("{}/{connection}", tunnel.dir))
+                }));
+            }
+        }
+        for (forwarding, socket) in forwardings {
+            self.forwarder.remove(&forwarding).await;
+            // sshd does not replace a socket.
+            if let Err(error) =
+                self.forwarder.link.run(&["rm", "-f", "--", &socket], Stdio::null()).await
+            {
+                tracing::debug!(%error, "cannot remove the socket of a relay");
+            }
+        }
+    }
+
     fn open_since(&self, attempt: Uuid, connection: &str) -> Option<Instant> {
         let mut store = self.store();
         let (on, since) = store.nodes().get(&attempt)?.open.as_ref()?;
@@ -397,7 +425,7 @@ impl HostTunnels {
         }
     }
 
-    fn attempts_with_tunnels(&self) -> Vec<Uuid> {
+    pub(super) fn attempts_with_tunnels(&self) -> Vec<Uuid> {
         let mut store = self.store();
         store.nodes().iter().filter(|(_, it)| it.record.has_tunnels()).map(|(id, _)| *id).collect()
     }

@@ -25,6 +25,7 @@ use super::{
     host::HostTunnels,
     record::{LOOPBACK, Record},
 };
+use crate::wire::calls::Query;
 use crate::{
     RemoteProvider,
     link::{Link, LinkError},
@@ -58,6 +59,22 @@ impl Tunnelled {
             keeper: OnceLock::new(),
             standby: super::standby::StandbyTunnels::default(),
         }
+    }
+
+    /// Starts the relays again that have ended. `None` if the host has no tunnels, or is not connected.
+    pub async fn repair_relays(&self, run: Uuid) -> Option<Result<(), Redacted>> {
+        if self.host.attempts_with_tunnels().is_empty() {
+            return None;
+        }
+        let dead: Vec<String> =
+            self.remote.query_now(run, Query::DeadRelays(self.host.open_relays().await)).await?;
+        self.host.note_dead_relays(&dead).await;
+        Some(self.host.open_all().await.map_err(|error| error.to_string().into()))
+    }
+
+    /// `None` while the host is not connected.
+    pub async fn has_address(&self, run: Uuid, name: &str) -> Option<bool> {
+        self.remote.query_now(run, Query::HasAddress(name.to_owned())).await
     }
 
     /// False if the host refuses the tunnels that its nodes need. `None` while it is not connected.

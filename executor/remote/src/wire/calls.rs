@@ -113,6 +113,9 @@ pub struct Supplies {
     pub ticket: Option<Ticket>,
     pub volumes: Vec<ResourceRecord>,
     pub stop_grace: Option<(GroupId, Millis)>,
+    /// The length of the group's longest chain of dependencies.
+    #[serde(default)]
+    pub depth: u32,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mounts: Option<Vec<WantedMount>>,
 }
@@ -202,6 +205,10 @@ impl Effect {
 /// A call that changes nothing, and is abandoned when its caller stops waiting.
 #[derive(Serialize, Deserialize)]
 pub enum Query {
+    /// Those of these directories whose relays do not run.
+    DeadRelays(Vec<String>),
+    /// True if this name or IP address leads to the host.
+    HasAddress(String),
     List,
     Inspect(LogicalNodeId, AttemptId, Option<LeaseFacts>),
     Watch(LeaseFacts, ProviderMetadata),

@@ -64,6 +64,28 @@ pub trait Sites: Send + Sync {
         Box::pin(std::future::ready(Some(true)))
     }
 
+    /// Starts the relays of `site` again that have ended. `None` if it has none, or does not answer.
+    #[doc(hidden)]
+    fn repair_relays<'a>(
+        &'a self,
+        _permit: &'a Permit,
+        _site: &'a str,
+        _run: Uuid,
+    ) -> BoxFuture<'a, Option<Result<(), Redacted>>> {
+        Box::pin(async { None })
+    }
+
+    /// True if the name or IP address leads to `site`.
+    #[doc(hidden)]
+    fn has_address<'a>(
+        &'a self,
+        _site: &'a str,
+        _run: Uuid,
+        _address: &'a str,
+    ) -> BoxFuture<'a, Option<bool>> {
+        Box::pin(async { None })
+    }
+
     /// Forgets which machines the sites were that have left the applied file.
     #[doc(hidden)]
     fn forget_former(&self) {}

@@ -25,6 +25,12 @@ pub(crate) struct Relay {
 pub(crate) fn run(args: Relay) -> Outcome {
     let result =
         if let (Some(dir), Some(listen), Some(socket)) = (args.dir, args.listen, args.socket) {
+            // Nodes need their relays until they have stopped.
+            if let Some((run, _)) = args.destination.as_ref().and_then(|name| name.split_once(' '))
+                && let Err(error) = executor_os::login::leave(run)
+            {
+                tracing::debug!(%error, "the relay stays in the login's scope");
+            }
             args.destination
                 .map_or(Ok(()), |name| relay::offer_as(&dir, &name))
                 .and_then(|()| relay::start(&dir, listen, &socket))
