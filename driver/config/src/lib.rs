@@ -19,6 +19,8 @@ mod declared;
 mod defaults;
 pub mod delivered;
 pub mod driver_host;
+#[doc(hidden)]
+pub mod fingerprints;
 pub mod inputs;
 mod load;
 mod orphans;

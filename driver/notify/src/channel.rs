@@ -14,7 +14,7 @@ pub enum Channel {
 
 /// The value of such a key.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) enum Receiver {
+pub enum Receiver {
     Command(Vec<String>),
     Url(Webhook),
 }
@@ -39,7 +39,7 @@ impl Channel {
         }
     }
 
-    pub(crate) fn receiver(self, settings: &Notify) -> Option<Receiver> {
+    pub fn receiver(self, settings: &Notify) -> Option<Receiver> {
         match self {
             Self::Command => settings.command.clone().map(Receiver::Command),
             Self::Url => settings.url.clone().map(Receiver::Url),

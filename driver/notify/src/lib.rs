@@ -19,7 +19,7 @@ mod sender;
 mod unjournaled;
 mod worker;
 
-pub use channel::Channel;
+pub use channel::{Channel, Receiver};
 pub use notifier::Notifier;
 pub use outbox::Outbox;
 pub use sender::Sender;

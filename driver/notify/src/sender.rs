@@ -32,7 +32,7 @@ pub struct Sender {
 
 impl Sender {
     /// Delivers `events`. An error has neither the URL nor the response, which may repeat that.
-    pub(crate) async fn send(
+    pub async fn send(
         &self,
         receiver: &Receiver,
         events: &[Notification],

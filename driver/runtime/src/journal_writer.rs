@@ -11,11 +11,12 @@ use driver_api::mailbox::message::Responder;
 use driver_controller::log_event::{LogEvent, PendingLogEvents};
 use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use driver_work::{Basis, Mark};
-use executor_dispatch::{Dispatcher, FenceReader};
+use executor_dispatch::FenceReader;
 use executor_plugin::permit::Permit;
 use executor_util::error::chain;
 use reconciler_core::{
     durable::Durable,
+    effect::Intent,
     id::{Fence, Generation, PlanHash},
     resource::ResourceRecord,
 };
@@ -257,28 +258,28 @@ impl JournalWriter {
         Some(committed)
     }
 
-    /// Dispatches the intents of a durable commit, and lifts its barrier.
+    /// Returns the intents of a durable commit, and lifts its barrier.
     ///
     /// # Errors
     /// Fails if the journal has failed, or has rejected a commit that passes were waiting for.
     pub(crate) fn complete(
         &mut self,
         committed: Committed,
-        dispatcher: &Dispatcher,
-    ) -> Result<(), StoreError> {
+    ) -> Result<Vec<Durable<Intent>>, StoreError> {
         let is_barrier = self.barrier == Some(committed.ticket);
-        match committed.result {
-            Ok(intents) => intents.into_iter().for_each(|intent| dispatcher.dispatch(intent)),
+        let intents = match committed.result {
+            Ok(intents) => intents,
             Err(error) if error.is_refusal() && !is_barrier => {
                 tracing::error!(%error, "the journal refused a commit");
+                Vec::new()
             }
             Err(error) => return Err(error),
-        }
+        };
         self.settled.0 += 1;
         if is_barrier {
             self.barrier = None;
         }
-        Ok(())
+        Ok(intents)
     }
 
     /// Takes the results that have arrived, for an owner that journals no intents.

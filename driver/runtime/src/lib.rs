@@ -31,6 +31,7 @@ mod probes;
 mod problems;
 mod publisher;
 mod reload;
+mod replaced;
 mod requests;
 mod resources;
 mod retirement;

@@ -25,6 +25,9 @@ impl Problems {
             return false;
         }
         self.surveyed_at = Some(Instant::now());
+        if !is_paused {
+            crate::work::expulsions::follow(cx);
+        }
         if !is_paused && !is_isolated(cx.controller.cluster(), cx.controller.shape()) {
             cx.notifications.notifier.note_alive();
         }

@@ -11,15 +11,26 @@ pub const ADD: &str = "umask 077; cd; mkdir -p .ssh && cd .ssh || exit 1; \
     test -z \"$(tail -c1 $f 2>/dev/null)\" || echo >>$f; \
     printf '%s\\n' \"$1\" >>$f && echo && echo levelhead-added";
 /// Removes the lines with the comment `$1` that have the key `$2` or, if `$3` is 0, that do not.
+/// With `$4`, they stay and get those options instead.
 pub const REMOVE: &str = "umask 077; cd; test -f .ssh/authorized_keys || exit 0; \
     case $(ls -ld .ssh/.) in d???-??-*) exec 9<.ssh;; *) exec 9>>.ssh/levelhead.lock;; esac; \
     flock 9 2>/dev/null; \
     f=$(readlink -f .ssh/authorized_keys) && t=\"$f.levelhead\" && cp -p \"$f\" \"$t\" || exit 1; \
-    awk -v c=\"$1\" -v k=\"$2\" -v own=\"$3\" '$NF == c && (index($0, k) > 0) == own {next} {print}' \
+    awk -v c=\"$1\" -v k=\"$2\" -v own=\"$3\" -v o=\"$4\" \
+    '$NF == c && (index($0, k) > 0) == own {if (o != \"\") print o, $(NF-2), $(NF-1), c; next} {print}' \
     \"$f\" >\"$t\" && { cmp -s \"$f\" \"$t\" || mv -f \"$t\" \"$f\"; }; s=$?; rm -f \"$t\"; exit $s";
 /// Removes the copy of the journal of the run `$2` from Levelhead's directory `$1`.
 pub const REMOVE_COPY: &str = "rm -rf -- \"$1/runs/$2/journal-copy\"";
 pub const RESTRICTIONS: &str = "no-agent-forwarding,no-X11-forwarding,no-pty";
+
+/// The options with which a replaced driver's key can only read the list of expelled hosts. Empty if `root`
+/// would need quoting.
+pub fn only_asking(root: &str, run: Uuid) -> String {
+    if !root.chars().all(|c| c.is_ascii_alphanumeric() || "/~._-".contains(c)) {
+        return String::new();
+    }
+    format!("restrict,command=\"cat -- {root}/runs/{run}/expelled.json\"")
+}
 
 pub fn comment(run: Uuid) -> String {
     format!("levelhead-{run}")

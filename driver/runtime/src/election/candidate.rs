@@ -11,6 +11,7 @@ use checkpoint::{
 };
 use driver_api::mailbox::message::StopReason;
 use driver_controller::{clock::system_clock, options::Options};
+use executor_util::task::SpawnBoxed as _;
 use executor_util::{mutex::locked, task::spawn_blocking};
 use reconciler_core::leadership::{Obstacle, is_older};
 use tokio::sync::watch;
@@ -59,6 +60,8 @@ pub trait Duties {
 pub struct Candidate {
     elector: Arc<Elector>,
     role: watch::Sender<Role>,
+    /// The reason that etcd does not answer.
+    outage: watch::Sender<Option<String>>,
 }
 
 /// The blocking side of a candidate.
@@ -85,7 +88,7 @@ impl Candidate {
         let member = Member::this_process(address, system_clock()());
         let (membership, checker) = (Mutex::new(None), Mutex::new(None));
         let elector = Arc::new(Elector { cluster, member, membership, checker });
-        Self { elector, role: watch::Sender::new(Role::Joining) }
+        Self { elector, role: watch::Sender::new(Role::Joining), outage: watch::Sender::default() }
     }
 
     /// While it stands by, checks whether it could lead with `options`, and tells the other drivers.
@@ -107,6 +110,12 @@ impl Candidate {
     /// Fails if a duty does, or if etcd has a problem that waiting does not solve, such as a journal
     /// that was moved away.
     pub async fn run<D: Duties>(self, duties: &mut D) -> Result<StopReason, D::Error> {
+        let mut alarm = tokio::task::JoinSet::new();
+        if let Some(options) =
+            locked(&self.elector.checker).as_ref().map(|checker| Options::clone(&checker.options))
+        {
+            alarm.spawn_boxed(super::alarm::run(options, self.outage.subscribe()));
+        }
         let result = self.alternate(duties).await;
         self.leave().await;
         result
@@ -137,7 +146,9 @@ impl Candidate {
             tokio::time::sleep(std::mem::replace(&mut pause, POLL_PERIOD)).await;
             let elector = Arc::clone(&self.elector);
             let round = spawn_blocking(move || elector.round()).await;
-            match round.unwrap_or_else(|crash| Err(EtcdError::Refused(crash.to_string()))) {
+            let round = round.unwrap_or_else(|crash| Err(EtcdError::Refused(crash.to_string())));
+            self.outage.send_replace(round.as_ref().err().map(ToString::to_string));
+            match round {
                 Ok(Round::Won(leadership)) => return Ok(leadership),
                 Ok(Round::Lost(Some(leader))) => self.enter(Role::Standby(leader)),
                 Ok(Round::DiskFull) => self.enter(Role::Waiting("its disk is full".to_owned())),

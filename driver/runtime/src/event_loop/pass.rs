@@ -161,6 +161,7 @@ impl EventLoop {
         }
         for slot in &output.changed {
             notify_provider(&self.cx, slot);
+            self.cx.controller.cluster.count_crash(slot, output.now);
             self.supervise(slot, output.now);
             self.agents.retry_waiting(&mut self.cx, slot);
         }

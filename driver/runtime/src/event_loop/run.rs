@@ -14,6 +14,7 @@ use tokio::{
 };
 
 use super::state::EventLoop;
+use crate::replaced;
 use crate::{autoscale::Sampler, journal_writer::journal_refusal};
 
 /// How long a stopping driver waits for effects in flight. The next driver inspects the rest.
@@ -53,6 +54,14 @@ impl EventLoop {
         paths: StatePaths,
         listen: Option<driver_api::Listen>,
     ) -> Result<Ended, DriveError> {
+        let options = Arc::clone(&self.cx.work.options);
+        if self.cx.controller.is_driving()
+            && let Some(list) = replaced::ask_at_start(&options, self.cx.controller.fence()).await
+        {
+            self.cx.journal.close().await;
+            replaced::stand_down(&options, &list).await;
+            return Ok(Ended { reason: StopReason::Done, unfinished: 0 });
+        }
         let mut server = JoinSet::new();
         let (closing, closed) = oneshot::channel::<()>();
         let path = paths.socket();
@@ -73,10 +82,12 @@ impl EventLoop {
         crate::work::conditions::register(&mut self.work);
         crate::work::code::register(&mut self.work, &mut self.cx);
         crate::work::doctor::register(&mut self.work, &mut self.cx);
-        crate::work::journal_copies::register(&mut self.work, &self.cx);
+        crate::work::journal_copies::register(&mut self.work, &mut self.cx);
+        self.work.register::<crate::work::expulsions::TellHosts>();
+        self.work.register::<crate::work::supports::CheckSupports>();
         let ended = self.run().await;
         self.work.stop();
-        if ended.is_ok() {
+        if ended.is_ok() && self.cx.work.replaced_by.is_none() {
             self.cx.notifications.notifier.close(deliveries).await;
             crate::notifications::record_problems(&mut self.cx);
             self.cx.journal.flush();
@@ -103,6 +114,9 @@ impl EventLoop {
         // The run lock is released last, so that no other driver creates a socket before this
         // point.
         cx.journal.close().await;
+        if let Some(list) = &cx.work.replaced_by {
+            replaced::stand_down(&options, list).await;
+        }
         ended
     }
 
@@ -150,6 +164,10 @@ impl EventLoop {
         self.begin();
         loop {
             if let Some(reason) = self.stop {
+                // Its journal is of no use any more, and each second may cost a write.
+                if self.cx.work.replaced_by.is_some() {
+                    return Ok(Ended { reason, unfinished: self.cx.dispatcher.in_flight() });
+                }
                 return self.finish(reason).await;
             }
             let message = self.woken().await;

@@ -8,6 +8,7 @@ use reconciler_core::time::Timestamp;
 use tokio::time::Instant;
 
 use super::{run::DriveError, state::EventLoop};
+use crate::work::{expulsions, journal_copies};
 use crate::{journal_pause, work::data_tasks, work::preparations::Preparations};
 
 /// The longest sleep. A jump of the clock is noticed within this time.
@@ -98,10 +99,9 @@ impl EventLoop {
                 committed.ticket,
                 committed.result.is_ok(),
             );
-            self.cx
-                .journal
-                .complete(committed, &self.cx.dispatcher)
-                .map_err(DriveError::Journal)?;
+            for intent in self.cx.journal.complete(committed).map_err(DriveError::Journal)? {
+                journal_copies::dispatch(&mut self.cx, intent);
+            }
             for intent in self.cx.journal.take_resource_intents() {
                 self.resources.dispatch(&self.cx, intent);
             }
@@ -163,6 +163,10 @@ impl EventLoop {
         }
         let is_driving = self.cx.controller.is_driving();
         if is_driving && !std::mem::replace(&mut self.adopted, true) {
+            if let Some(recovery) = expulsions::new_recovery(&self.cx) {
+                self.catch_up();
+                expulsions::record_recovery(&mut self.cx, recovery);
+            }
             self.adopt_workloads();
         }
         let now = Instant::now();
@@ -191,6 +195,7 @@ impl EventLoop {
         self.answer_releases();
         self.advance_handoffs();
         data_tasks::advance(&mut self.cx);
+        journal_copies::start_copied_jobs(&mut self.cx);
         crate::work::volume_moves::advance(&mut self.cx);
         self.answer_ready_plans();
     }

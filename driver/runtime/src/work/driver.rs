@@ -69,6 +69,13 @@ pub(crate) struct WorkState {
     /// True once the hosts were asked for the snapshots that the driver lacks.
     pub(super) has_fetched_code: bool,
     has_forgotten_hosts: bool,
+    pub(super) told: super::expulsions::Told,
+    /// The hosts that have not taken this driver's last orders.
+    pub(crate) refusing: std::collections::BTreeSet<Machine>,
+    /// When a host has refused this driver for a newer one.
+    pub(crate) superseded_at: Option<Timestamp>,
+    /// The answer of a host that knows this driver to be replaced.
+    pub(crate) replaced_by: Option<reconciler_core::run_record::Expulsions>,
     pub(super) revocations: super::revocations::Revocations,
 }
 
@@ -114,6 +121,10 @@ impl WorkState {
             etcd: None,
             has_fetched_code: false,
             has_forgotten_hosts: false,
+            told: super::expulsions::Told::new(),
+            refusing: std::collections::BTreeSet::new(),
+            replaced_by: None,
+            superseded_at: None,
             revocations: Vec::new(),
         }
     }

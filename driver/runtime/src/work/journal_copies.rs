@@ -1,7 +1,8 @@
 //! Keeps a backup of the journal on other hosts, for a driver on the server of `[driver] host`.
 //!
 //! A copy is due after every commit. While a change is in progress it waits a moment, so that it does
-//! not slow down a deploy. A command ends only after its change has been copied.
+//! not slow down a deploy. A command ends only after its change has been copied. A job starts only once
+//! a copy knows of it, so that a recovered driver does not run it again.
 
 use std::{
     cell::Cell,
@@ -13,8 +14,7 @@ use std::{
 };
 
 use checkpoint::sqlite::maintenance::backup::{self, BackupError};
-use driver_api::mailbox::message::{Message, StopReason};
-use driver_config::delivered::Delivered;
+use driver_config::{delivered::Delivered, fingerprints::Fingerprints};
 use driver_work::{Basis, Due, Failure, Mark, Runner, Task, Work};
 use executor_plugin::{
     Provider, Sites,
@@ -26,7 +26,9 @@ use executor_util::{
     atomic_file::if_found, documents::Documents, error::chain, task::spawn_blocking,
 };
 use reconciler_core::{
-    desired::ClusterShape,
+    desired::{ClusterShape, GroupKind},
+    durable::Durable,
+    effect::{CommandKind, Intent},
     id::Generation,
     observed::{conditions::ConditionFact, gateways::Machine},
     redact::Redacted,
@@ -42,6 +44,8 @@ const COPIES: usize = 2;
 const PERIOD: Millis = Millis::from_secs(2);
 /// A large journal is copied less often, so that this takes at most a tenth of the driver's time.
 const REST_FACTOR: u32 = 10;
+/// A job starts without a copy after this time.
+const JOB_WAIT_MAX: Duration = Duration::from_secs(20);
 const RETRY: Duration = Duration::from_secs(10);
 /// The backup in the state directory, while it is being sent.
 const SCRATCH: &str = "journal-copy.db";
@@ -60,6 +64,14 @@ pub(crate) struct Copies {
     rest_until: Timestamp,
     /// The hosts that have turned out to be the driver's own machine.
     own_hosts: BTreeSet<Machine>,
+    is_enabled: bool,
+    waiting_jobs: Vec<WaitingJob>,
+}
+
+struct WaitingJob {
+    start: Durable<Intent>,
+    commit: Mark,
+    since: Instant,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -99,11 +111,37 @@ pub(crate) enum CopyError {
 }
 
 /// With etcd, every standby has a copy anyway. The simulator does not call this.
-pub(crate) fn register(runner: &mut Runner<Context>, cx: &Context) {
+pub(crate) fn register(runner: &mut Runner<Context>, cx: &mut Context) {
     let is_on_server =
         matches!(Delivered::beside(&file_in(&cx.work.options.base_dir)), Ok(Some(_)));
     if is_on_server && !Documents::of(cx.paths.dir()).is_shared() {
+        cx.work.copies.is_enabled = true;
         runner.register::<CopyJournal>();
+        runner.register::<crate::replaced::AskHosts>();
+    }
+}
+
+/// Dispatches `intent`, unless it starts a job and has to be copied first.
+pub(crate) fn dispatch(cx: &mut Context, intent: Durable<Intent>) {
+    let record = || cx.controller.cluster().record(&intent.get().slot);
+    if cx.work.copies.is_enabled
+        && intent.get().action.kind() == CommandKind::StartBootstrap
+        && record().is_some_and(|node| node.policy.kind == GroupKind::Job)
+        && !reachable_hosts(cx).is_empty()
+    {
+        let job = WaitingJob { start: intent, commit: cx.journal.settled(), since: Instant::now() };
+        cx.work.copies.waiting_jobs.push(job);
+    } else {
+        cx.dispatcher.dispatch(intent);
+    }
+}
+
+pub(crate) fn start_copied_jobs(cx: &mut Context) {
+    let tried = cx.work.copies.tried.map(|tried| tried.commit);
+    let is_due =
+        |job: &mut WaitingJob| tried >= Some(job.commit) || job.since.elapsed() > JOB_WAIT_MAX;
+    for job in cx.work.copies.waiting_jobs.extract_if(.., is_due) {
+        cx.dispatcher.dispatch(job.start);
     }
 }
 
@@ -143,7 +181,9 @@ impl Work<Context> for CopyJournal {
         });
         let changed_at = copies.changed_at.get().unwrap_or_else(|| cx.now());
         copies.changed_at.set(Some(changed_at));
-        let at = if !is_awaited {
+        let at = if !copies.waiting_jobs.is_empty() {
+            changed_at
+        } else if !is_awaited {
             changed_at.after(PERIOD).max(copies.rest_until)
         } else if position.has_open_operations {
             changed_at.after(PERIOD)
@@ -212,9 +252,12 @@ fn fold_answers(cx: &mut Context, outcome: &Outcome) -> Result<(), Redacted> {
     let copies = &mut cx.work.copies;
     copies.own_hosts.extend(outcome.hosts_with(CopyOutcome::SameMachine).cloned());
     if let Some(host) = outcome.hosts_with(CopyOutcome::Superseded).next() {
-        tracing::error!("{host} serves a driver that has taken over the run; stopping");
-        // Sending fails only if the driver is stopping already.
-        drop(cx.mailbox.send(Message::Stop(StopReason::Done)));
+        tracing::error!("{host} serves a driver that has taken over the run");
+        copies.waiting_jobs.clear();
+        cx.controller.stop_driving();
+        // That driver's list says which nodes must stop here.
+        cx.work.refusing.insert(host.clone());
+        cx.work.superseded_at = Some(now);
         return Ok(());
     }
     if outcome.hosts_with(CopyOutcome::Stored).next().is_some() {
@@ -286,6 +329,12 @@ impl Source {
         let delivered = Delivered::beside(&file_in(&self.base_dir)).map_err(io::Error::other)?;
         let ids: BTreeSet<String> =
             self.shape.needed_specs().filter_map(|spec| id_of(spec)).collect_tree();
+        let mut keys = driver_documents::keys::of_driver(&self.state_dir)?;
+        let fingerprints = Fingerprints::of_server(&self.base_dir, &self.state_dir, &self.shape)?;
+        keys.insert(
+            Fingerprints::FILE.to_owned(),
+            serde_json::to_vec(&fingerprints).map_err(io::Error::from)?,
+        );
         Ok(JournalCopy {
             info: CopyInfo {
                 run: manifest.name,
@@ -296,7 +345,7 @@ impl Source {
                 made_at: manifest.made_at,
             },
             file,
-            keys: driver_documents::keys::of_driver(&self.state_dir)?,
+            keys,
             snapshots: ids.into_iter().collect(),
         })
     }

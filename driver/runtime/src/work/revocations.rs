@@ -101,7 +101,12 @@ impl Work<Context> for RevokeKey {
     }
 
     fn due(cx: &Context) -> Vec<Due<String, Self::Item>> {
-        let all = cx.work.revocations.iter().cloned();
+        let all = cx
+            .work
+            .revocations
+            .iter()
+            .filter(|(one, _)| !super::expulsions::is_awaited(cx, &one.host))
+            .cloned();
         all.map(|(one, pending)| Due::now(one.host.to_string(), (one, pending))).collect()
     }
 

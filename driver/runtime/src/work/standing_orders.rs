@@ -85,6 +85,11 @@ impl Work<Context> for StandingOrders {
         table: &Table,
         result: Result<bool, Failure<Redacted>>,
     ) -> Duration {
+        if result.is_ok() {
+            cx.work.refusing.remove(machine);
+        } else {
+            cx.work.refusing.insert(machine.clone());
+        }
         if let Some(given) = &mut cx.work.given_orders {
             match result {
                 Ok(true) => given.insert(machine.clone(), table.clone()),
