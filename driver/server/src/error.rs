@@ -170,9 +170,8 @@ impl From<RunError> for Failure {
             RunError::OnOtherMachine { .. } => {
                 failure.hint("work there, or run `levelhead up` there with `[driver] host` set")
             }
-            RunError::NotRecovered { .. } => {
-                failure.hint("run `levelhead up`, with `[driver] host` set to a server that is up")
-            }
+            RunError::NotRecovered { .. } => failure
+                .hint("run `levelhead driver -d`, with `[driver] host` set to a server that is up"),
             RunError::Superseded { .. } => failure.hint(
                 "`levelhead up` retires the old journal; set `[driver] host` to the new server \
                  first, or the driver moves back",

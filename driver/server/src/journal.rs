@@ -8,7 +8,7 @@
 
 use std::{
     collections::BTreeMap,
-    fmt, fs, io,
+    fs, io,
     path::{Path, PathBuf},
     process::{Command, Stdio},
     sync::Arc,
@@ -26,12 +26,12 @@ use checkpoint::{
 };
 use driver_config::delivered::SecretValues;
 use driver_controller::system_clock;
+pub(crate) use driver_relocation::place::Place;
 use driver_relocation::steps::directory::{Directory, Lineage};
 use driver_runtime::Offline;
 use executor_gateway::protocol::{Member, Request};
-use executor_plugin::{ProviderOptions, highest_fence};
+use executor_plugin::highest_fence;
 use executor_proxy::service::Services;
-use executor_remote::link::Target;
 use executor_util::atomic_file::{if_found, write_private};
 use executor_volume::create_private_dir;
 use reconciler_core::{
@@ -55,36 +55,6 @@ use crate::{
 /// How long the proxies of the old machine may take to stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 const POLL_PERIOD: Duration = Duration::from_millis(20);
-
-/// A machine that can have a run.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum Place {
-    /// `options` are the SSH options with which it was last reached.
-    Server { target: Target, options: ProviderOptions },
-    /// The machine of a checkout, by its [`id`].
-    Machine { id: String, name: String },
-}
-
-impl Place {
-    pub(crate) fn is_server(&self, address: &Target) -> bool {
-        matches!(self, Self::Server { target, .. } if target == address)
-    }
-
-    /// True if both have the same address, whatever their options.
-    pub(crate) fn is_same_server(&self, other: &Self) -> bool {
-        matches!(other, Self::Server { target, .. } if self.is_server(target))
-    }
-}
-
-impl fmt::Display for Place {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Server { target, .. } => target.fmt(f),
-            Self::Machine { name, .. } => f.write_str(name),
-        }
-    }
-}
 
 /// The name of this machine.
 pub(crate) fn host_name() -> String {

@@ -72,6 +72,8 @@ pub(crate) struct Greeting {
     /// The servers that the last `up` has given a driver of a run in etcd, this one included.
     pub(crate) drivers: Vec<Place>,
     pub(crate) lost: Vec<LostServer>,
+    /// Set while a recovered run may lack secrets.
+    pub(crate) lost_secrets: Option<driver_config::fingerprints::Fingerprints>,
     pub(crate) variables: KnownVariables,
 }
 
@@ -239,6 +241,8 @@ pub(crate) enum Request {
     Settled,
     /// Responds with the [`Lineage`](driver_relocation::steps::directory::Lineage) of the journal.
     GetLineage,
+    /// Starts the driver of a recovered journal with the file and the secrets of this visit.
+    Resume { is_whole: bool },
     /// This host sends the keys and the backup that it keeps for the driver of the run.
     GetCopy(Uuid),
     /// The checkout sends those, and they become the run. With `is_preview`, only this visit sees it.

@@ -105,7 +105,7 @@ impl Visit {
 
 /// The file which says that the run of `paths` is on another machine, or on its way there.
 pub fn moved_path(paths: &StatePaths) -> PathBuf {
-    paths.dir().join("moved.json")
+    paths.dir().join(driver_relocation::place::MARK)
 }
 
 /// The machine that the run of `paths` has gone to, if any.

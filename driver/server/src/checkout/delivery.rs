@@ -89,6 +89,7 @@ pub(super) fn send(
         variables::require_new_secrets(context, &visit.secrets)?;
     }
     visit.variables = Some(stored);
+    visit.notes.extend(super::resume::warn_of_outdated(server, &visit.secrets));
     visit.sets.based_on.clone_from(&server.greeting.variables.id);
     if let Some(release) = send_release(front_end, context, server, intent)? {
         let (release, _paths) = pem::moved(&release, &base, &project);

@@ -31,7 +31,7 @@ use crate::{
     front_end::{CheckoutFrontEnd, Context, Intent, OpenRun, Purpose, RunOnServer},
     hosts::{self, Providers},
     journal::{self, Standing, came_from_path, read_json, write_json},
-    messages::Request,
+    messages::{Greeting, Request},
     visit::{Visit, moved_path},
     wire::new_runtime,
 };
@@ -196,6 +196,7 @@ impl Checkout {
                 let mut server = self.connect(&self.providers, host)?;
                 // A server that the run has left must not get it back by accident.
                 if server.greeting.standing.moved_to.is_none() {
+                    self.note_predecessor(&mut server)?;
                     return self.run_on(&mut server);
                 }
             }
@@ -203,6 +204,15 @@ impl Checkout {
         }
         let located = self.locate().and_then(|found| match (found, &self.line.kind) {
             (found, Kind::Deploy { .. }) if self.host.is_some() && !is_here => Ok(found),
+            (Found::Lost(loss), Kind::StartDrivers)
+                if let Some(host) = &self.host
+                    && !is_here
+                    && !loss.copies.is_empty() =>
+            {
+                let mut server = self.connect(&self.providers, host)?;
+                self.recover(&loss, &mut server, Deploy::Ask { is_confirmed: true })?;
+                Ok(Found::Run(Location::On(Box::new(server))))
+            }
             (Found::Lost(loss), Kind::Providers) if !loss.copies.is_empty() => Ok(Found::Nothing),
             (Found::Lost(loss), _) => Err(loss.into_failure()),
             (found @ (Found::Run(_) | Found::Nothing), _) => Ok(found),
@@ -290,6 +300,17 @@ impl Checkout {
         if matches!(kind, Kind::Export) {
             return Ok(Forwarded::Live(Box::new(self.run_of(server)?)));
         }
+        let Greeting { standing, has_file, lost_secrets, is_in_etcd, is_down, .. } =
+            &server.greeting;
+        let is_recovered =
+            standing.is_home() && !is_in_etcd && !is_down && (!has_file || lost_secrets.is_some());
+        if matches!(kind, Kind::StartDrivers) && is_recovered {
+            let context = self.open(server, Purpose::Manage)?;
+            let fleet = Fleet { checkout: self, providers: &context.loaded().providers, uuid };
+            return self.conclude(server, &fleet, |server, _standbys| {
+                self.resume(&context, server, &fleet)
+            });
+        }
         let mut visit = self.visit(server)?;
         let is_journal = matches!(kind, Kind::Journal | Kind::Restore);
         let needs_file = matches!(kind, Kind::Providers | Kind::MoveJournal)
@@ -309,7 +330,7 @@ impl Checkout {
         }
         let reaches_hosts =
             matches!(kind, Kind::Console | Kind::Restart | Kind::Other | Kind::StartDrivers);
-        let locked_out =
+        let mut locked_out =
             if reaches_hosts { server.greeting.locked_out.clone() } else { Vec::new() };
         let is_needed = matches!(kind, Kind::Status) || reaches_hosts;
         let context = if is_needed { self.open_if_valid(server) } else { None };
@@ -318,6 +339,10 @@ impl Checkout {
         }
         let providers =
             context.as_ref().map_or(&self.providers, |context| &context.loaded().providers);
+        // A host that was down during the recovery has not got this server's key.
+        if matches!(kind, Kind::StartDrivers) && !server.greeting.lost.is_empty() {
+            locked_out = hosts::targets(providers);
+        }
         let fleet = Fleet { checkout: self, providers, uuid };
         self.conclude(server, &fleet, |server, standbys| {
             server.tell(&Request::Prepare(Box::new(visit)))?;

@@ -4,7 +4,7 @@ use std::io;
 
 use driver_relocation::keys::{
     KeyChanges,
-    scripts::{ADD, REMOVE, REMOVE_COPY, RESTRICTIONS, comment},
+    scripts::{ADD, REMOVE, REMOVE_COPY, RESTRICTIONS, comment, only_asking},
 };
 use executor_plugin::ProviderOptions;
 use executor_remote::link::{Link, Target};
@@ -24,6 +24,8 @@ use crate::{
 enum Keys<'a> {
     Only(&'a str),
     Except(&'a str),
+    /// Like `Except`, but a lost server keeps its way to learn that it was replaced.
+    Replaced(&'a str),
     All,
 }
 
@@ -84,8 +86,15 @@ impl Fleet<'_> {
             server.ask(&Request::Finish)?;
         self.checkout.is_outdated.set(is_outdated);
         let ending = Ending { has_run, is_committed };
-        if has_run && is_committed {
+        let has_lost = !server.greeting.lost.is_empty();
+        if has_run
+            && (is_committed
+                || (has_lost && matches!(self.checkout.line.kind, super::Kind::StartDrivers)))
+        {
             let unfinished = self.retire_old_servers(server, &changes.sweep)?;
+            if has_lost && server.greeting.lost.is_empty() && !server.greeting.is_in_etcd {
+                changes.sweep = hosts::targets(self.providers);
+            }
             changes.sweep.retain(|host| !unfinished.contains(host));
             changes.revoke.retain(|host| !unfinished.contains(host));
         }
@@ -97,7 +106,12 @@ impl Fleet<'_> {
         if has_run {
             left = self.remove_copies(server.options(), &left)?;
         }
-        let swept = self.remove(server.options(), &changes.sweep, Keys::Except(&public_key))?;
+        let others = if server.greeting.lost.is_empty() {
+            Keys::Except(&public_key)
+        } else {
+            Keys::Replaced(&public_key)
+        };
+        let swept = self.remove(server.options(), &changes.sweep, others)?;
         // The server keeps the other hosts on record, for its driver or a later command.
         let done = KeyChanges { revoke: left, sweep: swept };
         server.tell(&Request::Changed(done))?;
@@ -108,7 +122,8 @@ impl Fleet<'_> {
     /// Returns those for which that has failed.
     fn retire_old_servers(&self, server: &mut Server, unswept: &[Target]) -> Outcome<Vec<Target>> {
         let mut hosts = Checkout::former_servers(server, self.providers);
-        hosts.extend(self.checkout.hosts_at(unswept));
+        let lost = server.greeting.lost.iter().map(|lost| &lost.target);
+        hosts.extend(self.checkout.hosts_at(&lost.chain(unswept).cloned().collect::<Vec<_>>()));
         let found = self.checkout.retire_predecessors(server, hosts, self)?;
         self.remove(server.options(), &found.unlisted, Keys::All)?;
         Ok(found.unfinished)
@@ -146,13 +161,22 @@ impl Fleet<'_> {
     ) -> Outcome<Vec<Target>> {
         let (key, has_it) = match keys {
             Keys::Only(key) => (key, "1"),
-            Keys::Except(key) => (key, "0"),
+            Keys::Except(key) | Keys::Replaced(key) => (key, "0"),
             Keys::All => ("no such key", "0"),
         };
         let run = |link: Link| {
             let comment = comment(self.uuid);
             let key = key.to_owned();
-            async move { link.script(REMOVE, &[&comment, &key, has_it]).await }
+            let is_replaced = matches!(keys, Keys::Replaced(_));
+            let run = self.uuid;
+            async move {
+                let options = if is_replaced {
+                    only_asking(&link.directory().await?, run)
+                } else {
+                    String::new()
+                };
+                link.script(REMOVE, &[&comment, &key, has_it, &options]).await
+            }
         };
         let warning =
             format!("a line `{}` may stay in a host's authorized_keys", comment(self.uuid));

@@ -12,6 +12,7 @@ mod moving;
 mod pem;
 mod probe;
 mod recovery;
+mod resume;
 mod server;
 mod standbys;
 mod variables;

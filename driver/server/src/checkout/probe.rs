@@ -54,14 +54,17 @@ impl Checkout {
                 }
             }
         }
-        traces.copies.sort_by_key(|copy| std::cmp::Reverse(copy.info.made_at));
+        // A replaced driver may have written its copy later.
+        traces.copies.sort_by_key(|copy| {
+            std::cmp::Reverse((copy.info.fence, copy.info.generation, copy.info.made_at))
+        });
         Ok(traces)
     }
 }
 
 async fn ask(host: Host, link: Link, run: String) -> (Host, String) {
-    let root = host.options.get("remote_dir").and_then(serde_json::Value::as_str);
-    let output = link.script(PROBE, &[root.unwrap_or(".levelhead"), &run]).await;
+    let output =
+        link.script(PROBE, &[driver_relocation::peer::remote_dir(&host.options), &run]).await;
     let output = output.unwrap_or_else(|error| {
         debug!(%error, host = %host.target, "cannot ask a host for the run");
         String::new()

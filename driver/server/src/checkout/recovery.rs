@@ -1,8 +1,9 @@
 //! Brings the run of a lost server to the one that the file names.
 //!
 //! 1. The newest copy of the journal goes from a host to the new server, with a higher fence.
-//! 2. An ordinary deploy follows. Its plan adopts the nodes that the copy does not know.
-//! 3. Once that is confirmed, the hosts lose the old server's key, and refuse its fence.
+//! 2. `driver -d` starts the driver with the live release, or `up` deploys. Both adopt the nodes that the
+//!    copy does not know.
+//! 3. The hosts refuse the old server's fence, and its key can only ask whether it was replaced.
 //!
 //! After an interruption, the new server either has no journal or the whole copy, so `up` can be
 //! repeated. An old server that returns is retired by the next `up` that reaches it, also if the file
@@ -158,6 +159,16 @@ impl Checkout {
         }
     }
 
+    /// For a backup that is restored on another server than the one at which this checkout last saw the run.
+    pub(super) fn note_predecessor(&self, server: &mut Server) -> Outcome {
+        match self.lost_server(&Loss { copies: Vec::new(), unreachable: None })? {
+            Some(old) if old != server.target && !server.greeting.standing.has_run => {
+                note_lost(server, old)
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
     fn lost_server(&self, loss: &Loss) -> Outcome<Option<Target>> {
         let named = loss.copies.first().and_then(|copy| copy.info.server.as_ref()?.parse().ok());
         let last_seen = match Standing::of(&self.paths)?.moved_to {
@@ -179,9 +190,10 @@ impl Checkout {
                  run `levelhead journal restore FILE` first"
             ));
         };
+        let verb = if matches!(self.line.kind, Kind::StartDrivers) { "driver -d" } else { "up" };
         let age = self.front_end.length(system_clock()().since(info.made_at));
         self.front_end.note(&format!(
-            "note: `up` recovers `{run}` on {to} from the copy of its journal on {}, which has \
+            "note: `{verb}` recovers `{run}` on {to} from the copy of its journal on {}, which has \
              generation {} and was renewed {age} ago",
             host.target, info.generation
         ));

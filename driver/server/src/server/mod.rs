@@ -11,7 +11,7 @@ mod recovery;
 mod secrets;
 mod serve;
 mod standby;
-mod variables;
+pub(crate) mod variables;
 mod visit;
 
 pub use serve::serve;

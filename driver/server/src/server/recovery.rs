@@ -37,8 +37,7 @@ impl Server<'_> {
         call.send_file(&copy.journal())
     }
 
-    /// Makes a copy the run's journal. The hosts may have nodes that it does not know, so no driver
-    /// starts before a person has confirmed a plan, which adopts them.
+    /// Makes a copy the run's journal. No driver starts before the file has come too.
     pub(super) fn recover(&mut self, is_preview: bool, call: &mut Call) -> Outcome {
         let keys: Keys = call.receive()?;
         let backup = self.dir.join(BACKUP);

@@ -11,6 +11,7 @@ use std::{
 
 use checkpoint::sqlite::reader::is_locked;
 use driver_config::delivered::Delivered;
+use driver_config::fingerprints::Fingerprints;
 use executor_remote::{link::Target, wire::code::Parts};
 use executor_source::Store;
 use executor_util::atomic_file::PRIVATE;
@@ -198,6 +199,7 @@ impl Server<'_> {
             Request::Arrive(from) => self.arrive(&from, call),
             Request::Settled => journal::remove(&journal::came_from_path(&state)),
             Request::GetLineage => call.send(&journal::lineage(&state)),
+            Request::Resume { is_whole } => self.resume(is_whole),
             Request::GetCopy(run) => self.send_copy(run, call),
             Request::Recover { is_preview } => self.recover(is_preview, call),
             Request::Retire(successor) => self.retire(&successor, None),
@@ -273,6 +275,7 @@ impl Server<'_> {
             is_in_etcd: journal::is_in_etcd(&state),
             is_down,
             drivers: read_json(&self.home.drivers())?.unwrap_or_default(),
+            lost_secrets: read_json(&state.dir().join(Fingerprints::FILE))?,
             lost: read_json(&self.home.lost())?.unwrap_or_default(),
         })
     }
@@ -445,6 +448,30 @@ impl Server<'_> {
         }
         self.remove_secrets()?;
         self.runtime.block_on(journal::clear(&state))
+    }
+
+    fn resume(&mut self, is_whole: bool) -> Outcome {
+        // A driver reads its secrets when it starts.
+        if self.is_driven() {
+            self.stop_driver()?;
+        }
+        let lock = self.home.lock()?;
+        let visit = self.visit.as_ref().ok_or(ServerError::VisitEnded)?;
+        project::commit(&self.dir, visit)?;
+        if let Some(stored) = &visit.variables {
+            variables::keep(&self.home, stored)?;
+        }
+        let state = self.home.state();
+        let lost = state.dir().join(Fingerprints::FILE);
+        if is_whole {
+            journal::remove(&lost)?;
+        } else if !lost.exists() {
+            write_json(&lost, &Fingerprints::default())?;
+        }
+        drop(lock);
+        self.settle()?;
+        self.is_open = true;
+        Ok(())
     }
 
     fn arrive(&mut self, from: &Place, call: &mut Call) -> Outcome {

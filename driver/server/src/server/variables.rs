@@ -286,7 +286,7 @@ pub(super) fn prepare(
     Ok(VariablesChange { edit, sets, notes })
 }
 
-pub(super) fn name_of(secret: &SecretRef) -> &str {
+pub(crate) fn name_of(secret: &SecretRef) -> &str {
     match secret {
         SecretRef::Env(text) => EnvReference::name_of(text),
         SecretRef::File(_) => "",

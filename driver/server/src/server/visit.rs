@@ -153,6 +153,9 @@ impl RunningVisit {
             return Err(MoveError::UnderWay.into());
         }
         project::commit(&self.dir, visit)?;
+        journal::remove(
+            &options.paths.dir().join(driver_config::fingerprints::Fingerprints::FILE),
+        )?;
         project::unpack_boot_files(&self.dir, visit, options)?;
         make_dir(options.paths.dir()).map_err(|error| Failure::new(Exit::Journal, chain(&error)))
     }
