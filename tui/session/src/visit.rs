@@ -9,7 +9,7 @@ use std::{
 
 use driver_config::delivered::SecretValues;
 pub use driver_relocation::steps::recovery::LOST_STARTS_MAX;
-pub use driver_server::visit::{Typed, Visit, Zone, moved_path};
+pub use driver_server::visit::{Typed, Visit, Zone, moved_path, moved_to};
 use executor_secret::Secrets;
 use tui_text::command_hint::CommandHints;
 

@@ -298,6 +298,17 @@ async fn until_unwanted(handle: &Handle, requests: &mut Option<Requests>, parent
     }
 }
 
+/// Says where the run is, if this is a server that it has left.
+pub(super) fn replacement(context: &Context) -> Option<String> {
+    if !driver_config::delivered::Delivered::is_in(&context.base_dir()) {
+        return None;
+    }
+    Some(format!(
+        "the run has gone to {}, so no driver runs here",
+        tui_session::visit::moved_to(&context.paths)?
+    ))
+}
+
 /// Starts a background driver without applying the file first.
 pub(crate) async fn start(context: &Context, pace: Duration) -> Outcome {
     let launcher = Launcher::new(false);
@@ -309,7 +320,20 @@ pub(crate) async fn start(context: &Context, pace: Duration) -> Outcome {
         print::note(format!("process {pid} is {}", standby::waiting_for_room(context)));
         pid
     } else {
-        let (_, pid) = launcher.connect_lasting(context, pace).await?;
+        let started = launcher.connect_lasting(context, pace).await;
+        if started.is_err()
+            && let Some(text) = replacement(context)
+        {
+            if tui_session::visit::current().is_some() || context.global.json {
+                return Err(
+                    Failure::new(Exit::Refused, text).hint("set `[driver] host` to that server")
+                );
+            }
+            // cron has run this at boot.
+            print::note(text);
+            return Ok(Exit::Done);
+        }
+        let (_, pid) = started?;
         announce(context, pid);
         launcher.release().await;
         pid

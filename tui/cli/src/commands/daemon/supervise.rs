@@ -46,6 +46,13 @@ pub(crate) async fn run(
     let mut stops = StopSignals::listen()?;
     let mut notifier = Notifier::from_env()
         .map_err(|error| Failure::internal("cannot use NOTIFY_SOCKET", &error))?;
+    // After a failure, systemd would start it again for ever.
+    if notifier.is_active()
+        && let Some(text) = super::background::replacement(context)
+    {
+        notifier.standing_by(text);
+        return Ok(exit_of(StopReason::Done));
+    }
     if let Some(reason) = wait_for_room(context, &mut stops, &mut notifier).await {
         return Ok(exit_of(reason));
     }
