@@ -188,6 +188,43 @@ check_cycle() {
     check "the job ran once" same 1 "$(wc -l <"$dir/migrations")"
 }
 
+# PostgreSQL and a worker on this machine as an SSH host, with no driver. The worker's last write needs the database.
+deploy_over_ssh() {
+    who=deploy dir=/srv/deploy
+    useradd -md $dir -p '*' deploy
+    loginctl enable-linger deploy
+    as_owner sh -c 'mkdir -m 700 .ssh && ssh-keygen -qt ed25519 -N "" -f .ssh/id_ed25519 &&
+        cp .ssh/id_ed25519.pub .ssh/authorized_keys && ssh-keyscan 127.0.0.1 >.ssh/known_hosts 2>/dev/null'
+    cat >$dir/worker.sh <<'END'
+trap 'sleep 3; psql "$DB" -c "create table saved ()"; exit 0' TERM
+echo started >>worker.starts
+while :; do sleep 50 & wait; done
+END
+    cat >$dir/cluster.toml <<'END'
+provider.own = { kind = "ssh", hosts = ["deploy@127.0.0.1"] }
+service.db = {}
+[group.db]
+provider = "own"
+boot = { command = "postgres.sh /srv/deploy", env.PORT = "{port}", stop_signal = "INT" }
+policy.probes.readiness = { exec = "pg_isready -h 127.0.0.1 -p {port}", interval = "3s" }
+[group.worker]
+provider = "own"
+after.db = "ready"
+boot = { command = "sh worker.sh", env.DB = "postgres://postgres@{service:db}", stop_grace = "60s" }
+policy.restart.when = "failure"
+END
+    check "up over SSH" lh up --yes --timeout 10m
+}
+
+check_ssh_host() {
+    who=deploy dir=/srv/deploy
+    check "PostgreSQL got its stop signal" grep -rqs "received fast shutdown request" $dir/.levelhead/runs
+    check "it shut down cleanly" grep -q 'state: *shut down$' <(/usr/lib/postgresql/*/bin/pg_controldata $dir/pgdata)
+    check "up after the reboot" lh up --yes --timeout 10m
+    check "the stopped worker did not count as completed" same 2 "$(wc -l <$dir/worker.starts)"
+    check "its last write arrived" lh exec worker -- sh -c "psql \$DB -c 'table saved'"
+}
+
 if [ ! -e $failures ]; then
     : >$failures
     useradd -d /srv/app -G docker app
@@ -204,6 +241,7 @@ if [ ! -e $failures ]; then
         [ "$mode" = container ] || check_limits
         restrict
     done
+    deploy_over_ssh
     echo rebooting
     systemctl reboot
 else
@@ -211,6 +249,7 @@ else
         select_run $owner
         check_cycle
     done
+    check_ssh_host
     [ -s $failures ] && journalctl --no-pager -o cat -b -1 -n 60
     [ -s $failures ] || echo "all checks passed"
     systemctl poweroff --force

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds a Debian system with systemd and a Docker Engine, and unpacks qemu and a kernel. Parts that
+# Builds a Debian system with systemd, sshd, PostgreSQL and Docker, and unpacks qemu and a kernel. Parts that
 # exist are kept. Needs root and mmdebstrap.
 #
 #   image.sh DIR [vm]
@@ -7,10 +7,10 @@ set -euo pipefail
 mkdir -p "$1"
 cd "$1"
 
-if [ ! -d root ]; then
+if [ ! -d root/usr/lib/postgresql ]; then
     packages=systemd,systemd-sysv,dbus,dbus-user-session,libpam-systemd,udev,procps
-    packages+=,jq,python3-minimal,docker.io,busybox-static
-    rm -rf root.part
+    packages+=,jq,python3-minimal,docker.io,busybox-static,openssh-server,postgresql
+    rm -rf root root.part
     mmdebstrap --quiet --mode=root --variant=essential --include="$packages" bookworm root.part
     mv root.part root
 fi

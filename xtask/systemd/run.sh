@@ -25,23 +25,24 @@ added=$work/added
 units=$added/etc/systemd/system
 install -D "$binary" "$added/usr/local/bin/levelhead"
 install -D "$here/checks.sh" "$added/usr/local/bin/checks.sh"
+install -D "$here/../../examples/django/postgres.sh" "$added/usr/local/bin/postgres.sh"
 mkdir -p "$units/multi-user.target.wants" "$added/etc/docker"
 cat >"$units/checks.service" <<END
 [Unit]
-After=systemd-logind.service systemd-user-sessions.service docker.service
+After=systemd-logind.service systemd-user-sessions.service docker.service ssh.service
 [Service]
 ExecStart=/usr/local/bin/checks.sh $mode
 StandardOutput=file:/dev/console
 FailureAction=poweroff
 END
 ln -s ../checks.service "$units/multi-user.target.wants/"
-masked=(getty.target serial-getty@.service console-getty.service)
+masked=(getty.target serial-getty@.service console-getty.service postgresql.service postgresql@.service)
 [ "$mode" = vm ] || masked+=(docker.service docker.socket containerd.service)
 for unit in "${masked[@]}"; do ln -s /dev/null "$units/$unit"; done
 echo '{"bridge": "none", "iptables": false, "storage-driver": "vfs"}' >"$added/etc/docker/daemon.json"
 
 in_container() {
-    local image=levelhead-test/systemd:1
+    local image=levelhead-test/systemd:2
     docker image inspect $image >/dev/null 2>&1 ||
         tar -cC "$cache/root" . | docker import - $image >/dev/null
     docker create --name "$name" --tty --network none --cgroupns private --cap-add SYS_ADMIN \

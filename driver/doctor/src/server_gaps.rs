@@ -9,6 +9,7 @@ pub const SURVEY: &str = "echo; echo \"user=$(id -un)\"; echo \"uid=$(id -u)\"; 
     echo \"lowest_port=$(cat /proc/sys/net/ipv4/ip_unprivileged_port_start 2>/dev/null)\"; \
     [ -d /run/systemd/system ] && echo systemd=yes; \
     [ -e \"/var/lib/systemd/linger/$(id -un)\" ] && echo lingers=yes; \
+    [ -e \"/etc/systemd/system/user@$(id -u).service.d/wait-for-levelhead.conf\" ] && echo waits=yes; \
     PATH=$PATH:/usr/sbin command -v dockerd >/dev/null && echo engine=yes; \
     [ -w /var/run/docker.sock ] && echo socket=yes; \
     while [ $# -gt 0 ]; do \
@@ -30,6 +31,9 @@ const CHECKS: [(&str, &str); 7] = [
 const ENGINE: &str = "_engine";
 /// A user's own systemd needs these.
 const SESSIONS: &str = "libpam-systemd";
+const USER_BUS: &str = "dbus-user-session";
+/// It sorts after Ubuntu's `timeout.conf`, which allows five seconds.
+const DROP_IN: &str = "wait-for-levelhead.conf";
 const APT: &str =
     "DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1 apt-get -q -o DPkg::Lock::Timeout=300";
 
@@ -50,6 +54,7 @@ pub enum Gap {
     DockerAccess,
     LowPorts(u16),
     Lingering,
+    OrderlyStop,
 }
 
 impl fmt::Display for Gap {
@@ -59,6 +64,7 @@ impl fmt::Display for Gap {
             Self::Docker => f.write_str("Docker is not installed"),
             Self::DockerAccess => f.write_str("the login cannot use Docker"),
             Self::LowPorts(port) => write!(f, "the login may not listen on port {port}"),
+            Self::OrderlyStop => f.write_str("a reboot may not wait for the login's nodes to stop"),
             Self::Lingering => {
                 f.write_str("the login does not linger, which the driver needs to start at boot")
             }
@@ -79,9 +85,7 @@ impl Needs {
     pub fn arguments(&self) -> Vec<String> {
         let names = self.packages.iter().map(String::as_str);
         let mut all = Vec::new();
-        for name in
-            names.chain(self.docker.then_some(ENGINE)).chain(self.lingering.then_some(SESSIONS))
-        {
+        for name in names.chain(self.docker.then_some(ENGINE)).chain([SESSIONS, USER_BUS]) {
             let known = CHECKS.iter().find(|(package, _)| *package == name);
             all.push(name.to_owned());
             all.push(
@@ -111,6 +115,9 @@ impl Needs {
         }
         if self.lingering && !is_root && facts.has("systemd") && !facts.has("lingers") {
             gaps.push(Gap::Lingering);
+        }
+        if !is_root && facts.has("systemd") && !(facts.has("lingers") && facts.has("waits")) {
+            gaps.push(Gap::OrderlyStop);
         }
         let has_apt =
             facts.get("system").split(' ').any(|name| ["debian", "ubuntu"].contains(&name));
@@ -171,11 +178,18 @@ fn commands(gaps: &[Gap], facts: &Facts<'_>, is_root: bool) -> Vec<String> {
                 later.push(format!("mkdir -p /etc/sysctl.d; echo net.ipv4.ip_unprivileged_port_start={port} >/etc/sysctl.d/levelhead.conf"));
                 later.push(format!("echo {port} >/proc/sys/net/ipv4/ip_unprivileged_port_start"));
             }
-            Gap::Lingering => {
-                if facts.lacks(SESSIONS) {
-                    packages.extend([SESSIONS, "dbus"]);
+            // It always comes with the next gap.
+            Gap::Lingering => {}
+            Gap::OrderlyStop => {
+                let uid = shell_words::quote(facts.get("uid"));
+                if facts.lacks(SESSIONS) || facts.lacks(USER_BUS) {
+                    packages.extend([SESSIONS, "dbus", USER_BUS]);
                     later.push("systemctl start dbus".to_owned());
+                    // The login's systemd may be running already.
+                    later.push(format!("XDG_RUNTIME_DIR=/run/user/{uid} runuser -u {user} -- sh -c 'systemctl --user daemon-reload && systemctl --user start dbus.service' || true"));
                 }
+                let dir = format!("/etc/systemd/system/user@{uid}.service.d");
+                later.push(format!("mkdir -p {dir}; printf '[Unit]\\nAfter=docker.service network.target\\n[Service]\\nTimeoutStopSec=30min\\n' >{dir}/{DROP_IN}; systemctl daemon-reload"));
                 later.push(format!("loginctl enable-linger {user}"));
             }
         }
@@ -209,7 +223,13 @@ mod tests {
         let found = needs.findings(&format!("{bare}\nsystem=ubuntu debian"));
         assert_eq!(
             found.gaps,
-            [Gap::Packages(vec!["npm".to_owned()]), Gap::Docker, Gap::LowPorts(80), Gap::Lingering]
+            [
+                Gap::Packages(vec!["npm".to_owned()]),
+                Gap::Docker,
+                Gap::LowPorts(80),
+                Gap::Lingering,
+                Gap::OrderlyStop
+            ]
         );
         assert_eq!(found.commands.last().unwrap(), "loginctl enable-linger 'a b'");
         let other = needs.findings(&format!("{bare}\nsystem=fedora"));

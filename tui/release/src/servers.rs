@@ -144,7 +144,7 @@ pub fn check(servers: Vec<Server>, setup: &str) -> Result<(), Failure> {
         // The command itself reports a host that cannot be reached.
         let Ok(found) = found else { continue };
         // A login can often turn on lingering by itself, which `up` tries.
-        let blocks = found.gaps.iter().any(|gap| *gap != Gap::Lingering);
+        let blocks = found.gaps.iter().any(|gap| !matches!(gap, Gap::Lingering | Gap::OrderlyStop));
         matters |= blocks;
         is_certain |= blocks && server.is_described && !found.commands.is_empty();
         details.extend(found.gaps.iter().map(|gap| format!("{}: {gap}", server.name)));
