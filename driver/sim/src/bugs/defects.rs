@@ -98,6 +98,8 @@ defects! {
     ProblemsForgotten => "problems-reported-once",
     /// `up` does not adopt the nodes that a copy of the journal lacks.
     SurvivorsNotAdopted => "recovery-keeps-nodes",
+    /// A returning host does not get the list of expelled hosts.
+    ExpulsionUnheard => "returned-host-is-harmless",
     /// A driver does not know that it lacks code.
     MissingCodeIgnored => "stop-needs-code",
     /// A failed setup is reported as a success.

@@ -10,6 +10,7 @@ use super::{
     effects::created,
     registry::{CheckResult, unless},
 };
+use crate::world::data_tasks::stored_record;
 use crate::{
     scenario::event::Event,
     simulation::Simulation,
@@ -136,7 +137,12 @@ pub(crate) fn drained_host_empty(sim: &Simulation, event: &Event<'_>) -> CheckRe
 
 pub(crate) fn single_writer(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Applied { .. } = event else { return Ok(()) };
-    let leases = sim.resources.leases.values();
+    // Nobody can stop a forgotten host, or write to it, before it returns.
+    let is_lost = |host: &str| {
+        sim.resources.down.contains(host)
+            && stored_record(sim).expelled.of(host).is_some_and(|own| own.is_forgotten)
+    };
+    let leases = sim.resources.leases.values().filter(|lease| !lease.host().is_some_and(is_lost));
     let writers = leases.filter(|it| it.runs() && is_writer(sim, &it.slot.group)).count();
     sim.coverage.count_if(writers > 0);
     unless(writers > 1, || format!("the volume has {writers} writers"))

@@ -132,7 +132,8 @@ fn schedule(
     rng: &mut Rng,
 ) {
     let (every, time_limit) = (*rng.pick(&[10, 20]), rng.one_in(2).then(|| rng.between(3, 30)));
-    setup.schedule = Some(Schedule { every, replaces: rng.one_in(3), time_limit, waits: false });
+    setup.schedule =
+        Some(Schedule { every, replaces: rng.one_in(3), time_limit, ..Schedule::default() });
     for _ in 0..16 {
         let (at, firing) = (rng.below(LENGTH_MS), rng.below(LENGTH_MS / 20_000) * 20_000);
         let moment = *rng.pick(&[CrashPoint::BeforeCommit, CrashPoint::AfterCommit]);

@@ -17,6 +17,7 @@ use crate::world::{
     config::{CRON, RENTED},
     hosts::{HOSTS, OWN},
     training::TRAIN,
+    volume_moves::FIRST_HOST,
     work::BAD_SETUP,
 };
 
@@ -149,6 +150,9 @@ fn lost_server(plot: &mut Plot) {
 
 /// One host is lost, another is drained while the code is missing, and a node crashes without a driver.
 fn troubled_hosts(plot: &mut Plot) {
+    if plot.script.scenario.seed / 4 / PLOTS.len() as u64 % 2 == 1 {
+        return returning_server(plot);
+    }
     let web = plot.service(WEB, OWN);
     plot.add_group(Group { count: 2, ..web });
     plot.setup.host_nodes = Some(3);
@@ -161,6 +165,27 @@ fn troubled_hosts(plot: &mut Plot) {
     plot.wait(10..30).act(Action::CodeMissing(false));
     plot.wait(20..30).remove_driver_for(60);
     plot.wait(1..20).exit("web-0", 1);
+}
+
+/// The host of a database is lost while a schedule fires. It returns at any step of its replacement.
+fn returning_server(plot: &mut Plot) {
+    let db = plot.service(DB, OWN);
+    plot.add_group(Group { count: 1, surge: 0, ..db });
+    let web = plot.service(WEB, OWN);
+    plot.add_group(Group { count: 2, ..web });
+    plot.setup.host_nodes = Some(4);
+    plot.setup.writer = Some(DB.to_owned());
+    plot.setup.schedule = Some(Schedule { every: 30, on_hosts: true, ..Schedule::default() });
+    let lost = FIRST_HOST.to_owned();
+    plot.wait(10..60).act(Action::HostDown(lost.clone()));
+    plot.script
+        .actions
+        .push((plot.now + plot.rng.between(15_000, 100_000), Action::HostUp(lost.clone())));
+    plot.wait(15..25).command(Command::Forget(lost.clone()));
+    plot.wait(5..25).command(Command::RestoreOn(UNFIT.to_owned()));
+    plot.wait(5..25).exit("cron-0", 0);
+    plot.wait(80..90).command(Command::Uncordon(lost));
+    plot.wait(5..10).deploy(&[WEB], 1);
 }
 
 /// A site gets a good release during an outage, a broken one, and one while a gateway is cut off.

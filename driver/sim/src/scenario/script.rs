@@ -128,6 +128,9 @@ pub struct Schedule {
     pub time_limit: Option<u64>,
     /// True if it waits for the first group to complete, as for a migration.
     pub waits: bool,
+    /// True if it runs on the provider `own`.
+    #[serde(default)]
+    pub on_hosts: bool,
 }
 
 /// An operator action or a fault that needs a [`Setup`].
@@ -206,6 +209,9 @@ pub enum Command {
     Cordon(String),
     Drain(String),
     Uncordon(String),
+    Forget(String),
+    /// Continues the lost volume on this host, as after a restore.
+    RestoreOn(String),
     /// Moves a group to a provider.
     Migrate(String, String),
     /// Moves the volume of the writer to a host.

@@ -64,7 +64,7 @@ impl ConfigFile {
         let cron = setup.schedule.map(|schedule| Group {
             name: CRON.to_owned(),
             count: 1,
-            provider: "strict".to_owned(),
+            provider: if schedule.on_hosts { OWN } else { "strict" }.to_owned(),
             kind: GroupKind::Job,
             surge: 0,
             after: groups

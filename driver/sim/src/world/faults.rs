@@ -103,7 +103,7 @@ pub(crate) fn act(sim: &mut Simulation, action: &Action) {
             truth::cut_off(sim, host);
         }
         Action::Load(load) => sim.truth.loads.push((sim.wall(), *load)),
-        Action::HostUp(host) => drop(sim.resources.down.remove(host)),
+        Action::HostUp(host) => super::hosts::come_back(sim, host),
         Action::GatewayCutOff(host, length) => {
             sim.site.cut_off_until.insert(host.clone(), sim.now().saturating_add(*length));
         }

@@ -12,6 +12,8 @@ use reconciler_core::{
 };
 
 use super::work::Worker;
+use crate::simulation::Simulation;
+use crate::world::data_tasks::stored_record;
 use crate::{bugs::defects::Defect, simulation::SharedSim};
 
 /// The provider that has hosts.
@@ -78,5 +80,20 @@ impl Sites for SimHosts {
 
     fn locate(&self, attempt: AttemptId, site: &str) {
         locked(&self.located).insert(attempt.uuid, site.to_owned());
+    }
+}
+
+/// A host that returns hears the journal's list, and stops the nodes that it covers.
+pub(crate) fn come_back(sim: &mut Simulation, host: &str) {
+    sim.resources.down.remove(host);
+    let Some(expulsion) = stored_record(sim).expelled.of(host).cloned() else { return };
+    if sim.defect == Some(Defect::ExpulsionUnheard) {
+        return;
+    }
+    let covered = sim.resources.leases.iter().filter(|(_, lease)| {
+        lease.runs() && lease.host() == Some(host) && expulsion.covers(lease.attempt, lease.fence)
+    });
+    for id in covered.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+        sim.exit(&id, 143);
     }
 }

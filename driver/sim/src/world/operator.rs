@@ -246,16 +246,19 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
             hosts(HostAction::Drain, host)
         }
         Command::Cordon(host) | Command::Drain(host) => hosts(HostAction::Cordon, host),
+        Command::Forget(host) => hosts(HostAction::Forget, host),
         Command::Uncordon(host) => hosts(HostAction::Uncordon, host),
         Command::Migrate(group, to) => {
             Edit::Migrate { group: group.parse().ok()?, to: to.parse().ok()? }
         }
-        Command::MoveVolume(to) => Edit::MoveVolume(reconciler_core::volume_move::MoveRequest {
-            volume: "data".parse().ok()?,
-            to: to.clone(),
-            is_restored: false,
-            abandon_data: false,
-        }),
+        Command::MoveVolume(to) | Command::RestoreOn(to) => {
+            Edit::MoveVolume(reconciler_core::volume_move::MoveRequest {
+                volume: "data".parse().ok()?,
+                to: to.clone(),
+                is_restored: matches!(command, Command::RestoreOn(_)),
+                abandon_data: false,
+            })
+        }
         Command::Restore(to) => Edit::Restore { groups: Vec::new(), to: *to },
         Command::ClearExpiry => Edit::ClearExpiry { groups: Vec::new(), reset: true },
         Command::Run(job) => Edit::Run { groups: vec![job.parse().ok()?] },

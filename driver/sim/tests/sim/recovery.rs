@@ -50,3 +50,22 @@ fn a_drain_waits_for_missing_code() {
     ];
     assert_found("missing-code-ignored", site(steps));
 }
+
+#[test]
+fn a_forgotten_host_stops_its_nodes_when_it_returns() {
+    let steps = [
+        json!([20, {"host-down": "a"}]),
+        json!([50, {"command": {"forget": "a"}}]),
+        json!([80, {"host-up": "a"}]),
+    ];
+    assert_found("expulsion-unheard", site(steps.into()));
+}
+
+#[test]
+fn servers_are_lost_and_return_at_random_steps() {
+    for seed in (0..24).map(|turn| 37 + turn * 64) {
+        let outcome = play(&Script::generate(seed));
+        assert_eq!(outcome.broken, None, "seed {seed}:\n{}", outcome.trace);
+        assert!(outcome.trace.contains("Forget"), "{}", outcome.trace);
+    }
+}

@@ -3,13 +3,20 @@
 use reconciler_core::effect::CommandKind;
 
 use crate::invariants::registry::{CheckResult, Invariant, invariant, unless};
+use crate::world::data_tasks::stored_record;
 use crate::{
     scenario::event::Event,
     simulation::Simulation,
     world::{recovery::is_declared, resources::lease_id},
 };
 
-pub(crate) const INVARIANTS: [Invariant; 2] = [
+pub(crate) const INVARIANTS: [Invariant; 3] = [
+    invariant(
+        "returned-host-is-harmless",
+        "durability",
+        "a forgotten host that returns runs no node that was given up, and no wanted node is expelled",
+        returned_host_is_harmless,
+    ),
     invariant(
         "recovery-keeps-nodes",
         "durability",
@@ -63,4 +70,29 @@ fn has_node_to_replace(sim: &Simulation) -> bool {
         let is_drained = lease.host().is_some_and(|host| sim.truth.closed.get(host) == Some(&true));
         is_drained || !is_declared(lease, &row.shape)
     })
+}
+
+fn returned_host_is_harmless(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    if !matches!(event, Event::Written(_)) || sim.truth.outages.is_empty() {
+        return Ok(());
+    }
+    let record = stored_record(sim);
+    for lease in sim.resources.leases.values() {
+        let Some(host) = lease.host().filter(|host| !sim.resources.down.contains(*host)) else {
+            continue;
+        };
+        let Some(expulsion) = record.expelled.of(host) else { continue };
+        sim.coverage.count();
+        let mut attempts = sim.disk.records().flat_map(|record| record.attempts());
+        let known =
+            attempts.find(|node| node.attempt.uuid == lease.attempt && !node.is_destroyed());
+        unless(expulsion.is_forgotten && lease.runs() && known.is_none(), || {
+            format!("{} still runs on {host}", lease.slot)
+        })?;
+        let is_wanted = known.is_some_and(|node| node.deletion.is_none());
+        unless(is_wanted && expulsion.covers(lease.attempt, lease.fence), || {
+            format!("{} is wanted, and expelled", lease.slot)
+        })?;
+    }
+    Ok(())
 }
