@@ -28,6 +28,10 @@ install() {
         micromamba create -q -y -p "$tools/conda" -c conda-forge cosign
         ln -sf "$tools/conda/bin/cosign" bin/
     fi
+    if [ ! -x bin/weed ]; then
+        micromamba create -q -y -p "$tools/s3" -c conda-forge rclone seaweedfs
+        ln -sf "$tools"/s3/bin/{rclone,weed} bin/
+    fi
     if [ ! -x bin/actionlint ]; then
         micromamba create -q -y -p "$tools/actionlint" -c conda-forge --no-deps actionlint=1.7.12
         ln -sf "$tools/actionlint/bin/actionlint" bin/

@@ -127,7 +127,7 @@ pub(crate) enum Verb {
         #[arg(long, default_value_t = 100)]
         kills: u32,
     },
-    /// Destroy each of three servers in turn, and recover by the steps of the site tutorial
+    /// Lose each of three servers in turn, recover by the site tutorial, and let them return
     Drill,
     /// Deploy a site to an ARM guest under qemu beside an x86-64 host, with the driver on each; needs root
     Arm(crate::arm::Args),

@@ -9,7 +9,11 @@ use std::{
     time::Instant,
 };
 
-use super::{etcd_members, support::Checkout};
+use super::{
+    etcd_members,
+    ledger::{Ledger, Nodes, Return, Store},
+    support::Checkout,
+};
 use crate::{
     cli::guides::blocks,
     ssh::support::Rig,
@@ -135,7 +139,8 @@ impl Site {
             .replace("postgres", "dumps")
             .replace("web3.example.com", &Rig::address(lost))
             .replace("web1.example.com", &Rig::address(self.database));
-        let output = self.checkout.shell(&format!("{command} --yes 2>&1")).output().unwrap();
+        let yes = if number == 2 { "" } else { "--yes" };
+        let output = self.checkout.shell(&format!("{command} {yes} 2>&1")).output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout);
         println!("$ {command}\n{text}");
         assert!([0, 72].contains(&code(output.status)), "step {number}: {:?}", output.status);
@@ -235,4 +240,34 @@ fn a_site_loses_each_server() {
 #[test]
 fn a_site_with_etcd_loses_each_server() {
     drill(true);
+}
+
+/// Each server has the database when it is lost, and is powered on again at another step.
+fn returns(store: Store, nodes: Nodes) {
+    let mut site = Ledger::start(store, nodes).expect("the drill needs root and sshd");
+    for (lost, moment) in
+        [(1, Return::AfterRecovery), (2, Return::BeforeRestore), (3, Return::BeforeForget)]
+    {
+        site.lose_and_return(lost, moment);
+    }
+}
+
+#[test]
+fn servers_return() {
+    returns(Store::Sqlite, Nodes::Processes);
+}
+
+#[test]
+fn servers_with_containers_return() {
+    returns(Store::Sqlite, Nodes::Containers);
+}
+
+#[test]
+fn servers_with_etcd_return() {
+    returns(Store::Etcd, Nodes::Processes);
+}
+
+#[test]
+fn servers_with_etcd_and_containers_return() {
+    returns(Store::Etcd, Nodes::Containers);
 }

@@ -42,7 +42,7 @@ pub(super) fn replace_member(rig: &Rig, checkout: &Checkout, host: usize) {
     until_true("it has joined", || etcdctl(rig, checkout, host, "get probe").is_some());
 }
 
-fn start_member(rig: &Rig, checkout: &Checkout, host: usize, more_settings: &str) {
+pub(super) fn start_member(rig: &Rig, checkout: &Checkout, host: usize, more_settings: &str) {
     let dir = rig.home(host).join("etcd");
     fs::create_dir_all(&dir).unwrap();
     for name in ["etcd.crt", "etcd.key"] {

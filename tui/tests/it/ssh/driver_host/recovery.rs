@@ -90,6 +90,8 @@ fn return_after_a_recovery(stays_listed: bool) {
         bob.expect(0, "levelhead up --yes");
     }
 
+    // Without the list, as under a successor of an earlier release, only `up` ends the old driver.
+    rig.set_program("cat", "case $* in *expelled.json) exit 0; esac; exec /bin/cat \"$@\"");
     rig.reboot(1);
     ada.expect(0, "levelhead driver -d");
     let hosts = || {

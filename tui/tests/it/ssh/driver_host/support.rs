@@ -137,7 +137,7 @@ pub(super) fn lines(rig: &Rig, host: usize, name: &str) -> Vec<String> {
     text.lines().map(str::to_owned).collect()
 }
 
-/// For each of the first `count` hosts, the servers whose key it accepts.
+/// For each of the first `count` hosts, the servers whose key it accepts for a login.
 pub(super) fn accepted(rig: &Rig, count: usize) -> Vec<Vec<usize>> {
     let server_of = |line: &String| {
         let has_key = |server: &usize| {
@@ -146,7 +146,13 @@ pub(super) fn accepted(rig: &Rig, count: usize) -> Vec<Vec<usize>> {
         };
         (1..=count).find(has_key).unwrap_or(0)
     };
-    let of = |host| lines(rig, host, ".ssh/authorized_keys").iter().map(server_of).collect();
+    let of = |host| {
+        lines(rig, host, ".ssh/authorized_keys")
+            .iter()
+            .filter(|line| !line.starts_with("restrict,command=\"cat "))
+            .map(server_of)
+            .collect()
+    };
     (1..=count).map(of).collect()
 }
 
