@@ -201,6 +201,7 @@ echo started >>worker.starts
 while :; do sleep 50 & wait; done
 END
     cat >$dir/cluster.toml <<'END'
+run = "site"
 provider.own = { kind = "ssh", hosts = ["deploy@127.0.0.1"] }
 service.db = {}
 [group.db]

@@ -23,8 +23,9 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::{context::Context, retirement::Leftovers};
 
-/// How long a starting driver waits for a first answer, and then for the other hosts.
-const FIRST_ANSWER_MAX: Duration = Duration::from_secs(15);
+/// How long a starting driver waits for a first answer, and then for the other hosts. Commands wait
+/// 15 seconds for its socket.
+const FIRST_ANSWER_MAX: Duration = Duration::from_secs(10);
 const OTHERS_MAX: Duration = Duration::from_secs(2);
 const LIST_WAIT_MAX: Millis = Millis::from_secs(30);
 const PERIOD: Duration = Duration::from_secs(2);

@@ -3,13 +3,7 @@
 //! A caller names its host in the handshake. If that is expelled, the callee answers with [`EXPELLED`] and the
 //! list. The caller has its host carry that out, and confirms with [`ACCEPTED`] on a later connection.
 
-use std::{
-    collections::BTreeMap,
-    io,
-    process::{Command, Stdio},
-    sync::Mutex,
-    time::Duration,
-};
+use std::{collections::BTreeMap, io, process::Stdio, sync::Mutex, time::Duration};
 
 use executor_plugin::expelled::{TELL, UNCHECKED};
 use executor_proxy::parts::log;
@@ -19,6 +13,7 @@ use reconciler_model::{
     run_record::Expulsions,
 };
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
+use tokio::process::Command;
 
 use crate::peer::ACCEPTED;
 
@@ -77,7 +72,8 @@ async fn carry_out(run: Uuid, list: String) {
     let mut shell = Command::new("/bin/sh");
     // The working directory is `gateway/MACHINE` in Levelhead's.
     shell.args(["-c", TELL, "sh", "../..", &run.to_string(), &list]).stdin(Stdio::null());
-    let failure = match async { task::spawn_blocking(move || shell.output()).await? }.await {
+    // The script may end this gateway and wait for its exit, so no thread may wait for the script.
+    let failure = match shell.output().await {
         Err(error) => error.to_string(),
         Ok(output) if !output.status.success() => {
             String::from_utf8_lossy(&output.stderr).into_owned()

@@ -93,20 +93,15 @@ pub fn stranded_volumes<'a>(
     observed: &'a ClusterState,
     desired: &ClusterShape,
 ) -> Vec<(&'a ResourceRecord, &'a str)> {
-    let mut found = Vec::new();
-    for record in
-        observed.resources().filter(|record| record.deletion.is_some() && !record.is_gone())
-    {
-        if let Some(volume) = record.spec.as_volume()
-            && let Some(host) = &volume.site
-            && !desired
-                .placement()
-                .declares(&Location::new(volume.provider.clone(), Some(host.clone())))
-        {
-            found.push((record.as_ref(), host.as_str()));
-        }
-    }
-    found
+    let due = observed.resources().filter(|record| record.deletion.is_some() && !record.is_gone());
+    due.filter_map(|record| Some((record.as_ref(), removed_host(record, desired)?))).collect()
+}
+
+/// The host of a volume, if that has left the file.
+pub fn removed_host<'a>(record: &'a ResourceRecord, desired: &ClusterShape) -> Option<&'a str> {
+    let volume = record.spec.as_volume()?;
+    let location = Location::new(volume.provider.clone(), volume.site.clone());
+    volume.site.as_deref().filter(|_| !desired.placement().declares(&location))
 }
 
 /// The list with the nodes that were replaced on unreachable hosts, and without the hosts that are done.

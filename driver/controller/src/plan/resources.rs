@@ -10,6 +10,7 @@ use driver_protocol::{
 };
 use reconciler_core::{
     desired::{ClusterShape, ResourceSpec},
+    expulsion::removed_host,
     id::ResourceId,
     observed::ClusterState,
     plan::{
@@ -140,7 +141,7 @@ fn view(
                     "requested".to_owned()
                 }
             };
-            format!("{cause}; {}", deletion(change, record))
+            format!("{cause}; {}", deletion(change, record, target))
         }
         (ResourceChangeKind::Keep, _) if change.on_confirm.is_some() => {
             "its deletion is withdrawn".to_owned()
@@ -192,7 +193,7 @@ fn moved(id: &ResourceId, to: &str, is_restored: bool, target: &ClusterShape) ->
 }
 
 /// Says what happens to the data of a volume that is deleted.
-fn deletion(change: &ResourceChange, record: &ResourceRecord) -> String {
+fn deletion(change: &ResourceChange, record: &ResourceRecord, target: &ClusterShape) -> String {
     let action = if let Some(ResourceFact::Deletion(action)) = change.on_confirm {
         action
     } else {
@@ -201,6 +202,8 @@ fn deletion(change: &ResourceChange, record: &ResourceRecord) -> String {
     let place = record.location().map(|place| format!(" in {place}")).unwrap_or_default();
     if record.state == ResourceState::Lost {
         "its data is lost already".to_owned()
+    } else if let Some(host) = removed_host(record, target) {
+        format!("its data{place} is not deleted: it stays on {host}, which has left the file")
     } else if action == Some(ResourceAction::BackUpAndRemove) {
         format!("its data{place} is saved as a snapshot first")
     } else {

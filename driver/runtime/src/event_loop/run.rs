@@ -55,8 +55,10 @@ impl EventLoop {
         listen: Option<driver_api::Listen>,
     ) -> Result<Ended, DriveError> {
         let options = Arc::clone(&self.cx.work.options);
+        let fence = self.cx.controller.fence();
         if self.cx.controller.is_driving()
-            && let Some(list) = replaced::ask_at_start(&options, self.cx.controller.fence()).await
+            && !reconciler_core::expulsion::is_recovering(self.cx.controller.cluster(), fence)
+            && let Some(list) = replaced::ask_at_start(&options, fence).await
         {
             self.cx.journal.close().await;
             replaced::stand_down(&options, &list).await;

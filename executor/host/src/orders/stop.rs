@@ -100,12 +100,15 @@ async fn run(hello: &str) -> io::Result<()> {
     {
         tracing::debug!(why = %failure.message, "the fence stays");
     }
-    let routes = if expulsion.is_forgotten {
+    let routes = async {
+        if !expulsion.is_forgotten {
+            return Ok(());
+        }
         executor_gateway::remove_host(host.top()?, host.hello.run, &expulsion.host).await
-    } else {
-        Ok(())
     };
-    stop_where(&host, |node| expulsion.covers(node.attempt, node.fence)).await.and(routes)
+    let nodes = stop_where(&host, |node| expulsion.covers(node.attempt, node.fence));
+    let (routes, nodes) = tokio::join!(routes, nodes);
+    nodes.and(routes)
 }
 
 async fn stop_where(host: &Arc<Host>, is_due: impl Fn(&OwnedLease) -> bool) -> io::Result<()> {

@@ -79,10 +79,6 @@ impl Ledger {
     pub(super) fn start(store: Store, nodes: Nodes) -> Option<Self> {
         let rig = Rig::start(3)?;
         rig.use_same_home_path();
-        rig.set_program(
-            "crontab",
-            "if [ \"$1\" = -l ]; then cat ~/crontab; else cat > ~/crontab; fi",
-        );
         let checkout = Checkout::new(&rig, "ada");
         for (name, script) in [
             (

@@ -26,7 +26,10 @@ fn a_server_that_boots_again_takes_no_write_and_joins() {
 fn a_driver_that_was_cut_off_stands_down_and_its_wanted_nodes_stay() {
     let Some(rig) = Rig::start(2) else { return };
     let ada = Checkout::new(&rig, "ada");
-    let body = format!("{WEB}[group.kept]\n{}boot.command = 'sleep 600'\n", on(1));
+    let body = format!(
+        "{WEB}placement.replace_after = '10s'\n[group.kept]\n{}boot.command = 'sleep 600'\n",
+        on(1)
+    );
     ada.declare(&rig, Some(1), &body);
     ada.expect(0, "levelhead up --yes");
     let before = ada.nodes();
@@ -34,9 +37,8 @@ fn a_driver_that_was_cut_off_stands_down_and_its_wanted_nodes_stay() {
     ada.declare(&rig, Some(2), &body);
     ada.expect(0, "levelhead driver -d");
     until_true("it is missed", || ada.expect(0, "levelhead status").out.contains("is unreachable"));
-    ada.expect(72, &format!("levelhead host drain {} --yes", Rig::address(1)));
     let running = || ada.nodes().into_values().flatten().count();
-    assert_eq!(running(), 4);
+    until_true("its web node is replaced", || running() == 4);
     rig.reconnect(1);
     until_true("the old driver has stood down", || home(&rig, 1).join("state/moved.json").exists());
     assert_eq!((running(), &ada.nodes()["kept-0"]), (3, &before["kept-0"]));
@@ -154,15 +156,20 @@ fn the_manual_brings_a_site_back_from_s3_and_an_export() {
     let section = MANUAL.split_once("## If every server is lost").unwrap().1;
     ada.write(
         "../rclone.conf",
-        "[offsite]\ntype = s3\nprovider = SeaweedFS\nendpoint = http://10.77.0.1:8333\n",
+        "[offsite]\ntype = s3\nprovider = SeaweedFS\nendpoint = http://10.77.0.1:8333\n\
+         access_key_id = made-up\nsecret_access_key = made-up\n",
     );
     let rclone =
         format!("{} --config {}", tool("rclone").display(), ada.path("../rclone.conf").display());
     rig.set_program("rclone", &format!("exec {rclone} \"$@\""));
+    let keys = "AWS_ACCESS_KEY_ID=made-up AWS_SECRET_ACCESS_KEY=made-up";
     let server = "server -s3 -ip=10.77.0.1 -dir=. -master.volumeSizeLimitMB=8 -volume.max=50";
     ada.expect(
         0,
-        &format!("mkdir ../s3; cd ../s3; setsid -f {} {server} >log 2>&1", tool("weed").display()),
+        &format!(
+            "mkdir ../s3; cd ../s3; {keys} setsid -f {} {server} >log 2>&1",
+            tool("weed").display()
+        ),
     );
     let file = |host| {
         format!(

@@ -216,17 +216,23 @@ impl Rig {
         self.start_sshd(host);
         let table = fs::read_to_string(self.home(host).join("crontab")).unwrap_or_default();
         for line in table.lines().filter_map(|line| line.strip_prefix("@reboot ")) {
-            let status = self.as_login(host, "true").args(["sh", "-c", line]).status().unwrap();
-            assert!(status.success(), "{line}");
+            let line = line.replace(">/dev/null", ">boot.log");
+            let status = self.as_login(host, "true").args(["sh", "-c", &line]).status().unwrap();
+            assert!(
+                status.success(),
+                "{line}: {:?}",
+                fs::read_to_string(self.home(host).join("boot.log"))
+            );
         }
     }
 
     /// Runs its arguments on a host as the owner of the home, without SSH. Before that, root runs
     /// `prepare` in a mount namespace of its own.
     pub(crate) fn as_login(&self, host: usize, prepare: &str) -> Command {
-        let (dir, home) = (self.dir().display(), self.home(host));
+        let (dir, home) = (self.dir().display(), self.home_of_logins(host));
         let script = format!(
             "[ ! -e {dir}/passwd{host} ] || mount --bind {dir}/passwd{host} /etc/passwd; {prepare}
+             [ {home} = {dir}/home{host} ] || mount --bind {dir}/home{host} {home}
              cd {home}; u=$(stat -c %u .)
              exec setpriv --reuid $u --regid $u --clear-groups env -i HOME=$PWD PATH={PATH} \"$@\"",
             home = home.display()
