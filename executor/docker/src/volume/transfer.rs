@@ -5,7 +5,7 @@
 
 use std::{
     io::{self, BufWriter, Cursor, Read, Write},
-    path::Path,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
@@ -239,6 +239,26 @@ impl<'a> Transfer<'a> {
                 }
                 (false, None) => Err(io::Error::other("the engine did not empty the volume")),
             };
+        self.download(&mut check, &mut Losses::default())
+    }
+
+    /// Deletes files. The engine does that to make room for a link, and then fails to find the link's target.
+    pub(crate) fn delete(&self, files: &[PathBuf]) -> io::Result<()> {
+        let mut failure = None;
+        for file in files {
+            let link = Item::new(file.clone(), Kind::HardLink(file.clone()));
+            failure = self.upload(&|sink| sink(&link, &mut io::empty())).err();
+        }
+        let Some(why) = failure else { return Ok(()) };
+        let mut check = |item: &Item, _: &mut dyn Read| {
+            if files.contains(&item.path) {
+                return Err(io::Error::other(format!(
+                    "cannot delete {}: {why}",
+                    item.path.display()
+                )));
+            }
+            Ok(())
+        };
         self.download(&mut check, &mut Losses::default())
     }
 

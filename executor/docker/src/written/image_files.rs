@@ -1,8 +1,8 @@
 //! `files_from`: keeps the files that an image has at a volume's path current. All of it blocks.
 //!
 //! The engine copies them only into an empty volume, so a web server beside the application would serve
-//! those of the first release for ever. A file is replaced only if it is exactly what some image had. Any
-//! other may be data. Nothing is deleted, so old pages keep their assets.
+//! those of the first release for ever. A file is replaced or deleted only if it is exactly what some image
+//! had. Any other may be data.
 
 use std::{
     collections::BTreeSet,
@@ -35,6 +35,13 @@ use crate::{
 /// The directory with the [`Record`] of each volume.
 const RECORDS: &str = "image-files";
 
+/// The endings of code, settings and pages, which do harm once their release is gone. Other files stay,
+/// because old pages or rows of a database may name them.
+const CODE: [&str; 15] = [
+    "cgi", "conf", "htaccess", "htm", "html", "inc", "ini", "php", "phtml", "py", "rb", "twig",
+    "xml", "yaml", "yml",
+];
+
 #[derive(Default, Serialize, Deserialize)]
 struct Record {
     /// The image that was copied last, and its files.
@@ -65,15 +72,22 @@ impl Record {
         // A database may have its newest rows in a file beside it.
         let beside = volume.keys().filter(|path| WrittenFiles::database_of(path) != *path);
         let databases: BTreeSet<_> = beside.map(|path| WrittenFiles::database_of(path)).collect();
-        let mut paths = BTreeSet::new();
+        let mut paths = BTreeSet::<PathBuf>::new();
         for (path, entry) in image {
             let is_free = volume.get(path).is_none_or(|present| {
+                let mut below =
+                    volume.range(path.clone()..).take_while(|(inner, _)| inner.starts_with(path));
                 present != entry
-                    && present.kind != Kind::Directory
-                    && (self.known.contains(&present.version(path))
-                        || self.unfinished.contains(path))
+                    && below.all(|(inner, found)| {
+                        self.known.contains(&found.version(inner))
+                            || self.unfinished.contains(inner)
+                    })
             });
-            let mut folders = path.ancestors().skip(1).filter_map(|folder| volume.get(folder));
+            let mut folders = path
+                .ancestors()
+                .skip(1)
+                .filter(|folder| !paths.contains(*folder))
+                .filter_map(|folder| volume.get(folder));
             if is_free
                 && folders.all(|folder| folder.kind == Kind::Directory)
                 && WrittenFiles::database_of(path) == path
@@ -83,6 +97,19 @@ impl Record {
             }
         }
         paths
+    }
+
+    /// The code in `volume` that came from an image, and that the one with `paths` lacks.
+    fn outdated(&self, paths: &BTreeSet<PathBuf>, volume: &Content) -> Vec<PathBuf> {
+        let outdated = volume.iter().filter(|(path, entry)| {
+            entry.kind != Kind::Directory
+                && !paths.contains(*path)
+                && path.to_string_lossy().rsplit_once('.').is_some_and(|(_, ending)| CODE.contains(&ending))
+                && self.known.contains(&entry.version(path))
+                // Its folder may have become a link.
+                && !path.ancestors().any(|folder| self.unfinished.contains(folder))
+        });
+        outdated.map(|(path, _)| path.clone()).collect()
     }
 }
 
@@ -125,10 +152,13 @@ pub(crate) fn refresh(
     let source = Transfer::of_image(engine, volume, &image)?;
     let mut changed = content_of(&|sink| source.download_folder(path, sink))?;
     let current = versions_of(&changed);
+    let paths = changed.keys().cloned().collect();
     // A file that the application has deleted returns only when the image changes it.
     changed.retain(|path, entry| !record.current.contains(&entry.version(path)));
     record.known.extend(current.iter().cloned());
-    if changed.values().any(|entry| entry.kind != Kind::Directory) {
+    if changed.values().any(|entry| entry.kind != Kind::Directory)
+        || !record.current.is_subset(&current)
+    {
         let target = Transfer::of(engine, volume, Purpose::Refresh, engine_name(part))?;
         let present = content_of(&|sink| target.download(sink, &mut Losses::default()))?;
         let unfinished = record.copyable(&changed, &present);
@@ -139,6 +169,7 @@ pub(crate) fn refresh(
                 if record.unfinished.contains(&item.path) { sink(item, data) } else { Ok(()) }
             })
         })?;
+        target.delete(&record.outdated(&paths, &present))?;
     }
     Record { image, current, known: record.known, unfinished: BTreeSet::new() }.write(&file)
 }

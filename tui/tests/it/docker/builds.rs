@@ -272,7 +272,9 @@ fn a_shared_volume_and_a_caller_follow_the_release() {
         put(
             world,
             "app/Dockerfile",
-            &(base + "COPY version /static/style\nCOPY version /static/logo\n"),
+            &format!(
+                "{base}COPY version /static/style\nCOPY version /static/logo\nCOPY version /static/{version}.php\n"
+            ),
         );
         world.run(&["up", "--yes"])
     };
@@ -280,10 +282,14 @@ fn a_shared_volume_and_a_caller_follow_the_release() {
     let first = deploy("1");
     assert_eq!(first.code, 0, "{first:?}");
     in_front("echo -n uploaded > /static/logo");
-    for (version, is_good) in [("2", true), ("crash", false), ("bad", false)] {
+    for (version, live) in [("2", "2"), ("crash", "2"), ("bad", "2"), ("3", "3")] {
         let result = deploy(version);
-        assert_eq!(result.code == 0, is_good, "{result:?}");
-        assert_eq!(in_front("cat /static/style /static/logo"), "2uploaded", "{result:?}");
+        assert_eq!(result.code == 0, version == live, "{result:?}");
+        assert_eq!(
+            in_front("cat /static/style /static/logo /static/*.php"),
+            format!("{live}uploaded{live}"),
+            "{result:?}"
+        );
     }
     world.expect(0, &["down", "--volumes", "--yes"]);
 }
