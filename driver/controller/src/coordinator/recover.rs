@@ -50,7 +50,7 @@ impl Controller {
             let nodes = self.cluster.group(&cause).into_iter().flat_map(|seen| seen.records());
             let text =
                 nodes.filter_map(|node| node.hold.as_ref()).map(|hold| hold.text.clone()).next();
-            failed.push((cause, text.unwrap_or_default()));
+            failed.push((cause, text.unwrap_or_else(|| Redacted::new("it did not become ready"))));
         }
     }
 

@@ -52,7 +52,7 @@ pub fn failed_release<'a>(observed: &ClusterState, live: &'a ClusterShape) -> Op
     let mut changed = open_groups(observed, live);
     if !changed.is_empty()
         && let Some(caller) =
-            last.callers.iter().find(|name| of_caller(observed, live, name) == Outcome::Held)
+            last.callers.iter().find(|name| of_caller(observed, live, last, name) == Outcome::Held)
     {
         return Some(caller);
     }

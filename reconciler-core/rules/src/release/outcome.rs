@@ -113,11 +113,11 @@ impl<'a> Progress<'a> {
             let open = self.live.origin().releases.list.last().filter(|last| {
                 last.groups.contains_key(name) && self.observed.result_of(last).is_none()
             });
-            let callers = open.into_iter().flat_map(|release| &release.callers);
-            callers
-                .map(|caller| of_caller(self.observed, self.live, caller))
-                .max()
-                .unwrap_or(Outcome::Deployed)
+            let callers = open.into_iter().flat_map(|release| {
+                let names = release.callers.iter().chain(&release.unready_callers);
+                names.map(|caller| of_caller(self.observed, self.live, release, caller))
+            });
+            callers.max().unwrap_or(Outcome::Deployed)
         } else if state.hold().is_some() || state.stuck(revision) > 0 {
             Outcome::Held
         } else if update.is_some_and(|update| update.paused) {
@@ -130,17 +130,23 @@ impl<'a> Progress<'a> {
 
 /// How far the restart of a release's caller has come. A web server's probe may be the only check of the
 /// application behind it, as with PHP-FPM.
-pub(super) fn of_caller(observed: &ClusterState, live: &ClusterShape, name: &GroupId) -> Outcome {
+pub(super) fn of_caller(
+    observed: &ClusterState,
+    live: &ClusterShape,
+    release: &Release,
+    name: &GroupId,
+) -> Outcome {
     let (Some(group), Some(seen)) = (live.group(name), observed.group(name)) else {
         return Outcome::Deployed;
     };
+    let has_failed_since = seen.records().any(|node| node.backoff.not_before > Some(release.at));
     if group.count_on() == 0 {
         Outcome::Deployed
     } else if seen.is_behind(&group.power) {
         Outcome::InProgress
     } else if seen.ready() > 0 || seen.completed() > 0 {
         Outcome::Deployed
-    } else if seen.failing() > 0 || seen.held() > 0 {
+    } else if has_failed_since || seen.held() > 0 {
         Outcome::Held
     } else {
         Outcome::InProgress

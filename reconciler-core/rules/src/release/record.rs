@@ -69,6 +69,7 @@ impl Deploy<'_> {
             refresh: self.refresh,
             reshapes: self.reshapes,
             callers: Vec::new(),
+            unready_callers: Vec::new(),
             end: None,
         }
     }
@@ -143,7 +144,11 @@ pub fn after_deploy(
         let is_ready = |name: &GroupId| {
             observed.group(name).is_some_and(|seen| seen.ready() > seen.completed())
         };
-        release.callers = new.stale_callers(old).into_keys().filter(is_ready).collect();
+        (release.callers, release.unready_callers) =
+            new.stale_callers(old).into_keys().partition(is_ready);
+        release
+            .unready_callers
+            .retain(|name| new.services().any(|(_, service)| service.group == *name));
     }
     if deploy.kind == Kind::Rollback {
         end_skipped_steps(&mut releases, &release);

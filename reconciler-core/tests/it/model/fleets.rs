@@ -86,6 +86,7 @@ fn rolled_back(shape: &ClusterShape) -> ClusterShape {
         refresh: None,
         reshapes: false,
         callers: Vec::new(),
+        unready_callers: Vec::new(),
         end: None,
         number: 1,
         at: at(0),

@@ -296,6 +296,9 @@ pub struct Release {
     /// The groups that were ready, and are restarted to find its new nodes. It needs them ready again.
     #[serde(default, skip_serializing_if = "is_default")]
     pub callers: Vec<GroupId>,
+    /// Those behind a service that were not ready. It needs them too, but they cannot roll it back.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub unready_callers: Vec<GroupId>,
     /// Set once the whole shape from before it was restored.
     #[serde(default, skip_serializing_if = "is_default")]
     pub end: Option<End>,
