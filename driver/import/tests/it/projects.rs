@@ -38,7 +38,7 @@ networks: {back: {internal: true}}";
     assert_site(&with("proxy_pass http://shop:7000;"), &guarded, &["nginx", "adminer", ":5432"]);
     assert_site(
         &with("fastcgi_pass shop:9000;"),
-        &["[service.web]\ndomains", "http = 80 ", "files = [\"site.conf\"]"],
+        &["[service.web]\ndomains", "http = 80 ", "files = [\"site.conf\"]", "shop = \"started\""],
         &[],
     );
     let tools =

@@ -1,6 +1,6 @@
 //! Chooses the service and the port that get the domain, and leaves out the proxies before them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::roles::{self, Reader, Role};
 use crate::{
@@ -27,6 +27,7 @@ pub(super) fn choose(
 ) -> Result<Option<Front>> {
     let file = root.origin.path.display().to_string();
     let routes = remove_proxies(root, reader, choices, facts);
+    add_dependencies(root, reader);
     let services = root.children_of("services");
     let mut ranked: Vec<_> = services
         .iter()
@@ -69,6 +70,42 @@ pub(super) fn choose(
         }
     }
     Ok(Some(Front { behind: behind(service, services, reader), service: name, port }))
+}
+
+/// A web server resolves the names in its settings once, so it has to start again after those services.
+fn add_dependencies(root: &mut Node, reader: Reader<'_>) {
+    let services = root.children_of("services").to_vec();
+    for server in services.iter().filter(|service| reader.role(service) == Role::WebServer) {
+        let targets = targets_in(&settings_of(server, reader), server, &services, reader);
+        for target in services.iter().filter(|service| targets.contains_key(&service.key)) {
+            let is_listed =
+                server.children_of("depends_on").iter().any(|entry| entry.key == target.key);
+            if !is_listed
+                && target.peek("profiles").is_none()
+                && !depends_on(root, &target.key, &server.key)
+            {
+                root.put_text(
+                    &["services", &server.key, "depends_on", &target.key, "condition"],
+                    "service_started",
+                );
+            }
+        }
+    }
+}
+
+/// True if `service` waits for `other`, also through further services.
+fn depends_on(root: &Node, service: &str, other: &str) -> bool {
+    let services = root.children_of("services");
+    let mut reached = BTreeSet::from([service]);
+    for _ in services {
+        for known in services {
+            if reached.contains(known.key.as_str()) {
+                reached
+                    .extend(known.children_of("depends_on").iter().map(|entry| entry.key.as_str()));
+            }
+        }
+    }
+    reached.contains(other)
 }
 
 /// The project's own services to which the web server `front` speaks HTTP, with their ports.
