@@ -9,6 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use executor_os::identity::boot_id;
 use executor_util::atomic_file::{self, if_found};
 use executor_volume::create_private_dir;
 use reconciler_model::{
@@ -23,6 +24,8 @@ const RESTARTS: &str = "restarts";
 const STOP: &str = "stop";
 /// Exists once the host has stopped the workload by itself.
 const INTERRUPTED: &str = "interrupted";
+/// Has the ID of the boot in which the keeper saw the workload run, until it sees the exit.
+const WATCHED: &str = "watched";
 
 /// How the host stops a workload without a driver.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -80,13 +83,14 @@ impl OrderFiles {
     /// Forgets the keeper's workload, before the driver starts one of its own.
     pub(crate) fn note_driver_start(&self, lease: &LeaseId) -> io::Result<()> {
         if_found(fs::remove_file(self.path(lease, INTERRUPTED)))?;
+        self.note_exit(lease)?;
         let Restarts { count, workload: Some(_) } = self.read(lease) else { return Ok(()) };
         self.write(lease, &Restarts { count, workload: None })
     }
 
     /// Deletes the records of a lease that is destroyed.
     pub(crate) fn forget(&self, lease: &LeaseId) {
-        for extension in [RESTARTS, STOP, INTERRUPTED] {
+        for extension in [RESTARTS, STOP, INTERRUPTED, WATCHED] {
             if let Err(error) = if_found(fs::remove_file(self.path(lease, extension))) {
                 tracing::warn!(%error, %lease, "cannot delete the record `{extension}`");
             }
@@ -126,9 +130,27 @@ impl OrderFiles {
         }
     }
 
+    pub(super) fn note_running(&self, lease: &LeaseId) -> io::Result<()> {
+        atomic_file::replace_unsynced(
+            &self.path(lease, WATCHED),
+            boot_id().map_err(io::Error::other)?.as_bytes(),
+        )
+    }
+
+    pub(super) fn note_exit(&self, lease: &LeaseId) -> io::Result<()> {
+        if_found(fs::remove_file(self.path(lease, WATCHED))).map(drop)
+    }
+
+    fn ran_until_reboot(&self, lease: &LeaseId) -> bool {
+        fs::read_to_string(self.path(lease, WATCHED))
+            .is_ok_and(|seen| boot_id().is_ok_and(|boot| boot != seen))
+    }
+
     /// A workload that exits with 0 because the host has stopped it has not completed.
     pub(crate) fn correct(&self, lease: &LeaseId, status: &mut ExitStatus) {
-        if *status == ExitStatus::Code(0) && self.path(lease, INTERRUPTED).exists() {
+        if *status == ExitStatus::Code(0)
+            && (self.path(lease, INTERRUPTED).exists() || self.ran_until_reboot(lease))
+        {
             *status = ExitStatus::Signal(rustix::process::Signal::TERM.as_raw());
         }
     }
@@ -167,5 +189,28 @@ impl OrderFiles {
 
     fn path(&self, lease: &LeaseId, extension: &str) -> PathBuf {
         self.dir.join(format!("{lease}.{extension}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_workload_that_ran_until_a_reboot_has_not_completed() {
+        let dir = tempfile::tempdir().unwrap();
+        let (files, lease) = (OrderFiles::new(dir.path()), LeaseId::new("worker"));
+        let is_completed = || {
+            let mut status = ExitStatus::Code(0);
+            files.correct(&lease, &mut status);
+            status == ExitStatus::Code(0)
+        };
+        files.arm(&lease).unwrap();
+        files.note_running(&lease).unwrap();
+        assert!(is_completed());
+        fs::write(files.path(&lease, WATCHED), "an earlier boot").unwrap();
+        assert!(!is_completed());
+        files.note_driver_start(&lease).unwrap();
+        assert!(is_completed());
     }
 }

@@ -9,7 +9,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use executor_plugin::{EffectContext, StartRequest};
+use executor_plugin::{BoxFuture, EffectContext, Exit, StartRequest};
 use executor_proxy::{
     daemon::server::{self, Control, Event, SocketFile, read_request},
     parts::log,
@@ -156,6 +156,9 @@ impl Keeper {
             self.host.receive(supplies);
             let order = Arc::new(order);
             restarts.spawn_boxed(Arc::clone(self).keep(Arc::downgrade(&order)));
+            if order.may_complete && order.request.spec.shape.image.is_some() {
+                restarts.spawn_boxed(Arc::clone(self).watch(Arc::downgrade(&order)));
+            }
             kept.push(order);
         }
         *locked(&self.orders) = kept;
@@ -203,6 +206,41 @@ impl Keeper {
                 streak.note_start(self.now());
             }
         }
+    }
+
+    /// Watches a container, so that its stop by the engine or by a reboot does not count as its completion.
+    async fn watch(self: Arc<Self>, order: Weak<Order>) {
+        while let Some(current) = order.upgrade() {
+            let lease = current.lease.id.clone();
+            let exit = self.next_exit(&current).await;
+            drop(current);
+            if let Some(mut exit) = exit {
+                let noted = self.host.orders.note_running(&lease);
+                while timeout(PERIOD, &mut exit).await.is_err() {
+                    if order.strong_count() == 0 {
+                        return;
+                    }
+                }
+                if let Err(error) = self.host.orders.note_exit(&lease).and(noted) {
+                    log(format_args!("cannot record the exit of {lease}: {error}"));
+                }
+            }
+            sleep(PERIOD).await;
+        }
+    }
+
+    /// `None` unless the workload runs.
+    async fn next_exit(&self, order: &Order) -> Option<BoxFuture<'static, Exit>> {
+        let request = &order.request;
+        let mut lease = order.lease.clone();
+        let provider = self.host.unstamp(&mut lease).and_then(|runner| runner.provider()).ok()?;
+        let found =
+            provider.inspect(request.run, &request.slot, request.attempt, Some(&lease)).await;
+        let Inspection::Present { workload: WorkloadState::Running { workload }, .. } = found
+        else {
+            return None;
+        };
+        provider.watch(&lease, &workload)
     }
 
     fn may_restart(&self, order: &Order) -> bool {
