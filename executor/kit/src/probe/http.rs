@@ -45,31 +45,51 @@ impl Probe<'_> {
     pub(super) async fn run(&self, path: &str) -> ProbeAnswer {
         let what = |path: &str| format!("GET {}://{}{path}", self.scheme(), self.target);
         let mut path = path.to_owned();
+        let mut is_accepted = false;
         for _ in 0..=REDIRECTS_MAX {
             let head = match self.get(&path).await {
                 Ok(head) => head,
                 Err(error) => return answer_for_error(&what(&path), &error),
             };
             let status = head.status.as_u16();
-            if self.options.accepts(status) {
-                return ProbeAnswer::Passed;
-            }
             let location = head.headers.get(header::LOCATION).and_then(|to| to.to_str().ok());
-            let Some(to) = location.filter(|_| matches!(status, 301..=303 | 307 | 308)) else {
-                return failed(&format!("{}: status {status}", what(&path)));
-            };
+            let location = location.filter(|_| matches!(status, 301..=303 | 307 | 308));
             let same =
                 |scheme: Option<&str>, host: &str, port| self.is_same_server(scheme, host, port);
-            let Some(next) = redirect::resolve(&path, to, same) else {
+            let next = location.and_then(|to| redirect::resolve(&path, to, same));
+            is_accepted = self.options.accepts(status);
+            if let Some(next) = next.filter(|_| !is_accepted || self.seeks_server_errors()) {
+                path = next;
+            } else if is_accepted {
+                break;
+            } else if location.is_some() {
                 return failed(&format!(
                     "{}: redirect {status} points to another server; to accept it, set statuses \
                      = [\"200-399\"]",
                     what(&path)
                 ));
-            };
-            path = next;
+            } else {
+                return failed(&format!("{}: status {status}", what(&path)));
+            }
+        }
+        if is_accepted {
+            return ProbeAnswer::Passed;
         }
         failed(&format!("{}: redirected more than {REDIRECTS_MAX} times", what(&path)))
+    }
+
+    /// True if only a server's error fails it. A redirect to a login page must not hide one.
+    fn seeks_server_errors(&self) -> bool {
+        self.options.statuses == [(200, 499)]
+    }
+
+    /// True for the scheme that is used, and for the one that the request claims to come from.
+    fn is_own_scheme(&self, scheme: &str) -> bool {
+        let mut headers = self.options.headers.iter();
+        scheme.eq_ignore_ascii_case(self.scheme())
+            || headers.any(|(name, value)| {
+                name.eq_ignore_ascii_case("x-forwarded-proto") && value == scheme
+            })
     }
 
     const fn scheme(&self) -> &'static str {
@@ -90,7 +110,7 @@ impl Probe<'_> {
             .host_header()
             .is_some_and(|sent| is_host(sent.host()) && (same_port || sent.port_u16() == port));
         let by_address = self.target.is_named(host) || self.virtual_host.is_some_and(is_host);
-        scheme.is_none_or(|scheme| scheme.eq_ignore_ascii_case(self.scheme()))
+        scheme.is_none_or(|scheme| self.is_own_scheme(scheme))
             && (by_header || (by_address && same_port))
     }
 
