@@ -97,7 +97,7 @@ async fn until_answered(peer: Peer) -> Expulsions {
                 return Expulsions::default();
             }
             Err(error) => {
-                tracing::debug!(%error, "cannot ask a host whether this driver was replaced")
+                tracing::debug!(%error, "cannot ask a host whether this driver was replaced");
             }
         }
         sleep(PERIOD).await;

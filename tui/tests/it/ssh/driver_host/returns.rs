@@ -26,10 +26,8 @@ fn a_server_that_boots_again_takes_no_write_and_joins() {
 fn a_driver_that_was_cut_off_stands_down_and_its_wanted_nodes_stay() {
     let Some(rig) = Rig::start(2) else { return };
     let ada = Checkout::new(&rig, "ada");
-    let body = format!(
-        "{WEB}placement.replace_after = '10s'\n[group.kept]\n{}boot.command = 'sleep 600'\n",
-        on(1)
-    );
+    let body =
+        format!("replace_after = '10s'\n{WEB}[group.kept]\n{}boot.command = 'sleep 600'\n", on(1));
     ada.declare(&rig, Some(1), &body);
     ada.expect(0, "levelhead up --yes");
     let before = ada.nodes();
