@@ -17,7 +17,7 @@ use reconciler_core::{
     desired::{ClusterShape, HttpRoute, ServiceSpec, Tls},
     id::{GroupId, ResourceId, ResourceName, Uuid},
     observed::NodeRecord,
-    reconcile::{awaits_assets, judging, serving_without_ssh},
+    reconcile::{awaits_assets, judging, only_with_assets, serving_without_ssh},
     time::Millis,
     tree::CollectTree as _,
 };
@@ -230,6 +230,7 @@ impl<'a> Layout<'a> {
             judging: judging(observed, desired, group),
             front_page: self.front_page(name, spec, http),
             awaits_assets: awaits_assets(observed, desired, group, http),
+            only_with_assets: only_with_assets(observed, desired, group),
             stream_drain_ms: Some(spec.drain.get()),
             ..Lineup::default()
         };

@@ -83,6 +83,8 @@ pub struct Lineup {
     pub front_page: Option<FrontRequest>,
     /// True while visitors stay on the old nodes, because another service lacks the new assets.
     pub awaits_assets: bool,
+    /// The revision that gets all visitors during a rollback.
+    pub only_with_assets: Option<RevisionDigest>,
     /// By attempt.
     pub revisions: BTreeMap<Uuid, RevisionDigest>,
     /// The attempts that have left the table to be stopped.

@@ -63,6 +63,10 @@ impl State {
     }
 
     fn withheld(&self) -> Vec<Uuid> {
+        if let Some(kept) = self.lineup.only_with_assets {
+            let others = self.lineup.revisions.iter().filter(|(_, revision)| **revision != kept);
+            return others.map(|(attempt, _)| *attempt).collect();
+        }
         let awaits_front = self.lineup.front_page.is_some() && self.pages.front().is_awaited();
         if !self.lineup.awaits_assets && !awaits_front {
             return Vec::new();
@@ -168,7 +172,7 @@ impl Revisions {
     /// When a node that an update replaces last answered.
     pub(crate) fn last_old_answer(&self) -> Option<Instant> {
         let state = locked(&self.0);
-        let target = state.target()?;
+        let target = state.lineup.only_with_assets.or(state.target())?;
         state
             .answered_at
             .iter()

@@ -37,7 +37,7 @@ pub use rollout::progress::next_update_change;
 pub use rollout::{
     errors::{ErrorComparison, judging},
     evidence::ErrorVerdict,
-    neighbours::awaits_assets,
+    neighbours::{awaits_assets, only_with_assets},
     probation,
 };
 pub use shutdown::Shutdown;

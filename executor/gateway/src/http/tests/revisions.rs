@@ -63,6 +63,18 @@ async fn asset_is_found_on_the_other_revision_until_its_last_node_has_stopped() 
 }
 
 #[tokio::test]
+async fn a_rejected_revision_serves_no_page_whose_assets_may_be_gone() {
+    let (old, new) = (Node::start(1).await, Node::start(2).await);
+    let mut entry = updating(&[&old, &new], &[]);
+    let lineup = entry.lineups.get_mut("web").unwrap();
+    (lineup.update, lineup.only_with_assets) = (None, Some(revision(1)));
+    let site = Site::start(&entry).await;
+    for _ in 0..20 {
+        assert_eq!(site.ask(get("a.test/")).await.header("x-node"), "web-1");
+    }
+}
+
+#[tokio::test]
 async fn only_node_still_gives_assets_but_no_pages_while_it_is_replaced() {
     let old = Node::start(1).await;
     let mut site = Site::start(&updating(&[&old], &[])).await;

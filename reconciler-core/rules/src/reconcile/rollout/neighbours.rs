@@ -10,7 +10,7 @@ use reconciler_model::routing::serving;
 use super::errors::Judgement;
 use crate::{
     desired::{ClusterShape, HttpRoute, RunNodeGroupSpec},
-    id::GroupId,
+    id::{GroupId, RevisionDigest},
     observed::{ClusterState, Freeze},
     time::{Millis, Timestamp},
 };
@@ -154,4 +154,19 @@ pub fn awaits_assets(
         theirs.path.len() > route.path.len()
             && serving(observed, &other.group).all(|(node, _)| node.revision != other.revision)
     })
+}
+
+/// The revision that gets all visitors of `group` during its rollback, because the assets of the other may be
+/// gone. It needs half of the nodes for that.
+pub fn only_with_assets(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    group: &GroupId,
+) -> Option<RevisionDigest> {
+    let target = observed.rollout(group).filter(|rollout| rollout.reverts)?.target;
+    let nodes = serving(observed, group).filter(|(node, _)| node.revision == target).count();
+    let has_assets_elsewhere =
+        desired.services().any(|(_, service)| has_assets_of(desired, &service.group, group));
+    (has_assets_elsewhere && nodes.saturating_mul(2) >= desired.group(group)?.count_on() as usize)
+        .then_some(target)
 }

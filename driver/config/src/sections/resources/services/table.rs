@@ -58,14 +58,16 @@ pub(crate) fn read<'d>(
     }
     for group in &*groups {
         check_max_errors(group, &services, out);
-        check_assets(group, &services, out);
     }
     references::resolve(file, &services, groups, out);
     if file.version == FileVersion::V2 {
-        for group in groups {
+        for group in &mut *groups {
             let is_served = services.iter().any(|(_, spec)| spec.group == group.group.group);
             surge::apply(group, is_served, others, out);
         }
+    }
+    for group in &*groups {
+        check_assets(group, &services, out);
     }
     services.into_iter().map(|(name, spec)| (name, ResourceSpec::Service(spec))).collect()
 }
