@@ -41,7 +41,6 @@ pub fn leave(run: &str) -> io::Result<bool> {
     let Some(manager) = manager() else { return Ok(false) };
     let pid = std::process::id().to_string();
     let scope = format!("levelhead-nodes-{run}-{pid}.scope");
-    // tidy: reads the kernel's files about cgroups
     let is_moved = || fs::read_to_string("/proc/self/cgroup").is_ok_and(|own| own.contains(&scope));
     if is_moved() {
         return Ok(true);

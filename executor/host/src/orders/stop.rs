@@ -20,6 +20,7 @@ use executor_util::{
 use reconciler_model::{
     effect::{CommandKind, Inspection, Listing, OwnedLease, WorkloadState, idempotency_key},
     id::{AttemptId, AttemptOrdinal, OperationId, StepId},
+    observed::ProviderMetadata,
     run_record::Expulsions,
 };
 use tokio::{runtime::Builder, task::JoinSet, time::timeout_at};
@@ -143,11 +144,12 @@ async fn stop_where(host: &Arc<Host>, is_due: impl Fn(&OwnedLease) -> bool) -> i
 async fn stop(host: Arc<Host>, mut node: OwnedLease) -> io::Result<Turn> {
     let grace = Duration::from_millis(host.orders.stop_of(&node.lease.id).grace.get());
     let turn = host.directory.turn(&node.slot.to_string(), Instant::now() + CALL_MAX).await?;
+    let ordinal = node.lease.handle.get(ProviderMetadata::ORDINAL).unwrap_or_default();
+    let ordinal = ordinal.parse().map_err(io::Error::other)?;
     let ctx = EffectContext {
         run: host.hello.run,
         slot: node.slot.clone(),
-        // The providers find an attempt by its UUID.
-        attempt: AttemptId { uuid: node.attempt, ordinal: AttemptOrdinal::new(1) },
+        attempt: AttemptId { uuid: node.attempt, ordinal: AttemptOrdinal::new(ordinal) },
         operation: OperationId::default(),
         step: StepId::default(),
         key: idempotency_key(
