@@ -3,6 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use executor_dispatch::{Probing, Report};
+use executor_kit::probe::{Route, over_network};
 use executor_testing::{lease, name, request, slot};
 use reconciler_core::{
     desired::{Probe, ProbeCheck, ProbeKind},
@@ -95,6 +96,28 @@ fn tcp(port: &str) -> ProbeCheck {
 fn assert_fails_with(answer: &ProbeAnswer, words: &str) {
     let ProbeAnswer::Failed(message) = answer else { panic!("it failed: {answer:?}") };
     assert!(message.as_str().contains(words), "{message}");
+}
+
+#[tokio::test]
+async fn a_redirect_hides_no_server_error_from_a_probe_that_accepts_all_else() {
+    let port = serve(&[
+        ("/", "HTTP/1.1 302 Found\r\nLocation: /login\r\n\r\n"),
+        ("/login", "HTTP/1.1 500 Internal Server Error\r\n\r\n"),
+        ("/ring", "HTTP/1.1 302 Found\r\nLocation: /ring\r\n\r\n"),
+        ("/away", "HTTP/1.1 301 Moved\r\nLocation: http://127.0.0.1:1/\r\n\r\n"),
+    ])
+    .await;
+    let ports = Arc::new(BTreeMap::from([("http".to_owned(), port)]));
+    let endpoint = Endpoint { host: "127.0.0.1".into(), ports };
+    for (path, last, passes) in
+        [("/", 499, false), ("/", 399, true), ("/ring", 499, true), ("/away", 499, true)]
+    {
+        let options =
+            serde_json::from_value(serde_json::json!({ "statuses": [[200, last]] })).unwrap();
+        let route = Route { endpoint: &endpoint, translated: None, relay: None };
+        let answer = over_network(&http(path), &options, route).await;
+        assert_eq!(answer == Some(ProbeAnswer::Passed), passes, "{path} {last}: {answer:?}");
+    }
 }
 
 #[tokio::test]
