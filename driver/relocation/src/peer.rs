@@ -48,6 +48,8 @@ impl Peer {
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
                 Ok(Presence::LockedOut)
             }
+            // A driver that was recovered while the host was away has never got its key.
+            Err(_) if self.link.is_unverified().await => Ok(Presence::LockedOut),
             Err(error) => Err(error),
         }
     }

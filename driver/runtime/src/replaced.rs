@@ -134,11 +134,7 @@ async fn stop_as_host(options: &Options, list: &Expulsions) -> io::Result<()> {
             &options.uuid.to_string(),
             &serde_json::to_string(list)?,
         ]);
-        let output = shell
-            .current_dir(std::env::home_dir().unwrap_or_default())
-            .stdin(Stdio::null())
-            .output()
-            .await?;
+        let output = shell.stdin(Stdio::null()).output().await?;
         if !output.status.success() {
             return Err(io::Error::other(String::from_utf8_lossy(&output.stderr).into_owned()));
         }

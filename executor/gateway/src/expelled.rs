@@ -71,7 +71,8 @@ async fn carry_out(run: Uuid, list: String) {
     log(format_args!("run {run} has given up nodes of this host; stopping them"));
     let mut shell = Command::new("/bin/sh");
     // The working directory is `gateway/MACHINE` in Levelhead's.
-    shell.args(["-c", TELL, "sh", "../..", &run.to_string(), &list]).stdin(Stdio::null());
+    let root = std::env::current_dir().unwrap_or_default().join("../..");
+    shell.args(["-c", TELL, "sh"]).arg(root).args([&run.to_string(), &list]).stdin(Stdio::null());
     // The script may end this gateway and wait for its exit, so no thread may wait for the script.
     let failure = match shell.output().await {
         Err(error) => error.to_string(),

@@ -79,6 +79,13 @@ impl Link {
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
+    /// True if the host answers, but this machine does not know it by its key.
+    pub async fn is_unverified(&self) -> bool {
+        self.connect(&self.0.commands)
+            .await
+            .is_err_and(|error| error.kind == LinkErrorKind::HostKey)
+    }
+
     /// The command that runs `argv` on the host with the streams of this process.
     pub async fn attach(&self, argv: &[&str], with_terminal: bool) -> io::Result<Command> {
         self.connect(&self.0.commands).await?;
