@@ -158,6 +158,11 @@ impl StateRef<'_> {
                 && !abandon_data
                 && let Some(writer) = expulsion::serving_writer(self.cluster, self.shape, host.1)
             {
+                if self.cluster.gateways().of_node(&writer.spec).is_some_and(|own| !own.is_stranded)
+                {
+                    let message = format!("still checking whether host {} serves", host.1);
+                    return Err(refuse(RefusalKind::Busy, message));
+                }
                 let message = format!(
                     "host {} still accepts connections, so {} may still take writes",
                     host.1, writer.slot

@@ -10,7 +10,7 @@ use alloc::vec::Vec;
 use crate::{
     desired::{ClusterShape, Location, SiteMark},
     id::{Fence, ProviderName},
-    observed::{ClusterState, NodeRecord},
+    observed::{ClusterState, NodeRecord, gateways::Health},
     placement::has_data,
     resource::ResourceRecord,
     run_record::{Expulsion, Expulsions, Presence, Recovery},
@@ -84,7 +84,10 @@ pub fn serving_writer<'a>(
         node.spec.site() == Some(host)
             && node.may_run()
             && has_data(desired, node)
-            && observed.gateways().of_node(&node.spec).is_some_and(|gateway| gateway.is_stranded)
+            && observed
+                .gateways()
+                .of_node(&node.spec)
+                .is_some_and(|gateway| gateway.is_stranded || gateway.health == Health::Serving)
     })
 }
 

@@ -53,7 +53,7 @@ impl Survey<'_> {
             .placement()
             .declares(&Location::new(provider.clone(), Some(host.clone())))
         {
-            format!("run `levelhead host uncordon {host}`")
+            format!("run `levelhead host uncordon {host}` and `levelhead up`")
         } else {
             "add it to `hosts` and run `levelhead up`".into()
         };

@@ -325,9 +325,9 @@ pub(crate) async fn start(context: &Context, pace: Duration) -> Outcome {
             && let Some(text) = replacement(context)
         {
             if tui_session::visit::current().is_some() || context.global.json {
-                return Err(
-                    Failure::new(Exit::Refused, text).hint("set `[driver] host` to that server")
-                );
+                return Err(Failure::new(Exit::Refused, text).hint(
+                    "set `[driver] host` to that server; if it is lost, repeat this command",
+                ));
             }
             // cron has run this at boot.
             print::note(text);

@@ -1,11 +1,13 @@
 //! The subcommands of `levelhead host`. Doc comments here are help text.
 
+use std::time::{Duration, Instant};
+
 use clap::{Args, Subcommand};
 use driver_protocol::{Edit, HostAction};
 use tui_project::host_setup::{self, HostSetup};
 use tui_session::{
     args::flags::{ChangeFlags, FileFlag},
-    output::exit::Outcome,
+    output::exit::{Exit, Outcome},
 };
 use tui_text::command_hint::quoted;
 
@@ -50,6 +52,9 @@ pub(crate) struct Leaving {
     abandon_data: bool,
 }
 
+/// How long a driver may need to find out whether a host that it has just lost still serves.
+const CHECK_MAX: Duration = Duration::from_secs(40);
+
 impl HostVerb {
     pub(crate) async fn run(self, target: &Target<'_>) -> Outcome {
         let (verb, action, hosts, abandon_data) = match self {
@@ -73,6 +78,17 @@ impl HostVerb {
         let flag = if abandon_data { " --abandon-data" } else { "" };
         let words = format!("host {verb} {}{flag}", words.join(" "));
         let edit = Edit::Hosts { action, hosts: names, abandon_data };
-        entry::run(&target.open()?, edit, &words, &change.how, &change.flags).await
+        let context = target.open()?;
+        let deadline = Instant::now() + CHECK_MAX;
+        loop {
+            let outcome =
+                entry::run(&context, edit.clone(), &words, &change.how, &change.flags).await;
+            let is_early = action == HostAction::Forget
+                && outcome.as_ref().is_err_and(|failure| failure.exit == Exit::Unavailable);
+            if !is_early || Instant::now() >= deadline {
+                return outcome;
+            }
+            tokio::time::sleep(Duration::from_secs(1)).await;
+        }
     }
 }
