@@ -20,6 +20,7 @@ use crate::place::{MARK, Place};
 /// A host of a run, also one that has left its file.
 pub struct Peer {
     link: Link,
+    env: ProviderEnv,
     root: String,
     run: String,
 }
@@ -32,26 +33,26 @@ pub fn remote_dir(options: &ProviderOptions) -> &str {
 impl Peer {
     pub fn new(target: Target, options: &ProviderOptions, env: &ProviderEnv, run: Uuid) -> Self {
         let link = Link::new(target, &SshOptions::of(options), env);
-        Self { link, root: remote_dir(options).to_owned(), run: run.to_string() }
+        Self { link, env: env.clone(), root: remote_dir(options).to_owned(), run: run.to_string() }
+    }
+
+    /// Another host of the provider, which is reached through this one.
+    #[must_use]
+    pub fn onward(self, target: Target) -> Self {
+        Self { link: self.link.onward(target, &self.env), ..self }
     }
 
     /// Returns once the host has stopped the nodes that `notice` covers, or has refused the login.
     pub async fn tell(&self, permit: &Permit, notice: &Expulsions) -> io::Result<Presence> {
         permit.check().map_err(io::Error::other)?;
-        match self
-            .link
-            .script(TELL, &[&self.root, &self.run, &serde_json::to_string(notice)?])
-            .await
-        {
-            Ok(output) if output.lines().any(|line| line == UNCHECKED) => Ok(Presence::LockedOut),
-            Ok(_) => Ok(Presence::Stopped),
-            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
-                Ok(Presence::LockedOut)
-            }
-            // A driver that was recovered while the host was away has never got its key.
-            Err(_) if self.link.is_unverified().await => Ok(Presence::LockedOut),
-            Err(error) => Err(error),
+        // A driver that was recovered while the host was away has exchanged no keys with it.
+        if !self.link.try_login().await? {
+            return Ok(Presence::LockedOut);
         }
+        let list = serde_json::to_string(notice)?;
+        let output = self.link.script(TELL, &[&self.root, &self.run, &list]).await?;
+        let is_unchecked = output.lines().any(|line| line == UNCHECKED);
+        Ok(if is_unchecked { Presence::LockedOut } else { Presence::Stopped })
     }
 
     /// This also works with the key of a replaced driver, which can do nothing else.

@@ -9,6 +9,7 @@ use executor_plugin::permit::Permit;
 use reconciler_core::{
     expulsion,
     id::ProviderName,
+    observed::gateways::Machine,
     resource::ResourceFact,
     run_record::{Expulsion, Expulsions, Presence, Recovery, RunFact},
     time::Millis,
@@ -19,6 +20,9 @@ use crate::{context::Context, replaced};
 /// The pause between two tries in the first day of a host's absence, and afterwards.
 const RETRY: Duration = Duration::from_secs(2);
 const LATE_RETRY: Duration = Duration::from_secs(30);
+/// The same through other hosts, of which this many are tried. `ufw limit ssh` allows that rate.
+const JUMP_RETRY: Duration = Duration::from_secs(8);
+const JUMP_HOSTS_MAX: usize = 3;
 const DAY: Millis = Millis::from_secs(24 * 3_600);
 
 /// The list that each host has got from this driver.
@@ -97,12 +101,32 @@ fn is_connected(cx: &Context, provider: &ProviderName, host: &str) -> bool {
 
 pub(crate) struct TellHosts;
 
-#[derive(PartialEq)]
+#[derive(Clone, PartialEq)]
 pub(crate) struct Notice {
+    host: String,
+    jump_host: Option<Target>,
     provider: ProviderName,
     target: Target,
     list: Expulsions,
     is_connected: bool,
+}
+
+/// Only the driver's own path to a host may be cut, and that host may have no reason to call the others.
+fn through_others(cx: &Context, notice: &Notice) -> Vec<Due<String, Notice>> {
+    let mut due = Vec::new();
+    for (name, (provider, target)) in replaced::hosts(&cx.work.options) {
+        let is_own =
+            cx.work.copies.own_hosts.contains(&Machine::Host(provider.clone(), name.clone()));
+        if provider == notice.provider
+            && !is_own
+            && is_connected(cx, &provider, &name)
+            && due.len() < JUMP_HOSTS_MAX
+        {
+            let key = format!("{} through {name}", notice.host);
+            due.push(Due::now(key, Notice { jump_host: Some(target), ..notice.clone() }));
+        }
+    }
+    due
 }
 
 impl Work<Context> for TellHosts {
@@ -140,11 +164,19 @@ impl Work<Context> for TellHosts {
                     is_connected && all.recovery.is_some() && cx.work.told.get(&host) != Some(&list)
                 }
             };
+            let notice = Notice {
+                host: host.clone(),
+                jump_host: None,
+                provider,
+                target,
+                list: list.clone(),
+                is_connected,
+            };
+            if !is_connected && all.of(&host).is_some_and(|own| own.presence == Presence::Away) {
+                due.extend(through_others(cx, &notice));
+            }
             if is_due {
-                due.push(Due::now(
-                    host,
-                    Notice { provider, target, list: list.clone(), is_connected },
-                ));
+                due.push(Due::now(host, notice));
             }
         }
         due
@@ -156,25 +188,30 @@ impl Work<Context> for TellHosts {
         notice: &Notice,
         permit: Permit,
     ) -> Option<Task<Presence, io::Error>> {
-        let peer = replaced::peer(&cx.work.options, &notice.provider, notice.target.clone())?;
+        let options = &cx.work.options;
+        let target = notice.target.clone();
+        let peer = match notice.jump_host.clone() {
+            Some(jump_host) => replaced::peer(options, &notice.provider, jump_host)?.onward(target),
+            None => replaced::peer(options, &notice.provider, target)?,
+        };
         let list = notice.list.clone();
         Some(Box::pin(async move { peer.tell(&permit, &list).await }))
     }
 
     fn fold(
         cx: &mut Context,
-        host: &String,
+        _: &String,
         notice: &Notice,
         result: Result<Presence, Failure<io::Error>>,
     ) -> Duration {
+        let host = &notice.host;
         let mut all = known(cx).clone();
         let own = all.of(host).cloned();
         let Ok(presence) = result else {
-            return if own.is_some_and(|own| cx.now().since(own.since) < DAY) {
-                RETRY
-            } else {
-                LATE_RETRY
-            };
+            if own.is_none_or(|own| cx.now().since(own.since) >= DAY) {
+                return LATE_RETRY;
+            }
+            return if notice.jump_host.is_some() { JUMP_RETRY } else { RETRY };
         };
         cx.work.told.insert(host.clone(), notice.list.clone());
         // Further nodes may have been given up meanwhile.

@@ -63,7 +63,7 @@ pub(crate) struct Copies {
     /// The end of the rest after the last copy.
     rest_until: Timestamp,
     /// The hosts that have turned out to be the driver's own machine.
-    own_hosts: BTreeSet<Machine>,
+    pub(super) own_hosts: BTreeSet<Machine>,
     is_enabled: bool,
     waiting_jobs: Vec<WaitingJob>,
 }

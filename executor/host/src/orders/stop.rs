@@ -113,6 +113,8 @@ async fn run(hello: &str) -> io::Result<()> {
 }
 
 async fn stop_where(host: &Arc<Host>, is_due: impl Fn(&OwnedLease) -> bool) -> io::Result<()> {
+    // The list may arrive by several ways at once. No slot has this name.
+    let _turn = host.directory.turn("stop", Instant::now() + Duration::from_mins(10)).await?;
     let (nodes, mut result) = match queries::list(host).await? {
         Listing::Complete(nodes) => (nodes, Ok(())),
         Listing::Partial(nodes, why) => {

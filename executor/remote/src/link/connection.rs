@@ -65,6 +65,8 @@ pub(super) struct Shared {
     documents: Documents,
     /// Set for a rented machine.
     pin: Option<Pin>,
+    /// True if the logins come from another host, so that they do not count against this one's budget.
+    is_relayed: bool,
     pub(super) commands: Master,
     pub(super) root: OnceLock<String>,
     pub(super) last_survey: std::sync::Mutex<Option<Survey>>,
@@ -91,24 +93,48 @@ impl Master {
 impl Link {
     /// A link to a host whose key is in the user's `known_hosts`. Nothing is opened yet.
     pub fn new(target: Target, options: &SshOptions, env: &ProviderEnv) -> Self {
-        Self::with_pin(target, options, env, None)
+        Self(Arc::new(Self::shared(target, options, env, None)))
+    }
+
+    /// A link to `target` with this one's host as the jump host. `env` is the same for both.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn onward(&self, target: Target, env: &ProviderEnv) -> Self {
+        let login = self.login_command(&self.0.commands, "no");
+        let words: Vec<_> = login
+            .as_std()
+            .get_args()
+            .map(|word| word.to_string_lossy().replace('%', "%%"))
+            .collect();
+        let mut jump = vec!["ssh", "-W", "[%h]:%p"];
+        jump.extend(words.iter().map(String::as_str));
+        let mut options = self.0.options.clone();
+        // `ssh` adds the `exec` itself.
+        options.settings.insert(0, command_line(&jump).replacen("exec ", "ProxyCommand=", 1));
+        Self(Arc::new(Shared { is_relayed: true, ..Self::shared(target, &options, env, None) }))
     }
 
     /// A link to the rented machine of `lease`, whose key is pinned at the first contact.
     pub fn pinned(target: Target, options: &SshOptions, env: &ProviderEnv, lease: &str) -> Self {
-        Self::with_pin(target, options, env, Some(format!("{}.key", short_name(lease))))
+        Self(Arc::new(Self::shared(
+            target,
+            options,
+            env,
+            Some(format!("{}.key", short_name(lease))),
+        )))
     }
 
-    fn with_pin(
+    fn shared(
         target: Target,
         options: &SshOptions,
         env: &ProviderEnv,
         pin: Option<String>,
-    ) -> Self {
+    ) -> Shared {
         // Changed options need a new login.
         let name = short_name(&format!("{target} {pin:?} {options:?}"));
         let (dir, documents) = (env.state_dir.join("ssh"), Documents::of(&env.state_dir));
-        Self(Arc::new(Shared {
+        Shared {
+            is_relayed: false,
             commands: Master::new(format!("{name}.commands"), "15"),
             target,
             options: options.clone(),
@@ -119,7 +145,7 @@ impl Link {
             root: OnceLock::new(),
             last_survey: std::sync::Mutex::default(),
             installing: Mutex::default(),
-        }))
+        }
     }
 
     pub(crate) fn target(&self) -> &Target {
@@ -223,7 +249,9 @@ impl Link {
 
     async fn log_in(&self, master: &Master) -> Result<(), LinkError> {
         let (dir, target) = (&self.0.dir, self.target());
-        login_budget::admit(target)?;
+        if !self.0.is_relayed {
+            login_budget::admit(target)?;
+        }
         let made = create_private(dir);
         made.map_err(|e| LinkError::unusable(format!("cannot create {}: {e}", dir.display())))?;
         let first_contact = match &self.0.pin {
@@ -257,7 +285,7 @@ impl Link {
         let error = LinkError::of_login(target, &text, fix.as_deref());
         if error.kind != LinkErrorKind::Unreachable {
             login_budget::note_answer(target);
-        } else if self.0.pin.is_none() && is_turned_away(&text) {
+        } else if self.0.pin.is_none() && !self.0.is_relayed && is_turned_away(&text) {
             // A rented machine refuses while it boots, and has no such firewall.
             login_budget::note_refusal(target, &error);
         }

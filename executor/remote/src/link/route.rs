@@ -79,11 +79,16 @@ impl Link {
         Ok(String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
-    /// True if the host answers, but this machine does not know it by its key.
-    pub async fn is_unverified(&self) -> bool {
-        self.connect(&self.0.commands)
-            .await
-            .is_err_and(|error| error.kind == LinkErrorKind::HostKey)
+    /// False if the host answers, but refuses the login or is not known by its key.
+    #[doc(hidden)]
+    pub async fn try_login(&self) -> io::Result<bool> {
+        match self.connect(&self.0.commands).await {
+            Ok(()) => Ok(true),
+            Err(error) if matches!(error.kind, LinkErrorKind::HostKey | LinkErrorKind::Denied) => {
+                Ok(false)
+            }
+            Err(error) => Err(error.into()),
+        }
     }
 
     /// The command that runs `argv` on the host with the streams of this process.
