@@ -143,6 +143,10 @@ pub(crate) enum RunError {
     NoUsableCopy,
     #[error("the recovery was not confirmed; nothing was changed")]
     RecoveryNotConfirmed,
+    #[error(
+        "{host} cannot be reached, and may have a newer copy of the journal; an older one may start a database on outdated data"
+    )]
+    UnheardCopy { host: Target },
     #[error("without a copy of the journal, the file needs the run's `uuid` to find its nodes")]
     UnknownUuid,
     #[error(
@@ -178,6 +182,9 @@ impl From<RunError> for Failure {
             ),
             RunError::NoUsableCopy => Failure { exit: Exit::Journal, ..failure }
                 .hint("continue the run with `levelhead journal restore BACKUP`"),
+            RunError::UnheardCopy { .. } => failure.hint(
+                "repeat this once that host answers; if it is lost too, delete it from the file first",
+            ),
             RunError::RecoveryNotConfirmed => failure.hint("levelhead up --yes"),
             RunError::UnknownUuid => failure.hint(
                 "`ls ~/.levelhead/runs` on a host shows it; put `uuid = \"...\"` at the top of the \

@@ -9,6 +9,7 @@ use driver_config::{delivered::SecretValues, run_variables::StoredVariables};
 use driver_relocation::keys::KeyChanges;
 use executor_remote::link::{Route, Target};
 use executor_secret::variables::RunVariables;
+use reconciler_core::id::Generation;
 use reconciler_core::{
     desired::ClusterShape,
     id::{Fence, RunName, Uuid},
@@ -82,6 +83,9 @@ pub(crate) struct Greeting {
 pub(crate) struct LostServer {
     pub(crate) target: Target,
     pub(crate) since: Timestamp,
+    /// The generation of the copy from which the run was recovered.
+    #[serde(default)]
+    pub(crate) copied: Option<Generation>,
 }
 
 /// The end of a server that has returned after a recovery.

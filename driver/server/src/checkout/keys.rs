@@ -60,6 +60,7 @@ impl Fleet<'_> {
             link.route().await
         })?;
         let (reached, routes): (Vec<_>, Vec<_>) = found.into_iter().unzip();
+        self.checkout.warn_of_newer_copies(server, &reached)?;
         let Pinned { public_key } = server.ask(&Request::Pin { routes, replaces })?;
         let line = format!("{RESTRICTIONS} {public_key} {}", comment(self.uuid));
         let add = |link: Link| {

@@ -134,7 +134,11 @@ impl Checkout {
         }
         Ok(match (traces.copies.is_empty(), unreachable) {
             (true, None) => Found::Nothing,
-            (_, unreachable) => Found::Lost(Box::new(Loss { copies: traces.copies, unreachable })),
+            (_, unreachable) => Found::Lost(Box::new(Loss {
+                copies: traces.copies,
+                silent: traces.silent,
+                unreachable,
+            })),
         })
     }
 

@@ -1,7 +1,7 @@
 //! Asks hosts whether they have the run's journal, or a copy of it.
 
 use executor_plugin::journal_copy::CopyInfo;
-use executor_remote::link::Link;
+use executor_remote::link::{Link, Target};
 use executor_util::task::SpawnBoxed as _;
 use tokio::task::JoinSet;
 use tracing::debug;
@@ -21,6 +21,8 @@ pub(super) struct Traces {
     pub(super) servers: Vec<Host>,
     /// The newest comes first.
     pub(super) copies: Vec<FoundCopy>,
+    /// The hosts that have not answered.
+    pub(super) silent: Vec<Target>,
 }
 
 pub(super) struct FoundCopy {
@@ -31,6 +33,7 @@ pub(super) struct FoundCopy {
 impl Checkout {
     /// A host that cannot be reached is left out. The hosts still admit no second journal.
     pub(super) fn probe(&self, hosts: Vec<Host>) -> Outcome<Traces> {
+        let silent = hosts.iter().map(|host| host.target.clone()).collect();
         let answers = self.block_on(async {
             let mut probes = JoinSet::new();
             for host in
@@ -41,8 +44,9 @@ impl Checkout {
             }
             probes.join_all().await
         })?;
-        let mut traces = Traces::default();
+        let mut traces = Traces { silent, ..Traces::default() };
         for (host, output) in answers {
+            traces.silent.retain(|target| output.is_empty() || *target != host.target);
             if output.lines().any(|line| line == "levelhead-has-run") {
                 traces.servers.push(host.clone());
             }

@@ -41,11 +41,22 @@ const SEARCH_TIME: Millis = Millis::from_secs(30 * 24 * 3_600);
 pub(super) struct Loss {
     /// The newest comes first.
     pub(super) copies: Vec<FoundCopy>,
+    /// The hosts that could not be asked for theirs.
+    pub(super) silent: Vec<Target>,
     /// The failure to reach the server.
     pub(super) unreachable: Option<Failure>,
 }
 
 impl Loss {
+    /// A host other than the lost server that may have a newer copy. Two equal copies count as current.
+    fn unheard(&self) -> Option<&Target> {
+        let (newest, others) = self.copies.split_first()?;
+        if others.iter().any(|other| other.info.made_at == newest.info.made_at) {
+            return None;
+        }
+        self.silent.iter().find(|host| newest.info.server != Some(host.to_string()))
+    }
+
     /// The failure of a command that does not recover the run.
     pub(super) fn into_failure(self) -> Failure {
         let Some(copy) = self.copies.first() else {
@@ -82,10 +93,14 @@ fn is_sought(server: &Server, old: &Target) -> bool {
 }
 
 /// Has `server` remember one that it replaces.
-fn note_lost(server: &mut Server, target: Target) -> Outcome {
+fn note_lost(server: &mut Server, target: Target, copy: Option<&FoundCopy>) -> Outcome {
     let servers = &mut server.greeting.lost;
     servers.retain(|known| known.target != target);
-    servers.push(LostServer { target, since: system_clock()() });
+    servers.push(LostServer {
+        target,
+        since: system_clock()(),
+        copied: copy.map(|copy| copy.info.generation),
+    });
     let request = Request::SetLost(servers.clone());
     server.tell(&request)
 }
@@ -98,7 +113,7 @@ fn is_newer(rival: &mut Server, server: &mut Server) -> Outcome<bool> {
 fn retire(old: &mut Server, successor: &mut Server, is_listed: bool) -> Outcome {
     let own = old.target.clone();
     if !is_sought(successor, &own) {
-        note_lost(successor, own.clone())?;
+        note_lost(successor, own.clone(), None)?;
     }
     let known = successor.ask(&Request::ListNodes(own.clone()))?;
     let retirement = Retirement { successor: successor.place(), own, is_listed, known };
@@ -116,6 +131,14 @@ impl Checkout {
             server.greeting.new_uuid = known.ok_or(RunError::UnknownUuid)?;
         }
         self.describe_recovery(loss, &server.target);
+        if let Some(host) = loss.unheard() {
+            let doubt = RunError::UnheardCopy { host: host.clone() };
+            // `up` has a confirmation of its own.
+            if matches!(self.line.kind, Kind::StartDrivers) {
+                return Err(doubt.into());
+            }
+            self.front_end.note(&format!("warning: {doubt}"));
+        }
         let mut consent = match how {
             Deploy::Plan => Consent::Preview,
             Deploy::Reviewed => Consent::SavedPlan,
@@ -135,7 +158,9 @@ impl Checkout {
             match recovery::next_step(observed) {
                 Step::Ask if self.front_end.confirm("Recover it?")? => consent = Consent::Given,
                 Step::Ask => consent = Consent::Declined,
-                Step::NoteLost => unnoted.take().map_or(Ok(()), |old| note_lost(server, old))?,
+                Step::NoteLost => unnoted
+                    .take()
+                    .map_or(Ok(()), |old| note_lost(server, old, loss.copies.first()))?,
                 step @ (Step::Install(position) | Step::Preview(position)) => {
                     let copy = &loss.copies[position];
                     let is_preview = matches!(step, Step::Preview(_));
@@ -159,11 +184,33 @@ impl Checkout {
         }
     }
 
+    /// Call it before the driver may log in to `targets`, since it replaces their copies.
+    pub(super) fn warn_of_newer_copies(&self, server: &Server, targets: &[Target]) -> Outcome {
+        let Some(lost) = server.greeting.lost.last() else { return Ok(()) };
+        let Some(used) = lost.copied.filter(|_| is_sought(server, &lost.target)) else {
+            return Ok(());
+        };
+        for FoundCopy { host, info } in self.probe(self.hosts_at(targets))?.copies {
+            if info.server == Some(lost.target.to_string()) && info.generation > used {
+                self.front_end.note(&format!(
+                    "warning: {} has generation {} of the journal, but the run was recovered from {used}; \
+                     repeat the changes in between, and check whether that host has newer volumes",
+                    host.target, info.generation
+                ));
+            }
+        }
+        Ok(())
+    }
+
     /// For a backup that is restored on another server than the one at which this checkout last saw the run.
     pub(super) fn note_predecessor(&self, server: &mut Server) -> Outcome {
-        match self.lost_server(&Loss { copies: Vec::new(), unreachable: None })? {
+        match self.lost_server(&Loss {
+            copies: Vec::new(),
+            silent: Vec::new(),
+            unreachable: None,
+        })? {
             Some(old) if old != server.target && !server.greeting.standing.has_run => {
-                note_lost(server, old)
+                note_lost(server, old, None)
             }
             Some(_) | None => Ok(()),
         }

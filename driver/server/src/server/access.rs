@@ -1,6 +1,6 @@
 //! A visit's part in adding the run's SSH key to hosts, and in revoking it.
 
-use std::{io, path::Path};
+use std::{io, os::unix::fs::FileTypeExt as _, path::Path};
 
 use driver_controller::system_clock;
 use driver_relocation::{
@@ -10,6 +10,7 @@ use driver_relocation::{
 use executor_plugin::ProviderEnv;
 use executor_remote::link::{Link, Route, SshOptions, Target};
 use executor_secret::Secrets;
+use executor_util::atomic_file::if_found;
 use executor_util::task::SpawnBoxed as _;
 use tracing::debug;
 
@@ -51,6 +52,19 @@ impl Server<'_> {
 
     pub(super) fn drop_key(&self) -> Outcome {
         let _lock = self.home.lock()?;
+        self.with_access(Access::drop_key)
+    }
+
+    /// A server that was replaced once has a key that the hosts restrict, and may have connections with it.
+    pub(super) fn forget_logins(&self) -> Outcome {
+        let entries =
+            |dir| std::fs::read_dir(dir).into_iter().flatten().flatten().map(|entry| entry.path());
+        for path in entries(self.home.state().providers()).flat_map(|dir| entries(dir.join("ssh")))
+        {
+            if path.metadata().is_ok_and(|found| found.file_type().is_socket()) {
+                if_found(std::fs::remove_file(path)).map_err(cannot("close an SSH connection"))?;
+            }
+        }
         self.with_access(Access::drop_key)
     }
 

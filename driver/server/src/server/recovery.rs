@@ -54,6 +54,7 @@ impl Server<'_> {
         if Standing::of(&state)?.is_home() {
             return Err(MoveError::StartedAtDestination.into());
         }
+        self.forget_logins()?;
         journal::install(&state, &keys, &backup, seen)?;
         self.was_down = false;
         Ok(())

@@ -113,16 +113,17 @@ impl Ledger {
         Some(site)
     }
 
-    /// The engine's data outlives a power cut. Only the host itself reaches its port.
+    /// The engine's data outlives a power cut. All logins see their socket at one path.
     fn start_engine(&self, host: usize) {
         if self.nodes == Nodes::Processes {
             return;
         }
         let dir = self.rig.dir().join(format!("engine{host}")).display().to_string();
+        let socket = self.rig.home(host).join("engine.sock").display().to_string();
         self.rig.on_host(host, &format!(
             "mkdir -p {dir}; cd {dir}; echo '{{}}' >daemon.json; : >log
              unshare --mount --pid --fork --kill-child --mount-proc sh -c 'mount -t tmpfs none /run &&
-               exec /usr/sbin/dockerd --config-file daemon.json --data-root {dir}/data -H tcp://127.0.0.1:2375 \
+               exec /usr/sbin/dockerd --config-file daemon.json --data-root {dir}/data -H unix://{socket} \
                --storage-driver vfs --iptables=false --bip 10.88.0.1/24' >log 2>&1 &"
         ));
         until_true("the engine listens", || {
@@ -132,7 +133,7 @@ impl Ledger {
         self.rig.on_host(
             host,
             &format!(
-                "export DOCKER_HOST=127.0.0.1:2375; docker inspect box:1 || docker import {} box:1",
+                "export DOCKER_HOST=unix://{socket}; docker inspect box:1 || docker import {} box:1",
                 image.display()
             ),
         );
@@ -155,10 +156,11 @@ impl Ledger {
         };
         let text = format!(
             "[driver]\nhost = '{driver}'\n{failover}[provider.own]\nkind = 'ssh'\nhosts = {logins:?}\n{}\
-             docker.host = 'tcp://127.0.0.1:2375'\n[ingress]\nhosts = {names:?}\nhttp = 8080\nhttps = 8443\n\
+             lock_images = false\ndocker.host = 'unix://{}/login/engine.sock'\n[ingress]\nhosts = {names:?}\nhttp = 8080\nhttps = 8443\n\
              [notify]\ncommand = ['sh', '-c', 'echo $LEVELHEAD_NOTIFICATION >> SHARED/pages']\n\
              [volume.data]\nhost = '{}'\n{GROUPS}{image}",
             self.rig.options(),
+            self.rig.dir().display(),
             Rig::address(self.database),
         );
         let text = text.replace("MOUNT", mount).replace("NUMBER", &self.release.to_string());

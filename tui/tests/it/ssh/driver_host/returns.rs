@@ -72,6 +72,44 @@ fn gateways_expel_a_host_without_ssh_but_a_serving_database_is_not_forgotten() {
 }
 
 #[test]
+fn a_host_that_only_the_driver_cannot_reach_is_stopped_through_another() {
+    let Some(rig) = Rig::start(3) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    ada.declare(
+        &rig,
+        Some(1),
+        "[group.worker]\nprovider = 'own'\ncount = 3\nboot.command = 'sleep 600'",
+    );
+    ada.expect(0, "levelhead up --yes");
+    let runs_there = || ada.nodes().into_values().flatten().any(|pid| rig.host_of(pid) == Some(2));
+    assert!(runs_there());
+    rig.on_host(2, &format!("ip route add blackhole {}", Rig::address(1)));
+    until_true("it is missed", || ada.expect(0, "levelhead status").out.contains("is unreachable"));
+    ada.expect(0, &format!("levelhead host forget {} --yes", Rig::address(2)));
+    until_true("its worker has stopped", || !runs_there());
+}
+
+#[test]
+fn a_replaced_server_takes_the_run_again_once_every_copy_is_heard() {
+    let Some(mut rig) = Rig::start(3) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    let body = format!("[group.worker]\n{}boot.command = 'sleep 600'", on(3));
+    ada.declare(&rig, Some(1), &body);
+    ada.expect(0, "levelhead up --yes");
+    rig.power_off(1);
+    rig.stop_sshd(3);
+    ada.declare(&rig, Some(2), &body);
+    assert_has(&ada.expect(71, "levelhead driver -d").err, &["may have a newer copy"]);
+    rig.start_sshd(3);
+    ada.expect(0, "levelhead driver -d && levelhead restart worker --yes");
+    rig.reboot(1);
+    until_true("the old driver has stood down", || home(&rig, 1).join("state/moved.json").exists());
+    rig.power_off(2);
+    ada.declare(&rig, Some(1), &body);
+    ada.expect(0, "levelhead driver -d && levelhead restart worker --yes");
+}
+
+#[test]
 fn a_dead_member_of_etcd_and_a_lost_quorum_are_notified() {
     let Some(mut site) = Ledger::start(Store::Etcd, Nodes::Processes) else { return };
     site.rig.power_off(2);
