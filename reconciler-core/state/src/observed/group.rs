@@ -24,7 +24,10 @@ use super::{
 };
 use crate::{
     desired::{DesiredRunState, GroupSummary, RunNodeGroupSpec},
-    effect::{OwnedLease, lease::LeaseId},
+    effect::{
+        OwnedLease, WorkloadState,
+        lease::{LeaseId, ProviderMetadata},
+    },
     hold::{Hold, HoldCode},
     id::{ProviderName, RevisionDigest, Uuid},
     limits,
@@ -52,6 +55,15 @@ pub struct GroupState {
     pub counters: Counters,
     #[doc(hidden)]
     pub occupancy: Occupancy,
+}
+
+/// True for a stopped node on a forgotten host that has returned. It is removed only once its successor
+/// `record` is ready, so it must not keep that from starting.
+fn has_ended_elsewhere(orphan: &OwnedLease, record: &NodeRecord) -> bool {
+    let sites = orphan.lease.handle.get(ProviderMetadata::SITE).zip(record.spec.site());
+    sites.is_some_and(|(old, new)| old != new)
+        && record.begun.is_some_and(|begun| begun <= orphan.fence)
+        && !matches!(orphan.workload, WorkloadState::Running { .. })
 }
 
 impl GroupState {
@@ -155,7 +167,15 @@ impl GroupState {
     /// name.
     #[inline]
     pub fn strays(&self) -> u32 {
-        let taking = self.orphans().filter(|(_, owned)| !owned.site.spent).count();
+        let taking = self
+            .orphans()
+            .filter(|(_, owned)| {
+                !owned.site.spent
+                    && self
+                        .record(owned.slot.index)
+                        .is_none_or(|record| !has_ended_elsewhere(owned, record))
+            })
+            .count();
         u32::try_from(taking).unwrap_or(u32::MAX)
     }
 
@@ -166,6 +186,7 @@ impl GroupState {
     pub fn squatter(&self, record: &NodeRecord) -> Option<&OwnedLease> {
         let squats = |owned: &&OwnedLease| {
             owned.slot.index == record.slot.index
+                && !has_ended_elsewhere(owned, record)
                 && (owned.attempt != record.attempt.uuid || owned.is_other_than(record.revision))
         };
         self.orphans.get(&record.spec.provider)?.iter().find(squats)
