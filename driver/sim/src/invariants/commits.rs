@@ -13,6 +13,7 @@ use super::schedules::is_over_its_time_limit;
 use crate::{
     scenario::event::{Event, Written},
     simulation::Simulation,
+    world::data_tasks::stored_record,
 };
 
 /// Calls `check` with the slot, the old record and the new record of each write in a commit.
@@ -53,7 +54,14 @@ pub(crate) fn lease_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             let is_passed_on =
                 record.is_released() && sim.resources.id_of(record.attempt.uuid) != lease;
             sim.coverage.count_if(there && !is_passed_on && !proven);
-            (there && !is_passed_on && !proven && !kept(lease)).then_some(lease)
+            // After `host forget`, the list of expelled hosts keeps track of it.
+            let is_expelled =
+                || {
+                    stored_record(sim).expelled.hosts.iter().any(|host| {
+                        host.is_forgotten && host.given_up.contains(&record.attempt.uuid)
+                    })
+                };
+            (there && !is_passed_on && !proven && !kept(lease) && !is_expelled()).then_some(lease)
         });
         lost.map_or(Ok(()), |lease| {
             Err(format!("{slot} lost track of {lease}, which still exists"))

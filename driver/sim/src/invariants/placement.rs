@@ -10,11 +10,11 @@ use super::{
     effects::created,
     registry::{CheckResult, unless},
 };
-use crate::world::data_tasks::stored_record;
 use crate::{
     scenario::event::Event,
     simulation::Simulation,
     world::{
+        data_tasks::stored_record,
         hosts::{HOSTS, OWN},
         resources::{Origin, Resource},
     },
