@@ -45,6 +45,20 @@ pub(crate) fn address(options: &Options) -> Option<String> {
     Delivered::beside(&options.base_dir.join("cluster.toml")).unwrap_or_default()?.server
 }
 
+/// True if this machine's copy of a journal in etcd says that the run has given up this server.
+pub(crate) fn has_left(options: &Options) -> bool {
+    let Some(address) = address(options) else { return false };
+    let Ok(journal) = checkpoint::read_journal(options.paths.dir()) else { return false };
+    let record = journal.ledger().ok().and_then(|ledger| ledger.run_record);
+    let Some(record) = record.filter(|record| !record.expelled.hosts.is_empty()) else {
+        return false;
+    };
+    let row = journal.shape().unwrap_or_default();
+    row.is_some_and(|row| {
+        reconciler_core::expulsion::has_left(&record.expelled, &row.shape, &address)
+    })
+}
+
 pub(crate) fn journal_id(options: &Options) -> Option<String> {
     peer::journal_id(&Documents::of(options.paths.dir()))
 }

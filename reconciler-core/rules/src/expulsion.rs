@@ -143,6 +143,17 @@ pub fn current(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) 
     all
 }
 
+/// True if the server at `address` was forgotten and has left the file. Its standby has outdated settings
+/// and keys, and must not lead.
+pub fn has_left(all: &Expulsions, desired: &ClusterShape, address: &str) -> bool {
+    all.hosts.iter().any(|known| {
+        let at = Location::new(known.provider.clone(), Some(known.host.clone()));
+        known.is_forgotten
+            && known.address.as_deref() == Some(address)
+            && !desired.placement().declares(&at)
+    })
+}
+
 /// True if the file has the host, and it was not given up as a whole.
 pub(crate) fn is_in_use(desired: &ClusterShape, expulsion: &Expulsion) -> bool {
     let at = Location::new(expulsion.provider.clone(), Some(expulsion.host.clone()));

@@ -80,6 +80,8 @@ enum Round {
     Lost(Option<Member>),
     /// The driver takes no part until its disk has room.
     DiskFull,
+    /// It takes no part until its server is in the file again.
+    Forgotten,
 }
 
 impl Candidate {
@@ -152,6 +154,9 @@ impl Candidate {
                 Ok(Round::Won(leadership)) => return Ok(leadership),
                 Ok(Round::Lost(Some(leader))) => self.enter(Role::Standby(leader)),
                 Ok(Round::DiskFull) => self.enter(Role::Waiting("its disk is full".to_owned())),
+                Ok(Round::Forgotten) => {
+                    self.enter(Role::Waiting("the run has given up this server".to_owned()))
+                }
                 // The next round joins again.
                 Ok(Round::Lost(None)) | Err(EtcdError::Deposed) => {}
                 Err(error) if self.outlasts(&error) => self.enter(Role::Waiting(error.to_string())),
@@ -216,6 +221,14 @@ impl Elector {
                     .take_if(|joined| self.cluster.peers().is_ok_and(|it| leads(joined, &it)));
             }
             return Err(error);
+        }
+        // A server that was forgotten has been away, and so has lost its membership.
+        if !membership.as_ref().is_some_and(Membership::is_alive)
+            && locked(&self.checker)
+                .as_ref()
+                .is_some_and(|checker| crate::replaced::has_left(&checker.options))
+        {
+            return Ok(Round::Forgotten);
         }
         let joined = match membership.take().filter(Membership::is_alive) {
             Some(joined) => joined,

@@ -54,6 +54,7 @@ boot.command = "/bin/busybox httpd -f -p {port} -h SHARED"
 policy.probes.readiness = { tcp = "main", interval = "1s" }
 policy.update.observation = "0s"
 [template.node]
+boot.stop_grace = "1s"
 provider = "own"
 "#;
 
@@ -243,6 +244,9 @@ impl Ledger {
         self.release += 1;
         self.write_file();
         self.checkout.expect(0, "levelhead up -d --yes");
+        until_true("it has joined", || {
+            !self.checkout.expect(0, "levelhead status").out.contains("is unreachable")
+        });
         self.await_writes();
         fs::remove_file(self.checkout.path("writing")).unwrap();
         client.wait().unwrap();

@@ -309,10 +309,11 @@ impl Rig {
 
     /// Ends the sshd of a host and its connections.
     pub(crate) fn stop_sshd(&self, host: usize) {
-        self.host(host).sh(r#"for p in /proc/[0-9]*; do
+        // A client may log in again before the first round has reached the listener.
+        self.host(host).sh(r#"for round in 1 2; do for p in /proc/[0-9]*; do
             [ "$p/ns/net" -ef /proc/$$/ns/net ] && read -r name <"$p/comm" || continue
             case $name in sshd*) kill -9 "${p#/proc/}" || true; esac
-        done 2>/dev/null"#);
+        done; done 2>/dev/null"#);
     }
 
     pub(crate) fn start_sshd(&self, host: usize) {
