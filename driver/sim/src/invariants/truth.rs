@@ -350,6 +350,13 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
                 .push(row.shape.groups().map(|it| (it.group.clone(), it.revision)).collect());
         }
     }
+    if written.commit.shape.is_some() {
+        // `host forget` leaves attempts behind and drops their records in one commit.
+        let record = crate::world::data_tasks::stored_record(sim);
+        for attempt in record.expelled.hosts.iter().flat_map(|host| &host.given_up) {
+            sim.truth.update(*attempt, |life| life.was_left_behind = true);
+        }
+    }
     for write in &written.commit.records {
         let RecordWrite::Put(record) = write else { continue };
         // The `ttl` of a job ends with its last machine.
