@@ -292,7 +292,7 @@ pub(crate) fn cut_off(sim: &mut Simulation, host: &str) {
 
 /// Records that an operator has sent a command. It may take effect from now on.
 pub(crate) fn sent(sim: &mut Simulation, command: &Command) {
-    if let Command::Drain(host) = command {
+    if let Command::Drain(host) | Command::Forget(host) = command {
         sim.truth.ever_drained.insert(host.clone());
     } else if let Command::Plain(Input::Resume(group)) | Command::Override(Input::Resume(group)) =
         command
