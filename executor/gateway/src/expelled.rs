@@ -32,7 +32,11 @@ pub(crate) fn caller_name(run: Uuid, host: &str) -> Vec<u8> {
 /// The part of `list` that concerns `caller`, if that is expelled.
 pub(crate) fn notice_for(list: &Expulsions, run: Uuid, caller: &[u8]) -> Option<Expulsions> {
     let own = list.hosts.iter().find(|known| caller_name(run, &known.host) == caller)?;
-    Some(Expulsions { recovery: list.recovery.clone(), hosts: vec![own.clone()] })
+    Some(Expulsions {
+        recovery: list.recovery.clone(),
+        hosts: vec![own.clone()],
+        ..Expulsions::default()
+    })
 }
 
 /// Returns once the caller has confirmed `notice`.

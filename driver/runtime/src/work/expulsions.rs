@@ -77,10 +77,16 @@ pub(crate) fn follow(cx: &mut Context) {
             Some(format!("{id} is not deleted: it stays on {host}, which has left the file")),
         );
     }
+    let mut addresses = all.addresses.clone();
+    let listed = replaced::hosts(&cx.work.options).into_iter();
+    addresses.extend(listed.map(|(host, (_, target))| (host, target.to_string())));
     for expulsion in &mut all.hosts {
-        if let Some((_, target)) = replaced::hosts(&cx.work.options).get(&expulsion.host) {
-            expulsion.address = Some(target.to_string());
+        if let Some(address) = addresses.get(&expulsion.host) {
+            expulsion.address = Some(address.clone());
         }
+    }
+    if addresses != all.addresses && replaced::address(&cx.work.options).is_some() {
+        all.addresses = addresses;
     }
     if all != *known(cx) {
         store(cx, all, None);
@@ -140,7 +146,7 @@ impl Work<Context> for TellHosts {
     const TIME_MAX: Option<Duration> = Some(Duration::from_mins(10));
 
     fn is_active(cx: &Context) -> bool {
-        cx.work.is_supervising && !known(cx).is_empty()
+        cx.work.is_supervising && (known(cx).recovery.is_some() || !known(cx).hosts.is_empty())
     }
 
     fn due(cx: &Context) -> Vec<Due<String, Notice>> {

@@ -4,7 +4,11 @@
 //! or as the answer to a replaced driver. An outdated copy is harmless, because it names only attempts that
 //! never become wanted again.
 
-use alloc::{collections::BTreeSet, string::String, vec::Vec};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    string::String,
+    vec::Vec,
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -23,6 +27,9 @@ pub struct Expulsions {
     /// The last recovery of the driver.
     pub recovery: Option<Recovery>,
     pub hosts: Vec<Expulsion>,
+    /// The login of each host, for a recovery with a file that no longer lists a lost one.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub addresses: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -87,7 +94,7 @@ impl Expulsion {
 
 impl Expulsions {
     pub fn is_empty(&self) -> bool {
-        self.recovery.is_none() && self.hosts.is_empty()
+        self.recovery.is_none() && self.hosts.is_empty() && self.addresses.is_empty()
     }
 
     /// Two providers that list one name mean one machine.
@@ -105,7 +112,11 @@ impl Expulsions {
             since: Timestamp::ZERO,
             ..known.clone()
         };
-        Self { recovery: self.recovery.clone(), hosts: open.map(plain).collect() }
+        Self {
+            recovery: self.recovery.clone(),
+            hosts: open.map(plain).collect(),
+            ..Self::default()
+        }
     }
 
     /// The expulsion of `host`, which is about to lose further nodes.
