@@ -6,7 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use driver_config::delivered::SecretValues;
+use driver_config::run_variables::StoredVariables;
 use executor_secret::variables::Variables;
+use executor_util::atomic_file::if_found;
 use reconciler_core::{desired::ClusterShape, tree::CollectTree as _};
 
 use super::{Checkout, delivery, keys::Fleet, server::Server, variables};
@@ -68,6 +70,39 @@ fn offered(
     Ok(all)
 }
 
+/// Takes the env files that the checkout lacks from the sections of an `env export`.
+fn restore_files(context: &Context, stored: &mut StoredVariables) -> std::io::Result<()> {
+    let base = context.base_dir();
+    for export in &context.inputs().env_files {
+        let text = if_found(std::fs::read_to_string(base.join(export)))?.unwrap_or_default();
+        if !text.starts_with(executor_source::scan::EXPORT_HEADER) {
+            continue;
+        }
+        for (path, lines) in
+            text.split("\n# From ").skip(1).filter_map(|part| part.split_once('\n'))
+        {
+            if base.join(path).exists()
+                || stored.wiring.files().iter().all(|(used, _)| *used != path)
+            {
+                continue;
+            }
+            let section = tempfile::NamedTempFile::new()?;
+            std::fs::write(&section, lines)?;
+            let mut read = Variables::new([]);
+            let mut values = BTreeMap::new();
+            for name in read
+                .read(&base, &section.path().to_string_lossy())
+                .map_err(std::io::Error::other)?
+            {
+                let value = read.in_files(&name).and_then(|variable| variable.value.clone().ok());
+                values.insert(name, value);
+            }
+            stored.values.adopt(path, values);
+        }
+    }
+    Ok(())
+}
+
 /// Gives `visit` the secrets and variables of `live`. Returns a description of each that it lacks.
 fn gather(
     context: &Context,
@@ -80,6 +115,7 @@ fn gather(
         variables::read(context, resolved, &server.greeting.variables, &mut Visit::default())?;
     let offered =
         offered(context, stored.wiring.files().into_iter().map(|(path, _)| path.to_owned()))?;
+    restore_files(context, &mut stored).map_err(cannot("read an export of variables"))?;
     let mut lacking = BTreeSet::new();
     for name in &live.origin().releases.values.newest().set_by_hand {
         match offered.get(name) {
