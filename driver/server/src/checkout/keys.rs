@@ -102,7 +102,13 @@ impl Fleet<'_> {
         if public_key.is_empty() || (changes.revoke.is_empty() && changes.sweep.is_empty()) {
             return Ok(ending);
         }
-        let revoked = if has_run { Keys::All } else { Keys::Only(&public_key) };
+        // Only `down` revokes the key on hosts of the file. A lost server may return after that too.
+        let awaits_lost = !server.greeting.lost.is_empty()
+            && hosts::targets(self.providers).iter().any(|host| changes.revoke.contains(host));
+        if has_run && awaits_lost {
+            self.remove(server.options(), &changes.revoke, Keys::Replaced(&public_key))?;
+        }
+        let revoked = if has_run && !awaits_lost { Keys::All } else { Keys::Only(&public_key) };
         let mut left = self.remove(server.options(), &changes.revoke, revoked)?;
         if has_run {
             left = self.remove_copies(server.options(), &left)?;

@@ -110,6 +110,49 @@ fn a_replaced_server_takes_the_run_again_once_every_copy_is_heard() {
 }
 
 #[test]
+fn a_lost_server_does_not_start_a_run_that_is_down() {
+    let Some(mut rig) = Rig::start(2) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    ada.declare(&rig, Some(1), WEB);
+    ada.expect(0, "levelhead up --yes");
+    rig.power_off(1);
+    ada.declare(&rig, Some(2), WEB);
+    ada.expect(
+        0,
+        &format!("levelhead driver -d && levelhead host forget {} --yes", Rig::address(1)),
+    );
+    ada.expect(0, "levelhead down --yes");
+    rig.reboot(1);
+    assert!(home(&rig, 1).join("state/moved.json").exists() && ada.nodes().is_empty());
+}
+
+#[test]
+fn a_recovery_needs_neither_the_lost_host_in_the_file_nor_the_env_file() {
+    let Some(mut rig) = Rig::start(2) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    let body = format!("{WEB}boot.env_file = '.env'\n");
+    ada.declare(&rig, Some(1), &body);
+    ada.write(".env", "API_TOKEN=made-up-token\nMODE=production\n");
+    ada.expect(0, "levelhead up --yes && levelhead env export ../export.env && rm .env");
+    rig.power_off(1);
+    ada.write_file(&format!(
+        "driver.host = '{}'\n[provider.own]\nkind = 'ssh'\nhosts = ['{}']\n{}{body}",
+        Rig::address(2),
+        Rig::target(2),
+        rig.options()
+    ));
+    ada.expect(0, "levelhead driver -d --env-file ../export.env");
+    ada.expect(
+        0,
+        &format!("levelhead host forget {} --yes && levelhead up --yes", Rig::address(1)),
+    );
+    ada.expect(0, "levelhead env set COLOR=blue --yes");
+    assert_has(&ada.expect(0, "levelhead env list").out, &["MODE", "API_TOKEN"]);
+    rig.reboot(1);
+    until_true("it is reported", || ada.expect(0, "levelhead status").out.contains("is back"));
+}
+
+#[test]
 fn a_dead_member_of_etcd_and_a_lost_quorum_are_notified() {
     let Some(mut site) = Ledger::start(Store::Etcd, Nodes::Processes) else { return };
     site.rig.power_off(2);
