@@ -9,10 +9,9 @@ use driver_config::{delivered::SecretValues, run_variables::StoredVariables};
 use driver_relocation::keys::KeyChanges;
 use executor_remote::link::{Route, Target};
 use executor_secret::variables::RunVariables;
-use reconciler_core::id::Generation;
 use reconciler_core::{
     desired::ClusterShape,
-    id::{Fence, RunName, Uuid},
+    id::{Fence, Generation, RunName, Uuid},
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};

@@ -155,7 +155,7 @@ impl Candidate {
                 Ok(Round::Lost(Some(leader))) => self.enter(Role::Standby(leader)),
                 Ok(Round::DiskFull) => self.enter(Role::Waiting("its disk is full".to_owned())),
                 Ok(Round::Forgotten) => {
-                    self.enter(Role::Waiting("the run has given up this server".to_owned()))
+                    self.enter(Role::Waiting("the run has given up this server".to_owned()));
                 }
                 // The next round joins again.
                 Ok(Round::Lost(None)) | Err(EtcdError::Deposed) => {}
