@@ -72,6 +72,7 @@ fn offered(
 
 /// Takes the env files that the checkout lacks from the sections of an `env export`.
 fn restore_files(context: &Context, stored: &mut StoredVariables) -> std::io::Result<()> {
+    // tidy: reads the file of `env export`
     let base = context.base_dir();
     for export in &context.inputs().env_files {
         let text = if_found(std::fs::read_to_string(base.join(export)))?.unwrap_or_default();
