@@ -103,7 +103,9 @@ fn return_after_a_recovery(stays_listed: bool) {
     let deny = format!("case $PWD in {}/*) exit 255; esac", home(&rig, 1).display());
     rig.set_program("ssh", &format!("{deny}; exec /usr/bin/ssh \"$@\""));
     assert_has(&bob.expect(0, "levelhead up --yes").err, &["not retired yet", "may still run"]);
-    assert!(hosts().contains(&1) && home(&rig, 1).join("state/journal.db").exists());
+    assert!(home(&rig, 1).join("state/journal.db").exists());
+    // That `up` has given the new driver a login on a listed host.
+    until_true("the node runs only on an unlisted host", || hosts().contains(&1) != stays_listed);
     fs::remove_file(rig.dir().join("bin/ssh")).unwrap();
     assert_has(&bob.expect(0, "levelhead up --yes").err, &["has returned"]);
     let keys = vec![if stays_listed { vec![2] } else { vec![] }, vec![2]];
