@@ -220,7 +220,7 @@ END
 check_ssh_host() {
     who=deploy dir=/srv/deploy
     check "PostgreSQL got its stop signal" grep -rqs "received fast shutdown request" $dir/.levelhead/runs
-    check "it shut down cleanly" grep -q 'state: *shut down$' <(/usr/lib/postgresql/*/bin/pg_controldata $dir/pgdata)
+    check "it shut down cleanly" grep -q 'state: *shut down$' <(env /usr/lib/postgresql/*/bin/pg_controldata $dir/pgdata)
     check "up after the reboot" lh up --yes --timeout 10m
     check "the stopped worker did not count as completed" same 2 "$(wc -l <$dir/worker.starts)"
     check "its last write arrived" lh exec worker -- sh -c "psql \$DB -c 'table saved'"
