@@ -100,7 +100,7 @@ fn down_waits_for_a_dead_host_until_it_is_forgotten() {
     let refused = world.expect(71, &["up", "--yes"]);
     assert!(refused.err.contains(&format!("host forget {dead}")), "{refused:?}");
     let done = world.expect(0, &["host", "forget", &dead, "--yes"]);
-    assert!(done.err.contains("may still run there: web-1"), "{done:?}");
+    assert!(done.err.contains("until that host reaches the others: web-1"), "{done:?}");
     world.expect(0, &["up", "--yes"]);
     assert_eq!(running_on(&rig, &world, 1), ["web-0", "web-1"]);
 }
