@@ -104,7 +104,10 @@ pub fn stranded_volumes<'a>(
 pub fn removed_host<'a>(record: &'a ResourceRecord, desired: &ClusterShape) -> Option<&'a str> {
     let volume = record.spec.as_volume()?;
     let location = Location::new(volume.provider.clone(), volume.site.clone());
-    volume.site.as_deref().filter(|_| !desired.placement().declares(&location))
+    if desired.placement().declares(&location) {
+        return None;
+    }
+    volume.site.as_deref()
 }
 
 /// The list with the nodes that were replaced on unreachable hosts, and without the hosts that are done.

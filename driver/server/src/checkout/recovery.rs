@@ -187,9 +187,10 @@ impl Checkout {
     /// Call it before the driver may log in to `targets`, since it replaces their copies.
     pub(super) fn warn_of_newer_copies(&self, server: &Server, targets: &[Target]) -> Outcome {
         let Some(lost) = server.greeting.lost.last() else { return Ok(()) };
-        let Some(used) = lost.copied.filter(|_| is_sought(server, &lost.target)) else {
+        let Some(used) = lost.copied else { return Ok(()) };
+        if !is_sought(server, &lost.target) {
             return Ok(());
-        };
+        }
         for FoundCopy { host, info } in self.probe(self.hosts_at(targets))?.copies {
             if info.server == Some(lost.target.to_string()) && info.generation > used {
                 self.front_end.note(&format!(

@@ -199,7 +199,8 @@ mod tests {
     #[test]
     fn a_workload_that_ran_until_a_reboot_has_not_completed() {
         let dir = tempfile::tempdir().unwrap();
-        let (files, lease) = (OrderFiles::new(dir.path()), LeaseId::new("worker"));
+        let files = OrderFiles::new(dir.path());
+        let lease = LeaseId::new("worker");
         let is_completed = || {
             let mut status = ExitStatus::Code(0);
             files.correct(&lease, &mut status);

@@ -52,13 +52,17 @@ impl Probe<'_> {
                 Err(error) => return answer_for_error(&what(&path), &error),
             };
             let status = head.status.as_u16();
-            let location = head.headers.get(header::LOCATION).and_then(|to| to.to_str().ok());
-            let location = location.filter(|_| matches!(status, 301..=303 | 307 | 308));
+            let location = if matches!(status, 301..=303 | 307 | 308) {
+                head.headers.get(header::LOCATION).and_then(|to| to.to_str().ok())
+            } else {
+                None
+            };
             let same =
                 |scheme: Option<&str>, host: &str, port| self.is_same_server(scheme, host, port);
             let next = location.and_then(|to| redirect::resolve(&path, to, same));
             is_accepted = self.options.accepts(status);
-            if let Some(next) = next.filter(|_| !is_accepted || self.seeks_server_errors()) {
+            let follows = !is_accepted || self.seeks_server_errors();
+            if follows && let Some(next) = next {
                 path = next;
             } else if is_accepted {
                 break;

@@ -64,7 +64,8 @@ async fn asset_is_found_on_the_other_revision_until_its_last_node_has_stopped() 
 
 #[tokio::test]
 async fn a_rejected_revision_serves_no_page_whose_assets_may_be_gone() {
-    let (old, new) = (Node::start(1).await, Node::start(2).await);
+    let old = Node::start(1).await;
+    let new = Node::start(2).await;
     let mut entry = updating(&[&old, &new], &[]);
     let lineup = entry.lineups.get_mut("web").unwrap();
     (lineup.update, lineup.only_with_assets) = (None, Some(revision(1)));
