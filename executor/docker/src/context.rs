@@ -68,6 +68,8 @@ pub(crate) struct DockerContext {
     pub(super) created: CreatedCache,
     pub(super) ports: Ports,
     pub(super) exit_waiters: ExitWaiters,
+    /// When this provider was made. It has not seen earlier exits.
+    pub(super) watches_since: jiff::Timestamp,
     pub(super) list_batcher: ListBatcher,
     /// By attempt: the key of the request that last started its workload, and the start time.
     starts: Mutex<BTreeMap<Uuid, (IdempotencyKey, String)>>,
@@ -125,6 +127,7 @@ impl DockerContext {
             fence,
             ports,
             exit_waiters,
+            watches_since: jiff::Timestamp::now(),
             created: CreatedCache::default(),
             list_batcher: ListBatcher::default(),
             starts: Mutex::default(),
@@ -144,9 +147,7 @@ impl DockerContext {
         limit: Instant,
     ) -> Result<Option<Container>, EngineError> {
         match self.engine.inspect_container(id, limit).await {
-            Ok(found) => {
-                Ok(Some(crate::lease::interruptions::applied(self, Container::of(found)?)))
-            }
+            Ok(found) => Ok(Some(crate::lease::interruptions::applied(self, found, limit).await?)),
             Err(error) if error.is_absence() => Ok(None),
             Err(error) => Err(error),
         }

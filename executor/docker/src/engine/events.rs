@@ -203,8 +203,11 @@ async fn follow_stream(provider: &DockerContext) -> Result<(), EngineError> {
 
 /// Converts a time such as `2026-01-31T12:00:00.5+01:00` to the Unix seconds that `since` takes.
 fn seconds(time: &str) -> Option<String> {
-    let time: jiff::Timestamp = time.parse().ok()?;
-    Some(format!("{}.{:09}", time.as_second(), time.subsec_nanosecond()))
+    time.parse().ok().map(event_time)
+}
+
+pub(crate) fn event_time(time: jiff::Timestamp) -> String {
+    format!("{}.{:09}", time.as_second(), time.subsec_nanosecond())
 }
 
 #[cfg(test)]

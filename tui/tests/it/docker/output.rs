@@ -73,3 +73,16 @@ fn job_that_ends_without_a_driver_is_completed() {
     assert_eq!(node(&fleet.world.status(), "web-0")["completed"], true);
     assert_eq!(fleet.node("web-0").id, id);
 }
+
+#[test]
+fn worker_that_docker_stops_without_a_driver_is_not_completed() {
+    let script = "trap 'exit 0' TERM; touch /tmp/set; until [ -e /tmp/go ]; do sleep 0.1; done";
+    let file = file("", script, "restart.when = \"failure\"");
+    let Some(fleet) = Fleet::new(&file) else { return };
+    fleet.world.expect(0, &UP);
+    let id = fleet.node("web-0").id;
+    fleet.run_in(&id, &["sh", "-c", "until [ -e /tmp/set ]; do sleep 0.1; done"]);
+    assert!(std::process::Command::new("docker").args(["stop", &id]).status().unwrap().success());
+    fleet.world.expect(0, &UP);
+    assert!(fleet.node("web-0").runs);
+}
