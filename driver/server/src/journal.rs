@@ -34,6 +34,7 @@ use executor_plugin::highest_fence;
 use executor_proxy::service::Services;
 use executor_util::atomic_file::{if_found, write_private};
 use executor_volume::create_private_dir;
+use reconciler_core::run_record::Expulsions;
 use reconciler_core::{
     desired::ClusterShape,
     id::{Fence, ResourceName},
@@ -407,4 +408,14 @@ fn set_aside(paths: &StatePaths) -> io::Result<()> {
         }
     }
     Ok(())
+}
+
+pub(crate) fn expelled(paths: &StatePaths) -> Expulsions {
+    match read_journal(paths.dir()).and_then(|journal| journal.ledger()) {
+        Ok(ledger) => ledger.run_record.map(|record| record.expelled.clone()).unwrap_or_default(),
+        Err(error) => {
+            debug!(%error, "cannot read the expelled hosts");
+            Expulsions::default()
+        }
+    }
 }

@@ -9,6 +9,7 @@ use driver_config::{delivered::SecretValues, run_variables::StoredVariables};
 use driver_relocation::keys::KeyChanges;
 use executor_remote::link::{Route, Target};
 use executor_secret::variables::RunVariables;
+use reconciler_core::run_record::Expulsions;
 use reconciler_core::{
     desired::ClusterShape,
     id::{Fence, Generation, RunName, Uuid},
@@ -179,6 +180,8 @@ pub(crate) struct Finished {
     pub(crate) is_outdated: bool,
     pub(crate) public_key: String,
     pub(crate) changes: KeyChanges,
+    /// The expelled hosts of a run that is down, and so has no driver to tell them.
+    pub(crate) expelled: Expulsions,
 }
 
 /// Precedes the backup of a journal that moves.

@@ -7,9 +7,11 @@ use driver_relocation::keys::{
     scripts::{ADD, REMOVE, REMOVE_COPY, RESTRICTIONS, comment, only_asking},
 };
 use executor_plugin::ProviderOptions;
+use executor_plugin::expelled::TELL;
 use executor_remote::link::{Link, Target};
 use executor_util::task::SpawnBoxed as _;
 use reconciler_core::id::Uuid;
+use reconciler_core::run_record::{Expulsions, Presence};
 use tokio::task::JoinSet;
 
 use super::{Checkout, server::Server};
@@ -83,7 +85,7 @@ impl Fleet<'_> {
 
     /// Ends a visit, and removes the keys and the copies of the journal that are no longer needed.
     pub(super) fn finish(&self, server: &mut Server) -> Outcome<Ending> {
-        let Finished { has_run, is_committed, is_outdated, public_key, mut changes } =
+        let Finished { has_run, is_committed, is_outdated, public_key, mut changes, expelled } =
             server.ask(&Request::Finish)?;
         self.checkout.is_outdated.set(is_outdated);
         let ending = Ending { has_run, is_committed };
@@ -102,6 +104,8 @@ impl Fleet<'_> {
         if public_key.is_empty() || (changes.revoke.is_empty() && changes.sweep.is_empty()) {
             return Ok(ending);
         }
+        let untold = self.stop_given_up(server.options(), &expelled, &changes.revoke)?;
+        changes.revoke.retain(|host| !untold.contains(host));
         // Only `down` revokes the key on hosts of the file. A lost server may return after that too.
         let awaits_lost = !server.greeting.lost.is_empty()
             && hosts::targets(self.providers).iter().any(|host| changes.revoke.contains(host));
@@ -123,6 +127,29 @@ impl Fleet<'_> {
         let done = KeyChanges { revoke: left, sweep: swept };
         server.tell(&Request::Changed(done))?;
         Ok(ending)
+    }
+
+    /// Has the expelled ones among `hosts` stop their nodes. Returns those on which that has failed.
+    fn stop_given_up(
+        &self,
+        fallback: &ProviderOptions,
+        expelled: &Expulsions,
+        hosts: &[Target],
+    ) -> Outcome<Vec<Target>> {
+        let open = expelled.hosts.iter().filter(|host| host.presence != Presence::Stopped);
+        let mut targets: Vec<Target> =
+            open.filter_map(|host| host.address.as_ref()?.parse().ok()).collect();
+        targets.retain(|target| hosts.contains(target));
+        let tell = |link: Link| {
+            let run = self.uuid.to_string();
+            let list = serde_json::to_string(&expelled.notice());
+            async move { link.script(TELL, &[&link.directory().await?, &run, &list?]).await }
+        };
+        let warning =
+            "a lost host may still have nodes and the run's key; repeat `down` once it is back";
+        let told = self.each(fallback, &targets, warning, tell)?;
+        targets.retain(|target| told.iter().all(|(done, _)| done != target));
+        Ok(targets)
     }
 
     /// Retires the lost servers that have returned, and any among the hosts that are `unswept`.

@@ -133,8 +133,10 @@ impl Checkout {
         self.describe_recovery(loss, &server.target);
         if let Some(host) = loss.unheard() {
             let doubt = RunError::UnheardCopy { host: host.clone() };
-            // `up` has a confirmation of its own.
-            if matches!(self.line.kind, Kind::StartDrivers) {
+            // Only a person who has read the warning may take that risk.
+            if matches!(self.line.kind, Kind::StartDrivers)
+                || matches!(how, Deploy::Ask { is_confirmed: true })
+            {
                 return Err(doubt.into());
             }
             self.front_end.note(&format!("warning: {doubt}"));

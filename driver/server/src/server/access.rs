@@ -12,6 +12,7 @@ use executor_remote::link::{Link, Route, SshOptions, Target};
 use executor_secret::Secrets;
 use executor_util::atomic_file::if_found;
 use executor_util::task::SpawnBoxed as _;
+use reconciler_core::run_record::Expulsions;
 use tracing::debug;
 
 use super::{project::COMMITTED, serve::Server};
@@ -96,7 +97,12 @@ impl Server<'_> {
         self.key_cleanup = Cleanup::Revoking(changes.revoke.clone());
         let public_key = self.with_access(|access| Ok(access.public_key()))?;
         let is_outdated = self.dir.join(super::variables::OUTDATED).exists();
-        Ok(Finished { has_run, is_committed, is_outdated, public_key, changes })
+        let expelled = if has_run && !is_active && !changes.revoke.is_empty() {
+            journal::expelled(&self.home.state())
+        } else {
+            Expulsions::default()
+        };
+        Ok(Finished { has_run, is_committed, is_outdated, public_key, changes, expelled })
     }
 
     fn is_active(&self) -> Outcome<bool> {

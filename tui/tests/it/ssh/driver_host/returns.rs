@@ -99,7 +99,9 @@ fn a_replaced_server_takes_the_run_again_once_every_copy_is_heard() {
     rig.power_off(1);
     rig.stop_sshd(3);
     ada.declare(&rig, Some(2), &body);
-    assert_has(&ada.expect(71, "levelhead driver -d").err, &["may have a newer copy"]);
+    for command in ["levelhead driver -d", "levelhead up --yes"] {
+        assert_has(&ada.expect(71, command).err, &["may have a newer copy"]);
+    }
     rig.start_sshd(3);
     ada.expect(0, "levelhead driver -d && levelhead restart worker --yes");
     rig.reboot(1);
@@ -281,4 +283,24 @@ fn the_manual_brings_a_site_back_from_s3_and_an_export() {
         ada.expect(0, &(command.replace("rclone", &rclone).replace("NEWEST", "*") + yes));
     }
     ada.expect(0, "levelhead exec db -- sh -c 'grep -qx $API_TOKEN row'");
+}
+
+#[test]
+fn down_names_a_forgotten_host_and_stops_its_nodes_once_it_is_back() {
+    let Some(mut rig) = Rig::start(2) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    ada.declare(
+        &rig,
+        Some(1),
+        "[group.worker]\nprovider = 'own'\ncount = 2\nboot.command = 'sleep 600'",
+    );
+    ada.expect(0, "levelhead up --yes");
+    rig.stop_sshd(2);
+    until_true("it is missed", || ada.expect(0, "levelhead status").out.contains("is unreachable"));
+    ada.expect(0, &format!("levelhead host forget {} --yes", Rig::address(2)));
+    assert_has(&ada.expect(0, "levelhead down --yes").err, &["repeat `down` once it is back"]);
+    assert!(!ada.nodes().is_empty());
+    rig.start_sshd(2);
+    ada.expect(0, "levelhead down --yes");
+    assert!(ada.nodes().is_empty());
 }
