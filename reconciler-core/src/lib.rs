@@ -224,8 +224,8 @@ pub mod reconcile {
     };
     #[doc(hidden)]
     pub use reconciler_rules::reconcile::{
-        ErrorComparison, ErrorVerdict, awaits_assets, judging, only_with_assets, probation,
-        serving_without_ssh,
+        ErrorComparison, ErrorVerdict, awaits_assets, backends, judging, only_with_assets,
+        probation, serving_without_ssh,
     };
     #[doc(hidden)]
     pub use reconciler_rules::reconcile::{Rung, Standing, held_dependency};

@@ -17,7 +17,7 @@ use reconciler_core::{
     desired::{ClusterShape, HttpRoute, ServiceSpec, Tls},
     id::{GroupId, ResourceId, ResourceName, Uuid},
     observed::NodeRecord,
-    reconcile::{awaits_assets, judging, only_with_assets, serving_without_ssh},
+    reconcile::{awaits_assets, backends, judging, only_with_assets, serving_without_ssh},
     time::Millis,
     tree::CollectTree as _,
 };
@@ -228,6 +228,7 @@ impl<'a> Layout<'a> {
         let mut lineup = Lineup {
             update: observed.update_of(group),
             judging: judging(observed, desired, group),
+            backends: backends(observed, desired, group),
             front_page: self.front_page(name, spec, http),
             awaits_assets: awaits_assets(observed, desired, group, http),
             only_with_assets: only_with_assets(observed, desired, group),

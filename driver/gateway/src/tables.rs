@@ -197,17 +197,22 @@ fn readings(hub: &Hub, machine: &Machine) -> BTreeMap<GroupId, Reading> {
         return readings;
     };
     let secrets = &hub.around.secrets;
+    let mut all = report.backend_figures.clone();
     for (name, service) in view.desired.services() {
-        let Some(mut answers) = report.figures.get(name.as_str()).cloned() else { continue };
+        all.extend(
+            report.figures.get(name.as_str()).map(|own| (service.group.clone(), own.clone())),
+        );
+    }
+    for (group, mut answers) in all {
         let update = answers.judging.update;
-        if !answers.paths.is_empty() && secrets.withheld(&service.group).is_some() {
+        if !answers.paths.is_empty() && secrets.withheld(&group).is_some() {
             answers.paths.clear();
         }
         for path in answers.paths.values_mut() {
             *path = output_line(&secrets.cleaned(path));
         }
         let empty = Reading { asked_at: *asked_at, update, services: Vec::new() };
-        readings.entry(service.group.clone()).or_insert(empty).services.push(answers);
+        readings.entry(group).or_insert(empty).services.push(answers);
     }
     readings
 }

@@ -164,6 +164,17 @@ impl Site {
     /// Each new node is then watched, and the errors that visitors get can fail its update.
     pub(super) fn guard(&self, group: &mut Table) {
         self.probe(group);
+        self.judge(group);
+    }
+
+    /// Lets the visitors of a web server judge the application behind it. That server keeps the old address
+    /// until the update ends, so the update does not wait for them.
+    pub(super) fn judge_behind(&self, group: &mut Table) {
+        self.judge(group);
+        group.set("policy.update.observation", self.has_domains().then(|| Value::text("0s")));
+    }
+
+    fn judge(&self, group: &mut Table) {
         group.set("policy.update.max_errors", self.has_domains().then(|| Value::text("5%")));
         group.set("policy.update.judge_for", self.has_domains().then(|| Value::text("15m")));
     }

@@ -14,6 +14,8 @@ use executor_proxy::{
     gateway_status::Counts,
     parts::{Route, Table},
 };
+use reconciler_model::id::GroupId;
+use reconciler_model::observed::pages::Backend;
 use reconciler_model::{
     id::{Fence, PlanHash, RevisionDigest, Uuid},
     observed::{
@@ -79,6 +81,8 @@ pub struct Lineup {
     pub update: Option<Update>,
     /// The update whose answers are compared, which may have finished.
     pub judging: Option<Judging>,
+    /// The applications behind these nodes, for which their answers count too.
+    pub backends: BTreeMap<GroupId, Backend>,
     /// The request that a new revision must answer as well as the old one, before it gets visitors.
     pub front_page: Option<FrontRequest>,
     /// True while visitors stay on the old nodes, because another service lacks the new assets.
@@ -254,6 +258,8 @@ pub struct Report {
     pub figures: BTreeMap<String, Figures>,
     /// The same for a driver of release 0.1.3.
     pub answers: BTreeMap<String, Answers>,
+    /// The figures of applications behind a service.
+    pub backend_figures: Vec<(GroupId, Figures)>,
     /// The number of connections at which the file descriptors have run out, if they did recently.
     pub shortage: Option<usize>,
 }

@@ -6,6 +6,7 @@ use executor_proxy::{
     gateway_status::Counts,
     parts::{Node, Pool, Route, Table, Way, log},
 };
+use reconciler_model::id::GroupId;
 use reconciler_model::{
     id::Uuid,
     observed::{answers::Answers, pages::Figures},
@@ -211,6 +212,10 @@ impl Share {
         services
             .filter_map(|(name, service)| Some((name.clone(), service.revisions.figures()?)))
             .collect_tree()
+    }
+
+    pub(crate) fn backend_figures(&self) -> Vec<(GroupId, Figures)> {
+        self.services.values().flat_map(|service| service.revisions.backend_figures()).collect()
     }
 
     /// Leaves out the tunnels, because the proxies at their ends count those.

@@ -264,6 +264,7 @@ impl State {
             counts: share.counts(),
             answers: share.answers(),
             figures: share.figures(),
+            backend_figures: share.backend_figures(),
             shortage: self.shared.clients.shortage(),
         })
     }

@@ -62,7 +62,10 @@ pub(crate) fn read(
     let observation = section.duration("observation", out);
     let is_judged = section.raw("max_errors").is_some();
     let usual = if is_judged { JUDGED_OBSERVATION } else { default.observation };
-    if is_judged && let Some(At { value: Millis::ZERO, span }) = &observation {
+    if is_judged
+        && section.raw("judge_for").is_none()
+        && let Some(At { value: Millis::ZERO, span }) = &observation
+    {
         let message = "`max_errors` sees hardly any request if `observation` is zero";
         out.warn(Diagnostic::new(span.clone(), message).hint("remove `observation` for 5s"));
     }

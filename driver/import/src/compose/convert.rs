@@ -23,6 +23,8 @@ pub(super) struct Front {
     pub(super) port: u16,
     /// The HTTP ports of the services to which it passes requests.
     pub(super) behind: BTreeMap<String, u16>,
+    /// The applications that it waits for, if it is a web server.
+    pub(super) applications: Vec<String>,
 }
 
 /// Converts the first of `sources`, with the others merged over it.
@@ -101,6 +103,11 @@ pub(super) fn write(
             Some(site) if is_front => site.guard(&mut table),
             Some(site) if http.is_some() => site.probe(&mut table),
             Some(_) | None => {}
+        }
+        if let (Some(site), Some(front)) = (site, front)
+            && front.applications.contains(&service.node.key)
+        {
+            site.judge_behind(&mut table);
         }
         groups.push(table);
         groups.extend(services);

@@ -10,6 +10,7 @@ use std::{
 
 use executor_proxy::parts::{Hold, Node, Pool, Table};
 use executor_util::mutex::locked;
+use reconciler_model::id::GroupId;
 use reconciler_model::{
     id::{RevisionDigest, Uuid},
     observed::{
@@ -46,6 +47,7 @@ struct State {
     answered_at: BTreeMap<RevisionDigest, Instant>,
     answers: Answers,
     pages: Pages,
+    backend_pages: BTreeMap<GroupId, Pages>,
     /// Numbers the rounds of checks of the front page.
     round: u64,
 }
@@ -60,6 +62,20 @@ impl State {
             .update
             .or(self.lineup.judging.map(|judging| judging.update))
             .map(|update| update.target)
+    }
+
+    fn follow_backends(&mut self, lineup: &Lineup) {
+        self.backend_pages.retain(|group, _| lineup.backends.contains_key(group));
+        for (group, backend) in &lineup.backends {
+            if self.lineup.backends.get(group) != Some(backend) {
+                let pages = self.backend_pages.entry(group.clone()).or_default();
+                pages.follow(
+                    backend.judging,
+                    backend.revision.as_slice(),
+                    timestamp(Instant::now()),
+                );
+            }
+        }
     }
 
     fn withheld(&self) -> Vec<Uuid> {
@@ -105,6 +121,7 @@ impl Revisions {
             .leaving
             .retain(|node| lineup.stopping.contains(&node.route.attempt) && !is_listed(node));
         state.answered_at.retain(|known, _| lineup.revisions.values().any(|new| new == known));
+        state.follow_backends(&lineup);
         state.lineup = lineup;
         pool.withhold(state.withheld());
         if !has_changed && !has_other_front {
@@ -116,9 +133,16 @@ impl Revisions {
 
     pub(super) fn count(&self, node: &Node, visit: &PageVisit<'_>) {
         let now = Instant::now();
-        let mut state = locked(&self.0);
+        let state = &mut *locked(&self.0);
         let Some(revision) = state.revision_of(node) else { return };
         state.pages.count(revision, visit, timestamp(now));
+        for (group, pages) in &mut state.backend_pages {
+            if let Some(revision) =
+                state.lineup.backends.get(group).and_then(|backend| backend.revision)
+            {
+                pages.count(revision, visit, timestamp(now));
+            }
+        }
         if !matches!(visit.outcome, Outcome::Abandoned(_)) {
             let failed_path = (visit.outcome == Outcome::Failed).then(|| visit.shown_path());
             state.answers.count(revision, failed_path.as_deref());
@@ -128,6 +152,15 @@ impl Revisions {
 
     pub(crate) fn figures(&self) -> Option<Figures> {
         locked(&self.0).pages.figures()
+    }
+
+    pub(crate) fn backend_figures(&self) -> Vec<(GroupId, Figures)> {
+        let state = locked(&self.0);
+        state
+            .backend_pages
+            .iter()
+            .filter_map(|(group, pages)| Some((group.clone(), pages.figures()?)))
+            .collect()
     }
 
     /// The counts for a driver that asks for no figures.

@@ -35,6 +35,7 @@ pub use rollout::migration::{MigrationObstacle, check_migration, is_migrated};
 pub use rollout::progress::next_update_change;
 #[doc(hidden)]
 pub use rollout::{
+    backends::backends,
     errors::{ErrorComparison, judging},
     evidence::ErrorVerdict,
     neighbours::{awaits_assets, only_with_assets},

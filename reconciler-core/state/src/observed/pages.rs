@@ -54,6 +54,15 @@ pub enum Outcome {
     Abandoned(Millis),
 }
 
+/// An application behind the nodes of a service.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Backend {
+    /// The comparison for its last update.
+    pub judging: Option<Judging>,
+    /// The revision that the answers count for. `None` while it or the web server changes.
+    pub revision: Option<RevisionDigest>,
+}
+
 /// One request to one node.
 #[derive(Clone, Copy, Debug)]
 pub struct PageVisit<'a> {

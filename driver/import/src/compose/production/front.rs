@@ -69,7 +69,12 @@ pub(super) fn choose(
             facts.warn(&file, format!("port {closed} of {} is now private; to publish it, add a `[service]` with `domains` or `listen`", other.key));
         }
     }
-    Ok(Some(Front { behind: behind(service, services, reader), service: name, port }))
+    Ok(Some(Front {
+        behind: behind(service, services, reader),
+        applications: applications(service, services, reader),
+        service: name,
+        port,
+    }))
 }
 
 /// A web server resolves the names in its settings once, so it has to start again after those services.
@@ -121,6 +126,26 @@ fn behind(front: &Node, all: &[Node], reader: Reader<'_>) -> BTreeMap<String, u1
         .filter(|service| targets.contains_key(&service.key) && service.peek("build").is_some());
     own.filter_map(|service| Some((service.key.clone(), port_of(service, reader, &targets)?)))
         .collect()
+}
+
+/// The applications that the web server `front` depends on, other than jobs.
+fn applications(front: &Node, all: &[Node], reader: Reader<'_>) -> Vec<String> {
+    if reader.role(front) != Role::WebServer {
+        return Vec::new();
+    }
+    let settings = settings_of(front, reader);
+    let mut found = Vec::new();
+    for entry in front.children_of("depends_on") {
+        let is_job = reader.value(entry, &["condition"]) == "service_completed_successfully";
+        let called = all.iter().find(|service| service.key == entry.key);
+        if !is_job
+            && settings.contains(&entry.key)
+            && called.is_some_and(|service| reader.role(service) == Role::Application)
+        {
+            found.push(entry.key.clone());
+        }
+    }
+    found
 }
 
 fn is_loopback(entry: &str) -> bool {

@@ -10,6 +10,7 @@ use core::{cmp::Reverse, fmt};
 use reconciler_model::routing::serving;
 use serde::{Deserialize, Serialize};
 
+use super::backends::has_visitors;
 use super::evidence::{ErrorVerdict, Evidence, Scope};
 use crate::{
     desired::{ClusterShape, GroupKind, Percent, RunNodeGroupSpec},
@@ -117,10 +118,6 @@ fn notice_time(desired: &ClusterShape, group: &GroupId) -> Millis {
     Millis::new(longest.min(NOTICE_MAX))
 }
 
-pub(super) fn has_domains(desired: &ClusterShape, group: &GroupId) -> bool {
-    desired.services().any(|(_, service)| service.group == *group && service.http.is_some())
-}
-
 /// The comparison that the gateways are to make for `group`. A rollback is not overruled, so it has none.
 pub fn judging(
     observed: &ClusterState,
@@ -135,7 +132,7 @@ pub fn judging(
     };
     let wanted = desired.group(group)?;
     if wanted.revision != update.target
-        || !has_domains(desired, group)
+        || !has_visitors(desired, group)
         || desired.origin().down
         || (observed.rollout(group).is_some() && desired.origin().releases.goes_back(group))
     {

@@ -1,5 +1,6 @@
 //! Rolling updates.
 
+pub(super) mod backends;
 pub(crate) mod budget;
 pub(crate) mod caution;
 pub(crate) mod deadline;

@@ -5,8 +5,9 @@
 
 use alloc::vec::Vec;
 
+use super::backends::has_visitors;
 use super::{
-    errors::{ErrorComparison, has_domains, judging},
+    errors::{ErrorComparison, judging},
     evidence::ErrorVerdict,
 };
 use crate::{
@@ -65,7 +66,7 @@ fn overruled_rollback(desired: &ClusterShape, group: &GroupId) -> Option<Revisio
     let all = desired.origin().releases.list.iter().rev();
     let mut steps = all.filter_map(|release| Some((release.kind, release.groups.get(group)?.to)));
     let ((last, _), (before, target)) = steps.next().zip(steps.next())?;
-    (last == Kind::Deploy && before != Kind::Deploy && has_domains(desired, group))
+    (last == Kind::Deploy && before != Kind::Deploy && has_visitors(desired, group))
         .then_some(target)
 }
 
@@ -98,7 +99,7 @@ pub fn without_update(
     if before.revision == after.revision
         || before.count.min(after.count) > 0
         || old.origin().down
-        || !has_domains(new, group)
+        || !has_visitors(new, group)
     {
         return None;
     }

@@ -334,3 +334,33 @@ fn expired_certificate_replaces_no_good_one_and_a_lack_of_descriptors_is_reporte
     assert_eq!(get(), "web-0 hello");
     idle.wait().unwrap();
 }
+
+#[test]
+fn the_visitors_of_nginx_judge_the_application_behind_it() {
+    const NGINX: &str = r#"
+echo "user root; daemon off; pid $LEVELHEAD_DATA/pid; events {} http { access_log off;
+  server { listen $1; location / { proxy_pass http://$2; } } }" > "$LEVELHEAD_DATA/conf"
+exec /usr/sbin/nginx -e stderr -c "$LEVELHEAD_DATA/conf"
+"#;
+    let site = |release, broken| {
+        shop(release, broken, "max_errors = '5%', judge_for = '15m'").replace(
+            "[service.web]",
+            "[service.web]\n[group.front]\nafter = ['web']\n\
+             boot.command = 'sh nginx.sh {port} {service:web}'\n\
+             policy.probes.readiness.tcp = 'main'\n[service.front]",
+        )
+    };
+    let Some(rig) = Rig::start(0) else { return };
+    let mut world = world(&rig, &site(1, ""));
+    fs::write(world.dir().join("shop.py"), SHOP).unwrap();
+    fs::write(world.dir().join("nginx.sh"), NGINX).unwrap();
+    world.expect(0, &["up", "--yes"]);
+    let carts = || sh(&rig, None, "curl -sS -H 'Host: a.test' '127.0.0.1/cart?[1-30]'");
+    assert_eq!(carts(), "/1.css".repeat(30));
+
+    write(&world, &site(2, "yes"));
+    let up = world.expect(0, &["up", "--yes"]);
+    assert!((up.out + &up.err).contains("not judged yet"));
+    world.drive();
+    until_true("it is rolled back", || carts() == "/1.css".repeat(30));
+}

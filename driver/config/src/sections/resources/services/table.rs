@@ -56,9 +56,7 @@ pub(crate) fn read<'d>(
         http::check_against(&section, &spec, &services, out);
         services.push((name, spec));
     }
-    for group in &*groups {
-        check_max_errors(group, &services, out);
-    }
+
     references::resolve(file, &services, groups, out);
     if file.version == FileVersion::V2 {
         for group in &mut *groups {
@@ -66,8 +64,15 @@ pub(crate) fn read<'d>(
             surge::apply(group, is_served, others, out);
         }
     }
+    let quiet = &mut Report::default();
+    let is_strict = file.root.sub_free("deploy", "", quiet).flag("strict", quiet);
     for group in &*groups {
-        check_assets(group, &services, out);
+        match check_assets(group, &services) {
+            Some(problem) if is_strict => out.push(problem),
+            Some(problem) => out.warn(problem),
+            None => {}
+        }
+        check_max_errors(group, groups, &services, out);
     }
     services.into_iter().map(|(name, spec)| (name, ResourceSpec::Service(spec))).collect()
 }
@@ -76,8 +81,7 @@ pub(crate) fn read<'d>(
 fn check_assets(
     group: &ParsedGroup<'_>,
     services: &[(ResourceName, ServiceSpec)],
-    out: &mut Report,
-) {
+) -> Option<Diagnostic> {
     let spec = &group.group;
     let routes = || {
         services.iter().filter_map(|(_, service)| Some((&service.group, service.http.as_ref()?)))
@@ -92,25 +96,32 @@ fn check_assets(
     if has_assets && (sleeps || !has_surge) && spec.spec.volume_mounts().is_empty() {
         let message = "old and new nodes of this group do not run together, so pages may lack their assets during a deploy";
         let hint = "set `policy.update.max_surge = 1`, and keep at least one node running";
-        out.warn(Diagnostic::new(span_of(&group.table(&[]), "policy"), message).hint(hint));
+        return Some(Diagnostic::new(span_of(&group.table(&[]), "policy"), message).hint(hint));
     }
+    None
 }
 
 /// Only the ingress counts errors.
 fn check_max_errors(
     group: &ParsedGroup<'_>,
+    groups: &[ParsedGroup<'_>],
     services: &[(ResourceName, ServiceSpec)],
     out: &mut Report,
 ) {
     let name = &group.group.group;
-    if group.settings.max_errors.is_some()
-        && !services.iter().any(|(_, service)| service.group == *name && service.http.is_some())
+    let visited = groups.iter().map(|other| &other.group);
+    let mut visited =
+        visited.filter(|other| other.group == *name || other.policy.after.contains_key(name));
+    let has_domains = |group| {
+        services.iter().any(|(_, service)| service.group == group && service.http.is_some())
+    };
+    if group.settings.max_errors.is_some() && !visited.any(|other| has_domains(other.group.clone()))
     {
         let span = span_of(&group.table(&["policy", "update"]), "max_errors");
         let message =
             format!("`max_errors` has no effect, because no service of `{name}` has `domains`");
         out.warn(
-            Diagnostic::new(span, message).hint("give its service `domains`, or remove the key"),
+            Diagnostic::new(span, message).hint("give its service `domains`, list it in the `after` of a group that has them, or remove the key"),
         );
     }
 }
