@@ -238,7 +238,7 @@ impl Container {
         Self { id: id.to_owned(), name, labels, run: Run::Never, env, networks }
     }
 
-    fn of(found: ContainerInspectResponse) -> Result<Self, EngineError> {
+    pub(super) fn of(found: ContainerInspectResponse) -> Result<Self, EngineError> {
         let run = Run::of(&found);
         let lacks = |what: &str| EngineError::BadResponse(format!("a container has no {what}"));
         let config = found.config.unwrap_or_default();

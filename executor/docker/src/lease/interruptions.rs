@@ -121,7 +121,7 @@ pub(crate) async fn applied(
         match status {
             ExitStatus::Signal(_) => *why = Some("it was stopped outside Levelhead".to_owned()),
             ExitStatus::Unknown => {
-                *why = Some("Docker may have stopped it while no driver ran".to_owned())
+                *why = Some("Docker may have stopped it while no driver ran".to_owned());
             }
             ExitStatus::Code(_) => {}
         }
