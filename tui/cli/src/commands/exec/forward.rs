@@ -22,7 +22,8 @@ use tui_session::output::{
     print,
 };
 
-/// The length in a frame that opens a connection. With the number 0, it says that the node is ready.
+/// The length in a frame that opens a connection. From the node, it says that the node is ready, and
+/// its number is a port that the node holds.
 const NEW_CONNECTION: u32 = u32::MAX;
 const FRAME_MAX: usize = 64 * 1024;
 /// A connection that reads nothing for this long is closed, because it holds up the others.
@@ -112,7 +113,8 @@ pub(super) fn serve(
     output: impl Write + Send + 'static,
 ) -> io::Result<()> {
     let tunnel = Tunnel::new(output);
-    tunnel.send(0, NEW_CONNECTION, &[])?;
+    let held = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
+    tunnel.send(held.local_addr()?.port().into(), NEW_CONNECTION, &[])?;
     let addresses: [SocketAddr; 2] =
         [(Ipv4Addr::LOCALHOST, port).into(), (Ipv6Addr::LOCALHOST, port).into()];
     tunnel.receive(input, |number| {
@@ -137,17 +139,28 @@ pub(crate) fn run(
     })
 }
 
+/// Prefers `port`. But if the port that the node has `held` is taken here, both ends share one network. The
+/// node's end would then connect to this one, and its program could not listen.
+fn listen(port: u16, held: u32) -> io::Result<TcpListener> {
+    let bind = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
+    if bind(held.try_into().unwrap_or(0)).is_ok()
+        && let Ok(listener) = bind(port)
+    {
+        return Ok(listener);
+    }
+    let any = bind(0)?;
+    if any.local_addr()?.port() == port { bind(0) } else { Ok(any) }
+}
+
 fn forward(node: &str, port: u16, options: &[OsString], is_json: bool) -> io::Result<u8> {
-    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
-        .or_else(|_taken| TcpListener::bind((Ipv4Addr::LOCALHOST, 0)))?;
-    let address = listener.local_addr()?;
     let mut command = Command::new(executor_os::executable::running());
     command.arg("exec").args(options).args(["-T", "--forward-to", &port.to_string(), "--", node]);
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let tunnel = Tunnel::new(child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?);
-    let mut listener = Some(listener);
-    let ended = tunnel.receive(child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?, |_ready| {
-        let listener = listener.take().ok_or(io::ErrorKind::InvalidData)?;
+    let mut port_to_use = Some(port);
+    let ended = tunnel.receive(child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?, |held| {
+        let listener = listen(port_to_use.take().ok_or(io::ErrorKind::InvalidData)?, held)?;
+        let address = listener.local_addr()?;
         print::line(if is_json {
             json!({"node": node, "address": address}).to_string()
         } else {
