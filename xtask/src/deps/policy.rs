@@ -85,6 +85,8 @@ pub(super) fn libraries(package: &str) -> Libraries {
         Some("checkpoint") => Libraries::Except(&["anyhow", "axum", "clap", "ratatui", "tokio"]),
         Some("tui") => Libraries::Except(&["rusqlite"]),
         Some("xtask") => Libraries::Except(&[]),
+        // It copies the databases of jobs.
+        _ if package == "executor-results" => Libraries::Except(&["anyhow", "clap", "tokio"]),
         _ => Libraries::Except(&["anyhow", "clap", "crossterm", "ratatui", "rusqlite"]),
     }
 }

@@ -10,7 +10,7 @@ use std::{
 use blake3::Hasher;
 use executor_util::atomic_file::if_found;
 
-use super::{
+use crate::{
     scan::Writers,
     wire::{self, CHUNK, Header, Item, Listing, Trailer, Version, Wanted, at},
 };
@@ -21,17 +21,33 @@ const OPEN_MAX: usize = 512;
 const SMALL: u64 = 1 << 20;
 
 /// `sources` has the place of each item. `writers` is `None` if no workload runs.
-pub(super) fn send(
+pub(crate) fn send(
     listing: &Listing,
     sources: &[PathBuf],
-    mut writers: Option<Writers>,
+    writers: Option<Writers>,
     from: &mut dyn BufRead,
     to: &mut dyn Write,
 ) -> io::Result<()> {
-    let mut to = BufWriter::new(to);
+    send_reporting(listing, sources, writers, &mut |_| (), from, to)
+}
+
+/// Like [`send`]. `report` gets the number of bytes that the receiver lacks.
+pub(crate) fn send_reporting(
+    listing: &Listing,
+    sources: &[PathBuf],
+    mut writers: Option<Writers>,
+    report: &mut dyn FnMut(u64),
+    from: &mut dyn BufRead,
+    to: &mut dyn Write,
+) -> io::Result<()> {
+    let mut to = BufWriter::with_capacity(CHUNK / 4, to);
     wire::write(&mut to, listing)?;
     to.flush()?;
     let wanted: Vec<Wanted> = wire::read(from)?;
+    let lacking = wanted
+        .iter()
+        .filter_map(|one| Some(listing.items.get(one.position)?.size().saturating_sub(one.offset)));
+    report(lacking.sum());
     let open = |position: usize| {
         let path = sources.get(position).ok_or(io::ErrorKind::InvalidData)?;
         if_found(File::open(path)).map_err(at(path))

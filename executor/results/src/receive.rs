@@ -4,7 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs::{self, File, Permissions},
     io::{self, BufRead, BufReader, Write},
-    os::unix::fs::{PermissionsExt as _, symlink},
+    os::unix::fs::{MetadataExt as _, PermissionsExt as _, symlink},
     path::{Component, Path, PathBuf},
 };
 
@@ -12,15 +12,17 @@ use blake3::Hasher;
 use executor_util::atomic_file::if_found;
 use reconciler_model::tree::CollectTree as _;
 
-use super::{
+use crate::{
     names,
     wire::{self, CHUNK, Header, Item, Kind, Listing, Trailer, Version, Wanted, at},
 };
 
 /// The bytes after which the kernel is asked to begin writing, so that the last sync is short.
 const WRITE_BEHIND: u64 = 16 << 20;
+/// For more files, one sync of the file system is quicker.
+const SYNCED_SINGLY_MAX: usize = 1_000;
 
-pub(super) fn read_listing(from: &mut dyn BufRead) -> io::Result<Listing> {
+pub(crate) fn read_listing(from: &mut dyn BufRead) -> io::Result<Listing> {
     let listing: Listing = wire::read(from)?;
     let is_below = |path: &Path| path.components().all(|part| matches!(part, Component::Normal(_)));
     let mut seen = BTreeSet::new();
@@ -54,7 +56,7 @@ fn link_text(item: &Item) -> Option<PathBuf> {
 }
 
 /// True if `dir` has `item` in this version.
-pub(super) fn is_in(dir: &Path, item: &Item) -> bool {
+pub(crate) fn is_in(dir: &Path, item: &Item) -> bool {
     let path = dir.join(item.path());
     path.symlink_metadata().is_ok_and(|found| match item.kind {
         Kind::File(version) => found.is_file() && Version::of(&found) == version,
@@ -64,10 +66,10 @@ pub(super) fn is_in(dir: &Path, item: &Item) -> bool {
 }
 
 /// The folder that has the files of a transfer until they take their places.
-pub(super) struct Staging(pub(super) PathBuf);
+pub(crate) struct Staging(pub(super) PathBuf);
 
 impl Staging {
-    fn path_of(&self, item: &Item) -> PathBuf {
+    pub(crate) fn path_of(&self, item: &Item) -> PathBuf {
         self.0.join(blake3::hash(item.name.as_encoded_bytes()).to_string())
     }
 
@@ -77,7 +79,8 @@ impl Staging {
         let needed: BTreeSet<PathBuf> = items.map(|item| self.path_of(item)).collect_tree();
         for entry in fs::read_dir(&self.0)? {
             let path = entry?.path();
-            if !needed.contains(&path) {
+            // One with a second name belongs to a state, and must not be appended to.
+            if !needed.contains(&path) || path.metadata()?.nlink() > 1 {
                 fs::remove_file(path)?;
             }
         }
@@ -86,7 +89,7 @@ impl Staging {
 
     /// Gets the `wanted` items, which are keyed by their positions in the listing. Returns those that are
     /// intact, in the version that has arrived. A log goes on from its copy in `dir`.
-    pub(super) fn download(
+    pub(crate) fn download(
         &self,
         wanted: &BTreeMap<usize, &Item>,
         dir: &Path,
@@ -115,7 +118,14 @@ impl Staging {
             let Some(header) = wire::read::<Option<Header>>(from)? else { continue };
             let hash = beginnings.remove(position).unwrap_or_default();
             if download_file(&self.path_of(item), &header, hash, from).map_err(at(item.path()))? {
-                arrived.push(Item { kind: Kind::File(header.version), ..Item::clone(item) });
+                // A file with the name of a log may be a checkpoint in text.
+                let is_rewritten = header.offset == 0
+                    && dir.join(item.path()).metadata().is_ok_and(|old| old.len() > 0);
+                arrived.push(Item {
+                    kind: Kind::File(header.version),
+                    is_log: item.is_log && !is_rewritten,
+                    ..Item::clone(item)
+                });
             }
         }
         Ok(arrived)
@@ -137,7 +147,10 @@ impl Staging {
     }
 
     /// The machine that sent the files may be destroyed next.
-    pub(super) fn sync(&self, arrived: &[Item]) -> io::Result<()> {
+    pub(crate) fn sync(&self, arrived: &[Item]) -> io::Result<()> {
+        if arrived.len() > SYNCED_SINGLY_MAX {
+            return executor_os::files::sync_file_system(&File::open(&self.0)?);
+        }
         for item in arrived.iter().filter(|item| item.version().is_some()) {
             File::open(self.path_of(item))?.sync_all()?;
         }
@@ -145,7 +158,7 @@ impl Staging {
     }
 
     /// Moves the items to `dir`, and what they replace to `previous`. It can be repeated.
-    pub(super) fn install(
+    pub(crate) fn install(
         &self,
         arrived: &[Item],
         dir: &Path,
@@ -206,7 +219,7 @@ fn download_file(
 }
 
 /// Removes the folders above `path` in `dir` that are empty.
-pub(super) fn remove_empty_parents(dir: &Path, path: &Path) {
+pub(crate) fn remove_empty_parents(dir: &Path, path: &Path) {
     let parents = path.ancestors().skip(1).filter(|folder| folder.file_name().is_some());
     for folder in parents {
         if fs::remove_dir(dir.join(folder)).is_err() {
@@ -217,7 +230,7 @@ pub(super) fn remove_empty_parents(dir: &Path, path: &Path) {
 
 /// Makes the folders of `path` below `dir`, without following a link, and clears its own place.
 /// What is in the way goes to `previous`, or else is removed.
-pub(super) fn make_room(dir: &Path, path: &Path, previous: Option<&Path>) -> io::Result<()> {
+pub(crate) fn make_room(dir: &Path, path: &Path, previous: Option<&Path>) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     let mut part = PathBuf::new();
     for name in path {

@@ -13,12 +13,14 @@ use std::{
 };
 
 use reconciler_model::tree::CollectTree as _;
+use tempfile::TempPath;
 
-use super::{
+use crate::{
+    copies,
     names::{self, Numbered},
     scan::{Found, Scan, Writers},
     send::send,
-    wire::{Kind, Listing, Unsettled},
+    wire::{Listing, Unsettled},
 };
 
 /// How many times a fetch waits for the `settle` time.
@@ -39,28 +41,75 @@ pub fn send_all(
         let (dir, mut scan) = scan(from)?;
         let now = SystemTime::now();
         let writers = settle.map(|_| Writers::find());
-        let mut unsettled = BTreeMap::new();
         mark_logs(dir, &mut scan, writers.as_ref());
-        if let Some((settle, writers)) = settle.zip(writers.as_ref()) {
-            unsettled = find_unsettled(&scan, writers, now - settle);
-            let files = scan.found.iter().filter(|found| !found.item.is_log);
-            let last =
-                files.map(|found| found.changed_at).chain(scan.folders.values().copied()).max();
-            let mut wait = last.and_then(|at| (at + settle).duration_since(now).ok());
-            if !unsettled.is_empty() {
-                wait = Some(settle);
-            }
-            if let Some(wait) = wait
-                && began.elapsed() < settle * WAITS_MAX
-            {
-                std::thread::sleep(wait.min(settle));
-                continue;
-            }
+        let databases = copies::databases(dir, &scan, writers.as_ref());
+        let settle = settle.unwrap_or_default();
+        if let Some(writers) = &writers
+            && began.elapsed() < settle * WAITS_MAX
+            && let Some(wait) = wait_for_save(&scan, writers, &databases, settle)
+        {
+            std::thread::sleep(wait);
+            continue;
         }
+        let frozen = freeze(dir, &mut scan, &databases, writers.as_ref(), now - settle);
+        let unsettled = writers
+            .as_ref()
+            .map(|writers| find_unsettled(&scan, writers, &databases, now - settle))
+            .unwrap_or_default();
         let items: Vec<_> = scan.found.into_iter().map(|found| found.item).collect();
-        let sources: Vec<_> = items.iter().map(|item| dir.join(item.path())).collect();
+        let source = |path: &Path| {
+            frozen.get(path).map_or_else(|| dir.join(path), |copy| copy.to_path_buf())
+        };
+        let sources: Vec<_> = items.iter().map(|item| source(item.path())).collect();
         return send(&Listing { items, unsettled, now }, &sources, writers, input, output);
     }
+}
+
+/// `None` if no save seems to go on.
+fn wait_for_save(
+    scan: &Scan,
+    writers: &Writers,
+    databases: &BTreeSet<PathBuf>,
+    settle: Duration,
+) -> Option<Duration> {
+    let mut last = scan.folders.values().copied().max()?;
+    for found in &scan.found {
+        let path = found.item.path();
+        if found.item.is_log || databases.contains(copies::database_of(path).unwrap_or(path)) {
+            continue;
+        }
+        if writers.have(found.id) {
+            return Some(settle);
+        }
+        last = last.max(found.changed_at);
+    }
+    Some((last + settle).duration_since(SystemTime::now()).ok()?.min(settle))
+}
+
+/// Copies the databases, and the open files that have changed after `recent`. One that cannot be copied
+/// is sent in place, and the driver reports it if that keeps failing.
+fn freeze(
+    dir: &Path,
+    scan: &mut Scan,
+    databases: &BTreeSet<PathBuf>,
+    writers: Option<&Writers>,
+    recent: SystemTime,
+) -> BTreeMap<PathBuf, TempPath> {
+    let mut frozen = BTreeMap::new();
+    for found in &mut scan.found {
+        let path = found.item.path().to_owned();
+        let is_busy = found.changed_at > recent && writers.is_some_and(|all| all.have(found.id));
+        if databases.contains(&path) {
+            found.item.is_log = false;
+            frozen.extend(copies::of_database(dir, found).map(|copy| (path, copy)));
+        } else if is_busy && found.item.is_data() && copies::database_of(&path).is_none() {
+            frozen.extend(copies::of_open_file(dir, found).map(|copy| (path, copy)));
+        }
+    }
+    scan.found.retain(|found| {
+        copies::database_of(found.item.path()).is_none_or(|path| !frozen.contains_key(path))
+    });
+    frozen
 }
 
 /// Also returns the folder in which the paths start.
@@ -85,7 +134,7 @@ fn mark_logs(dir: &Path, scan: &mut Scan, writers: Option<&Writers>) {
                     || ends_with_line(&dir.join(item.path()), item.size()))
         };
         found.item.is_log = item.version().is_some()
-            && item.checkpoint().is_none()
+            && item.checkpoint().is_none_or(|folder| names::is_number(&folder.path))
             && (names::is_log(item.path()) || writers.is_some_and(is_written_like_one));
     }
 }
@@ -98,42 +147,20 @@ fn ends_with_line(path: &Path, size: u64) -> bool {
     read.is_ok() && end.last() == Some(&b'\n') && end.iter().all(is_text)
 }
 
-/// The items that are being saved. A change after `recent` may belong to a save that goes on.
+/// The items that may be part of a save. A change after `recent` may belong to one that goes on.
 fn find_unsettled(
     scan: &Scan,
     writers: &Writers,
+    databases: &BTreeSet<PathBuf>,
     recent: SystemTime,
 ) -> BTreeMap<usize, Unsettled> {
-    // A log that is empty may be a small file that is being rewritten.
-    let is_open =
-        |found: &&Found| writers.have(found.id) && (!found.item.is_log || found.item.size() == 0);
-    let mut unfinished = unfinished_checkpoints(scan, recent);
-    let mut open = BTreeSet::new();
-    // The other files of a folder such as `best/` belong to the same save. Numbered ones do not.
-    let mut folders = BTreeMap::new();
-    for found in scan.found.iter().filter(is_open) {
-        let path = found.item.path();
-        open.insert(path);
-        if let Some(checkpoint) = found.item.checkpoint() {
-            unfinished.insert(checkpoint.path);
-        } else if let Some(folder) = path.parent().filter(|folder| folder.file_name().is_some())
-            && !found.item.is_log
-        {
-            folders.insert(folder, names::without_digits(path));
-        }
-    }
+    let unfinished = unfinished_checkpoints(scan, recent);
     let mut unsettled = BTreeMap::new();
-    for (position, Found { item, .. }) in scan.found.iter().enumerate() {
-        let path = item.path();
-        let is_beside_open = path
-            .parent()
-            .and_then(|folder| folders.get(folder))
-            .is_some_and(|name| !item.is_log && *name != names::without_digits(path));
-        let target = if let Kind::Link(target) = &item.kind { Path::new(target) } else { path };
-        if target.ancestors().any(|folder| unfinished.contains(folder)) {
-            unsettled.insert(position, Unsettled::Unfinished);
-        } else if open.contains(path) || is_beside_open {
+    for (position, Found { item, id, .. }) in scan.found.iter().enumerate() {
+        if writers.have(*id) && !databases.contains(item.path()) {
             unsettled.insert(position, Unsettled::Open);
+        } else if item.path().ancestors().any(|folder| unfinished.contains(folder)) {
+            unsettled.insert(position, Unsettled::Unfinished);
         }
     }
     unsettled

@@ -1,5 +1,8 @@
 //! Transfers between two folders of this machine.
 
+mod saving;
+mod states;
+
 use std::{
     collections::BTreeMap,
     fs::{self, File},
@@ -10,16 +13,18 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use reconciler_model::time::Timestamp;
 use tempfile::{TempDir, tempdir};
 
-use super::{
-    FetchOptions, Home, Moment, Received, Run, restore,
+use crate::{
+    FetchOptions, Home, Moment, Rank, Received, Resume, Run, put_back, restore,
     scan::Scan,
     send_all,
     wire::{self, Item, Kind, Listing},
 };
 
-const RUNNING: FetchOptions = FetchOptions { moment: Moment::Running, mirror: false };
+const RUNNING: FetchOptions =
+    FetchOptions { moment: Moment::Running, mirror: false, keep: 3, round: Timestamp::ZERO };
 const MIRROR: FetchOptions = FetchOptions { mirror: true, ..RUNNING };
 const INTERRUPTED: FetchOptions = FetchOptions { moment: Moment::Interrupted, ..RUNNING };
 
@@ -95,9 +100,12 @@ impl Ends {
 
     /// Restores `slot` on the machine `data`, and lists its outputs.
     fn restore_as(&self, (slot, run): (&str, &Run), ranks: &[(String, Run)], data: &str) -> String {
+        let own = &Rank { slot: slot.to_owned(), run: run.clone() };
+        let ranks: Vec<_> = ranks.iter().cloned().map(|(slot, run)| Rank { slot, run }).collect();
+        let resume = Resume { own, ranks: &ranks, revision: &run.code, has_failed: true };
         connect(
             u64::MAX,
-            |from, to| Home::put_back(&self.path("to"), (slot, run), ranks, from, to),
+            |from, to| put_back(&self.path("to"), &resume, from, to).map(drop),
             |from, to| restore(&self.path(data), Path::new("out"), from, to),
         )
         .unwrap();
@@ -147,11 +155,15 @@ fn save_in_place_replaces_no_file_of_the_last_whole_one() {
     let mut open = File::create(ends.path("a-0/out/optimizer")).unwrap();
     open.write_all(b"ha").unwrap();
     assert_eq!(ends.fetch(RUNNING).obstacle, None);
+    assert_eq!(ends.fetch(RUNNING).obstacle, None);
     assert_eq!(ends.fetch(RUNNING).obstacle.unwrap(), Path::new("optimizer"));
     ends.replacement();
     assert_eq!([ends.read("new/out/model"), ends.read("new/out/optimizer")], ["a-0", "a-0"]);
     // A file that is always open is no save.
-    assert_eq!(ends.fetch(RUNNING).obstacle, None);
+    for minutes in [0, 5, 10] {
+        let round = Timestamp::from_millis(minutes * 60_000);
+        assert_eq!(ends.fetch(FetchOptions { round, ..RUNNING }).obstacle, None);
+    }
     assert_eq!(ends.read("to/a-0/model"), "newer");
 }
 

@@ -13,34 +13,34 @@ use executor_os::table::{self, WrittenFile};
 use executor_util::atomic_file::if_found;
 use reconciler_model::tree::CollectTree as _;
 
-use super::{
+use crate::{
     names,
     wire::{Item, Kind, Version, at},
 };
 
 #[derive(Default)]
-pub(super) struct Scan {
+pub(crate) struct Scan {
     /// Sorted by path.
-    pub(super) found: Vec<Found>,
+    pub(crate) found: Vec<Found>,
     /// When each folder last gained or lost an entry.
-    pub(super) folders: BTreeMap<PathBuf, SystemTime>,
+    pub(crate) folders: BTreeMap<PathBuf, SystemTime>,
 }
 
-pub(super) struct Found {
-    pub(super) item: Item,
-    pub(super) id: FileId,
+pub(crate) struct Found {
+    pub(crate) item: Item,
+    pub(crate) id: FileId,
     /// Unlike the time of its version, a program cannot set this.
-    pub(super) changed_at: SystemTime,
+    pub(crate) changed_at: SystemTime,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct FileId {
+pub(crate) struct FileId {
     device: u64,
     inode: u64,
 }
 
 impl FileId {
-    pub(super) fn of(file: &Metadata) -> Self {
+    pub(crate) fn of(file: &Metadata) -> Self {
         Self { device: file.dev(), inode: file.ino() }
     }
 }
@@ -52,7 +52,7 @@ fn changed_at(file: &Metadata) -> SystemTime {
 
 impl Scan {
     /// Leaves out special files, and links that lead nowhere. A link to a file counts as that file.
-    pub(super) fn of(dir: &Path) -> io::Result<Self> {
+    pub(crate) fn of(dir: &Path) -> io::Result<Self> {
         let mut scan = Self::default();
         let Some(root) = if_found(fs::canonicalize(dir)).map_err(at(dir))? else { return Ok(scan) };
         let mut folders = vec![PathBuf::new()];
@@ -84,7 +84,7 @@ impl Scan {
     }
 
     /// Adds an entry that is no folder.
-    pub(super) fn add(&mut self, root: &Path, path: &Path) -> io::Result<()> {
+    pub(crate) fn add(&mut self, root: &Path, path: &Path) -> io::Result<()> {
         let full = root.join(path);
         let Some(facts) = if_found(full.metadata())? else { return Ok(()) };
         if facts.is_file() {
@@ -107,7 +107,7 @@ impl Scan {
 }
 
 /// The files that some process has open for writing.
-pub(super) struct Writers {
+pub(crate) struct Writers {
     found_at: SystemTime,
     files: BTreeMap<FileId, WrittenFile>,
 }
@@ -116,7 +116,7 @@ impl Writers {
     /// The kernel dates files by a clock that lags by up to this much.
     const LAG: Duration = Duration::from_millis(20);
 
-    pub(super) fn find() -> Self {
+    pub(crate) fn find() -> Self {
         let found_at = SystemTime::now() - Self::LAG;
         let written = table::processes().into_iter().flatten().flat_map(table::written_files);
         let files =
@@ -124,12 +124,12 @@ impl Writers {
         Self { found_at, files: files.collect_tree() }
     }
 
-    pub(super) fn have(&self, file: FileId) -> bool {
+    pub(crate) fn have(&self, file: FileId) -> bool {
         self.files.contains_key(&file)
     }
 
     /// Like [`Self::have`], for a file that may have been opened since they were found.
-    pub(super) fn have_now(&mut self, file: &Metadata) -> bool {
+    pub(crate) fn have_now(&mut self, file: &Metadata) -> bool {
         if changed_at(file) >= self.found_at {
             *self = Self::find();
         }
@@ -137,7 +137,7 @@ impl Writers {
     }
 
     /// True if `file` was opened for appending.
-    pub(super) fn append_to(&self, file: FileId) -> bool {
+    pub(crate) fn append_to(&self, file: FileId) -> bool {
         self.files.get(&file).is_some_and(WrittenFile::is_appended)
     }
 }

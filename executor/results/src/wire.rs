@@ -11,38 +11,42 @@ use std::{
 };
 
 use blake3::Hasher;
-pub(super) use executor_util::json_lines::write;
+pub(crate) use executor_util::json_lines::write;
 use executor_util::json_lines::{self, ReadError};
+use reconciler_model::tree::CollectTree as _;
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 
-use super::names::Numbered;
+use crate::names::Numbered;
 
 /// The longest message. It has room for the list of about a million files.
 const MESSAGE_MAX: u64 = 512 << 20;
-pub(super) const CHUNK: usize = 256 * 1024;
+pub(crate) const CHUNK: usize = 256 * 1024;
 
 /// The first message of a sender.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Listing {
-    pub(super) items: Vec<Item>,
+pub(crate) struct Listing {
+    pub(crate) items: Vec<Item>,
     /// The positions of the items that the workload is saving.
-    pub(super) unsettled: BTreeMap<usize, Unsettled>,
+    pub(crate) unsettled: BTreeMap<usize, Unsettled>,
     /// The time on the sender's machine.
-    pub(super) now: SystemTime,
+    pub(crate) now: SystemTime,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Item {
+pub(crate) struct Item {
     /// Its path below the folder. It need not be UTF-8.
-    pub(super) name: OsString,
-    pub(super) kind: Kind,
+    pub(crate) name: OsString,
+    pub(crate) kind: Kind,
     /// True for a file that only grows, so that every beginning of it is valid.
     #[serde(default)]
-    pub(super) is_log: bool,
+    pub(crate) is_log: bool,
+    /// True if the workload had it open. In a whole state, that is a file such as a database.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_open: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     File(Version),
     EmptyFolder,
     /// A link to this folder of the outputs.
@@ -52,74 +56,83 @@ pub(super) enum Kind {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Unsettled {
-    /// It is open for writing, or is beside such a file.
+pub(crate) enum Unsettled {
+    /// It is open for writing.
     Open,
-    /// It is part of a checkpoint that is not complete.
+    /// It is in a numbered folder that has just changed.
     Unfinished,
 }
 
 /// The request for one file.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Wanted {
+pub(crate) struct Wanted {
     /// Its position in the listing.
-    pub(super) position: usize,
+    pub(crate) position: usize,
     /// The number of bytes that the receiver has, and their hash.
-    pub(super) offset: u64,
-    pub(super) hash: String,
+    pub(crate) offset: u64,
+    pub(crate) hash: String,
 }
 
 /// Precedes the bytes of a file. It is `None` if the file is gone or is being written.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Header {
-    pub(super) version: Version,
+pub(crate) struct Header {
+    pub(crate) version: Version,
     /// The first byte that follows.
-    pub(super) offset: u64,
+    pub(crate) offset: u64,
 }
 
 /// The BLAKE3 hash of the whole file. `None` if the file has changed while it was read.
-pub(super) type Trailer = Option<String>;
+pub(crate) type Trailer = Option<String>;
 
 impl Item {
-    pub(super) fn new(path: impl Into<OsString>, kind: Kind) -> Self {
-        Self { name: path.into(), kind, is_log: false }
+    pub(crate) fn new(path: impl Into<OsString>, kind: Kind) -> Self {
+        Self { name: path.into(), kind, is_log: false, is_open: false }
     }
 
-    pub(super) fn path(&self) -> &Path {
+    pub(crate) fn path(&self) -> &Path {
         Path::new(&self.name)
     }
 
-    pub(super) const fn version(&self) -> Option<Version> {
+    pub(crate) const fn version(&self) -> Option<Version> {
         if let Kind::File(version) = self.kind { Some(version) } else { None }
     }
 
-    pub(super) fn size(&self) -> u64 {
+    pub(crate) fn size(&self) -> u64 {
         self.version().map_or(0, |version| version.size)
     }
 
+    /// True for a file that a save may have written.
+    pub(crate) const fn is_data(&self) -> bool {
+        self.version().is_some() && !self.is_log
+    }
+
+    pub(crate) fn modified(&self) -> Option<SystemTime> {
+        self.version().map(|version| version.modified)
+    }
+
     /// The folder of the checkpoint that it is a part of.
-    pub(super) fn checkpoint(&self) -> Option<Numbered> {
+    pub(crate) fn checkpoint(&self) -> Option<Numbered> {
         let path = self.path();
         Numbered::around(if self.kind == Kind::EmptyFolder { path } else { path.parent()? })
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Version {
-    pub(super) size: u64,
-    pub(super) modified: SystemTime,
-    pub(super) is_executable: bool,
+pub(crate) struct Version {
+    pub(crate) size: u64,
+    pub(crate) modified: SystemTime,
+    pub(crate) is_executable: bool,
 }
 
 impl Version {
-    pub(super) fn of(file: &Metadata) -> Self {
+    pub(crate) fn of(file: &Metadata) -> Self {
         let modified =
             file.modified().unwrap_or(SystemTime::UNIX_EPOCH).max(SystemTime::UNIX_EPOCH);
         Self { size: file.len(), modified, is_executable: file.mode() & 0o100 != 0 }
     }
 }
 
-pub(super) fn read<T: DeserializeOwned>(from: &mut dyn BufRead) -> io::Result<T> {
+pub(crate) fn read<T: DeserializeOwned>(from: &mut dyn BufRead) -> io::Result<T> {
     json_lines::read(from, MESSAGE_MAX).map_err(|error| match error {
         ReadError::TooLong { .. } => io::Error::other("there are too many files"),
         ReadError::CutOff => broken(),
@@ -128,7 +141,7 @@ pub(super) fn read<T: DeserializeOwned>(from: &mut dyn BufRead) -> io::Result<T>
 }
 
 /// Copies exactly `length` bytes, and adds them to `hash`.
-pub(super) fn copy(
+pub(crate) fn copy(
     from: &mut dyn BufRead,
     to: &mut dyn Write,
     length: u64,
@@ -149,6 +162,22 @@ fn broken() -> io::Error {
 }
 
 /// Adds the path to an error.
-pub(super) fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
+pub(crate) fn at(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+pub(crate) type ByPath<'a> = BTreeMap<&'a Path, &'a Item>;
+
+pub(crate) fn by_path(items: &[Item]) -> ByPath<'_> {
+    items.iter().map(|item| (item.path(), item)).collect_tree()
+}
+
+/// True if `items` has `item` in this version.
+pub(crate) fn has(items: &ByPath<'_>, item: &Item) -> bool {
+    items.get(item.path()).is_some_and(|known| known.kind == item.kind)
+}
+
+/// A node can claim any size.
+pub(crate) fn bytes<'a>(items: impl IntoIterator<Item = &'a Item>) -> u64 {
+    items.into_iter().map(Item::size).fold(0, u64::saturating_add)
 }

@@ -7,10 +7,10 @@ use std::{
 
 use reconciler_model::tree::CollectTree as _;
 
-use super::{names::Numbered, wire::Item};
+use crate::{names::Numbered, wire::Item};
 
 /// Each item of the merged state, with the rank that has it. `states` starts with that of rank 0.
-pub(super) fn merge(states: &[Vec<Item>]) -> Vec<(usize, &Item)> {
+pub(crate) fn merge(states: &[Vec<Item>]) -> Vec<(usize, &Item)> {
     let kept = kept_checkpoints(states);
     let mut merged: BTreeMap<&Path, (usize, &Item)> = BTreeMap::new();
     for (rank, state) in states.iter().enumerate() {

@@ -1,4 +1,4 @@
-//! Recognises checkpoints and logs by the names that trainers give them.
+//! Guesses checkpoints and logs from their names. A wrong guess changes only the order of the states.
 
 use std::{
     ffi::OsStr,
@@ -24,16 +24,16 @@ const LOG_EXTENSIONS: [&str; 9] =
 
 /// The place of a checkpoint among the others of its trainer.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Numbered {
+pub(crate) struct Numbered {
     /// Its path without the digits of its name.
-    pub(super) series: PathBuf,
-    pub(super) numbers: Vec<u64>,
-    pub(super) path: PathBuf,
+    pub(crate) series: PathBuf,
+    pub(crate) numbers: Vec<u64>,
+    pub(crate) path: PathBuf,
 }
 
 impl Numbered {
     /// Accepts names such as `checkpoint-500`, `global_step500`, `epoch=1-step=80.ckpt` and `500`.
-    pub(super) fn of(path: &Path) -> Option<Self> {
+    pub(crate) fn of(path: &Path) -> Option<Self> {
         let name = path.file_name()?.to_str()?.to_ascii_lowercase();
         let first_word =
             name.split(|c: char| !c.is_ascii_alphabetic()).find(|word| !word.is_empty());
@@ -50,18 +50,18 @@ impl Numbered {
     }
 
     /// The checkpoint that is `folder` or has it. A bare number counts last, because it may name a trial.
-    pub(super) fn around(folder: &Path) -> Option<Self> {
+    pub(crate) fn around(folder: &Path) -> Option<Self> {
         let all = folder.ancestors().filter_map(Self::of);
         all.max_by_key(|found| (!is_number(&found.path), usize::MAX - found.path.iter().count()))
     }
 }
 
-fn is_number(path: &Path) -> bool {
+pub(crate) fn is_number(path: &Path) -> bool {
     path.file_name().is_some_and(|name| name.as_encoded_bytes().iter().all(u8::is_ascii_digit))
 }
 
 /// The last name of `path`, with a `#` for each number.
-pub(super) fn without_digits(path: &Path) -> String {
+pub(crate) fn without_digits(path: &Path) -> String {
     let mut text = String::new();
     for c in path.file_name().unwrap_or_default().to_string_lossy().chars() {
         if !c.is_ascii_digit() {
@@ -73,7 +73,7 @@ pub(super) fn without_digits(path: &Path) -> String {
     text
 }
 
-pub(super) fn is_log(path: &Path) -> bool {
+pub(crate) fn is_log(path: &Path) -> bool {
     // TensorBoard's files end with the machine's name.
     let name = path.file_name().unwrap_or_default().to_string_lossy();
     name.split('.').any(|part| part == "tfevents")
@@ -81,6 +81,12 @@ pub(super) fn is_log(path: &Path) -> bool {
 }
 
 /// True for Levelhead's own entries at the top of a folder. They are never transferred.
-pub(super) fn is_reserved(path: &Path) -> bool {
+pub(crate) fn is_reserved(path: &Path) -> bool {
     path.iter().next().is_some_and(|first| first == ".levelhead" || first == ".levelhead-partial")
+}
+
+/// The numbers in the last name of `path`.
+pub(crate) fn numbers(path: &Path) -> Vec<u64> {
+    let name = path.file_stem().unwrap_or_default().to_string_lossy();
+    name.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok()).collect()
 }

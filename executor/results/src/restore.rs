@@ -14,7 +14,7 @@ use executor_util::atomic_file::{if_found, write_private};
 use reconciler_model::tree::CollectTree as _;
 use serde::{Deserialize, Serialize};
 
-use super::{
+use crate::{
     home::Run,
     names,
     receive::{Staging, is_in, make_room, read_listing, remove_empty_parents},
@@ -24,16 +24,16 @@ use super::{
 
 /// The first message of a restore.
 #[derive(Serialize, Deserialize)]
-pub(super) struct Order {
-    pub(super) run: Run,
+pub(crate) struct Order {
+    pub(crate) run: Run,
     /// True if the last fetch was from a run whose files this one must not find.
-    pub(super) follows_other_run: bool,
-    pub(super) keep: Keep,
+    pub(crate) follows_other_run: bool,
+    pub(crate) keep: Keep,
 }
 
 /// When the files that the same run has left on the node are better than the state.
 #[derive(PartialEq, Serialize, Deserialize)]
-pub(super) enum Keep {
+pub(crate) enum Keep {
     Always,
     /// This attempt went on after the state was fetched from it.
     IfLeftBy(String),

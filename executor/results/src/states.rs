@@ -1,0 +1,133 @@
+//! The states of one slot, and the order in which a job tries them.
+
+use reconciler_model::time::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::wire::{Item, by_path, bytes, has};
+
+/// The states that a resumed job may add without a real save, before they count as progress.
+const UNPROVEN_MAX: usize = 3;
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct State {
+    pub(crate) items: Vec<Item>,
+    /// The first and the last round of fetches at which it was the newest.
+    pub(crate) from: Timestamp,
+    pub(crate) until: Timestamp,
+    /// The bytes that the job wrote for it.
+    written: u64,
+    /// True if the job has failed on it, or the other ranks have none to match it.
+    pub(crate) is_rejected: bool,
+    /// True while it is only the state that the job was given, with small changes such as new settings.
+    is_unproven: bool,
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct States {
+    /// Those that look whole, oldest first.
+    pub(crate) whole: Vec<State>,
+    /// All files of the last fetch, if that came during a save.
+    pub(crate) unfinished: Option<State>,
+    /// True while the job's start is only one fetch before the oldest state.
+    pub(crate) reach_start: bool,
+    /// True from a resume until the job has saved.
+    pub(crate) is_on_trial: bool,
+}
+
+/// The size of the files in `items` that `others` lack, without logs.
+fn own_bytes(items: &[Item], others: &[Item]) -> u64 {
+    let others = by_path(others);
+    bytes(items.iter().filter(|item| item.is_data() && !has(&others, item)))
+}
+
+impl State {
+    pub(crate) fn new(items: Vec<Item>, at: Timestamp) -> Self {
+        Self { items, from: at, until: at, ..Self::default() }
+    }
+
+    /// True if only its logs have grown.
+    fn continues_as(&self, items: &[Item]) -> bool {
+        self.items.len() == items.len()
+            && self
+                .items
+                .iter()
+                .zip(items)
+                .all(|(old, new)| old.name == new.name && (new.is_log || old.kind == new.kind))
+    }
+}
+
+impl States {
+    pub(crate) fn all(&self) -> impl Iterator<Item = &State> {
+        self.whole.iter().chain(&self.unfinished)
+    }
+
+    pub(crate) fn newest(&self) -> Option<&State> {
+        self.whole.iter().rfind(|state| !state.is_rejected)
+    }
+
+    pub(crate) fn newest_mut(&mut self) -> Option<&mut State> {
+        self.whole.iter_mut().rfind(|state| !state.is_rejected)
+    }
+
+    pub(crate) fn last_whole(&self) -> &[Item] {
+        self.newest().map_or(&[], |state| &state.items)
+    }
+
+    pub(crate) fn add(&mut self, items: Vec<Item>, at: Timestamp, keep: usize) {
+        if let Some(last) = self.newest_mut().filter(|last| last.continues_as(&items)) {
+            last.items = items;
+            last.until = at;
+            return;
+        }
+        let written = own_bytes(&items, self.last_whole());
+        // The first state may have a data set, so it counts only if it is alone.
+        let saves = self.whole.iter().skip(usize::from(self.whole.len() > 1));
+        let usual = saves.filter(|state| !state.is_unproven).map(|state| state.written).max();
+        let unproven = self.whole.iter().filter(|state| state.is_unproven).count();
+        self.is_on_trial &= unproven < UNPROVEN_MAX && written <= usual.unwrap_or(u64::MAX) / 2;
+        self.whole.push(State { written, is_unproven: self.is_on_trial, ..State::new(items, at) });
+        if !self.is_on_trial {
+            self.whole.retain(|state| !state.is_unproven);
+            while self.whole.len() > keep.max(1) {
+                self.whole.remove(self.least_useful());
+                self.reach_start = false;
+            }
+        }
+    }
+
+    /// A rejected state, or else the oldest. But changes of small files never push out the last save but one.
+    fn least_useful(&self) -> usize {
+        let pairs = self.whole.iter().zip(self.whole.iter().skip(1));
+        let losses: Vec<u64> =
+            pairs.map(|(state, next)| own_bytes(&state.items, &next.items)).collect();
+        let most = losses.iter().copied().max().unwrap_or(0);
+        let rejected = self.whole.iter().position(|state| state.is_rejected);
+        rejected.or_else(|| losses.iter().position(|loss| *loss < most / 10)).unwrap_or(0)
+    }
+
+    /// Forgets the small changes of a job that has failed on the state which it was given.
+    pub(crate) fn drop_unproven(&mut self) {
+        self.whole.retain(|state| !state.is_unproven);
+    }
+
+    /// Goes on to the state before. After the oldest come the unfinished one, no files, and the newest again.
+    pub(crate) fn reject(&mut self) {
+        let Some(newest) = self.newest_mut() else { return self.forgive() };
+        newest.is_rejected = true;
+        if self.newest().is_some() {
+            return;
+        }
+        if let Some(unfinished) = self.unfinished.take() {
+            self.whole.insert(0, unfinished);
+        } else if !self.reach_start {
+            self.forgive();
+        }
+    }
+
+    pub(crate) fn forgive(&mut self) {
+        self.drop_unproven();
+        self.whole.iter_mut().for_each(|state| state.is_rejected = false);
+    }
+}

@@ -1,0 +1,153 @@
+//! Which state a job gets, and the transfers of earlier runs and of inputs.
+
+use std::{
+    fs::{self, File},
+    io::Write as _,
+};
+
+use reconciler_model::time::Timestamp;
+use rusqlite::Connection;
+
+use super::{Ends, INTERRUPTED, MIRROR, RUNNING, connect, run};
+use crate::{FetchOptions, Moment, Run, pass_on, receive_input, send_input, take_over};
+
+const FAILED: FetchOptions = FetchOptions { moment: Moment::FailedEarly, ..RUNNING };
+
+#[test]
+fn failing_job_gets_each_earlier_state_and_new_code_the_newest() {
+    let ends = Ends::new();
+    ends.restore_as(("a-0", &run("one")), &[], "a-0");
+    for step in 1..=5 {
+        ends.write("a-0/out/model", &step.to_string().repeat(100 + step));
+        ends.fetch(MIRROR);
+    }
+    ends.fetch(INTERRUPTED);
+    let mut steps = String::new();
+    for code in ["one", "one", "one", "one", "one", "fixed"] {
+        ends.restore_as(("a-0", &Run { code: code.to_owned(), ..run("one") }), &[], "a-0");
+        steps.push_str(&ends.read("a-0/out/model")[..1]);
+        ends.write("a-0/out/settings", &steps);
+        ends.fetch(FAILED);
+    }
+    assert_eq!(steps, "543545");
+}
+
+#[test]
+fn save_that_is_cut_off_or_follows_a_deletion_is_not_the_first_choice() {
+    for next in ["model_100", "model_200", "other"] {
+        let ends = Ends::new();
+        ends.save("a-0", "config");
+        ends.write("a-0/out/model_100", "all of the weights");
+        ends.fetch(MIRROR);
+        fs::remove_file(ends.path("a-0/out/model_100")).unwrap();
+        ends.write(&format!("a-0/out/{next}"), "all of");
+        let received = ends.fetch(FetchOptions { mirror: true, ..INTERRUPTED });
+        let half = received.held_back.unwrap_or_else(|| ends.path("to/a-0").join(next));
+        assert_eq!(fs::read(half).unwrap(), b"all of");
+        assert_eq!(ends.replacement(), "config model_100");
+        assert_eq!(
+            [ends.read("new/out/model_100"), ends.read("to/a-0/model_100")],
+            ["all of the weights"; 2]
+        );
+    }
+}
+
+#[test]
+fn open_database_comes_home_with_its_commits_only() {
+    for mode in ["delete", "wal"] {
+        let ends = Ends::new();
+        ends.save("a-0", "config");
+        let study = Connection::open(ends.path("a-0/out/study")).unwrap();
+        study.pragma_update(None, "journal_mode", mode).unwrap();
+        study
+            .execute_batch(
+                "CREATE TABLE t (n); INSERT INTO t VALUES (1); BEGIN; INSERT INTO t VALUES (2)",
+            )
+            .unwrap();
+        ends.fetch(RUNNING);
+        assert_eq!(ends.replacement(), "config study");
+        let copy = Connection::open(ends.path("new/out/study")).unwrap();
+        assert_eq!(copy.query_row("SELECT sum(n) FROM t", [], |row| row.get(0)), Ok(1));
+    }
+}
+
+#[test]
+fn numbered_folders_of_runs_come_home_with_their_open_files() {
+    let ends = Ends::new();
+    ends.save("a-0", "0/a 0/b 0/model 0/train.log 1/model");
+    let mut open = ["train.log", "samples"]
+        .map(|name| File::create(ends.path("a-0/out/1").join(name)).unwrap());
+    for file in &mut open {
+        file.write_all(b"x").unwrap();
+    }
+    ends.fetch(RUNNING);
+    assert_eq!(ends.replacement(), "0/a 0/b 0/model 0/train.log 1/model 1/samples 1/train.log");
+}
+
+#[test]
+fn ranks_get_the_last_round_that_reached_them_all() {
+    let ends = Ends::new();
+    let ranks = ["a-0", "a-1"].map(|slot| (slot.to_owned(), run("one")));
+    ends.save("a-0", "model_1");
+    ends.save("a-1", "part_1");
+    for (slot, _) in &ranks {
+        ends.try_fetch(slot, "one", RUNNING, u64::MAX).unwrap();
+    }
+    ends.save("a-0", "model_2");
+    ends.fetch(FetchOptions { round: Timestamp::from_millis(1), ..INTERRUPTED });
+    for (slot, run) in &ranks {
+        assert_eq!(ends.restore_as((slot, run), &ranks, &format!("new-{slot}")), "model_1 part_1");
+    }
+}
+
+#[test]
+fn earlier_runs_are_relayed_once_and_can_be_resumed() {
+    let ends = Ends::new();
+    let relay = || {
+        connect(
+            u64::MAX,
+            |from, to| pass_on(&ends.path("to"), from, to),
+            |from, to| take_over(&ends.path("laptop"), &[], from, to),
+        )
+        .unwrap()
+    };
+    for job in ["one", "second", "the third"] {
+        ends.write("a-0/out/model", job);
+        ends.try_fetch("a-0", job, INTERRUPTED, u64::MAX).unwrap();
+        if job != "second" {
+            relay();
+        }
+    }
+    assert_eq!(
+        relay()
+            .into_keys()
+            .map(|name| ends.read(&format!("laptop/{name}/model")))
+            .collect::<Vec<_>>(),
+        ["the third", "one", "second"]
+    );
+    ends.replacement();
+    assert_eq!([ends.read("new/out/model"), ends.read("to/a-0.3/model")], ["one", "the third"]);
+    assert_eq!(relay().len(), 3);
+    assert_eq!(ends.read("laptop/a-0/model"), "one");
+}
+
+#[test]
+fn input_resumes_and_follows_changes() {
+    let ends = Ends::new();
+    ends.write("data/large", &"x".repeat(100_000));
+    ends.write("elsewhere/small", "y");
+    std::os::unix::fs::symlink(ends.path("elsewhere"), ends.path("data/link")).unwrap();
+    let send = |limit| {
+        connect(
+            limit,
+            |from, to| send_input(&ends.path("data"), &mut drop, from, to),
+            |from, to| receive_input(&ends.path("cache"), "data", from, to),
+        )
+    };
+    assert!(send(60_000).is_err());
+    let copy = send(60_000).unwrap();
+    assert_eq!(ends.list(copy.to_str().unwrap()), "large link/small");
+    fs::write(copy.join("own"), "").unwrap();
+    fs::remove_file(ends.path("data/link")).unwrap();
+    assert_eq!(ends.list(send(2_000).unwrap().to_str().unwrap()), "large own");
+}
