@@ -104,6 +104,21 @@ pub struct JobView {
     pub price_per_hour: Option<crate::Dollars>,
     /// When an idle machine is destroyed, or else when its owner takes it back.
     pub until: Option<Timestamp>,
+    /// Those of its trial in a `matrix`.
+    #[serde(default, skip_serializing_if = "reconciler_core::job::Values::is_empty")]
+    pub values: reconciler_core::job::Values,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub gpu: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fallback: Option<reconciler_core::job::Fallback>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub upload: Option<reconciler_core::job::Upload>,
+    /// When its idle machine is stopped.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub stops_at: Option<Timestamp>,
+    /// True while an `exec` or a forward keeps its machine.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_commands: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

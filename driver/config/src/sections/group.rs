@@ -186,7 +186,8 @@ pub(crate) fn read_for<'d>(
 }
 
 fn count(section: &Section<'_>, version: FileVersion, out: &mut Report) -> Option<u32> {
-    let is_optional = version == FileVersion::V2 || section.raw("autoscale").is_some();
+    let is_optional =
+        version == FileVersion::V2 || section.raw("autoscale").or(section.raw("matrix")).is_some();
     if is_optional && section.raw("count").is_none() {
         return Some(1);
     }

@@ -21,7 +21,7 @@ use crate::{
 /// The most nodes of a group with `together`. Each waiting node looks at all the others.
 const TOGETHER_MAX: u32 = 1_024;
 /// The most trials of a job with `at_once`. A plan decides each waiting one in every round.
-const TRIALS_MAX: u32 = 1_024;
+pub(super) const TRIALS_MAX: u32 = 1_024;
 const FILE_EXTENSIONS: [&str; 18] = [
     "bin",
     "csv",
@@ -53,7 +53,7 @@ pub(crate) fn read(
 ) {
     for parsed in groups {
         let group = parsed.section.clone();
-        for key in ["outputs", "release_after", "idle_limit", "at_once"]
+        for key in ["outputs", "release_after", "idle_limit", "at_once", "matrix", "inputs"]
             .into_iter()
             .filter(|_| parsed.group.policy.kind != GroupKind::Job)
         {
@@ -66,6 +66,8 @@ pub(crate) fn read(
             check_outputs(parsed, providers, registry, out);
             one_attempt_at_a_time(parsed, "outputs", out);
         }
+        super::experiment::matrix(parsed, out);
+        super::experiment::inputs(parsed, out);
         at_once(parsed, providers, registry, out);
         let Some(value) = group.raw("together") else { continue };
         // A variable gives text.
@@ -77,7 +79,7 @@ pub(crate) fn read(
     }
 }
 
-fn refuse(table: &Section<'_>, key: &str, message: &str, hint: &str, out: &mut Report) {
+pub(super) fn refuse(table: &Section<'_>, key: &str, message: &str, hint: &str, out: &mut Report) {
     if let Some(value) = table.raw(key) {
         out.push(Diagnostic::new(value.span(), format!("`{key}` {message}")).hint(hint));
     }
@@ -90,6 +92,7 @@ fn outputs(group: &Section<'_>, out: &mut Report) -> Option<Outputs> {
         every: None,
         mirror: false,
         shared: false,
+        keep: None,
     };
     let from = if group.raw("outputs")?.get_ref().is_str() {
         group.text("outputs", out)?
@@ -100,6 +103,7 @@ fn outputs(group: &Section<'_>, out: &mut Report) -> Option<Outputs> {
         if outputs.every.is_some_and(|every| every < Millis::from_secs(1)) {
             refuse(&table, "every", "is too short", "use at least \"1s\"", out);
         }
+        outputs.keep = table.whole("keep", 1..=100, out).map(|keep| keep.value);
         outputs.mirror = table.flag("mirror", out);
         outputs.shared = table.flag("shared", out);
         if outputs.shared && !group.flag("together", &mut Report::default()) {
@@ -215,7 +219,7 @@ fn at_once(
     }
 }
 
-fn one_attempt_at_a_time(parsed: &mut ParsedGroup<'_>, key: &str, out: &mut Report) {
+pub(super) fn one_attempt_at_a_time(parsed: &mut ParsedGroup<'_>, key: &str, out: &mut Report) {
     if parsed.group.policy.update.surge(parsed.group.count) > 0 {
         let message = format!("cannot be combined with `{key}`");
         refuse(&parsed.table(&["policy", "update"]), "max_surge", &message, "remove it", out);

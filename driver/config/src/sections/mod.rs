@@ -8,6 +8,7 @@ pub mod build;
 pub(crate) mod capacity;
 pub(crate) mod container;
 pub(crate) mod dependencies;
+mod experiment;
 pub(crate) mod group;
 pub(crate) mod guardrail;
 pub(crate) mod hooks;

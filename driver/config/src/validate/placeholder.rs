@@ -98,6 +98,8 @@ impl Scope<'_> {
                 Some((message, format!("declared ports: {declared}; {escape}")))
             }
             (_, None) if found.is_always_filled() || found.name == BRACE => None,
+            // It is checked with the `matrix`, and is text without one.
+            (_, None) if found.matrix_name().is_some() => None,
             // Secrets are checked when variables are filled.
             (_, None) if found.secret_name().is_some() => None,
             // Addresses are checked once all groups and services are known.

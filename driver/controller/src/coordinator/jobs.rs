@@ -14,6 +14,9 @@ use super::state::Controller;
 impl Controller {
     pub(super) fn follow_jobs(&mut self, commit: &mut Commit) {
         if self.is_driving() && self.shutdown().is_none() {
+            for change in job::history_changes(&self.cluster, self.desired.shape()) {
+                self.cluster.fold_run_record(change);
+            }
             for decision in job::decide(&self.cluster, self.desired.shape(), commit.at) {
                 self.fold_job(decision, commit);
             }
@@ -89,6 +92,14 @@ fn describe(record: &NodeRecord, decision: &JobDecision) -> Option<String> {
         JobChange::Release => "the job is done; releasing its machine".to_owned(),
         JobChange::PassOn(heir) => format!("the job is done; its machine goes to {heir}"),
         JobChange::Succeed(_) => "keeping its machine for the next run".to_owned(),
+        JobChange::Recall(_) => "has completed before, so it does not run again".to_owned(),
+        JobChange::Prepared(fallback) => (*fallback)?.to_string(),
+        JobChange::Uploading(upload) => upload.to_string(),
+        JobChange::Fetched { warning: Some(job::FetchWarning::HeldBack(file)), .. } => {
+            format!(
+                "its last save looks unfinished, so the results keep the one before; the newer file is {file}"
+            )
+        }
         JobChange::Fetched { files, bytes, before: Some(_), .. } => {
             format!("fetched and verified its outputs: {files} file(s), {bytes} bytes")
         }
@@ -106,7 +117,10 @@ fn describe(record: &NodeRecord, decision: &JobDecision) -> Option<String> {
         | JobChange::Admit(_)
         | JobChange::Inherit(_)
         | JobChange::Claimed
-        | JobChange::Prepared
+        | JobChange::HoldWithSweep(_)
+        | JobChange::LackTurn(_)
+        | JobChange::Opened
+        | JobChange::Checked(_)
         | JobChange::Fetched { before: None, .. }
         | JobChange::Stopped(false)
         | JobChange::Armed(_)

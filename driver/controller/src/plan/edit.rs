@@ -67,6 +67,7 @@ impl StateRef<'_> {
                     .iter()
                     .try_for_each(|(group, count)| within_autoscale(live, group, *count))?;
                 self.refuse_without_resources(counts)?;
+                self.refuse_scaled_matrix(counts)?;
                 live.with_counts(counts).map_err(|error| invalid(&error))?
             }
             Edit::File { shape, .. } => self.with_file(shape)?,
@@ -87,6 +88,8 @@ impl StateRef<'_> {
             target = reconciler_core::release::with_later_variables(live, &target);
         }
         let target = self.with_callers_restarted(target);
+        let resumes = matches!(edit, Edit::File { shape, .. } if shape.origin().options.resumes);
+        let target = job::with_runs(self.cluster, live, &target, resumes);
         let target =
             target.with_settings_history(live, |group, revision| self.may_run(group, revision));
         target
@@ -108,8 +111,7 @@ impl StateRef<'_> {
         live.may_become(&target).map_err(|error| invalid(&error))?;
         let mut origin = target.origin().clone();
         origin.down = is_down_after(edit, live);
-        let resumes = matches!(edit, Edit::File { shape, .. } if shape.origin().options.resumes);
-        origin.job_runs = job::runs_after(self.cluster, live, &target, resumes);
+
         let is_same = live.same_content(&target)
             && live.volume_moves.open == target.volume_moves.open
             && (origin.down == live.origin().down || !depends_on_down(&target));

@@ -65,6 +65,24 @@ impl StateRef<'_> {
         }
     }
 
+    pub(super) fn refuse_scaled_matrix(
+        &self,
+        counts: &BTreeMap<GroupId, u32>,
+    ) -> Result<(), Refusal> {
+        for (name, count) in counts {
+            let trials = self.shape.trials(name).len();
+            if trials > 0 && ![0, trials].contains(&(*count as usize)) {
+                let message =
+                    format!("`{name}` has one node for each of the {trials} trials of its matrix");
+                return Err(invalid(
+                    message,
+                    "change `matrix` or `at_once`, and run `levelhead up`".to_owned(),
+                ));
+            }
+        }
+        Ok(())
+    }
+
     /// Refuses to restart a scheduled job, which would do nothing.
     pub(super) fn refuse_scheduled_restart(&self, name: &GroupId) -> Result<(), Refusal> {
         self.shape.schedule(name).map_or(Ok(()), |_| {

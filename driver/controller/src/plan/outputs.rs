@@ -6,7 +6,7 @@ use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use reconciler_core::{
     desired::{ClusterShape, GroupKind},
     effect::CommandKind,
-    id::GroupId,
+    id::{GroupId, LogicalNodeId},
     job::{self, Start},
     observed::{ClusterState, NodeRecord},
     plan::LifecyclePlan,
@@ -83,9 +83,6 @@ pub(super) fn add_notes(
             }
         }
         let records = || cluster.group(name).into_iter().flat_map(|seen| seen.records());
-        if records().any(|record| job::keeps_result(record, target)) {
-            found.insert((name, "The trials that have completed do not run again.".to_owned()));
-        }
         if records().any(|record| job::may_keep_machine(record, target)) {
             let note =
                 "A machine that still runs is kept in place of a new rental, with an empty {data}.";
@@ -111,6 +108,17 @@ pub(super) fn add_notes(
         };
         found.insert((name, note));
     }
+    for name in target.origin().job_runs.keys() {
+        let count = target.group(name).map_or(0, |group| group.count);
+        let slots = (0..count).map(|index| LogicalNodeId::new(name.clone(), index));
+        let done = slots.filter(|slot| job::result_of(slot, cluster, target).is_some()).count();
+        if done > 0 && live.group(name) != target.group(name) {
+            let note = format!(
+                "The trials that have completed do not run again: {done} of {count}. `levelhead run {name}` repeats all."
+            );
+            found.insert((name, note));
+        }
+    }
     for (group, note) in found {
         notes.entry(group.clone()).or_default().push(note);
     }
@@ -123,6 +131,11 @@ fn start_note(start: Start, folder: &str) -> Option<String> {
         Start::Resumes => {
             return Some(format!(
                 "The job resumes from its last checkpoint in {folder}, if it has one."
+            ));
+        }
+        Start::Returns => {
+            return Some(format!(
+                "The job returns to the checkpoint of its previous run. The results of the current one are kept beside {folder}."
             ));
         }
         Start::NeverResumes => {

@@ -15,6 +15,8 @@ impl Snapshot {
     pub fn jobs(&self) -> Vec<JobView> {
         let is_news = |view: &JobView| {
             view.outputs.is_some()
+                || !view.values.is_empty()
+                || view.stops_at.is_some()
                 || view.until.is_some()
                 || view.machine.is_some_and(|it| it != MachineState::InUse)
         };
@@ -54,6 +56,15 @@ impl Snapshot {
             price_per_hour: lease
                 .filter(|_| !record.is_released())
                 .and_then(|it| Some(it.price()?.into())),
+            values: self.shape.trial(&slot).map(|trial| trial.values.clone()).unwrap_or_default(),
+            gpu: record
+                .stage
+                .lease()
+                .and_then(|lease| Some(lease.handle.get(ProviderMetadata::GPU)?.to_owned())),
+            fallback: facts.and_then(|job| job.fallback),
+            upload: facts.and_then(|job| job.upload),
+            stops_at: job::idle_until(record, &self.shape),
+            has_commands: record.has_commands(),
             slot,
             machine,
             until,

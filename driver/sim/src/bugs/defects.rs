@@ -240,6 +240,10 @@ defects! {
     SharedIgnored => "ranks-share-files",
     /// `at_once` is not read.
     AtOnceIgnored => "trials-take-turns",
+    /// A new driver does not know which trials have completed.
+    FinishedForgotten => "finished-work-stays",
+    /// A lease does not say how long its machine may be idle.
+    StopAfterUnreported => "idle-machine-stops",
     /// The journal writes only the heir of a machine.
     GiverUnwritten => "one-owner",
     /// The fetch before a handover reports success, and has brought nothing.
@@ -355,6 +359,8 @@ fn forget(record: &mut RunRecord, defect: Defect) {
         record.arrival = None;
     } else if defect == Defect::ResultsForgotten {
         record.results.clear();
+    } else if defect == Defect::FinishedForgotten {
+        record.jobs.clear();
     }
     let job = Scheduled::Job(CRON.parse().expect("a valid group name"));
     if let Some(mut firings) = record.timetable.get(&job).cloned() {

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use driver_runtime::Transfer;
 use reconciler_core::{
     effect::CommandKind,
-    id::{LogicalNodeId, RevisionDigest, Uuid},
+    id::{Generation, LogicalNodeId, RevisionDigest, Uuid},
     job::Chore,
+    observed::NodeRecord,
 };
 
 use super::{
@@ -39,6 +40,21 @@ pub(crate) struct Training {
     met: BTreeMap<(Workload, u32), BTreeSet<Workload>>,
     /// The revisions that have sent or got the checkpoints of each run.
     runs: BTreeMap<String, BTreeSet<RevisionDigest>>,
+    /// The attempt that has completed each trial.
+    finished: BTreeMap<TrialId, Uuid>,
+}
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct TrialId {
+    run: Generation,
+    index: u32,
+    round: u32,
+}
+
+impl TrialId {
+    fn of(record: &NodeRecord) -> Option<Self> {
+        Some(Self { run: record.job()?.run?.born, index: record.slot.index, round: record.round })
+    }
 }
 
 impl Training {
@@ -48,7 +64,13 @@ impl Training {
     }
 }
 
-pub(super) const INVARIANTS: [Invariant; 3] = [
+pub(super) const INVARIANTS: [Invariant; 4] = [
+    invariant(
+        "finished-work-stays",
+        "jobs",
+        "a trial whose machine was released does not start again in the same run and round",
+        finished_work_stays,
+    ),
     invariant(
         "own-checkpoints",
         "jobs",
@@ -200,4 +222,32 @@ pub(super) fn paying_stops(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             && sim.truth.lives.get(&it.attempt).is_some_and(|life| !life.was_misreported)
     });
     left.map_or(Ok(()), |it| Err(format!("{} has completed, and is still rented", it.slot)))
+}
+
+pub(super) fn note_finished(sim: &mut Simulation) {
+    for record in
+        sim.disk.records().filter(|record| record.is_released() && !record.spec.is_together())
+    {
+        if let Some(trial) = TrialId::of(record) {
+            sim.truth.training.finished.entry(trial).or_insert(record.attempt.uuid);
+        }
+    }
+}
+
+fn finished_work_stays(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(_) = event else { return Ok(()) };
+    // A journal from a backup may not know the result.
+    if !sim.history.lacked.is_empty() {
+        return Ok(());
+    }
+    for record in sim.disk.records() {
+        let finisher =
+            TrialId::of(record).and_then(|trial| sim.truth.training.finished.get(&trial));
+        let is_later = finisher.is_some_and(|attempt| *attempt != record.attempt.uuid);
+        sim.coverage.count_if(is_later);
+        unless(is_later && record.may_run(), || {
+            format!("{} has completed, and runs again", record.slot)
+        })?;
+    }
+    Ok(())
 }

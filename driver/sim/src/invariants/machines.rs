@@ -17,7 +17,13 @@ const ARM_MS: u64 = 30_000;
 /// The time that it has to stop a machine whose transfers fail. It may pause a minute between tries.
 const PARK_MS: u64 = 90_000;
 
-pub(super) const INVARIANTS: [Invariant; 4] = [
+pub(super) const INVARIANTS: [Invariant; 5] = [
+    invariant(
+        "idle-machine-stops",
+        "jobs",
+        "the machine of a stopped node is stopped after `stop_after`",
+        idle_machine_stops,
+    ),
     invariant(
         "deadline-armed",
         "limits",
@@ -49,6 +55,7 @@ pub(super) const INVARIANTS: [Invariant; 4] = [
 pub(crate) struct Overdue {
     deadline: u64,
     stop: u64,
+    idle: u64,
 }
 
 /// Brings [`Overdue`] up to date. Call it at each tick of the watchdogs.
@@ -65,6 +72,14 @@ pub(crate) fn count_overdue(sim: &mut Simulation) {
         }
         if !fails(sim, MachineCall::Stop) && machine.is_transfer_failing && !lease.runs() {
             machine.overdue.stop = before.stop + TICK_MS;
+        }
+        let group = sim.disk.shape().and_then(|row| row.shape.wanted(&lease.slot));
+        let is_off = group.is_some_and(|group| group.power.is_off(lease.slot.index));
+        let rests = sim.disk.record(&lease.slot).is_some_and(|record| {
+            record.is_live() && !record.may_run() && !record.is_open() && !record.is_completed()
+        });
+        if is_off && rests && !fails(sim, MachineCall::Stop) && !fails(sim, MachineCall::Limit) {
+            machine.overdue.idle = before.idle + TICK_MS;
         }
     }
     sim.machines.by_lease = machines;
@@ -147,4 +162,11 @@ fn settled_services_run(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         }
     }
     Ok(())
+}
+
+fn idle_machine_stops(sim: &Simulation, _event: &Event<'_>) -> CheckResult {
+    sim.coverage.count_if(sim.machines.by_lease.values().any(|machine| machine.overdue.idle > 0));
+    let limit = stop_after_ms(sim).unwrap_or(0) + PARK_MS;
+    let Some(slot) = slot_where(sim, |overdue| overdue.idle > limit) else { return Ok(()) };
+    Err(format!("{slot} is stopped, and its machine is still billed in full"))
 }

@@ -342,13 +342,18 @@ fn train(plot: &mut Plot) {
     plot.setup.stop_after = Some(60);
 }
 
-/// Trials pass a machine on, one of them cannot be fetched from, and then their code changes.
+/// Trials pass a machine on, one of them cannot be fetched from, and one is stopped. Then two lose their
+/// slots for a while, and their code changes.
 fn trials(plot: &mut Plot) {
     train(plot);
     plot.setup.at_once = Some(1);
     plot.wait(20..40).exit("train-0", 0);
     plot.wait(30..40).act(Action::MachinesFail(MachineCall::Transfer, 20_000));
     plot.wait(0..5).exit("train-1", 0);
+    plot.wait(30..40).input(Input::Stop("train-2".to_owned()));
+    plot.wait(50..90).input(Input::Start("train-2".to_owned()));
+    plot.wait(10..20).input(Input::Scale(TRAIN.to_owned(), 1));
+    plot.wait(20..30).input(Input::Scale(TRAIN.to_owned(), 3));
     plot.wait(40..60).deploy(&[TRAIN], 1);
 }
 

@@ -107,6 +107,12 @@ impl SimProvider {
             if self.machines.is_some() {
                 facts.insert(ProviderMetadata::STOPPABLE.into(), "true".into());
                 facts.insert(ProviderMetadata::REUSABLE.into(), "true".into());
+                if self.defect != Some(Defect::StopAfterUnreported) {
+                    let limit = self.shared.with(|sim| super::machines::stop_after_ms(sim));
+                    facts.extend(
+                        limit.map(|ms| (ProviderMetadata::STOP_AFTER.into(), ms.to_string())),
+                    );
+                }
             }
             if self.machines.is_some() || request.slot.group.as_str() == super::training::TRAIN {
                 facts.insert(ProviderMetadata::RESTARTS_IN_PLACE.into(), "2".into());

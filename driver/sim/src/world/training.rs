@@ -8,8 +8,10 @@ use reconciler_core::{
     job::{Chore, JobChange},
 };
 
-use super::machines::fails;
-use super::work::{Effect, Worker};
+use super::{
+    machines::fails,
+    work::{Effect, Worker},
+};
 use crate::{
     Defect,
     scenario::{
@@ -114,7 +116,7 @@ fn finish(
     let lease =
         lease.filter(|lease| !breaks && !lease.is_stopped && !sim.resources.is_down(lease.host()));
     let lease = lease.ok_or(TransferError::BrokeOff)?;
-    let Chore::Fetch(before) = transfer.chore else { return Ok(JobChange::Prepared) };
+    let Chore::Fetch(before) = transfer.chore else { return Ok(JobChange::Prepared(None)) };
     // The driver may have been told that a running workload has ended.
     let is_misled = before.is_some() && sim.history.causes.contains(&lease.attempt);
     if (!lease.runs() || is_misled)

@@ -412,3 +412,15 @@ fn defects_of_cautious_updates_are_found() {
     assert_found("trial-skipped", script(&json!({"surge": 1}), &json!({}), &steps));
     assert_found("canary-ignored", script(&three, &json!({"canary": ["web", 1]}), &steps));
 }
+
+#[test]
+fn repeated_trials_and_idle_machines_are_found() {
+    let setup = json!({"stop-after": 60, "training": ["rented", 2], "at-once": 1});
+    let steps = json!([
+        [30, {"exit": ["train-0", 0]}], [60, {"exit": ["train-1", 0]}], [90, {"scale": ["train", 1]}],
+        [100, crash()], [120, {"scale": ["train", 2]}]
+    ]);
+    assert_found("finished-forgotten", script(&json!({}), &setup, &steps));
+    let steps = json!([[30, {"stop": "train-0"}], [300, {"start": "train-0"}]]);
+    assert_found("stop-after-unreported", script(&json!({}), &setup, &steps));
+}

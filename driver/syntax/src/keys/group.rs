@@ -47,6 +47,10 @@ tables! {
         idle_limit: Period,
         /// How many of a job's `count` trials may run at one time. Default: all.
         at_once: POSITIVE,
+        /// Variables with a list of values each. The job has one trial for every combination.
+        matrix: Map(&Several(&Either(&[Text, super::Type::Number, Flag]))),
+        /// Data sets that each machine gets once, and that are linked into the job's code.
+        inputs: Several(&Text),
         /// Whether the nodes start and stop as one, as for distributed training.
         together: SWITCH,
         /// The results of a job to fetch: a folder in `{data}`, or a table.
@@ -100,6 +104,8 @@ tables! {
         every: Period,
         /// Deletes the fetched files that the job has deleted, once a newer state is safe.
         mirror: SWITCH,
+        /// The number of states that are kept to resume from. Default: 3.
+        keep: Whole(1, 100),
         /// With `together`, gives every rank the files of all ranks at each start.
         shared: SWITCH,
     }

@@ -341,5 +341,7 @@ tables! {
         reliability: Number,
         /// False also accepts machines that Vast.ai has not verified. Default: true.
         verified: Flag,
+        /// True accepts only machines in data centres.
+        datacenter: Flag,
     }
 }

@@ -6,7 +6,7 @@
 
 use alloc::{boxed::Box, collections::BTreeSet};
 
-use super::{JobChange, JobDecision};
+use super::{JobChange, JobDecision, chores::has_work, history::result_of};
 use crate::{
     cost::Rate,
     desired::{ClusterShape, Location, RunNodeGroupSpec, UpdateMode},
@@ -69,6 +69,9 @@ impl<'a> Handovers<'a> {
         if !matches!(step, Decision::Command(NodeManagerCommand::DestroyLease(_))) {
             return None;
         }
+        if result_of(&old.slot, self.observed, self.desired).is_some() {
+            return None;
+        }
         let wanted = self.accepting_group(old)?;
         let next = self.desired.stamp(wanted, old.slot.clone(), old.born, old.next_ordinal());
         Some(JobDecision::new(old, JobChange::Succeed(Box::new(next))))
@@ -85,6 +88,7 @@ impl<'a> Handovers<'a> {
             && !trial.spec.awaits_place()
             && index < wanted.count
             && !wanted.power.is_off(index)
+            && result_of(&trial.slot, self.observed, self.desired).is_none()
     }
 
     /// The group of `giver`, if its machine works and the group could rent one like it now.
@@ -96,12 +100,17 @@ impl<'a> Handovers<'a> {
         let at_once = desired.settings(name)?.job.at_once;
         let budget = desired.budget();
         let location = Location::new(giver.spec.provider.clone(), None);
+        let resting = group.records().filter(|trial| {
+            trial.is_stranded() || (trial.is_machine_stopped() && !has_work(trial, desired))
+        });
         let accepts = self.is_usable(giver)
             && group.hold().is_none()
             && observed.freeze(name, wanted.revision).is_none()
             && desired.schedule(name).is_none()
             && desired.placement().mark(&location).is_none()
-            && at_once.is_none_or(|limit| group.owning() <= limit)
+            && at_once.is_none_or(|limit| {
+                (group.owning() as usize).saturating_sub(resting.count()) <= limit as usize
+            })
             && budget.expiry.exhausted_at.is_none()
             && budget.max_per_hour.is_none_or(|limit| Rate::committed(observed) <= limit)
             && dependencies::unmet(observed, desired, wanted, true).next().is_none();

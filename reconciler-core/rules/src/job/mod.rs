@@ -9,21 +9,24 @@
 
 mod chores;
 mod handover;
+mod history;
 mod idle;
 mod rules;
 mod runs;
+mod sweep;
 mod together;
 
 pub use self::{
-    chores::{Chore, Deadline, after_failure, chore, deadline},
+    chores::{Chore, Deadline, after_failure, chore, deadline, fetch_round, idle_until},
     handover::may_keep_machine,
+    history::{earlier_result, history_changes, recalls, result_of},
     idle::{IdleWatch, reading_period},
     rules::{JobDecision, concerned, decide, next_due, release_time},
-    runs::{Start, next_start, runs_after},
+    runs::{Start, next_start, with_runs},
 };
 pub use crate::{
-    desired::settings::job::{JobRun, JobTerms, Outputs},
+    desired::settings::job::{Input, JobRun, JobTerms, Outputs, Trial, Values},
     fold::job::JobChange,
-    observed::node::job::{FetchWarning, Fetched, JobFacts, Roster, Setback},
+    observed::node::job::{Fallback, FetchWarning, Fetched, JobFacts, Roster, Setback, Upload},
     reconcile::node::{job::JobWait, trials::keeps_result},
 };

@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use super::{JobChange, JobRun, JobTerms, handover::Handovers, together};
+use super::{JobChange, JobRun, JobTerms, handover::Handovers, history, sweep, together};
 use crate::{
     cost::Gate,
     desired::ClusterShape,
@@ -45,6 +45,7 @@ pub fn decide(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -
     let mut decisions: Vec<_> = concerned(observed).filter_map(terms).collect();
     let join = |record| Some(JobDecision::new(record, JobChange::Join(new_run(record, desired)?)));
     decisions.extend(concerned(observed).filter_map(join));
+    decisions.extend(history::recalls(observed, desired));
     let mut handovers = Handovers::new(observed, desired, now);
     for record in concerned(observed) {
         if release_time(record, observed, desired).is_some_and(|at| at <= now) {
@@ -58,7 +59,10 @@ pub fn decide(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -
     for wanted in desired.groups() {
         // The nodes of a failed update keep their revision, which may differ in `together`.
         let first = observed.group(&wanted.group).and_then(|group| group.records().next());
-        if first.is_some_and(|record| record.spec.is_together()) {
+        let Some(first) = first else { continue };
+        if !first.spec.is_together() {
+            decisions.extend(sweep::decide(observed, desired, wanted));
+        } else if history::result_of(&first.slot, observed, desired).is_none() {
             decisions.extend(together::decide(observed, wanted, gate.as_mut()));
         }
     }
@@ -73,11 +77,16 @@ pub fn next_due(observed: &ClusterState, desired: &ClusterShape) -> Option<Times
 fn new_terms(record: &NodeRecord, desired: &ClusterShape) -> Option<JobTerms> {
     let (group, none) = (&record.slot.group, JobTerms::default());
     let wanted = desired.group(group).filter(|_| record.is_live() || record.may_own())?;
-    let theirs = desired.settings(group).map_or(&none, |settings| &settings.job);
+    let mut theirs = desired.settings(group).map_or(&none, |settings| &settings.job).clone();
     let ours = record.job().map_or(&none, |job| &job.terms);
     // Another revision may write to another folder.
     let applies = wanted.revision == record.revision || ours.outputs.is_none();
-    (applies && ours != theirs && !record.is_released()).then(|| theirs.clone())
+    // Its slot may belong to another trial by now.
+    theirs.values = match desired.trial(&record.slot) {
+        Some(trial) if matches!(record.stage, NodeStage::New) => trial.values.clone(),
+        Some(_) | None => ours.values.clone(),
+    };
+    (applies && *ours != theirs && !record.is_released()).then_some(theirs)
 }
 
 /// An attempt that has been prepared or has run stays in the run that its files belong to.
@@ -98,7 +107,12 @@ pub fn release_time(
     let (terms, name) = (&record.job()?.terms, &record.slot.group);
     let is_rented = observed.prices().providers.contains_key(&record.spec.provider);
     let is_busy = record.is_releasing() || record.has_unfetched_outputs() || !record.is_live();
-    if !is_rented || is_busy || record.is_released() || new_terms(record, desired).is_some() {
+    if !is_rented
+        || is_busy
+        || record.has_commands()
+        || record.is_released()
+        || new_terms(record, desired).is_some()
+    {
         return None;
     }
     let (group, wanted) = (observed.group(name)?, desired.group(name)?);

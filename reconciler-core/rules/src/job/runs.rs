@@ -5,11 +5,13 @@
 
 use alloc::collections::BTreeMap;
 
-use super::JobRun;
+use super::{JobRun, history::histories, sweep};
 use crate::{
     desired::{ClusterShape, RunNodeGroupSpec},
     id::GroupId,
     observed::ClusterState,
+    run_record::JobHistory,
+    time::Millis,
 };
 
 /// How the next attempts of a job begin after a change.
@@ -18,6 +20,8 @@ pub enum Start {
     /// The job has not run before.
     First,
     Resumes,
+    /// `up --resume` returns to the run before the current one.
+    Returns,
     /// Its code, arguments or variables have changed.
     OtherWork,
     /// It was taken down or scaled to zero.
@@ -28,34 +32,90 @@ pub enum Start {
     NeverResumes,
 }
 
-/// The run of each job with outputs once `target` follows `live`. `resumes` is `up --resume`.
-pub fn runs_after(
+/// `target` with the run of each job, and the slots of its trials. `resumes` is `up --resume`.
+pub fn with_runs(
     observed: &ClusterState,
     live: &ClusterShape,
     target: &ClusterShape,
     resumes: bool,
-) -> BTreeMap<GroupId, JobRun> {
+) -> ClusterShape {
+    let mut shape = target.clone();
     let mut runs = BTreeMap::new();
     for new in target.groups() {
         let name = &new.group;
-        if target.settings(name).is_none_or(|settings| settings.job.outputs.is_none()) {
+        let Some(settings) = target.settings(name) else { continue };
+        let has_matrix = !settings.trials.is_empty();
+        if settings.job.outputs.is_none() && settings.job.release_after.is_none() && !has_matrix {
             continue;
         }
         let current = new.revision;
+        let mut before = live.trials(name);
         let run = match live.group(name).zip(last_run(observed, live, name)) {
             Some((old, run)) if resumes && (old.revision != current || old.count == 0) => {
-                JobRun { current, was_resumed: true, ..run }
+                let changed =
+                    if old.spec.does_same_work(&new.spec) { run.changed } else { Some(current) };
+                JobRun { current, was_resumed: true, changed, ..run }
             }
-            Some((old, run)) if !is_back(old, new) && old.spec.does_same_work(&new.spec) => {
-                JobRun { current, ..run }
+            Some((old, run))
+                if (has_matrix || !is_back(old, new)) && old.spec.does_same_work(&new.spec) =>
+            {
+                match interrupted_run(observed, name, &run) {
+                    Some(earlier) if resumes => {
+                        before = &earlier.trials;
+                        let slots = new.count.max(u32::try_from(before.len()).unwrap_or(0));
+                        shape = shape.with_slots(name, |group| restart_slots(group, slots));
+                        returned(earlier, new)
+                    }
+                    Some(_) | None => JobRun { current, ..run },
+                }
             }
             Some(_) | None => {
-                JobRun { born: target.generation, first: current, current, was_resumed: false }
+                before = &[];
+                JobRun::new(target.generation, current)
             }
         };
+        if has_matrix {
+            shape = sweep::arranged(&shape, live, name, before);
+        }
         runs.insert(name.clone(), run);
     }
-    runs
+    let mut origin = shape.origin().clone();
+    origin.job_runs = runs;
+    shape.with_origin(origin)
+}
+
+/// The run before `current`, if `current` may be a mistaken fresh start: it has nodes, and has worked for
+/// less time than that run, or for less than an hour.
+fn interrupted_run<'a>(
+    observed: &'a ClusterState,
+    name: &GroupId,
+    current: &JobRun,
+) -> Option<&'a JobHistory> {
+    let all = histories(observed, name);
+    let earlier = all.iter().rfind(|known| !known.run.is_same(current))?;
+    let own = all.iter().find(|known| known.run.is_same(current));
+    let length = |known: &JobHistory| known.ended.since(known.began);
+    let is_short =
+        own.is_none_or(|own| length(own) < length(earlier).max(Millis::from_secs(3_600)));
+    (is_short && !current.was_resumed && !observed.group(name)?.is_empty()).then_some(earlier)
+}
+
+/// Each slot goes one round further, so that they keep their differences.
+fn restart_slots(group: &mut RunNodeGroupSpec, count: u32) {
+    for index in 0..count {
+        group.power = group.power.restarted_slot(index);
+    }
+}
+
+fn returned(earlier: &JobHistory, group: &RunNodeGroupSpec) -> JobRun {
+    let current = group.revision;
+    JobRun {
+        current,
+        was_resumed: true,
+        changed: if earlier.run.current == current { earlier.run.changed } else { Some(current) },
+        missed_rounds: group.power.round(0).saturating_add(1).saturating_sub(earlier.repetition),
+        ..earlier.run
+    }
 }
 
 const fn is_back(old: &RunNodeGroupSpec, new: &RunNodeGroupSpec) -> bool {
@@ -68,7 +128,7 @@ fn last_run(observed: &ClusterState, live: &ClusterShape, name: &GroupId) -> Opt
     let known = live.origin().job_runs.get(name).filter(|run| run.current == current);
     known.copied().or_else(|| {
         let record = observed.group(name)?.records().find(|record| record.revision == current)?;
-        Some(JobRun { born: record.born, first: current, current, was_resumed: false })
+        Some(JobRun::new(record.born, current))
     })
 }
 
@@ -86,7 +146,9 @@ pub fn next_start(
     };
     let run = target.origin().job_runs.get(name).unwrap_or(&last);
     let is_repeated = (0..new.count).any(|index| new.power.round(index) != old.power.round(index));
-    Some(if (run.born, run.first) != (last.born, last.first) {
+    Some(if run.born < last.born {
+        Start::Returns
+    } else if !run.is_same(&last) {
         if old.spec.does_same_work(&new.spec) { Start::AfterRemoval } else { Start::OtherWork }
     } else if is_repeated {
         Start::Repeated

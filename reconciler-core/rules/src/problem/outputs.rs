@@ -11,14 +11,14 @@ impl Survey<'_> {
         {
             let message = match record.job().and_then(|job| job.warning.as_ref()) {
                 Some(FetchWarning::NoWholeState(file)) => format!(
-                    "{file} changes faster than it can be fetched, so no newer checkpoint is safe; save less often, or under a new name each time"
+                    "three fetches have skipped {file}, because it keeps changing or looks unfinished, so a replacement would not get it; save less often, or under a new name each time"
                 ),
                 Some(FetchWarning::DiskFills { surplus, free }) => format!(
                     "its results keep {} MiB that the job has deleted, and their disk has {} MiB free; set `outputs.mirror = true`, or delete old checkpoints",
                     surplus >> 20,
                     free >> 20
                 ),
-                None => continue,
+                Some(FetchWarning::HeldBack(_)) | None => continue,
             };
             let slot = &record.slot;
             self.add(ProblemKind::OutputsAtRisk, &slot.to_string(), Some(&slot.group), &message);

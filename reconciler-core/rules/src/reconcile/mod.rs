@@ -13,8 +13,7 @@ mod shutdown;
 mod wait;
 
 pub use blocked::{Parked, Parking};
-pub use dependencies::DependencyStatus;
-pub use dependencies::{Lack, held_back, held_dependency, lacks};
+pub use dependencies::{DependencyStatus, Lack, held_back, held_dependency, lacks};
 pub use explain::{
     blockers::Blocker,
     cluster::{Outlook, Outstanding, WaitsFor, Why, outlook},
@@ -30,9 +29,6 @@ pub use resources::{
     demand::{resource_demand, resource_steps},
     outlook::{OutstandingResource, resource_outlook},
 };
-pub use rollout::caution::{completes_canary, is_unproven};
-pub use rollout::migration::{MigrationObstacle, check_migration, is_migrated};
-pub use rollout::progress::next_update_change;
 #[doc(hidden)]
 pub use rollout::{
     backends::backends,
@@ -40,6 +36,11 @@ pub use rollout::{
     evidence::ErrorVerdict,
     neighbours::{awaits_assets, only_with_assets},
     probation,
+};
+pub use rollout::{
+    caution::{completes_canary, is_unproven},
+    migration::{MigrationObstacle, check_migration, is_migrated},
+    progress::next_update_change,
 };
 pub use shutdown::Shutdown;
 pub use wait::{HostNeed, HostWait, PlaceWait, Wait, WaitCode, Waits};

@@ -77,6 +77,12 @@ impl ProviderMetadata {
     /// Marks the lease of a machine that can be stopped and started again.
     #[doc(hidden)]
     pub const STOPPABLE: &str = "machine-stoppable";
+    /// The milliseconds for which such a machine may be idle.
+    #[doc(hidden)]
+    pub const STOP_AFTER: &str = "machine-stop-after";
+    /// The number and the model of a rented machine's GPUs, such as `2x RTX 4090`.
+    #[doc(hidden)]
+    pub const GPU: &str = "machine-gpu";
     /// Marks the lease of a machine that can pass from one attempt to another.
     #[doc(hidden)]
     pub const REUSABLE: &str = "machine-reusable";

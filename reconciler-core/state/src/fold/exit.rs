@@ -37,6 +37,7 @@ pub(super) fn fold_exit(
     }
     let lease = lease.clone();
     f.preempt("the workload exited before the step finished");
+    super::trial::note_exit(f, status, tail);
     ended(f, lease, status, exit_text::of_workload(f.record, status, tail));
     Verdict::Applied
 }

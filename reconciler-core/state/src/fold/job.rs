@@ -5,7 +5,7 @@ use alloc::{boxed::Box, collections::BTreeMap, format, vec::Vec};
 
 use super::{
     Verdict, failure::classify, node_update::NodeUpdate, observation::listing::ListingContext,
-    stages, transition::begin_delete,
+    stages, transition::begin_delete, trial,
 };
 use crate::{
     desired::{
@@ -18,9 +18,10 @@ use crate::{
     observed::{
         AttemptSide, ClusterState, DeleteReason, FailureFacts, LeaseFacts, LeaseId, NodeRecord,
         NodeStage, ProviderMetadata, Remains,
-        node::job::{FetchWarning, Fetched, Release, Roster, Setback, Stop},
+        node::job::{Fallback, FetchWarning, Fetched, Release, Roster, Setback, Stop, Upload},
     },
     redact::Redacted,
+    run_record::Finished,
     time::{Millis, Timestamp},
 };
 
@@ -52,7 +53,18 @@ pub enum JobChange {
     Succeed(Box<LogicalNodeSpec>),
     /// Its provider knows that it has the machine of an earlier attempt.
     Claimed,
-    Prepared,
+    /// It completes at once, because an earlier attempt has done its work.
+    Recall(Box<Finished>),
+    /// It is held for this failure of two trials. With `None`, a trial has succeeded since.
+    HoldWithSweep(Option<Redacted>),
+    /// Whether other trials have all the turns.
+    LackTurn(bool),
+    /// A person opens a command on its machine.
+    Opened,
+    /// Whether its machine has such a command. `None` if it did not answer.
+    Checked(Option<bool>),
+    Uploading(Upload),
+    Prepared(Option<Fallback>),
     /// Its outputs were fetched. `before` is its next session, if no workload ran meanwhile.
     Fetched {
         files: u64,
@@ -112,6 +124,8 @@ impl ClusterState {
                     | JobChange::Inherit(_)
                     | JobChange::Halt
                     | JobChange::Abandon
+                    | JobChange::Recall(_)
+                    | JobChange::HoldWithSweep(_)
             );
             if needs_lease && f.record.stage.lease().is_none() {
                 return Verdict::Stale;
@@ -252,7 +266,13 @@ fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
                 lease.handle = lease.handle.with_mark(ProviderMetadata::UNCLAIMED, false);
             }
         }
-        JobChange::Prepared => (job.prepared_at, job.setback) = (Some(now), None),
+        JobChange::Recall(finished) => trial::recall(f, finished),
+        JobChange::HoldWithSweep(why) => trial::hold_with_sweep(f, why.as_ref()),
+        JobChange::LackTurn(lacks) => job.lacks_turn = *lacks,
+        JobChange::Opened => trial::opened(job, now),
+        JobChange::Checked(found) => trial::checked(job, *found, now),
+        JobChange::Uploading(upload) => job.upload = Some(*upload),
+        JobChange::Prepared(fallback) => trial::prepared(f, *fallback),
         &JobChange::Fetched { files, bytes, before, ref warning } => {
             job.warning.clone_from(warning);
             job.fetched = Some(Fetched { at: now, files, bytes });
@@ -277,29 +297,9 @@ fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
                 let _begun = begin_delete(f, DeleteReason::Rerun);
             }
         }
-        JobChange::Idle(limit) => {
-            if let Some(remains) = super::probe::remains(&f.record.stage) {
-                let message =
-                    Redacted::new(&format!("its GPUs were idle for its idle_limit of {limit}"));
-                classify::fail(
-                    f,
-                    FailureFacts { at: now, class: FailureClass::Workload, message },
-                    remains,
-                );
-            }
-        }
+        JobChange::Idle(limit) => fail_idle(f, *limit),
         JobChange::Retry => job.setback = None,
-        JobChange::GiveUp => {
-            job.is_final_before = Some(session);
-            job.setback = None;
-            if let Some(lease) = f.record.stage.lease().cloned()
-                && f.record.is_live()
-            {
-                let why = "its stopped machine was given up";
-                f.preempt(why);
-                classify::fail(f, classify::lost(now, why), Remains::Lease { lease });
-            }
-        }
+        JobChange::GiveUp => give_up(f),
         JobChange::Gone | JobChange::Discard => {
             (job.is_final_before, job.setback) = (Some(session), None);
             if *change == JobChange::Gone && f.record.is_live() && !f.record.is_open() {
@@ -356,5 +356,30 @@ fn started(f: &mut NodeUpdate<'_>) {
 fn reprice(stage: &mut NodeStage, price: Option<Money>) {
     if let Some(lease) = stage.lease_mut() {
         *lease = lease.with_price(price);
+    }
+}
+
+fn fail_idle(f: &mut NodeUpdate<'_>, limit: Millis) {
+    if let Some(remains) = super::probe::remains(&f.record.stage) {
+        let message = Redacted::new(&format!("its GPUs were idle for its idle_limit of {limit}"));
+        classify::fail(
+            f,
+            FailureFacts { at: f.now, class: FailureClass::Workload, message },
+            remains,
+        );
+    }
+}
+
+fn give_up(f: &mut NodeUpdate<'_>) {
+    let session = f.record.next_session;
+    let job = f.record.job_mut();
+    job.is_final_before = Some(session);
+    job.setback = None;
+    if let Some(lease) = f.record.stage.lease().cloned()
+        && f.record.is_live()
+    {
+        let why = "its stopped machine was given up";
+        f.preempt(why);
+        classify::fail(f, classify::lost(f.now, why), Remains::Lease { lease });
     }
 }

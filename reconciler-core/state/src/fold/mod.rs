@@ -19,6 +19,7 @@ mod saga;
 mod stages;
 mod time_limit;
 mod transition;
+mod trial;
 
 pub use fact::{Fact, Returned, Transition, Verdict};
 pub use probe::is_confirmed;

@@ -244,6 +244,11 @@ fn retune(f: &mut NodeUpdate<'_>, spec: LogicalNodeSpec, side: AttemptSide) -> V
             // A requested restart is a new run of the job, with all its attempts.
             f.record.forget_failures();
         }
+        if f.record.round < spec.round
+            && let Some(job) = &mut f.record.job
+        {
+            job.prepared_for = None;
+        }
         // Only the next start satisfies a restart request, so a running workload keeps its round.
         f.record.round = spec.round;
     }
@@ -338,6 +343,10 @@ pub(super) fn begin_delete(f: &mut NodeUpdate<'_>, reason: DeleteReason) -> Verd
         return Verdict::Illegal;
     }
     f.record.deletion = Some(Deletion { reason, since: now });
+    if f.record.has_commands() && reason != DeleteReason::Failed {
+        // One of them may have written to the outputs.
+        f.record.job_mut().is_final_before = None;
+    }
     if f.record.is_released() {
         // The provider may have given its id to another machine.
         f.enter(NodeStage::New);

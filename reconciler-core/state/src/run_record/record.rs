@@ -5,6 +5,7 @@ use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
 use serde::{Deserialize, Serialize};
 
 use super::{
+    JobHistory,
     action::DataAction,
     expulsion::Expulsions,
     support::Support,
@@ -47,6 +48,9 @@ pub struct RunRecord {
     pub expelled: Expulsions,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub supports: Vec<Support>,
+    /// The last runs of each job, oldest first.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub jobs: BTreeMap<GroupId, Vec<JobHistory>>,
 }
 
 /// Identifies one update. A second try of a revision is not judged by the errors of the first.
@@ -111,6 +115,7 @@ pub enum RunFact {
     Probation(GroupId, Option<Probation>),
     Expelled(Expulsions),
     Supports(Vec<Support>),
+    Jobs(GroupId, Vec<JobHistory>),
 }
 
 impl RunRecord {
@@ -119,6 +124,8 @@ impl RunRecord {
             RunFact::Problems(problems) => self.problems = problems,
             RunFact::Expelled(expelled) => self.expelled = expelled,
             RunFact::Supports(supports) => self.supports = supports,
+            RunFact::Jobs(group, runs) if runs.is_empty() => drop(self.jobs.remove(&group)),
+            RunFact::Jobs(group, runs) => drop(self.jobs.insert(group, runs)),
             RunFact::Task(task) => self.put_task(*task),
             RunFact::Arrival(arrival) => self.arrival = arrival,
             RunFact::PlanFence(fence) => self.plan_fence = Some(fence),

@@ -258,11 +258,22 @@ impl Keys {
         self.set("time_limit", settings.time_limit.map(duration));
         self.set("idle_limit", settings.job.idle_limit.map(duration));
         self.set("at_once", settings.job.at_once.map(number));
+        let inputs: Vec<_> = settings.job.inputs.iter().map(|input| input.from.as_str()).collect();
+        self.set("inputs", (!inputs.is_empty()).then(|| text(&inputs.join(", "))));
+        for name in settings.trials.iter().take(1).flat_map(|trial| trial.values.keys()) {
+            let trials = settings.trials.iter().filter(|trial| !trial.is_dropped);
+            let mut values: Vec<_> =
+                trials.filter_map(|trial| trial.values.get(name).cloned()).collect();
+            values.sort();
+            values.dedup();
+            self.set(&format!("matrix.{name}"), text(&values.join(", ")));
+        }
         self.set("release_after", settings.job.release_after.map(duration));
         if let Some(outputs) = &settings.job.outputs {
             self.set("outputs.from", text(&outputs.from));
             self.set("outputs.to", text(&outputs.to));
             self.set("outputs.every", outputs.every.map(duration));
+            self.set("outputs.keep", outputs.keep.map(number));
             self.set("outputs.mirror", outputs.mirror.then(|| text("true")));
             self.set("outputs.shared", outputs.shared.then(|| text("true")));
         }

@@ -154,7 +154,11 @@ impl<'a> DryRun<'a> {
         let mut now = start;
         self.finish_pending(now);
         for _ in 0..rounds {
-            if self.round(now) || self.finish_probes(now) || self.finish_jobs(now) {
+            if self.round(now)
+                || self.recall_results(now)
+                || self.finish_probes(now)
+                || self.finish_jobs(now)
+            {
                 continue;
             }
             // Nothing changed, so jump to the next deadline.
@@ -264,6 +268,19 @@ impl<'a> DryRun<'a> {
         }
         self.queue_changed();
         !passed.is_empty()
+    }
+
+    /// Completes the jobs whose work is done already. Returns true if there were any.
+    fn recall_results(&mut self, now: Timestamp) -> bool {
+        if self.state.run_record().jobs.is_empty() {
+            return false;
+        }
+        let recalls = reconciler_rules::job::recalls(&self.state, self.input.target);
+        for recall in &recalls {
+            let _applied = self.state.fold_job(&recall.slot, recall.attempt, &recall.change, now);
+        }
+        self.queue_changed();
+        !recalls.is_empty()
     }
 
     /// Lets running jobs succeed, once nothing else is left to do. Returns true if any did.

@@ -38,6 +38,10 @@ pub enum JobWait {
     Outputs(Option<Redacted>),
     Machine(Option<Redacted>),
     Claim,
+    /// Its provider has no machine for it.
+    Offer(Redacted),
+    /// It has completed before, and the next pass records that.
+    Result,
     /// Other trials have all the turns. If `is_timed`, a machine is returned at a known time.
     Turn {
         at_once: u32,
@@ -54,6 +58,8 @@ impl JobWait {
                 | Self::Outputs(None)
                 | Self::Machine(None)
                 | Self::Claim
+                | Self::Offer(_)
+                | Self::Result
                 | Self::Turn { is_timed: true, .. }
         )
     }
@@ -67,6 +73,8 @@ impl fmt::Display for JobWait {
                 return write!(f, "{slot}, because the group starts together");
             }
             Self::Turn { at_once, .. } => return write!(f, "its turn, with at_once = {at_once}"),
+            Self::Offer(why) => return write!(f, "a machine: {why}"),
+            Self::Result => ("its earlier result", &None),
             Self::Peer(None) => ("the rest of its group", &None),
             Self::Claim => ("the machine of an earlier attempt", &None),
             Self::Preparation(why) => ("the folder of its outputs", why),
@@ -95,7 +103,8 @@ pub(super) fn decide(
             |it: &RunNodeGroupSpec| it.revision == record.revision && !is_behind(record, it);
         let hold = record.hold.as_deref().filter(|_| wanted.is_some_and(is_unchanged))?;
         // After a failed setup the machine stays, because the other trials would fail alike.
-        if hold.code == HoldCode::CrashLoop && trials::has_waiting(group) {
+        if hold.code == HoldCode::CrashLoop && trials::has_waiting(group) && !record.has_commands()
+        {
             return None;
         }
         return Some(wait(Rule::Held(hold.code, hold.text.clone()), Some(until)));
@@ -108,12 +117,21 @@ pub(super) fn decide(
         Some(wait(Wait::Job(what(record.lasting_setback().cloned())), None))
     };
     let is_off = !record.may_run() && wanted.is_some_and(|it| it.power.is_off(record.slot.index));
+    // A command may have ended meanwhile, and then the machine can go.
+    let awaits_check = record.is_completed()
+        && record.has_commands()
+        && job.commands.is_some_and(|commands| commands.checked_at <= Some(record.since));
     if group.observed.is_dry_run() {
         None
-    } else if record.awaits_last_fetch() {
+    } else if record.awaits_last_fetch() || awaits_check {
         awaits(JobWait::Outputs)
     } else if record.is_machine_stopped() && !record.is_completed() && !is_off {
-        awaits(JobWait::Machine)
+        match job.terms.at_once {
+            Some(at_once) if job.lacks_turn => {
+                Some(wait(Wait::Job(JobWait::Turn { at_once, is_timed: false }), None))
+            }
+            Some(_) | None => awaits(JobWait::Machine),
+        }
     } else if record.spec.is_together() && job.launch.is_none() && record.stage.has_workload() {
         stop(record, group.shape.uuid)
     } else {
@@ -128,6 +146,9 @@ pub(super) fn obstacle(
     record: &NodeRecord,
     group: &GroupContext<'_>,
 ) -> Option<Obstacle> {
+    if crate::job::earlier_result(record, group.observed, group.shape).is_some() {
+        return Some(Wait::Job(JobWait::Result).into());
+    }
     if group.observed.is_dry_run() {
         return None;
     }

@@ -275,6 +275,15 @@ fn destroyed(
 }
 
 pub(crate) fn backing_off(record: &NodeRecord, until: Timestamp) -> Decision {
+    if let NodeStage::Destroyed { failure: Some(failure), .. } = &record.stage
+        && failure.class == crate::effect::FailureClass::Capacity
+        && record.policy.kind == crate::desired::GroupKind::Job
+    {
+        return wait(
+            crate::reconcile::Wait::Job(job::JobWait::Offer(failure.message.clone())),
+            Some(until),
+        );
+    }
     let attempts = record.policy.restart.attempts;
     wait(Rule::Backoff { failures: record.backoff.failures, attempts }, Some(until))
 }

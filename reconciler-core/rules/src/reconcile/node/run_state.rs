@@ -42,7 +42,14 @@ pub(crate) fn runs_again(
                 && (is_behind(record, wanted) || !record.spec.may_complete(&wanted.policy))
         }
         GroupKind::Job => {
-            let ran = record.may_run() || record.is_completed() || record.hold.is_some();
+            let own = record.job().and_then(|job| job.run);
+            let current = group.shape.origin().job_runs.get(&group.name);
+            let is_of_other_run =
+                own.zip(current).is_some_and(|(own, current)| !own.is_same(current));
+            let ran = record.may_run()
+                || record.is_completed()
+                || record.hold.is_some()
+                || is_of_other_run;
             ran && is_behind(record, wanted)
         }
     };

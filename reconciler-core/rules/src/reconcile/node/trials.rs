@@ -44,9 +44,13 @@ impl Trials {
         for record in records.flat_map(|record| record.attempts()) {
             let is_idle =
                 record.is_completed() || record.is_stuck() || power.is_off(record.slot.index);
+            if record.is_stranded() || (record.is_machine_stopped() && is_idle) {
+                continue;
+            }
             if record.may_run() || (record.may_own() && (!is_idle || is_billed(record, observed))) {
                 leases = leases.saturating_sub(1);
-                is_timed |= is_returned_in_time(record);
+                is_timed |=
+                    is_returned_in_time(record) || crate::job::idle_until(record, shape).is_some();
             }
             has_waiting |= matches!(record.stage, NodeStage::New) && record.is_live() && !is_idle;
             if record.may_run() {
@@ -92,6 +96,7 @@ pub fn keeps_result(record: &NodeRecord, shape: &ClusterShape) -> bool {
         && !is_behind(record, wanted)
         && !record.spec.is_placed()
         && record.second.is_none()
+        && !record.has_commands()
         && (record.is_released() || has_same_provider)
 }
 

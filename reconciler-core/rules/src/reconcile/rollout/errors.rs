@@ -10,8 +10,10 @@ use core::{cmp::Reverse, fmt};
 use reconciler_model::routing::serving;
 use serde::{Deserialize, Serialize};
 
-use super::backends::has_visitors;
-use super::evidence::{ErrorVerdict, Evidence, Scope};
+use super::{
+    backends::has_visitors,
+    evidence::{ErrorVerdict, Evidence, Scope},
+};
 use crate::{
     desired::{ClusterShape, GroupKind, Percent, RunNodeGroupSpec},
     id::GroupId,

@@ -5,8 +5,8 @@
 
 use alloc::vec::Vec;
 
-use super::backends::has_visitors;
 use super::{
+    backends::has_visitors,
     errors::{ErrorComparison, judging},
     evidence::ErrorVerdict,
 };

@@ -58,6 +58,10 @@ pub struct GroupSettings {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "is_default")]
     pub judge_for: Option<Millis>,
+    /// The trials of its `matrix`, by index.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "is_default")]
+    pub trials: Vec<super::job::Trial>,
 }
 
 /// Options of an HTTP or TCP probe. A TCP probe uses only `host`.
@@ -111,7 +115,9 @@ impl GroupSettings {
         let limit = self.limit_attempts.then(|| ("limit-attempts", Canon::num(1)));
         let probes = self.probes.iter().map(|(kind, options)| (kind.as_str(), options.canon()));
         let surge = self.surge_unless_data.then(|| ("surge-unless-data", Canon::num(1)));
+        let trials = self.trials.iter().map(|trial| Canon::text_map(&trial.values));
         let optional = [
+            (!self.trials.is_empty()).then(|| ("trials", Canon::list(trials))),
             (!is_default(&self.job)).then(|| ("job", self.job.canon())),
             self.autoscale.as_ref().map(|autoscale| ("autoscale", autoscale.canon())),
             self.schedule.as_ref().map(|schedule| ("schedule", schedule.canon())),

@@ -1,19 +1,22 @@
 //! The keys that only jobs have, such as `outputs`, and `together`.
 #![allow(missing_docs, reason = "internal")]
 
-use alloc::{borrow::ToOwned as _, string::String};
+use alloc::{borrow::ToOwned as _, collections::BTreeMap, string::String, vec::Vec};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
     canonical::Canon,
-    desired::{DesiredNodeShape, NodeSpec, compact_serde::is_default},
-    id::{Generation, RevisionDigest},
+    desired::{
+        ClusterShape, DesiredNodeShape, NodeSpec, RunNodeGroupSpec, compact_serde::is_default,
+    },
+    id::{Generation, GroupId, LogicalNodeId, RevisionDigest},
     time::Millis,
     util::tree::CollectTree as _,
 };
 
 const JOB_DATA_DIR: &str = "job_data_dir";
+const WORKDIR_OF_RUN: &str = "workdir_of_run";
 
 /// What happens to the results and the machine of a job. A change replaces no node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -30,6 +33,31 @@ pub struct JobTerms {
     /// The most trials that run, or have a rented machine, at one time.
     #[serde(skip_serializing_if = "is_default")]
     pub at_once: Option<u32>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub inputs: Vec<Input>,
+    /// In the terms of a record, the values of its trial.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub values: Values,
+}
+
+/// A data set that each machine gets once.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Input {
+    /// A path on the driver's machine, which may be relative to the folder of the file.
+    pub from: String,
+    /// Its path in the directory of the code.
+    pub link: String,
+}
+
+/// One value for each variable of a `matrix`.
+pub type Values = BTreeMap<String, String>;
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Trial {
+    pub values: Values,
+    /// True if the `matrix` no longer has it. It keeps its slot and its results, and is stopped.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub is_dropped: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,6 +74,9 @@ pub struct Outputs {
     /// True if every rank starts with the files of all ranks.
     #[serde(default, skip_serializing_if = "is_default")]
     pub shared: bool,
+    /// The number of states that are kept, if the file says.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub keep: Option<u32>,
 }
 
 /// One run of a job with outputs. Its attempts go on from each other's checkpoints, even across revisions.
@@ -59,6 +90,32 @@ pub struct JobRun {
     /// True once `up --resume` has continued it.
     #[serde(default, skip_serializing_if = "is_default")]
     pub was_resumed: bool,
+    /// The last revision with which `up --resume` has given it other work.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub changed: Option<RevisionDigest>,
+    /// The restart rounds that have passed while it was set aside for another run.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub missed_rounds: u32,
+}
+
+impl JobRun {
+    pub const fn new(born: Generation, first: RevisionDigest) -> Self {
+        Self { born, first, current: first, was_resumed: false, changed: None, missed_rounds: 0 }
+    }
+
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.born == other.born && self.first == other.first
+    }
+
+    /// Identifies its code, command and variables, whatever machine it asks for.
+    pub fn work(&self) -> RevisionDigest {
+        self.changed.unwrap_or(self.first)
+    }
+
+    /// How often a slot in the restart `round` has been repeated.
+    pub const fn repetition(&self, round: u32) -> u32 {
+        round.saturating_sub(self.missed_rounds)
+    }
 }
 
 impl Outputs {
@@ -72,16 +129,19 @@ impl JobTerms {
     pub(crate) fn canon(&self) -> Canon {
         let time = |time: Option<Millis>| time.map_or(Canon::Null, |it| Canon::num(it.get()));
         let outputs = self.outputs.as_ref().map_or(Canon::Null, |outputs| {
-            let Outputs { from, to, every, mirror, shared } = outputs;
+            let Outputs { from, to, every, mirror, shared, keep } = outputs;
             let flags = [(mirror, "mirror"), (shared, "shared")];
             let flags =
                 flags.into_iter().filter(|(is_set, _)| **is_set).map(|(_, name)| Canon::text(name));
+            let flags = flags.chain(keep.map(|keep| Canon::num(keep.into())));
             Canon::list([Canon::text(from), Canon::text(to), time(*every)].into_iter().chain(flags))
         });
         let idle_limit = self.idle_limit.map(|limit| ("idle-limit-ms", Canon::num(limit.get())));
         let at_once = self.at_once.map(|limit| ("at-once", Canon::num(u64::from(limit))));
         let always = [("outputs", outputs), ("release-after-ms", time(self.release_after))];
-        Canon::object(always.into_iter().chain(idle_limit).chain(at_once))
+        let inputs = self.inputs.iter().map(|input| Canon::text(&input.from));
+        let inputs = (!self.inputs.is_empty()).then(|| ("inputs", Canon::list(inputs)));
+        Canon::object(always.into_iter().chain(idle_limit).chain(at_once).chain(inputs))
     }
 }
 
@@ -149,9 +209,38 @@ impl NodeSpec {
         self
     }
 
+    pub fn workdir_of_run(&self) -> Option<&str> {
+        self.setting(WORKDIR_OF_RUN)
+    }
+
+    /// Asks for a copy of the code that only the run `id` has worked in. It is no part of a revision.
+    #[must_use]
+    pub fn with_workdir_of_run(mut self, id: String) -> Self {
+        self.set_setting(WORKDIR_OF_RUN, Some(id));
+        self
+    }
+
     #[must_use]
     pub fn together(mut self) -> Self {
         self.set_setting(Self::TOGETHER, Some("true".to_owned()));
         self
+    }
+}
+
+#[doc(hidden)]
+impl ClusterShape {
+    /// The trials of a `matrix`, by index.
+    pub fn trials(&self, group: &GroupId) -> &[Trial] {
+        self.settings(group).map_or(&[], |settings| &settings.trials)
+    }
+
+    pub fn trial(&self, slot: &LogicalNodeId) -> Option<&Trial> {
+        self.trials(&slot.group).get(slot.index as usize)
+    }
+
+    /// The same generation, in which `edit` has changed the count or the power of `group`.
+    #[must_use]
+    pub fn with_slots(&self, group: &GroupId, edit: impl Fn(&mut RunNodeGroupSpec)) -> Self {
+        self.with_each([group], edit)
     }
 }

@@ -46,10 +46,27 @@ pub(super) fn fail_for_good(node: &mut NodeUpdate<'_>, failure: FailureFacts, re
 pub(crate) fn fail_create(node: &mut NodeUpdate<'_>, failure: FailureFacts, remains: Remains) {
     let is_full = matches!(failure.class, FailureClass::Capacity | FailureClass::Quota);
     if !(is_full && node.record.note_refusal()) {
-        return fail(node, failure, remains);
+        if !waits_for_offer(node, &failure, &remains) {
+            return fail(node, failure, remains);
+        }
+        let record = &mut *node.record;
+        let wait = delay(&record.policy.restart, record.backoff.delays, record.attempt);
+        record.backoff.delays = record.backoff.delays.saturating_add(1);
+        record.backoff.not_before = Some(node.now.after(wait));
     }
     end_attempt(node, &failure);
     node.enter(NodeStage::Failed { failure, remains });
+}
+
+/// True for a job that has found no machine to rent. Ranks are held instead, so that their peers stop billing.
+fn waits_for_offer(node: &NodeUpdate<'_>, failure: &FailureFacts, remains: &Remains) -> bool {
+    let record = &*node.record;
+    failure.class == FailureClass::Capacity
+        && matches!(remains, Remains::Nothing)
+        && node.providers.get(&record.spec.provider) == Some(&false)
+        && record.policy.kind == GroupKind::Job
+        && !record.spec.is_together()
+        && record.hold.is_none()
 }
 
 /// Ends the attempt of a service that exited cleanly. It is replaced, and no failure is counted.

@@ -33,6 +33,7 @@ pub(crate) fn fail(
     if !may_be_one(f.record, failure.class) || has_worked {
         return classify::fail(f, failure, remains);
     }
+    crate::fold::trial::note_crash(f, &crate::effect::ExitStatus::Unknown, failure.message.clone());
     let mut text = failure.message.clone();
     if is_usable {
         let job = f.record.job_mut();

@@ -50,6 +50,9 @@ pub(crate) fn present(
     let runs = f.record.stage.has_workload() && !failed && f.record.deletion.is_none();
     let end = match workload {
         WorkloadState::Exited { status, tail } => {
+            if runs {
+                crate::fold::trial::note_exit(f, &status, &tail);
+            }
             let message = exit_text::of_workload(f.record, &status, &tail);
             Some((status, message))
         }

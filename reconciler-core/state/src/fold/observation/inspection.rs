@@ -177,6 +177,7 @@ fn resolve(f: &mut NodeUpdate<'_>, open: &Ambiguity, command: CommandKind, seen:
             let again = f.record.next_session > SessionId::new(1);
             let status = if again { ExitStatus::Unknown } else { status };
             let message = exit_text::of_workload(f.record, &status, &tail);
+            crate::fold::trial::note_exit(f, &status, &tail);
             exit::ended_at_start(f, lease, &status, message);
         }
         (CommandKind::StartBootstrap, WorkloadState::Exited { .. }) => {

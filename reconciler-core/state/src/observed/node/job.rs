@@ -1,6 +1,8 @@
 //! What a record knows of its group's common start, of its outputs and of its rented machine.
 #![allow(missing_docs, reason = "internal")]
 
+use core::fmt;
+
 use serde::{Deserialize, Serialize};
 
 use super::{deletion::DeleteReason, record::NodeRecord};
@@ -10,11 +12,11 @@ use crate::{
         settings::job::{JobRun, JobTerms, Outputs},
     },
     effect::lease::ProviderMetadata,
-    id::SessionId,
+    id::{PlanHash, SessionId},
     limits,
     money::Money,
     redact::Redacted,
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,6 +58,63 @@ pub struct JobFacts {
     /// True if its machine was rented for another attempt.
     #[serde(skip_serializing_if = "core::ops::Not::not")]
     pub is_inherited: bool,
+    /// The session that the last preparation was for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) prepared_for: Option<SessionId>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub fallback: Option<Fallback>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub upload: Option<Upload>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub crash: Option<Crash>,
+    /// When it was last held because other trials failed alike.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub held_with_sweep: Option<Timestamp>,
+    /// Set while a person may have an `exec` or a forward open on its machine.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub commands: Option<Commands>,
+    /// When the last such command was found to have ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub used_at: Option<Timestamp>,
+    /// True while other trials have the turns, so that its stopped machine is not started.
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    pub lacks_turn: bool,
+}
+
+/// The state that an attempt got in place of the last files that were fetched.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fallback {
+    /// `None` if it got no files.
+    pub fetched_at: Option<Timestamp>,
+    /// True if a newer state was tried, or lacks a rank. Otherwise that one was unfinished.
+    pub is_rejected: bool,
+}
+
+/// The bytes of the input that is being sent.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Upload {
+    pub sent: u64,
+    pub total: u64,
+}
+
+/// The last failure of a job's own program.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Crash {
+    pub at: Timestamp,
+    /// The same for failures that are alike.
+    pub signature: PlanHash,
+    /// True if the one before it was alike.
+    pub is_repeated: bool,
+    pub message: Redacted,
+    /// The next session, if it came soon after the start.
+    pub(crate) early_before: Option<SessionId>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Commands {
+    /// When one was last opened, or seen on the machine.
+    pub seen_at: Timestamp,
+    pub checked_at: Option<Timestamp>,
 }
 
 /// The facts about a group that a container gets when it is created.
@@ -79,8 +138,10 @@ pub struct Fetched {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FetchWarning {
-    /// Several fetches in a row have brought no whole state, because of this file.
+    /// Several fetches in a row have skipped this file.
     NoWholeState(Redacted),
+    /// The last fetch has put a file that looks cut off here, and kept its earlier version among the results.
+    HeldBack(Redacted),
     /// The files that the job has deleted are about to fill the driver's disk. Both are in bytes.
     DiskFills { surplus: u64, free: u64 },
 }
@@ -127,13 +188,40 @@ impl NodeRecord {
         self.job.get_or_insert_default()
     }
 
-    /// What outlasts its lease: where its outputs are, if any were fetched.
+    /// What outlasts its lease: where its outputs are, if any were fetched, and how it has failed.
     pub(crate) fn job_without_lease(&self) -> Option<alloc::boxed::Box<JobFacts>> {
-        let job = self.job().filter(|job| job.fetched.is_some())?;
+        let job = self.job().filter(|job| {
+            job.fetched.is_some() || job.crash.is_some() || job.held_with_sweep.is_some()
+        })?;
         Some(
-            JobFacts { terms: job.terms.clone(), fetched: job.fetched, ..JobFacts::default() }
-                .into(),
+            JobFacts {
+                terms: job.terms.clone(),
+                fetched: job.fetched,
+                crash: job.crash.clone().map(|crash| Crash { early_before: None, ..crash }),
+                held_with_sweep: job.held_with_sweep,
+                ..JobFacts::default()
+            }
+            .into(),
         )
+    }
+
+    /// True if its last workload has failed soon after its start.
+    pub fn has_failed_early(&self) -> bool {
+        self.job().and_then(|job| job.crash.as_ref()?.early_before) == Some(self.next_session)
+    }
+
+    pub fn has_commands(&self) -> bool {
+        self.has_machine() && self.job().is_some_and(|job| job.commands.is_some())
+    }
+
+    /// A crash or a stop may have cut off a save. So its files are fetched, and replaced by the best state.
+    fn is_between_starts(&self) -> bool {
+        self.resumes()
+            && !self.spec.is_together()
+            && self.has_run()
+            && self.is_live()
+            && !self.may_run()
+            && !self.is_completed()
     }
 
     pub fn outputs(&self) -> Option<&Outputs> {
@@ -192,7 +280,8 @@ impl NodeRecord {
     /// True if it has ended, and only the last fetch of its outputs is missing.
     pub fn awaits_last_fetch(&self) -> bool {
         let has_ended = self.is_completed() || (self.deletion.is_some() && !self.may_run());
-        self.has_unfetched_outputs() && (has_ended || self.is_between_shared_starts())
+        self.has_unfetched_outputs()
+            && (has_ended || self.is_between_shared_starts() || self.is_between_starts())
     }
 
     /// True if every rank starts with the files of all ranks.
@@ -209,6 +298,9 @@ impl NodeRecord {
 
     #[doc(hidden)]
     pub fn awaits_preparation(&self) -> bool {
+        if self.is_between_starts() {
+            return self.job().is_some_and(|job| job.prepared_for != Some(self.next_session));
+        }
         let is_unprepared =
             |job: &JobFacts| job.terms.outputs.is_some() && job.prepared_at.is_none();
         let may_start =
@@ -243,5 +335,34 @@ impl NodeRecord {
     #[doc(hidden)]
     pub fn own_failures(&self) -> u32 {
         self.backoff.failures.saturating_sub(self.retries.as_ref().map_or(0, |it| it.outages))
+    }
+}
+
+impl Commands {
+    /// The time in which a command shows on its machine.
+    pub const START_TIME: Millis = Millis::from_secs(5);
+}
+
+impl fmt::Display for Fallback {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let what =
+            if self.fetched_at.is_some() { "resumes from an earlier state" } else { "starts over" };
+        let why = if self.is_rejected {
+            "the newest state failed to load, or lacks a rank"
+        } else {
+            "its last save looks unfinished"
+        };
+        write!(f, "{what}, because {why}")
+    }
+}
+
+impl fmt::Display for Upload {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(
+            f,
+            "sending its inputs: {} of {} MiB",
+            self.sent.min(self.total) >> 20,
+            self.total >> 20
+        )
     }
 }

@@ -1,0 +1,153 @@
+//! Keeps finished work finished.
+//!
+//! An expiry, a new price or `down` removes the record of a completed job. The run's record therefore notes
+//! each result, and a new attempt at the same work completes at once.
+
+use alloc::{boxed::Box, collections::BTreeMap, string::String, vec::Vec};
+
+use super::{JobChange, JobDecision, JobRun, concerned};
+use crate::{
+    desired::{ClusterShape, GroupKind},
+    id::{GroupId, LogicalNodeId},
+    observed::{ClusterState, NodeRecord, NodeStage, ProviderMetadata},
+    run_record::{Finished, JobHistory, RunFact},
+    time::{Millis, Timestamp},
+};
+
+/// The current run, and the one that `up --resume` can return to.
+const RUNS_KEPT: usize = 2;
+/// The end of a run is noted at most this often.
+const PRECISION: Millis = Millis::from_secs(600);
+
+pub(super) fn histories<'a>(observed: &'a ClusterState, group: &GroupId) -> &'a [JobHistory] {
+    observed.run_record().jobs.get(group).map_or(&[], Vec::as_slice)
+}
+
+/// The result of the work that `desired` gives `slot`, if that is done.
+pub fn result_of<'a>(
+    slot: &LogicalNodeId,
+    observed: &'a ClusterState,
+    desired: &ClusterShape,
+) -> Option<&'a Finished> {
+    let run = desired.origin().job_runs.get(&slot.group)?;
+    let wanted = desired.wanted(slot)?;
+    let history = histories(observed, &slot.group).iter().find(|known| known.run.is_same(run))?;
+    let valid = |index: u32| {
+        history.finished.get(&index).filter(|result| {
+            result.work == run.work()
+                && result.repetition == run.repetition(wanted.power.round(index))
+                && result.provider == wanted.spec.provider
+        })
+    };
+    let lacks_rank =
+        wanted.spec.is_together() && (0..wanted.count).any(|index| valid(index).is_none());
+    if lacks_rank || run.current != wanted.revision || desired.schedule(&slot.group).is_some() {
+        return None;
+    }
+    valid(slot.index)
+}
+
+/// The result that a new attempt takes in place of a lease.
+#[inline]
+pub fn earlier_result<'a>(
+    record: &NodeRecord,
+    observed: &'a ClusterState,
+    desired: &ClusterShape,
+) -> Option<&'a Finished> {
+    if record.policy.kind != GroupKind::Job || !matches!(record.stage, NodeStage::New) {
+        return None;
+    }
+    let wanted = desired.wanted(&record.slot)?;
+    let is_current =
+        record.revision == wanted.revision && record.round == wanted.power.round(record.slot.index);
+    if !is_current || !record.is_live() || record.is_open() || record.hold.is_some() {
+        return None;
+    }
+    result_of(&record.slot, observed, desired)
+}
+
+pub fn recalls(observed: &ClusterState, desired: &ClusterShape) -> Vec<JobDecision> {
+    let mut decisions = Vec::new();
+    for record in concerned(observed) {
+        if let Some(result) = earlier_result(record, observed, desired) {
+            decisions.push(JobDecision::new(record, JobChange::Recall(Box::new(result.clone()))));
+        }
+    }
+    decisions
+}
+
+/// The changes that bring the histories of all jobs up to date.
+pub fn history_changes(observed: &ClusterState, desired: &ClusterShape) -> Vec<RunFact> {
+    let removed = observed.run_record().jobs.keys().filter(|name| desired.group(name).is_none());
+    let mut facts: Vec<_> = removed.map(|name| RunFact::Jobs(name.clone(), Vec::new())).collect();
+    for (name, run) in
+        desired.origin().job_runs.iter().filter(|(name, _)| desired.schedule(name).is_none())
+    {
+        let known = histories(observed, name);
+        if let Some(current) = updated(observed, desired, name, run)
+            && known.last() != Some(&current)
+        {
+            let mut all: Vec<_> =
+                known.iter().filter(|other| !other.run.is_same(run)).cloned().collect();
+            all.push(current);
+            all.drain(..all.len().saturating_sub(RUNS_KEPT));
+            facts.push(RunFact::Jobs(name.clone(), all));
+        }
+    }
+    facts
+}
+
+const fn completed_at(record: &NodeRecord) -> Option<Timestamp> {
+    if let NodeStage::Dormant { completed, .. } = record.stage { completed } else { None }
+}
+
+/// When `record` last brought a file home, or completed if it has no outputs.
+fn result_time(record: &NodeRecord) -> Option<Timestamp> {
+    if record.outputs().is_none() {
+        return completed_at(record);
+    }
+    record.job()?.fetched.filter(|fetched| fetched.files > 0).map(|fetched| fetched.at)
+}
+
+/// `None` while `run` has no result.
+fn updated(
+    observed: &ClusterState,
+    desired: &ClusterShape,
+    name: &GroupId,
+    run: &JobRun,
+) -> Option<JobHistory> {
+    let wanted = desired.group(name)?;
+    let all =
+        observed.group(name)?.records().filter_map(|record| Some((record, record.job()?.run?)));
+    let records: Vec<_> = all.filter(|(_, own)| own.is_same(run)).collect();
+    let latest = records.iter().filter_map(|(record, _)| result_time(record)).max()?;
+    let known = histories(observed, name).iter().find(|known| known.run.is_same(run));
+    let mut finished = known.map_or_else(BTreeMap::new, |known| known.finished.clone());
+    for (record, own) in records {
+        let has_result = result_time(record).is_some() || record.spec.is_together();
+        match completed_at(record) {
+            Some(at) if has_result && !record.has_unfetched_outputs() => {
+                let result = Finished {
+                    work: own.work(),
+                    repetition: own.repetition(record.round),
+                    provider: record.spec.declared().provider.clone(),
+                    at,
+                    fetched: record.job()?.fetched,
+                    gpu: record.stage.lease()?.handle.get(ProviderMetadata::GPU).map(String::from),
+                };
+                finished.insert(record.slot.index, result);
+            }
+            None if record.may_run() => drop(finished.remove(&record.slot.index)),
+            Some(_) | None => {}
+        }
+    }
+    let ended = known.map(|known| known.ended).filter(|at| latest.since(*at) < PRECISION);
+    Some(JobHistory {
+        run: *run,
+        repetition: run.repetition(wanted.power.round(0)),
+        began: known.map_or(latest, |known| known.began),
+        ended: ended.unwrap_or(latest),
+        trials: desired.trials(name).to_vec(),
+        finished,
+    })
+}
