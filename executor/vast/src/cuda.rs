@@ -5,11 +5,23 @@ const DEFAULT: f64 = 12.8;
 
 /// The version in the name of `image`, as in `nvidia/cuda:12.4.1-devel` or `torch:2.5-cu121`, or else the default.
 pub(super) fn needed_by(image: &str) -> f64 {
+    named_by(image).unwrap_or(DEFAULT)
+}
+
+/// The highest compute capability that programs for this CUDA `version` run on.
+pub(super) fn newest_gpu(version: f64) -> Option<u32> {
+    [(10.0, 700), (11.0, 750), (11.8, 890), (12.8, 900)]
+        .into_iter()
+        .find(|(before, _)| version < *before)
+        .map(|(_, newest)| newest)
+}
+
+pub(super) fn named_by(image: &str) -> Option<f64> {
     let name = image.split('@').next().unwrap_or(image).to_ascii_lowercase();
     let after =
         |word| name.match_indices(word).map(|(at, word): (_, &str)| &name[at + word.len()..]);
     let mut found = after("cuda").filter_map(dotted).chain(after("cu").filter_map(packed));
-    found.find(|version| (9.0..30.0).contains(version)).unwrap_or(DEFAULT)
+    found.find(|version| (9.0..30.0).contains(version))
 }
 
 /// Reads 12.4 from `:12.4.1-devel`.

@@ -47,6 +47,7 @@ pub(super) struct Instance {
     pub(super) id: u64,
     pub(super) label: String,
     pub(super) machine: Option<u64>,
+    pub(super) gpu: Option<String>,
     pub(super) price: Option<Money>,
     pub(super) fence: Fence,
     pub(super) revision: Option<LeaseRevision>,
@@ -86,6 +87,9 @@ impl Instance {
             id: row["id"].as_u64()?,
             label: text(&row["label"]).to_owned(),
             machine: row["machine_id"].as_u64(),
+            gpu: row["gpu_name"]
+                .as_str()
+                .map(|name| format!("{}x {name}", row["num_gpus"].as_u64().unwrap_or(1))),
             price: money(&row["dph_total"]),
             fence: Fence::new(variable(FENCE_VARIABLE).and_then(|it| it.parse().ok()).unwrap_or(0)),
             revision: variable(REVISION_VARIABLE).and_then(|it| it.parse().ok()),
@@ -115,6 +119,7 @@ impl Instance {
         let mut facts = HandleFacts::from([("ssh_user".to_owned(), "root".to_owned())]);
         facts.extend(self.machine.map(|machine| (MACHINE.to_owned(), machine.to_string())));
         facts.extend(lost.map(|why| (ProviderMetadata::LOST.to_owned(), why.to_owned())));
+        facts.extend(self.gpu.clone().map(|gpu| (ProviderMetadata::GPU.to_owned(), gpu)));
         facts.insert(ProviderMetadata::STOPPABLE.to_owned(), "true".to_owned());
         facts.insert(executor_remote::rented::PEER_INTERFACE.to_owned(), "eth0".to_owned());
         facts.extend(

@@ -56,6 +56,8 @@ pub(super) struct Notes {
     /// The reason why it failed to boot.
     pub(super) failure: Option<String>,
     pub(super) down_since: Option<Instant>,
+    /// True once the account was found to have credit, since the instance last ran.
+    pub(super) had_credit: bool,
     /// When its address was first looked up successfully.
     pub(super) up_since: Option<Instant>,
     /// Set once a destroy may have been sent, and true if it succeeded.
@@ -156,7 +158,10 @@ impl Machines {
             State::Broken(why) => why.clone(),
             State::Stopped => "it was stopped before it ran".to_owned(),
             State::Booting if is_late => {
-                format!("it is not running after {seconds} s{}", instance.detail)
+                format!(
+                    "it is not running after {seconds} s{}; a large image needs a longer `boot_timeout`",
+                    instance.detail
+                )
             }
             State::Running if is_late => {
                 // Lookups go on until a login succeeds. The driver may have been down until now.

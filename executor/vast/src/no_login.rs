@@ -87,8 +87,23 @@ impl Machines {
         Ok(())
     }
 
+    /// The output of the container, or else that of the machine's daemon, which has set it up.
     async fn log(&self, instance: u64) -> Result<String, ApiError> {
-        let response = self.api.call(Call::Log(instance), &json!({"tail": "200"})).await?;
+        let log = self.request_log(instance, &json!({"tail": "200"})).await?;
+        if log.lines().any(is_error) {
+            return Ok(log);
+        }
+        let of_daemon =
+            self.request_log(instance, &json!({"tail": "200", "daemon_logs": "true"})).await;
+        Ok(of_daemon.ok().filter(|text| text.lines().any(is_error)).unwrap_or(log))
+    }
+
+    async fn request_log(
+        &self,
+        instance: u64,
+        request: &serde_json::Value,
+    ) -> Result<String, ApiError> {
+        let response = self.api.call(Call::Log(instance), request).await?;
         let address = response["result_url"].as_str().unwrap_or_default();
         loop {
             if let Some(log) = self.api.download(address).await? {
@@ -101,16 +116,10 @@ impl Machines {
 
 /// The first different errors of `log`, because the later ones follow from them, or else its last lines.
 fn excerpt(log: &str) -> String {
-    let is_error = |line: &&str| {
-        let line = line.to_ascii_lowercase();
-        line.starts_with("e: ")
-            || ["error", "not found", "no such file", "refused"]
-                .iter()
-                .any(|word| line.contains(word))
-    };
     let mut lines: Vec<&str> = log.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
     lines.dedup();
-    let mut quoted: Vec<&str> = lines.iter().copied().filter(is_error).take(LINES_QUOTED).collect();
+    let mut quoted: Vec<&str> =
+        lines.iter().copied().filter(|line| is_error(line)).take(LINES_QUOTED).collect();
     if quoted.is_empty() {
         quoted = lines.split_off(lines.len().saturating_sub(LINES_QUOTED));
     }
@@ -119,6 +128,12 @@ fn excerpt(log: &str) -> String {
     }
     let cut = |line: &&str| line.chars().take(LINE_MAX).collect::<String>();
     quoted.iter().map(cut).collect::<Vec<_>>().join(" | ")
+}
+
+fn is_error(line: &str) -> bool {
+    let line = line.to_ascii_lowercase();
+    line.starts_with("e: ")
+        || ["error", "not found", "no such file", "refused"].iter().any(|word| line.contains(word))
 }
 
 #[cfg(test)]

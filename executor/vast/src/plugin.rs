@@ -13,8 +13,9 @@ use reconciler_model::{
         WorkloadState,
     },
     id::{AttemptId, Fence, LogicalNodeId, Uuid},
-    observed::{Endpoint, LeaseFacts},
+    observed::{Endpoint, LeaseFacts, ProviderMetadata},
     redact::Redacted,
+    tree::CollectTree as _,
 };
 
 use super::{
@@ -33,8 +34,20 @@ pub(super) fn id_of(lease: &LeaseFacts) -> Option<u64> {
 }
 
 impl Machines {
+    fn lease_of(&self, instance: &Instance) -> LeaseFacts {
+        let lease = instance.lease(None);
+        let idle = self.options.stop_after.as_millis().to_string();
+        let facts = lease.handle.iter().chain([(ProviderMetadata::STOP_AFTER, idle.as_str())]);
+        let facts = facts.map(|(name, value)| (name.to_owned(), value.to_owned())).collect_tree();
+        LeaseFacts { handle: ProviderMetadata::new(facts), ..lease }
+    }
+
     /// Describes an instance. It has an endpoint only once it accepts the run's key.
     async fn describe(&self, instance: &Instance) -> (LeaseFacts, Option<Endpoint>, WorkloadState) {
+        if let Err(error) = self.check_credit(instance).await {
+            tracing::debug!(%error, "cannot tell why {} does not run", instance.name());
+            return (self.lease_of(instance), None, WorkloadState::Unknown);
+        }
         if let Some(why) = self.lost(instance) {
             let (status, tail) = (ExitStatus::Unknown, Redacted::default());
             return (instance.lease(Some(&why)), None, WorkloadState::Exited { status, tail });
@@ -43,7 +56,11 @@ impl Machines {
             return (instance.stopped_lease(), None, WorkloadState::Unknown);
         }
         let is_attached = self.login.renew(&self.api, instance.id).await;
-        (instance.lease(None), instance.endpoint().filter(|_| is_attached), WorkloadState::Unknown)
+        (
+            self.lease_of(instance),
+            instance.endpoint().filter(|_| is_attached),
+            WorkloadState::Unknown,
+        )
     }
 
     async fn lookup(&self, lease: &LeaseFacts) -> Result<Option<Endpoint>, ApiError> {
@@ -114,7 +131,10 @@ impl ProviderPlugin for Machines {
                     &Wanted::of(&request.spec)?.image,
                 )
                 .await?;
-            Ok(Leased { lease: self.rent(ctx, request, image).await?.lease(None), endpoint: None })
+            Ok(Leased {
+                lease: self.lease_of(&self.rent(ctx, request, image).await?),
+                endpoint: None,
+            })
         })
     }
 

@@ -70,6 +70,51 @@ impl Machines {
                 || matches!(documents.get(&marker(id)), Ok(Some(_))))
     }
 
+    /// True if the account has run out of money, for which Vast.ai stops its instances.
+    async fn lacks_credit(&self) -> Result<bool, ApiError> {
+        let user = self.api.call(Call::Account, &serde_json::Value::Null).await?;
+        let balance = user["balance"].as_f64().unwrap_or_default();
+        Ok(user["credit"].as_f64().is_some_and(|credit| credit + balance < 0.01))
+    }
+
+    /// Keeps an instance that has stopped for lack of credit. It looks like one that was outbid.
+    pub(super) async fn check_credit(&self, instance: &Instance) -> Result<(), ApiError> {
+        let id = instance.id;
+        if !matches!(instance.state, State::Stopped | State::Broken(_)) {
+            self.note(id, |notes| notes.had_credit = false);
+        } else if !self.is_kept_stopped(instance)
+            && !self.note(id, |notes| notes.had_credit || notes.failure.is_some())
+        {
+            if self.lacks_credit().await? {
+                return self.mark(id, "stopped").await;
+            }
+            self.note(id, |notes| notes.had_credit = true);
+        }
+        Ok(())
+    }
+
+    async fn mark(&self, id: u64, state: &str) -> Result<(), ApiError> {
+        let marked = Documents::of(&self.state_dir).put_async(&marker(id), state.as_bytes()).await;
+        marked.map_err(|error| {
+            ApiError::new(Kind::Unsent, format!("cannot write the journal: {error}"))
+        })
+    }
+
+    async fn why_stopped(&self, id: u64) -> Result<&'static str, ApiError> {
+        let listed = self.inventory.recent(&self.api, START_POLL).await?;
+        let ends_at = listed.instances.get(&id).and_then(|instance| instance.ends_at);
+        Ok(
+            if ends_at.is_some_and(|at| std::time::UNIX_EPOCH.elapsed().is_ok_and(|now| at <= now))
+            {
+                "its offer has ended, and Vast.ai may delete it after 48 hours"
+            } else if self.lacks_credit().await? {
+                "the account has no credit; add some, and run `levelhead up`"
+            } else {
+                "its GPUs are rented out"
+            },
+        )
+    }
+
     pub(super) async fn forget_power(&self, id: u64) {
         drop(fs::remove_file(self.contact(id)));
         drop(Documents::of(&self.state_dir).remove_async(&marker(id)).await);
@@ -77,10 +122,7 @@ impl Machines {
 
     async fn switch(&self, node: &NodeRef, state: &str) -> Result<u64, ApiError> {
         let id = id_of(&node.lease).ok_or_else(|| ApiError::new(Kind::Gone, "no such instance"))?;
-        let marked = Documents::of(&self.state_dir).put_async(&marker(id), state.as_bytes()).await;
-        marked.map_err(|error| {
-            ApiError::new(Kind::Unsent, format!("cannot write the journal: {error}"))
-        })?;
+        self.mark(id, state).await?;
         self.api.call(Call::Switch(id), &json!({"state": state})).await.map(|_| id)
     }
 
@@ -96,7 +138,8 @@ impl Machines {
             }
         }
         let text = format!(
-            "instance {id} does not start: the account has no credit, or its GPUs are rented out; to go on without its disk, run `levelhead host forget {}`",
+            "instance {id} does not start: {}; `vastai copy` reads its disk, and `levelhead host forget {}` goes on without that",
+            self.why_stopped(id).await?,
             node.request.slot
         );
         Err(ApiError::new(Kind::Unsent, text))

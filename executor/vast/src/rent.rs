@@ -127,8 +127,15 @@ impl Machines {
             .filter(|it| !it.is_zero());
         let ends_at =
             left.and_then(|left| SystemTime::UNIX_EPOCH.elapsed().ok()?.checked_add(left));
-        let instance =
-            Instance { id, machine, price, ends_at, rented_at: Some(SystemTime::now()), ..planned };
+        let instance = Instance {
+            id,
+            machine,
+            price,
+            ends_at,
+            gpu: Some(format!("{}x {}", offer.offer.gpus, offer.offer.gpu)),
+            rented_at: Some(SystemTime::now()),
+            ..planned
+        };
         self.note(id, |notes| notes.rented = Some((Instant::now(), instance.clone())));
         locked(&self.unresolved).remove(&instance.label);
         instance
@@ -156,6 +163,8 @@ impl Machines {
 fn order(wanted: &Wanted, offer: &Candidate, planned: &Instance, mut body: Value) -> Value {
     let fields = [
         ("client_id", json!("me")),
+        // An image may have another user, who can neither run sshd nor end the instance.
+        ("user", json!("root")),
         ("image", json!(wanted.image)),
         ("disk", json!(wanted.disk_gb)),
         ("label", json!(planned.label)),

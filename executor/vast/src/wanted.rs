@@ -1,5 +1,7 @@
 //! The machine that a group asks for: its `shape` and its `vast` table.
 
+use std::collections::BTreeSet;
+
 use executor_kit::options::OptionReader;
 use executor_plugin::{OptionProblem, ProviderOptions};
 use reconciler_model::{cost::Money, desired::NodeSpec, tree::CollectTree as _};
@@ -10,9 +12,10 @@ use super::{
     cuda,
 };
 
-const KEYS: [&str; 13] = [
+const KEYS: [&str; 14] = [
     "bid",
     "cuda",
+    "datacenter",
     "gpu",
     "gpu_memory",
     "image",
@@ -29,6 +32,7 @@ const KEYS: [&str; 13] = [
 pub(super) const DAY: f64 = 86_400.0;
 const DISK_MIN: u32 = 8;
 const DISK_DEFAULT: u32 = 20;
+const RELIABILITY_DEFAULT: f64 = 0.9;
 /// The most offers that one search asks for.
 const SEARCH_LIMIT: u32 = 256;
 
@@ -181,11 +185,16 @@ fn query(spec: &NodeSpec, reader: &mut OptionReader<'_>, disk_gb: u32) -> Value 
         let read = |it: &Value| it.as_f64().filter(|it| (0.0..=most).contains(it)).map(Value::from);
         reader.value(key, &expected, &hint, read)
     };
-    filter("reliability2", "gte", number("reliability", 1.0, "0.98"));
+    filter(
+        "reliability2",
+        "gte",
+        number("reliability", 1.0, "0.98").or(Some(RELIABILITY_DEFAULT.into())),
+    );
     filter("cuda_max_good", "gte", number("cuda", 99.0, "12.4"));
     // Vast.ai counts 1000 to the gigabyte, and a machine shows a little less than its nominal size.
     filter("cpu_ram", "gte", shape.memory_mib.map(|mib| (u64::from(mib) * 1_000 / 1_024).into()));
     filter("cpu_cores_effective", "gte", shape.cpu_millis.map(|it| (f64::from(it) / 1e3).into()));
+    filter("datacenter", "eq", reader.flag("datacenter").then_some(true.into()));
     let is_verified = !reader.options.contains_key("verified") || reader.flag("verified");
     filter("verified", "eq", is_verified.then_some(true.into()));
     query
@@ -209,9 +218,19 @@ fn add_floors(query: &mut Value, reader: &mut OptionReader<'_>) {
 fn add_cuda(query: &mut Value, image: &str) {
     let version = query["cuda_max_good"]["gte"].as_f64().unwrap_or_else(|| cuda::needed_by(image));
     query["cuda_max_good"] = json!({"gte": version});
+    // A person who names one model wants that one.
+    let models = query.get("gpu_name").and_then(|filter| filter["in"].as_array());
+    let models: BTreeSet<_> =
+        models.into_iter().flatten().filter_map(Value::as_str).map(usual_spelling).collect_tree();
+    if models.len() == 1 {
+        return;
+    }
     // CUDA 13 has no code for GPUs before Turing, although their drivers may report it.
-    if version >= 13.0 && query.get("gpu_name").is_none() {
-        query["compute_cap"] = json!({"gte": 750});
+    query["compute_cap"] = json!({"gte": if version >= 13.0 { 750 } else { 600 }});
+    if let Some(newest) =
+        cuda::named_by(image).and_then(|named| cuda::newest_gpu(named.max(version)))
+    {
+        query["compute_cap"]["lte"] = newest.into();
     }
 }
 
@@ -260,8 +279,9 @@ pub(super) fn problem(key: &str, message: &str, hint: &str) -> OptionProblem {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use executor_testing::{assert_problem, spec_for};
+
+    use super::*;
 
     #[test]
     fn ordinary_spellings_of_a_gpu_become_those_of_vast() {

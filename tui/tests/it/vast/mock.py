@@ -4,7 +4,7 @@
 
 It prints its URL, and then answers each line of JSON on stdin with its records. It destroys its
 machines and exits when stdin ends. A line may change any of SETTINGS, and `"act": [ID, EVENT]`
-makes an instance `outbid`, `stopped`, `resumed`, `offline` or `vanished`.
+makes an instance `outbid`, `stopped`, `expired`, `resumed`, `offline` or `vanished`.
 """
 
 import json
@@ -30,7 +30,9 @@ SETTINGS = {
     "own_networks": False,
     # True shows each machine its home at one path, as the real ones have.
     "same_homes": False,
-    # False leaves stopped instances stopped, as without credit.
+    # Dollars. At zero, all instances stop, and none starts or is created.
+    "credit": 25.0,
+    # False leaves stopped instances stopped, as when their GPUs are rented out.
     "can_start": True,
     # Seconds to boot, taken in turn, and seconds before a new instance is listed.
     "boot": [0],
@@ -106,7 +108,7 @@ def offer(index, disk, is_bid):
         "id": 1000 + index, "machine_id": 500 + index, "host_id": 90 + index,
         "gpu_name": "H100 SXM" if large else "RTX 4090", "num_gpus": 2 if large else 1,
         "gpu_ram": 81559 if large else 24564, "cpu_ram": 64300, "cpu_cores_effective": 16.0,
-        "cpu_arch": "amd64",
+        "cpu_arch": "amd64", "datacenter": index % 3 == 2,
         "disk_space": 400.0, "geolocation": "Texas, US" if index % 2 else "Bavaria, DE",
         "reliability2": 0.999 - index % 5 / 100, "cuda_max_good": 13.0, "compute_cap": 890, "inet_down": 900.0,
         "duration": 30 * 86400.0, "inet_down_cost": 0.002, "inet_up_cost": 0.004, "cluster_id": index // 6 + 1,
@@ -157,6 +159,9 @@ class Service:
                 self.act(next(it for it in self.instances if it["id"] == number), event)
             assert set(order) <= set(SETTINGS), order
             self.settings.update(order)
+            if order.get("credit", 1) <= 0:
+                for instance in self.live():
+                    self.act(instance, "stopped")
             return json.dumps({"instances": self.instances, "overlays": self.overlays, "calls": self.calls,
                                "rejected": self.rejected, "faults": self.settings["faults"]})
 
@@ -170,6 +175,8 @@ class Service:
 
     def act(self, instance, event):
         self.machines[instance["id"]].power_off()
+        if event == "expired":
+            instance["ends_at"], event = time.time(), "stopped"
         instance["state"] = {"resumed": "loading", "outbid": "stopped", "vanished": "destroyed"}.get(event, event)
         instance["is_outbid"], instance["is_queued"] = event == "outbid", False
         if event == "vanished":
@@ -209,7 +216,8 @@ class Service:
             "start_date": instance["created_at"], "dph_total": instance["price"],
             "is_bid": order.get("price") is not None, "image_uuid": order["image"],
             "image_runtype": order.get("runtype"), "extra_env": list((order.get("env") or {}).items()),
-            "storage_total_cost": order["disk"] * 0.0002, "end_date": instance["created_at"] + 30 * 86400,
+            "storage_total_cost": order["disk"] * 0.0002, "end_date": instance["ends_at"],
+            "gpu_name": instance["gpu"], "num_gpus": instance["gpus"],
             "public_ipaddr": self.machines[instance["id"]].address + "\n", "ssh_host": "127.0.0.1", "ssh_port": 1 if is_direct else port,
         }
         if state == "denied":
@@ -252,7 +260,7 @@ class Service:
         return {None: response, "lost": None, "late_503": FAULTS["503"]}[fault]
 
     def on_user(self, account, _fields):
-        return 200, {"id": account, "credit": 25.0, "api_key": "never-show-this-key"}
+        return 200, {"id": account, "credit": self.settings["credit"], "balance": 0, "api_key": "never-show-this-key"}
 
     def on_gpu_names(self, _account, _fields):
         return 200, {"success": True, "gpu_names": ["RTX 4090", "H100 SXM"]}
@@ -280,7 +288,9 @@ class Service:
         if (order.get("client_id") != "me" or not order.get("image") or order.get("disk", 0) < 8
                 or len(order.get("label") or "") > 256 or not isinstance(order.get("env", {}), dict)):
             return invalid("bad order")
-        found = offer(index, order["disk"], bid is not None)
+        if self.settings["credit"] <= 0:
+            return FAULTS["no_credit"]
+        found = offer(index, order["disk"], bid is not None) | self.settings["offer_fields"].get(str(index), {})
         machine = found["machine_id"]
         if not 0 <= index < self.settings["offers"] or any(it["machine"] == machine for it in self.live()):
             return FAULTS["taken_410"]
@@ -295,11 +305,14 @@ class Service:
             fault = "denied"
         if re.fullmatch(DEBIAN_13, order["image"]):
             fault = "no_apt"
+        if "nonroot" in order["image"] and order.get("user") != "root":
+            fault = "no_sshd"
         has_lost = bid is not None and (bid < found["min_bid"] - 1e-6 or fault == "outbidden")
         instance = {
             "id": 9000 + len(self.instances), "account": account, "machine": machine, "order": order,
             "price": found["dph_total"] if bid is None else bid + found["storage_total_cost"],
             "state": "stopped" if has_lost else "loading", "fault": fault, "keys": [], "overlay": name,
+            "gpu": found["gpu_name"], "gpus": found["num_gpus"], "ends_at": time.time() + found["duration"],
             "created_at": time.time(), "boots_at": time.time() + boots[len(self.instances) % len(boots)],
         }
         self.instances.append(instance)
@@ -332,6 +345,7 @@ class Service:
         if "label" in fields:
             instance["order"]["label"] = fields["label"]
         can_start = self.settings["can_start"] and instance["state"] == "stopped" and not instance.get("is_outbid")
+        can_start = can_start and self.settings["credit"] > 0 and time.time() < instance["ends_at"]
         if fields.get("state") == "stopped":
             self.act(instance, "stopped")
         elif "state" in fields and can_start:
@@ -366,14 +380,17 @@ class Service:
         instance["order"]["price"] = fields["price"]
         return OK
 
-    def on_logs(self, _account, _fields, instance):
+    def on_logs(self, _account, fields, instance):
+        instance["wants_daemon_log"] = fields.get("daemon_logs") == "true"
         instance["log_uploaded_at"] = time.time() + 0.2
         return 200, {"success": True, "result_url": f"{self.url}/result/{instance['id']}"}
 
     def result(self, instance):
         if time.time() < instance["log_uploaded_at"]:
             return 403, "AccessDenied"
-        return 200, APT_FAILS if instance["fault"] == "no_apt" else "the container's output\n"
+        # The service does not document which log has the installation, so machines differ.
+        has_installation = instance["wants_daemon_log"] == bool(instance["machine"] % 2)
+        return 200, APT_FAILS if instance["fault"] == "no_apt" and has_installation else "the container's output\n"
 
     def on_attach(self, _account, fields, instance):
         if fields["ssh_key"] in instance["keys"]:
