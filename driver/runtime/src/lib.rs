@@ -7,7 +7,7 @@
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`, `driver-data`,
 //! `driver-doctor`, `driver-documents`, `driver-gateway`, `driver-notify`, `driver-protocol`,
 //! `driver-relocation`, `driver-work`, `executor-agent`, `executor-dispatch`, `executor-logs`,
-//! `executor-os`, `executor-output`, `executor-plugin`, `executor-proxy`, `executor-secret`,
+//! `executor-os`, `executor-output`, `executor-plugin`, `executor-proxy`, `executor-results`, `executor-secret`,
 //! `executor-source`, `executor-util`, `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
@@ -44,8 +44,8 @@ mod time_gap;
 mod traces;
 mod work;
 
-pub use client::change::PlanError;
 pub use client::{
+    change::PlanError,
     connection::DriverClient,
     inspected::Inspected,
     logs::LogStream,

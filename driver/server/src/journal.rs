@@ -34,12 +34,12 @@ use executor_plugin::highest_fence;
 use executor_proxy::service::Services;
 use executor_util::atomic_file::{if_found, write_private};
 use executor_volume::create_private_dir;
-use reconciler_core::run_record::Expulsions;
 use reconciler_core::{
     desired::ClusterShape,
     id::{Fence, ResourceName},
     observed::{ClusterState, NodeRecord},
     release,
+    run_record::Expulsions,
 };
 use serde::{Deserialize, Serialize};
 use tracing::debug;

@@ -9,10 +9,10 @@ use driver_config::{delivered::SecretValues, run_variables::StoredVariables};
 use driver_relocation::keys::KeyChanges;
 use executor_remote::link::{Route, Target};
 use executor_secret::variables::RunVariables;
-use reconciler_core::run_record::Expulsions;
 use reconciler_core::{
     desired::ClusterShape,
     id::{Fence, Generation, RunName, Uuid},
+    run_record::Expulsions,
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};

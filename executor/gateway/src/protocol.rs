@@ -14,14 +14,12 @@ use executor_proxy::{
     gateway_status::Counts,
     parts::{Route, Table},
 };
-use reconciler_model::id::GroupId;
-use reconciler_model::observed::pages::Backend;
 use reconciler_model::{
-    id::{Fence, PlanHash, RevisionDigest, Uuid},
+    id::{Fence, GroupId, PlanHash, RevisionDigest, Uuid},
     observed::{
         answers::{Answers, Update},
         gateways::SiteVisit,
-        pages::{Figures, Judging},
+        pages::{Backend, Figures, Judging},
     },
     run_record::Expulsions,
     time::Timestamp,

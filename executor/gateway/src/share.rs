@@ -6,9 +6,8 @@ use executor_proxy::{
     gateway_status::Counts,
     parts::{Node, Pool, Route, Table, Way, log},
 };
-use reconciler_model::id::GroupId;
 use reconciler_model::{
-    id::Uuid,
+    id::{GroupId, Uuid},
     observed::{answers::Answers, pages::Figures},
     run_record::Expulsions,
     tree::CollectTree as _,

@@ -6,7 +6,7 @@
 //! - `pack` moves the files that another store lacks, and `image` does so for an image's layers.
 //! - `trees` are the directories that are made from snapshots.
 //! - `watch` names the files whose edits concern a group.
-//! - `outputs` copies the results of a job the other way.
+//! - `workdir` is the copy of such a directory that one run of a job works in.
 //!
 //! May depend on: `executor-os`, `executor-plugin`, `executor-util`, `executor-volume`,
 //! `reconciler-model`.
@@ -20,7 +20,8 @@ mod files;
 mod ignore_file;
 pub mod image;
 mod install_copy;
-pub mod outputs;
+pub mod workdir;
+
 pub mod pack;
 pub mod scan;
 mod snapshot;

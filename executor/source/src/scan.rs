@@ -211,6 +211,10 @@ impl Listing {
         self.entries.keys().map(PathBuf::as_path)
     }
 
+    pub fn folders(&self) -> impl Iterator<Item = &Path> {
+        self.folders.iter().map(PathBuf::as_path)
+    }
+
     /// True for an entry, and for a folder that is not ignored.
     pub fn has(&self, path: &Path) -> bool {
         self.entries.contains_key(path) || self.folders.contains(path)

@@ -112,6 +112,11 @@ impl Trees {
         Ok(Changes { files: walk(&self.dir.join("written"))?, ..Changes::default() })
     }
 
+    /// The downloads and the inputs of jobs.
+    pub fn cached(&self) -> io::Result<Changes> {
+        Ok(Changes { files: walk(&self.cache())?, ..Changes::default() })
+    }
+
     /// The place for the written files of `key`. The same code can be deployed again later.
     pub(crate) fn written_dir(&self, key: &str) -> io::Result<PathBuf> {
         let seal = self.seal(key).metadata()?;

@@ -83,6 +83,11 @@ impl<'a> Placeholder<'a> {
         self.name.strip_prefix("volume:")
     }
 
+    /// The `NAME` of `{matrix:NAME}`. It is text unless the group has a `matrix`.
+    pub fn matrix_name(&self) -> Option<&'a str> {
+        if self.doubled { None } else { self.name.strip_prefix("matrix:") }
+    }
+
     /// The `NAME` of `{secret:NAME}`.
     pub fn secret_name(&self) -> Option<&'a str> {
         self.name.strip_prefix("secret:")
@@ -152,6 +157,23 @@ pub fn embedded_secrets(text: &str) -> impl Iterator<Item = (Range<usize>, &str)
 /// True if a label of `spec` refers to a credential.
 pub fn has_secret_label(spec: &reconciler_model::desired::NodeSpec) -> bool {
     spec.declared_labels().any(|(_, value)| embedded_secrets(value).next().is_some())
+}
+
+/// `text` with the `values` of a trial. Their braces stay text.
+pub fn with_matrix(text: &str, values: &std::collections::BTreeMap<String, String>) -> String {
+    let mut filled = text.to_owned();
+    for found in find(text).collect::<Vec<_>>().into_iter().rev() {
+        if let Some(value) = found.matrix_name().and_then(|name| values.get(name)) {
+            let mut value = value.clone();
+            for brace in
+                find(&value).map(|inner| inner.span.start).collect::<Vec<_>>().into_iter().rev()
+            {
+                value.replace_range(brace..=brace, "{brace}");
+            }
+            filled.replace_range(found.span, &value);
+        }
+    }
+    filled
 }
 
 #[cfg(test)]

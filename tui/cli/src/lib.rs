@@ -7,7 +7,7 @@
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
 //! `driver-doctor`, `driver-import`, `driver-protocol`, `driver-runtime`, `executor-agent`,
 //! `executor-files`, `executor-kit`, `executor-logs`, `executor-os`, `executor-output`, `executor-plugin`,
-//! `executor-proxy`, `executor-secret`, `executor-source`, `executor-util`, `reconciler-core`,
+//! `executor-proxy`, `executor-results`, `executor-secret`, `executor-source`, `executor-util`, `reconciler-core`,
 //! `tui-change`, `tui-console`, `tui-dev`, `tui-journal`, `tui-project`, `tui-release`,
 //! `tui-server`, `tui-session`, `tui-systemd`, `tui-text`, `tui-volume`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
@@ -18,6 +18,5 @@ mod interactive;
 mod run;
 mod verbs;
 
-use tui_change::change;
-
 pub use run::{ServeHost, main};
+use tui_change::change;

@@ -5,12 +5,13 @@
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-doctor`,
 //! `driver-protocol`, `driver-runtime`, `executor-os`,
-//! `executor-plugin`, `executor-remote`, `executor-secret`, `executor-source`, `executor-util`,
+//! `executor-plugin`, `executor-remote`, `executor-secret`, `executor-results`, `executor-source`, `executor-util`,
 //! `reconciler-core`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod build;
 mod build_context;
+mod data_sets;
 mod edited;
 mod folder;
 mod git;

@@ -129,11 +129,13 @@ fn snapshots(
             }
             continue;
         };
+        crate::data_sets::check_inputs(context, file, group)?;
         let dir = &source.dir;
         if !taken.contains_key(dir) {
             let refuse = |error| refusal(group, &format!("`{dir}`"), &error);
             let folder = copy.folder(dir).map_err(refuse)?;
             folder.remarks(dir).iter().for_each(print::note);
+            crate::data_sets::name_ignored(copy, file, dir, &folder.listing);
             let snapshot = copy.store.capture(&folder.listing, mode).map_err(refuse)?;
             taken.insert(dir.clone(), snapshot);
         }

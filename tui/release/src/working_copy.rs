@@ -14,7 +14,7 @@ use crate::folder::Folder;
 pub(crate) struct WorkingCopy {
     pub(crate) base: PathBuf,
     pub(crate) store: Store,
-    /// The state directory, backups, the files of secrets, and the inputs of the config file. A new `count`
+    /// The state directory, backups, data sets, the files of secrets, and the inputs of the config file. A new `count`
     /// is no new code.
     pub(crate) excluded: Vec<PathBuf>,
 }
@@ -31,10 +31,16 @@ impl WorkingCopy {
         let backups = backups
             .filter(|backup| backup.host.is_none())
             .map(|backup| context.base_dir().join(&backup.to));
+        let shape = &context.loaded.shape;
+        let inputs = shape
+            .groups()
+            .filter_map(|group| shape.settings(&group.group))
+            .flat_map(|own| &own.job.inputs);
+        let inputs = inputs.map(|input| executor_results::folder(&context.base_dir(), &input.from));
         Self {
             base: context.base_dir(),
             store: Store::of(state_dir),
-            excluded: excluded.map(Path::to_owned).chain(backups).collect(),
+            excluded: excluded.map(Path::to_owned).chain(backups).chain(inputs).collect(),
         }
     }
 

@@ -110,6 +110,13 @@ fn first_newest_key(file: &ClusterShape) -> Option<&'static str> {
     {
         return Some("`policy.update.judge_for`");
     }
+    if file.groups().filter_map(|group| file.settings(&group.group)).any(|own| {
+        !own.trials.is_empty()
+            || !own.job.inputs.is_empty()
+            || own.job.outputs.iter().any(|outputs| outputs.keep.is_some())
+    }) {
+        return Some("`matrix`, `inputs` and `outputs.keep`");
+    }
     if let Some(ingress) = &file.run_settings().ingress
         && (!ingress.trusted_headers.is_empty() || ingress.acme.profile.is_some())
     {

@@ -81,6 +81,9 @@ impl Handle {
         };
         let state = (snapshot.cluster().snapshot(), Arc::clone(snapshot.shape()));
         let running = self.reach().access.exec(call, io, state).await.map_err(&failed)?;
+        if record.has_machine() {
+            self.request(|answer| Request::KeepMachine(slot.clone(), answer)).await?;
+        }
         let subject = Subject::Slot(slot.clone());
         let permit =
             self.request(|answer| Request::Record { subject, kind: "exec", text, answer }).await?;
@@ -109,7 +112,8 @@ impl Handle {
 pub(super) fn has_ended(record: &NodeRecord) -> bool {
     let has_failed =
         record.hold.is_some() || record.backoff.failures > 0 || record.awaits_last_fetch();
-    record.is_completed() || (has_failed && !record.may_run())
+    let is_paused = record.has_machine() && record.has_run();
+    record.is_completed() || ((has_failed || is_paused) && !record.may_run())
 }
 
 /// The attempt of the slot or group `subject` to run in. A ready one is preferred.

@@ -125,6 +125,8 @@ pub enum Request {
     Output(LogicalNodeId, Responder<OutputView>),
     /// Journals an event about work outside the event loop, and returns the permit for that work.
     Record { subject: Subject, kind: &'static str, text: String, answer: Responder<Permit> },
+    /// Keeps the rented machine of a slot while a person's command runs there.
+    KeepMachine(LogicalNodeId, Responder<()>),
     /// Adds a one-off group that is made from `of`, for as long as `client` exists.
     OneOff { of: GroupId, who: String, client: Weak<()>, answer: Responder<GroupId> },
     /// Begins, follows or cancels a backup, a restore or a deletion of slot data.
@@ -147,6 +149,7 @@ impl Request {
             | Self::Doctor(..)
             | Self::OneOff { .. }
             | Self::Record { .. }
+            | Self::KeepMachine(..)
             | Self::Ping(_)
             | Self::Release { .. } => None,
         }
@@ -161,6 +164,7 @@ impl Request {
                 | Self::Doctor(driver_doctor::Call::Start(_), _)
                 | Self::OneOff { .. }
                 | Self::Record { .. }
+                | Self::KeepMachine(..)
                 | Self::Release { confirm: Some(_), .. }
         )
     }
@@ -174,7 +178,9 @@ impl Request {
             Self::OneOff { answer, .. } => drop(answer.send(Err(refusal.clone()))),
             Self::Data(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Doctor(_, answer) => drop(answer.send(Err(refusal.clone()))),
-            Self::Ping(answer) => drop(answer.send(Err(refusal.clone()))),
+            Self::Ping(answer) | Self::KeepMachine(_, answer) => {
+                drop(answer.send(Err(refusal.clone())))
+            }
             Self::Record { answer, .. } => drop(answer.send(Err(refusal.clone()))),
             Self::Apply { answer, .. } => drop(answer.send(Err(refusal.clone()))),
             Self::Release { answer, .. } => drop(answer.send(Err(refusal.clone()))),

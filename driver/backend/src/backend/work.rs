@@ -87,6 +87,10 @@ impl RentedMachines for Guarded {
         })
     }
 
+    fn has_commands<'a>(&'a self, node: &'a NodeRef) -> Outcome<'a, bool> {
+        Box::pin(async move { self.own_machines()?.has_commands(&own_node(node)).await })
+    }
+
     fn peer_endpoint(&self, node: &NodeRef) -> Option<Endpoint> {
         self.0.provider.abilities().machines?.peer_endpoint(&own_node(node))
     }

@@ -229,6 +229,10 @@ impl EventLoop {
             Request::Output(slot, responder) => {
                 drop(responder.send(self.agents.output(&self.cx, &slot)));
             }
+            Request::KeepMachine(slot, answer) => {
+                crate::work::chores::note_command(&mut self.cx, &slot);
+                drop(answer.send(Ok(())));
+            }
             Request::Record { subject, kind, text, answer } => {
                 let commit = self.cx.controller.record_alone(subject, kind, &text, self.cx.now());
                 let ticket = self.cx.submit(commit);

@@ -136,8 +136,12 @@ impl Work<Context> for Chores {
             Chore::Prepare | Chore::Fetch(_) => {
                 Some(Transfer::of(cx, attempt.record(cx)?, &target, chore)?)
             }
-            Chore::Claim | Chore::StartMachine | Chore::StopMachine => None,
+            Chore::CheckCommands | Chore::Claim | Chore::StartMachine | Chore::StopMachine => None,
         };
+        if let Some(transfer) = transfer.as_ref().filter(|transfer| !transfer.inputs.is_empty()) {
+            cx.work.uploads.retain(|_, progress| progress.strong_count() > 0);
+            cx.work.uploads.insert(attempt.clone(), Arc::downgrade(&transfer.progress));
+        }
         let transport = Arc::clone(&cx.work.transport);
         Some(Box::pin(async move {
             let result = if let Some(transfer) = transfer {
@@ -165,6 +169,8 @@ impl Work<Context> for Chores {
             if assignment.chore == Chore::StopMachine {
                 tracing::warn!("cannot stop the machine of {attempt}: {why}");
                 JobChange::Stopped(false)
+            } else if assignment.chore == Chore::CheckCommands {
+                JobChange::Checked(None)
             } else if let Failure::Failed(Inspected { seen, .. }) = &failure {
                 job::after_failure(record, why, seen)
             } else {
@@ -190,6 +196,12 @@ impl Work<Context> for Chores {
 impl Target {
     async fn switch(&self, permit: &Permit, chore: Chore) -> Result<JobChange, ChoreError> {
         let machines = self.provider.abilities().machines.ok_or(ChoreError::Unsupported)?;
+        if chore == Chore::CheckCommands {
+            let found = timeout(INSPECT_TIME_MAX, machines.has_commands(&self.node)).await;
+            let found =
+                found.map_err(|_elapsed| ChoreError::Silent)?.map_err(ChoreError::Provider)?;
+            return Ok(JobChange::Checked(Some(found)));
+        }
         if chore == Chore::Claim {
             machines.claim(permit, &self.node).await.map_err(ChoreError::Provider)?;
             return Ok(JobChange::Claimed);
@@ -209,5 +221,13 @@ impl Target {
             tracing::debug!(slot = %request.slot, "the inspection after a failed chore timed out");
             Inspection::Unknown { why: Redacted::default() }
         })
+    }
+}
+
+/// Keeps the machine of `slot` for a command that a person opens.
+pub(crate) fn note_command(cx: &mut Context, slot: &LogicalNodeId) {
+    if let Some(record) = cx.controller.cluster().record(slot).filter(|record| record.has_machine())
+    {
+        Attempt::of(record).fold(cx, JobChange::Opened);
     }
 }

@@ -10,11 +10,12 @@ use driver_work::{Basis, Driver, Mark, Runner};
 use executor_plugin::permit::Permit;
 use executor_proxy::service::Services;
 use reconciler_core::{
-    id::Generation,
-    id::GroupId,
+    id::{Generation, GroupId},
     job::IdleWatch,
-    observed::answers::Reading,
-    observed::gateways::{CertificateFact, GatewayFact, Gateways, Machine},
+    observed::{
+        answers::Reading,
+        gateways::{CertificateFact, GatewayFact, Gateways, Machine},
+    },
     time::Timestamp,
 };
 use tokio::sync::mpsc;
@@ -70,6 +71,7 @@ pub(crate) struct WorkState {
     pub(super) has_fetched_code: bool,
     has_forgotten_hosts: bool,
     pub(super) told: super::expulsions::Told,
+    pub(super) uploads: super::uploads::Uploads,
     /// The hosts that have not taken this driver's last orders.
     pub(crate) refusing: std::collections::BTreeSet<Machine>,
     /// When a host has refused this driver for a newer one.
@@ -122,6 +124,7 @@ impl WorkState {
             has_fetched_code: false,
             has_forgotten_hosts: false,
             told: super::expulsions::Told::new(),
+            uploads: super::uploads::Uploads::new(),
             refusing: std::collections::BTreeSet::new(),
             replaced_by: None,
             superseded_at: None,
@@ -148,6 +151,7 @@ pub(crate) fn runner(cx: &Context) -> Runner<Context> {
     let mut runner = Runner::new(Arc::new(move || drop(mailbox.send(Message::Work))));
     runner.register::<Deadlines>();
     runner.register::<Chores>();
+    runner.register::<super::uploads::ReportUploads>();
     runner.register::<IdleGpus>();
     runner.register::<DataTasks>();
     runner.register::<StagedArchives>();

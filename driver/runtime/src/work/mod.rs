@@ -1,6 +1,6 @@
 //! The kinds of work beside the steps of nodes. `driver` registers them with the runner.
 
-mod chores;
+pub(crate) mod chores;
 pub(crate) mod code;
 pub(crate) mod conditions;
 pub(crate) mod data_tasks;
@@ -10,6 +10,7 @@ pub(crate) mod driver;
 pub(crate) mod expulsions;
 pub(crate) mod idle_gpus;
 pub(crate) mod journal_copies;
+mod node_stream;
 pub(crate) mod preparations;
 mod results;
 mod revocations;
@@ -18,4 +19,5 @@ mod staged_archives;
 mod standing_orders;
 pub(crate) mod supports;
 pub(crate) mod transfer;
+mod uploads;
 pub(crate) mod volume_moves;

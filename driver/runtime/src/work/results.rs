@@ -12,12 +12,13 @@ use executor_plugin::{AccessError, LogChunk, LogRequest, NodeRef, Provider};
 use executor_secret::Secrets;
 use executor_util::{
     atomic_file::{if_found, write_private},
+    placeholder::with_matrix,
     task::spawn_blocking,
 };
 use reconciler_core::{
     desired::ClusterShape,
     id::Uuid,
-    observed::{LeaseFacts, NodeRecord},
+    observed::{LeaseFacts, NodeRecord, ProviderMetadata},
     redact::{MARK, Redacted, is_secret_key},
     time::Timestamp,
     tree::CollectTree as _,
@@ -44,6 +45,8 @@ pub(super) struct Attempt {
     id: Uuid,
     command: String,
     variables: BTreeMap<String, String>,
+    /// Those of its trial in a `matrix`.
+    values: BTreeMap<String, String>,
     commit: Option<String>,
     revision: String,
     image: Option<String>,
@@ -51,6 +54,8 @@ pub(super) struct Attempt {
     host: Option<String>,
     lease: String,
     gpus: Option<u32>,
+    /// The GPUs that were rented.
+    gpu: Option<String>,
     /// The machine that the group asked its provider for.
     machine: BTreeMap<String, Value>,
     began: Option<String>,
@@ -59,6 +64,17 @@ pub(super) struct Attempt {
     price_per_hour: Option<Dollars>,
     cost: Option<Dollars>,
     completed: bool,
+}
+
+/// In training, `MAX_TOKENS` and `TOKENIZER` are settings.
+fn names_secret(name: &str) -> bool {
+    is_secret_key(
+        &name
+            .to_ascii_uppercase()
+            .replace("TOKENIZER", "")
+            .replace("MAX_TOKENS", "")
+            .replace("NEW_TOKENS", ""),
+    )
 }
 
 fn utc(at: Timestamp) -> String {
@@ -74,12 +90,16 @@ impl Attempt {
         now: Timestamp,
     ) -> Self {
         let spec = &record.spec;
-        let clean = |text: &String| Redacted::new(&secrets.cleaned(text)).to_string();
+        let values = record.job().map(|job| job.terms.values.clone()).unwrap_or_default();
+        let filled = |text: &str| {
+            with_matrix(&text.replace("{index}", &record.slot.index.to_string()), &values)
+        };
+        let clean = |text: &String| Redacted::new(&secrets.cleaned(&filled(text))).to_string();
         let mut variables = BTreeMap::new();
         for (name, value) in &spec.boot.env {
             variables.insert(
                 name.clone(),
-                if is_secret_key(name) { MARK.to_owned() } else { clean(value) },
+                if names_secret(name) { MARK.to_owned() } else { clean(value) },
             );
         }
         variables.extend(spec.boot.secret_env.keys().map(|name| (name.clone(), MARK.to_owned())));
@@ -113,6 +133,8 @@ impl Attempt {
             price_per_hour: price.map(Dollars::from),
             cost: price.zip(time).map(|(price, time)| price.over(time).into()),
             completed: record.is_completed(),
+            gpu: lease.and_then(|lease| lease.handle.get(ProviderMetadata::GPU)).map(str::to_owned),
+            values,
         }
     }
 

@@ -1,49 +1,46 @@
 //! Runs `levelhead on-node` in a node, and connects its streams to the slot's folder of results.
 
 use std::{
-    io::{self, BufRead, Cursor, Read, Write},
+    io::{self, BufRead, Write},
     path::PathBuf,
-    sync::Arc,
+    sync::{Arc, Mutex},
     time::Duration,
 };
 
 use driver_work::Task;
 use executor_plugin::{
-    AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, NodeRef, Provider,
+    AccessError, ExecCall, NodeRef, Provider,
     permit::{Permit, Revoked},
 };
+use executor_results::{
+    FetchOptions, Home, Moment, Rank, Received, Resume, Run, folder, put_back, send_input,
+};
 use executor_secret::Secrets;
-use executor_source::outputs::{self, FetchOptions, Home, Moment, Received, Run};
-use executor_util::{disk, task::spawn_blocking};
+use executor_util::{disk, mutex::locked};
 use reconciler_core::{
     desired::NodeSpec,
-    effect::ExitStatus,
-    id::Uuid,
-    job::{Chore, FetchWarning, JobChange, Outputs},
+    id::{PlanHash, Uuid},
+    job::{Chore, FetchWarning, Input, JobChange, Outputs, Upload, fetch_round},
     observed::NodeRecord,
     redact::Redacted,
-    time::Millis,
+    time::{Millis, Timestamp},
 };
-use tokio::{
-    sync::{Notify, mpsc},
-    time::timeout,
-};
+use tokio::time::timeout;
 
 use super::{
     chores::Target,
+    node_stream::exchange,
     results::{self, LogFiles},
 };
 use crate::context::Context;
 
-/// The longest silence. A transfer that resumes first hashes what it has.
-const SILENCE_MAX: Duration = Duration::from_mins(15);
-/// The most bytes of one message to the node, and of its errors.
-const PIECE: usize = 64 * 1024;
 /// A checkpoint counts as written once it was left alone for a tenth of `every`, within these limits.
 const SETTLE_MIN_MS: u64 = 500;
 const SETTLE_MAX_MS: u64 = 10_000;
 /// A disk that has no room for this many copies of the outputs is about to fill.
 const STATES_IN_RESERVE: u64 = 4;
+/// The default of `outputs.keep`.
+const STATES_KEPT: u32 = 3;
 const LOG_TIME_MAX: Duration = Duration::from_mins(5);
 
 /// Carries out a transfer. The simulator has its own.
@@ -73,8 +70,17 @@ pub struct Transfer {
     to: PathBuf,
     pub run: Run,
     /// With `shared`, every slot of the group with its run.
-    ranks: Vec<(String, Run)>,
+    ranks: Vec<Rank>,
     moment: Moment,
+    round: Timestamp,
+    /// True if the job, or one of its ranks, has used an attempt.
+    has_failed: bool,
+    has_own_workdir: bool,
+    /// For a preparation, with their full paths.
+    pub(super) inputs: Vec<Input>,
+    /// True if the node is on this machine, so that a link to an input is enough.
+    is_local: bool,
+    pub(super) progress: Arc<Mutex<Upload>>,
     attempt: results::Attempt,
     provider: Arc<dyn Provider>,
     secrets: Secrets,
@@ -84,13 +90,17 @@ fn run_of(record: &NodeRecord, uuid: Uuid) -> Run {
     let run = record.job().and_then(|job| job.run);
     let born = run.map_or(record.born, |run| run.born);
     let first = run.map_or(record.revision, |run| run.first);
-    Run {
-        // Folders of results have this text since version 0.1.2.
-        id: format!("{uuid} {born} {first} {}", record.round),
-        code: first.to_string(),
-        attempt: record.attempt.uuid.to_string(),
-        resumes: record.resumes(),
+    let repetition = run.map_or(record.round, |run| run.repetition(record.round));
+    // Folders of results have this text since version 0.1.2.
+    let mut id = format!("{uuid} {born} {first} {repetition}");
+    let mut code = first.to_string();
+    if let Some(job) = record.job().filter(|job| !job.terms.values.is_empty()) {
+        let values =
+            PlanHash::of(&serde_json::to_vec(&job.terms.values).unwrap_or_default()).short();
+        id = format!("{id} {values}");
+        code = format!("{code} {values}");
     }
+    Run { id, code, attempt: record.attempt.uuid.to_string(), resumes: record.resumes() }
 }
 
 impl Transfer {
@@ -104,30 +114,56 @@ impl Transfer {
         let outputs = record.outputs()?;
         let shape = cx.controller.shape();
         let options = &cx.work.options;
-        let to = outputs::folder(&options.base_dir, &outputs.to);
+        let to = folder(&options.base_dir, &outputs.to);
         let mut ranks = Vec::new();
+        let mut has_failed = record.own_failures() > 0;
         if record.shares_outputs() {
             let group = cx.controller.cluster().group(&record.slot.group)?;
             let members = group.records().filter(|member| shape.wanted(&member.slot).is_some());
-            ranks.extend(
-                members.map(|member| (member.slot.to_string(), run_of(member, shape.uuid))),
-            );
+            for member in members {
+                ranks.push(Rank { slot: member.slot.to_string(), run: run_of(member, shape.uuid) });
+                has_failed |= member.own_failures() > 0;
+            }
         }
+        // Ranks with separate files could not go back together.
+        let may_fall_back = record.shares_outputs() || !record.spec.is_together();
         let moment = match chore {
             Chore::Fetch(Some(_)) if record.is_completed() => Moment::Completed,
+            Chore::Fetch(Some(_)) if record.has_failed_early() && may_fall_back => {
+                Moment::FailedEarly
+            }
             Chore::Fetch(Some(_)) => Moment::Interrupted,
             Chore::Fetch(None)
             | Chore::Prepare
             | Chore::Claim
             | Chore::StartMachine
+            | Chore::CheckCommands
             | Chore::StopMachine => Moment::Running,
         };
+        let round = match outputs.every {
+            Some(every) if moment == Moment::Running && record.shares_outputs() => {
+                fetch_round(every, cx.now())
+            }
+            Some(_) | None => cx.now(),
+        };
+        let mut inputs =
+            if chore == Chore::Prepare { record.job()?.terms.inputs.clone() } else { Vec::new() };
+        for input in &mut inputs {
+            let path = folder(&options.base_dir, &input.from);
+            input.from = std::path::absolute(&path).unwrap_or(path).display().to_string();
+        }
         Some(Self {
             node: target.node.clone(),
             chore,
             to,
             outputs: outputs.clone(),
             run: run_of(record, shape.uuid),
+            round,
+            has_failed,
+            inputs,
+            has_own_workdir: shape.schedule(&record.slot.group).is_none(),
+            is_local: !record.has_machine() && record.spec.site().is_none(),
+            progress: Arc::default(),
             ranks,
             moment,
             attempt: results::Attempt::of(record, shape, &options.secrets, cx.now()),
@@ -151,8 +187,15 @@ impl Transfer {
             if self.run.resumes {
                 spec = spec.with_job_data_dir(String::new());
             }
+            if self.has_own_workdir {
+                spec = spec.with_workdir_of_run(self.run.id.clone());
+            }
         }
         argv.extend(["--".to_owned(), self.outputs.from.clone()]);
+        self.call_with(argv, spec)
+    }
+
+    fn call_with(&self, argv: Vec<String>, mut spec: NodeSpec) -> ExecCall {
         // The transfer must not fail for an address or a secret that only the workload needs.
         spec.boot.secret_env.clear();
         spec.boot.env = [("LEVELHEAD_OUTPUTS".to_owned(), "{data}".to_owned())].into();
@@ -161,19 +204,40 @@ impl Transfer {
         ExecCall { is_own: true, ..ExecCall::new(node, argv) }
     }
 
+    async fn provide(&self, input: &Input) -> Result<(), TransferError> {
+        let mut argv = vec!["on-node".to_owned(), "input".to_owned()];
+        argv.extend(self.is_local.then(|| "--local".to_owned()));
+        argv.extend(["--".to_owned(), input.from.clone(), input.link.clone()]);
+        let call = self.call_with(argv, NodeSpec::clone(&self.node.request.spec));
+        let path = (!self.is_local).then(|| PathBuf::from(&input.from));
+        let progress = Arc::clone(&self.progress);
+        exchange(&*self.provider, call, Arc::clone(&progress), move |from, to| {
+            let mut begin = |total| *locked(&progress) = Upload { sent: 0, total };
+            path.map_or(Ok(()), |path| send_input(&path, &mut begin, from, to))
+        })
+        .await
+    }
+
     /// A fetch also returns the place for the node's output.
     fn exchange(
         &self,
-        from: &mut FromNode,
-        to: &mut ToNode,
+        from: &mut dyn BufRead,
+        to: &mut dyn Write,
     ) -> io::Result<(JobChange, Option<LogFiles>)> {
         let slot = self.node.request.slot.to_string();
         let Chore::Fetch(before) = self.chore else {
-            Home::put_back(&self.to, (&slot, &self.run), &self.ranks, from, to)?;
-            return Ok((JobChange::Prepared, None));
+            let own = &Rank { slot, run: self.run.clone() };
+            let revision = &self.node.request.revision.to_string();
+            let resume = Resume { own, ranks: &self.ranks, revision, has_failed: self.has_failed };
+            return Ok((JobChange::Prepared(put_back(&self.to, &resume, from, to)?), None));
         };
         let mut home = Home::open(&self.to, &slot, self.run.clone())?;
-        let options = FetchOptions { moment: self.moment, mirror: self.outputs.mirror };
+        let options = FetchOptions {
+            moment: self.moment,
+            mirror: self.outputs.mirror,
+            keep: self.outputs.keep.unwrap_or(STATES_KEPT) as usize,
+            round: self.round,
+        };
         let received = home.fetch(options, from, to)?;
         // Only the last fetch has to be complete.
         if before.is_some()
@@ -193,6 +257,9 @@ impl Transfer {
     }
 
     fn warning(&self, received: &Received) -> Option<FetchWarning> {
+        if let Some(file) = &received.held_back {
+            return Some(FetchWarning::HeldBack(Redacted::new(&file.to_string_lossy())));
+        }
         if let Some(file) = &received.obstacle {
             return Some(FetchWarning::NoWholeState(Redacted::new(&file.to_string_lossy())));
         }
@@ -208,7 +275,15 @@ impl Transfer {
 pub(super) async fn run(permit: Permit, transfer: Transfer) -> Result<JobChange, TransferError> {
     permit.check()?;
     let transfer = Arc::new(transfer);
-    let (change, logs) = exchange(Arc::clone(&transfer)).await?;
+    let shared = Arc::clone(&transfer);
+    let (change, logs) =
+        exchange(&*transfer.provider, transfer.call(), Arc::default(), move |from, to| {
+            shared.exchange(from, to)
+        })
+        .await?;
+    for input in &transfer.inputs {
+        transfer.provide(input).await?;
+    }
     if let Some(logs) = logs
         && (transfer.moment != Moment::Running || !logs.are_recent())
     {
@@ -226,100 +301,4 @@ pub(super) async fn run(permit: Permit, transfer: Transfer) -> Result<JobChange,
         }
     }
     Ok(change)
-}
-
-async fn exchange(transfer: Arc<Transfer>) -> Result<(JobChange, Option<LogFiles>), TransferError> {
-    let call = transfer.call();
-    let (io, input, output) = ExecIo::channels();
-    let provider = Arc::clone(&transfer.provider);
-    let progress = Arc::new(Notify::new());
-    let moved = Arc::clone(&progress);
-    let here = spawn_blocking(move || {
-        let mut from = FromNode {
-            output,
-            piece: Cursor::default(),
-            errors: Vec::new(),
-            moved: Arc::clone(&moved),
-        };
-        let result = transfer.exchange(&mut from, &mut ToNode { input, moved });
-        let has_node_ended = result.as_ref().is_err_and(is_broken);
-        if result.is_ok() || has_node_ended {
-            // The node's error output may still be on its way.
-            drop(io::copy(&mut from.by_ref().take(PIECE as u64), &mut io::sink()));
-        }
-        (result, from.errors)
-    });
-    let silence = async { while timeout(SILENCE_MAX, progress.notified()).await.is_ok() {} };
-    let status = tokio::select! {
-        biased;
-        status = provider.exec(&call, io) => status,
-        () = silence => return Err(TransferError::Silent),
-    };
-    let (result, errors) = here.await.map_err(io::Error::from)?;
-    match (result, status) {
-        (Ok(change), Ok(ExitStatus::Code(0))) => Ok(change),
-        (Err(error), _) if !is_broken(&error) => Err(error.into()),
-        (_, Err(error)) => Err(error.into()),
-        (_, Ok(_)) if errors.is_empty() => Err(TransferError::BrokeOff),
-        (_, Ok(_)) => {
-            Err(TransferError::OnNode(String::from_utf8_lossy(&errors).trim().to_owned()))
-        }
-    }
-}
-
-fn is_broken(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::UnexpectedEof | io::ErrorKind::BrokenPipe)
-}
-
-struct FromNode {
-    output: mpsc::Receiver<ExecOutput>,
-    piece: Cursor<Vec<u8>>,
-    errors: Vec<u8>,
-    moved: Arc<Notify>,
-}
-
-impl BufRead for FromNode {
-    fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        while self.piece.fill_buf()?.is_empty() {
-            self.moved.notify_one();
-            match self.output.blocking_recv() {
-                Some(ExecOutput::Stdout(bytes)) => self.piece = Cursor::new(bytes),
-                Some(ExecOutput::Stderr(bytes)) if self.errors.len() < PIECE => {
-                    self.errors.extend(bytes);
-                }
-                Some(ExecOutput::Stderr(_)) => {}
-                None => break,
-            }
-        }
-        self.piece.fill_buf()
-    }
-
-    fn consume(&mut self, amount: usize) {
-        self.piece.consume(amount);
-    }
-}
-
-impl Read for FromNode {
-    fn read(&mut self, to: &mut [u8]) -> io::Result<usize> {
-        self.fill_buf()?;
-        self.piece.read(to)
-    }
-}
-
-struct ToNode {
-    input: mpsc::Sender<ExecInput>,
-    moved: Arc<Notify>,
-}
-
-impl Write for ToNode {
-    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let piece = &bytes[..bytes.len().min(PIECE)];
-        self.moved.notify_one();
-        let sent = self.input.blocking_send(ExecInput::Stdin(piece.to_vec()));
-        sent.map(|()| piece.len()).map_err(|_closed| io::ErrorKind::BrokenPipe.into())
-    }
-
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
 }

@@ -6,12 +6,13 @@ use driver_relocation::keys::{
     KeyChanges,
     scripts::{ADD, REMOVE, REMOVE_COPY, RESTRICTIONS, comment, only_asking},
 };
-use executor_plugin::ProviderOptions;
-use executor_plugin::expelled::TELL;
+use executor_plugin::{ProviderOptions, expelled::TELL};
 use executor_remote::link::{Link, Target};
 use executor_util::task::SpawnBoxed as _;
-use reconciler_core::id::Uuid;
-use reconciler_core::run_record::{Expulsions, Presence};
+use reconciler_core::{
+    id::Uuid,
+    run_record::{Expulsions, Presence},
+};
 use tokio::task::JoinSet;
 
 use super::{Checkout, server::Server};

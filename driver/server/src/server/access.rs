@@ -10,8 +10,7 @@ use driver_relocation::{
 use executor_plugin::ProviderEnv;
 use executor_remote::link::{Link, Route, SshOptions, Target};
 use executor_secret::Secrets;
-use executor_util::atomic_file::if_found;
-use executor_util::task::SpawnBoxed as _;
+use executor_util::{atomic_file::if_found, task::SpawnBoxed as _};
 use reconciler_core::run_record::Expulsions;
 use tracing::debug;
 

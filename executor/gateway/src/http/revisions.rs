@@ -10,9 +10,8 @@ use std::{
 
 use executor_proxy::parts::{Hold, Node, Pool, Table};
 use executor_util::mutex::locked;
-use reconciler_model::id::GroupId;
 use reconciler_model::{
-    id::{RevisionDigest, Uuid},
+    id::{GroupId, RevisionDigest, Uuid},
     observed::{
         answers::Answers,
         pages::{Figures, Outcome, PageVisit, Pages},

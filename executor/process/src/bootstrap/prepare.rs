@@ -23,6 +23,7 @@ use executor_kit::{
 };
 use executor_plugin::{ExecCall, ProviderEnv};
 use executor_secret::Missing;
+use executor_source::workdir::CACHE_VAR;
 use executor_util::placeholder;
 use reconciler_model::{
     desired::{BootSpec, HookPoint, JoinMode, NodeSpec},
@@ -139,8 +140,11 @@ impl<'a> Preparation<'a> {
         env.extend(identity.map(|(name, value)| (name.to_owned(), value.into_bytes())));
         env.insert(DATA_VAR.to_owned(), data.as_os_str().as_bytes().to_vec());
         let base_dir = spec.base_dir().map_or(provider_env.base_dir.as_path(), Path::new);
-        let source = executor_source::tree_of(spec).filter(|_| spec.source().is_some());
-        let source = source.map(|key| provider.sources.path(&key));
+        let source = crate::source::directory(provider, spec, &data)?;
+        if source.is_some() {
+            env.entry(CACHE_VAR.to_owned())
+                .or_insert(provider.sources.cache().into_os_string().into_encoded_bytes());
+        }
         let base_dir = source.as_deref().unwrap_or(base_dir);
         if source.is_some()
             && let Some(path) = env.get_mut("PATH")

@@ -5,4 +5,4 @@ mod release;
 mod setup;
 pub(crate) mod written;
 
-pub(crate) use release::{before_create, key_of, prepare, search_path};
+pub(crate) use release::{before_create, directory, key_of, prepare, search_path};

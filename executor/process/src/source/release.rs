@@ -4,12 +4,12 @@ use std::{
     ffi::{OsStr, OsString},
     fs::{self, File},
     io,
-    path::Path,
+    path::{Path, PathBuf},
     time::Instant,
 };
 
 use executor_plugin::{Preparation, Stage, StageSink, permit::Permit};
-use executor_source::{InstallCopy, Snapshot, Writer, install_key, tree_of};
+use executor_source::{InstallCopy, Snapshot, Trees, Writer, install_key, tree_of};
 use executor_volume::create_private_dir;
 use reconciler_model::{
     desired::NodeSpec,
@@ -80,6 +80,27 @@ pub(crate) fn before_create(
     sources.note_use(&slot.group, &key).map_err(Problem::io("write to", sources.root()))
 }
 
+/// The directory that a node with `boot.source` runs from: its release, or its run's copy of that.
+pub(crate) fn directory(
+    provider: &ProcessContext,
+    spec: &NodeSpec,
+    data: &Path,
+) -> Result<Option<PathBuf>, Problem> {
+    let Some(key) = key_of(spec) else { return Ok(None) };
+    if let Some(run) = spec.workdir_of_run() {
+        let id = spec.source().and_then(|source| source.snapshot).unwrap_or_default();
+        let snapshot =
+            provider.snapshots.read(&id).map_err(Problem::io("read the snapshot", &id))?;
+        let is_code =
+            |path: &Path| snapshot.as_ref().is_none_or(|code| code.has(&path.to_string_lossy()));
+        provider
+            .sources
+            .ensure_workdir(&key, data, run, &is_code)
+            .map_err(Problem::io("copy the code to", data))?;
+    }
+    Ok(Some(Trees::workdir(&key, data).unwrap_or_else(|| provider.sources.path(&key))))
+}
+
 /// `path`, after the folders of programs that `boot.install` has created in `dir`.
 pub(crate) fn search_path(spec: &NodeSpec, dir: &Path, path: &OsStr) -> OsString {
     let mut all = OsString::new();
@@ -109,6 +130,7 @@ fn ensure(setup: &Setup<'_>, report: &dyn Fn(Stage)) -> Result<(), Problem> {
     }
     let fill = |dir: &Path, lock: &File| {
         report(Stage::Unpacking);
+        fs::create_dir_all(provider.sources.cache())?;
         let snapshot = provider.snapshots.list(id)?;
         provider.sources.unpack(&provider.snapshots, &snapshot, dir)?;
         if source.install.is_none() && source.setup.is_empty() {

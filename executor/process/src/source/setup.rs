@@ -25,6 +25,7 @@ use executor_os::{
 use executor_output::SETUP_LOG;
 use executor_plugin::permit::Permit;
 use executor_secret::{Missing, Secrets};
+use executor_source::workdir::CACHE_VAR;
 use executor_util::watchdog::Watchdog;
 use executor_volume::create_private_dir;
 use reconciler_model::{
@@ -120,7 +121,8 @@ impl Setup<'_> {
             .map_err(|error| Problem::Workload(format!("`{}` cannot start: {error}", step.key)))?;
         let mut command = Command::new(program);
         command.arg0(name).args(step.argv.iter().skip(1)).current_dir(step.dir);
-        command.env_clear().envs(inherited()).envs(own).env("PATH", path).env("PWD", step.dir);
+        command.env_clear().env(CACHE_VAR, self.provider.sources.cache());
+        command.envs(inherited()).envs(own).env("PATH", path).env("PWD", step.dir);
         Ok(command)
     }
 

@@ -150,8 +150,12 @@ pub(crate) fn as_data(state_dir: &Path, leases: &[Owner]) -> io::Result<Option<S
     let Some(slot) = any_slot(&trees)? else { return Ok(None) };
     let users = trees.users()?;
     let in_use = leases.iter().any(|owner| users.contains_key(&owner.attempt.to_string()));
-    let bytes =
-        if in_use { None } else { written_bytes(&trees, &trees.sealed()?, &mut BTreeSet::new())? };
+    let bytes = if in_use {
+        None
+    } else {
+        let written = written_bytes(&trees, &trees.sealed()?, &mut BTreeSet::new())?;
+        written.into_iter().chain(trees.cached()?.bytes()).reduce(u64::saturating_add)
+    };
     let files =
         bytes.map_or("any files".to_owned(), |bytes| format!("{} of files", byte_size(bytes)));
     let location = format!(

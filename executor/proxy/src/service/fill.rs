@@ -39,12 +39,15 @@ fn subject(action: &Action) -> Option<(&NodeRequest, &[String])> {
     }
 }
 
-/// True if `action` has a placeholder for an address, or is for a node that uses a service or peers.
+/// True if `action` has a placeholder for an address or a trial, or is for a node that uses a service or peers.
 pub fn has_addresses(action: &Action) -> bool {
     subject(action).is_some_and(|(request, argv)| {
         used(&request.spec.boot, argv).next().is_some()
             || !request.spec.services_used().is_empty()
             || request.spec.is_together()
+            || request.spec.boot.env.values().any(|text| {
+                executor_util::placeholder::find(text).any(|found| found.matrix_name().is_some())
+            })
     })
 }
 
@@ -54,6 +57,24 @@ fn name_release(view: &View, request: &mut NodeRequest) {
     let env = &mut Arc::make_mut(&mut request.spec).boot.env;
     for (name, value) in variables {
         env.entry(name.to_owned()).or_insert(value);
+    }
+}
+
+/// Fills `{matrix:NAME}`. An attempt keeps its values, also if a new run has given its slot to another trial.
+fn fill_matrix(view: &View, request: &mut NodeRequest, argv: &mut [String]) {
+    let record =
+        view.observed.record(&request.slot).and_then(|record| record.of_attempt(request.attempt));
+    let own = record
+        .and_then(|record| record.job())
+        .map(|job| &job.terms.values)
+        .filter(|values| !values.is_empty());
+    let Some(values) = own.or(view.desired.trial(&request.slot).map(|trial| &trial.values)) else {
+        return;
+    };
+    let boot = &mut Arc::make_mut(&mut request.spec).boot;
+    let verify = boot.verify.iter_mut().flat_map(|command| &mut command.argv);
+    for text in boot.command.iter_mut().chain(boot.env.values_mut()).chain(verify).chain(argv) {
+        *text = executor_util::placeholder::with_matrix(text, values);
     }
 }
 
@@ -193,6 +214,7 @@ impl Services {
     ) -> Result<(), EffectFailure> {
         if let Some(view) = &view {
             name_release(view, request);
+            fill_matrix(view, request, argv);
         }
         if let Some(view) = view.as_ref().filter(|_| request.spec.is_together()) {
             self.fill_together(view, request, argv).await;

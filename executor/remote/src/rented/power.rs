@@ -121,6 +121,14 @@ impl RentedMachines for Leases {
         })
     }
 
+    fn has_commands<'a>(&'a self, node: &'a NodeRef) -> Outcome<'a, bool> {
+        Box::pin(async move {
+            let (machine, _) =
+                self.machines.node(&node.lease, None).map_err(|failure| failure.message)?;
+            Ok(machine.last_line(watchdog::HAS_COMMANDS, &[]).await? == "1")
+        })
+    }
+
     fn peer_endpoint(&self, node: &NodeRef) -> Option<Endpoint> {
         let (machine, lease) = self.machines.node(&node.lease, node.workload.as_ref()).ok()?;
         let on_machine =

@@ -36,6 +36,10 @@ n=$(date +%s) e=0
 [ -z "$1" ] || e=$((n + $1))
 echo "$n $e $2" >"limit.$$" && mv "limit.$$" limit && printf '\n1\n'"#;
 
+/// Prints 1 if a process has the variable that `exec` gives its commands.
+pub(super) const HAS_COMMANDS: &str =
+    "echo; if grep -qs 'LEVELHEAD_[V]ERIFY=exec' /proc/*/environ; then echo 1; else echo 0; fi";
+
 /// Prints the seconds since the machine stopped itself, if that is why it was off.
 pub(super) const STOPPED_FOR: &str =
     r"f=~/.levelhead-watch/was; echo; [ ! -s $f ] || echo $(($(date +%s) - $(cat $f)))";

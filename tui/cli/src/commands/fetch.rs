@@ -12,7 +12,7 @@ use std::{
     process::{Command, Stdio},
 };
 
-use executor_source::outputs::{self, Received};
+use executor_results::Received;
 use serde_json::json;
 use tui_session::{
     args::flags::FileFlag,
@@ -40,8 +40,8 @@ pub(crate) fn run(context: &Context, args: &Fetch, options: &[OsString]) -> Resu
     };
     if let Some(folder) = &args.send {
         let mut output = File::from(io::stdout().as_fd().try_clone_to_owned().map_err(failed)?);
-        let folder = outputs::folder(&context.base_dir(), folder);
-        return outputs::pass_on(&folder, &mut io::stdin().lock(), &mut output)
+        let folder = executor_results::folder(&context.base_dir(), folder);
+        return executor_results::pass_on(&folder, &mut io::stdin().lock(), &mut output)
             .map(|()| 0)
             .map_err(failed);
     }
@@ -70,7 +70,7 @@ pub(crate) fn run(context: &Context, args: &Fetch, options: &[OsString]) -> Resu
     }
     let mut results = Vec::new();
     for (folder, mirrored) in folders {
-        let here = outputs::folder(&context.base_dir(), folder);
+        let here = executor_results::folder(&context.base_dir(), folder);
         match copy(options, folder, &here, &mirrored).map_err(failed)? {
             Ok(copied) => results.extend(
                 copied.into_iter().map(|(slot, received)| (Path::new(folder).join(slot), received)),
@@ -103,7 +103,7 @@ fn copy(
     let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn()?;
     let mut from = BufReader::new(child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?);
     let mut to = child.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
-    let copied = outputs::take_over(here, mirrored, &mut from, &mut to);
+    let copied = executor_results::take_over(here, mirrored, &mut from, &mut to);
     drop((from, to));
     let code = child.wait()?.code().and_then(|code| u8::try_from(code).ok());
     match (copied, code) {

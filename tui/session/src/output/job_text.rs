@@ -35,8 +35,19 @@ fn line(job: &JobView) -> Option<String> {
             format!("{} {noun} in {folder}, fetched {}", fetched.files, style::time(fetched.at))
         }
     });
-    let parts: Vec<_> =
-        outputs.into_iter().chain(job.problem.clone()).chain(machine(job)).collect();
+    let mut trial: Vec<_> =
+        job.values.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    trial.extend(job.gpu.iter().map(|gpu| format!("on {gpu}")));
+    let mut parts = Vec::from_iter(outputs);
+    parts.extend(job.upload.map(|upload| upload.to_string()));
+    parts.extend(job.fallback.map(|fallback| fallback.to_string()));
+    parts.extend(job.problem.clone());
+    parts.extend(machine(job));
+    if !job.values.is_empty() {
+        parts.insert(0, trial.join(" "));
+    } else if !parts.is_empty() {
+        parts.extend(trial);
+    }
     let warning = if is_problem(job) { "warning: " } else { "" };
     (!parts.is_empty())
         .then(|| format!("{warning}{}: {}", job.slot, escape::line(&parts.join("; "))))
@@ -44,8 +55,12 @@ fn line(job: &JobView) -> Option<String> {
 
 fn machine(job: &JobView) -> Option<String> {
     let price = job.price_per_hour.as_ref().map(|it| format!(" at {it}/h")).unwrap_or_default();
+    let stops = job.stops_at.map(|at| format!(" until it is stopped {}", style::time(at)));
     Some(match (job.machine?, job.until) {
-        (MachineState::InUse, _) => return None,
+        (MachineState::InUse, _) => format!("its idle machine is billed{price}{}", stops?),
+        (MachineState::Idle, _) if job.has_commands => {
+            format!("an open `exec` or forward keeps its machine{price}")
+        }
         (MachineState::Released, _) => "its machine is released".to_owned(),
         (MachineState::Stopped, _) => format!("its machine is stopped, and keeps its disk{price}"),
         (MachineState::Idle, Some(at)) => {
@@ -57,7 +72,8 @@ fn machine(job: &JobView) -> Option<String> {
             } else {
                 "set `outputs` or `release_after`"
             };
-            format!("its machine is still rented{price}; {advice}, or run `levelhead down`")
+            let stops = stops.unwrap_or_default();
+            format!("its machine is still rented{price}{stops}; {advice}, or run `levelhead down`")
         }
     })
 }

@@ -2,6 +2,7 @@
 
 mod cost;
 mod doctor;
+mod experiments;
 mod failures;
 mod guide;
 mod images;

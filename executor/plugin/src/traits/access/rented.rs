@@ -54,6 +54,12 @@ pub trait RentedMachines: Send + Sync {
         Box::pin(async { Err(Redacted::new("its provider cannot reuse machines")) })
     }
 
+    /// True if a person's command, such as a shell or a forward, runs on the machine.
+    #[doc(hidden)]
+    fn has_commands<'a>(&'a self, _node: &'a NodeRef) -> BoxFuture<'a, Result<bool, Redacted>> {
+        Box::pin(async { Ok(false) })
+    }
+
     /// The address and the ports at which the other nodes of a group with `together` reach `node`.
     fn peer_endpoint(&self, _node: &NodeRef) -> Option<Endpoint> {
         None

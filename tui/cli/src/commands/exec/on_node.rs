@@ -3,7 +3,8 @@
 use std::{fs::File, io, os::fd::AsFd as _, path::PathBuf, time::Duration};
 
 use executor_kit::{interfaces, template::DATA_VAR};
-use executor_source::outputs;
+use executor_results as results;
+use executor_source::workdir;
 use tui_session::output::{
     exit::{Exit, Failure, Outcome},
     print,
@@ -23,6 +24,16 @@ pub(crate) enum OnNode {
     Receive {
         /// The folder.
         folder: String,
+    },
+    /// Receive a data set, and link it into the job's working directory.
+    Input {
+        /// Its path on the driver's machine.
+        path: String,
+        /// Its path in the working directory.
+        link: PathBuf,
+        /// This is the driver's machine, so only make the link.
+        #[arg(long)]
+        local: bool,
     },
     /// Print this machine's address on a network interface, if it has one.
     Address {
@@ -56,9 +67,23 @@ fn serve(verb: &OnNode) -> io::Result<()> {
     match verb {
         OnNode::Send { folder, settle } => {
             executor_os::pipes::enlarge(&*to);
-            outputs::send_all(&data()?.join(folder), settle.map(Duration::from_millis), from, to)
+            results::send_all(&data()?.join(folder), settle.map(Duration::from_millis), from, to)
         }
-        OnNode::Receive { folder } => outputs::restore(&data()?, folder.as_ref(), from, to),
+        OnNode::Receive { folder } => results::restore(&data()?, folder.as_ref(), from, to),
+        OnNode::Input { path, link, local: true } => {
+            workdir::link_input(&data()?, link, path.as_ref())
+        }
+        OnNode::Input { path, link, local: false } => {
+            let cache = std::env::var_os(workdir::CACHE_VAR)
+                .ok_or(io::Error::other("the node has no cache"))?;
+            executor_os::pipes::enlarge(&*from);
+            let from = &mut io::BufReader::with_capacity(256 << 10, from);
+            workdir::link_input(
+                &data()?,
+                link,
+                &results::receive_input(cache.as_ref(), path, from, to)?,
+            )
+        }
         OnNode::Address { interface } => {
             print::line(
                 interfaces::address_on(interface).map(|it| it.to_string()).unwrap_or_default(),

@@ -1,0 +1,111 @@
+//! Says before a job rents anything which of its data it will have.
+
+use std::{fs, path::Path};
+
+use executor_source::scan::Listing;
+use reconciler_core::desired::{ClusterShape, RunNodeGroupSpec};
+use tui_session::{
+    context::Context,
+    output::{
+        exit::{Exit, Failure},
+        print,
+    },
+};
+
+use crate::{folder::list, working_copy::WorkingCopy};
+
+/// An ignored path with this many bytes may be a data set.
+const LARGE: u64 = 1 << 20;
+/// The entries of a folder that are read for its size.
+const ENTRIES_MAX: usize = 20_000;
+
+/// The size of the first files below `path`.
+fn size_of(path: &Path) -> u64 {
+    let mut open = vec![path.to_owned()];
+    let mut bytes = 0;
+    for _ in 0..ENTRIES_MAX {
+        let Some(next) = open.pop() else { break };
+        match fs::read_dir(&next) {
+            Ok(entries) => {
+                open.extend(entries.flatten().take(ENTRIES_MAX).map(|entry| entry.path()));
+            }
+            Err(_no_folder) => bytes += next.metadata().map_or(0, |file| file.len()),
+        }
+    }
+    bytes
+}
+
+pub(crate) fn check_inputs(
+    context: &Context,
+    file: &ClusterShape,
+    group: &RunNodeGroupSpec,
+) -> Result<(), Failure> {
+    let is_on_server =
+        context.config.resolved.as_ref().is_some_and(|file| file.driver.host.is_some());
+    for input in file.settings(&group.group).iter().flat_map(|own| &own.job.inputs) {
+        let subject = format!("the input `{}` of `{}`", input.from, group.group);
+        if is_on_server && !input.from.starts_with(['/', '~']) {
+            let message =
+                format!("{subject} is on this machine, but the driver's server sends the inputs");
+            return Err(Failure::new(Exit::Invalid, message).hint(
+                "copy it there, as with rsync, and write its path there, such as \"~/data\"",
+            ));
+        }
+        if !is_on_server
+            && let Err(error) =
+                executor_results::folder(&context.base_dir(), &input.from).metadata()
+        {
+            let hint = "correct `inputs`; a relative path starts beside the cluster file";
+            return Err(
+                Failure::new(Exit::Invalid, format!("cannot read {subject}: {error}")).hint(hint)
+            );
+        }
+    }
+    Ok(())
+}
+
+/// False for hidden folders, packages, caches and results.
+fn may_be_data(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy();
+    !name.starts_with('.')
+        && !["node_modules", "__pycache__"].contains(&&*name)
+        && !["pyvenv.cfg", "CACHEDIR.TAG", ".levelhead"].iter().any(|mark| path.join(mark).exists())
+}
+
+/// Names the large paths that the source `dir` of a job with outputs leaves out.
+pub(crate) fn name_ignored(copy: &WorkingCopy, file: &ClusterShape, dir: &str, listing: &Listing) {
+    let mut users =
+        file.groups().filter(|group| group.spec.source().is_some_and(|source| source.dir == dir));
+    if !users.any(|group| file.settings(&group.group).is_some_and(|own| own.job.outputs.is_some()))
+    {
+        return;
+    }
+    let root = copy.base.join(dir);
+    let known: Vec<_> = copy.excluded.iter().flat_map(|path| path.canonicalize()).collect();
+    let mut large = Vec::new();
+    for folder in listing.folders() {
+        for entry in fs::read_dir(root.join(folder)).into_iter().flatten().flatten() {
+            let name = folder.join(entry.file_name());
+            let path = entry.path();
+            if listing.has(&name)
+                || !may_be_data(&path)
+                || path
+                    .canonicalize()
+                    .is_ok_and(|path| known.iter().any(|one| one.starts_with(&path)))
+            {
+                continue;
+            }
+            let bytes = size_of(&path);
+            large.extend(
+                (bytes >= LARGE)
+                    .then(|| format!("{} ({} MiB or more)", name.display(), bytes >> 20)),
+            );
+        }
+    }
+    large.sort();
+    if let Some(paths) = list(large) {
+        print::note(format!(
+            "warning: source `{dir}` leaves out the ignored {paths}; list in `inputs` what the job reads"
+        ));
+    }
+}
