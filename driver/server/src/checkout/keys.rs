@@ -149,6 +149,11 @@ impl Fleet<'_> {
         let warning =
             "a lost host may still have nodes and the run's key; repeat `down` once it is back";
         let told = self.each(fallback, &targets, warning, tell)?;
+        for (host, _output) in &told {
+            self.checkout.front_end.note(&format!(
+                "note: {host} is back, and the nodes that were given up there are stopped now"
+            ));
+        }
         targets.retain(|target| told.iter().all(|(done, _)| done != target));
         Ok(targets)
     }

@@ -76,8 +76,8 @@ fn job_that_ends_without_a_driver_is_completed() {
 
 #[test]
 fn worker_that_docker_stops_without_a_driver_is_not_completed() {
-    let script = "trap 'exit 0' TERM; touch /tmp/set; until [ -e /tmp/go ]; do sleep 0.1; done";
-    let file = file("", script, "restart.when = \"failure\"");
+    let script = "quit() { exit 0; }; trap quit TERM; touch /tmp/set; until [ -e /tmp/go ]; do sleep 0.1; done";
+    let file = file("", script, "") + "restart.when = \"failure\"\n";
     let Some(fleet) = Fleet::new(&file) else { return };
     fleet.world.expect(0, &UP);
     let id = fleet.node("web-0").id;

@@ -301,6 +301,7 @@ fn down_names_a_forgotten_host_and_stops_its_nodes_once_it_is_back() {
     assert_has(&ada.expect(0, "levelhead down --yes").err, &["repeat `down` once it is back"]);
     assert!(!ada.nodes().is_empty());
     rig.start_sshd(2);
-    ada.expect(0, "levelhead down --yes");
+    // The file still lists the host, so its lease shows as an orphan.
+    assert_has(&ada.expect(72, "levelhead down --yes").err, &["given up there are stopped now"]);
     assert!(ada.nodes().is_empty());
 }

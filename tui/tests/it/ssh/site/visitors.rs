@@ -345,7 +345,7 @@ exec /usr/sbin/nginx -e stderr -c "$LEVELHEAD_DATA/conf"
     let site = |release, broken| {
         shop(release, broken, "max_errors = '5%', judge_for = '15m'").replace(
             "[service.web]",
-            "[service.web]\n[group.front]\nafter = ['web']\n\
+            "[service.web]\n[group.front]\nafter.web = 'ready'\n\
              boot.command = 'sh nginx.sh {port} {service:web}'\n\
              policy.probes.readiness.tcp = 'main'\n[service.front]",
         )
