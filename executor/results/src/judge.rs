@@ -201,10 +201,12 @@ impl<'a> Judge<'a> {
         for mut all in all_series.into_values() {
             let Some((path, files)) = all.pop() else { continue };
             let before = all.pop().map(|(_, files)| files.len());
+            let has_open_file = before.is_some() && files.iter().any(|one| one.item.is_open);
             let may_be_run = before.is_none() && names::is_number(path);
-            let changes =
-                files.iter().any(|one| one.unsettled.is_some() || one.item.is_open || !one.is_here);
-            if (files.len() < before.unwrap_or(1) || (changes && !may_be_run))
+            let changes = files
+                .iter()
+                .any(|one| one.unsettled == Some(Unsettled::Unfinished) || !one.is_here);
+            if (files.len() < before.unwrap_or(1) || has_open_file || (changes && !may_be_run))
                 && !self.is_worked_in(path)
             {
                 unfinished.insert(path.clone());

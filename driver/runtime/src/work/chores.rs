@@ -12,6 +12,7 @@ use reconciler_core::{
     job::{self, Chore, JobChange, JobDecision, Outputs},
     observed::NodeRecord,
     redact::Redacted,
+    time::Timestamp,
 };
 use tokio::time::timeout;
 
@@ -77,6 +78,8 @@ pub(super) struct Assignment {
     chore: Chore,
     /// The outputs that were declared when it began.
     outputs: Option<Outputs>,
+    /// True if it waits for a time, like the stop of an idle machine.
+    is_timed: bool,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -118,7 +121,11 @@ impl Work<Context> for Chores {
     fn due(cx: &Context) -> Vec<Due<Attempt, Assignment>> {
         let due = job::concerned(cx.controller.cluster()).filter_map(|record| {
             let (chore, at) = job::chore(record, cx.controller.shape())?;
-            let item = Assignment { chore, outputs: record.outputs().cloned() };
+            let item = Assignment {
+                chore,
+                outputs: record.outputs().cloned(),
+                is_timed: at > Timestamp::ZERO,
+            };
             Some(Due { key: Attempt::of(record), item, at })
         });
         due.collect()
@@ -187,9 +194,9 @@ impl Work<Context> for Chores {
         !record.may_own() || record.outputs() != assignment.outputs.as_ref()
     }
 
-    /// The machine would be billed until the next driver runs.
+    /// The machine would be billed until the next driver runs. An idle one stops itself.
     fn delays_exit(assignment: &Assignment) -> bool {
-        assignment.chore == Chore::StopMachine
+        assignment.chore == Chore::StopMachine && !assignment.is_timed
     }
 }
 

@@ -86,7 +86,7 @@ pub(super) const INVARIANTS: [Invariant; 4] = [
     invariant(
         "trials-take-turns",
         "jobs",
-        "no trial starts, or rents a machine, while `at_once` others run or have one",
+        "no trial starts, or rents a machine, while `at_once` others run or have one that runs",
         trials_take_turns,
     ),
 ];
@@ -131,6 +131,7 @@ fn trials_take_turns(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let rented = trials
         .values()
         .filter(|record| record.may_own() && record.spec.provider.as_str() == RENTED)
+        .filter(|record| !record.is_machine_stopped())
         .count();
     let intents = written.commit.intents.iter();
     for intent in intents.filter(|intent| intent.slot.group.as_str() == TRAIN) {

@@ -53,15 +53,22 @@ fn each_trial_of_a_matrix_runs_once_in_a_clean_folder_with_its_inputs() {
 fn job_returns_to_its_previous_run_and_to_a_state_that_loads() {
     let Some(vast) = Vast::start() else { return };
     let mut world = vast.world();
-    let script = "if [ -e $1/model ]; then exec grep good $1/model; fi\n\
+    let script = "if [ -e $1/model -a -e $2/spoil ]; then exec grep good $1/model; fi\n\
                   if [ -e $2/spoil ]; then echo new >$1/model; exec sleep 600; fi\n\
-                  echo good >$1/model; until [ -e $2/spoil ]; do sleep 0.1; done\n\
+                  test -e $1/model || echo good >$1/model; echo >>$2/starts\n\
+                  until [ -e $2/spoil ]; do sleep 0.1; done\n\
                   echo broken >$1/model; exec sleep 600";
     vast.write(&world, "", &job(&world, script));
     let arrives =
         |world: &World, text| until_true(text, || read(world, "results/gpu-0/model") == text);
     world.drive();
+    world.expect(0, &["up", "--yes", "--detach"]);
     arrives(&world, "good\n");
+    world.stop_drivers();
+    vast.write(&world, "", &(job(&world, script) + "shape.disk = '30G'"));
+    shows(&world, 0, "up --yes --detach", "resumes from its last checkpoint");
+    world.drive();
+    until_true("it has resumed", || read(&world, "starts") == "\n\n");
     fs::write(world.dir().join("spoil"), "").unwrap();
     arrives(&world, "broken\n");
     world.expect(0, &["down", "--yes"]);
@@ -98,6 +105,7 @@ fn open_command_keeps_a_machine_that_is_stopped_afterwards() {
     let mut world = vast.world();
     vast.write(&world, "stop_after = '8s'", &job(&world, "echo >$1/model; exec sleep 600"));
     world.drive();
+    world.expect(0, &["up", "--yes", "--detach"]);
     until_true("it runs", || !read(&world, "results/gpu-0/model").is_empty());
     world.expect(0, &["stop", "gpu", "--yes"]);
     world.expect(
@@ -116,6 +124,7 @@ fn offer_fits_the_image_and_its_disk_survives_a_lack_of_credit() {
     vast.write(&world, "", &(keys + "vast.interruptible = true\nvast.datacenter = true"));
     vast.order(&json!({"offer_fields": {"2": {"compute_cap": 1200}, "5": {"compute_cap": 520}}}));
     world.drive();
+    world.expect(0, &["up", "--yes", "--detach"]);
     until_true("it runs", || !read(&world, "results/gpu-0/model").is_empty());
     vast.order(&json!({"credit": 0}));
     until_true("it is kept", || world.run(&["status"]).out.contains("keeps its disk"));

@@ -98,8 +98,8 @@ fn edits_and_crashes_stay_on_one_machine_until_the_job_needs_another() {
     world.expect(0, &["run", "gpu", "--yes"]);
     assert_eq!((vast.instances().len(), read(&world, "installs")), (1, "\n".to_owned()));
 
-    up("ls $1 >$1/out/seen", "shape.disk = '30G'", 0, "converged");
-    assert_eq!((vast.instances().len(), vast.live().len()), (2, 1));
+    up("ls $1 >$1/out/seen", "shape.disk = '30G'", 0, "do not run again");
+    assert_eq!((vast.instances().len(), vast.live().len()), (1, 0));
     up("exit 0", "shape.disk = '30G'", 0, "converged");
     world.expect(0, &["down", "--yes"]);
     assert_eq!((vast.instances().len(), vast.live().len()), (2, 0));

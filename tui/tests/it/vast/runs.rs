@@ -16,7 +16,7 @@ fn result(world: &World, name: &str) -> PathBuf {
 }
 
 #[test]
-fn another_machine_resumes_and_other_variables_start_over_unless_asked() {
+fn another_machine_repeats_nothing_and_other_variables_start_over_unless_asked() {
     let Some(vast) = Vast::start() else { return };
     let world = vast.world();
     set_secret(&world, "token", "hush-hush");
@@ -34,22 +34,22 @@ fn another_machine_resumes_and_other_variables_start_over_unless_asked() {
         read(&world, "results/gpu-0/rates")
     };
     assert_eq!(up(1, 20, "", "is fetched to"), "1\n");
-    assert_eq!(up(1, 30, "", "resumes from its last checkpoint"), "1\n1\n");
-    assert_eq!(up(2, 30, " --resume", "resumes from its last checkpoint"), "1\n1\n2\n");
+    assert_eq!(up(1, 30, "", "do not run again"), "1\n");
+    assert_eq!(up(2, 30, " --resume", "resumes from its last checkpoint"), "1\n2\n");
     let paths = read(&world, "results/gpu-0/paths");
     assert!(paths.lines().all(|path| paths.starts_with(path)), "{paths}");
 
     let record: Value =
         serde_json::from_str(&read(&world, "results/gpu-0/.levelhead/run.json")).unwrap();
-    let last = &record["attempts"][2];
+    let last = &record["attempts"][1];
     assert_eq!(last["variables"], json!({"RATE": "2", "TOKEN": "[redacted]"}), "{record}");
     assert!(last["cost"].as_f64().unwrap() > 0.0 && last["completed"] == true, "{record}");
-    let output = read(&world, "results/gpu-0/.levelhead/attempt-3.stdout.log");
+    let output = read(&world, "results/gpu-0/.levelhead/attempt-2.stdout.log");
     assert!(output.starts_with("1\n2\n") && output.ends_with("3000\n[redacted]\n"), "{output}");
     assert!(world.expect(0, &["logs", "gpu-0", "--tail", "all"]).out.lines().count() > 3_000);
 
     assert_eq!(up(3, 30, "", "starts over, without its checkpoint"), "3\n");
-    assert_eq!(read(&world, "results/gpu-0.1/rates"), "1\n1\n2\n");
+    assert_eq!(read(&world, "results/gpu-0.1/rates"), "1\n2\n");
 }
 
 #[test]

@@ -9,6 +9,6 @@
 {"setup":{"host-nodes":6,"east":["db","zip"],"training":["rented",3],"ttl":["train",81],"restart-budget":[2,43],"site":"db","canary":["web",1],"stop-after":60}}
 {"action":[66445,{"command":{"uncordon":"b"}}]}
 {"action":[84951,{"command":{"migrate":["db","own"]}}]}
-{"action":[244462,{"machines-fail":["transfer",64157]}]}
+{"action":[140000,{"machines-fail":["transfer",168619]}]}
 {"expect":"group/train: expired"}
 {"expect":"the machine of train-1 is stopped"}
