@@ -40,7 +40,7 @@ pub(crate) enum Verb {
     Dist(crate::dist::Args),
     /// Run one benchmark, or all of them
     Bench {
-        /// core, journal, loop, processes, docker, console, service, https, logs, ssh, deploy, peers, outputs, move, rented, kubernetes or etcd
+        /// core, journal, loop, processes, docker, console, service, https, logs, ssh, deploy, peers, outputs, inputs, move, rented, kubernetes or etcd
         name: Option<String>,
         /// The levelhead binary that `service` and the benchmarks listed after it measure [default: a new release build]
         #[arg(long, value_name = "PATH")]

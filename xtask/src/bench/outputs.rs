@@ -1,4 +1,4 @@
-//! Measures the fetch of a job's outputs from an sshd host, beside `scp`.
+//! Measures the fetch of a job's outputs from an sshd host, and the sending of its inputs, beside `scp`.
 
 use std::path::Path;
 
@@ -12,17 +12,40 @@ const HOST: &str = "127.0.1.1";
 const JOB: &str =
     "kind = 'job'\noutputs = 'out'\nboot.command = ['sh', '-c', 'ln -f ~/../payload {data}/out']\n";
 
-pub(super) fn compare(binary: &Path) -> Result<()> {
-    let rig = Rig::start_at(binary, vec![HOST.into()], "", JOB)?;
-    rig.sh(&format!("head -c 1GB /dev/urandom >payload; {}", levelhead("up")))?;
-    let scp = format!("scp -O -q -F ssh_config {HOST}:\"$PWD/payload\" copy");
+const READER: &str = "kind = 'job'\noutputs = 'out'\ninputs = ['payload']\nboot.source = 'code'\nboot.command = 'test -s payload'\n";
+
+pub(super) fn fetch(binary: &Path) -> Result<()> {
+    compare(
+        binary,
+        JOB,
+        &format!("{HOST}:\"$PWD/payload\" copy"),
+        "cmp payload results/web-0/payload",
+    )
+}
+
+pub(super) fn send(binary: &Path) -> Result<()> {
+    compare(
+        binary,
+        READER,
+        &format!("payload {HOST}:\"$PWD/copy\""),
+        "cmp payload $(find . -path '*/.inputs/*/payload')",
+    )
+}
+
+fn compare(binary: &Path, job: &str, paths: &str, check: &str) -> Result<()> {
+    let rig = Rig::start_at(binary, vec![HOST.into()], "", job)?;
+    rig.sh(&format!(
+        "mkdir code; touch code/file; head -c 1GB /dev/urandom >payload; {}",
+        levelhead("up")
+    ))?;
+    let scp = format!("scp -O -q -F ssh_config {paths}");
     let commands = [levelhead("run web"), format!("{scp}; sync copy"), scp];
     let mut times = [(); 3].map(|()| Vec::new());
     for _ in 0..ROUNDS {
         for (command, times) in commands.iter().zip(&mut times) {
-            rig.sh("rm -rf results copy; sync")?;
+            rig.sh("rm -rf results copy $(find . -name .inputs); sync")?;
             times.push(rig.sh(command)?);
-            rig.sh("test -e copy || cmp payload results/web-0/payload")?;
+            rig.sh(&format!("test -e copy || {check}"))?;
         }
     }
     rig.sh(&levelhead("down"))?;

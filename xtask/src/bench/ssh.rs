@@ -90,7 +90,8 @@ pub(super) fn run(shell: &Shell, name: &str, binary: Option<&Path>) -> Result<()
     if rig::is_isolated() {
         return match name {
             "deploy" => compare_deploys(&binary),
-            "outputs" => super::outputs::compare(&binary),
+            "outputs" => super::outputs::fetch(&binary),
+            "inputs" => super::outputs::send(&binary),
             "move" => super::volume_move::compare(&binary),
             "peers" => peers::compare(shell, &binary),
             _ => compare_starts(&binary),

@@ -18,7 +18,7 @@ const BENCHES: [(&str, &str, &str); 6] = [
 ];
 
 /// The benchmarks that measure a whole binary.
-const OF_A_BINARY: [&str; 14] = [
+const OF_A_BINARY: [&str; 15] = [
     "supervisors",
     "compose",
     "dev",
@@ -29,6 +29,7 @@ const OF_A_BINARY: [&str; 14] = [
     "deploy",
     "peers",
     "outputs",
+    "inputs",
     "move",
     "rented",
     "kubernetes",
@@ -78,7 +79,7 @@ pub(crate) fn run(shell: &Shell, name: Option<&str>, binary: Option<&Path>) -> R
     if name.is_none_or(|name| name == "etcd") {
         etcd::run(shell, binary)?;
     }
-    for case in ["ssh", "deploy", "peers", "outputs", "move"]
+    for case in ["ssh", "deploy", "peers", "outputs", "inputs", "move"]
         .into_iter()
         .filter(|case| name.is_none_or(|name| name == *case))
     {
