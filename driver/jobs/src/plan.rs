@@ -34,7 +34,7 @@ fn is_unsaved(record: &NodeRecord, target: &ClusterShape) -> bool {
     record.has_machine() && record.is_live() && !is_fetched
 }
 
-pub(super) fn add_notes(
+pub fn add_notes(
     notes: &mut BTreeMap<GroupId, Vec<String>>,
     plan: &LifecyclePlan,
     cluster: &ClusterState,
@@ -156,7 +156,7 @@ fn start_note(start: Start, folder: &str) -> Option<String> {
 }
 
 /// Refuses a plan that nobody has seen, if it destroys such results.
-pub(super) fn check_reload(
+pub fn check_reload(
     plan: &LifecyclePlan,
     cluster: &ClusterState,
     target: &ClusterShape,

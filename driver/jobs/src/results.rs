@@ -41,7 +41,7 @@ struct Record {
 
 /// One attempt, as of a fetch.
 #[derive(Serialize)]
-pub(super) struct Attempt {
+pub struct Attempt {
     id: Uuid,
     command: String,
     variables: BTreeMap<String, String>,
@@ -83,7 +83,7 @@ fn utc(at: Timestamp) -> String {
 }
 
 impl Attempt {
-    pub(super) fn of(
+    pub fn of(
         record: &NodeRecord,
         shape: &ClusterShape,
         secrets: &Secrets,
@@ -139,7 +139,7 @@ impl Attempt {
     }
 
     /// Adds it to the record in `folder`, and returns the place for its output.
-    pub(super) fn write(&self, folder: &Path) -> io::Result<LogFiles> {
+    pub fn write(&self, folder: &Path) -> io::Result<LogFiles> {
         let path = folder.join(RECORD);
         let json = if_found(fs::read(&path))?.unwrap_or_default();
         let mut record: Record = serde_json::from_slice(&json).unwrap_or_default();
@@ -154,13 +154,13 @@ impl Attempt {
     }
 }
 
-pub(super) struct LogFiles {
+pub struct LogFiles {
     stdout: PathBuf,
     stderr: PathBuf,
 }
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum LogError {
+pub enum LogError {
     #[error(transparent)]
     Access(#[from] AccessError),
     #[error(transparent)]
@@ -168,13 +168,13 @@ pub(super) enum LogError {
 }
 
 impl LogFiles {
-    pub(super) fn are_recent(&self) -> bool {
+    pub fn are_recent(&self) -> bool {
         let age = || self.stdout.metadata().ok()?.modified().ok()?.elapsed().ok();
         age().is_some_and(|age| age < LOG_PERIOD)
     }
 
     /// Replaces them with the output that `provider` has of `node`.
-    pub(super) async fn copy(
+    pub async fn copy(
         self,
         provider: &dyn Provider,
         node: &NodeRef,

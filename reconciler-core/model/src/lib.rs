@@ -13,6 +13,8 @@ pub mod cost;
 pub mod drift;
 pub mod image;
 #[doc(hidden)]
+pub mod job;
+#[doc(hidden)]
 pub mod leadership;
 pub mod ownership;
 pub mod routing;

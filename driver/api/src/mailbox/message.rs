@@ -179,7 +179,7 @@ impl Request {
             Self::Data(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Doctor(_, answer) => drop(answer.send(Err(refusal.clone()))),
             Self::Ping(answer) | Self::KeepMachine(_, answer) => {
-                drop(answer.send(Err(refusal.clone())))
+                drop(answer.send(Err(refusal.clone())));
             }
             Self::Record { answer, .. } => drop(answer.send(Err(refusal.clone()))),
             Self::Apply { answer, .. } => drop(answer.send(Err(refusal.clone()))),

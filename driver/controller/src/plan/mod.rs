@@ -10,7 +10,6 @@ pub mod guardrails;
 pub(crate) mod images;
 mod jobs;
 mod maintenance;
-mod outputs;
 pub(crate) mod planner;
 pub mod prerequisites;
 pub mod recent_plans;

@@ -316,7 +316,7 @@ impl PlanJob {
         view.bound.observed = observation_text(&self.cluster);
         let mut notes = downtime_notes(plan, &self.target);
         note_lease_data(&mut notes, plan, &self.cluster, &self.target, &self.losing_data);
-        super::outputs::add_notes(&mut notes, plan, &self.cluster, &self.base, &self.target);
+        driver_jobs::plan::add_notes(&mut notes, plan, &self.cluster, &self.base, &self.target);
         cost::note_ttls(&mut notes, [&self.base, &self.target]);
         view.config_changes = config_changes(plan, &self.cluster, &self.base, &self.target);
         view.resources = self.resources.views().to_vec();

@@ -95,7 +95,7 @@ impl Planner {
             return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
         }
         let plan = job.plan()?;
-        super::outputs::check_reload(&plan, state.cluster, job.target())?;
+        driver_jobs::plan::check_reload(&plan, state.cluster, job.target())?;
         guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
         Ok(job.approve(plan, None, checked))
     }

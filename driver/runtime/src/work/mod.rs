@@ -12,7 +12,6 @@ pub(crate) mod idle_gpus;
 pub(crate) mod journal_copies;
 mod node_stream;
 pub(crate) mod preparations;
-mod results;
 mod revocations;
 pub(crate) mod seals;
 mod staged_archives;

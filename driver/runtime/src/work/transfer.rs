@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use driver_jobs::results::{self, LogFiles};
 use driver_work::Task;
 use executor_plugin::{
     AccessError, ExecCall, NodeRef, Provider,
@@ -27,11 +28,7 @@ use reconciler_core::{
 };
 use tokio::time::timeout;
 
-use super::{
-    chores::Target,
-    node_stream::exchange,
-    results::{self, LogFiles},
-};
+use super::{chores::Target, node_stream::exchange};
 use crate::context::Context;
 
 /// A checkpoint counts as written once it was left alone for a tenth of `every`, within these limits.

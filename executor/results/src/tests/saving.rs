@@ -13,7 +13,7 @@ use proptest::{
     sample::select,
 };
 
-use super::{Ends, RUNNING, run};
+use super::transfers::{Ends, RUNNING, run};
 use crate::{FetchOptions, Moment};
 
 const SAVES: usize = 4;

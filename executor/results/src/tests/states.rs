@@ -8,7 +8,7 @@ use std::{
 use reconciler_model::time::Timestamp;
 use rusqlite::Connection;
 
-use super::{Ends, INTERRUPTED, MIRROR, RUNNING, connect, run};
+use super::transfers::{Ends, INTERRUPTED, MIRROR, RUNNING, connect, run};
 use crate::{FetchOptions, Moment, Run, pass_on, receive_input, send_input, take_over};
 
 const FAILED: FetchOptions = FetchOptions { moment: Moment::FailedEarly, ..RUNNING };

@@ -1,8 +1,5 @@
 //! Transfers between two folders of this machine.
 
-mod saving;
-mod states;
-
 use std::{
     collections::BTreeMap,
     fs::{self, File},
@@ -23,13 +20,14 @@ use crate::{
     wire::{self, Item, Kind, Listing},
 };
 
-const RUNNING: FetchOptions =
+pub(super) const RUNNING: FetchOptions =
     FetchOptions { moment: Moment::Running, mirror: false, keep: 3, round: Timestamp::ZERO };
-const MIRROR: FetchOptions = FetchOptions { mirror: true, ..RUNNING };
-const INTERRUPTED: FetchOptions = FetchOptions { moment: Moment::Interrupted, ..RUNNING };
+pub(super) const MIRROR: FetchOptions = FetchOptions { mirror: true, ..RUNNING };
+pub(super) const INTERRUPTED: FetchOptions =
+    FetchOptions { moment: Moment::Interrupted, ..RUNNING };
 
 /// Connects both ends. The receiver gets at most `limit` bytes.
-fn connect<T>(
+pub(super) fn connect<T>(
     limit: u64,
     send: impl FnOnce(&mut dyn BufRead, &mut dyn Write) -> io::Result<()> + Send,
     receive: impl FnOnce(&mut dyn BufRead, &mut dyn Write) -> T,
@@ -42,44 +40,44 @@ fn connect<T>(
     })
 }
 
-fn run(id: &str) -> Run {
+pub(super) fn run(id: &str) -> Run {
     Run { id: id.to_owned(), code: id.to_owned(), attempt: "1".to_owned(), resumes: true }
 }
 
 /// The node of the slot `a-0` has its outputs in `a-0/out`, and the driver in `to/a-0`.
-struct Ends(TempDir);
+pub(super) struct Ends(TempDir);
 
 impl Ends {
-    fn new() -> Self {
+    pub(super) fn new() -> Self {
         Self(tempdir().unwrap())
     }
 
-    fn path(&self, name: &str) -> PathBuf {
+    pub(super) fn path(&self, name: &str) -> PathBuf {
         self.0.path().join(name)
     }
 
-    fn write(&self, name: &str, text: &str) {
+    pub(super) fn write(&self, name: &str, text: &str) {
         fs::create_dir_all(self.path(name).parent().unwrap()).unwrap();
         fs::write(self.path(name), text).unwrap();
     }
 
     /// Writes files into the outputs of `slot`.
-    fn save(&self, slot: &str, names: &str) {
+    pub(super) fn save(&self, slot: &str, names: &str) {
         for name in names.split(' ') {
             self.write(&format!("{slot}/out/{name}"), slot);
         }
     }
 
-    fn read(&self, name: &str) -> String {
+    pub(super) fn read(&self, name: &str) -> String {
         fs::read_to_string(self.path(name)).unwrap_or_else(|_| "missing".to_owned())
     }
 
-    fn list(&self, folder: &str) -> String {
+    pub(super) fn list(&self, folder: &str) -> String {
         let found = Scan::of(&self.path(folder)).unwrap().found;
         found.iter().map(|one| one.item.path().to_str().unwrap()).collect::<Vec<_>>().join(" ")
     }
 
-    fn try_fetch(
+    pub(super) fn try_fetch(
         &self,
         slot: &str,
         job: &str,
@@ -94,12 +92,17 @@ impl Ends {
         )
     }
 
-    fn fetch(&self, options: FetchOptions) -> Received {
+    pub(super) fn fetch(&self, options: FetchOptions) -> Received {
         self.try_fetch("a-0", "one", options, u64::MAX).unwrap()
     }
 
     /// Restores `slot` on the machine `data`, and lists its outputs.
-    fn restore_as(&self, (slot, run): (&str, &Run), ranks: &[(String, Run)], data: &str) -> String {
+    pub(super) fn restore_as(
+        &self,
+        (slot, run): (&str, &Run),
+        ranks: &[(String, Run)],
+        data: &str,
+    ) -> String {
         let own = &Rank { slot: slot.to_owned(), run: run.clone() };
         let ranks: Vec<_> = ranks.iter().cloned().map(|(slot, run)| Rank { slot, run }).collect();
         let resume = Resume { own, ranks: &ranks, revision: &run.code, has_failed: true };
@@ -113,7 +116,7 @@ impl Ends {
     }
 
     /// The outputs that a replacement on a new machine finds.
-    fn replacement(&self) -> String {
+    pub(super) fn replacement(&self) -> String {
         drop(fs::remove_dir_all(self.path("new")));
         self.restore_as(("a-0", &run("one")), &[], "new")
     }

@@ -2,11 +2,11 @@
 
 use alloc::vec::Vec;
 
-use super::JobChange;
 use crate::{
     cost::Ledger,
     desired::{ClusterShape, GroupKind},
     effect::Inspection,
+    fold::job::JobChange,
     id::SessionId,
     observed::{DeleteReason, NodeRecord, ProviderMetadata, node::job::Commands},
     redact::Redacted,
@@ -65,7 +65,7 @@ pub fn chore(record: &NodeRecord, desired: &ClusterShape) -> Option<(Chore, Time
 }
 
 /// False if only a person can give its machine a workload again.
-pub(super) fn has_work(record: &NodeRecord, desired: &ClusterShape) -> bool {
+pub fn has_work(record: &NodeRecord, desired: &ClusterShape) -> bool {
     let is_on =
         desired.wanted(&record.slot).is_some_and(|group| !group.power.is_off(record.slot.index));
     record.is_live()

@@ -3,11 +3,10 @@
 //! An expiry, a new price or `down` removes the record of a completed job. The run's record therefore notes
 //! each result, and a new attempt at the same work completes at once.
 
-use alloc::{boxed::Box, collections::BTreeMap, string::String, vec::Vec};
+use alloc::{collections::BTreeMap, string::String, vec::Vec};
 
-use super::{JobChange, JobDecision, JobRun, concerned};
 use crate::{
-    desired::{ClusterShape, GroupKind},
+    desired::{ClusterShape, GroupKind, settings::job::JobRun},
     id::{GroupId, LogicalNodeId},
     observed::{ClusterState, NodeRecord, NodeStage, ProviderMetadata},
     run_record::{Finished, JobHistory, RunFact},
@@ -19,7 +18,7 @@ const RUNS_KEPT: usize = 2;
 /// The end of a run is noted at most this often.
 const PRECISION: Millis = Millis::from_secs(600);
 
-pub(super) fn histories<'a>(observed: &'a ClusterState, group: &GroupId) -> &'a [JobHistory] {
+pub fn histories<'a>(observed: &'a ClusterState, group: &GroupId) -> &'a [JobHistory] {
     observed.run_record().jobs.get(group).map_or(&[], Vec::as_slice)
 }
 
@@ -64,16 +63,6 @@ pub fn earlier_result<'a>(
         return None;
     }
     result_of(&record.slot, observed, desired)
-}
-
-pub fn recalls(observed: &ClusterState, desired: &ClusterShape) -> Vec<JobDecision> {
-    let mut decisions = Vec::new();
-    for record in concerned(observed) {
-        if let Some(result) = earlier_result(record, observed, desired) {
-            decisions.push(JobDecision::new(record, JobChange::Recall(Box::new(result.clone()))));
-        }
-    }
-    decisions
 }
 
 /// The changes that bring the histories of all jobs up to date.

@@ -7,21 +7,21 @@
 //! This module is not part of the public API.
 #![allow(missing_docs, reason = "internal")]
 
-mod chores;
 mod handover;
-mod history;
 mod idle;
 mod rules;
 mod runs;
 mod sweep;
 mod together;
 
+use reconciler_model::job::{chores, history};
+
 pub use self::{
     chores::{Chore, Deadline, after_failure, chore, deadline, fetch_round, idle_until},
     handover::may_keep_machine,
-    history::{earlier_result, history_changes, recalls, result_of},
+    history::{history_changes, result_of},
     idle::{IdleWatch, reading_period},
-    rules::{JobDecision, concerned, decide, next_due, release_time},
+    rules::{JobDecision, concerned, decide, next_due, recalls, release_time},
     runs::{Start, next_start, with_runs},
 };
 pub use crate::{

@@ -1,6 +1,6 @@
 //! Gives records the terms of their group, and returns the machines of completed jobs.
 
-use alloc::vec::Vec;
+use alloc::{boxed::Box, vec::Vec};
 
 use super::{JobChange, JobRun, JobTerms, handover::Handovers, history, sweep, together};
 use crate::{
@@ -45,7 +45,7 @@ pub fn decide(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -
     let mut decisions: Vec<_> = concerned(observed).filter_map(terms).collect();
     let join = |record| Some(JobDecision::new(record, JobChange::Join(new_run(record, desired)?)));
     decisions.extend(concerned(observed).filter_map(join));
-    decisions.extend(history::recalls(observed, desired));
+    decisions.extend(recalls(observed, desired));
     let mut handovers = Handovers::new(observed, desired, now);
     for record in concerned(observed) {
         if release_time(record, observed, desired).is_some_and(|at| at <= now) {
@@ -135,4 +135,15 @@ pub fn release_time(
 
 fn has_files(group: &GroupState) -> bool {
     group.records().filter_map(|record| record.job()?.fetched).any(|fetched| fetched.files > 0)
+}
+
+/// Completes the new attempts whose work is done already.
+pub fn recalls(observed: &ClusterState, desired: &ClusterShape) -> Vec<JobDecision> {
+    let mut decisions = Vec::new();
+    for record in concerned(observed) {
+        if let Some(result) = history::earlier_result(record, observed, desired) {
+            decisions.push(JobDecision::new(record, JobChange::Recall(Box::new(result.clone()))));
+        }
+    }
+    decisions
 }

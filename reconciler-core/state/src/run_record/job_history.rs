@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 use crate::{
     desired::settings::job::{JobRun, Trial},
     id::{ProviderName, RevisionDigest},
-    observed::node::job::Fetched,
     time::Timestamp,
 };
 
@@ -34,4 +33,12 @@ pub struct Finished {
     pub at: Timestamp,
     pub fetched: Option<Fetched>,
     pub gpu: Option<String>,
+}
+
+/// The last fetch of the outputs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Fetched {
+    pub at: Timestamp,
+    pub files: u64,
+    pub bytes: u64,
 }

@@ -7,8 +7,8 @@
 {"at":61379,"input":{"exit":["train-1",0]}}
 {"at":65046,"input":{"exit":["zip-1",1]}}
 {"setup":{"host-nodes":6,"east":["db","zip"],"training":["rented",3],"ttl":["train",81],"restart-budget":[2,43],"site":"db","canary":["web",1],"stop-after":60}}
+{"action":[60000,{"machines-fail":["transfer",248619]}]}
 {"action":[66445,{"command":{"uncordon":"b"}}]}
 {"action":[84951,{"command":{"migrate":["db","own"]}}]}
-{"action":[140000,{"machines-fail":["transfer",168619]}]}
 {"expect":"group/train: expired"}
 {"expect":"the machine of train-1 is stopped"}

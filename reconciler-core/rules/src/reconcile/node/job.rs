@@ -6,6 +6,8 @@
 
 use core::fmt;
 
+use reconciler_model::job::history::earlier_result;
+
 use super::{
     decision::{Decision, GroupContext, wait},
     run_state::{is_behind, stop},
@@ -146,7 +148,7 @@ pub(super) fn obstacle(
     record: &NodeRecord,
     group: &GroupContext<'_>,
 ) -> Option<Obstacle> {
-    if crate::job::earlier_result(record, group.observed, group.shape).is_some() {
+    if earlier_result(record, group.observed, group.shape).is_some() {
         return Some(Wait::Job(JobWait::Result).into());
     }
     if group.observed.is_dry_run() {

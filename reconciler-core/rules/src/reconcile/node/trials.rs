@@ -6,6 +6,8 @@
 
 use alloc::boxed::Box;
 
+use reconciler_model::job::chores::idle_until;
+
 use super::{
     decision::{Decision, GroupContext},
     job::JobWait,
@@ -49,8 +51,7 @@ impl Trials {
             }
             if record.may_run() || (record.may_own() && (!is_idle || is_billed(record, observed))) {
                 leases = leases.saturating_sub(1);
-                is_timed |=
-                    is_returned_in_time(record) || crate::job::idle_until(record, shape).is_some();
+                is_timed |= is_returned_in_time(record) || idle_until(record, shape).is_some();
             }
             has_waiting |= matches!(record.stage, NodeStage::New) && record.is_live() && !is_idle;
             if record.may_run() {

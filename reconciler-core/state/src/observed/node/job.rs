@@ -6,6 +6,7 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{deletion::DeleteReason, record::NodeRecord};
+pub use crate::run_record::Fetched;
 use crate::{
     desired::{
         Location,
@@ -124,14 +125,6 @@ pub struct Roster {
     pub size: u32,
     #[doc(hidden)]
     pub first: Option<Location>,
-}
-
-/// The last fetch of the outputs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Fetched {
-    pub at: Timestamp,
-    pub files: u64,
-    pub bytes: u64,
 }
 
 /// A finding of the last fetch that a person should know about.
