@@ -5,7 +5,7 @@ use std::{
     fs::{self, File},
     io::{self, Read as _},
     path::{Path, PathBuf},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use reconciler_model::tree::CollectTree as _;
@@ -24,7 +24,6 @@ use crate::{
 const SIDE_FILES: [&str; 3] = ["-journal", "-shm", "-wal"];
 /// A larger open file is sent in place.
 const COPY_MAX: u64 = 256 << 20;
-const TRIES: u32 = 3;
 const LOCK_WAIT: Duration = Duration::from_secs(5);
 
 /// The database that `path` belongs to, by its name.
@@ -78,14 +77,14 @@ pub(crate) fn of_database(dir: &Path, found: &mut Found) -> io::Result<TempPath>
     Ok(copy)
 }
 
-/// Copies an open file between two of its writes, and gives `found` the version of that.
-pub(crate) fn of_open_file(dir: &Path, found: &mut Found) -> io::Result<TempPath> {
+/// Copies a file between two of its writes, and gives `found` the version of that.
+pub(crate) fn of_busy_file(dir: &Path, found: &mut Found, until: Instant) -> io::Result<TempPath> {
     if found.item.size() > COPY_MAX {
         return Err(io::ErrorKind::FileTooLarge.into());
     }
     let path = dir.join(found.item.path());
     let copy = scratch_file(dir)?;
-    for _ in 0..TRIES {
+    while Instant::now() < until {
         let before = Version::of(&path.metadata()?);
         fs::copy(&path, &copy)?;
         if Version::of(&path.metadata()?) == before {

@@ -4,6 +4,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
     io::{self, BufRead, Write},
+    os::unix::fs::FileExt as _,
     path::{Path, PathBuf},
 };
 
@@ -14,7 +15,7 @@ use crate::{
     home::{Home, has_real_parents},
     index::{Given, NewerOn, Streak},
     judge::{Judge, Moment, Seen},
-    receive::{is_in, read_listing, remove_empty_parents},
+    receive::{is_in, make_room, read_listing, remove_empty_parents},
     states::{State, States},
     versions::link_or_copy,
     wire::{Item, Kind, Listing, Unsettled, at, by_path, has},
@@ -43,7 +44,7 @@ pub struct Received {
     pub obstacle: Option<PathBuf>,
     /// The size of the files here that the job has deleted.
     pub surplus: u64,
-    /// After a last fetch, the place of a file that looks cut off, and so has not replaced its last version.
+    /// After a last fetch, the folder with a save that looks cut off, and so has replaced no result.
     pub held_back: Option<PathBuf>,
 }
 
@@ -59,7 +60,15 @@ impl Home {
         self.claim()?;
         let mut seen = self.download(&listing, from, to)?;
         self.mark_open(&mut seen, options.moment);
-        let whole = Judge::new(&seen, &self.index, options.moment, options.round).whole();
+        let judge = Judge::new(&seen, &self.index, options.moment, options.round);
+        let mut whole = judge.whole();
+        if let Some(items) = &mut whole {
+            let carried = judge.deleted_early(items);
+            self.index.carrying =
+                (!carried.is_empty()).then(|| Streak::after(self.index.carrying, options.round));
+            items.extend(carried);
+            items.sort_by(|one, other| one.path().cmp(other.path()));
+        }
         let has_data = whole.iter().flatten().any(|item| item.size() > 0 && !item.is_log);
         let here: Vec<Item> =
             seen.iter().filter(|one| one.is_here).map(|one| one.item.clone()).collect();
@@ -77,10 +86,8 @@ impl Home {
             seen.iter().find(|one| !one.is_here).map(|one| one.item.path().to_owned());
         if options.moment == Moment::Running {
             received.obstacle = self.index.obstacle();
-        } else {
-            let files = hidden.iter().filter(|item| item.is_data());
-            received.held_back =
-                files.max_by_key(|item| item.size()).map(|item| self.versions().path_of(item));
+        } else if hidden.iter().any(Item::is_data) {
+            received.held_back = Some(self.keep_unfinished(&hidden)?);
         }
         Ok(received)
     }
@@ -108,6 +115,8 @@ impl Home {
             seen.push(Seen {
                 item: Item::clone(newest.unwrap_or(&item)),
                 unsettled: listing.unsettled.get(&position).copied(),
+                has_its_end: newest
+                    .is_some_and(|new| ends_like_json(&self.staging().path_of(new), new.size())),
                 is_here: newest.is_some() || !wanted.contains_key(&position),
             });
         }
@@ -127,7 +136,7 @@ impl Home {
                 .map(|items| items[item.path()]);
             item.is_log &= known.is_none_or(|known| known.is_log);
             item.is_open = match moment {
-                Moment::Running => *unsettled == Some(Unsettled::Open),
+                Moment::Running => matches!(unsettled, Some(Unsettled::Open | Unsettled::Busy)),
                 Moment::Completed => false,
                 Moment::Interrupted | Moment::FailedEarly => {
                     known.or(before.copied()).is_some_and(|known| known.is_open)
@@ -146,7 +155,10 @@ impl Home {
         let states = &mut index.states;
         states.reach_start |= is_running && states.whole.is_empty();
         index.doubt = whole.is_none().then(|| Streak::after(index.doubt, round));
-        let is_unfinished = whole.as_deref() != Some(here);
+        let is_unfinished = whole
+            .as_deref()
+            .map(by_path)
+            .is_none_or(|whole| here.iter().any(|item| !has(&whole, item)));
         if let Some(items) = whole {
             // The end of a workload is the likeliest moment for half a save, so it pushes out no state.
             states.add(items, round, keep + usize::from(!is_running));
@@ -188,7 +200,12 @@ impl Home {
             database_of(item.path()).is_some_and(|path| shown.contains_key(path))
                 || (item.is_open && !item.is_log && self.index.doubt.is_none())
         };
-        let gone = self.index.fetched.iter().filter(|item| !listed.contains(item.path()));
+        let whole = by_path(self.index.states.last_whole());
+        let gone = self
+            .index
+            .fetched
+            .iter()
+            .filter(|item| !listed.contains(item.path()) && !has(&whole, item));
         gone.filter(|item| mirror || is_temporary(item)).cloned().collect()
     }
 
@@ -212,6 +229,17 @@ impl Home {
             }
         }
         Ok(())
+    }
+
+    /// Keeps the files of a last fetch that replace no result, in case they were whole after all.
+    fn keep_unfinished(&self, hidden: &[Item]) -> io::Result<PathBuf> {
+        let folder = self.notes()?.join("unfinished");
+        let versions = self.versions();
+        for item in hidden.iter().filter(|item| versions.has(item)) {
+            make_room(&folder, item.path(), None)?;
+            link_or_copy(&versions.path_of(item), &folder.join(item.path()))?;
+        }
+        Ok(folder)
     }
 
     /// Puts `items` into the folder of results, and removes the `deleted` ones.
@@ -267,4 +295,11 @@ impl Home {
         }
         received
     }
+}
+
+fn ends_like_json(path: &Path, size: u64) -> bool {
+    let mut end = [0; 3];
+    let read =
+        fs::File::open(path).and_then(|file| file.read_exact_at(&mut end, size.saturating_sub(3)));
+    read.is_ok() && end.is_ascii() && end.trim_ascii_end().ends_with(b"}")
 }

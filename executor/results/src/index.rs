@@ -78,6 +78,8 @@ pub(crate) struct Index {
     pub(crate) skipped: Vec<Skipped>,
     /// The fetches that have brought no whole state.
     pub(crate) doubt: Option<Streak>,
+    /// The fetches whose states have kept files that the job has deleted.
+    pub(crate) carrying: Option<Streak>,
     /// The files of the state, which is all that version 0.1.2 writes and reads.
     files: Vec<(OsString, Version)>,
 }

@@ -11,13 +11,14 @@ use std::{
 use reconciler_model::{time::Timestamp, tree::CollectTree as _};
 
 use crate::{
+    copies::database_of,
     index::{Index, Skipped},
     names::{self, Numbered},
     wire::{ByPath, Item, Kind, Unsettled, by_path, bytes, has},
 };
 
-/// A closed file of a running job may become smaller by this many bytes, as a list of metrics does.
-const SLACK: u64 = 4_096;
+/// Deleted files of fewer bytes are no checkpoint, unless all files are that small.
+const TRIVIAL: u64 = 4_096;
 
 /// The state of the workload during a fetch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,6 +37,8 @@ pub(crate) struct Seen {
     pub(crate) unsettled: Option<Unsettled>,
     /// False if it changed or went while it was being sent.
     pub(crate) is_here: bool,
+    /// True if it ends like a whole JSON document, such as a notebook.
+    pub(crate) has_its_end: bool,
 }
 
 pub(crate) struct Judge<'a> {
@@ -53,7 +56,7 @@ const fn is_much_smaller(size: u64, than: u64) -> bool {
 }
 
 /// The same for the files that successive saves write, such as `model_100.pt` and `model_200.pt`.
-fn series(path: &Path) -> String {
+pub(crate) fn series(path: &Path) -> String {
     let stem = path.file_stem().unwrap_or_default().to_string_lossy();
     if stem.len() >= 8 && stem.chars().all(|c| c.is_ascii_hexdigit() || c == '-') {
         return format!("#.{}", path.extension().unwrap_or_default().display());
@@ -89,7 +92,7 @@ impl<'a> Judge<'a> {
                 items.push(before.clone());
             }
         }
-        (has_completed || !self.has_shrunk(&items)).then_some(items)
+        Some(items)
     }
 
     fn changed(&self) -> impl Iterator<Item = &'a Seen> {
@@ -100,7 +103,7 @@ impl<'a> Judge<'a> {
         self.skipped.get(item.path()).is_some_and(|one| one.streak.is_overdue(self.now))
     }
 
-    /// The newest closed file that an earlier save wrote in place of `item`.
+    /// The newest closed file that an earlier save wrote in place of `item`, or else one that has made way for it.
     fn predecessor(&self, item: &Item) -> Option<&'a Item> {
         if let Some(before) = self.last.get(item.path()) {
             return (!before.is_open && before.size() > 0).then_some(*before);
@@ -110,19 +113,34 @@ impl<'a> Judge<'a> {
         all.filter(|other| other.is_data() && !other.is_open && other.path() != item.path())
             .filter(|other| series(other.path()) == own)
             .max_by_key(|other| other.modified())
+            .or_else(|| {
+                let is_gone = |old: &&Item| {
+                    self.seen.binary_search_by(|one| one.item.path().cmp(old.path())).is_err()
+                };
+                let closed =
+                    self.last.values().copied().filter(|old| old.is_data() && !old.is_open);
+                closed.filter(is_gone).max_by_key(|old| old.size())
+            })
     }
 
     /// False for a file that the job keeps open, and for one that has no earlier save beside it.
-    fn is_being_saved(&self, item: &Item) -> bool {
+    fn is_being_saved(&self, item: &Item, unsettled: Option<Unsettled>) -> bool {
         let Some(before) = self.predecessor(item) else { return false };
-        let keeps_changing = self.skipped.get(item.path()).is_some_and(|one| one.changes >= 2);
+        let keeps_changing = self.skipped.get(item.path()).is_some_and(|one| one.changes >= 2)
+            || (unsettled == Some(Unsettled::Busy) && before.path() == item.path());
         !(self.is_overdue(item) || (keeps_changing && item.size() >= before.size()))
     }
 
     /// The file that a workload wrote last before it ended, if that looks cut off.
     fn cut_off(&self) -> Option<&'a Item> {
-        let files = self.changed().map(|one| &one.item).filter(|item| item.is_data());
-        let newest = files.max_by_key(|item| item.modified())?;
+        let last = self
+            .changed()
+            .filter(|one| one.item.is_data())
+            .max_by_key(|one| one.item.modified())?;
+        if last.has_its_end {
+            return None;
+        }
+        let newest = &last.item;
         let before = self.predecessor(newest)?;
         let largest =
             self.seen.iter().filter(|one| one.item.is_data()).map(|one| one.item.size()).max()?;
@@ -133,8 +151,13 @@ impl<'a> Judge<'a> {
     /// The files and folders of a save that goes on.
     fn unfinished(&self) -> BTreeSet<PathBuf> {
         let mut files = Vec::new();
-        for Seen { item, is_here, .. } in self.changed().filter(|one| one.item.is_data()) {
-            if (item.is_open && self.is_being_saved(item)) || (!is_here && !item.is_open) {
+        for Seen { item, is_here, unsettled, .. } in self.changed().filter(|one| one.item.is_data())
+        {
+            let is_emptied = item.size() == 0
+                && self.last.get(item.path()).is_some_and(|old| old.size() >= TRIVIAL);
+            if ((item.is_open || is_emptied) && self.is_being_saved(item, *unsettled))
+                || (!is_here && !item.is_open)
+            {
                 files.push(item);
             }
         }
@@ -215,53 +238,54 @@ impl<'a> Judge<'a> {
         unfinished
     }
 
-    /// True if the job has deleted or emptied files of the last state, and not yet written their successors.
-    fn has_shrunk(&self, items: &[Item]) -> bool {
-        let present = by_path(items);
-        let closed = || items.iter().filter(|item| item.is_data() && !item.is_open);
-        let mut largest: BTreeMap<String, u64> = BTreeMap::new();
-        for item in closed() {
-            let size = largest.entry(series(item.path())).or_default();
-            *size = item.size().max(*size);
+    /// The files of the last state that the job has deleted without a successor. They stay in the next, because
+    /// some trainers delete their only checkpoint before they write another.
+    pub(crate) fn deleted_early(&self, items: &[Item]) -> Vec<Item> {
+        let is_overdue = self.index.carrying.is_some_and(|streak| streak.is_overdue(self.now));
+        if self.moment == Moment::Completed || (is_overdue && self.moment == Moment::Running) {
+            return Vec::new();
         }
-        let slack = if self.moment == Moment::Running { SLACK } else { 0 };
-        let mut gone = Vec::new();
-        for old in self.last.values().filter(|old| old.size() > 0 && !old.is_open) {
-            let is_lost = match present.get(old.path()) {
-                Some(new) => {
-                    new.size() == 0
-                        || (old.is_data() && new.size().saturating_add(slack) < old.size())
-                }
-                None => largest
-                    .get(&series(old.path()))
-                    .is_none_or(|size| is_much_smaller(*size, old.size())),
-            };
-            gone.extend(is_lost.then_some(*old));
-        }
-        let new: Vec<_> = items
+        let present: BTreeSet<_> =
+            items.iter().flat_map(|item| item.path().ancestors()).collect_tree();
+        let files: BTreeSet<_> = items
             .iter()
-            .filter(|item| !item.is_open && item.size() > 0 && !has(&self.last, item))
-            .collect();
-        let gone_bytes = bytes(gone.iter().copied());
-        let new_bytes = bytes(
-            new.iter()
-                .copied()
-                .filter(|item| item.is_data() || !self.last.contains_key(item.path())),
-        );
-        let has_shrunk = is_much_smaller(new_bytes, gone_bytes)
-            || (new.len() < gone.len() && new_bytes < gone_bytes);
-        has_shrunk && !self.has_gone_on(items, gone_bytes)
-    }
-
-    /// True if the job has saved again since the doubt began, or the doubt is too old for a save.
-    fn has_gone_on(&self, items: &[Item], gone_bytes: u64) -> bool {
-        let Some(doubt) = self.index.doubt else { return false };
-        let present = by_path(items);
-        let earlier = self.index.skipped.iter().map(|one| &one.item);
-        let replaced =
-            earlier.filter(|item| item.is_data() && !item.is_open && !has(&present, item));
-        let is_saving = self.changed().any(|one| one.item.is_data() && one.item.is_open);
-        self.moment == Moment::Running
-            && (doubt.is_overdue(self.now) || (!is_saving && bytes(replaced) > gone_bytes / 100))
+            .filter(|item| item.kind != Kind::EmptyFolder)
+            .map(Item::path)
+            .collect_tree();
+        let closed = || items.iter().filter(|item| item.size() > 0 && !item.is_open);
+        let mut newest: BTreeMap<String, &Item> = BTreeMap::new();
+        for item in closed() {
+            let known = newest.entry(series(item.path())).or_insert(item);
+            if item.modified() > known.modified() {
+                *known = item;
+            }
+        }
+        let mut gone = Vec::new();
+        for old in self
+            .last
+            .values()
+            .filter(|old| old.size() > 0 && !old.is_open && database_of(old.path()).is_none())
+        {
+            let has_successor = newest.get(&series(old.path())).is_some_and(|new| {
+                new.modified() >= old.modified() && !is_much_smaller(new.size(), old.size())
+            });
+            let is_taken = present.contains(old.path())
+                || old.path().ancestors().any(|path| files.contains(path));
+            if !is_taken && !has_successor {
+                gone.push(Item::clone(old));
+            }
+        }
+        let extensions: BTreeSet<_> = gone.iter().map(|old| old.path().extension()).collect_tree();
+        let new = closed().filter(|new| {
+            !self.last.contains_key(new.path()) && extensions.contains(&new.path().extension())
+        });
+        let saved =
+            self.last.values().filter(|old| old.is_data()).map(|old| old.size()).max().unwrap_or(0);
+        // A lock file must not come back.
+        let is_trivial = bytes(&gone) < TRIVIAL.min(saved / 4);
+        if is_trivial || !is_much_smaller(bytes(new), bytes(&gone)) {
+            gone.clear();
+        }
+        gone
     }
 }

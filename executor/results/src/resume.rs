@@ -114,6 +114,7 @@ fn choose(homes: &mut [&mut Home], resume: &Resume<'_>) {
         index.states.is_on_trial = has_files;
         index.skipped.clear();
         index.doubt = None;
+        index.carrying = None;
     }
 }
 

@@ -25,6 +25,8 @@ use crate::{
 
 /// How many times a fetch waits for the `settle` time.
 const WAITS_MAX: u32 = 4;
+/// How long a fetch tries to copy the files that never rest.
+const COPY_TIME: Duration = Duration::from_secs(5);
 /// The bytes at the end of a file that show whether it is text.
 const SAMPLE: u64 = 512;
 
@@ -86,7 +88,7 @@ fn wait_for_save(
     Some((last + settle).duration_since(SystemTime::now()).ok()?.min(settle))
 }
 
-/// Copies the databases, and the open files that have changed after `recent`. One that cannot be copied
+/// Copies the databases, and the files that have changed after `recent`. One that cannot be copied
 /// is sent in place, and the driver reports it if that keeps failing.
 fn freeze(
     dir: &Path,
@@ -96,14 +98,15 @@ fn freeze(
     recent: SystemTime,
 ) -> BTreeMap<PathBuf, TempPath> {
     let mut frozen = BTreeMap::new();
+    let until = Instant::now() + COPY_TIME;
     for found in &mut scan.found {
         let path = found.item.path().to_owned();
-        let is_busy = found.changed_at > recent && writers.is_some_and(|all| all.have(found.id));
+        let is_busy = found.changed_at > recent && writers.is_some();
         if databases.contains(&path) {
             found.item.is_log = false;
             frozen.extend(copies::of_database(dir, found).map(|copy| (path, copy)));
         } else if is_busy && found.item.is_data() && copies::database_of(&path).is_none() {
-            frozen.extend(copies::of_open_file(dir, found).map(|copy| (path, copy)));
+            frozen.extend(copies::of_busy_file(dir, found, until).map(|copy| (path, copy)));
         }
     }
     scan.found.retain(|found| {
@@ -156,9 +159,12 @@ fn find_unsettled(
 ) -> BTreeMap<usize, Unsettled> {
     let unfinished = unfinished_checkpoints(scan, recent);
     let mut unsettled = BTreeMap::new();
-    for (position, Found { item, id, .. }) in scan.found.iter().enumerate() {
+    for (position, Found { item, id, changed_at }) in scan.found.iter().enumerate() {
         if writers.have(*id) && !databases.contains(item.path()) {
-            unsettled.insert(position, Unsettled::Open);
+            unsettled.insert(
+                position,
+                if *changed_at > recent { Unsettled::Busy } else { Unsettled::Open },
+            );
         } else if item.path().ancestors().any(|folder| unfinished.contains(folder)) {
             unsettled.insert(position, Unsettled::Unfinished);
         }

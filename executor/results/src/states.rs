@@ -3,10 +3,14 @@
 use reconciler_model::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::wire::{Item, by_path, bytes, has};
+use crate::{
+    judge::series,
+    wire::{Item, by_path, bytes, has},
+};
 
 /// The states that a resumed job may add without a real save, before they count as progress.
 const UNPROVEN_MAX: usize = 3;
+const SETTINGS_MAX: u64 = 64 << 10;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -82,11 +86,8 @@ impl States {
             return;
         }
         let written = own_bytes(&items, self.last_whole());
-        // The first state may have a data set, so it counts only if it is alone.
-        let saves = self.whole.iter().skip(usize::from(self.whole.len() > 1));
-        let usual = saves.filter(|state| !state.is_unproven).map(|state| state.written).max();
         let unproven = self.whole.iter().filter(|state| state.is_unproven).count();
-        self.is_on_trial &= unproven < UNPROVEN_MAX && written <= usual.unwrap_or(u64::MAX) / 2;
+        self.is_on_trial &= unproven < UNPROVEN_MAX && !self.is_save(&items, written);
         self.whole.push(State { written, is_unproven: self.is_on_trial, ..State::new(items, at) });
         if !self.is_on_trial {
             self.whole.retain(|state| !state.is_unproven);
@@ -95,6 +96,22 @@ impl States {
                 self.reach_start = false;
             }
         }
+    }
+
+    /// True if the `written` bytes of `items` are more than the settings that a job writes at its start.
+    fn is_save(&self, items: &[Item], written: u64) -> bool {
+        // The first state may have a data set, so it counts only if it is alone.
+        let proven: Vec<_> = self.whole.iter().filter(|state| !state.is_unproven).collect();
+        let saves = &proven[usize::from(proven.len() > 1)..];
+        let usual = saves.iter().map(|state| state.written).max().unwrap_or(u64::MAX);
+        let latest = saves.iter().filter_map(|state| {
+            state.items.iter().filter(|item| item.is_data()).max_by_key(|item| item.modified())
+        });
+        let names: Vec<_> = latest.map(|item| series(item.path())).collect();
+        let last = by_path(self.last_whole());
+        let is_alike =
+            items.iter().any(|item| !has(&last, item) && names.contains(&series(item.path())));
+        (written > usual / 2 && written > SETTINGS_MAX) || (is_alike && written > usual / 10)
     }
 
     /// A rejected state, or else the oldest. But changes of small files never push out the last save but one.

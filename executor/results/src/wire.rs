@@ -59,6 +59,8 @@ pub(crate) enum Kind {
 pub(crate) enum Unsettled {
     /// It is open for writing.
     Open,
+    /// It is open, and has changed a moment ago.
+    Busy,
     /// It is in a numbered folder that has just changed.
     Unfinished,
 }

@@ -26,7 +26,7 @@ fn failing_job_gets_each_earlier_state_and_new_code_the_newest() {
     for code in ["one", "one", "one", "one", "one", "fixed"] {
         ends.restore_as(("a-0", &Run { code: code.to_owned(), ..run("one") }), &[], "a-0");
         steps.push_str(&ends.read("a-0/out/model")[..1]);
-        ends.write("a-0/out/settings", &steps);
+        ends.write("a-0/out/settings", &steps.repeat(500));
         ends.fetch(FAILED);
     }
     assert_eq!(steps, "543545");
@@ -42,7 +42,7 @@ fn save_that_is_cut_off_or_follows_a_deletion_is_not_the_first_choice() {
         fs::remove_file(ends.path("a-0/out/model_100")).unwrap();
         ends.write(&format!("a-0/out/{next}"), "all of");
         let received = ends.fetch(FetchOptions { mirror: true, ..INTERRUPTED });
-        let half = received.held_back.unwrap_or_else(|| ends.path("to/a-0").join(next));
+        let half = received.held_back.unwrap_or_else(|| ends.path("to/a-0")).join(next);
         assert_eq!(fs::read(half).unwrap(), b"all of");
         assert_eq!(ends.replacement(), "config model_100");
         assert_eq!(
@@ -150,4 +150,22 @@ fn input_resumes_and_follows_changes() {
     fs::write(copy.join("own"), "").unwrap();
     fs::remove_file(ends.path("data/link")).unwrap();
     assert_eq!(ends.list(send(2_000).unwrap().to_str().unwrap()), "large own");
+}
+
+#[test]
+fn deleted_file_stays_in_the_state_for_a_time_and_holds_back_no_other() {
+    let ends = Ends::new();
+    ends.write("a-0/out/weights", &"x".repeat(9_000));
+    ends.write("a-0/out/notes.json", &"x".repeat(9_000));
+    ends.fetch(MIRROR);
+    fs::remove_file(ends.path("a-0/out/weights")).unwrap();
+    ends.write("a-0/out/sample.png", &"x".repeat(20_000));
+    ends.write("a-0/out/notes.json", "{ }");
+    ends.fetch(INTERRUPTED);
+    assert_eq!(ends.replacement(), "notes.json sample.png weights");
+    assert_eq!(ends.read("new/out/notes.json"), "{ }");
+    for minutes in [0, 5, 10] {
+        ends.fetch(FetchOptions { round: Timestamp::from_millis(minutes * 60_000), ..MIRROR });
+    }
+    assert_eq!(ends.list("to/a-0"), "notes.json sample.png");
 }
