@@ -134,6 +134,8 @@ impl Machines {
             let listed = self.inventory.recent(&self.api, START_POLL).await?;
             if listed.instances.get(&id).is_some_and(|it| it.state == State::Running) {
                 self.forget_power(id).await;
+                // It may stop itself again before any driver is in contact, as after an `exec`.
+                drop(fs::write(self.contact(id), "."));
                 return Ok(());
             }
         }
@@ -171,6 +173,11 @@ impl RentedMachines for Machines {
         Box::pin(async move {
             if node.endpoint.is_some() {
                 self.note_login(LeaseRevision::new(node.request.revision)).await;
+            }
+            if !limit.is_job
+                && let Some(id) = id_of(&node.lease)
+            {
+                drop(fs::remove_file(self.contact(id)));
             }
             // The bootstrap delivers the limit. A cached listing may be from before a suspend.
             if let Some(id) = id_of(&node.lease).filter(|_| limit.is_job)

@@ -474,7 +474,8 @@ fn unset_note(live: &ClusterShape, inputs: &Inputs) -> Option<String> {
 
 fn kept_edits_note(live: &ClusterShape, file: &ClusterShape) -> Option<String> {
     let live = &live.without_expiry();
-    let (merged, file) = (file.with_live_edits_of(live), file.with_scale_of(live));
+    let (merged, file) =
+        (file.with_live_edits_of(live), file.with_scale_of(live).with_dropped_trials_of(live));
     let counts = driver_config::differs(&file.counts(), &merged.counts()).into_iter();
     let counts = counts.map(|(group, _, live)| format!("{group} scaled to {live}"));
     let offs = driver_config::differs(&file.offs(), &merged.offs()).into_iter();

@@ -220,7 +220,7 @@ impl Context {
         let is_as_declared = self.config.applied().is_none_or(|live| {
             let has_variables = !live.origin().inputs.variables.is_empty();
             !has_variables
-                && live.counts() == file.with_scale_of(live).counts()
+                && live.counts() == file.with_scale_of(live).with_dropped_trials_of(live).counts()
                 && live.offs() == file.offs()
         });
         self.command(if is_as_declared { "up -d" } else { "driver -d" })

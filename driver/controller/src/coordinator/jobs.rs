@@ -97,7 +97,7 @@ fn describe(record: &NodeRecord, decision: &JobDecision) -> Option<String> {
         JobChange::Uploading(upload) => upload.to_string(),
         JobChange::Fetched { warning: Some(job::FetchWarning::HeldBack(file)), .. } => {
             format!(
-                "its last save looks unfinished, so the results keep the one before; the newer file is {file}"
+                "its last save looks unfinished, so the results keep the one before; the newer files are in {file}"
             )
         }
         JobChange::Fetched { files, bytes, before: Some(_), .. } => {

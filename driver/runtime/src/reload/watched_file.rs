@@ -265,8 +265,14 @@ impl WatchedConfig {
             path: self.path.display().to_string(),
             problem_kind: None,
             problem: None,
-            differs: driver_config::differs(&file.with_scale_of(live).counts(), &live.counts()),
-            off_differs: driver_config::differs(&file.with_scale_of(live).offs(), &live.offs()),
+            differs: driver_config::differs(
+                &file.with_scale_of(live).with_dropped_trials_of(live).counts(),
+                &live.counts(),
+            ),
+            off_differs: driver_config::differs(
+                &file.with_scale_of(live).with_dropped_trials_of(live).offs(),
+                &live.offs(),
+            ),
             revised: driver_config::revised(&revisions, &driver_config::revisions(live)),
         }
     }

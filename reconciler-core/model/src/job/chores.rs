@@ -151,11 +151,17 @@ fn for_workload(record: &NodeRecord, desired: &ClusterShape) -> Option<(Chore, T
 /// The result of a chore that has failed, given the inspection that followed it.
 pub fn after_failure(record: &NodeRecord, why: Redacted, seen: &Inspection) -> JobChange {
     let has_failed = record.deletion.is_some_and(|it| it.reason == DeleteReason::Failed);
+    // This fetch is only for the files of a person's command.
+    let is_repeated = record.job().is_some_and(|job| {
+        (job.used_at.is_some() || job.commands.is_some())
+            && job.fetched.is_some_and(|last| last.at >= record.since)
+    }) && record.is_completed();
     match seen {
         Inspection::Absent if record.awaits_last_fetch() => JobChange::Gone,
         // Its replacement must not wait for a machine that will not return.
         Inspection::Present { lease, .. }
-            if has_failed && lease.handle.get(ProviderMetadata::LOST).is_some() =>
+            if (has_failed || is_repeated)
+                && lease.handle.get(ProviderMetadata::LOST).is_some() =>
         {
             JobChange::Discard
         }

@@ -10,13 +10,11 @@ use crate::{
     id::{GroupId, LogicalNodeId},
     observed::{ClusterState, NodeRecord, NodeStage, ProviderMetadata},
     run_record::{Finished, JobHistory, RunFact},
-    time::{Millis, Timestamp},
+    time::Timestamp,
 };
 
-/// The current run, and the one that `up --resume` can return to.
-const RUNS_KEPT: usize = 2;
-/// The end of a run is noted at most this often.
-const PRECISION: Millis = Millis::from_secs(600);
+/// The current run, and those that `up --resume` can return to.
+const RUNS_KEPT: usize = 4;
 
 pub fn histories<'a>(observed: &'a ClusterState, group: &GroupId) -> &'a [JobHistory] {
     observed.run_record().jobs.get(group).map_or(&[], Vec::as_slice)
@@ -130,7 +128,10 @@ fn updated(
             Some(_) | None => {}
         }
     }
-    let ended = known.map(|known| known.ended).filter(|at| latest.since(*at) < PRECISION);
+    // Noting every fetch would write the whole record each time.
+    let ended = known
+        .filter(|known| latest.since(known.ended).get() <= known.length().get() / 10)
+        .map(|known| known.ended);
     Some(JobHistory {
         run: *run,
         repetition: run.repetition(wanted.power.round(0)),

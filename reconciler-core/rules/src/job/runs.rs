@@ -14,6 +14,8 @@ use crate::{
     time::Millis,
 };
 
+const BRIEF: Millis = Millis::from_secs(600);
+
 /// How the next attempts of a job begin after a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Start {
@@ -92,11 +94,14 @@ fn interrupted_run<'a>(
     current: &JobRun,
 ) -> Option<&'a JobHistory> {
     let all = histories(observed, name);
-    let earlier = all.iter().rfind(|known| !known.run.is_same(current))?;
+    let others = || all.iter().filter(|known| !known.run.is_same(current));
+    // Brief runs in between were mistakes too.
+    let least = (others().map(JobHistory::length).max()?.get() / 4).min(BRIEF.get());
+    let earlier = others().rfind(|known| known.length().get() >= least)?;
     let own = all.iter().find(|known| known.run.is_same(current));
-    let length = |known: &JobHistory| known.ended.since(known.began);
+
     let is_short =
-        own.is_none_or(|own| length(own) < length(earlier).max(Millis::from_secs(3_600)));
+        own.is_none_or(|own| own.length() < earlier.length().max(Millis::from_secs(3_600)));
     (is_short && !current.was_resumed && !observed.group(name)?.is_empty()).then_some(earlier)
 }
 

@@ -60,6 +60,19 @@ pub(super) fn decide(
         return Vec::new();
     }
     let mut decisions = turns(group, desired);
+    for trial in
+        group.records().filter(|trial| trial.has_machine() && trial.resumes() && trial.is_live())
+    {
+        // If its values return, it resumes from the fetched state.
+        let is_dropped = desired.trial(&trial.slot).is_some_and(|own| own.is_dropped);
+        if is_dropped
+            && !trial.is_completed()
+            && !trial.has_commands()
+            && trial.revision == wanted.revision
+        {
+            decisions.push(JobDecision::new(trial, JobChange::Abandon));
+        }
+    }
     let is_rented = observed.prices().providers.contains_key(&wanted.spec.provider);
     if (is_rented || !desired.trials(name).is_empty()) && desired.schedule(name).is_none() {
         decisions.extend(holds(group, wanted));

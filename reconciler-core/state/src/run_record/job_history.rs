@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     desired::settings::job::{JobRun, Trial},
     id::{ProviderName, RevisionDigest},
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
 
 /// One run that has results.
@@ -41,4 +41,10 @@ pub struct Fetched {
     pub at: Timestamp,
     pub files: u64,
     pub bytes: u64,
+}
+
+impl JobHistory {
+    pub const fn length(&self) -> Millis {
+        self.ended.since(self.began)
+    }
 }

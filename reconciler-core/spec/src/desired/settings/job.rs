@@ -238,6 +238,20 @@ impl ClusterShape {
         self.trials(&slot.group).get(slot.index as usize)
     }
 
+    /// The shape of a file with the stopped slots that `live` keeps for dropped trials, for a comparison.
+    #[must_use]
+    pub fn with_dropped_trials_of(&self, live: &Self) -> Self {
+        let names = live.settings.declared.keys().filter(|name| !live.trials(name).is_empty());
+        self.with_each(names, |group| {
+            for (index, _) in
+                (0..u32::MAX).zip(live.trials(&group.group)).filter(|(_, trial)| trial.is_dropped)
+            {
+                group.count = group.count.saturating_add(1);
+                group.power = group.power.switched_slot(index, true, group.count);
+            }
+        })
+    }
+
     /// The same generation, in which `edit` has changed the count or the power of `group`.
     #[must_use]
     pub fn with_slots(&self, group: &GroupId, edit: impl Fn(&mut RunNodeGroupSpec)) -> Self {

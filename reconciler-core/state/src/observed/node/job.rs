@@ -133,7 +133,7 @@ pub struct Roster {
 pub enum FetchWarning {
     /// Several fetches in a row have skipped this file.
     NoWholeState(Redacted),
-    /// The last fetch has put a file that looks cut off here, and kept its earlier version among the results.
+    /// The last fetch has put a save that looks cut off in this folder, and kept the one before as the result.
     HeldBack(Redacted),
     /// The files that the job has deleted are about to fill the driver's disk. Both are in bytes.
     DiskFills { surplus: u64, free: u64 },

@@ -166,7 +166,7 @@ fn forward(node: &str, port: u16, options: &[OsString], is_json: bool) -> io::Re
         } else {
             address.to_string()
         });
-        print::note(format!("forwarding it to port {port} of {node}; Ctrl-C ends that"));
+        print::note(format!("forwarding it to port {port} of {node}; Ctrl-C ends that, and a rented machine is kept until then"));
         let tunnel = Arc::clone(&tunnel);
         let accept = move || {
             for (number, socket) in (1..u32::MAX).zip(listener.incoming()) {
