@@ -66,8 +66,9 @@ fn job_returns_to_its_previous_run_and_to_a_state_that_loads() {
     arrives(&world, "good\n");
     world.stop_drivers();
     vast.write(&world, "", &(job(&world, script) + "shape.disk = '30G'"));
-    shows(&world, 0, "up --yes --detach", "resumes from its last checkpoint");
+    shows(&world, 0, "up --dry-run", "resumes from its last checkpoint");
     world.drive();
+    world.expect(0, &["up", "--yes", "--detach"]);
     until_true("it has resumed", || read(&world, "starts") == "\n\n");
     fs::write(world.dir().join("spoil"), "").unwrap();
     arrives(&world, "broken\n");

@@ -10,5 +10,6 @@
 {"action":[60000,{"machines-fail":["transfer",248619]}]}
 {"action":[66445,{"command":{"uncordon":"b"}}]}
 {"action":[84951,{"command":{"migrate":["db","own"]}}]}
+{"action":[244462,{"machines-fail":["transfer",64157]}]}
 {"expect":"group/train: expired"}
 {"expect":"the machine of train-1 is stopped"}

@@ -355,7 +355,7 @@ exec /usr/sbin/nginx -e stderr -c "$LEVELHEAD_DATA/conf"
     fs::write(world.dir().join("shop.py"), SHOP).unwrap();
     fs::write(world.dir().join("nginx.sh"), NGINX).unwrap();
     world.expect(0, &["up", "--yes"]);
-    let carts = || sh(&rig, None, "curl -sS -H 'Host: a.test' '127.0.0.1/cart?[1-30]'");
+    let carts = || sh(&rig, None, "curl -sS -H 'Host: a.test' $(yes 127.0.0.1/cart | head -30)");
     assert_eq!(carts(), "/1.css".repeat(30));
 
     write(&world, &site(2, "yes"));
