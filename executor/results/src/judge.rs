@@ -271,7 +271,7 @@ impl<'a> Judge<'a> {
             });
             let is_taken = present.contains(old.path())
                 || old.path().ancestors().any(|path| files.contains(path));
-            if !is_taken && !has_successor {
+            if !is_taken && !has_successor && !names::is_lock(old.path()) {
                 gone.push(Item::clone(old));
             }
         }
@@ -279,10 +279,8 @@ impl<'a> Judge<'a> {
         let new = closed().filter(|new| {
             !self.last.contains_key(new.path()) && extensions.contains(&new.path().extension())
         });
-        let saved =
-            self.last.values().filter(|old| old.is_data()).map(|old| old.size()).max().unwrap_or(0);
-        // A lock file must not come back.
-        let is_trivial = bytes(&gone) < TRIVIAL.min(saved / 4);
+        let saved = self.last.values().filter(|old| old.is_data()).map(|old| old.size()).max();
+        let is_trivial = bytes(&gone) < TRIVIAL.min(saved.unwrap_or(0) / 4);
         if is_trivial || !is_much_smaller(bytes(new), bytes(&gone)) {
             gone.clear();
         }

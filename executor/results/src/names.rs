@@ -90,3 +90,14 @@ pub(crate) fn numbers(path: &Path) -> Vec<u64> {
     let name = path.file_stem().unwrap_or_default().to_string_lossy();
     name.split(|c: char| !c.is_ascii_digit()).filter_map(|digits| digits.parse().ok()).collect()
 }
+
+/// True for a log whose rows may be the job's work, and not only its diary.
+pub(crate) fn is_table(path: &Path) -> bool {
+    path.extension()
+        .is_some_and(|found| ["csv", "jsonl", "ndjson", "tsv"].iter().any(|known| found == *known))
+}
+
+pub(crate) fn is_lock(path: &Path) -> bool {
+    let name = path.file_name().unwrap_or_default().to_string_lossy().to_ascii_lowercase();
+    name.split(['.', '_', '-']).any(|part| ["lock", "lockfile", "pid"].contains(&part))
+}

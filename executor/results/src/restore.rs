@@ -29,6 +29,8 @@ pub(crate) struct Order {
     /// True if the last fetch was from a run whose files this one must not find.
     pub(crate) follows_other_run: bool,
     pub(crate) keep: Keep,
+    #[serde(default)]
+    pub(crate) is_shared: bool,
 }
 
 /// When the files that the same run has left on the node are better than the state.
@@ -64,8 +66,11 @@ pub fn restore(
     }
     // Without a marker, the files are from a person or from a release that wrote none.
     let keeps = !is_foreign
-        && last
-            .is_none_or(|last| [Keep::Always, Keep::IfLeftBy(last.attempt)].contains(&order.keep));
+        && last.is_none_or(|last| {
+            [Keep::Always, Keep::IfLeftBy(last.attempt)].contains(&order.keep)
+                || (!order.is_shared && has_progress_elsewhere(data, &dir, &items))
+        });
+    let had_files = fs::read_dir(&dir)?.next().is_some();
     let displaced = own.join("displaced");
     if !keeps {
         displace_others(&dir, &items, &displaced)?;
@@ -81,7 +86,27 @@ pub fn restore(
     }
     staging.sync(&arrived)?;
     staging.install(&arrived, &dir, Some(&displaced))?;
-    write_private(&marker, &serde_json::to_vec(&order.run)?)
+    write_private(&marker, &serde_json::to_vec(&order.run)?)?;
+    wire::write(to, &(keeps && had_files))?;
+    to.flush()
+}
+
+/// True if the job has changed a few small files in `data` since the state `items`, such as a cursor. Those
+/// would not go back with its outputs in `dir`, and it would then skip the work in between.
+fn has_progress_elsewhere(data: &Path, dir: &Path, items: &[Item]) -> bool {
+    const CURSOR_MAX: u64 = 1 << 20;
+    let saved_at =
+        items.iter().filter(|item| !names::is_log(item.path())).filter_map(Item::modified).max();
+    let all = Scan::of(data).unwrap_or_default().found;
+    let (inside, outside): (Vec<_>, Vec<_>) = all
+        .iter()
+        .map(|found| &found.item)
+        .partition(|item| data.join(item.path()).starts_with(dir));
+    let is_newer = |item: &&Item| {
+        item.modified() > saved_at && item.path().extension().is_none_or(|end| end != "log")
+    };
+    inside.iter().any(is_newer)
+        && (1..CURSOR_MAX).contains(&wire::bytes(outside.into_iter().filter(is_newer)))
 }
 
 /// True if `path` can be added to `dir` without replacing anything.
@@ -105,15 +130,13 @@ fn set_aside(dir: &Path, earlier: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Moves what `dir` has beyond `items` to `displaced`, in place of what the last restore has moved there.
+/// Moves what `dir` has beyond `items` to `displaced`.
 fn displace_others(dir: &Path, items: &[Item], displaced: &Path) -> io::Result<()> {
     let kept: BTreeSet<&Path> =
         items.iter().flat_map(|item| item.path().ancestors()).collect_tree();
     let mut others = Scan::of(dir)?.found;
     others.retain(|found| !kept.contains(found.item.path()));
-    if !others.is_empty() {
-        if_found(fs::remove_dir_all(displaced)).map_err(at(displaced))?;
-    }
+
     for path in others.iter().map(|found| found.item.path()) {
         make_room(displaced, path, None).map_err(at(displaced))?;
         fs::rename(dir.join(path), displaced.join(path)).map_err(at(path))?;

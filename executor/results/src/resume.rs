@@ -81,7 +81,9 @@ pub fn put_back(
         from,
         to,
     )?;
-    Ok(fallback)
+    // The node of an older release says nothing.
+    let has_kept_its_files = !from.fill_buf()?.is_empty() && wire::read::<bool>(from)?;
+    Ok(if has_kept_its_files { None } else { fallback })
 }
 
 /// Rejects states until the newest of each rank is the one to send. A second call changes nothing.
@@ -166,7 +168,10 @@ impl Home {
         let fetched = by_path(&self.index.fetched);
         let mut items = Vec::new();
         for item in self.index.states.last_whole() {
-            if item.version().is_none() || (!has(&fetched, item) && self.versions().has(item)) {
+            // Going back loses no line of a log.
+            let has_grown = item.is_log && fetched.get(item.path()).is_some_and(|new| new.is_log);
+            let is_replaced = !has(&fetched, item) && !has_grown && self.versions().has(item);
+            if item.version().is_none() || is_replaced {
                 items.push(Item { is_log: false, ..item.clone() });
             } else if let Ok(found) = self.dir.join(item.path()).symlink_metadata()
                 && found.is_file()
@@ -188,6 +193,6 @@ impl Home {
         };
         let repeats = !self.run.resumes && self.index.code == self.run.code;
         let follows_other_run = !self.index.job.is_empty() && !self.is_ours() && !repeats;
-        Order { run: self.run.clone(), follows_other_run, keep }
+        Order { run: self.run.clone(), follows_other_run, keep, is_shared }
     }
 }

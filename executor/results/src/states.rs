@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     judge::series,
+    names::is_table,
     wire::{Item, by_path, bytes, has},
 };
 
@@ -25,6 +26,8 @@ pub(crate) struct State {
     pub(crate) is_rejected: bool,
     /// True while it is only the state that the job was given, with small changes such as new settings.
     is_unproven: bool,
+    /// True if the job that wrote it has left it alone for a whole fetch.
+    was_seen_again: bool,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -80,9 +83,20 @@ impl States {
     }
 
     pub(crate) fn add(&mut self, items: Vec<Item>, at: Timestamp, keep: usize) {
+        let before = by_path(self.last_whole());
+        let has_more_rows = items.iter().any(|new| {
+            is_table(new.path())
+                && before.get(new.path()).is_some_and(|old| new.size() > old.size())
+        });
+        if has_more_rows && self.is_on_trial {
+            self.is_on_trial = false;
+            self.whole.iter_mut().for_each(|state| state.is_unproven = false);
+        }
+        let is_on_trial = self.is_on_trial;
         if let Some(last) = self.newest_mut().filter(|last| last.continues_as(&items)) {
             last.items = items;
             last.until = at;
+            last.was_seen_again |= !is_on_trial;
             return;
         }
         let written = own_bytes(&items, self.last_whole());
@@ -138,9 +152,18 @@ impl States {
         }
         if let Some(unfinished) = self.unfinished.take() {
             self.whole.insert(0, unfinished);
-        } else if !self.reach_start {
+        } else if !self.may_be_first_save() {
             self.forgive();
         }
+    }
+
+    /// True if the only state may be part of the job's first save, so that a start without files loses nothing.
+    fn may_be_first_save(&self) -> bool {
+        let [only] = self.whole.as_slice() else { return false };
+        let has_open_file = only.items.iter().any(|item| item.is_data() && item.is_open);
+        self.reach_start
+            && only.items.iter().any(Item::is_data)
+            && (has_open_file || !only.was_seen_again)
     }
 
     pub(crate) fn forgive(&mut self) {

@@ -169,3 +169,30 @@ fn deleted_file_stays_in_the_state_for_a_time_and_holds_back_no_other() {
     }
     assert_eq!(ends.list("to/a-0"), "notes.json sample.png");
 }
+
+#[test]
+fn crashes_take_back_no_rows_no_work_with_a_cursor_and_no_lock() {
+    let restart = |ends: &Ends| {
+        ends.fetch(FAILED);
+        ends.restore_as(("a-0", &run("one")), &[], "a-0")
+    };
+    let ends = Ends::new();
+    ends.save("a-0", "config run.lock");
+    ends.fetch(RUNNING);
+    fs::remove_file(ends.path("a-0/out/run.lock")).unwrap();
+    for rows in 1..5 {
+        ends.write("a-0/out/rows.csv", &"1\n".repeat(rows));
+        assert_eq!(restart(&ends), "config rows.csv");
+        assert_eq!(ends.read("a-0/out/rows.csv").lines().count(), rows);
+    }
+
+    let ends = Ends::new();
+    ends.save("a-0", "part-1");
+    File::open(ends.path("a-0/out/part-1")).unwrap().set_modified(std::time::UNIX_EPOCH).unwrap();
+    ends.fetch(RUNNING);
+    ends.save("a-0", "part-2");
+    ends.write("a-0/cursor", "2");
+    for _ in 0..4 {
+        assert_eq!(restart(&ends), "part-1 part-2");
+    }
+}

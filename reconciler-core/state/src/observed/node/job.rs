@@ -341,7 +341,7 @@ impl fmt::Display for Fallback {
         let what =
             if self.fetched_at.is_some() { "resumes from an earlier state" } else { "starts over" };
         let why = if self.is_rejected {
-            "the newest state failed to load, or lacks a rank"
+            "the job failed soon after it got the newest state, or that lacks a rank"
         } else {
             "its last save looks unfinished"
         };
