@@ -28,6 +28,12 @@ impl Controller {
         let group = declared.ok_or_else(|| self.state().unknown("group", of.as_str()))?;
         self.providers.backends().check(&self.cluster)?;
         self.refuse_one_off(group)?;
+        if !self.shape().trials(of).is_empty() {
+            let message =
+                format!("`{of}` has a matrix, and a new node would be none of its trials");
+            return Err(refuse(RefusalKind::Invalid, message)
+                .with_hint(format!("levelhead exec {of}-0 -- COMMAND")));
+        }
         crate::plan::edit::refuse_unbuilt(group)?;
         let name = self.free_name(of)?;
         let next = self.shape().with_one_off(&name, group);

@@ -68,7 +68,10 @@ impl Forecast {
 
     #[doc(hidden)]
     #[must_use]
-    pub fn finish(self, before: &ClusterState, after: &ClusterState) -> Self {
+    pub fn finish(mut self, before: &ClusterState, after: &ClusterState) -> Self {
+        if starts_stopped_machine(before, after) {
+            self.peak = self.peak.max(Rate::committed(before));
+        }
         let rate = Rate::of(after);
         let committed = Rate::committed(after);
         let (before, after) = (Rate::of(before).total(), rate.total());
@@ -115,4 +118,13 @@ impl Forecast {
         }
         Ok(())
     }
+}
+
+fn starts_stopped_machine(before: &ClusterState, after: &ClusterState) -> bool {
+    let mut records = before.groups().flat_map(|(_, group)| group.records());
+    !before.prices().providers.is_empty()
+        && records.any(|old| {
+            old.is_machine_stopped()
+                && after.record(&old.slot).is_some_and(|new| new.next_session > old.next_session)
+        })
 }
