@@ -167,8 +167,8 @@ impl Site {
         self.judge(group);
     }
 
-    /// Lets the visitors of a web server judge the application behind it. That server keeps the old address
-    /// until the update ends, so the update does not wait for them.
+    /// Lets the visitors of a web server judge an application behind it that has no probe. That server keeps
+    /// the old address until the update ends, so the update does not wait for them.
     pub(super) fn judge_behind(&self, group: &mut Table) {
         self.judge(group);
         group.set("policy.update.observation", self.has_domains().then(|| Value::text("0s")));

@@ -99,15 +99,12 @@ pub(super) fn write(
         container::boot(variables, service.node, &mut table)?;
         container::logging(variables, service.node, &mut table)?;
         dependencies.write_policy(variables, service, &mut table)?;
+        let is_behind = front.is_some_and(|front| front.applications.contains(&service.node.key));
         match site {
-            Some(site) if is_front => site.guard(&mut table),
+            Some(site) if is_front || (is_behind && http.is_some()) => site.guard(&mut table),
+            Some(site) if is_behind => site.judge_behind(&mut table),
             Some(site) if http.is_some() => site.probe(&mut table),
             Some(_) | None => {}
-        }
-        if let (Some(site), Some(front)) = (site, front)
-            && front.applications.contains(&service.node.key)
-        {
-            site.judge_behind(&mut table);
         }
         groups.push(table);
         groups.extend(services);

@@ -419,7 +419,7 @@ volumes: {rows: {}}";
         &["http = 7000", "${MAIL_PASSWORD:-}", "worker uses the server's own network"],
     );
     for (part, count) in
-        [("restart.when =", 1), ("startup.http", 2), ("max_errors", 1), ("\nname =", 0)]
+        [("restart.when =", 1), ("startup.http", 2), ("max_errors", 2), ("\nname =", 0)]
     {
         assert_eq!(text.matches(part).count(), count, "`{part}` in:\n{text}");
     }
