@@ -45,6 +45,8 @@ pub struct Attempt {
     id: Uuid,
     command: String,
     variables: BTreeMap<String, String>,
+    /// The value of `{index}`.
+    index: u32,
     /// Those of its trial in a `matrix`.
     values: BTreeMap<String, String>,
     commit: Option<String>,
@@ -91,10 +93,9 @@ impl Attempt {
     ) -> Self {
         let spec = &record.spec;
         let values = record.job().map(|job| job.terms.values.clone()).unwrap_or_default();
-        let filled = |text: &str| {
-            with_matrix(&text.replace("{index}", &record.slot.index.to_string()), &values)
+        let clean = |text: &String| {
+            Redacted::new(&secrets.cleaned(&with_matrix(text, &values))).to_string()
         };
-        let clean = |text: &String| Redacted::new(&secrets.cleaned(&filled(text))).to_string();
         let mut variables = BTreeMap::new();
         for (name, value) in &spec.boot.env {
             variables.insert(
@@ -116,6 +117,7 @@ impl Attempt {
         let time = began.map(|began| now.since(began));
         Self {
             id: record.attempt.uuid,
+            index: record.slot.index,
             // A secret is recognised by the word before it.
             command: clean(&spec.boot.command.join(" ")),
             variables,
