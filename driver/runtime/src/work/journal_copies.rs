@@ -28,9 +28,9 @@ use executor_util::{
 use reconciler_core::{
     desired::{ClusterShape, GroupKind},
     durable::Durable,
-    effect::{CommandKind, Intent},
+    effect::{Action, CommandKind, Intent},
     id::Generation,
-    observed::{conditions::ConditionFact, gateways::Machine},
+    observed::{NodeRecord, conditions::ConditionFact, gateways::Machine},
     redact::Redacted,
     time::{Millis, Timestamp},
     tree::CollectTree as _,
@@ -125,8 +125,7 @@ pub(crate) fn register(runner: &mut Runner<Context>, cx: &mut Context) {
 pub(crate) fn dispatch(cx: &mut Context, intent: Durable<Intent>) {
     let record = || cx.controller.cluster().record(&intent.get().slot);
     if cx.work.copies.is_enabled
-        && intent.get().action.kind() == CommandKind::StartBootstrap
-        && record().is_some_and(|node| node.policy.kind == GroupKind::Job)
+        && record().is_some_and(|node| needs_copy(node, &intent.get().action))
         && !reachable_hosts(cx).is_empty()
     {
         let job = WaitingJob { start: intent, commit: cx.journal.settled(), since: Instant::now() };
@@ -134,6 +133,13 @@ pub(crate) fn dispatch(cx: &mut Context, intent: Durable<Intent>) {
     } else {
         cx.dispatcher.dispatch(intent);
     }
+}
+
+/// A recovered driver reads a job's result from its lease, so that stays until a copy has the result.
+fn needs_copy(node: &NodeRecord, action: &Action) -> bool {
+    let removes_result = action.kind() == CommandKind::DestroyLease && node.is_completed();
+    node.policy.kind == GroupKind::Job
+        && (action.kind() == CommandKind::StartBootstrap || removes_result)
 }
 
 pub(crate) fn start_copied_jobs(cx: &mut Context) {
