@@ -131,7 +131,7 @@ impl<'a> Judge<'a> {
         !(self.is_overdue(item) || (keeps_changing && item.size() >= before.size()))
     }
 
-    /// The file that a workload wrote last before it ended, if that looks cut off.
+    /// The file that a workload wrote last, if that looks cut off.
     fn cut_off(&self) -> Option<&'a Item> {
         let last = self
             .changed()
@@ -142,6 +142,15 @@ impl<'a> Judge<'a> {
         }
         let newest = &last.item;
         let before = self.predecessor(newest)?;
+        // The workload may have ended during this fetch. One that still runs at the next has meant that size.
+        let was_closed = self.skipped.get(newest.path()).is_some_and(|one| !one.item.is_open);
+        let has_waited =
+            was_closed || self.index.doubt.is_some_and(|doubt| doubt.is_overdue(self.now));
+        if self.moment == Moment::Running
+            && (has_waited || newest.is_open || before.size() < TRIVIAL)
+        {
+            return None;
+        }
         let largest =
             self.seen.iter().filter(|one| one.item.is_data()).map(|one| one.item.size()).max()?;
         (is_much_smaller(newest.size(), before.size()) && before.size() >= largest / 4)
@@ -161,9 +170,7 @@ impl<'a> Judge<'a> {
                 files.push(item);
             }
         }
-        if self.moment != Moment::Running {
-            files.extend(self.cut_off());
-        }
+        files.extend(self.cut_off());
         let mut paths = self.unfinished_checkpoints();
         for file in files {
             paths.insert(file.path().to_owned());

@@ -196,3 +196,16 @@ fn crashes_take_back_no_rows_no_work_with_a_cursor_and_no_lock() {
         assert_eq!(restart(&ends), "part-1 part-2");
     }
 }
+
+#[test]
+fn smaller_save_is_whole_only_if_the_job_still_runs_at_the_next_fetch() {
+    for (next, size) in [(INTERRUPTED, 9_000), (RUNNING, 4_000)] {
+        let ends = Ends::new();
+        for size in [9_000, 4_000] {
+            ends.write("a-0/out/model", &"x".repeat(size));
+            ends.fetch(RUNNING);
+        }
+        ends.fetch(next);
+        assert_eq!(ends.read("to/a-0/model").len(), size);
+    }
+}
