@@ -137,7 +137,7 @@ pub(crate) fn dispatch(cx: &mut Context, intent: Durable<Intent>) {
 
 /// A recovered driver reads a job's result from its lease, so that stays until a copy has the result.
 fn needs_copy(node: &NodeRecord, action: &Action) -> bool {
-    let removes_result = action.kind() == CommandKind::DestroyLease && node.is_completed();
+    let removes_result = action.kind() == CommandKind::DestroyLease && node.stage.is_completed();
     node.policy.kind == GroupKind::Job
         && (action.kind() == CommandKind::StartBootstrap || removes_result)
 }

@@ -125,7 +125,7 @@ impl Transfer {
         // Ranks with separate files could not go back together.
         let may_fall_back = record.shares_outputs() || !record.spec.is_together();
         let moment = match chore {
-            Chore::Fetch(Some(_)) if record.is_completed() => Moment::Completed,
+            Chore::Fetch(Some(_)) if record.stage.is_completed() => Moment::Completed,
             Chore::Fetch(Some(_)) if record.has_failed_early() && may_fall_back => {
                 Moment::FailedEarly
             }
