@@ -32,7 +32,7 @@ fn each_trial_of_a_matrix_runs_once_in_a_clean_folder_with_its_inputs() {
     fs::write(world.dir().join("app/large"), vec![0; 2 << 20]).unwrap();
     fs::write(world.dir().join("app/.gitignore"), "large\ndata\n").unwrap();
     let write = |more: &str| {
-        vast.write(&world, "", &format!("{keys}at_once = 1\ninputs = 'app/data'\n{more}"))
+        vast.write(&world, "", &format!("{keys}at_once = 1\ninputs = 'app/data'\n{more}"));
     };
     write("matrix.LR = [1e-3, '{slot}']");
     shows(&world, 0, "up --yes", "leaves out the ignored large (2 MiB or more);");

@@ -287,7 +287,7 @@ fn the_manual_brings_a_site_back_from_s3_and_an_export() {
 
 #[test]
 fn down_names_a_forgotten_host_and_stops_its_nodes_once_it_is_back() {
-    let Some(mut rig) = Rig::start(2) else { return };
+    let Some(rig) = Rig::start(2) else { return };
     let ada = Checkout::new(&rig, "ada");
     ada.declare(
         &rig,
