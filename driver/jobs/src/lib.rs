@@ -1,4 +1,4 @@
-//! Internal: what people are told about jobs. `plan` has the notes of a plan, and `results` writes those
+//! Internal: reports about jobs. `plan` has the notes of a plan, and `results` writes those
 //! beside the results.
 //!
 //! May depend on: `driver-protocol`, `executor-plugin`, `executor-secret`, `executor-util`,

@@ -199,7 +199,8 @@ pub(crate) fn has_real_parents(dir: &Path, path: &Path) -> bool {
 
 /// Lists the folders of `slot` in the ignore file of `to`, and that file itself if it is new.
 fn ignore(to: &Path, slot: &str) -> io::Result<()> {
-    let (path, folder) = (to.join(IGNORE), format!("/{slot}/"));
+    let path = to.join(IGNORE);
+    let folder = format!("/{slot}/");
     let known = if_found(fs::read_to_string(&path))?;
     if known.as_ref().is_some_and(|known| known.lines().any(|line| line == folder)) {
         return Ok(());

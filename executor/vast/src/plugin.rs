@@ -58,7 +58,7 @@ impl Machines {
         let is_attached = self.login.renew(&self.api, instance.id).await;
         (
             self.lease_of(instance),
-            instance.endpoint().filter(|_| is_attached),
+            if is_attached { instance.endpoint() } else { None },
             WorkloadState::Unknown,
         )
     }
