@@ -14,11 +14,12 @@
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
 //! `driver-protocol`, `driver-relocation`, `driver-runtime`, `executor-gateway`, `executor-os`,
-//! `executor-plugin`, `executor-proxy`, `executor-remote`, `executor-secret`, `executor-source`,
+//! `executor-plugin`, `executor-proxy`, `executor-remote`, `executor-results`, `executor-secret`, `executor-source`,
 //! `executor-util`, `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod checkout;
+mod inputs;
 mod code;
 mod error;
 pub mod failure;

@@ -24,6 +24,12 @@ use crate::{
 /// The most links to other folders on the way to one file. It ends a loop.
 const LINKS_MAX: u32 = 8;
 
+/// The folder of all copies.
+pub const INPUTS: &str = ".inputs";
+
+/// Exists once a copy has arrived whole.
+const COMPLETE: &str = "complete";
+
 /// Adds the items of `dir` under the name `name`. The machine lacks the targets of links, so they are followed.
 fn list(dir: &Path, name: &Path, links: u32, items: &mut Vec<Item>) -> io::Result<()> {
     if links > LINKS_MAX {
@@ -71,7 +77,7 @@ pub fn receive_input(
     from: &mut dyn BufRead,
     to: &mut dyn Write,
 ) -> io::Result<PathBuf> {
-    let own = cache.join(".inputs").join(&blake3::hash(id.as_bytes()).to_string()[..16]);
+    let own = place_of(cache, id);
     let dir = own.join("files");
     fs::create_dir_all(&dir).map_err(at(&dir))?;
     let lock = lock_file::open(&own.join("lock"))?;
@@ -81,6 +87,12 @@ pub fn receive_input(
     let earlier: Vec<Item> =
         serde_json::from_slice(&if_found(fs::read(&list))?.unwrap_or_default()).unwrap_or_default();
     let listed = by_path(&items);
+    let wanted: BTreeMap<_, _> =
+        items.iter().enumerate().filter(|(_, item)| !is_in(&dir, item)).collect_tree();
+    let staging = Staging(own.join("partial"));
+    let arrived = staging.download(&wanted, &dir, from, to)?;
+    staging.sync(&arrived)?;
+// Until here, an interruption leaves the earlier copy whole.
     for old in earlier
         .iter()
         .filter(|old| old.kind != Kind::EmptyFolder && !listed.contains_key(old.path()))
@@ -89,14 +101,24 @@ pub fn receive_input(
         remove_empty_parents(&dir, old.path());
     }
     write_private(&list, &serde_json::to_vec(&items)?)?;
-    let wanted: BTreeMap<_, _> =
-        items.iter().enumerate().filter(|(_, item)| !is_in(&dir, item)).collect_tree();
-    let staging = Staging(own.join("partial"));
-    let arrived = staging.download(&wanted, &dir, from, to)?;
-    staging.sync(&arrived)?;
+
     staging.install(&arrived, &dir, None)?;
     if arrived.len() < wanted.len() {
         return Err(io::Error::other(format!("the input {id} changed while it was being sent")));
     }
-    Ok(dir.join(items.first().ok_or(io::ErrorKind::InvalidData)?.path()))
+    fs::write(own.join(COMPLETE), "")?;
+Ok(dir.join(items.first().ok_or(io::ErrorKind::InvalidData)?.path()))
+}
+
+fn place_of(cache: &Path, id: &str) -> PathBuf {
+    cache.join(INPUTS).join(&blake3::hash(id.as_bytes()).to_string()[..16])
+}
+
+/// The input that the file in `base` names as `from`. On a driver's server, that is the checkout's copy.
+pub fn input_path(base: &Path, from: &str) -> PathBuf {
+    let own = place_of(base, from);
+    match Path::new(from).file_name() {
+        Some(name) if own.join(COMPLETE).exists() => own.join("files").join(name),
+        Some(_) | None => crate::folder(base, from),
+    }
 }

@@ -40,7 +40,7 @@ mod wire;
 
 pub use fetch::{FetchOptions, Received};
 pub use home::{Home, Run, folder};
-pub use inputs::{receive_input, send_input};
+pub use inputs::{INPUTS, input_path, receive_input, send_input};
 pub use judge::Moment;
 pub use relay::{pass_on, take_over};
 pub use restore::restore;

@@ -146,7 +146,7 @@ impl Transfer {
         let mut inputs =
             if chore == Chore::Prepare { record.job()?.terms.inputs.clone() } else { Vec::new() };
         for input in &mut inputs {
-            let path = folder(&options.base_dir, &input.from);
+            let path = executor_results::input_path(&options.base_dir, &input.from);
             input.from = std::path::absolute(&path).unwrap_or(path).display().to_string();
         }
         Some(Self {

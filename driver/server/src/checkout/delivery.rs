@@ -17,6 +17,7 @@ use reconciler_core::{
 };
 
 use super::{behind, pem, server::Server, variables};
+use crate::inputs;
 use crate::{
     code,
     error::{InputError, Outcome, cannot},
@@ -169,7 +170,8 @@ fn send_release(
     if deploys && !ids.is_empty() {
         send_code(front_end, server, &store, &ids)?;
     }
-    let needs_image = |spec: &&NodeSpec| match context.loaded().providers.get(&spec.provider) {
+    if deploys { send_inputs(front_end, server, &context.base_dir(), &shape)?; }
+let needs_image = |spec: &&NodeSpec| match context.loaded().providers.get(&spec.provider) {
         // With the option `host`, the image was built on the engine that runs it.
         Some(provider) if provider.kind == "docker" => !provider.options.contains_key("host"),
         Some(_) | None => deploys,
@@ -222,6 +224,20 @@ pub(super) fn send_image(
         }
         outcome => outcome,
     }
+}
+
+
+pub(super) fn send_inputs(front_end: &dyn FrontEnd, server: &mut Server, base: &Path, shape: &ClusterShape) -> Outcome {
+    for name in inputs::declared(shape) {
+        if let Some(path) = inputs::in_checkout(base, name) {
+            let report = front_end.progress("an input");
+            server.call(&Request::PutInput(name.to_owned()), |call| inputs::send(call, path, report))?;
+        } else {
+            server.tell(&Request::RequireInput(name.to_owned()))?;
+            front_end.note(&format!("note: the input `{name}` is the one that {} has", server.target));
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -36,7 +36,9 @@ impl Checkout {
             Some(live) => gather(context, server, live, &mut visit)?,
             None => BTreeSet::new(),
         };
-        server.tell(&Request::Prepare(Box::new(visit)))?;
+        if let Some(live) = server.greeting.live.clone() && let Err(failure) = delivery::send_inputs(&*self.front_end, server, &context.base_dir(), &live) {
+ self.front_end.note(&format!("warning: {}", failure.message)); }
+server.tell(&Request::Prepare(Box::new(visit)))?;
         fleet.authorise(server, &hosts::targets(fleet.providers), true)?;
         server.tell(&Request::Resume { is_whole: lacking.is_empty() })?;
         if !lacking.is_empty() {

@@ -29,6 +29,7 @@ use super::{
     secrets, variables,
     visit::{self, VISIT},
 };
+use crate::inputs;
 use crate::{
     code,
     error::{MoveError, Outcome, ServerError, cannot},
@@ -171,7 +172,9 @@ impl Server<'_> {
             Request::PutImage(image) => {
                 images::receive(call, &image).and_then(|()| images::hold(&self.dir, &image))
             }
-            Request::PutNamed(files) => self.receive_named(&files, call),
+            Request::PutInput(name) => inputs::receive(call, self.home.project(), name),
+Request::RequireInput(name) => inputs::require(&self.home.project(), &name),
+Request::PutNamed(files) => self.receive_named(&files, call),
             Request::PutArgument(path) => call.receive_file(&self.new_argument(&path)?, PRIVATE),
             Request::ExpectArgument(path) => self.new_argument(&path).map(drop),
             Request::GetArgument(path) => self.send_argument(&path, call),

@@ -22,3 +22,16 @@ fn each_run_of_a_job_finds_no_old_outputs_and_is_fetched_to_its_own_folder() {
     assert_eq!(ada.expect(0, "cat results/train-0.1/rates results/train-0/rates").out, "1\n2\n");
     ada.expect(0, "grep -q 'echo 2' results/train-0/.levelhead/run.json");
 }
+
+#[test]
+fn inputs_pass_through_the_server_and_stay_for_a_checkout_without_them() {
+    let Some(rig) = Rig::start(1) else { return };
+    let ada = Checkout::new(&rig, "ada");
+    let job = "[group.train]\nprovider = 'own'\nkind = 'job'\noutputs = 'out'\ninputs = 'data'\nboot.source = 'app'\n\
+               boot.command = ['sh', '-c', 'cat version data/set >{data}/out/model']\n";
+    ada.declare(&rig, Some(1), job);
+    assert_has(&ada.expect(65, "levelhead up --yes").err, &["lacks the input `data`"]);
+    ada.expect(0, "mkdir data; seq 500000 >data/set; levelhead up --yes");
+    ada.expect(0, "mv data/set set; echo next >app/version; levelhead up --yes && levelhead fetch");
+    ada.expect(0, "cat app/version set | cmp - results/train-0/model");
+}
