@@ -28,6 +28,7 @@ fn invalid_keys_are_refused() {
         ("outputs = 'out/model.pt'", "looks like a file"),
         ("outputs = { from = 'out', shared = true }", "needs `together`"),
         ("at_once = 0", "too small"),
+("matrix.LR = []", "has no value"), ("matrix.LR = [1, 1]", "listed twice"), ("matrix.LR = [1]\ncount = 2", "cannot be combined"), ("inputs = ['data']", "needs a job with `boot.source`"),
         ("at_once = 2\ncount = 1025", "at most 1024"),
         ("at_once = 2\ntogether = true", "cannot be combined"),
         ("together = 'yes'", "true or false"),

@@ -343,7 +343,7 @@ fn train(plot: &mut Plot) {
 }
 
 /// Trials pass a machine on, one of them cannot be fetched from, and one is stopped. Then two lose their
-/// slots for a while, and their code changes.
+/// slots for a while, and their code changes to one that crashes.
 fn trials(plot: &mut Plot) {
     train(plot);
     plot.setup.at_once = Some(1);
@@ -355,6 +355,7 @@ fn trials(plot: &mut Plot) {
     plot.wait(10..20).input(Input::Scale(TRAIN.to_owned(), 1));
     plot.wait(20..30).input(Input::Scale(TRAIN.to_owned(), 3));
     plot.wait(40..60).deploy(&[TRAIN], 1);
+for _ in 0..40 { plot.wait(5..10).exit("train-0", 1); plot.exit("train-1", 1); }
 }
 
 /// The GPUs of ranks that start together fall idle, and later their `ttl` ends without a driver.

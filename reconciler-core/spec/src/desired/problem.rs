@@ -27,13 +27,15 @@ pub enum ProblemKind {
     ServiceCrashing,
     EtcdMemberDown,
     TunnelDown,
-    /// A kind of a later version.
+MachineIdle,
+ResourceIncomplete,
+/// A kind of a later version.
     #[serde(other)]
     Other,
 }
 
 impl ProblemKind {
-    pub const ALL: [Self; 16] = [
+    pub const ALL: [Self; 18] = [
         Self::HostUnreachable,
         Self::ServiceDown,
         Self::GatewayDown,
@@ -49,8 +51,7 @@ impl ProblemKind {
         Self::HostReturned,
         Self::ServiceCrashing,
         Self::EtcdMemberDown,
-        Self::TunnelDown,
-    ];
+        Self::TunnelDown, Self::MachineIdle, Self::ResourceIncomplete, ];
 
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -69,7 +70,7 @@ impl ProblemKind {
             Self::HostReturned => "host-returned",
             Self::ServiceCrashing => "service-crashing",
             Self::EtcdMemberDown => "etcd-member-down",
-            Self::TunnelDown => "tunnel-down",
+            Self::TunnelDown => "tunnel-down", Self::MachineIdle => "machine-idle", Self::ResourceIncomplete => "resource-incomplete",
             Self::Other => "other",
         }
     }
@@ -92,7 +93,7 @@ impl ProblemKind {
             Self::HostReturned => "is back",
             Self::ServiceCrashing => "keeps crashing",
             Self::EtcdMemberDown => "does not answer",
-            Self::TunnelDown => "has a broken tunnel or relay",
+            Self::TunnelDown => "has a broken tunnel or relay", Self::MachineIdle => "pays for an idle machine", Self::ResourceIncomplete => "is incomplete",
             Self::Other => "has a problem",
         }
     }

@@ -58,15 +58,14 @@ pub(crate) fn fail_create(node: &mut NodeUpdate<'_>, failure: FailureFacts, rema
     node.enter(NodeStage::Failed { failure, remains });
 }
 
-/// True for a job that has found no machine to rent. Ranks are held instead, so that their peers stop billing.
+/// True for a job that has found no machine to rent. A rank whose peers have one is held instead, so that they stop billing.
 fn waits_for_offer(node: &NodeUpdate<'_>, failure: &FailureFacts, remains: &Remains) -> bool {
     let record = &*node.record;
     failure.class == FailureClass::Capacity
         && matches!(remains, Remains::Nothing)
         && node.providers.get(&record.spec.provider) == Some(&false)
         && record.policy.kind == GroupKind::Job
-        && !record.spec.is_together()
-        && record.hold.is_none()
+        && !node.has_rented_peer && record.hold.is_none()
 }
 
 /// Ends the attempt of a service that exited cleanly. It is replaced, and no failure is counted.

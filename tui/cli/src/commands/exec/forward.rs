@@ -183,3 +183,17 @@ fn forward(node: &str, port: u16, options: &[OsString], is_json: bool) -> io::Re
     let code = child.wait()?.code().and_then(|code| u8::try_from(code).ok());
     ended.map(|()| code.unwrap_or(Exit::Unavailable as u8))
 }
+
+#[cfg(test)]
+mod tests {
+use super::*;
+
+#[test]
+fn the_port_of_a_node_on_the_same_network_is_left_to_its_program() {
+  let bind = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+  let held = bind();
+  let port = bind().local_addr().unwrap().port();
+  let listener = listen(port, held.local_addr().unwrap().port().into()).unwrap();
+  assert_ne!(listener.local_addr().unwrap().port(), port);
+}
+}
