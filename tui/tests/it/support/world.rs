@@ -196,10 +196,26 @@ impl World {
     pub(crate) fn run(&self, words: &[&str]) -> Done {
         let name = format!("run-{:?}", thread::current().id());
         let mut child = self.spawn(&name, words);
-        let status = ended_in_time(&mut child);
         let read = |end: &str| {
             fs::read_to_string(self.dir.path().join(format!("{name}.{end}"))).unwrap_or_default()
         };
+        // On a loaded machine, a deploy with a rollback takes minutes. One that hangs prints nothing new.
+        let deadline = Instant::now() + 2 * TIMEOUT;
+        let mut printed = 0;
+        let mut printed_at = Instant::now();
+        while child.try_wait().unwrap().is_none()
+            && Instant::now() < deadline
+            && printed_at.elapsed() < TIMEOUT / 3
+        {
+            let length = fs::metadata(self.dir.path().join(format!("{name}.err")))
+                .map_or(0, |file| file.len());
+            if length != printed {
+                printed = length;
+                printed_at = Instant::now();
+            }
+            thread::sleep(POLL_INTERVAL);
+        }
+        let status = ended_in_time(&mut child);
         let Some(status) = status else {
             panic!("{words:?} did not exit:\n{}{}", read("out"), read("err"));
         };
