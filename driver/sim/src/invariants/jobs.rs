@@ -7,7 +7,7 @@ use reconciler_core::{
     effect::CommandKind,
     id::{Generation, LogicalNodeId, RevisionDigest, Uuid},
     job::Chore,
-    observed::NodeRecord,
+    observed::{NodeRecord, NodeStage},
 };
 
 use super::{
@@ -64,7 +64,13 @@ impl Training {
     }
 }
 
-pub(super) const INVARIANTS: [Invariant; 5] = [ invariant("sweeps-hold", "jobs", "no trial rents a machine once two others have failed alike for good, and none has succeeded", sweeps_hold),
+pub(super) const INVARIANTS: [Invariant; 5] = [
+    invariant(
+        "sweeps-hold",
+        "jobs",
+        "no trial rents a machine once two others have failed alike for good, and none has succeeded",
+        sweeps_hold,
+    ),
     invariant(
         "finished-work-stays",
         "jobs",
@@ -255,16 +261,31 @@ fn finished_work_stays(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 
 fn sweeps_hold(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Written(_) = event else { return Ok(()) };
-    let of_job = || sim.disk.records().filter(|record| record.slot.group.as_str() == TRAIN && !record.spec.is_together());
-    for trial in of_job().filter(|trial| trial.spec.provider.as_str() == RENTED && trial.own_failures() == 0) {
-        let peers = || of_job().filter(|peer| peer.revision == trial.revision && peer.round == trial.round);
-        let crashes: Vec<_> = peers().filter(|peer| peer.is_stuck()).filter_map(|peer| peer.job()?.crash.as_ref()).collect();
+    let of_job = || {
+        sim.disk
+            .records()
+            .filter(|record| record.slot.group.as_str() == TRAIN && !record.spec.is_together())
+    };
+    for trial in
+        of_job().filter(|trial| trial.spec.provider.as_str() == RENTED && trial.own_failures() == 0)
+    {
+        let peers =
+            || of_job().filter(|peer| peer.revision == trial.revision && peer.round == trial.round);
+        let crashes: Vec<_> = peers()
+            .filter(|peer| peer.is_stuck())
+            .filter_map(|peer| peer.job()?.crash.as_ref())
+            .collect();
         let [first, second] = crashes[..] else { continue };
-        if first.signature != second.signature || peers().any(|peer| peer.stage.is_completed()) { continue; }
+        if first.signature != second.signature || peers().any(|peer| peer.stage.is_completed()) {
+            continue;
+        }
         sim.coverage.count();
         let was_held = trial.job().is_some_and(|job| job.held_with_sweep.is_some());
-        let rents = matches!(trial.stage, NodeStage::LeaseRequested) && trial.since > first.at.max(second.at);
-        unless(rents && !was_held, || format!("{} rents a machine for a sweep that fails", trial.slot))?;
+        let rents = matches!(trial.stage, NodeStage::LeaseRequested)
+            && trial.since > first.at.max(second.at);
+        unless(rents && !was_held, || {
+            format!("{} rents a machine for a sweep that fails", trial.slot)
+        })?;
     }
     Ok(())
 }

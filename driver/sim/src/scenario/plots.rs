@@ -355,7 +355,10 @@ fn trials(plot: &mut Plot) {
     plot.wait(10..20).input(Input::Scale(TRAIN.to_owned(), 1));
     plot.wait(20..30).input(Input::Scale(TRAIN.to_owned(), 3));
     plot.wait(40..60).deploy(&[TRAIN], 1);
-for _ in 0..40 { plot.wait(5..10).exit("train-0", 1); plot.exit("train-1", 1); }
+    for _ in 0..40 {
+        plot.wait(5..10).exit("train-0", 1);
+        plot.exit("train-1", 1);
+    }
 }
 
 /// The GPUs of ranks that start together fall idle, and later their `ttl` ends without a driver.
