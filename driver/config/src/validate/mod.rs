@@ -3,6 +3,7 @@
 pub mod claims;
 pub(crate) mod credential;
 pub(crate) mod host_mounts;
+pub(crate) mod ignored_keys;
 pub(crate) mod placeholder;
 pub(crate) mod probe_times;
 pub(crate) mod provider_errors;

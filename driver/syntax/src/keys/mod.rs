@@ -8,6 +8,7 @@ mod providers;
 mod reach;
 mod resources;
 mod run;
+pub mod support;
 mod table;
 
 pub use advice::{advice, is_known};

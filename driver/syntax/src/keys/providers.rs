@@ -242,6 +242,10 @@ tables! {
         volume_sizes: Map(&Text),
         /// An image with `sh`, `find` and `tar`, for copying volumes. Default: `busybox:1.37`.
         copy_image: Text,
+        /// The image of the driver's Pod, which needs `sh`. Default: `copy_image`.
+        driver_image: Text,
+        /// The size of the driver's claim. Default: `volume_size`.
+        driver_size: Text,
         /// How long a Pod may be unschedulable. Default: 2m.
         schedule_timeout: Duration,
         /// When to give up on the Pods of a silent node. Default: never.
@@ -261,6 +265,8 @@ tables! {
         requests: Map(&Text),
         /// The resource for `shape.gpus`. Default: `nvidia.com/gpu`.
         gpu_resource: Text,
+        /// The most nodes that a drain may make unavailable.
+        disruption_budget: super::table::POSITIVE,
         /// The Pod's service account. Without it, the Pod gets no API token.
         service_account: Text,
         /// When the image is pulled. Default: `missing`.

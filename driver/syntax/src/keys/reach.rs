@@ -1,4 +1,4 @@
-//! Fails for a new key until its effect on a read-only plan, on redaction and on a rollback has been decided.
+//! Fails for a new key until its effect on a read-only plan, on each provider, on redaction and on a rollback has been decided.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -96,4 +96,27 @@ fn every_command_is_known_to_redaction() {
         "add a new command to `written.rs` of executor-secret and to the end-to-end test of \
          that name, and then to this list"
     );
+}
+
+#[test]
+fn every_provider_declares_every_key() {
+    use super::{
+        GROUP, INGRESS, NETWORK, SERVICE, VOLUME,
+        support::{PROVIDERS, RULES},
+    };
+    assert_eq!(KINDS.iter().map(|(kind, _)| *kind).collect::<BTreeSet<_>>(), PROVIDERS.into());
+    let mut keys = Keys::default();
+    for table in [&GROUP, &SERVICE, &VOLUME, &NETWORK, &INGRESS] {
+        keys.add_table(table);
+    }
+    for rule in RULES.iter() {
+        assert_eq!(rule.levels.len(), PROVIDERS.len(), "{:?}", rule.keys);
+        for (table, key) in rule.keys.iter().filter(|(table, _)| *table != "VERB") {
+            assert!(
+                keys.all.remove(&format!("{table}.{key}")),
+                "{table}.{key} is unknown, or listed twice"
+            );
+        }
+    }
+    assert!(keys.all.is_empty(), "declare these in support.txt: {:?}", keys.all);
 }

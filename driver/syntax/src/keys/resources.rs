@@ -48,6 +48,8 @@ tables! {
     SERVICE_INGRESS("`ingress` of a service", "[service.NAME.ingress]") {
         /// The name of the ingress class. Default: that of the cluster.
         class: Text,
+        /// `false` closes the gateway that served the domains before they moved to the cluster.
+        gateway: Flag,
         /// Annotations, such as the issuer of its certificate.
         annotations: Map(&Text),
     }

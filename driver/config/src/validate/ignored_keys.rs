@@ -1,0 +1,132 @@
+//! Warns of the keys that a provider accepts and does not carry out.
+
+use driver_syntax::keys::{
+    self, TableSchema, Type,
+    support::{Level, Rule},
+};
+use reconciler_core::{
+    desired::{ClusterShape, MountSource, RunNodeGroupSpec},
+    id::GroupId,
+};
+use toml::de::DeValue;
+
+use crate::{
+    diagnostics::diagnostic::{Diagnostic, Report},
+    parse::reader::Section,
+    sections::provider::Providers,
+};
+
+/// Call it for a file without errors, which would repeat the refusals.
+pub(crate) fn check(
+    root: &Section<'_>,
+    shape: &ClusterShape,
+    providers: &Providers,
+    out: &mut Report,
+) {
+    let provider_kind = |name: &_| providers.valid.get(name).map(|decl| decl.kind.as_str());
+    let kinds_of = |name: &GroupId| -> Vec<&str> {
+        let listed =
+            shape.group(name).map(|group| shape.placement().providers_of(name, &group.spec));
+        listed.into_iter().flatten().filter_map(provider_kind).collect()
+    };
+    let table = |kind: &str, name: &str| root.raw(kind)?.get_ref().get(name);
+    for group in shape.groups() {
+        let Some(written) = table("group", group.group.as_str()) else { continue };
+        let kinds = kinds_of(&group.group);
+        check_table(written.get_ref(), &keys::GROUP, &kinds, out);
+        if kinds.contains(&"kubernetes")
+            && let Some((message, hint)) = lost_data(group)
+        {
+            out.warn(Diagnostic::new(written.span(), message).hint(hint));
+        }
+    }
+    for (id, spec) in shape.resources() {
+        let Some(written) = table(id.kind.as_str(), id.name.as_str()) else { continue };
+        let own = Vec::from_iter(spec.provider().and_then(provider_kind));
+        if let Some(service) = spec.as_service() {
+            check_table(written.get_ref(), &keys::SERVICE, &kinds_of(&service.group), out);
+        } else if spec.as_volume().is_some() {
+            check_table(written.get_ref(), &keys::VOLUME, &own, out);
+        } else {
+            check_table(written.get_ref(), &keys::NETWORK, &own, out);
+        }
+    }
+    // `[ingress]` has an effect if any site uses it.
+    let mut kinds: Vec<_> = shape
+        .services()
+        .filter(|(_, service)| service.http.is_some())
+        .flat_map(|(_, service)| kinds_of(&service.group))
+        .collect();
+    kinds.dedup();
+    if kinds.len() == 1
+        && let Some(written) = root.raw("ingress")
+    {
+        check_table(written.get_ref(), &keys::INGRESS, &kinds, out);
+    }
+}
+
+/// Gives one warning for each rule.
+fn check_table(written: &DeValue<'_>, schema: &TableSchema, kinds: &[&str], out: &mut Report) {
+    let mut given = Vec::new();
+    for (name, value) in written.as_table().into_iter().flatten() {
+        let Some(key) = schema.keys.iter().find(|key| key.name == name.get_ref()) else { continue };
+        let Some(rule) = Rule::of(schema.id, key.name) else { continue };
+        if value.get_ref().as_bool() == Some(false)
+            || value.get_ref().as_array().is_some_and(|list| list.is_empty())
+            || given.contains(&rule.reason)
+        {
+            continue;
+        }
+        let Some(kind) = kinds
+            .iter()
+            .find(|kind| matches!(rule.level(kind), Some(Level::Warned | Level::Refused)))
+        else {
+            check_value(value.get_ref(), &key.value, kinds, out);
+            continue;
+        };
+        let verdict = if rule.level(kind) == Some(Level::Warned) {
+            "has no effect"
+        } else {
+            "is not supported"
+        };
+        let message = format!("`{}` {verdict} on `{kind}`: {}", key.name, rule.reason);
+        out.warn(Diagnostic::new(value.span(), message).hint(rule.advice));
+        given.push(rule.reason);
+    }
+}
+
+fn check_value(written: &DeValue<'_>, expected: &Type, kinds: &[&str], out: &mut Report) {
+    if let Type::Table(schema) = expected {
+        check_table(written, schema, kinds, out);
+    } else if let Type::Either(choices) = expected {
+        for choice in *choices {
+            check_value(written, choice, kinds, out);
+        }
+    } else if let Type::List(inner) | Type::Several(inner) = expected {
+        for item in written.as_array().into_iter().flatten() {
+            check_value(item.get_ref(), inner, kinds, out);
+        }
+    }
+}
+
+/// The warning and the advice for a group of Pods that has slot data.
+fn lost_data(group: &RunNodeGroupSpec) -> Option<(String, String)> {
+    let name = &group.group;
+    let mut mounts = group.spec.container().mounts.into_iter();
+    let mounted = mounts
+        .find(|(_, mount)| !matches!(mount.source, MountSource::Bind(_) | MountSource::Tmpfs));
+    let (place, change) = match mounted {
+        _ if group.spec.boot.uses_data() => (
+            "{data}".to_owned(),
+            format!("`boot.volumes = [\"{name}\"]`, and write to {{volume:{name}}}"),
+        ),
+        Some((path, _)) => {
+            (path.clone(), format!("`boot.volumes = [\"{name}:{path}\"]` in place of the mount"))
+        }
+        None => return None,
+    };
+    Some((
+        format!("the data of `{name}` in {place} is lost whenever its Pod ends or restarts"),
+        format!("add `[volume.{name}]` with `access = \"per-slot\"`, set {change}"),
+    ))
+}
