@@ -262,3 +262,6 @@ pub mod supply {
         SignedBy, Statement, Supply, VulnerabilityLimit,
     };
 }
+
+#[doc(hidden)]
+pub use reconciler_model::gateways;

@@ -272,6 +272,7 @@ fn root_settings(
     let file = Declarations { root, version, providers: &providers, base_dir: base_dir(source) };
     let mut resources = resources::read(&file, &mut parsed, out);
     super::sections::job::read(&mut parsed, (&providers, registry), &mut resources, out);
+    super::sections::provider_settings::pass_to_clusters(&file, &mut parsed, &mut resources);
     super::sections::autoscale::check(&parsed, &resources, &providers, out);
     super::sections::boot::files::apply(base_dir(source), &mut parsed, out);
     let mut origin = super::declared::origin(root, version, &parsed, out);
@@ -296,6 +297,9 @@ fn root_settings(
     if let Ok(shape) = &shape {
         let support = ProviderSupport::new(&providers.valid, registry);
         check_fit(root, shape, &support, agents.is_loopback(), out);
+        if out.is_empty() {
+            crate::validate::ignored_keys::check(root, shape, &providers, out);
+        }
     }
     match shape.map(|shape| initial.apply(shape)) {
         Ok(shape) => {

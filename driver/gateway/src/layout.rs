@@ -15,7 +15,8 @@ use executor_proxy::{
 };
 use reconciler_core::{
     desired::{ClusterShape, HttpRoute, ServiceSpec, Tls},
-    id::{GroupId, ResourceId, ResourceName, Uuid},
+    gateways::has_gateway,
+    id::{GroupId, ProviderName, ResourceId, ResourceName, Uuid},
     observed::NodeRecord,
     reconcile::{awaits_assets, backends, judging, only_with_assets, serving_without_ssh},
     time::Millis,
@@ -57,17 +58,14 @@ pub(crate) struct Layout<'a> {
     machines: BTreeMap<Machine, Needs>,
 }
 
-/// The services that gateways serve domains for. A provider with services of its own does that itself.
+/// The services that gateways serve domains for.
 pub(crate) fn routed<'a>(
     shape: &'a ClusterShape,
     providers: &'a Providers,
 ) -> impl Iterator<Item = (&'a ResourceName, &'a ServiceSpec, &'a HttpRoute)> {
     shape.services().filter_map(|(name, spec)| {
         let http = spec.http.as_ref()?;
-        let provider =
-            shape.group(&spec.group).and_then(|group| providers.get(&group.spec.provider));
-        provider
-            .is_none_or(|provider| provider.abilities().services.is_none())
+        has_gateway(shape, name, &|provider| is_cluster(providers, provider))
             .then_some((name, spec, http))
     })
 }
@@ -359,4 +357,8 @@ impl<'a> Layout<'a> {
         }
         Some(Route { relay_ms: None, via: Some(member_name(&home)), ..route })
     }
+}
+
+pub(crate) fn is_cluster(providers: &Providers, name: &ProviderName) -> bool {
+    providers.get(name).is_some_and(|provider| provider.abilities().services.is_some())
 }

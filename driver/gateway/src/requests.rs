@@ -14,6 +14,7 @@ use executor_gateway::protocol::{Obstacle, Reply};
 use futures_util::future::join_all;
 use reconciler_core::{
     desired::{ClusterShape, HttpOptions, NativeIngress, Tls},
+    gateways::{has_gateway, is_on_cluster},
     observed::gateways::GatewayFact,
     time::Timestamp,
     tree::CollectTree as _,
@@ -22,7 +23,7 @@ use tokio::time::timeout;
 
 use crate::{
     certificates::read_files,
-    layout::{ingress_of, routed},
+    layout::{ingress_of, is_cluster, routed},
     machine::{CallError, Client, Machine, Providers, ingress_machines, member_name},
     tables::obstacle_of,
 };
@@ -56,7 +57,7 @@ pub async fn check(
     if target.origin().down {
         return Ok(());
     }
-    check_native(target, providers)?;
+    check_native(base, target, providers)?;
     let Some(ingress) = ingress_of(target, providers) else { return Ok(()) };
     let before = if base.origin().down { None } else { ingress_of(base, providers) };
     for (name, _, http) in routed(target, providers) {
@@ -110,13 +111,31 @@ pub async fn check(
 }
 
 /// Refuses the keys that only gateways have for a service that its provider serves, and the reverse.
-fn check_native(target: &ClusterShape, providers: &Providers) -> Result<(), Refusal> {
+fn check_native(
+    base: &ClusterShape,
+    target: &ClusterShape,
+    providers: &Providers,
+) -> Result<(), Refusal> {
     for (name, spec) in target.services() {
         let Some(http) = &spec.http else { continue };
-        let is_native = routed(target, providers).all(|(other, ..)| other != name);
-        let (text, hint) = if !is_native && *http.native != NativeIngress::default() {
+        let is_cluster = &|provider: &_| is_cluster(providers, provider);
+        let is_native = is_on_cluster(target, name, is_cluster);
+        let moves = is_native
+            && !base.origin().down
+            && has_gateway(base, name, is_cluster)
+            && !is_on_cluster(base, name, is_cluster);
+        // The table stays if a move is rolled back.
+        let is_misplaced = !is_native
+            && base.services().all(|known| known != (name, spec))
+            && !base.origin().kept_gateways.contains(name);
+        let (text, hint) = if moves && http.native.retires_gateway {
+            (
+                "would lose its gateway before any Pod is ready",
+                "deploy without `ingress.gateway = false` first",
+            )
+        } else if is_misplaced && *http.native != NativeIngress::default() {
             ("is not on Kubernetes, so its `ingress` table has no effect", "remove the table")
-        } else if is_native && matches!(http.tls, Tls::Files { .. }) {
+        } else if !has_gateway(target, name, is_cluster) && matches!(http.tls, Tls::Files { .. }) {
             (
                 "is an Ingress, which reads its certificate from a Secret",
                 "remove `tls`, and create the Secret that docs/providers/kubernetes.md names",
@@ -178,6 +197,12 @@ pub async fn access_log(
         async move { client.access_log(after, query.limit).await }
     };
     let mut page = AccessPage::default();
+    for (name, _) in shape.services().filter(|(_, service)| service.http.is_some()) {
+        if !has_gateway(shape, name, &|provider| is_cluster(providers, provider)) {
+            page.problems
+                .push(format!("the cluster's ingress controller has the access log of `{name}`"));
+        }
+    }
     for (machine, reply) in ask(shape, providers, request).await {
         match reply {
             Ok(Reply::AccessLog(lines)) => {

@@ -11,6 +11,7 @@ extern crate alloc;
 
 pub mod cost;
 pub mod drift;
+pub mod gateways;
 pub mod image;
 #[doc(hidden)]
 pub mod job;

@@ -58,6 +58,7 @@ impl Handle {
             call.argv = vec!["on-node".to_owned(), "forward".to_owned(), port.to_string()];
             call.is_own = true;
             call.needs_network = true;
+            call.forward_to = Some(port);
         }
         (call.terminal, call.has_ended) = (request.terminal, has_ended(record));
         // An interactive shell ignores SIGTERM, so it keeps the short default.

@@ -5,7 +5,7 @@ use std::time::Instant;
 use executor_plugin::{BoxFuture, ResourceCall, ResourceHandler};
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass},
-    id::{GroupId, ResourceKind, Uuid},
+    id::{GroupId, ResourceId, ResourceKind, Uuid},
     observed::{LeaseFacts, ProviderMetadata},
     redact::Redacted,
     resource::ResourceInspection,
@@ -111,6 +111,12 @@ impl ResourceHandler for Guarded {
             Some(handler) => handler.route(run, group, serving),
             None => Box::pin(std::future::ready(Ok(()))),
         }
+    }
+
+    fn defects(&self) -> BoxFuture<'_, Option<Vec<(ResourceId, Redacted)>>> {
+        Box::pin(
+            async move { self.0.provider.resource_handler(ResourceKind::Service)?.defects().await },
+        )
     }
 
     fn node_address(&self, lease: &LeaseFacts, port: u16) -> Option<(String, u16)> {

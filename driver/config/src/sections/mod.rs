@@ -21,7 +21,7 @@ pub(crate) mod placement;
 pub(crate) mod policy;
 pub(crate) mod probes;
 pub mod provider;
-mod provider_settings;
+pub(crate) mod provider_settings;
 pub(crate) mod resources;
 pub(crate) mod retention;
 pub(crate) mod schedule;

@@ -91,6 +91,14 @@ impl ProviderSupport {
         prices
     }
 
+    /// The providers that serve domains themselves.
+    pub fn clusters(&self) -> Vec<ProviderName> {
+        let found = self.providers.iter().filter(|(_, decl)| {
+            self.registry.get(&decl.kind).is_some_and(|kind| kind.is_platform())
+        });
+        found.map(|(name, _)| name.clone()).collect()
+    }
+
     /// The address of a provider's backend if that is not on this machine.
     pub(crate) fn remote_host(&self, name: &ProviderName) -> Option<&str> {
         let host = self.providers.get(name)?.options.get("host")?.as_str()?;

@@ -111,6 +111,9 @@ impl StateRef<'_> {
         live.may_become(&target).map_err(|error| invalid(&error))?;
         let mut origin = target.origin().clone();
         origin.down = is_down_after(edit, live);
+        let clusters = self.providers.fit().clusters();
+        origin.kept_gateways =
+            reconciler_core::gateways::kept(live, &target, &|name| clusters.contains(name));
 
         let is_same = live.same_content(&target)
             && live.volume_moves.open == target.volume_moves.open

@@ -101,6 +101,7 @@ pub struct PlanJob {
     with_data: BTreeSet<GroupId>,
     /// The providers at which slot data is destroyed with the lease.
     losing_data: std::collections::BTreeMap<ProviderName, bool>,
+    clusters: Vec<ProviderName>,
     /// The images that the plan needs. Their ids are part of its hash.
     pub images: Images,
     /// The warnings of the providers. They are shown as drift, and are not part of the hash.
@@ -338,6 +339,9 @@ impl PlanJob {
         }
         let goes_back = self.goes_back || !self.restores.is_empty();
         run_notes::add_timing(&mut view, &self.base, &self.target, goes_back, self.now);
+        run_notes::add_gateways(&mut view, &self.base, &self.target, goes_back, &|name| {
+            self.clusters.contains(name)
+        });
         run_notes::add_autoscale(&mut view, &self.base, &self.target);
         run_notes::add_restores(&mut view, self.cluster.run_record(), &self.target);
         run_notes::add_expired(&mut view, &self.target);
@@ -499,6 +503,7 @@ impl Planner {
             resources: ResourcePlan::new(&cluster, state.shape, &target, change, face, now)?,
             with_data: with_data.map(|group| group.group.clone()).collect_tree(),
             losing_data: state.providers.fit().losing_data(),
+            clusters: state.providers.fit().clusters(),
             outside_window: state.outside_window(change, &target, now),
             face,
             rights: change.rights,

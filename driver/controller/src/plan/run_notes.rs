@@ -4,6 +4,7 @@ use driver_config::cron;
 use driver_protocol::{Plan, PlanGroupView};
 use reconciler_core::{
     desired::{ClusterShape, ExpiryCause},
+    gateways::{IsCluster, has_gateway, is_on_cluster},
     id::{GroupId, ResourceId},
     run::RunDecision,
     run_record::{DataTask, RunRecord},
@@ -80,14 +81,7 @@ pub(super) fn add_timing(
                     .to_owned(),
             );
         }
-        let has_domains = || {
-            target.services().any(|(_, service)| service.group == *name && service.http.is_some())
-        };
-        let is_judged = target.settings(name).is_some_and(|settings| settings.max_errors.is_some());
-        if is_revised && !goes_back && !is_judged && has_domains() {
-            let text = "Warning: without `policy.update.max_errors`, failing requests do not roll this back.";
-            add_note(plan, name, text.to_owned());
-        }
+
         let Some(schedule) = target.schedule(name) else { continue };
         if old.is_none() || is_revised || base.schedule(name) != Some(schedule) {
             let next =
@@ -157,5 +151,48 @@ pub(super) fn add_note(plan: &mut Plan, name: &GroupId, note: String) {
         let (group, changes) = (name.clone(), Vec::new());
         let empty = PlanGroupView { group, from: 0, to: 0, changes, unchanged: 0, impact: None };
         plan.groups.insert(at, empty);
+    }
+}
+
+/// Says when a gateway stays or closes, and when it could judge an update.
+pub(super) fn add_gateways(
+    plan: &mut Plan,
+    base: &ClusterShape,
+    target: &ClusterShape,
+    goes_back: bool,
+    is_cluster: IsCluster<'_>,
+) {
+    let mut notes = std::collections::BTreeSet::new();
+    for (name, service) in target.services().filter(|(_, service)| service.http.is_some()) {
+        let Some(group) = target.group(&service.group).filter(|group| group.count_on() > 0) else {
+            continue;
+        };
+        let Some(old) = base.group(&service.group).filter(|old| old.count > 0) else { continue };
+        let is_judged = target.settings(&service.group).is_some_and(|own| own.max_errors.is_some());
+        let stays = has_gateway(target, name, is_cluster);
+        let note = if !stays && has_gateway(base, name, is_cluster) {
+            format!(
+                "Warning: the gateway of `{name}` closes. Visitors must reach the cluster's Ingress by now."
+            )
+        } else if !stays || old.revision == group.revision {
+            continue;
+        } else if is_on_cluster(target, name, is_cluster) {
+            format!(
+                "The gateway serves the Pods too. Once DNS leads to the cluster, retire it with `ingress.gateway = false` in [service.{name}]."
+            )
+        } else if is_on_cluster(base, name, is_cluster) {
+            format!(
+                "Warning: the Ingress of `{name}` goes with the last Pod. Visitors must then reach the gateway."
+            )
+        } else if !goes_back && !is_judged {
+            "Warning: without `policy.update.max_errors`, failing requests do not roll this back."
+                .to_owned()
+        } else {
+            continue;
+        };
+        notes.insert((&service.group, note));
+    }
+    for (group, note) in notes {
+        add_note(plan, group, note);
     }
 }

@@ -1,4 +1,4 @@
-//! Checks etcd's members and each host's tunnels and relays, and journals that list when it changes.
+//! Checks etcd's members, a cluster's resources, and each host's tunnels and relays, and journals that list when it changes.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -41,7 +41,9 @@ impl Work<Context> for CheckSupports {
 
     fn is_active(cx: &Context) -> bool {
         cx.work.is_supervising
-            && (cx.work.etcd.is_some() || !cx.controller.shape().placement().pools.is_empty())
+            && (cx.work.etcd.is_some()
+                || clusters(cx).next().is_some()
+                || !cx.controller.shape().placement().pools.is_empty())
     }
 
     fn due(cx: &Context) -> Vec<Due<Self::Key, ()>> {
@@ -72,6 +74,9 @@ impl Work<Context> for CheckSupports {
             hosts.extend(provider.map(|provider| Host { name: host.to_owned(), provider }));
         }
         let etcd = cx.work.etcd.clone();
+        let clusters: Vec<_> = clusters(cx).cloned().collect();
+        let mut earlier = cx.controller.cluster().run_record().supports.clone();
+        earlier.retain(|support| matches!(support.kind, SupportKind::Resource { .. }));
         let run = cx.controller.shape().uuid;
         Some(Box::pin(async move {
             let mut members = Vec::new();
@@ -86,6 +91,7 @@ impl Work<Context> for CheckSupports {
             let relays: Vec<_> = hosts.iter().map(|host| relays(host, &permit, run)).collect();
             let (members, relays) = join(join_all(members), join_all(relays)).await;
             found.extend(members.into_iter().chain(relays.into_iter().flatten()));
+            found.extend(defects(&clusters).await.unwrap_or(earlier));
             Ok(found)
         }))
     }
@@ -99,7 +105,13 @@ impl Work<Context> for CheckSupports {
         let Ok(found) = result else { return PERIOD };
         // The words of an error vary from one try to the next.
         let summary = |support: &Support| {
-            (support.kind.clone(), support.host.clone(), support.trouble.is_some())
+            (
+                support.kind.clone(),
+                support.host.clone(),
+                support.trouble.is_some(),
+                matches!(support.kind, SupportKind::Resource { .. })
+                    .then(|| support.trouble.clone()),
+            )
         };
         if found.iter().map(summary).ne(cx
             .controller
@@ -150,4 +162,27 @@ async fn member(etcd: &Cluster, endpoint: &str, hosts: &[Host], run: Uuid) -> Su
     // Every host has the loopback address.
     let host = if owners.len() == 1 { owners.pop() } else { None };
     Support { kind: SupportKind::EtcdMember { endpoint: endpoint.to_owned() }, host, trouble }
+}
+
+fn clusters(cx: &Context) -> impl Iterator<Item = &Arc<dyn Provider>> {
+    cx.work
+        .gateways
+        .around
+        .providers
+        .values()
+        .filter(|provider| provider.abilities().services.is_some())
+}
+
+async fn defects(clusters: &[Arc<dyn Provider>]) -> Option<Vec<Support>> {
+    let mut found = Vec::new();
+    for cluster in clusters {
+        for (id, why) in cluster.abilities().services?.defects().await? {
+            found.push(Support {
+                kind: SupportKind::Resource { id },
+                host: None,
+                trouble: Some(why),
+            });
+        }
+    }
+    Some(found)
 }

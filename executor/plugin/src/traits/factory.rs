@@ -300,6 +300,21 @@ pub trait ProviderFactory: Send + Sync {
         Ok(None)
     }
 
+    /// True if the provider is a cluster, which serves domains itself and can run the driver.
+    #[doc(hidden)]
+    fn is_platform(&self) -> bool {
+        false
+    }
+
+    #[doc(hidden)]
+    fn platform(
+        &self,
+        _options: &ProviderOptions,
+        _env: &ProviderEnv,
+    ) -> Result<Box<dyn super::platform::Platform>, BuildError> {
+        Err(BuildError::Options(format!("a `{}` provider cannot run the driver", self.kind())))
+    }
+
     /// Builds a provider.
     ///
     /// # Errors

@@ -18,6 +18,8 @@ mod factory;
 mod fence_file;
 mod image;
 mod lease;
+#[doc(hidden)]
+pub mod platform;
 mod preflight;
 mod prepare;
 mod probe;
@@ -48,8 +50,7 @@ pub use lease::ProviderPlugin;
 pub use preflight::Preflight;
 pub use prepare::{ImageLoader, Preparation, Prepare, Stage, StageSink};
 pub use probe::{INDIRECT_PORTS, ProbeCall};
-pub use provider::EffectContext;
-pub use provider::{BoxFuture, Exit, Leased, Provider, Stopped};
+pub use provider::{BoxFuture, EffectContext, Exit, Leased, Provider, Stopped};
 pub use resource::{ResourceCall, ResourceDirectory, ResourceHandler};
 pub use session::{SessionObservation, SessionSink, StartRequest};
 pub use warning::Warning;

@@ -64,7 +64,11 @@ impl Services {
         let Some(group) = view.desired.group(&record.spec.as_service()?.group) else {
             return recorded(record);
         };
-        self.native(&group.spec.provider).map(|_| group.spec.provider.clone())
+        if self.native(&group.spec.provider).is_some() {
+            return Some(group.spec.provider.clone());
+        }
+        // It serves the nodes that are still there.
+        recorded(record).filter(|old| has_nodes(view, &group.group, old))
     }
 
     /// Creates the provider's service with the proxy's `port`, and returns the entries to record.

@@ -75,7 +75,9 @@ pub fn has_work(record: &NodeRecord, desired: &ClusterShape) -> bool {
 
 /// When a machine without a workload and without an open command is stopped.
 pub fn idle_until(record: &NodeRecord, desired: &ClusterShape) -> Option<Timestamp> {
-    if !record.lease_has(ProviderMetadata::STOPPABLE) { return None; }
+    if !record.lease_has(ProviderMetadata::STOPPABLE) {
+        return None;
+    }
     wasted_from(record, desired)
 }
 
@@ -85,7 +87,9 @@ pub fn wasted_from(record: &NodeRecord, desired: &ClusterShape) -> Option<Timest
     let is_kept = record.is_completed() && job.terms.release_after.is_some();
     let runs = record.has_machine() && !record.is_machine_stopped();
     let is_busy = has_work(record, desired) || record.has_commands() || record.is_open();
-    if !runs || is_kept || is_busy || !record.is_live() || record.is_releasing() { return None; }
+    if !runs || is_kept || is_busy || !record.is_live() || record.is_releasing() {
+        return None;
+    }
     let entry = record.stage.lease()?.handle.get(ProviderMetadata::STOP_AFTER);
     let limit = entry.and_then(|text| text.parse().ok()).map_or(STOP_AFTER, Millis::new);
     Some(record.since.max(job.switched_at).max(job.used_at.unwrap_or_default()).after(limit))
@@ -158,7 +162,7 @@ pub fn after_failure(record: &NodeRecord, why: Redacted, seen: &Inspection) -> J
         (job.used_at.is_some() || job.commands.is_some())
             && job.fetched.is_some_and(|last| last.at >= record.since)
     }) && record.stage.is_completed();
- match seen {
+    match seen {
         Inspection::Absent if record.awaits_last_fetch() => JobChange::Gone,
         // Its replacement must not wait for a machine that will not return.
         Inspection::Present { lease, .. }

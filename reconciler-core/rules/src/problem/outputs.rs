@@ -2,21 +2,25 @@
 
 use alloc::{format, string::ToString as _};
 
-use reconciler_model::job::chores::{idle_until, wasted_from};
 use super::{ProblemKind, survey::Survey};
 use crate::job::{self, FetchWarning};
+use reconciler_model::job::chores::{idle_until, wasted_from};
 
 impl Survey<'_> {
-pub(super) fn add_idle_machines(&mut self) {
-  for record in job::concerned(self.observed) {
-    if idle_until(record, self.desired).is_none() && wasted_from(record, self.desired).is_some_and(|at| at <= self.now) {
-      let slot = &record.slot;
-      let message = format!("its provider cannot stop it; save what you need with `levelhead cp`, and run `levelhead scale {}=0`", slot.group);
-      self.add(ProblemKind::MachineIdle, &slot.to_string(), Some(&slot.group), &message);
+    pub(super) fn add_idle_machines(&mut self) {
+        for record in job::concerned(self.observed) {
+            if idle_until(record, self.desired).is_none()
+                && wasted_from(record, self.desired).is_some_and(|at| at <= self.now)
+            {
+                let slot = &record.slot;
+                let message = format!(
+                    "its provider cannot stop it; save what you need with `levelhead cp`, and run `levelhead scale {}=0`",
+                    slot.group
+                );
+                self.add(ProblemKind::MachineIdle, &slot.to_string(), Some(&slot.group), &message);
+            }
+        }
     }
-  }
-}
-
 
     pub(super) fn add_outputs(&mut self) {
         for record in job::concerned(self.observed).filter(|record| record.has_unfetched_outputs())

@@ -75,6 +75,9 @@ impl Survey<'_> {
                         &message,
                     );
                 }
+                SupportKind::Resource { id } => {
+                    self.add(ProblemKind::ResourceIncomplete, &format!("{id}"), None, why.as_str());
+                }
                 SupportKind::Tunnel { .. } | SupportKind::Relays => {
                     let subject = format!("host {}", support.host.as_deref().unwrap_or_default());
                     self.add(ProblemKind::TunnelDown, &subject, None, why.as_str());

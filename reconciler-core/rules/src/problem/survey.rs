@@ -23,7 +23,8 @@ pub fn present(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) 
     survey.add_exposures();
     survey.add_schedules();
     survey.add_data_tasks();
-    survey.add_outputs(); survey.add_idle_machines();
+    survey.add_outputs();
+    survey.add_idle_machines();
     survey.found.sort_by_key(|problem| problem.kind);
     survey.found
 }

@@ -27,9 +27,9 @@ pub enum ProblemKind {
     ServiceCrashing,
     EtcdMemberDown,
     TunnelDown,
-MachineIdle,
-ResourceIncomplete,
-/// A kind of a later version.
+    MachineIdle,
+    ResourceIncomplete,
+    /// A kind of a later version.
     #[serde(other)]
     Other,
 }
@@ -51,7 +51,10 @@ impl ProblemKind {
         Self::HostReturned,
         Self::ServiceCrashing,
         Self::EtcdMemberDown,
-        Self::TunnelDown, Self::MachineIdle, Self::ResourceIncomplete, ];
+        Self::TunnelDown,
+        Self::MachineIdle,
+        Self::ResourceIncomplete,
+    ];
 
     pub const fn as_str(self) -> &'static str {
         match self {
@@ -70,7 +73,9 @@ impl ProblemKind {
             Self::HostReturned => "host-returned",
             Self::ServiceCrashing => "service-crashing",
             Self::EtcdMemberDown => "etcd-member-down",
-            Self::TunnelDown => "tunnel-down", Self::MachineIdle => "machine-idle", Self::ResourceIncomplete => "resource-incomplete",
+            Self::TunnelDown => "tunnel-down",
+            Self::MachineIdle => "machine-idle",
+            Self::ResourceIncomplete => "resource-incomplete",
             Self::Other => "other",
         }
     }
@@ -93,7 +98,9 @@ impl ProblemKind {
             Self::HostReturned => "is back",
             Self::ServiceCrashing => "keeps crashing",
             Self::EtcdMemberDown => "does not answer",
-            Self::TunnelDown => "has a broken tunnel or relay", Self::MachineIdle => "pays for an idle machine", Self::ResourceIncomplete => "is incomplete",
+            Self::TunnelDown => "has a broken tunnel or relay",
+            Self::MachineIdle => "pays for an idle machine",
+            Self::ResourceIncomplete => "is incomplete",
             Self::Other => "has a problem",
         }
     }

@@ -35,8 +35,8 @@ pub(crate) struct NodeUpdate<'a> {
     pub(super) quiet: bool,
     /// The providers on which crash loops are retried.
     pub(super) providers: &'a RetryProviders,
-/// True for a rank that asks for a machine while another of its group has one.
-pub(super) has_rented_peer: bool,
+    /// True for a rank that asks for a machine while another of its group has one.
+    pub(super) has_rented_peer: bool,
 }
 
 impl NodeUpdate<'_> {
@@ -230,14 +230,24 @@ impl ClusterState {
     ) -> Verdict {
         let mut verdict = Verdict::Stale;
         let quiet = self.quiet;
-        let (mut hooked, mut failing) = (None, None); let has_rented_peer = !quiet && self.has_rented_peer(slot);
+        let (mut hooked, mut failing) = (None, None);
+        let has_rented_peer = !quiet && self.has_rented_peer(slot);
         self.change(slot, now, |record, (events, settled), providers| {
             let Some((record, side)) = selector.pick(record) else { return false };
             let surge = (side == AttemptSide::Second).then_some(record.attempt.ordinal);
             let (before, revision) = (Before::of(record), record.revision);
             let retrying_since = record.retried_cleanup().map(|hold| hold.since);
-            let mut folding =
-                NodeUpdate { record, now, surge, events, settled, hooked: None, quiet, providers, has_rented_peer };
+            let mut folding = NodeUpdate {
+                record,
+                now,
+                surge,
+                events,
+                settled,
+                hooked: None,
+                quiet,
+                providers,
+                has_rented_peer,
+            };
             verdict = fold(&mut folding);
             if folding.record.retries.is_some() && verdict == Verdict::Applied {
                 crash_loop::end_if_recovered(&mut folding);
@@ -283,9 +293,14 @@ pub(super) fn ambiguity(pending: &Pending, now: Timestamp) -> Ambiguity {
 }
 
 impl ClusterState {
-  fn has_rented_peer(&self, slot: &LogicalNodeId) -> bool {
-    let asks = |record: &NodeRecord| matches!(record.stage, NodeStage::LeaseRequested) && record.spec.is_together();
-    !self.prices().providers.is_empty() && self.record(slot).is_some_and(|record| asks(record))
-      && self.group(&slot.group).is_some_and(|group| group.records().any(|peer| peer.stage.lease().is_some()))
-  }
+    fn has_rented_peer(&self, slot: &LogicalNodeId) -> bool {
+        let asks = |record: &NodeRecord| {
+            matches!(record.stage, NodeStage::LeaseRequested) && record.spec.is_together()
+        };
+        !self.prices().providers.is_empty()
+            && self.record(slot).is_some_and(|record| asks(record))
+            && self
+                .group(&slot.group)
+                .is_some_and(|group| group.records().any(|peer| peer.stage.lease().is_some()))
+    }
 }

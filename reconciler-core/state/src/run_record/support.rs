@@ -27,4 +27,8 @@ pub enum SupportKind {
     },
     /// The processes at which the host's nodes reach services.
     Relays,
+    /// An object of a cluster, such as an Ingress.
+    Resource {
+        id: crate::id::ResourceId,
+    },
 }

@@ -56,6 +56,10 @@ pub struct ExecCall {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub attaches: bool,
+    /// The port that the command forwards to, for a provider that can do so itself.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub forward_to: Option<u16>,
     #[doc(hidden)]
     #[serde(skip)]
     pub non_exhaustive: (),
@@ -75,6 +79,7 @@ impl ExecCall {
             has_ended: false,
             has_placeholders: false,
             attaches: false,
+            forward_to: None,
             non_exhaustive: (),
         }
     }

@@ -4,8 +4,9 @@ use std::time::Instant;
 
 use reconciler_model::{
     effect::EffectFailure,
-    id::{Fence, GroupId, RunName, Uuid},
+    id::{Fence, GroupId, ResourceId, RunName, Uuid},
     observed::{LeaseFacts, ProviderMetadata},
+    redact::Redacted,
     resource::{ResourceInspection, ResourceRecord},
 };
 
@@ -70,6 +71,13 @@ pub trait ResourceHandler: Send + Sync {
     /// once. `None` if only periodic inspections can detect that.
     fn watch(&self, _call: &ResourceCall) -> Option<BoxFuture<'static, ()>> {
         None
+    }
+
+    /// For a provider's own services: each of the run's resources that exists but lacks something, with the
+    /// reason. `None` if that is unknown. It changes nothing.
+    #[doc(hidden)]
+    fn defects(&self) -> BoxFuture<'_, Option<Vec<(ResourceId, Redacted)>>> {
+        Box::pin(std::future::ready(Some(Vec::new())))
     }
 
     /// For a provider's own services: sends the traffic for `group` to the nodes of `serving` only.

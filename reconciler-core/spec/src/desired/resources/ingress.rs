@@ -63,6 +63,9 @@ pub struct NativeIngress {
     pub class: Option<String>,
     /// Its annotations.
     pub annotations: BTreeMap<String, String>,
+    /// True if the gateway that served it before a move is to close.
+    #[serde(skip_serializing_if = "is_default")]
+    pub retires_gateway: bool,
 }
 
 /// The source of a domain's certificate.

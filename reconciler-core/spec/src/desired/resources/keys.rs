@@ -43,6 +43,7 @@ impl ResourceSpec {
                 reclaim,
                 min_free_mib,
                 files_from,
+                size,
                 external,
                 name,
                 site,
@@ -58,6 +59,7 @@ impl ResourceSpec {
                 ("access", Some(text(&access.as_str()))),
                 ("reclaim", Some(text(&reclaim.as_str()))),
                 ("files_from", files_from.as_ref().map(|group| text(group))),
+                ("size", optional(size)),
                 ("min_free", min_free_mib.map(|mib| format!("\"{mib} MiB\""))),
                 ("external", flag(external)),
                 ("name", optional(name)),
@@ -89,7 +91,7 @@ fn service_keys(service: &ServiceSpec) -> [(&'static str, Option<String>); 9] {
     ]
 }
 
-fn http_keys(http: &HttpRoute) -> [(&'static str, Option<String>); 10] {
+fn http_keys(http: &HttpRoute) -> [(&'static str, Option<String>); 11] {
     let HttpOptions {
         redirect_from,
         basic_auth,
@@ -117,6 +119,7 @@ fn http_keys(http: &HttpRoute) -> [(&'static str, Option<String>); 10] {
         ("max_body", max_body.map(size)),
         ("response_timeout", response_timeout.map(|limit| text(&duration(limit.get())))),
         ("error_pages", (!pages.is_empty()).then(|| format!("{pages:?}"))),
+        ("ingress.gateway", http.native.retires_gateway.then(|| "false".into())),
         ("ingress.class", http.native.class.as_ref().map(|class| text(class))),
         (
             "ingress.annotations",

@@ -47,6 +47,10 @@ pub struct VolumeSpec {
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub files_from: Option<crate::id::GroupId>,
+    /// The size that its provider declares for it.
+    #[doc(hidden)]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub size: Option<String>,
 }
 
 impl VolumeSpec {
@@ -64,6 +68,7 @@ impl VolumeSpec {
             adopt: false,
             copy_of: None,
             files_from: None,
+            size: None,
         }
     }
 }

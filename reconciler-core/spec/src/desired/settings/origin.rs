@@ -69,6 +69,10 @@ pub struct Origin {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub job_runs: BTreeMap<GroupId, super::job::JobRun>,
+    /// The services that gateways served before they moved to a cluster.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub kept_gateways: BTreeSet<crate::id::ResourceName>,
     /// The last requested generation, and the last of those after it that do not supersede it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) aside: Option<(Generation, Generation)>,
@@ -187,6 +191,7 @@ impl Origin {
         defaults: BTreeMap::new(),
         releases: Releases::NONE,
         job_runs: BTreeMap::new(),
+        kept_gateways: BTreeSet::new(),
         options: ApplyOptions {
             merge: false,
             reset_inputs: false,

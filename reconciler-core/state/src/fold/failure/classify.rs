@@ -65,7 +65,8 @@ fn waits_for_offer(node: &NodeUpdate<'_>, failure: &FailureFacts, remains: &Rema
         && matches!(remains, Remains::Nothing)
         && node.providers.get(&record.spec.provider) == Some(&false)
         && record.policy.kind == GroupKind::Job
-        && !node.has_rented_peer && record.hold.is_none()
+        && !node.has_rented_peer
+        && record.hold.is_none()
 }
 
 /// Ends the attempt of a service that exited cleanly. It is replaced, and no failure is counted.

@@ -109,6 +109,7 @@ pub(super) fn native(section: &Section<'_>, out: &mut Report) -> NativeIngress {
     let table = section.sub("ingress", &keys::SERVICE_INGRESS, out);
     let annotations = table.text_map("annotations", out).into_iter();
     NativeIngress {
+        retires_gateway: table.raw("gateway").is_some() && !table.flag("gateway", out),
         class: table.text("class", out).map(|class| class.value.to_owned()),
         annotations: annotations
             .map(|(name, text)| (name.value.into(), text.value.into()))
