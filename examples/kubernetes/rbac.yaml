@@ -24,7 +24,11 @@ rules:
   # The `domains` of services.
   - { apiGroups: [networking.k8s.io], resources: [ingresses], verbs: [create, get, list, patch, delete] }
   # Volumes.
-  - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [create, get, list, delete] }
+  - { apiGroups: [""], resources: [persistentvolumeclaims], verbs: [create, get, list, patch, delete] }
+  # `kubernetes.disruption_budget`.
+  - { apiGroups: [policy], resources: [poddisruptionbudgets], verbs: [create, get, list, patch, delete] }
+  # `[driver] host`.
+  - { apiGroups: [apps], resources: [statefulsets], verbs: [create, get, patch, delete] }
   # The hooks post_start and pre_stop.
   - { apiGroups: [""], resources: [pods/ephemeralcontainers], verbs: [patch] }
   # `levelhead exec` and command probes; network probes and services from outside the cluster.

@@ -11,6 +11,7 @@ pub mod conformance;
 pub mod dns_label;
 pub mod fence_file;
 pub mod file_tree;
+pub mod forward;
 pub mod host_binaries;
 pub mod image_locks;
 pub mod interfaces;

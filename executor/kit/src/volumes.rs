@@ -113,7 +113,8 @@ impl ResourceHandler for Volumes {
                 {
                     return Err(VolumeError::Invalid(why));
                 }
-                store.ensure(whole)
+                store.ensure(whole)?;
+                Ok(store.backend.grow(volume)?)
             };
             ensure().map_err(|error| failure(&error))?;
             let location = (ResourceRecord::LOCATION.to_owned(), store.backend.location(whole));

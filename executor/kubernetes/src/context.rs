@@ -14,6 +14,7 @@ use executor_kit::{
 };
 use executor_plugin::{Backend, BoxFuture, ProviderEnv, ResourceDirectory};
 use reconciler_model::{
+    desired::{ClusterShape, RunNodeGroupSpec},
     effect::{EffectFailure, FailureClass},
     id::{Fence, ResourceId, Uuid},
 };
@@ -32,6 +33,7 @@ use super::{
     names,
     resource::traffic::Traffic,
 };
+use crate::resource::{defects::Defects, groups::Groups};
 
 /// The time after which a wait asks the server, in case the watch is down.
 const RECHECK: Duration = Duration::from_secs(5);
@@ -47,6 +49,8 @@ pub(crate) struct Cluster {
     pub(super) forwards: Forwards,
     pub(super) traffic: Traffic,
     pub(super) meters: Meters,
+    pub(super) groups: Groups,
+    pub(super) defects: Defects,
     pub(super) images: Locks,
     /// The provider's name, which tells apart two providers of a run in one namespace.
     name: String,
@@ -68,6 +72,8 @@ impl Cluster {
             forwards: Forwards::default(),
             traffic: Traffic::default(),
             meters: Meters::default(),
+            groups: Groups::default(),
+            defects: Defects::default(),
         }
     }
 
@@ -78,6 +84,20 @@ impl Cluster {
 
     pub(super) fn selector(&self, run: Uuid) -> String {
         format!("{}={run},{}={}", names::RUN, names::PROVIDER, self.name)
+    }
+
+    /// The groups of `shape` that may have nodes on this provider.
+    pub(super) fn groups_of<'a>(
+        &'a self,
+        shape: &'a ClusterShape,
+    ) -> impl Iterator<Item = &'a RunNodeGroupSpec> {
+        shape.groups().map(AsRef::as_ref).filter(|group: &&RunNodeGroupSpec| {
+            shape
+                .placement()
+                .providers_of(&group.group, &group.spec)
+                .iter()
+                .any(|name| names::label(name.as_str()) == self.name)
+        })
     }
 
     /// The cache, whose watch starts at its first use.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use executor_kit::options::reject_invalid;
 use executor_plugin::{
     BuildError, Capabilities, CompositeProvider, OptionProblem, Provider, ProviderEnv,
-    ProviderFactory, ProviderOptions,
+    ProviderFactory, ProviderOptions, platform::Platform,
 };
 use executor_volume::VolumeStore;
 use reconciler_model::desired::RunNodeGroupSpec;
@@ -98,6 +98,18 @@ impl ProviderFactory for KubernetesFactory {
     ) -> Result<Arc<dyn Provider>, BuildError> {
         let plugin = Arc::new(KubernetesPlugin::new(cluster(options, env)?));
         Ok(Arc::new(CompositeProvider::new(Arc::clone(&plugin), plugin)))
+    }
+
+    fn is_platform(&self) -> bool {
+        true
+    }
+
+    fn platform(
+        &self,
+        options: &ProviderOptions,
+        env: &ProviderEnv,
+    ) -> Result<Box<dyn Platform>, BuildError> {
+        Ok(Box::new(cluster(options, env)?))
     }
 
     fn volume_store(

@@ -11,6 +11,7 @@
 //! - `workload` starts, stops and watches workloads, and runs hooks.
 //! - `access` serves logs, commands, probes, port forwards and usage.
 //! - `resource` maps volumes to claims, and networks and services to Services.
+//! - `platform` runs the driver's Pod, and reviews a file before its plan.
 //!
 //! May depend on: `executor-agent-api`, `executor-kit`, `executor-logs`, `executor-output`,
 //! `executor-plugin`, `executor-secret`, `executor-util`, `executor-volume`, `reconciler-model`.
@@ -23,6 +24,7 @@ mod context;
 mod factory;
 mod lease;
 mod names;
+mod platform;
 mod plugin;
 mod pod;
 mod resource;

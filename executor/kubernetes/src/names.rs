@@ -23,6 +23,13 @@ pub(super) const SESSION: &str = "levelhead/session";
 /// The annotation with the last hook of a lease.
 pub(super) const HOOK: &str = "levelhead/hook";
 
+/// The annotation of a claim that any user may write to: `empty`, or `used`.
+pub(super) const CONTENT: &str = "levelhead/content";
+/// The annotation of a rank's Pod: `closed` until all ranks have a place.
+pub(super) const GATE: &str = "levelhead/gate";
+/// On Pods that are spread, which count only those of their own revision.
+pub(super) const REVISION: &str = "levelhead/revision";
+
 /// The longest name of most objects.
 const OBJECT_MAX: usize = 253;
 

@@ -245,6 +245,11 @@ impl Exec for KubernetesPlugin {
     ) -> BoxFuture<'a, Result<ExitStatus, AccessError>> {
         let (pod, terminal) = (call.node.lease.id.as_str(), call.terminal);
         Box::pin(async move {
+            if let Some(port) = call.forward_to {
+                let served =
+                    crate::access::tunnel::serve(&self.cluster, &call.node, port, io).await;
+                return served.map(|()| ExitStatus::Code(0)).map_err(AccessError::failed);
+            }
             let argv = &crate::access::probe::arguments_of(call).map_err(AccessError::failed)?;
             let command = exec::Command { pod, argv, env: &call.env, terminal, grace: call.grace };
             exec::run(&self.cluster, &command, io).await.map_err(AccessError::failed)

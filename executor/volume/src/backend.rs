@@ -94,6 +94,11 @@ pub struct VolumeUser {
 
 /// Stores volumes. All calls block.
 pub trait VolumeBackend: Send + Sync + fmt::Debug {
+    /// Gives all parts of `volume` its declared size.
+    fn grow(&self, _volume: &Volume) -> io::Result<()> {
+        Ok(())
+    }
+
     /// Refuses the fence of a driver that has been superseded.
     fn admit(&self, fence: Fence) -> Result<(), EffectFailure>;
 

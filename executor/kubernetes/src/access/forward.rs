@@ -75,6 +75,10 @@ impl Forwards {
         locked(&self.0).retain(|(name, _), _| name != pod);
     }
 
+    pub(super) fn local_port(&self, api: &Arc<Api>, pod: &str, port: u16) -> io::Result<u16> {
+        Ok(self.listen(api, pod, port)?.0)
+    }
+
     fn listen(&self, api: &Arc<Api>, pod: &str, port: u16) -> io::Result<(u16, Arc<Target>)> {
         let (mut all, key) = (locked(&self.0), (pod.to_owned(), port));
         if let Some(known) = all.get(&key) {

@@ -6,5 +6,6 @@ mod exit_report;
 pub(crate) mod forward;
 pub(crate) mod logs;
 pub(crate) mod probe;
+pub(crate) mod tunnel;
 pub(crate) mod usage;
 pub(crate) mod written;

@@ -90,6 +90,12 @@ impl PodCache {
         locked(&self.store.slots).entry(slot.to_owned()).or_default().subscribe()
     }
 
+    pub(crate) fn any(&self, holds: impl Fn(&Pod) -> bool) -> bool {
+        locked(&self.store.slots)
+            .values()
+            .any(|slot| slot.borrow().live.iter().any(|pod| holds(pod)))
+    }
+
     pub(crate) fn matching(&self, is_wanted: impl Fn(&Pod) -> bool) -> Vec<Arc<Pod>> {
         let mut found = Vec::new();
         for slot in locked(&self.store.slots).values() {

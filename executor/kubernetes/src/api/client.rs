@@ -5,7 +5,10 @@ use std::time::Duration;
 use http_body_util::BodyExt as _;
 use hyper::{Method, Request, header};
 use kube::{Client, client::Body};
-use serde::{Deserialize, de::DeserializeOwned, de::IgnoredAny};
+use serde::{
+    Deserialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 use serde_json::{Value, json};
 use tokio::{sync::Mutex, time::timeout};
 
@@ -23,6 +26,8 @@ pub(crate) const LEASES: &str = "configmaps";
 pub(crate) const SECRETS: &str = "secrets";
 pub(crate) const SERVICES: &str = "services";
 pub(crate) const INGRESSES: &str = "ingresses";
+pub(crate) const BUDGETS: &str = "poddisruptionbudgets";
+pub(crate) const STATEFUL_SETS: &str = "statefulsets";
 pub(crate) const CLAIMS: &str = "persistentvolumeclaims";
 
 /// One namespace of an API server. It connects at the first request.
@@ -56,8 +61,10 @@ impl Api {
 
     /// The path of the namespace, followed by `rest`.
     pub(crate) fn path(&self, rest: &str) -> String {
-        let is_ingress = rest.split(['/', '?']).next() == Some(INGRESSES);
-        let group = if is_ingress { "apis/networking.k8s.io" } else { "api" };
+        let group = match group_of(rest.split(['/', '?']).next().unwrap_or_default()) {
+            "" => "api".to_owned(),
+            group => format!("apis/{group}"),
+        };
         let path = format!("/{group}/v1/namespaces/{}/{rest}", self.target.namespace);
         path.trim_end_matches('/').to_owned()
     }
@@ -109,6 +116,28 @@ impl Api {
         // By default, an unknown field would only be a warning.
         let path = self.path(&format!("{kind}?fieldValidation=Strict"));
         self.call(Method::POST, &path, JSON, Some(object)).await
+    }
+
+    /// Fails as [`Self::create`] would, and creates nothing.
+    pub(crate) async fn dry_run(&self, kind: &str, object: &Value) -> Result<IgnoredAny, ApiError> {
+        self.call(Method::POST, &self.path(&format!("{kind}?dryRun=All")), JSON, Some(object)).await
+    }
+
+    /// True if the credentials allow `verb` on `resource`, such as `pods/exec`.
+    pub(crate) async fn may(
+        &self,
+        group: &str,
+        resource: &str,
+        verb: &str,
+    ) -> Result<bool, ApiError> {
+        let (resource, below) = resource.split_once('/').unwrap_or((resource, ""));
+        let review = json!({"spec": {"resourceAttributes": {
+            "namespace": self.target.namespace, "group": group, "resource": resource,
+            "subresource": below, "verb": verb,
+        }}});
+        let path = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews";
+        let response: Value = self.call(Method::POST, path, JSON, Some(&review)).await?;
+        Ok(response["status"]["allowed"] == true)
     }
 
     /// Creates an object, or reads the one that has its name. The caller checks whose that is.
@@ -260,5 +289,16 @@ impl Lines {
                 None => self.body = None,
             }
         }
+    }
+}
+
+/// The API group of a kind of object.
+pub(crate) fn group_of(kind: &str) -> &'static str {
+    match kind {
+        INGRESSES => "networking.k8s.io",
+        BUDGETS => "policy",
+        STATEFUL_SETS => "apps",
+        "roles" | "rolebindings" => "rbac.authorization.k8s.io",
+        _ => "",
     }
 }

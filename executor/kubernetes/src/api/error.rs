@@ -62,7 +62,7 @@ impl ApiError {
     }
 
     /// True if the server did nothing, and may accept the same request later.
-    fn may_pass(&self) -> bool {
+    pub(crate) fn may_pass(&self) -> bool {
         // tidy: reads the messages of Kubernetes
         let Self::Refused { code, message } = self else { return false };
         match code {

@@ -8,6 +8,7 @@ pub(crate) struct Meta {
     pub(crate) name: String,
     pub(crate) uid: String,
     pub(crate) resource_version: String,
+    pub(crate) creation_timestamp: Option<String>,
     /// The end of the grace period of a deletion.
     pub(crate) deletion_timestamp: Option<String>,
     pub(crate) labels: Labels,
@@ -42,6 +43,10 @@ pub(crate) struct Annotations {
     pub(crate) session: String,
     #[serde(rename = "levelhead/hook")]
     pub(crate) hook: String,
+    #[serde(rename = "levelhead/content")]
+    pub(crate) content: String,
+    #[serde(rename = "levelhead/gate")]
+    pub(crate) gate: String,
     /// The slot of a claim whose name cannot show it.
     #[serde(rename = "levelhead/slot")]
     pub(crate) slot: String,

@@ -12,8 +12,7 @@ use serde_json::{Map, Value};
 
 use super::options::Options;
 
-const KEYS: &str =
-    "node_selector, tolerations, requests, gpu_resource, service_account, pull, annotations, spec";
+const KEYS: &str = "node_selector, tolerations, requests, gpu_resource, service_account, pull, annotations, disruption_budget, spec";
 /// The fields of a Pod's spec that supervision depends on.
 const OWN_FIELDS: [&str; 3] = ["containers", "restartPolicy", "volumes"];
 
@@ -25,6 +24,7 @@ pub(crate) struct GroupTable {
     pub(crate) gpu_resource: Option<String>,
     pub(crate) service_account: Option<String>,
     pub(crate) pull: Pull,
+    pub(crate) disruption_budget: Option<std::num::NonZeroU32>,
     pub(crate) annotations: BTreeMap<String, String>,
     /// Further fields of the Pod's spec.
     pub(crate) spec: Map<String, Value>,
@@ -85,6 +85,7 @@ impl GroupTable {
                 "requests" => (set(&mut table.requests, json), r#"{ cpu = "100m" }"#),
                 "gpu_resource" => (set(&mut table.gpu_resource, json), r#""amd.com/gpu""#),
                 "service_account" => (set(&mut table.service_account, json), r#""app""#),
+                "disruption_budget" => (set(&mut table.disruption_budget, json), "1"),
                 "pull" => (set(&mut table.pull, json), r#""always""#),
                 "annotations" => (set(&mut table.annotations, json), r#"{ team = "shop" }"#),
                 "spec" => (set(&mut table.spec, json), r#"{ priorityClassName = "high" }"#),

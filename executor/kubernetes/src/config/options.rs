@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use crate::access::usage::quantity;
 
-const KNOWN: [&str; 17] = [
+const KNOWN: [&str; 19] = [
     "kubeconfig",
     "context",
     "namespace",
@@ -23,6 +23,8 @@ const KNOWN: [&str; 17] = [
     "storage_class",
     "volume_size",
     "volume_sizes",
+    "driver_image",
+    "driver_size",
     "copy_image",
     "schedule_timeout",
     "force_delete_after",
@@ -50,6 +52,8 @@ pub(crate) struct Options {
     pub(crate) volume_size: String,
     pub(crate) volume_sizes: BTreeMap<String, String>,
     pub(crate) copy_image: String,
+    pub(crate) driver_image: Option<String>,
+    pub(crate) driver_size: Option<String>,
     pub(crate) schedule_timeout: Duration,
     pub(crate) force_delete_after: Option<Duration>,
     pub(crate) list_interval: Duration,
@@ -97,6 +101,8 @@ pub(crate) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
         copy_image: reader
             .text("copy_image", "name an image with `sh`, `find` and `tar`")
             .unwrap_or_else(|| "busybox:1.37".to_owned()),
+        driver_image: reader.text("driver_image", "name an image with `sh`"),
+        driver_size: size(&mut reader, "driver_size"),
         schedule_timeout: duration(&mut reader, "schedule_timeout")
             .unwrap_or(Duration::from_mins(2)),
         force_delete_after: duration(&mut reader, "force_delete_after"),

@@ -78,6 +78,7 @@ pub(crate) async fn destroy(
     remove_named(cluster, ctx, &names::helper(name), Duration::ZERO).await?;
     remove_named(cluster, ctx, name, Duration::ZERO).await?;
     cluster.forwards.close(name);
+    cluster.groups.update(cluster).await?;
     let Some(found) = found else { return Ok(()) };
     Ok(cluster.api.delete(LEASES, &found.metadata, None).await?)
 }

@@ -135,6 +135,7 @@ impl<'a> Manifest<'a> {
         container["tty"] = own.tty.into();
         let mut pod = self.pod(&self.lease.object.name, names::NODE, container)?;
         pod["metadata"]["annotations"][names::SESSION] = session.into();
+        settings::spread(self.request, &mut pod);
         if own.network_mode.is_none() {
             pod["spec"]["hostname"] = hostname(self.request).into();
         }

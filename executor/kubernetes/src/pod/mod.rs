@@ -1,5 +1,6 @@
 //! Builds Pods, reads their state and removes them.
 
+pub(crate) mod create;
 pub(crate) mod manifest;
 pub(crate) mod remove;
 pub(crate) mod settings;

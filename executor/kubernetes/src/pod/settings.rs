@@ -188,3 +188,31 @@ pub(super) fn apply(spec: &NodeSpec, table: &GroupTable, pod: &mut Value) {
         pod["dnsConfig"] = json!({"nameservers": own.dns});
     }
 }
+
+/// Has the scheduler prefer the places with the fewest Pods of this group and revision.
+pub(super) fn spread(request: &NodeRequest, pod: &mut Value) {
+    let Some((_, labels)) = request.spec.provider_settings("placement").next() else { return };
+    let own = &mut pod["metadata"]["labels"];
+    own[names::REVISION] = request.revision.short().into();
+    let peers: Value = [names::RUN, names::GROUP, names::REVISION]
+        .into_iter()
+        .map(|key| (key, own[key].clone()))
+        .collect();
+    let field = &mut pod["spec"]["topologySpreadConstraints"];
+    let mut all = field.as_array().cloned().unwrap_or_default();
+    for label in serde_json::from_str::<Vec<String>>(labels).unwrap_or_default() {
+        let key = match label.as_str() {
+            "host" => "kubernetes.io/hostname",
+            "zone" => "topology.kubernetes.io/zone",
+            "region" => "topology.kubernetes.io/region",
+            other => other,
+        };
+        if all.iter().all(|known| known["topologyKey"] != key) {
+            all.push(json!({
+                "topologyKey": key, "maxSkew": 1, "whenUnsatisfiable": "ScheduleAnyway",
+                "labelSelector": {"matchLabels": peers},
+            }));
+        }
+    }
+    *field = all.into();
+}

@@ -110,6 +110,7 @@ impl Pod {
         let reason = waiting.reason.as_str();
         let what = match reason {
             "" | "ContainerCreating" | "PodInitializing" => return None,
+            _ if waiting.message.contains(crate::workload::room::KEY) => return None,
             _ if reason.contains("Image") => "the image cannot be pulled",
             _ => "the container cannot be created",
         };

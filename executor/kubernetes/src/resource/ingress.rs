@@ -10,10 +10,7 @@ use serde_json::{Value, json};
 
 use super::owned::Owned;
 use crate::{
-    api::{
-        client::INGRESSES,
-        error::{ApiError, invalid},
-    },
+    api::{client::INGRESSES, error::ApiError},
     context::Cluster,
 };
 
@@ -42,12 +39,8 @@ pub(super) async fn ensure(
     let (tls, ordered) = match http.tls {
         Tls::Off => (Value::Null, Value::Null),
         Tls::Automatic => (json!([{"hosts": http.domains, "secretName": secret}]), json!("true")),
-        Tls::Files { .. } => {
-            return Err(invalid(format!(
-                "an Ingress reads its certificate from a Secret; remove `tls`, and run `kubectl create \
-                 secret tls {secret} --cert=FILE --key=FILE`"
-            )));
-        }
+        // The files are those of the gateway that it has moved from.
+        Tls::Files { .. } => (json!([{"hosts": http.domains, "secretName": secret}]), Value::Null),
     };
     let backend = json!({"service": {"name": name, "port": {"name": "service"}}});
     let path = if http.path.is_empty() { "/" } else { &http.path };

@@ -1,6 +1,9 @@
 //! Volumes, networks and services.
 
+pub(crate) mod claims;
 mod copy_pod;
+pub(crate) mod defects;
+pub(crate) mod groups;
 mod ingress;
 pub(crate) mod network;
 pub(crate) mod owned;

@@ -60,6 +60,7 @@ impl ResourceHandler for Networks {
     fn remove<'a>(&'a self, call: &'a ResourceCall) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(async move {
             self.0.admit(call.fence)?;
+            self.0.groups.update(&self.0).await?;
             if read(call)?.0.external {
                 return Ok(());
             }

@@ -127,6 +127,10 @@ impl<'a> Owned<'a> {
     }
 
     pub(super) async fn list(&self) -> Result<Vec<Object>, ApiError> {
+        self.list_as().await
+    }
+
+    pub(super) async fn list_as<T: serde::de::DeserializeOwned>(&self) -> Result<Vec<T>, ApiError> {
         let selector =
             format!("{},{}={}", self.cluster.selector(self.run), names::RESOURCE, self.label());
         Ok(self.cluster.api.list(self.kind, &selector).await?.0)

@@ -5,8 +5,9 @@ use std::{net::SocketAddr, sync::Arc};
 use executor_plugin::{BoxFuture, ResourceCall, ResourceHandler};
 use reconciler_model::{
     effect::EffectFailure,
-    id::{GroupId, Uuid},
+    id::{GroupId, ResourceId, Uuid},
     observed::{LeaseFacts, ProviderMetadata},
+    redact::Redacted,
     resource::ResourceInspection,
     tree::CollectTree as _,
 };
@@ -90,6 +91,10 @@ impl ResourceHandler for Services {
         serving: &'a [LeaseFacts],
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(async move { Ok(self.0.traffic.route(&self.0, run, group, serving).await?) })
+    }
+
+    fn defects(&self) -> BoxFuture<'_, Option<Vec<(ResourceId, Redacted)>>> {
+        Box::pin(self.0.defects.current(&self.0))
     }
 
     fn node_address(&self, lease: &LeaseFacts, port: u16) -> Option<(String, u16)> {

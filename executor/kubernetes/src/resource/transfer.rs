@@ -120,6 +120,7 @@ impl<'a> Transfer<'a> {
             pod = wait(cluster.pod(&pod.metadata))?
                 .ok_or_else(|| io::Error::other("the pod was deleted"))?;
         }
+        Handle::current().block_on(Box::pin(super::claims::mark_used(cluster, &transfer.claim)));
         Ok(transfer)
     }
 
@@ -128,7 +129,9 @@ impl<'a> Transfer<'a> {
         let mut refusal = String::new();
         for form in forms {
             self.is_root = copy_pod::is_root(form);
-            match Handle::current().block_on(Box::pin(self.cluster.api.create(PODS, form))) {
+            match Handle::current()
+                .block_on(Box::pin(super::claims::create_pod(self.cluster, form)))
+            {
                 Err(ApiError::Refused { code: 400 | 403 | 422, message }) => refusal = message,
                 created => return created.map_err(io::Error::other),
             }

@@ -20,11 +20,16 @@ use serde_json::json;
 use tokio::runtime::Handle;
 
 use super::{
+    claims::{self, Resize},
     owned::Owned,
     transfer::{self, Transfer},
 };
 use crate::{
-    api::{client::CLAIMS, error::definite, objects::Object},
+    api::{
+        client::CLAIMS,
+        error::{ApiError, definite},
+        objects::Object,
+    },
     context::Cluster,
     lease::identity::Identity,
     names,
@@ -150,14 +155,40 @@ impl VolumeBackend for Claims {
         } else {
             "ReadWriteOnce"
         };
-        let size = options.volume_sizes.get(volume.name.as_str()).unwrap_or(&options.volume_size);
+        let declared = volume.spec.size.as_ref().or(options.volume_sizes.get(volume.name.as_str()));
+        let size = declared.unwrap_or(&options.volume_size);
         let claim = json!({
             "accessModes": [mode],
             "storageClassName": options.storage_class,
             "resources": {"requests": {"storage": size}},
         });
-        let (name, slot) = (name_of(part), json!(part.slot.map(|slot| json!({names::SLOT: slot}))));
-        self.with(volume, |owned| wait(owned.ensure_annotated(&name, &slot, &claim))).map(drop)
+        let mut annotations = json!({names::CONTENT: claims::EMPTY});
+        if let Some(slot) = part.slot {
+            annotations[names::SLOT] = json!(slot);
+        }
+        self.with(volume, |owned| {
+            wait(owned.ensure_annotated(&name_of(part), &annotations, &claim))
+        })
+        .map(drop)
+    }
+
+    /// A refusal does not keep the nodes from their data. The plan warns of it, and it stays a problem.
+    fn grow(&self, volume: &Volume) -> io::Result<()> {
+        let Some(size) = &volume.spec.size else { return Ok(()) };
+        for claim in self.with(volume, |owned| wait(owned.list_as()))? {
+            match Handle::current().block_on(Box::pin(claims::grow(
+                &self.0,
+                &claim,
+                size,
+                Resize::Apply,
+            ))) {
+                Err(error @ ApiError::Refused { code: 403 | 422, .. }) => {
+                    tracing::warn!(%error, volume = %volume.name, "cannot grow a claim");
+                }
+                grown => grown.map_err(io::Error::other)?,
+            }
+        }
+        Ok(())
     }
 
     fn delete(&self, part: Part<'_>) -> io::Result<()> {

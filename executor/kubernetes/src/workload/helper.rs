@@ -13,7 +13,6 @@ use serde_json::Value;
 use crate::{
     access::logs,
     api::{
-        client::PODS,
         error::{ambiguous, definite, postponed},
         objects::{Meta, Pod},
     },
@@ -83,7 +82,7 @@ pub(super) async fn create(
 ) -> Result<Pod, EffectFailure> {
     let name = pod["metadata"]["name"].as_str().unwrap_or_default();
     remove_named(cluster, ctx, name, Duration::ZERO).await?;
-    Ok(cluster.api.create(PODS, pod).await?)
+    Ok(crate::pod::create::create(cluster, pod.clone()).await?)
 }
 
 /// Waits until a container has started, and gives `progress` each new reason for the wait.

@@ -2,5 +2,6 @@
 
 pub(crate) mod helper;
 pub(crate) mod hook;
+pub(crate) mod room;
 pub(crate) mod session;
 pub(crate) mod watch;

@@ -4,22 +4,26 @@ use std::time::{Duration, Instant};
 
 use executor_plugin::{EffectContext, SessionObservation, SessionSink, StartRequest};
 use reconciler_model::{
-    effect::{Certainty, EffectFailure, FailureClass},
+    desired::GroupKind,
+    effect::{Certainty, EffectFailure, FailureClass, NodeRequest},
     observed::{ProviderMetadata, SessionStage},
     redact::Redacted,
 };
 
-use super::helper;
+use super::{helper, room};
 use crate::{
+    access::logs,
     api::{client::PODS, error::definite, objects::Pod},
     context::Cluster,
     lease::{identity::Identity, lifecycle::Lease},
     names,
     pod::{
+        create::create,
         manifest::Manifest,
         remove::{remove, remove_named},
         state::Run,
     },
+    resource::{claims, volume},
 };
 
 pub(crate) async fn start(
@@ -62,11 +66,17 @@ pub(crate) async fn start(
                 report(SessionStage::BootCheckFailed, Some(it.message.as_str()));
             })?;
         }
-        let pod: Pod = cluster.api.create_or_get(PODS, &manifest.node(&session)?).await?;
+        let mut pod = manifest.node(&session)?;
+        if request.spec.is_together() {
+            room::add_gate(&mut pod, &lease, &session);
+        }
+        let pod = create(cluster, pod).await?;
         Identity::owned(ctx, &pod.metadata)?;
         pod
     };
     report(SessionStage::SwactorStarting, None);
+    Box::pin(room::wait_for_place(cluster, &start.request, &pod)).await?;
+    Box::pin(room::open_gate(cluster, ctx, &lease, &pod)).await?;
     let progress = |line: &str| report(SessionStage::SwactorStarting, Some(line));
     let started = helper::started(cluster, ctx, &pod.metadata, names::NODE, progress).await;
     match &started {
@@ -77,7 +87,57 @@ pub(crate) async fn start(
         }
         Err(_) => {}
     }
-    started.map(|()| pod.handle())
+    started?;
+    for mount in start.request.spec.volume_mounts() {
+        claims::mark_used(cluster, &volume::claim_name(cluster, &mount.name, &start.request)?)
+            .await;
+    }
+    Box::pin(await_early_exit(cluster, &start.request, &pod)).await;
+    Ok(pod.handle())
+}
+
+/// The kubelet reports an exit seconds late, so a service without probes would count as ready meanwhile. It
+/// ends the log at once, though. In that case, this waits for the report.
+async fn await_early_exit(cluster: &Cluster, request: &NodeRequest, pod: &Pod) {
+    const WATCHED: Duration = Duration::from_millis(1_200);
+    const REPORT_MAX: Duration = Duration::from_secs(20);
+    let Some(shape) =
+        cluster.resources.get().and_then(executor_plugin::ResourceDirectory::live_shape)
+    else {
+        return;
+    };
+    let Some(policy) = shape.group(&request.slot.group).map(|group| &group.policy) else { return };
+    if policy.kind == GroupKind::Job
+        || policy.probes.startup.is_some()
+        || policy.probes.readiness.is_some()
+        || pod.status.phase == "Running"
+    {
+        return;
+    }
+    let Ok(mut lines) =
+        logs::open(cluster, &pod.metadata.name, names::NODE, "follow=true&tailLines=1").await
+    else {
+        return;
+    };
+    let is_whole = async {
+        loop {
+            match lines.next().await {
+                // The kubelet's own messages have no time.
+                Ok(Some(line)) if logs::timed(&line).is_some() => {}
+                Ok(None) => return true,
+                Ok(Some(_)) | Err(_) => return false,
+            }
+        }
+    };
+    let patience = match tokio::time::timeout(WATCHED, is_whole).await {
+        Ok(true) => REPORT_MAX,
+        Ok(false) => WATCHED * 2,
+        Err(_still_running) => return,
+    };
+    let has_ended = |now: Option<&Pod>| {
+        now.is_none_or(|now| now.run(names::NODE) != Run::Running).then_some(())
+    };
+    cluster.wait(request.run, &pod.metadata, Instant::now() + patience, has_ended).await;
 }
 
 /// Names the verify command at `index` of a session.

@@ -1,0 +1,282 @@
+//! Starts and removes the Pod that is the server of `[driver] host`, and runs commands in it.
+//!
+//! Its claim is the installation, and is never deleted: it has the history, and may have backups. The Pod
+//! exists while the run is up or a command uses it.
+
+use std::time::{Duration, Instant};
+
+use base64::{Engine as _, engine::general_purpose::STANDARD};
+use executor_plugin::{
+    AccessError, ExecInput, ExecIo, TerminalSize,
+    platform::{Platform, PlatformCall, PodUse, Review},
+};
+use reconciler_model::{desired::ClusterShape, effect::ExitStatus, id::RunName};
+use serde::{Deserialize as _, de::IgnoredAny};
+use serde_json::{Value, json};
+use tokio::sync::mpsc::UnboundedSender;
+
+use super::{manifest, review::review, rights};
+use crate::{
+    access::exec::{self, Command},
+    api::{
+        client::{CLAIMS, PODS, STATEFUL_SETS},
+        error::ApiError,
+        objects::{Meta, Object, Pod},
+    },
+    context::Cluster,
+    names,
+    pod::state::Run,
+    resource::claims::{self, Resize},
+};
+
+const POLL: Duration = Duration::from_millis(250);
+
+/// The time for a command to end in order once its caller is gone.
+const GRACE: Duration = Duration::from_secs(30);
+
+/// Succeeds if the run in `$1` has no driver, and no command is connected.
+const IS_IDLE: &str =
+    r#"test ! -e "$1/state/systemd/service.json" && test -z "$(ls "$1/visits" 2>/dev/null)""#;
+
+#[derive(Debug, thiserror::Error)]
+enum PodError {
+    #[error(transparent)]
+    Api(#[from] ApiError),
+    #[error("{kind}/{name} exists and is not a driver's; choose another `run` or namespace")]
+    Foreign { kind: &'static str, name: String },
+    #[error(
+        "the driver's Pod does not start: {why}; see `kubectl describe -n {namespace} sts/{name} pvc/{name} pod/{name}-0`"
+    )]
+    NotStarted { why: String, namespace: String, name: String },
+}
+
+struct DriverPod<'a> {
+    cluster: &'a Cluster,
+    run: &'a RunName,
+    name: String,
+    pod: String,
+}
+
+impl<'a> DriverPod<'a> {
+    fn of(cluster: &'a Cluster, run: &'a RunName) -> Self {
+        let name = manifest::name(run);
+        Self { cluster, run, pod: format!("{name}-0"), name }
+    }
+
+    async fn get(&self, kind: &'static str) -> Result<Option<Value>, PodError> {
+        match self.cluster.api.get::<Value>(kind, &self.name).await? {
+            Some(found) if found["metadata"]["labels"][manifest::LABEL].is_null() => {
+                Err(PodError::Foreign { kind, name: self.name.clone() })
+            }
+            found => Ok(found),
+        }
+    }
+
+    async fn start(
+        &self,
+        purpose: PodUse,
+        note: &(dyn Fn(String) + Sync),
+    ) -> Result<bool, PodError> {
+        let Cluster { api, options, .. } = self.cluster;
+        let claim = self.get(CLAIMS).await?;
+        if claim.is_none() && purpose != PodUse::Install {
+            return Ok(false);
+        }
+        // A Role that lacks this right is refused before it leaves a claim.
+        let set = self.get(STATEFUL_SETS).await?;
+        let claim = if let Some(claim) = claim {
+            claim
+        } else {
+            note(format!("note: installing the driver as {} in {}", self.name, api.target));
+            api.create_or_get(CLAIMS, &manifest::claim(self.run, options)).await?
+        };
+        match set {
+            None => self.create(&claim).await?,
+            Some(set) if purpose != PodUse::Visit => self.update(&set).await?,
+            Some(_) => {}
+        }
+        if purpose != PodUse::Visit
+            && let Some(size) = &options.driver_size
+            && let Err(error) = claims::grow(self.cluster, &claim, size, Resize::Apply).await
+        {
+            note(format!("warning: the driver's claim cannot grow to {size}: {error}"));
+        }
+        self.until_running(note).await?;
+        if purpose != PodUse::Visit && !self.send_authorities().await? {
+            note("warning: cannot give the driver this machine's certificate authorities, which it needs for HTTPS".to_owned());
+        }
+        Ok(true)
+    }
+
+    async fn create(&self, claim: &Value) -> Result<(), ApiError> {
+        let Cluster { api, options, .. } = self.cluster;
+        let account = rights::account(api, &manifest::owned_by(claim)).await?;
+        let mut set = manifest::stateful_set(self.run, options, claim, &account);
+        let pod = &mut set["spec"]["template"]["spec"];
+        // A quota may ask for limits.
+        let trial = json!({"metadata": {"generateName": self.name}, "spec": pod});
+        if api
+            .dry_run(PODS, &trial)
+            .await
+            .is_err_and(|error| error.has_code(403) && !error.may_pass())
+        {
+            pod["containers"][0]["resources"]["limits"] = json!({"cpu": "1", "memory": "1Gi"});
+        }
+        api.create_or_get::<IgnoredAny>(STATEFUL_SETS, &set).await.map(drop)
+    }
+
+    /// Replaces the Pod if the options name another image.
+    async fn update(&self, set: &Value) -> Result<(), ApiError> {
+        let Cluster { api, options, .. } = self.cluster;
+        let image = manifest::image(options);
+        if set["spec"]["template"]["spec"]["containers"][0]["image"] == image {
+            return Ok(());
+        }
+        let secrets: Value =
+            options.pull_secrets.iter().map(|name| json!({"name": name})).collect();
+        let pod = json!({"containers": [{"name": names::NODE, "image": image}], "imagePullSecrets": secrets});
+        let object = Meta::deserialize(&set["metadata"]).unwrap_or_default();
+        api.patch(STATEFUL_SETS, "", &object, json!({"spec": {"template": {"spec": pod}}})).await?;
+        self.delete(PODS, &self.pod).await
+    }
+
+    async fn delete(&self, kind: &str, name: &str) -> Result<(), ApiError> {
+        let Some(found) = self.cluster.api.get::<Object>(kind, name).await? else { return Ok(()) };
+        self.cluster.api.delete(kind, &found.metadata, None).await
+    }
+
+    async fn until_running(&self, note: &(dyn Fn(String) + Sync)) -> Result<(), PodError> {
+        let begun = Instant::now();
+        let mut reported = None;
+        loop {
+            let pod = self
+                .cluster
+                .api
+                .get::<Pod>(PODS, &self.pod)
+                .await?
+                .filter(|pod| !pod.is_deleted())
+                .unwrap_or_default();
+            let trouble = pod.trouble();
+            if pod.run(names::NODE) == Run::Running && trouble.is_none() {
+                return Ok(());
+            }
+            let is_hopeless = pod.blocked(names::NODE).is_some_and(|(_, is_hopeless)| is_hopeless);
+            if is_hopeless
+                || begun.elapsed()
+                    > self.cluster.options.schedule_timeout.max(Duration::from_mins(1))
+            {
+                let why = trouble.unwrap_or_else(|| "it timed out".to_owned());
+                return Err(PodError::NotStarted {
+                    why,
+                    namespace: self.cluster.api.target.namespace.clone(),
+                    name: self.name.clone(),
+                });
+            }
+            if begun.elapsed() > Duration::from_secs(5) && reported.as_ref() != Some(&trouble) {
+                note(format!(
+                    "waiting for the driver's Pod: {}",
+                    trouble.as_deref().unwrap_or("it is starting")
+                ));
+                reported = Some(trouble);
+            }
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
+    /// The default image has none, and the driver calls registries and the receivers of notifications.
+    async fn send_authorities(&self) -> Result<bool, ApiError> {
+        let mut lines = Vec::new();
+        for certificate in rustls_native_certs::load_native_certs().certs {
+            lines.push("-----BEGIN CERTIFICATE-----".to_owned());
+            lines.extend(certificate.chunks(48).map(|bytes| STANDARD.encode(bytes)));
+            lines.push("-----END CERTIFICATE-----\n".to_owned());
+        }
+        let text = lines.join("\n");
+        let script = r#"f=$SSL_CERT_FILE; cat >"$f.$$" && test "$(wc -c <"$f.$$")" -eq "$1" && mv "$f.$$" "$f""#;
+        Ok(!text.is_empty()
+            && self.succeeds(script, &text.len().to_string(), text.into_bytes()).await?)
+    }
+
+    async fn succeeds(
+        &self,
+        script: &str,
+        argument: &str,
+        stdin: Vec<u8>,
+    ) -> Result<bool, ApiError> {
+        let argv = ["sh", "-c", script, "sh", argument].map(str::to_owned);
+        let (io, input, mut output) = ExecIo::channels();
+        let feed = async move {
+            drop(input.send(ExecInput::Stdin(stdin)).await);
+            drop(input);
+            while output.recv().await.is_some() {}
+        };
+        Ok(tokio::join!(self.exec(&argv, None, io), feed).0? == ExitStatus::Code(0))
+    }
+
+    async fn exec(
+        &self,
+        argv: &[String],
+        terminal: Option<TerminalSize>,
+        io: ExecIo,
+    ) -> Result<ExitStatus, ApiError> {
+        let env = Vec::from_iter(
+            terminal.and(std::env::var("TERM").ok()).map(|kind| ("TERM".to_owned(), kind)),
+        );
+        Box::pin(exec::run(
+            self.cluster,
+            &Command { pod: &self.pod, argv, env: &env, terminal, grace: GRACE },
+            io,
+        ))
+        .await
+    }
+
+    async fn remove_if_idle(&self) -> Result<Option<String>, ApiError> {
+        if !self.succeeds(IS_IDLE, &manifest::home(self.run), Vec::new()).await? {
+            return Ok(None);
+        }
+        self.delete(STATEFUL_SETS, &self.name).await?;
+        self.delete(PODS, &self.pod).await?;
+        Ok(Some(format!(
+            "the driver's Pod is removed. Its claim keeps the history and the backups, until `kubectl delete -n {} pvc {}`",
+            self.cluster.api.target.namespace, self.name
+        )))
+    }
+}
+
+impl Platform for Cluster {
+    fn review<'a>(&'a self, shape: &'a ClusterShape) -> PlatformCall<'a, Review> {
+        Box::pin(async move { review(self, shape).await.map_err(AccessError::failed) })
+    }
+
+    fn start_pod<'a>(
+        &'a self,
+        run: &'a RunName,
+        purpose: PodUse,
+        notes: UnboundedSender<String>,
+    ) -> PlatformCall<'a, bool> {
+        Box::pin(async move {
+            DriverPod::of(self, run)
+                .start(purpose, &|line| drop(notes.send(line)))
+                .await
+                .map_err(AccessError::failed)
+        })
+    }
+
+    fn remove_idle_pod<'a>(&'a self, run: &'a RunName) -> PlatformCall<'a, Option<String>> {
+        Box::pin(async move {
+            DriverPod::of(self, run).remove_if_idle().await.map_err(AccessError::failed)
+        })
+    }
+
+    fn exec<'a>(
+        &'a self,
+        run: &'a RunName,
+        argv: &'a [String],
+        terminal: Option<TerminalSize>,
+        io: ExecIo,
+    ) -> PlatformCall<'a, ExitStatus> {
+        Box::pin(async move {
+            DriverPod::of(self, run).exec(argv, terminal, io).await.map_err(AccessError::failed)
+        })
+    }
+}

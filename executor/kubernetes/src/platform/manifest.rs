@@ -1,0 +1,109 @@
+//! The objects of the driver. Its Pod meets the `restricted` Pod Security Standard.
+
+use executor_plugin::platform::DRIVER_STOPPED_FILE;
+use reconciler_model::id::RunName;
+use serde_json::{Value, json};
+
+use crate::{config::options::Options, names};
+
+const HOME: &str = "/levelhead";
+const USER: u32 = 65_532;
+pub(super) const LABEL: &str = "levelhead/driver";
+
+/// A `StatefulSet` adds a hash to its name in a label.
+pub(super) fn name(run: &RunName) -> String {
+    executor_kit::dns_label::of(&format!("levelhead-{run}"), 52)
+}
+
+/// The run's directory in the Pod.
+pub(super) fn home(run: &RunName) -> String {
+    format!("{HOME}/.levelhead/drivers/{run}")
+}
+
+pub(super) fn image(options: &Options) -> &str {
+    options.driver_image.as_ref().unwrap_or(&options.copy_image)
+}
+
+pub(super) fn claim(run: &RunName, options: &Options) -> Value {
+    json!({
+        "metadata": {"name": name(run), "labels": {LABEL: name(run)}},
+        "spec": {
+            "accessModes": ["ReadWriteOnce"],
+            "storageClassName": options.storage_class,
+            "resources": {"requests": {"storage": options.driver_size.as_ref().unwrap_or(&options.volume_size)}},
+        },
+    })
+}
+
+/// The metadata of an object that is deleted with `claim`.
+pub(super) fn owned_by(claim: &Value) -> Value {
+    let own = &claim["metadata"];
+    let owner = json!({"apiVersion": "v1", "kind": "PersistentVolumeClaim", "name": own["name"], "uid": own["uid"]});
+    json!({"name": own["name"], "labels": {LABEL: own["name"]}, "ownerReferences": [owner]})
+}
+
+/// Unlike a Deployment, it never has two Pods, so the journal has one writer.
+pub(super) fn stateful_set(
+    run: &RunName,
+    options: &Options,
+    claim: &Value,
+    account: &Value,
+) -> Value {
+    let labels = json!({LABEL: name(run)});
+    let env = [
+        ("HOME", HOME),
+        ("USER", "levelhead"),
+        ("SSL_CERT_FILE", "/levelhead/ca-certificates.pem"),
+        (DRIVER_STOPPED_FILE, "/tmp/driver-stopped"),
+    ];
+    let container = json!({
+        "name": names::NODE,
+        "image": image(options),
+        "command": ["sh", "-c", include_str!("supervise.sh").replace('$', "$$"), "sh", home(run)],
+        "env": env.map(|(name, value)| json!({"name": name, "value": value})),
+        "resources": {"requests": {"cpu": "50m", "memory": "128Mi"}},
+        "securityContext": {
+            "allowPrivilegeEscalation": false,
+            "readOnlyRootFilesystem": true,
+            "capabilities": {"drop": ["ALL"]},
+        },
+        "volumeMounts": [
+            {"name": "home", "mountPath": HOME},
+            {"name": "tmp", "mountPath": "/tmp"},
+            {"name": "etc", "mountPath": "/etc/machine-id", "subPath": "machine-id"},
+            {"name": "etc", "mountPath": "/etc/passwd", "subPath": "passwd"},
+        ],
+    });
+    // The journal knows its machine by the first, and `ssh` needs the second.
+    let annotations = json!({
+        "levelhead/machine-id": claim["metadata"]["uid"],
+        "levelhead/passwd": format!("levelhead:x:{USER}:{USER}::{HOME}:/bin/sh\n"),
+    });
+    let file = |name| json!({"path": name, "fieldRef": {"fieldPath": format!("metadata.annotations['levelhead/{name}']")}});
+    let pod = json!({
+        "containers": [container],
+        "serviceAccountName": account,
+        "automountServiceAccountToken": true,
+        "enableServiceLinks": false,
+        // The sandbox's first process then reaps the driver and its proxies.
+        "shareProcessNamespace": true,
+        "imagePullSecrets": options.pull_secrets.iter().map(|name| json!({"name": name})).collect::<Value>(),
+        "securityContext": {
+            "runAsNonRoot": true, "runAsUser": USER, "runAsGroup": USER, "fsGroup": USER,
+            "fsGroupChangePolicy": "OnRootMismatch",
+            "seccompProfile": {"type": "RuntimeDefault"},
+        },
+        "volumes": [
+            {"name": "home", "persistentVolumeClaim": {"claimName": name(run)}},
+            {"name": "tmp", "emptyDir": {}},
+            {"name": "etc", "downwardAPI": {"items": [file("machine-id"), file("passwd")]}},
+        ],
+    });
+    json!({"metadata": owned_by(claim), "spec": {
+        "replicas": 1,
+        "serviceName": name(run),
+        "selector": {"matchLabels": labels},
+        "updateStrategy": {"type": "OnDelete"},
+        "template": {"metadata": {"labels": labels, "annotations": annotations}, "spec": pod},
+    }})
+}

@@ -1,0 +1,6 @@
+//! The calls that a command makes without a driver.
+
+mod driver_pod;
+mod manifest;
+mod review;
+mod rights;

@@ -1,0 +1,224 @@
+//! Finds the Ingresses that visitors cannot use, and the claims that have not grown.
+
+use std::{
+    io,
+    net::{TcpStream, ToSocketAddrs as _},
+    sync::{Arc, Mutex},
+    time::{Duration, Instant},
+};
+
+use executor_util::mutex::locked;
+use reconciler_model::{desired::ClusterShape, id::ResourceId, redact::Redacted};
+use rustls::{
+    CertificateError, ClientConfig, ClientConnection,
+    client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+    pki_types::{CertificateDer, ServerName, UnixTime},
+};
+use serde_json::Value;
+use tokio::task::spawn_blocking;
+
+use super::{
+    claims::{self, Resize},
+    owned::Owned,
+};
+use crate::{
+    access::usage::quantity,
+    api::{
+        client::{CLAIMS, INGRESSES},
+        error::ApiError,
+    },
+    context::Cluster,
+};
+
+/// The time between two checks, while nothing is wrong and the shape stays the same.
+const PERIOD: Duration = Duration::from_mins(1);
+const HANDSHAKE_MAX: Duration = Duration::from_secs(3);
+
+/// The last check that has found nothing.
+#[derive(Default)]
+pub(crate) struct Defects(Mutex<Option<(Instant, Arc<ClusterShape>)>>);
+
+impl Defects {
+    pub(super) async fn current(&self, cluster: &Cluster) -> Option<Vec<(ResourceId, Redacted)>> {
+        let shape = cluster.resources.get()?.live_shape()?;
+        if locked(&self.0)
+            .as_ref()
+            .is_some_and(|(at, seen)| at.elapsed() < PERIOD && Arc::ptr_eq(seen, &shape))
+        {
+            return Some(Vec::new());
+        }
+        let found = tokio::try_join!(of_ingresses(cluster, &shape), of_claims(cluster, &shape));
+        let (mut all, claims) = found
+            .inspect_err(|error| tracing::debug!(%error, "cannot check the cluster's resources"))
+            .ok()?;
+        all.extend(
+            claims
+                .into_iter()
+                .map(|small| (small.volume.clone(), Redacted::new(&small.to_string()))),
+        );
+        *locked(&self.0) = all.is_empty().then(|| (Instant::now(), shape));
+        Some(all)
+    }
+}
+
+pub(crate) struct SmallClaim {
+    volume: ResourceId,
+    name: String,
+    size: String,
+    /// `None` if the cluster accepts the size.
+    pub(crate) refusal: Option<String>,
+}
+
+impl std::fmt::Display for SmallClaim {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { name, size, refusal, .. } = self;
+        match refusal {
+            Some(why) => write!(f, "claim {name} cannot grow to {size}: {why}"),
+            None => write!(
+                f,
+                "claim {name} is still smaller than {size}; `kubectl describe pvc {name}` shows why, and another size asks again"
+            ),
+        }
+    }
+}
+
+pub(crate) async fn of_claims(
+    cluster: &Cluster,
+    shape: &ClusterShape,
+) -> Result<Vec<SmallClaim>, ApiError> {
+    let mut found = Vec::new();
+    for (id, spec) in shape.resources() {
+        let Some(size) = spec.as_volume().and_then(|volume| volume.size.as_ref()) else { continue };
+        for claim in
+            (Owned { cluster, kind: CLAIMS, run: shape.uuid, id }).list_as::<Value>().await?
+        {
+            let capacity = claim["status"]["capacity"]["storage"].as_str().and_then(quantity);
+            if capacity.is_none() || capacity >= quantity(size) {
+                continue;
+            }
+            let refusal = match claims::grow(cluster, &claim, size, Resize::DryRun).await {
+                Err(ApiError::Refused { code: 403 | 422, message }) => Some(message),
+                other => other.map(|()| None)?,
+            };
+            let name = claim["metadata"]["name"].as_str().unwrap_or_default().to_owned();
+            found.push(SmallClaim { volume: id.clone(), name, size: size.clone(), refusal });
+        }
+    }
+    Ok(found)
+}
+
+async fn of_ingresses(
+    cluster: &Cluster,
+    shape: &ClusterShape,
+) -> Result<Vec<(ResourceId, Redacted)>, ApiError> {
+    let mut found = Vec::new();
+    for (name, service) in shape.services().filter(|(_, service)| service.http.is_some()) {
+        if cluster.groups_of(shape).all(|group| group.group != service.group) {
+            continue;
+        }
+        let id = &ResourceId::service(name.clone());
+        let ingress =
+            Owned { cluster, kind: INGRESSES, run: shape.uuid, id }.list_as::<Value>().await?.pop();
+        let why = spawn_blocking(|| defect(&ingress.unwrap_or_default())).await;
+        let why = why.map_err(|panic| ApiError::Broken(panic.to_string()))?;
+        found.extend(why.map(|why| (id.clone(), Redacted::new(&why))));
+    }
+    Ok(found)
+}
+
+fn defect(ingress: &Value) -> Option<String> {
+    let balancer = &ingress["status"]["loadBalancer"]["ingress"][0];
+    let Some(address) = balancer["ip"].as_str().or(balancer["hostname"].as_str()) else {
+        return Some("its Ingress has no address; install an ingress controller, and name its class in `ingress.class`".to_owned());
+    };
+    let tls = &ingress["spec"]["tls"][0];
+    for domain in tls["hosts"].as_array()?.iter().filter_map(Value::as_str) {
+        let Err(error) = shake_hands(address, &domain.replace('*', "www")) else { continue };
+        if !matches!(error.kind(), io::ErrorKind::InvalidData | io::ErrorKind::ConnectionRefused) {
+            // Some load balancers cannot be reached from inside their cluster.
+            tracing::debug!(%error, address, "cannot check the certificate of an Ingress");
+            return None;
+        }
+        let secret = tls["secretName"].as_str()?;
+        return Some(format!(
+            "{address} serves no valid certificate for {domain}; create the Secret {secret}, or name an issuer in `ingress.annotations`"
+        ));
+    }
+    None
+}
+
+/// The Role may not read the Secret, so this asks the controller for the certificate. It sends no request.
+fn shake_hands(address: &str, domain: &str) -> io::Result<()> {
+    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let config = ClientConfig::builder_with_provider(provider)
+        .with_safe_default_protocol_versions()
+        .map_err(io::Error::other)?;
+    let config = config
+        .dangerous()
+        .with_custom_certificate_verifier(Arc::new(AnyIssuer))
+        .with_no_client_auth();
+    let name = ServerName::try_from(domain.to_owned()).map_err(io::Error::other)?;
+    let address = (address, 443).to_socket_addrs()?.next().ok_or(io::ErrorKind::NotFound)?;
+    let mut socket = TcpStream::connect_timeout(&address, HANDSHAKE_MAX)?;
+    socket.set_read_timeout(Some(HANDSHAKE_MAX))?;
+    ClientConnection::new(Arc::new(config), name)
+        .map_err(io::Error::other)?
+        .complete_io(&mut socket)
+        .map(drop)
+}
+
+/// Checks the name and the expiry. The issuer may be one that only a CDN or a company trusts.
+#[derive(Debug)]
+struct AnyIssuer;
+
+impl ServerCertVerifier for AnyIssuer {
+    fn verify_server_cert(
+        &self,
+        own: &CertificateDer<'_>,
+        chain: &[CertificateDer<'_>],
+        name: &ServerName<'_>,
+        _ocsp: &[u8],
+        now: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        let parsed = own.try_into()?;
+        rustls::client::verify_server_name(&parsed, name)?;
+        match rustls::client::verify_server_cert_signed_by_trust_anchor(
+            &parsed,
+            &rustls::RootCertStore::empty(),
+            chain,
+            now,
+            &[],
+        ) {
+            Err(
+                error @ rustls::Error::InvalidCertificate(
+                    CertificateError::Expired | CertificateError::ExpiredContext { .. },
+                ),
+            ) => Err(error),
+            Ok(()) | Err(_) => Ok(ServerCertVerified::assertion()),
+        }
+    }
+
+    fn verify_tls12_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &rustls::DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn verify_tls13_signature(
+        &self,
+        _: &[u8],
+        _: &CertificateDer<'_>,
+        _: &rustls::DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        Ok(HandshakeSignatureValid::assertion())
+    }
+
+    fn supported_verify_schemes(&self) -> Vec<rustls::SignatureScheme> {
+        rustls::crypto::ring::default_provider()
+            .signature_verification_algorithms
+            .supported_schemes()
+    }
+}
