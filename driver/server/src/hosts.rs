@@ -14,6 +14,9 @@ use crate::{error::InputError, journal::Place};
 pub(crate) type Providers = BTreeMap<ProviderName, ProviderDecl>;
 
 const KIND: &str = "ssh";
+
+/// The kind of provider that can be the server itself. The options of such a server are its own, with `kind`.
+pub(crate) const CLUSTER: &str = "kubernetes";
 /// The settings of `ssh` that describe the user's machine, its keys or its way to the hosts.
 const PERSONAL: [&str; 9] = [
     "CertificateFile",
@@ -87,6 +90,15 @@ fn listed(providers: &Providers) -> impl Iterator<Item = Host> {
 /// The options for `target`: those of the provider that lists it, or else of the first one.
 pub(crate) fn options_for(providers: &Providers, target: &Target) -> Option<ProviderOptions> {
     let own = listed(providers).find(|host| host.target == *target);
+    if own.is_none()
+        && let Some((_, decl)) = providers
+            .iter()
+            .find(|(name, decl)| decl.kind == CLUSTER && name.as_str() == target.to_string())
+    {
+        let mut options = decl.options.clone();
+        options.insert("kind".to_owned(), CLUSTER.into());
+        return Some(options);
+    }
     own.or_else(|| listed(providers).next()).map(|host| host.options)
 }
 
@@ -150,6 +162,10 @@ fn use_files_in(dir: &Path, options: &mut ProviderOptions) {
     if let Some(Value::Array(settings)) = options.get_mut("ssh_options") {
         settings.retain(|setting| !is_personal(setting));
     }
+}
+
+pub(crate) fn is_cluster(options: &ProviderOptions) -> bool {
+    options.contains_key("kind")
 }
 
 #[cfg(test)]

@@ -19,12 +19,12 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod checkout;
-mod inputs;
 mod code;
 mod error;
 pub mod failure;
 pub mod front_end;
 mod hosts;
+mod inputs;
 mod journal;
 pub mod mark;
 mod messages;

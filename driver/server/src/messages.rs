@@ -206,10 +206,10 @@ pub(crate) enum Request {
     GetCode { ids: Vec<String> },
     /// The checkout sends this built image.
     PutImage(String),
-/// The checkout sends the changes of this input of a job.
-PutInput(String),
-/// Fails unless the server has it.
-RequireInput(String),
+    /// The checkout sends the changes of this input of a job.
+    PutInput(String),
+    /// Fails unless the server has it.
+    RequireInput(String),
     /// Responds with [`WantedFiles`], which the checkout then sends.
     PutNamed(Vec<NamedFile>),
     /// The checkout sends the file of the command line that has this absolute path.

@@ -92,7 +92,7 @@ pub fn receive_input(
     let staging = Staging(own.join("partial"));
     let arrived = staging.download(&wanted, &dir, from, to)?;
     staging.sync(&arrived)?;
-// Until here, an interruption leaves the earlier copy whole.
+    // Until here, an interruption leaves the earlier copy whole.
     for old in earlier
         .iter()
         .filter(|old| old.kind != Kind::EmptyFolder && !listed.contains_key(old.path()))
@@ -107,7 +107,7 @@ pub fn receive_input(
         return Err(io::Error::other(format!("the input {id} changed while it was being sent")));
     }
     fs::write(own.join(COMPLETE), "")?;
-Ok(dir.join(items.first().ok_or(io::ErrorKind::InvalidData)?.path()))
+    Ok(dir.join(items.first().ok_or(io::ErrorKind::InvalidData)?.path()))
 }
 
 fn place_of(cache: &Path, id: &str) -> PathBuf {

@@ -23,18 +23,17 @@ use tui_session::{
 };
 use tui_text::command_hint::CommandHints;
 
-use super::commands::{fetch, inspect::port::Port};
 use super::{
     args::{
         commands::{Cli, RunVerb, StandaloneVerb, Verb},
         file_option, forwarding, habits, help,
     },
-    commands::inspect::{InspectVerb, export},
     commands::{
         daemon::agent,
         default,
         deploy::{node, validate},
-        exec,
+        exec, fetch,
+        inspect::{InspectVerb, export, port::Port},
         setup::{completions, config, file, man, version},
     },
     verbs::{change::ChangeVerb, manage::ManageVerb, target::Target},
@@ -234,6 +233,7 @@ fn run(verb: Verb, target: &Target<'_>, serve_host: ServeHost) -> Result<ExitCod
         // The agent exits with its workload's status.
         Verb::Agent { below: Some(agent), command } => Err(agent::below(agent, &command)),
         Verb::Agent { below: None, command } => agent::run(&command),
+        Verb::InDriverPod(args) => Ok(exec::driver_pod::run(&args, target.catalogue).into()),
         Verb::Standalone(verb) => standalone(verb, target, serve_host).map(print::code),
         Verb::Run(_) if super::commands::daemon::pid1::is_init() => {
             super::commands::daemon::pid1::run()

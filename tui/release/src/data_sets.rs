@@ -44,7 +44,7 @@ pub(crate) fn check_inputs(
         context.config.resolved.as_ref().is_some_and(|file| file.driver.host.is_some());
     for input in file.settings(&group.group).iter().flat_map(|own| &own.job.inputs) {
         let subject = format!("the input `{}` of `{}`", input.from, group.group);
-        
+
         if !is_on_server
             && let Err(error) =
                 executor_results::folder(&context.base_dir(), &input.from).metadata()

@@ -11,6 +11,7 @@
 
 mod build;
 mod build_context;
+mod clusters;
 mod data_sets;
 mod edited;
 mod folder;

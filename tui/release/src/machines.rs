@@ -5,11 +5,13 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     env::consts,
-    io, thread,
+    io,
+    sync::OnceLock,
+    thread,
     time::Duration,
 };
 
-use executor_plugin::ProviderEnv;
+use executor_plugin::{ProviderEnv, platform::Review};
 use executor_remote::link::{Link, NoBinary, SshOptions, Target};
 use executor_secret::Secrets;
 use executor_util::task::SpawnBoxed as _;
@@ -42,6 +44,7 @@ struct Host {
 pub(crate) struct Machines<'a> {
     context: &'a Context,
     hosts: Vec<Host>,
+    clusters: OnceLock<BTreeMap<ProviderName, Review>>,
 }
 
 impl<'a> Machines<'a> {
@@ -80,7 +83,12 @@ impl<'a> Machines<'a> {
         if let Some((name, target)) = server.zip(server_target) {
             hosts.push(host(None, name, target, &SshOptions::default()));
         }
-        Self { context, hosts }
+        Self { context, hosts, clusters: OnceLock::new() }
+    }
+
+    /// Asks the clusters at the first call.
+    pub(crate) fn clusters(&self) -> &BTreeMap<ProviderName, Review> {
+        self.clusters.get_or_init(|| crate::clusters::review(self.context))
     }
 
     /// The hosts of the `ssh` providers. The command has reached the driver's server already.
@@ -153,6 +161,9 @@ impl<'a> Machines<'a> {
     pub(crate) fn platform(&self, group: &RunNodeGroupSpec) -> Result<Option<String>, Failure> {
         if let Some(named) = group.spec.container().platform {
             return Ok(Some(named));
+        }
+        if let Some(review) = self.clusters().get(&group.spec.provider) {
+            return Ok(crate::clusters::platform(review, group));
         }
         let provider = self.context.loaded.providers.get(&group.spec.provider);
         if provider.is_some_and(|provider| provider.kind == "vast") {
@@ -234,7 +245,7 @@ fn providers_of<'a>(shape: &'a ClusterShape, group: &'a RunNodeGroupSpec) -> &'a
 }
 
 /// Turns a name of `uname -m` into that of images.
-fn platform_of(machine: &str) -> String {
+pub(crate) fn platform_of(machine: &str) -> String {
     let architecture = match machine {
         "x86_64" => "amd64",
         "aarch64" => "arm64",

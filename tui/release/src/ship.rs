@@ -49,6 +49,7 @@ pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure>
     if context.remote.is_none() && !matches!(intent, Intent::OfflinePlan) {
         machines.survey().map_err(|error| Failure::internal("cannot contact the hosts", &error))?;
         machines.require_binaries()?;
+        crate::clusters::warn(context, machines.clusters());
         crate::servers::check_before_deploy(context)?;
     }
     let (copy, mut note) = (WorkingCopy::of(context), ReleaseNote::default());

@@ -2,7 +2,7 @@
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
 //! `driver-documents`, `driver-protocol`, `driver-relocation`, `driver-runtime`, `driver-server`,
-//! `executor-os`, `executor-secret`, `executor-util`, `reconciler-core`, `tui-console`, `tui-text`.
+//! `executor-os`, `executor-plugin`, `executor-secret`, `executor-util`, `reconciler-core`, `tui-console`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod absolute_path;

@@ -1,7 +1,7 @@
 //! Keeps a driver running on the server of `[driver] host`, as well as that server allows.
 //!
 //! Root gets a system unit, and another user a user unit if that user lingers. Otherwise the driver
-//! runs in the background, and cron starts it at boot.
+//! runs in the background, and cron starts it at boot. In a cluster, its Pod starts it again.
 
 use std::{
     env, io,
@@ -14,7 +14,7 @@ use executor_os::executable;
 use tokio::{process::Command, time::Instant};
 use tui_session::{
     args::values::ListenFlags,
-    background::control::BackgroundDriver,
+    background::control::{BackgroundDriver, hold_pod, pod_stop_mark},
     context::Context,
     output::{
         exit::{Exit, Failure},
@@ -45,6 +45,15 @@ enum Lacking {
 
 /// Installs and starts the unit, if the server can run one and no driver runs.
 pub async fn start_unit(context: &Context) -> Result<(), Failure> {
+    if pod_stop_mark().is_some() && Record::read(context)?.is_none() {
+        // If the Pod is lost during this deploy, the next one finishes it.
+        if BackgroundDriver::find(&context.paths).is_none() {
+            hold_pod();
+        }
+        let service = Service::lock(context, PathBuf::new())?;
+        service::copy_binary(executable::running(), &service.path(CURRENT))?;
+        return service.save();
+    }
     if context.has_driver()? {
         return Ok(());
     }
@@ -71,6 +80,9 @@ pub async fn keep(context: &Context) -> Result<(), Failure> {
     }
     if !context.has_driver()? {
         start_in_background(&service, Duration::ZERO).await?;
+    }
+    if pod_stop_mark().is_some() {
+        return Ok(());
     }
     let at_boot = cron::add(context);
     if installed.is_none() || at_boot.is_err() || !matches!(why, Lacking::Systemd) {

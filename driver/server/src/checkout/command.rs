@@ -109,6 +109,15 @@ impl Checkout {
     /// that server and the command's stdout.
     pub fn ask_server(&self) -> Outcome<Option<(String, Vec<u8>)>> {
         let Some(host) = &self.host else { return Ok(None) };
+        if !self.has_server(&self.providers, host)? {
+            return Ok(None);
+        }
+        let answer = self.ask(host);
+        self.remove_idle_pods()?;
+        answer
+    }
+
+    fn ask(&self, host: &str) -> Outcome<Option<(String, Vec<u8>)>> {
         let mut server = self.connect(&self.providers, host)?;
         let visit = Visit { words: self.line.words.clone(), ..self.front_end.new_visit() };
         server.tell(&Request::Prepare(Box::new(visit)))?;

@@ -17,12 +17,11 @@ use reconciler_core::{
 };
 
 use super::{behind, pem, server::Server, variables};
-use crate::inputs;
 use crate::{
     code,
     error::{InputError, Outcome, cannot},
     front_end::{Context, FrontEnd, Intent},
-    hosts,
+    hosts, inputs,
     messages::{NamedFile, Request, WantedFiles},
     visit::Visit,
 };
@@ -79,6 +78,9 @@ pub(super) fn send(
     // If the checkout lacks one, the server keeps its copy.
     paths.retain(|path| base.join(path).is_file());
     paths.extend(resolved.driver.files.iter().map(PathBuf::from));
+    if let Some(kubeconfig) = super::cluster::use_own_account(&mut file, server) {
+        paths.remove(Path::new(&kubeconfig));
+    }
     for path in &paths {
         file.named.insert(within_project(path)?);
     }
@@ -170,8 +172,10 @@ fn send_release(
     if deploys && !ids.is_empty() {
         send_code(front_end, server, &store, &ids)?;
     }
-    if deploys { send_inputs(front_end, server, &context.base_dir(), &shape)?; }
-let needs_image = |spec: &&NodeSpec| match context.loaded().providers.get(&spec.provider) {
+    if deploys {
+        send_inputs(front_end, server, &context.base_dir(), &shape)?;
+    }
+    let needs_image = |spec: &&NodeSpec| match context.loaded().providers.get(&spec.provider) {
         // With the option `host`, the image was built on the engine that runs it.
         Some(provider) if provider.kind == "docker" => !provider.options.contains_key("host"),
         Some(_) | None => deploys,
@@ -226,15 +230,22 @@ pub(super) fn send_image(
     }
 }
 
-
-pub(super) fn send_inputs(front_end: &dyn FrontEnd, server: &mut Server, base: &Path, shape: &ClusterShape) -> Outcome {
+pub(super) fn send_inputs(
+    front_end: &dyn FrontEnd,
+    server: &mut Server,
+    base: &Path,
+    shape: &ClusterShape,
+) -> Outcome {
     for name in inputs::declared(shape) {
         if let Some(path) = inputs::in_checkout(base, name) {
             let report = front_end.progress("an input");
-            server.call(&Request::PutInput(name.to_owned()), |call| inputs::send(call, path, report))?;
+            server.call(&Request::PutInput(name.to_owned()), |call| {
+                inputs::send(call, path, report)
+            })?;
         } else {
             server.tell(&Request::RequireInput(name.to_owned()))?;
-            front_end.note(&format!("note: the input `{name}` is the one that {} has", server.target));
+            front_end
+                .note(&format!("note: the input `{name}` is the one that {} has", server.target));
         }
     }
     Ok(())

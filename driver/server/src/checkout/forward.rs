@@ -58,6 +58,8 @@ pub struct Checkout {
     pub(super) has_retired_server: Cell<bool>,
     /// Set if it has ended because the run's variables changed while it was prepared.
     pub(super) is_outdated: Cell<bool>,
+    pub(super) catalogue: ProviderRegistry,
+    pub(super) pods: RefCell<Vec<super::cluster::StartedPod>>,
     runtime: OnceCell<Runtime>,
 }
 
@@ -118,6 +120,8 @@ impl Checkout {
             has_retired_server: Cell::new(false),
             is_outdated: Cell::new(false),
             providers: found.providers,
+            catalogue: catalogue.clone(),
+            pods: RefCell::default(),
             runtime: OnceCell::new(),
         })
     }
@@ -132,10 +136,14 @@ impl Checkout {
 
     /// A link with the person's own login.
     pub(super) fn link(&self, target: Target, options: &ProviderOptions) -> Link {
+        Link::new(target, &SshOptions::of(options), &self.env())
+    }
+
+    pub(super) fn env(&self) -> ProviderEnv {
         let base_dir = absolute_path(&self.file).parent().map(Path::to_owned).unwrap_or_default();
         let state_dir = self.paths.dir().to_owned();
         let secrets = Secrets::default();
-        Link::new(target, &SshOptions::of(options), &ProviderEnv { state_dir, base_dir, secrets })
+        ProviderEnv { state_dir, base_dir, secrets }
     }
 
     pub(super) fn why_unreachable(&self, target: &Target) -> Option<String> {
@@ -145,7 +153,9 @@ impl Checkout {
     /// Runs the command where the run is.
     pub fn forward(&self) -> Outcome<Forwarded> {
         loop {
-            let forwarded = self.forward_to_run()?;
+            let forwarded = self.forward_to_run();
+            self.remove_idle_pods()?;
+            let forwarded = forwarded?;
             // Each repetition follows another change that was accepted.
             if !self.is_outdated.take()
                 || !matches!(self.line.kind, Kind::Deploy { how: Deploy::Ask { .. }, .. })
@@ -236,7 +246,9 @@ impl Checkout {
                 self.deploy(found, *how, *reset, message.as_deref())
             }
             (_, Found::Run(Location::On(mut server)), _) => self.run_on(&mut server),
-            (Kind::Providers, Found::Nothing, Some(host)) => {
+            (Kind::Providers, Found::Nothing, Some(host))
+                if self.has_server(&self.providers, host)? =>
+            {
                 self.run_on(&mut self.connect(&self.providers, host)?)
             }
             // Only the server knows the UUID that `up` will give the run.
@@ -436,6 +448,9 @@ impl Checkout {
             (Found::Nothing, host) => {
                 self.refuse_if_lost()?;
                 let Some(host) = host else { return Ok(Forwarded::Local) };
+                if !self.has_server(&self.providers, host)? {
+                    return Ok(Forwarded::Local);
+                }
                 Location::On(Box::new(self.connect(&self.providers, host)?))
             }
         };
@@ -511,6 +526,10 @@ impl Checkout {
             (Some(host), Location::On(server)) if server.is_named(providers, host)? => {
                 return Ok(None);
             }
+            (Some(host), _) if !self.has_server(providers, host)? => {
+                self.front_end.note(&format!("note: `up` installs the driver on {host}, and moves it there; its nodes keep running"));
+                return Ok(None);
+            }
             (Some(host), _) => Location::On(Box::new(self.connect(providers, host)?)),
         };
         if to.id(self) == from.id(self) {
@@ -535,6 +554,9 @@ impl Checkout {
             let from = from.place(self);
             let to = to.place(self);
             return Err(MoveError::BothHaveRun { from, to, run: self.run.clone() }.into());
+        }
+        if matches!(&to, Location::On(server) if hosts::is_cluster(server.options())) {
+            super::cluster::check_gateways(context)?;
         }
         if matches!(to, Location::Here) && self.declared.is_none() {
             return Err(MoveError::NeedsUuid { uuid: fleet.uuid }.into());

@@ -69,6 +69,7 @@ impl Location {
 impl Checkout {
     /// Connects to the server that `host` means among `providers`.
     pub(super) fn connect(&self, providers: &Providers, host: &str) -> Outcome<Server> {
+        self.has_server(providers, host)?;
         let target = hosts::named(providers, host)?;
         let options = hosts::options_for(providers, &target).unwrap_or_default();
         Server::connect(self, target, options).map_err(|mut failure| {
@@ -85,8 +86,10 @@ impl Checkout {
     pub(super) fn go_to(&self, place: &Place) -> Outcome<Location> {
         match place {
             Place::Server { target, options: last } => {
-                let mut options =
-                    hosts::options_for(&self.providers, target).unwrap_or(last.clone());
+                let current = hosts::options_for(&self.providers, target);
+                let mut options = current
+                    .filter(|now| hosts::is_cluster(now) == hosts::is_cluster(last))
+                    .unwrap_or(last.clone());
                 if let Some(dir) = last.get("remote_dir") {
                     options.insert("remote_dir".to_owned(), dir.clone());
                 }
@@ -112,7 +115,9 @@ impl Checkout {
             }
             followed => followed,
         };
-        if let Some(host) = &self.host {
+        if let Some(host) = &self.host
+            && self.has_server(&self.providers, host)?
+        {
             let named = Location::On(Box::new(self.connect(&self.providers, host)?));
             if let Some(found) = follow(Ok(named))? {
                 return Ok(Found::Run(found));

@@ -1,6 +1,7 @@
 //! The side of the person's checkout.
 
 mod behind;
+mod cluster;
 mod command;
 mod delivery;
 mod forward;

@@ -5,8 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use driver_config::delivered::SecretValues;
-use driver_config::run_variables::StoredVariables;
+use driver_config::{delivered::SecretValues, run_variables::StoredVariables};
 use executor_secret::variables::Variables;
 use executor_util::atomic_file::if_found;
 use reconciler_core::{desired::ClusterShape, tree::CollectTree as _};
@@ -36,9 +35,13 @@ impl Checkout {
             Some(live) => gather(context, server, live, &mut visit)?,
             None => BTreeSet::new(),
         };
-        if let Some(live) = server.greeting.live.clone() && let Err(failure) = delivery::send_inputs(&*self.front_end, server, &context.base_dir(), &live) {
- self.front_end.note(&format!("warning: {}", failure.message)); }
-server.tell(&Request::Prepare(Box::new(visit)))?;
+        if let Some(live) = server.greeting.live.clone()
+            && let Err(failure) =
+                delivery::send_inputs(&*self.front_end, server, &context.base_dir(), &live)
+        {
+            self.front_end.note(&format!("warning: {}", failure.message));
+        }
+        server.tell(&Request::Prepare(Box::new(visit)))?;
         fleet.authorise(server, &hosts::targets(fleet.providers), true)?;
         server.tell(&Request::Resume { is_whole: lacking.is_empty() })?;
         if !lacking.is_empty() {

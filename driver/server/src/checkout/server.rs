@@ -76,7 +76,11 @@ impl Server {
         target: Target,
         mut options: ProviderOptions,
     ) -> Outcome<Self> {
-        let link = checkout.link(target.clone(), &options);
+        let link = if hosts::is_cluster(&options) {
+            checkout.link_to_pod(&target, &options)?
+        } else {
+            checkout.link(target.clone(), &options)
+        };
         if let Some(why) = checkout.why_unreachable(&target) {
             return Err(ServerError::Login(io::Error::other(why)).into());
         }
@@ -88,6 +92,9 @@ impl Server {
             {
                 let subject = format!("the driver's server {target}");
                 return checkout.front_end.no_binary(&subject, &machine, &missing);
+            }
+            if hosts::is_cluster(&options) {
+                return super::cluster::unusable(error);
             }
             checkout.unreachable.borrow_mut().insert(target.clone(), error.to_string());
             ServerError::Login(error).into()

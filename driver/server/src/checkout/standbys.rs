@@ -12,10 +12,9 @@ use reconciler_core::{
     tree::CollectTree as _,
 };
 
-use super::delivery::send_inputs;
 use super::{
     Checkout,
-    delivery::{send_code, send_image},
+    delivery::{send_code, send_image, send_inputs},
     keys::Fleet,
     locate::Location,
     server::Server,
@@ -148,11 +147,13 @@ impl<'a> Standbys<'a> {
         let new = || release.into_iter().flat_map(ClusterShape::groups).map(|group| &*group.spec);
         let ids = code::snapshots(new().chain(leader.greeting.live.iter().flat_map(code::specs)));
         let images: BTreeSet<&str> = new().filter_map(NodeSpec::unpushed_image).collect_tree();
-        let front_end = &*self.checkout.front_end; let base = self.checkout.file.with_file_name("");
+        let front_end = &*self.checkout.front_end;
+        let base = self.checkout.file.with_file_name("");
         self.each(&declared, |standby| {
             send_code(front_end, standby, &store, &ids)?;
             images.iter().try_for_each(|image| send_image(front_end, standby, &store, image))?;
-            standby.tell(&sets)?; release.map_or(Ok(()), |shape| send_inputs(front_end, standby, &base, shape))
+            standby.tell(&sets)?;
+            release.map_or(Ok(()), |shape| send_inputs(front_end, standby, &base, shape))
         });
         if restarts_driver {
             self.tell_all(leader, &Request::Pause);

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use executor_results::INPUTS;
 use driver_config::delivered::{SecretValues, VARIABLES};
+use executor_results::INPUTS;
 use executor_source::Store;
 use executor_util::atomic_file::if_found;
 
@@ -23,8 +23,10 @@ pub(super) fn list(home: &Home) -> Vec<String> {
         lines.push("the code of all releases".to_owned());
     }
     lines.extend(images::of_run(&live).iter().map(|image| format!("image {image}")));
-    if home.project().join(INPUTS).exists() { lines.push("the copies of the inputs".to_owned()); }
-let has_variables = home.project().join(VARIABLES).exists()
+    if home.project().join(INPUTS).exists() {
+        lines.push("the copies of the inputs".to_owned());
+    }
+    let has_variables = home.project().join(VARIABLES).exists()
         && variables::list(home).is_ok_and(|all| !all.is_empty());
     let kept = home.secrets();
     if has_variables || code::all_secrets(&live).iter().any(|secret| kept.has(secret)) {
@@ -57,7 +59,8 @@ pub(super) fn remove(home: &Home) -> Outcome {
     let failed = cannot("remove the secrets");
     secrets.keep_in(&project).map_err(&failed)?;
     SecretValues::remove_sets(&project, |_| false).map_err(failed)?;
-    variables::remove(home)?; if_found(fs::remove_dir_all(project.join(INPUTS))).map_err(cannot("remove the inputs"))?;
+    variables::remove(home)?;
+    if_found(fs::remove_dir_all(project.join(INPUTS))).map_err(cannot("remove the inputs"))?;
     if_found(fs::remove_dir_all(Store::of(state.dir()).dir()))
         .map_err(cannot("remove the code"))?;
     images::of_run(&live)

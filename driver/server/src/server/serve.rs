@@ -10,8 +10,7 @@ use std::{
 };
 
 use checkpoint::sqlite::reader::is_locked;
-use driver_config::delivered::Delivered;
-use driver_config::fingerprints::Fingerprints;
+use driver_config::{delivered::Delivered, fingerprints::Fingerprints};
 use executor_remote::{link::Target, wire::code::Parts};
 use executor_source::Store;
 use executor_util::atomic_file::PRIVATE;
@@ -29,12 +28,11 @@ use super::{
     secrets, variables,
     visit::{self, VISIT},
 };
-use crate::inputs;
 use crate::{
     code,
     error::{MoveError, Outcome, ServerError, cannot},
     front_end::{Context, Control, ServerFrontEnd},
-    hosts,
+    hosts, inputs,
     journal::{self, Place, Standing, read_json, write_json},
     messages::{
         Greeting, Hello, KnownVariables, NamedFile, OutputFile, Parcel, Request, Role, WantedFiles,
@@ -173,8 +171,8 @@ impl Server<'_> {
                 images::receive(call, &image).and_then(|()| images::hold(&self.dir, &image))
             }
             Request::PutInput(name) => inputs::receive(call, self.home.project(), name),
-Request::RequireInput(name) => inputs::require(&self.home.project(), &name),
-Request::PutNamed(files) => self.receive_named(&files, call),
+            Request::RequireInput(name) => inputs::require(&self.home.project(), &name),
+            Request::PutNamed(files) => self.receive_named(&files, call),
             Request::PutArgument(path) => call.receive_file(&self.new_argument(&path)?, PRIVATE),
             Request::ExpectArgument(path) => self.new_argument(&path).map(drop),
             Request::GetArgument(path) => self.send_argument(&path, call),

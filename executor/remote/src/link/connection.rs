@@ -4,6 +4,7 @@
 //! outlives the program that opened it, so the next command or driver needs no new login.
 
 use std::{
+    ffi::OsString,
     io,
     path::{Path, PathBuf},
     process::{Output, Stdio},
@@ -67,6 +68,8 @@ pub(super) struct Shared {
     pin: Option<Pin>,
     /// True if the logins come from another host, so that they do not count against this one's budget.
     is_relayed: bool,
+    /// The arguments with which this program takes the place of `ssh`.
+    carrier: Option<Vec<OsString>>,
     pub(super) commands: Master,
     pub(super) root: OnceLock<String>,
     pub(super) last_survey: std::sync::Mutex<Option<Survey>>,
@@ -114,6 +117,26 @@ impl Link {
         Self(Arc::new(Shared { is_relayed: true, ..Self::shared(target, &options, env, None) }))
     }
 
+    /// A link without SSH. Each command follows `arguments` of this program, `--terminal` if it needs one, and `--`.
+    #[doc(hidden)]
+    pub fn carried(target: Target, env: &ProviderEnv, arguments: Vec<OsString>) -> Self {
+        Self(Arc::new(Shared {
+            carrier: Some(arguments),
+            ..Self::shared(target, &SshOptions::default(), env, None)
+        }))
+    }
+
+    pub(super) fn carrier(
+        &self,
+        argv: &[&str],
+        with_terminal: bool,
+    ) -> Option<std::process::Command> {
+        let arguments = self.0.carrier.as_ref()?;
+        let mut command = std::process::Command::new(executor_os::executable::running());
+        command.args(arguments).args(with_terminal.then_some("--terminal")).arg("--").args(argv);
+        Some(command)
+    }
+
     /// A link to the rented machine of `lease`, whose key is pinned at the first contact.
     pub fn pinned(target: Target, options: &SshOptions, env: &ProviderEnv, lease: &str) -> Self {
         Self(Arc::new(Self::shared(
@@ -135,6 +158,7 @@ impl Link {
         let (dir, documents) = (env.state_dir.join("ssh"), Documents::of(&env.state_dir));
         Shared {
             is_relayed: false,
+            carrier: None,
             commands: Master::new(format!("{name}.commands"), "15"),
             target,
             options: options.clone(),
@@ -220,6 +244,14 @@ impl Link {
     }
 
     fn session(&self, argv: &[&str]) -> Command {
+        if let Some(mut carrier) = self.carrier(argv, false).map(Command::from) {
+            carrier
+                .process_group(0)
+                .kill_on_drop(true)
+                .stdout(Stdio::piped())
+                .stderr(Stdio::piped());
+            return carrier;
+        }
         let mut ssh = self.login_command(&self.0.commands, "no");
         ssh.arg(command_line(argv));
         ssh
@@ -227,6 +259,11 @@ impl Link {
 
     /// Opens a connection unless it is open. Callers that waited for a login share its failure.
     pub(super) async fn connect(&self, master: &Master) -> Result<(), LinkError> {
+        if self.0.carrier.is_some() {
+            return create_private(&self.0.dir).map_err(|error| {
+                LinkError::unusable(format!("cannot create {}: {error}", self.0.dir.display()))
+            });
+        }
         let asked = Instant::now();
         let mut last = master.login.lock().await;
         if let Some((_, error)) = last.as_ref().filter(|(at, _)| *at > asked) {

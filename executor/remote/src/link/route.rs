@@ -94,6 +94,9 @@ impl Link {
     /// The command that runs `argv` on the host with the streams of this process.
     pub async fn attach(&self, argv: &[&str], with_terminal: bool) -> io::Result<Command> {
         self.connect(&self.0.commands).await?;
+        if let Some(carrier) = self.carrier(argv, with_terminal) {
+            return Ok(carrier);
+        }
         let (login, mut ssh) = (self.login_command(&self.0.commands, "no"), Command::new("ssh"));
         // The first argument turns the terminal off.
         ssh.args(if with_terminal {

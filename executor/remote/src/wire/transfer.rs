@@ -114,10 +114,15 @@ pub async fn receive_into(
 }
 
 /// Lets `talk` read and write on a thread that may block. The other side does the same.
-pub async fn converse(to: &Sender, from: &mut Receiver, talk: impl FnOnce(&mut dyn io::BufRead, &mut dyn io::Write) -> io::Result<()> + Send + 'static) -> Result<(), TransferError> {
+pub async fn converse(
+    to: &Sender,
+    from: &mut Receiver,
+    talk: impl FnOnce(&mut dyn io::BufRead, &mut dyn io::Write) -> io::Result<()> + Send + 'static,
+) -> Result<(), TransferError> {
     let (to_reader, chunks) = mpsc::channel(QUEUED);
     let drain = Drain { chunks, current: io::Cursor::default(), is_complete: false };
-    let sending = send_from(to, move |out| talk(&mut io::BufReader::with_capacity(CHUNK, drain), out));
+    let sending =
+        send_from(to, move |out| talk(&mut io::BufReader::with_capacity(CHUNK, drain), out));
     let (sent, received) = tokio::join!(sending, receive_chunks(from, to_reader));
     if received.is_err() && from.early_end.is_none() && sent.is_err() {
         // The result of the call says why the other side has given up.

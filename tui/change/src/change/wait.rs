@@ -208,7 +208,7 @@ pub async fn show_jobs(context: &Context, link: &driver_runtime::DriverClient, v
         for line in tui_session::output::job_text::lines(&features.jobs) {
             print::note(context.hints.text(&line));
         }
- warn_of_deleted_results(context, &features.jobs);
+        warn_of_deleted_results(context, &features.jobs);
     }
 }
 
@@ -448,11 +448,18 @@ pub fn problem_lines(context: &Context, view: &RunView) -> Vec<String> {
 
 /// A completed job does not run again by itself, even if its results are gone.
 fn warn_of_deleted_results(context: &Context, jobs: &[driver_protocol::status::JobView]) {
-  if context.remote.is_some() { return; }
-  for job in jobs.iter().filter(|job| job.fetched.is_some_and(|fetched| fetched.files > 0)) {
-    if let Some(folder) = &job.outputs && !folder.starts_with('~') && !context.base_dir().join(folder).exists() {
-      let again = context.command(&format!("restart {}", job.slot));
-      print::note(format!("warning: {folder} was moved or deleted since; `{again}` repeats the work"));
+    if context.remote.is_some() {
+        return;
     }
-  }
+    for job in jobs.iter().filter(|job| job.fetched.is_some_and(|fetched| fetched.files > 0)) {
+        if let Some(folder) = &job.outputs
+            && !folder.starts_with('~')
+            && !context.base_dir().join(folder).exists()
+        {
+            let again = context.command(&format!("restart {}", job.slot));
+            print::note(format!(
+                "warning: {folder} was moved or deleted since; `{again}` repeats the work"
+            ));
+        }
+    }
 }

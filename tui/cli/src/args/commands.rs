@@ -12,8 +12,10 @@ use tui_session::args::{
 };
 
 use crate::{
-    commands::inspect::InspectVerb,
-    commands::setup::{config::ConfigVerb, file::FileVerb},
+    commands::{
+        inspect::InspectVerb,
+        setup::{config::ConfigVerb, file::FileVerb},
+    },
     verbs::{change::ChangeVerb, manage::ManageVerb},
 };
 
@@ -34,6 +36,9 @@ pub(crate) struct Cli {
 pub(crate) enum Verb {
     #[command(flatten)]
     Standalone(StandaloneVerb),
+    /// Run a command in the Pod of a driver. A checkout uses this in place of SSH.
+    #[command(hide = true)]
+    InDriverPod(crate::commands::exec::driver_pod::InDriverPod),
     #[command(flatten)]
     Run(RunVerb),
     /// Run a workload on a node and report its health to the driver.
@@ -99,6 +104,7 @@ pub(crate) enum StandaloneVerb {
         #[arg(long, value_name = "DIR")]
         visit: Option<PathBuf>,
     },
+
     /// Serve a tiny HTTP page, as an example workload.
     #[command(hide = true)]
     Node {

@@ -49,6 +49,9 @@ impl Requests {
         // If the old pipe is still there, creating the new one reports it.
         drop(fs::remove_file(&path));
         executor_os::sys::make_fifo(&path)?;
+        if let Some(mark) = pod_stop_mark() {
+            executor_util::atomic_file::if_found(fs::remove_file(mark))?;
+        }
         // As one of its writers, this end never reads end of file.
         let both = fs::File::options().read(true).write(true).open(path)?;
         pipe::Receiver::from_file(both).map(Self)
@@ -84,6 +87,7 @@ impl BackgroundDriver {
 
     /// Sends `request`, and waits until the driver has exited.
     pub async fn stop(&self, request: Request) -> Result<(), Failure> {
+        hold_pod();
         let deadline = Instant::now() + STOP_TIMEOUT;
         self.send(request);
         // The driver ignores a zero.
@@ -112,4 +116,18 @@ pub async fn other_driver(context: &Context) -> Failure {
     let pid = pid.map_or_else(String::new, |pid| format!(" (process {pid})"));
     let text = format!("the run's driver{pid} is not a background driver; nothing was changed");
     Failure::new(Exit::Refused, text).hint(stop_hint())
+}
+
+/// In the driver's Pod, the file that keeps the Pod from starting the driver again.
+pub fn pod_stop_mark() -> Option<PathBuf> {
+    std::env::var_os(executor_plugin::platform::DRIVER_STOPPED_FILE).map(PathBuf::from)
+}
+
+/// Leaves the next start of the driver to a command, or to the next Pod.
+pub fn hold_pod() {
+    if let Some(mark) = pod_stop_mark()
+        && let Err(error) = File::create(mark)
+    {
+        tracing::warn!(%error, "the Pod will start the driver again");
+    }
 }

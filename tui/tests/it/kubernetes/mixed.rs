@@ -6,7 +6,9 @@ use super::support::{POD, fetch, in_cluster, until_shown, world};
 use crate::{ssh::support::Rig, support::world::until_true};
 
 /// Connects the cluster's network, where the calling test runs, to the bridge of the hosts.
-fn join_networks(rig: &Rig) {
+pub(super) fn join_networks(rig: &Rig) {
+    // The link of an earlier test may still be there.
+    Command::new("ip").args(["link", "del", "hosts"]).output().unwrap();
     let peer = format!(
         "ip link add out type veth peer name hosts netns {}; ip link set out master br0 up",
         process::id()

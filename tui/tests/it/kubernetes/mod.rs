@@ -1,12 +1,16 @@
 //! Tests of the provider `kubernetes` on a real cluster, under the role that is shipped.
 
 mod config;
+mod declarations;
+mod driver_pod;
 mod failures;
 mod faults;
 mod guarded;
 mod guide;
+mod habits;
 mod images;
 mod lifecycle;
 mod mixed;
+mod outgrow;
 mod stack;
 pub(crate) mod support;

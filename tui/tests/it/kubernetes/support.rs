@@ -144,15 +144,18 @@ impl Cluster {
     pub(crate) fn add_disk(&self, claim: &str) {
         let name = format!("{}-{claim}", self.namespace);
         let path = format!("/var/lib/disks/{name}");
-        // The kubelet gives no `fsGroup` to a host path, so any user must be able to write to it.
+        // Like a new disk in a cloud, it belongs to root.
         let pid = fs::read_to_string(dir().join("pid")).unwrap();
         let mut make = Command::new("nsenter");
-        output(make.args(["-t", pid.trim(), "-m", "mkdir", "-p", "-m", "777", &path]), "");
+        output(make.args(["-t", pid.trim(), "-m", "mkdir", "-p", "-m", "755", &path]), "");
         let disk = json!({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": name}, "spec": {
             "capacity": {"storage": "5Gi"},
             "accessModes": ["ReadWriteOnce"],
             "claimRef": {"namespace": self.namespace, "name": claim},
-            "hostPath": {"path": path},
+            "local": {"path": path},
+            "nodeAffinity": {"required": {"nodeSelectorTerms": [
+                {"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]}
+            ]}},
         }});
         self.feed("create -f -", &disk.to_string());
     }

@@ -46,8 +46,8 @@ fn each_trial_of_a_matrix_runs_once_in_a_clean_folder_with_its_inputs() {
     assert!(read(&world, "results/gpu-2/.levelhead/run.json").contains("1x RTX 4090"));
     assert_eq!((vast.instances().len(), vast.live().len()), (2, 0));
     fs::remove_dir_all(world.dir().join("results/gpu-1")).unwrap();
-shows(&world, 0, "up --yes", "results/gpu-1 was moved or deleted");
-world.expect(0, &["restart", "gpu-1", "--yes"]);
+    shows(&world, 0, "up --yes", "results/gpu-1 was moved or deleted");
+    world.expect(0, &["restart", "gpu-1", "--yes"]);
     assert!(read(&world, "starts").ends_with("7\n{slot}\n"));
 }
 
@@ -141,14 +141,19 @@ fn offer_fits_the_image_and_its_disk_survives_a_lack_of_credit() {
 fn ranks_wait_for_offers_and_their_time_limit_needs_no_driver() {
     let Some(vast) = Vast::start() else { return };
     let mut world = vast.world();
-    let keys = job(&world, "echo >$1/model; exec sleep 600") + "count = 2\ntogether = true\ntime_limit = '30s'\npolicy.restart.attempts = 1";
+    let keys = job(&world, "echo >$1/model; exec sleep 600")
+        + "count = 2\ntogether = true\ntime_limit = '30s'\npolicy.restart.attempts = 1";
     vast.write(&world, "stop_after = '8s'", &keys);
     vast.order(&json!({"offers": 0}));
     world.drive();
     until_true("it waits", || world.run(&["status"]).out.contains("a machine: "));
     assert_ne!(world.status()["state"], "held");
     vast.order(&json!({"offers": 12}));
-    until_true("both run", || ["0", "1"].iter().all(|rank| !read(&world, &format!("results/gpu-{rank}/model")).is_empty()));
+    until_true("both run", || {
+        ["0", "1"].iter().all(|rank| !read(&world, &format!("results/gpu-{rank}/model")).is_empty())
+    });
     world.stop_drivers();
-    until_true("both machines are stopped", || vast.live().iter().filter(|machine| machine["state"] == "stopped").count() == 2);
+    until_true("both machines are stopped", || {
+        vast.live().iter().filter(|machine| machine["state"] == "stopped").count() == 2
+    });
 }

@@ -5,6 +5,7 @@ mod all;
 pub(crate) mod attach;
 mod command;
 pub(crate) mod copy;
+pub(crate) mod driver_pod;
 pub(crate) mod forward;
 pub(crate) mod on_node;
 mod one;

@@ -90,7 +90,13 @@ fn serve(verb: &OnNode) -> io::Result<()> {
             );
             Ok(())
         }
-        OnNode::Forward { port } => super::forward::serve(*port, from, to.try_clone()?),
+        OnNode::Forward { port } => {
+            executor_kit::forward::serve(*port, from, to.try_clone()?, || {
+                tui_session::output::print::note(format!(
+                    "warning: nothing accepts connections on port {port} of the node"
+                ));
+            })
+        }
         OnNode::Idle => loop {
             std::thread::park();
         },

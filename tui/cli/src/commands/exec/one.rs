@@ -40,6 +40,16 @@ pub(super) fn ask_for_terminal(request: &mut ExecRequest) {
 /// Runs the command to its end, and returns its exit code.
 pub(super) async fn attend(session: ExecSession, has_terminal: bool) -> Result<u8, Failure> {
     let ExecSession { input, output, status, stop, .. } = session;
+    relay(input, output, async { Ok(status.await?) }, stop, has_terminal).await
+}
+
+pub(super) async fn relay(
+    input: mpsc::Sender<ExecInput>,
+    output: mpsc::Receiver<ExecOutput>,
+    status: impl Future<Output = Result<ExitStatus, Failure>>,
+    stop: executor_plugin::ExecStop,
+    has_terminal: bool,
+) -> Result<u8, Failure> {
     let (interrupted, mut resized) = (interruption()?, listen(SignalKind::window_change())?);
     let _raw = has_terminal.then(RawMode::enter);
     let reader = terminal::read_stdin(input.clone());

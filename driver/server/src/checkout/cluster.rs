@@ -1,0 +1,162 @@
+//! A server that is a Pod. The API server's `exec` takes the place of SSH, and all else is the same.
+
+use std::{ffi::OsString, fmt::Display};
+
+use driver_config::delivered::Delivered;
+use executor_plugin::{
+    ProviderOptions,
+    platform::{Platform, PodUse},
+};
+use executor_remote::link::{Link, Target};
+use reconciler_core::gateways::has_gateway;
+use tokio::sync::mpsc::unbounded_channel;
+
+use super::{Checkout, Deploy, Kind, server::Server};
+use crate::{
+    error::Outcome,
+    failure::{Exit, Failure},
+    front_end::Context,
+    hosts::{self, CLUSTER, Providers},
+    journal::Standing,
+};
+
+/// A Pod that this command has found running, or has started.
+pub(super) struct StartedPod {
+    options: ProviderOptions,
+    platform: Box<dyn Platform>,
+}
+
+/// A cluster that does not answer may still run the driver, so it must not count as a lost server.
+pub(super) fn unusable(error: impl Display) -> Failure {
+    Failure::new(Exit::Refused, format!("cannot use the driver's cluster: {error}"))
+        .hint("correct that, and repeat the command")
+}
+
+/// The options of the provider, without those that a place adds.
+fn of_provider(options: &ProviderOptions) -> ProviderOptions {
+    let mut own = options.clone();
+    own.remove("kind");
+    own.remove("remote_dir");
+    own
+}
+
+/// Makes the provider that is the server use the Pod's own account. Returns its kubeconfig, which stays here.
+pub(super) fn use_own_account(file: &mut Delivered, server: &Server) -> Option<String> {
+    if !hosts::is_cluster(server.options()) {
+        return None;
+    }
+    let providers = &mut file.startup.providers;
+    let (_, own) = providers.iter_mut().find(|(name, _)| name.as_str() == server.target.host())?;
+    own.options.remove("context");
+    let path = own.options.remove("kubeconfig")?;
+    let is_shared = providers.values().any(|other| other.options.get("kubeconfig") == Some(&path));
+    if is_shared { None } else { path.as_str().map(str::to_owned) }
+}
+
+/// Refuses to take the driver into a cluster while its old machine serves domains.
+pub(super) fn check_gateways(context: &Context) -> Outcome {
+    let loaded = context.loaded();
+    let Some(live) = context.applied().filter(|live| !live.origin().down) else { return Ok(()) };
+    let is_cluster = |name: &_| loaded.providers.get(name).is_some_and(|decl| decl.kind == CLUSTER);
+    let has_hosts = [live, &loaded.shape].iter().all(|shape| {
+        shape.run_settings().ingress.as_ref().is_some_and(|ingress| !ingress.hosts.is_empty())
+    });
+    match live.services().find(|(name, _)| has_gateway(live, name, &is_cluster)) {
+        Some((name, _)) if !has_hosts => {
+            let message = format!(
+                "the gateway of `{name}` would close when the driver leaves its machine; nothing was changed"
+            );
+            Err(Failure::new(Exit::Refused, message).hint("undo the change of `[driver] host`, move the site to the cluster, and deploy `ingress.gateway = false` first"))
+        }
+        Some(_) | None => Ok(()),
+    }
+}
+
+impl Checkout {
+    /// Returns false if the cluster has no installation, and `purpose` makes none.
+    fn start_pod(&self, options: &ProviderOptions, purpose: PodUse) -> Outcome<bool> {
+        let options = of_provider(options);
+        if purpose == PodUse::Visit && self.pods.borrow().iter().any(|pod| pod.options == options) {
+            return Ok(true);
+        }
+        let factory =
+            self.catalogue.get(CLUSTER).ok_or_else(|| unusable("this build lacks Kubernetes"))?;
+        let platform = factory.platform(&options, &self.env()).map_err(unusable)?;
+        let (notes, mut lines) = unbounded_channel::<String>();
+        let print = async {
+            while let Some(line) = lines.recv().await {
+                self.front_end.note(&line);
+            }
+        };
+        let runs = self
+            .block_on(async {
+                tokio::join!(platform.start_pod(&self.run, purpose, notes), print).0
+            })?
+            .map_err(unusable)?;
+        if runs {
+            let mut pods = self.pods.borrow_mut();
+            pods.retain(|pod| pod.options != options);
+            pods.push(StartedPod { options, platform });
+        }
+        Ok(runs)
+    }
+
+    /// Readies the cluster that `host` may name. Returns false if it has no driver, and this command installs none.
+    pub(super) fn has_server(&self, providers: &Providers, host: &str) -> Outcome<bool> {
+        let target = hosts::named(providers, host)?;
+        let Some(options) = hosts::options_for(providers, &target).filter(hosts::is_cluster) else {
+            return Ok(true);
+        };
+        if self.pods.borrow().iter().any(|pod| pod.options == of_provider(&options)) {
+            return Ok(true);
+        }
+        let deploys = matches!(
+            self.line.kind,
+            Kind::Deploy { how: Deploy::Ask { .. } | Deploy::Reviewed, .. }
+        );
+        // If the run was there and is not now, the kubeconfig probably leads to another cluster.
+        let was_there =
+            Standing::of(&self.paths)?.moved_to.is_some_and(|place| place.is_server(&target));
+        let installs = matches!(self.line.kind, Kind::Restore)
+            || (!was_there && (deploys || self.line.uses_volumes));
+        let purpose = if installs {
+            PodUse::Install
+        } else if deploys {
+            PodUse::Update
+        } else {
+            PodUse::Visit
+        };
+        self.start_pod(&options, purpose)
+    }
+
+    pub(super) fn link_to_pod(&self, target: &Target, options: &ProviderOptions) -> Outcome<Link> {
+        if !self.start_pod(options, PodUse::Visit)? {
+            let mark = self.front_end.quoted(&crate::visit::moved_path(&self.paths));
+            let message = format!(
+                "the namespace of provider `{target}` has no driver of `{}`; nothing was changed",
+                self.run
+            );
+            return Err(Failure::new(Exit::Journal, message).hint(format!("check the kubeconfig's context; if the driver's claim is gone, run `levelhead journal restore BACKUP`, or begin a new run after `rm {mark}`")));
+        }
+        let env = self.env();
+        let options = serde_json::json!(of_provider(options)).to_string();
+        let mut arguments =
+            ["in-driver-pod", CLUSTER, self.run.as_str(), &options].map(OsString::from).to_vec();
+        arguments.push(env.base_dir.clone().into());
+        Ok(Link::carried(target.clone(), &env, arguments))
+    }
+
+    /// Call it after the last visit. A run that is down, or has left, needs no Pod.
+    pub(super) fn remove_idle_pods(&self) -> Outcome {
+        for pod in self.pods.take() {
+            match self.block_on(pod.platform.remove_idle_pod(&self.run))? {
+                Ok(Some(left)) => self.front_end.note(&format!("note: {left}")),
+                Ok(None) => {}
+                Err(error) => self.front_end.note(&format!(
+                    "warning: cannot check whether the driver's Pod is still needed: {error}"
+                )),
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,123 @@
+//! The behaviour that users of Helm expect of Pods, and training in a full cluster.
+
+use std::fs;
+
+use serde_json::json;
+
+use super::support::{POD, fetch, in_cluster, until_shown, world, write};
+use crate::support::world::{until, until_true};
+
+#[test]
+fn a_group_has_a_name_a_budget_and_a_claim_that_it_can_write_to_and_that_grows() {
+    in_cluster(|cluster| {
+        let class = &cluster.namespace;
+        let file = |size: &str| {
+            format!(
+                "lock_images = false\nstorage_class = '{class}'\nvolume_size = '{size}'\n[volume.data]\nname = 'data'\n\
+             [service.web]\ndomains = ['shop.test']\n[group.web]\n{POD}\nboot.user = '1000'\nboot.volumes = ['data:/data']\n\
+             boot.ports.http = 8000\nboot.command = ['sh', '-ec', 'echo page >/data/index.html; exec httpd -f -p 8000 -h /data']\n\
+             placement.spread = 'host'\nkubernetes.disruption_budget = 1\n"
+            )
+        };
+        let object = json!({"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass",
+            "metadata": {"name": class}, "provisioner": "kubernetes.io/no-provisioner"});
+        cluster.feed("create -f -", &object.to_string());
+        cluster.add_disk("data");
+        let world = world(&file("1Gi"));
+        world.expect(0, &["up", "-d", "--yes"]);
+        let pod = cluster.pod("web-0");
+        assert_eq!(
+            pod["spec"]["topologySpreadConstraints"][0]["topologyKey"],
+            "kubernetes.io/hostname"
+        );
+        until_true("the name leads to the Pod", || {
+            pod["status"]["podIP"] == cluster.kubectl("get endpointslices -l kubernetes.io/service-name=web -o jsonpath={..addresses[0]}")
+        });
+        until_true("the budget counts the Pod", || {
+            cluster.objects("pdb")[0]["status"]["currentHealthy"] == 1
+        });
+
+        let mut forward = world.spawn("port", &["port", "web-0", "8000", "--forward"]);
+        let address = until("it listens", || {
+            fs::read_to_string(world.dir().join("port.out"))
+                .unwrap()
+                .strip_suffix('\n')
+                .map(str::to_owned)
+        });
+        assert_eq!(fetch(&address).as_deref(), Some("page"));
+        forward.kill().unwrap();
+        forward.wait().unwrap();
+
+        until_shown(&world, &["status"], "its Ingress has no address");
+        cluster.kubectl(r#"patch ingress it-web --subresource=status -p {"status":{"loadBalancer":{"ingress":[{"ip":"10.78.0.1"}]}}}"#);
+        until_shown(&world, &["status"], "no valid certificate for shop.test");
+
+        write(&world, &file("6Gi"));
+        assert!(world.run(&["plan"]).err.contains("cannot grow to 6Gi"));
+        cluster
+            .kubectl(&format!(r#"patch storageclass {class} -p {{"allowVolumeExpansion":true}}"#));
+        world.expect(0, &["up", "-d", "--yes"]);
+        assert_eq!(cluster.objects("pvc")[0]["spec"]["resources"]["requests"]["storage"], "6Gi");
+        assert_eq!(cluster.pod("web-0")["metadata"]["uid"], pod["metadata"]["uid"]);
+        world.expect(0, &["down", "--volumes", "--yes"]);
+        assert!(cluster.objects("services,pdb").is_empty());
+
+        let role = include_str!("../../../../examples/kubernetes/rbac.yaml");
+        cluster.feed("apply -f -", &role.replace("poddisruptionbudgets", "others"));
+        until_shown(&world, &["plan"], "on poddisruptionbudgets");
+    });
+}
+
+#[test]
+fn a_pod_that_crashes_at_once_is_not_ready() {
+    in_cluster(|_| {
+        let world = world(&format!(
+            "lock_images = false\n[group.worker]\n{POD}\nboot.command = 'cat {{data}}/absent'\npolicy.restart.attempts = 1"
+        ));
+        let done = world.expect(72, &["up", "--yes"]);
+        assert!(
+            done.err.contains("[volume.worker]") && done.err.contains("No such file"),
+            "{done:?}"
+        );
+    });
+}
+
+#[test]
+fn ranks_wait_for_gpus_and_resume_from_their_volumes() {
+    in_cluster(|cluster| {
+        let gpu = format!("example.com/{}", cluster.namespace);
+        let offer = |count: u32| {
+            cluster.kubectl(&format!(r#"patch node n1 --subresource=status -p {{"status":{{"capacity":{{"{gpu}":"{count}"}}}}}}"#))
+        };
+        let recipe = include_str!("../../../../examples/kubernetes/training.toml");
+        let (_, rest) = recipe.split_once("kind = \"kubernetes\"").unwrap();
+        let world = world(&format!(
+            "lock_images = false\ncopy_image = 'localhost/bb:1'{rest}kubernetes.gpu_resource = '{gpu}'\n"
+        ));
+        for rank in 0..2 {
+            cluster.add_disk(&format!("checkpoints-{:.8}.train-{rank}", world.uuid()));
+        }
+        offer(1);
+        world.expect(0, &["up", "-d", "--yes", "--detach"]);
+        until_shown(&world, &["status"], "1 of 2 ranks have a place");
+        assert!(cluster.objects("pods").iter().all(|pod| pod["status"]["phase"] == "Pending"));
+        offer(2);
+        until_shown(&world, &["logs", "train-1"], "saved step 2");
+        assert!(
+            world.status()["nodes"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .all(|node| node["failures"].as_u64().unwrap_or(0) == 0)
+        );
+        cluster.kubectl("delete pod -l levelhead/slot=train-1");
+        until_shown(&world, &["logs", "train-1"], "resuming after step");
+        world.expect(0, &["wait"]);
+        let archive = world.dir().join("model.tar");
+        world.expect(
+            0,
+            &["volume", "backup", "checkpoints", archive.to_str().unwrap(), "--slot", "train-0"],
+        );
+        world.expect(0, &["down", "--yes"]);
+    });
+}
