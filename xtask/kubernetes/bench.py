@@ -1,7 +1,7 @@
 """Benchmarks of the provider `kubernetes`. `cargo xtask bench kubernetes` runs them in a test cluster.
 
 Usage: bench.py LEVELHEAD. KUBECONFIG is the administrator's, and Levelhead uses the shipped role.
-LEVELHEAD_BENCH_PODS and LEVELHEAD_BENCH_OBJECTS set smaller sizes.
+LEVELHEAD_BENCH_PODS, LEVELHEAD_BENCH_OBJECTS and LEVELHEAD_BENCH_ROUNDS set smaller sizes.
 """
 
 import json
@@ -20,7 +20,7 @@ from typing import Any
 
 PODS = int(os.environ.get("LEVELHEAD_BENCH_PODS", "100"))
 OBJECTS = int(os.environ.get("LEVELHEAD_BENCH_OBJECTS", "5000"))
-ROUNDS = 3
+ROUNDS = int(os.environ.get("LEVELHEAD_BENCH_ROUNDS", "3"))
 IDLE_SECONDS = 60
 IMAGE = "localhost/bb:1"
 ADMIN = Path(os.environ["KUBECONFIG"])
@@ -58,6 +58,7 @@ class Run:
         self.dir = tempfile.TemporaryDirectory()
         Path(self.dir.name, "cluster.toml").write_text(
             f'run = "bench"\n[provider.k8s]\nkind = "kubernetes"\nkubeconfig = "{ADMIN.parent}/bench.kubeconfig"\n'
+            f'copy_image = "{IMAGE}"\nlock_images = false\n'
             f'[group.web]\nprovider = "k8s"\ncount = {count}\nshape.image = "{IMAGE}"\nboot.init = true\n{keys}'
         )
 
@@ -78,16 +79,49 @@ def deployment_up() -> None:
     kubectl("rollout status deployment peer")
 
 
+def deployment_update(version: int) -> None:
+    kubectl(f"set env deployment peer VERSION={version}")
+    kubectl("rollout status deployment peer")
+
+
+def until_old_pods_are_gone() -> None:
+    api = Api()
+    while len(json.load(api.request("GET", f"{PATH}?labelSelector=app=peer"))["items"]) > PODS:
+        time.sleep(1)
+
+
+def add_disk() -> None:
+    folder = ADMIN.parent / "disk"
+    folder.mkdir()
+    folder.chmod(0o777)
+    spec = {"capacity": {"storage": "5Gi"}, "accessModes": ["ReadWriteOnce"], "hostPath": {"path": str(folder)}}
+    kubectl("create -f -", json.dumps({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": "driver"}, "spec": spec}))
+
+
 def beside_a_deployment() -> None:
-    ours, theirs = [], []
-    for _ in range(ROUNDS):
-        run = Run(PODS, "")
+    """Both replace a quarter of the pods at a time, with as many more."""
+    add_disk()
+    step = max(PODS // 4, 1)
+    update = f'policy.update = {{ max_surge = {step}, max_unavailable = {step}, observation = "0s" }}'
+    run = Run(PODS, f'boot.env.VERSION = "${{VERSION:-0}}"\n{update}\n[driver]\nhost = "k8s"\n')
+    our_up = timed(lambda: run.do("up"))
+    ours, rolled_out, cleaned_up = [], [], []
+    for version in range(1, ROUNDS + 1):
+        os.environ["VERSION"] = str(version)
         ours.append(timed(lambda: run.do("up")))
-        run.do("down")
-        theirs.append(timed(deployment_up))
-        kubectl("delete deployment peer --cascade=foreground")
+    run.do("down")
+    their_up = timed(deployment_up)
+    for version in range(1, ROUNDS + 1):
+        rolled_out.append(timed(lambda: deployment_update(version)))
+        cleaned_up.append(rolled_out[-1] + timed(until_old_pods_are_gone))
+    kubectl("delete deployment peer --cascade=foreground")
     print("| Case | Levelhead | Deployment | Ratio |\n|---|---|---|---|")
-    print(f"| {PODS} pods up | {median(ours):.1f} s | {median(theirs):.1f} s | {median(ours) / median(theirs):.2f} |\n", flush=True)
+    for case, own, peer in [
+        (f"{PODS} pods up, with the driver's installation", our_up, their_up),
+        ("An update, until `kubectl rollout status` ends", median(ours), median(rolled_out)),
+        ("An update, until the old pods are gone", median(ours), median(cleaned_up)),
+    ]:
+        print(f"| {case} | {own:.1f} s | {peer:.1f} s | {own / peer:.2f} |", flush=True)
 
 
 def pretend_kubelet() -> None:
