@@ -183,7 +183,8 @@ impl<'a> Layout<'a> {
                     self.needs(&machine).pools.insert(name.to_string(), table);
                     continue;
                 }
-                let is_direct = self.add_service(&machine, name, spec);
+                let is_direct = self.add_service(&machine, name, spec)
+                    && !self.nodes(&spec.group).any(|node| self.is_elsewhere(node));
                 let needs = self.needs(&machine);
                 needs.pools.entry(name.to_string()).or_insert(Table { nodes: Vec::new(), ..table });
                 if let Some(target) = view.target(name) {
@@ -271,12 +272,18 @@ impl<'a> Layout<'a> {
         }
     }
 
+    fn is_elsewhere(&self, node: &NodeRecord) -> bool {
+        !node.spec.awaits_place() && host_of(&node.spec, self.providers).is_none()
+    }
+
     /// Gives `machine` the pool of a service. False if some of its nodes are not on hosts.
     fn add_service(&mut self, machine: &Machine, name: &ResourceName, spec: &ServiceSpec) -> bool {
-        let is_elsewhere = |node: &NodeRecord| {
-            !node.spec.awaits_place() && host_of(&node.spec, self.providers).is_none()
-        };
-        if self.nodes(&spec.group).any(is_elsewhere) {
+        // During a move, the hosts serve alone until a node elsewhere is ready.
+        let has_ready = self.nodes(&spec.group).any(NodeRecord::is_ready);
+        if self
+            .nodes(&spec.group)
+            .any(|node| self.is_elsewhere(node) && (node.is_ready() || !has_ready))
+        {
             return false;
         }
         let Some(mut table) = self.table(name) else { return false };
@@ -291,6 +298,9 @@ impl<'a> Layout<'a> {
         let cut_off =
             groups.iter().flat_map(|group| serving_without_ssh(&self.view.observed, group));
         let cut_off: BTreeSet<_> = cut_off.map(|node| node.attempt.uuid).collect_tree();
+        for other in self.nodes(&spec.group).filter(|node| self.is_elsewhere(node)) {
+            table.nodes.retain(|route| route.attempt != other.attempt.uuid);
+        }
         // The way to a node is prepared before the node is ready.
         for node in self.nodes(&spec.group) {
             let Some(seen) = port_of(node, Some(&spec.port)) else { continue };

@@ -258,6 +258,13 @@ impl Delivery {
                 machines.entry(self.client.machine.clone()).or_default();
             })
             .await?;
+        // A tunnel closes only after the gateway has stopped using it.
+        let mut open =
+            self.session.sent.as_ref().map(|sent| sent.entry.tunnels.clone()).unwrap_or_default();
+        if open.keys().any(|service| !table.tunnels.contains_key(service)) {
+            open.retain(|service, _| table.tunnels.contains_key(service));
+            self.apply(Entry { tunnels: open, ..table.entry.clone() }).await?;
+        }
         // The other routes must not wait for a tunnel that cannot be opened.
         let (tunnels, tunnel_error) =
             match self.client.keep_tunnels(&self.permit, &table.tunnels).await {

@@ -253,8 +253,13 @@ impl Call<'_> {
             return Some((connection, hold));
         }
         let needs_tunnel = !tunnel.is_empty() && (pool.is_empty() || pool.is_cut_off());
-        let pool = if needs_tunnel { tunnel } else { pool };
-        pool.try_nodes(WAIT_MAX, |node| self.connection(node)).await
+        let [first, other] = if needs_tunnel { [tunnel, pool] } else { [pool, tunnel] };
+        let found = first.try_nodes(WAIT_MAX, |node| self.connection(node)).await;
+        // The nodes may have moved to or from the hosts meanwhile.
+        if found.is_none() && first.is_empty() && !other.is_empty() {
+            return Box::pin(other.try_nodes(WAIT_MAX, |node| self.connection(node))).await;
+        }
+        found
     }
 
     /// `None` if the node has taken too long.
