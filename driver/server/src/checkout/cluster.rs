@@ -8,7 +8,7 @@ use executor_plugin::{
     platform::{Platform, PodUse},
 };
 use executor_remote::link::{Link, Target};
-use reconciler_core::gateways::has_gateway;
+use reconciler_core::gateways::{has_gateway, is_on_cluster};
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::{Checkout, Deploy, Kind, server::Server};
@@ -53,11 +53,27 @@ pub(super) fn use_own_account(file: &mut Delivered, server: &Server) -> Option<S
     if is_shared { None } else { path.as_str().map(str::to_owned) }
 }
 
-/// Refuses to take the driver into a cluster while its old machine serves domains.
+/// Refuses to take the driver into a cluster while its old machine carries traffic.
 pub(super) fn check_gateways(context: &Context) -> Outcome {
     let loaded = context.loaded();
     let Some(live) = context.applied().filter(|live| !live.origin().down) else { return Ok(()) };
     let is_cluster = |name: &_| loaded.providers.get(name).is_some_and(|decl| decl.kind == CLUSTER);
+    for group in live.groups().filter(|group| group.count > 0 && is_cluster(&group.spec.provider)) {
+        if let Some(name) = group
+            .spec
+            .services_used()
+            .into_iter()
+            .find(|name| !is_on_cluster(live, name, &is_cluster))
+        {
+            let message = format!(
+                "the Pods of `{}` reach service `{name}` through the driver's machine; nothing was changed",
+                group.group
+            );
+            return Err(Failure::new(Exit::Refused, message).hint(
+                "undo the change of `[driver] host`, and move that service to the cluster first",
+            ));
+        }
+    }
     let has_hosts = [live, &loaded.shape].iter().all(|shape| {
         shape.run_settings().ingress.as_ref().is_some_and(|ingress| !ingress.hosts.is_empty())
     });

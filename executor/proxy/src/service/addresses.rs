@@ -108,10 +108,20 @@ impl View {
 
 /// The name by which the node of `from` finds a neighbour. A Pod's must be a DNS label.
 pub(super) fn name_of(view: &View, from: &NodeRequest, slot: &LogicalNodeId) -> String {
-    let attempts = view.observed.record(&from.slot).into_iter().flat_map(|it| it.attempts());
-    let mut leases = attempts.filter_map(|node| node.stage.lease());
-    let is_pod = leases.any(|lease| lease.handle.get(INDIRECT_PORTS).is_some());
-    if is_pod { dns_label::of(&slot.to_string(), dns_label::MAX) } else { slot.to_string() }
+    if is_pod(view, from) {
+        dns_label::of(&slot.to_string(), dns_label::MAX)
+    } else {
+        slot.to_string()
+    }
+}
+
+fn is_pod(view: &View, request: &NodeRequest) -> bool {
+    let attempts =
+        view.observed.record(&request.slot).into_iter().flat_map(|record| record.attempts());
+    let mut leases = attempts
+        .filter(|node| node.spec.provider == request.spec.provider)
+        .filter_map(|node| node.stage.lease());
+    leases.any(|lease| lease.handle.get(INDIRECT_PORTS).is_some())
 }
 
 /// The slots of `group` that should run.
@@ -151,6 +161,22 @@ impl Addresses<'_> {
 
     fn service(&self, name: &str, part: Option<&str>) -> Result<Option<String>, EffectFailure> {
         let native = self.view.native_location(name, &self.request.spec.provider);
+        let served = name
+            .parse()
+            .ok()
+            .and_then(|name| self.view.desired.group(&self.view.service(&name)?.group));
+        // A service that moves with this Pod is about to get its address in the cluster.
+        if native.is_none()
+            && is_pod(self.view, self.request)
+            && served.is_some_and(|group| group.spec.provider == self.request.spec.provider)
+        {
+            let later =
+                FailureClass::RateLimited { retry_after: reconciler_model::time::Millis::ZERO };
+            return Err(failure(
+                later,
+                &format!("it waits for the address of service {name} in the cluster"),
+            ));
+        }
         let Some(mut address) = native.or_else(|| self.view.location(name)) else {
             let is_used = self.request.spec.services_used().iter().any(|it| it.as_str() == name);
             let missing =

@@ -96,7 +96,11 @@ impl ResourceHandler for Services {
     }
 
     fn watch(&self, call: &ResourceCall) -> Option<BoxFuture<'static, ()>> {
-        Some(Box::pin(self.proxy(&call.record.id.name).until_exit(call.fence)))
+        let exited = self.proxy(&call.record.id.name).until_exit(call.fence);
+        let moved = self.until_moved(call.record.clone());
+        Some(Box::pin(async {
+            tokio::select! { () = exited => {} () = moved => {} }
+        }))
     }
 }
 

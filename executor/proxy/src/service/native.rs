@@ -71,6 +71,29 @@ impl Services {
         recorded(record).filter(|old| has_nodes(view, &group.group, old))
     }
 
+    /// Resolves once the service should have its address at another provider than now.
+    pub(super) fn until_moved(&self, record: ResourceRecord) -> impl Future<Output = ()> + use<> {
+        let inner = Arc::downgrade(&self.0);
+        let mut views = self.0.view.subscribe();
+        let has_cluster = self.0.providers.keys().any(|provider| self.native(provider).is_some());
+        async move {
+            while has_cluster
+                && views.changed().await.is_ok()
+                && let Some(services) = inner.upgrade().map(Self)
+            {
+                let Some(view) = services.view() else { continue };
+                if view
+                    .observed
+                    .resource(&record.id)
+                    .is_some_and(|now| services.wanted(&view, now) != recorded(now))
+                {
+                    return;
+                }
+            }
+            std::future::pending::<()>().await;
+        }
+    }
+
     /// Creates the provider's service with the proxy's `port`, and returns the entries to record.
     pub(super) async fn ensure_native(
         &self,

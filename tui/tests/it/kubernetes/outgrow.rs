@@ -173,11 +173,7 @@ fn a_live_site_moves_to_the_cluster() {
         cluster.add_disk(&format!("pg-{:.8}", ada.uuid()));
         up(0, &[&top, old, new, &web(pod, "db", "")]);
         assert_served("the new database");
-        let archive = ada.dir().join("db.tar").display().to_string();
-        ada.expect(0, &["stop", "db", "pg", "--yes"]);
-        ada.expect(0, &["volume", "backup", "db", &archive]);
-        ada.expect(0, &["volume", "restore", "pg", &archive, "--yes"]);
-        ada.expect(0, &["start", "pg", "--yes"]);
+        copy_data(&ada);
         up(0, &[&top, new, &web(pod, "pg", "")]);
         recover(&host);
 
@@ -214,14 +210,26 @@ fn a_live_site_moves_to_the_cluster() {
         assert_eq!(get(&service, "").unwrap(), "");
         assert_served("a deploy and its rollback");
 
-        let acknowledged = visitors.lock().unwrap().acknowledged.clone();
-        let stored: BTreeSet<_> =
-            get(&service, "cgi-bin/order?0").unwrap().split(' ').map(str::to_owned).collect();
-        assert!(
-            acknowledged.len() > 50 && acknowledged.is_subset(&stored),
-            "{:?}",
-            &acknowledged - &stored
-        );
+        assert_no_write_is_lost(&visitors, &service);
         bob.expect(0, &["down", "--yes"]);
     });
+}
+
+fn copy_data(ada: &World) {
+    let archive = ada.dir().join("db.tar").display().to_string();
+    ada.expect(0, &["stop", "db", "pg", "--yes"]);
+    ada.expect(0, &["volume", "backup", "db", &archive]);
+    ada.expect(0, &["volume", "restore", "pg", &archive, "--yes"]);
+    ada.expect(0, &["start", "pg", "--yes"]);
+}
+
+fn assert_no_write_is_lost(visitors: &Mutex<Visitors>, service: &str) {
+    let acknowledged = visitors.lock().unwrap().acknowledged.clone();
+    let stored: BTreeSet<_> =
+        get(service, "cgi-bin/order?0").unwrap().split(' ').map(str::to_owned).collect();
+    assert!(
+        acknowledged.len() > 50 && acknowledged.is_subset(&stored),
+        "{:?}",
+        &acknowledged - &stored
+    );
 }

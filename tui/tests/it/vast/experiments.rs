@@ -146,6 +146,7 @@ fn ranks_wait_for_offers_and_their_time_limit_needs_no_driver() {
     vast.write(&world, "stop_after = '8s'", &keys);
     vast.order(&json!({"offers": 0}));
     world.drive();
+    world.expect(0, &["up", "--yes", "--detach"]);
     until_true("it waits", || world.run(&["status"]).out.contains("a machine: "));
     assert_ne!(world.status()["state"], "held");
     vast.order(&json!({"offers": 12}));
