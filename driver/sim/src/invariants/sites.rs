@@ -15,7 +15,13 @@ use crate::{scenario::event::Event, simulation::Simulation, world::work::Effect}
 /// The time that a driver has to act on a reply, in milliseconds.
 const REPLY_MS: u64 = 2_000;
 
-pub(super) const INVARIANTS: [Invariant; 6] = [
+pub(super) const INVARIANTS: [Invariant; 7] = [
+    invariant(
+        "gateway-stays",
+        "traffic",
+        "the gateways still serve a site that has moved to a cluster",
+        gateway_stays,
+    ),
     invariant(
         "late-failure-undone",
         "releases",
@@ -186,5 +192,24 @@ fn revoked_is_ordered(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let had_turn = told == *process && driver.is_idle() && sim.now() > at + REPLY_MS;
     unless(is_free && had_turn && certificate.next_order(sim.wall()) > sim.wall(), || {
         "no order is due for the revoked certificate".to_owned()
+    })
+}
+
+fn gateway_stays(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Settled { driver } = event else { return Ok(()) };
+    let Some(cluster) = sim.setup().and_then(|setup| setup.cluster.as_deref()) else {
+        return Ok(());
+    };
+    if !driver
+        .controller()
+        .shape()
+        .groups()
+        .any(|group| group.count > 0 && group.spec.provider.as_str() == cluster)
+    {
+        return Ok(());
+    }
+    sim.coverage.count();
+    unless(sim.site.gateways.values().all(|gateway| gateway.entry.ingress.is_none()), || {
+        "nobody has retired the gateways, but they are closed".to_owned()
     })
 }

@@ -193,6 +193,7 @@ fn busy_site(plot: &mut Plot) {
     match plot.script.scenario.seed / 4 / PLOTS.len() as u64 % 8 {
         1 | 3 | 7 => return quiet_site(plot),
         4 => return site_with_assets(plot),
+        5 => return moved_site(plot),
         _ => {}
     }
     let web = plot.service(WEB, OWN);
@@ -410,4 +411,17 @@ fn edited_site(plot: &mut Plot) {
     plot.wait(20..25).deploy(&[WEB], 1);
     plot.wait(40..50).deploy(&[WEB], 2);
     plot.wait(50..70).deploy(&[WEB], 1);
+}
+
+/// A site moves from its hosts to a cluster, and is deployed there.
+fn moved_site(plot: &mut Plot) {
+    let web = plot.service(WEB, OWN);
+    plot.add_group(Group { surge: 1, ..web });
+    plot.setup.host_nodes = Some(3);
+    plot.setup.site = Some(WEB.to_owned());
+    plot.setup.cluster = Some("strict".to_owned());
+    plot.setup.atomic = plot.rng.one_in(2);
+    plot.wait(20..30).command(Command::Migrate(WEB.to_owned(), "strict".to_owned()));
+    plot.wait(1..30).remove_driver_for(5);
+    plot.wait(40..60).deploy(&[WEB], 1);
 }

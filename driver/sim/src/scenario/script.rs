@@ -80,6 +80,8 @@ pub struct Setup {
     pub shipped: Option<String>,
     /// Sets `deploy.atomic`.
     pub atomic: bool,
+    /// The provider that serves domains itself.
+    pub cluster: Option<String>,
     /// The seed of further keys, groups and routes, which differ for each revision of the site `web`.
     pub edits: Option<u64>,
     /// Each content of the file comes with other secrets, as if from a checkout.

@@ -58,8 +58,13 @@ impl ConfigFile {
     pub(crate) fn new(setup: &Setup, groups: &[Group], defect: Option<Defect>) -> Self {
         let nodes = setup.host_nodes.filter(|_| defect != Some(Defect::CapacityDropped));
         let factory = |kind| {
-            Arc::new(Factory { kind, nodes, has_files: setup.training.is_some(), defect })
-                as Arc<dyn ProviderFactory>
+            Arc::new(Factory {
+                kind,
+                nodes,
+                is_cluster: setup.cluster.as_deref() == Some(kind),
+                has_files: setup.training.is_some(),
+                defect,
+            }) as Arc<dyn ProviderFactory>
         };
         let cron = setup.schedule.map(|schedule| Group {
             name: CRON.to_owned(),
@@ -307,10 +312,15 @@ struct Factory {
     nodes: Option<u32>,
     /// True if outputs can be fetched from a rented lease.
     has_files: bool,
+    is_cluster: bool,
     defect: Option<Defect>,
 }
 
 impl ProviderFactory for Factory {
+    fn is_platform(&self) -> bool {
+        self.is_cluster
+    }
+
     fn kind(&self) -> &'static str {
         self.kind
     }

@@ -53,6 +53,7 @@ pub(crate) struct SimProvider {
     name: &'static str,
     capabilities: Capabilities,
     handler: SimHandler,
+    is_cluster: bool,
     worker: Worker,
     /// Set for the provider that has hosts.
     hosts: Option<SimHosts>,
@@ -90,7 +91,20 @@ impl SimProvider {
         let has_machines = name == RENTED && shared.with(|sim| stop_after_ms(sim)).is_some();
         let machines = has_machines.then(|| SimMachines { shared: shared.clone(), process });
         let worker = Worker { shared: shared.clone(), process };
-        Self { shared, process, name, capabilities, handler, worker, hosts, machines, defect }
+        let is_cluster = shared
+            .with(|sim| sim.setup().is_some_and(|setup| setup.cluster.as_deref() == Some(name)));
+        Self {
+            shared,
+            process,
+            name,
+            capabilities,
+            handler,
+            is_cluster,
+            worker,
+            hosts,
+            machines,
+            defect,
+        }
     }
 
     /// The facts of a new lease for `request`.
@@ -258,6 +272,7 @@ impl Provider for SimProvider {
             machines,
             gateways: hosts.and(Some(&self.worker)),
             prepare: Some(&self.worker),
+            services: self.is_cluster.then_some(&self.handler),
             ..Abilities::default()
         }
     }
