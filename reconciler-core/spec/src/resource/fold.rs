@@ -122,6 +122,10 @@ impl ResourceRecord {
                 let needs_operator =
                     matches!(failure.class, FailureClass::Invalid | FailureClass::Auth);
                 self.fail(failure.message, needs_operator, now);
+                if let Some(noted) = &mut self.failure {
+                    noted.awaits_offer =
+                        failure.class == FailureClass::Capacity && self.spec.as_network().is_some();
+                }
             }
         }
     }
@@ -162,6 +166,7 @@ impl ResourceRecord {
         let delay = RETRY_FIRST.get().saturating_mul(2_u64.saturating_pow(earlier));
         let retry_at = now.after(Millis::new(delay).min(RETRY_MAX));
         let tries = earlier.saturating_add(1);
-        self.failure = Some(ResourceFailure { message, tries, needs_operator, retry_at });
+        self.failure =
+            Some(ResourceFailure { message, tries, needs_operator, retry_at, awaits_offer: false });
     }
 }

@@ -56,13 +56,16 @@ pub struct ResourceFailure {
     pub needs_operator: bool,
     /// The time of the next try.
     pub retry_at: Timestamp,
+    /// True for the network of a job whose machines are not on offer. That is a wait.
+    #[serde(default, skip_serializing_if = "core::ops::Not::not")]
+    pub(super) awaits_offer: bool,
 }
 
 impl ResourceFailure {
     /// True if waiting for the next retry is pointless.
     #[doc(hidden)]
     pub const fn is_persistent(&self) -> bool {
-        self.needs_operator || self.tries >= TRIES_AWAITED
+        self.needs_operator || (self.tries >= TRIES_AWAITED && !self.awaits_offer)
     }
 }
 

@@ -147,8 +147,8 @@ fn ranks_wait_for_offers_and_their_time_limit_needs_no_driver() {
     vast.order(&json!({"offers": 0}));
     world.drive();
     world.expect(0, &["up", "--yes", "--detach"]);
-    until_true("it waits", || world.run(&["status"]).out.contains("a machine: "));
-    assert_ne!(world.status()["state"], "held");
+    let waited = world.run(&["wait", "--timeout", "15s"]);
+    assert!(waited.code != 72 && waited.code != 0, "{waited:?}");
     vast.order(&json!({"offers": 12}));
     until_true("both run", || {
         ["0", "1"].iter().all(|rank| !read(&world, &format!("results/gpu-{rank}/model")).is_empty())
