@@ -7,7 +7,10 @@ use alloc::collections::BTreeSet;
 
 use crate::{
     desired::{ClusterShape, ServiceSpec},
-    id::{ProviderName, ResourceName},
+    id::{ProviderName, ResourceId, ResourceName},
+    observed::ClusterState,
+    redact::Redacted,
+    run_record::SupportKind,
 };
 
 /// True for a provider that serves domains itself.
@@ -50,4 +53,30 @@ pub fn kept(
 
 fn service<'a>(shape: &'a ClusterShape, name: &ResourceName) -> Option<&'a ServiceSpec> {
     shape.services().find(|(other, _)| *other == name).map(|(_, spec)| spec)
+}
+
+/// A service whose gateway `target` closes although its Ingress does not work, and the reason for that.
+pub fn closed_too_early<'a>(
+    observed: &'a ClusterState,
+    live: &ClusterShape,
+    target: &'a ClusterShape,
+    is_cluster: IsCluster<'_>,
+) -> Option<(&'a ResourceName, &'a Redacted)> {
+    let mut closed = target.services().filter(|(name, service)| {
+        has_gateway(live, name, is_cluster)
+            && service.http.as_ref().is_some_and(|http| http.native.retires_gateway)
+    });
+    closed.find_map(|(name, _)| {
+        let kind = SupportKind::Resource { id: ResourceId::service(name.clone()) };
+        Some((
+            name,
+            observed
+                .run_record()
+                .supports
+                .iter()
+                .find(|support| support.kind == kind)?
+                .trouble
+                .as_ref()?,
+        ))
+    })
 }

@@ -9,7 +9,8 @@ use driver_config::validate::claims;
 use driver_protocol::{Change, Edit, Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use reconciler_core::{
     desired::{ClusterShape, DesiredRunState, RunNodeGroupSpec, ShapeError},
-    id::{GroupId, LogicalNodeId, RevisionDigest},
+    gateways,
+    id::{GroupId, LogicalNodeId, ResourceName, RevisionDigest},
     job,
     redact::excerpt,
     tree::CollectTree as _,
@@ -111,14 +112,29 @@ impl StateRef<'_> {
         live.may_become(&target).map_err(|error| invalid(&error))?;
         let mut origin = target.origin().clone();
         origin.down = is_down_after(edit, live);
-        let clusters = self.providers.fit().clusters();
-        origin.kept_gateways =
-            reconciler_core::gateways::kept(live, &target, &|name| clusters.contains(name));
+        origin.kept_gateways = self.kept_gateways(edit, &target)?;
 
         let is_same = live.same_content(&target)
             && live.volume_moves.open == target.volume_moves.open
             && (origin.down == live.origin().down || !depends_on_down(&target));
         Ok(if is_same { Arc::clone(live) } else { Arc::new(target.with_origin(origin)) })
+    }
+
+    fn kept_gateways(
+        &self,
+        edit: &Edit,
+        target: &ClusterShape,
+    ) -> Result<BTreeSet<ResourceName>, Refusal> {
+        let clusters = self.providers.fit().clusters();
+        let is_cluster = &|name: &_| clusters.contains(name);
+        if matches!(edit, Edit::File { shape, .. } if !shape.origin().options.release.is_forced)
+            && let Some((name, why)) =
+                gateways::closed_too_early(self.cluster, self.shape, target, is_cluster)
+        {
+            let text = format!("closing the gateway would take `{name}` down: {why}");
+            return Err(refuse(RefusalKind::Forbidden, text).with_hint("correct that first, or use `levelhead up --force` if visitors reach the cluster anyway"));
+        }
+        Ok(gateways::kept(self.shape, target, is_cluster))
     }
 
     /// `target` with a restart of the running containers that would keep a stale address.

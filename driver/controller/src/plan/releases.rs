@@ -107,7 +107,9 @@ pub(super) fn no_rollback(why: &NoRollback) -> Refusal {
             "to go back further, pass --to with a number from `levelhead history`".to_owned()
         }
         NoRollback::OtherProvider(group, provider) => {
-            format!("to move it back, run `levelhead migrate {group} --to {provider}`")
+            format!(
+                "to move it back, run `levelhead migrate {group} --to {provider}`, or deploy its earlier file"
+            )
         }
         NoRollback::NotKept(_)
         | NoRollback::OnlyJob(_)

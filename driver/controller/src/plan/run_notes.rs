@@ -167,7 +167,12 @@ pub(super) fn add_gateways(
         let Some(group) = target.group(&service.group).filter(|group| group.count_on() > 0) else {
             continue;
         };
-        let Some(old) = base.group(&service.group).filter(|old| old.count > 0) else { continue };
+        let Some(old) = base.group(&service.group).filter(|old| old.count > 0) else {
+            if is_on_cluster(target, name, is_cluster) {
+                notes.insert((&service.group, format!("`up` does not wait for the Ingress of `{name}`; `status` says if it lacks an address or a certificate.")));
+            }
+            continue;
+        };
         let is_judged = target.settings(&service.group).is_some_and(|own| own.max_errors.is_some());
         let stays = has_gateway(target, name, is_cluster);
         let note = if !stays && has_gateway(base, name, is_cluster) {

@@ -2,19 +2,16 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use driver_protocol::DomainView;
-use driver_protocol::{ResourceView, ServiceNodesView};
+use driver_protocol::{DomainView, ResourceView, ServiceNodesView};
 use executor_proxy::gateway_status::{DomainStatus, GatewayStatus};
 use reconciler_core::{
-    desired::{HttpRoute, Tls},
-    id::GroupId,
-    tree::CollectTree as _,
-};
-use reconciler_core::{
-    desired::{ResourceSpec, ServiceSpec},
-    id::{ResourceId, ResourceKind},
+    desired::{HttpRoute, Ingress, ResourceSpec, ServiceSpec, Tls},
+    gateways::has_gateway,
+    id::{GroupId, ResourceId, ResourceKind},
     reconcile::{ready_on, resource_demand},
     resource::{ResourceAction, ResourceRecord, ResourceState, ResourceStatus},
+    run_record::SupportKind,
+    tree::CollectTree as _,
 };
 
 use super::published::Snapshot;
@@ -54,15 +51,34 @@ impl Snapshot {
             if let Some(http) =
                 spec.http.as_ref().filter(|_| view.declared && !self.shape.origin().down)
             {
+                let is_on_cluster = self
+                    .cluster
+                    .resource(&view.id)
+                    .is_some_and(|record| executor_proxy::service::Services::is_on_cluster(record));
+                let has_gateway = has_gateway(&self.shape, &view.id.name, &|_| is_on_cluster);
+                let ingress =
+                    if has_gateway { self.shape.run_settings().ingress.clone() } else { None }
+                        .unwrap_or_default();
                 view.domains =
-                    http.names().map(|name| self.domain(name, http, &gateways)).collect();
+                    http.names().map(|name| self.domain(name, http, &ingress, &gateways)).collect();
+                let kind = SupportKind::Resource { id: view.id.clone() };
+                let defect =
+                    self.cluster.run_record().supports.iter().find(|support| support.kind == kind);
+                view.warning = defect
+                    .and_then(|support| Some(support.trouble.as_ref()?.to_string()))
+                    .or(view.warning.take());
             }
         }
         views
     }
 
-    fn domain(&self, name: &str, http: &HttpRoute, gateways: &GatewayStatus) -> DomainView {
-        let ingress = self.shape.run_settings().ingress.clone().unwrap_or_default();
+    fn domain(
+        &self,
+        name: &str,
+        http: &HttpRoute,
+        ingress: &Ingress,
+        gateways: &GatewayStatus,
+    ) -> DomainView {
         let (scheme, port, usual) = match http.tls {
             Tls::Off => ("http", ingress.http.port(), 80),
             Tls::Automatic | Tls::Files { .. } => ("https", ingress.https.port(), 443),

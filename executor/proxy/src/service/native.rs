@@ -55,6 +55,11 @@ impl View {
 }
 
 impl Services {
+    /// True if a cluster has the service too.
+    pub fn is_on_cluster(record: &ResourceRecord) -> bool {
+        recorded(record).is_some()
+    }
+
     fn native(&self, provider: &ProviderName) -> Option<&dyn ResourceHandler> {
         self.0.providers.get(provider)?.resource_handler(ResourceKind::Service)
     }

@@ -164,9 +164,8 @@ fn a_live_site_moves_to_the_cluster() {
         );
         assert_served("a failed move");
         until_true("it has left nothing", || cluster.objects("pods,ingresses").is_empty());
-        assert!(
-            up(0, &[&top, old, &web(pod, "db", "")]).out.contains("The gateway serves the Pods")
-        );
+        let moved = format!("{:?}", up(0, &[&top, old, &web(pod, "db", "")]));
+        assert!(moved.contains("The gateway serves the Pods"), "{moved}");
         assert_served("the move");
         assert_eq!(cluster.objects("ingresses").len(), 1);
 
@@ -186,7 +185,8 @@ fn a_live_site_moves_to_the_cluster() {
             .kubectl("get service it-web -o jsonpath={.spec.clusterIP}:{.spec.ports[0].port}");
         visitors.lock().unwrap().address.clone_from(&service);
         let site = |page| web(&format!("{pod}\n{page}"), "pg", "ingress.gateway = false");
-        up(0, &[&top, new, &site("")]);
+        assert!(up(71, &[&top, new, &site("")]).err.contains("has no address"));
+        ada.expect(0, &["up", "--yes", "--force"]);
         until_true("the gateway is closed", || get(&host, "").is_err());
         ada.expect(0, &["volume", "delete", "db", "--yes"]);
         let uids =
