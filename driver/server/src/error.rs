@@ -250,7 +250,7 @@ impl From<MoveError> for Failure {
             MoveError::NotConfirmed => failure.hint("levelhead up --yes"),
             MoveError::NeedsUuid { uuid } => failure.hint(format!(
                 "put `uuid = \"{uuid}\"` at the top of the file, run `levelhead up` with \
-                 `[driver] host`, and then remove that again"
+                 `[driver] host`, and then remove `host` again"
             )),
             MoveError::BothHaveRun { .. } => failure.hint("undo the change of `[driver] host`"),
             MoveError::LocalNodes { .. } => with_second_run(failure).hint(

@@ -124,7 +124,7 @@ pub async fn retire(context: &Context) -> Result<(), Failure> {
     service.require_control().await?;
     service.require_settled()?;
     service.stop().await?;
-    if installed && service.manager.is_absent() {
+    if installed && service.manager.is_absent() && pod_stop_mark().is_none() {
         cron::remove(context);
     }
     install::uninstall(&service).await

@@ -8,7 +8,11 @@ use executor_plugin::{
     platform::{Platform, PodUse},
 };
 use executor_remote::link::{Link, Target};
-use reconciler_core::gateways::{has_gateway, is_on_cluster};
+use reconciler_core::{
+    desired::ClusterShape,
+    gateways::{has_gateway, is_on_cluster},
+    id::Uuid,
+};
 use tokio::sync::mpsc::unbounded_channel;
 
 use super::{Checkout, Deploy, Kind, server::Server};
@@ -51,6 +55,31 @@ pub(super) fn use_own_account(file: &mut Delivered, server: &Server) -> Option<S
     let path = own.options.remove("kubeconfig")?;
     let is_shared = providers.values().any(|other| other.options.get("kubeconfig") == Some(&path));
     if is_shared { None } else { path.as_str().map(str::to_owned) }
+}
+
+/// Refuses the settings that need a real machine for the driver.
+pub(super) fn check_file(shape: &ClusterShape, providers: &Providers) -> Outcome {
+    let settings = shape.run_settings();
+    let backups =
+        settings.backups.values().filter(|backup| backup.host.is_none()).map(|backup| &backup.to);
+    let outputs = shape
+        .groups()
+        .filter_map(|group| Some(&shape.settings(&group.group)?.job.outputs.as_ref()?.to));
+    if let Some(path) = backups.chain(outputs).find(|path| path.starts_with('/')) {
+        let message = format!("the driver's Pod cannot keep files in {path}");
+        return Err(Failure::new(Exit::Invalid, message)
+            .hint("set `to` to a relative path, which is on the driver's claim"));
+    }
+    let is_cluster = |name: &_| providers.get(name).is_some_and(|decl| decl.kind == CLUSTER);
+    if settings.ingress.as_ref().is_some_and(|ingress| ingress.hosts.is_empty())
+        && let Some((name, _)) =
+            shape.services().find(|(name, _)| has_gateway(shape, name, &is_cluster))
+    {
+        let message = format!("no visitor could reach the gateway of `{name}` in the driver's Pod");
+        return Err(Failure::new(Exit::Invalid, message)
+            .hint("run its group on the cluster, or name SSH hosts in `ingress.hosts`"));
+    }
+    Ok(())
 }
 
 /// Refuses to take the driver into a cluster while its old machine carries traffic.
@@ -123,7 +152,7 @@ impl Checkout {
         let Some(options) = hosts::options_for(providers, &target).filter(hosts::is_cluster) else {
             return Ok(true);
         };
-        if self.pods.borrow().iter().any(|pod| pod.options == of_provider(&options)) {
+        if self.pod_of(&options).is_some() {
             return Ok(true);
         }
         let deploys = matches!(
@@ -162,12 +191,36 @@ impl Checkout {
         Ok(Link::carried(target.clone(), &env, arguments))
     }
 
+    /// The UUID that the run has had in the cluster that `options` may describe.
+    pub(super) fn known_uuid(&self, options: &ProviderOptions) -> Outcome<Option<Uuid>> {
+        let Some(pod) = self.pod_of(options) else { return Ok(None) };
+        self.block_on(pod.platform.known_uuid(&self.run))?.map_err(unusable)
+    }
+
+    pub(super) fn remember_uuid(&self, server: &Server, uuid: Uuid) -> Outcome {
+        let Some(pod) = self.pod_of(server.options()) else { return Ok(()) };
+        self.block_on(pod.platform.remember_uuid(&self.run, uuid))?.map_err(unusable)
+    }
+
+    fn pod_of(&self, options: &ProviderOptions) -> Option<std::cell::Ref<'_, StartedPod>> {
+        let is_it =
+            |pod: &&StartedPod| hosts::is_cluster(options) && pod.options == of_provider(options);
+        std::cell::Ref::filter_map(self.pods.borrow(), |pods| pods.iter().find(is_it)).ok()
+    }
+
     /// Call it after the last visit. A run that is down, or has left, needs no Pod.
     pub(super) fn remove_idle_pods(&self) -> Outcome {
         for pod in self.pods.take() {
             match self.block_on(pod.platform.remove_idle_pod(&self.run))? {
-                Ok(Some(left)) => self.front_end.note(&format!("note: {left}")),
-                Ok(None) => {}
+                Ok(Some(left))
+                    if matches!(
+                        self.line.kind,
+                        Kind::Deploy { how: Deploy::Ask { .. }, .. } | Kind::Other
+                    ) =>
+                {
+                    self.front_end.note(&format!("note: {left}"));
+                }
+                Ok(_) => {}
                 Err(error) => self.front_end.note(&format!(
                     "warning: cannot check whether the driver's Pod is still needed: {error}"
                 )),

@@ -381,6 +381,10 @@ impl Checkout {
         intent: Option<Intent<'_>>,
         fleet: &Fleet<'_>,
     ) -> Outcome<Option<ClusterShape>> {
+        if intent.is_some() && hosts::is_cluster(server.options()) {
+            super::cluster::check_file(&context.loaded().shape, fleet.providers)?;
+            fleet.checkout.remember_uuid(server, fleet.uuid)?;
+        }
         delivery::send(&*fleet.checkout.front_end, context, server, &mut visit, intent)?;
         let release = visit.release.clone();
         server.tell(&Request::Prepare(Box::new(visit)))?;

@@ -114,7 +114,12 @@ impl Server {
             needs_disk: matches!(checkout.line.kind, Kind::Deploy { .. } | Kind::Restore),
             only_reads: matches!(checkout.line.kind, Kind::Read | Kind::Status | Kind::Journal),
         };
-        let greeting = wire.call(&hello, Call::receive)?;
+        let mut greeting: Greeting = wire.call(&hello, Call::receive)?;
+        if !greeting.standing.has_run
+            && let Some(uuid) = checkout.known_uuid(&options)?
+        {
+            greeting.new_uuid = uuid;
+        }
         let asked_dir = options.insert("remote_dir".to_owned(), root.into());
         Ok(Self { target, options, asked_dir, link, program, greeting, wire, _ssh: ssh })
     }

@@ -1,6 +1,6 @@
 //! Starts and removes the Pod that is the server of `[driver] host`, and runs commands in it.
 //!
-//! Its claim is the installation, and is never deleted: it has the history, and may have backups. The Pod
+//! Its claim is the installation, and is never deleted once it has a disk: it has the history, and may have backups. The Pod
 //! exists while the run is up or a command uses it.
 
 use std::time::{Duration, Instant};
@@ -10,7 +10,11 @@ use executor_plugin::{
     AccessError, ExecInput, ExecIo, TerminalSize,
     platform::{Platform, PlatformCall, PodUse, Review},
 };
-use reconciler_model::{desired::ClusterShape, effect::ExitStatus, id::RunName};
+use reconciler_model::{
+    desired::ClusterShape,
+    effect::ExitStatus,
+    id::{RunName, Uuid},
+};
 use serde::{Deserialize as _, de::IgnoredAny};
 use serde_json::{Value, json};
 use tokio::sync::mpsc::UnboundedSender;
@@ -19,7 +23,7 @@ use super::{manifest, review::review, rights};
 use crate::{
     access::exec::{self, Command},
     api::{
-        client::{CLAIMS, PODS, STATEFUL_SETS},
+        client::{CLAIMS, LEASES, PODS, STATEFUL_SETS},
         error::ApiError,
         objects::{Meta, Object, Pod},
     },
@@ -48,6 +52,12 @@ enum PodError {
         "the driver's Pod does not start: {why}; see `kubectl describe -n {namespace} sts/{name} pvc/{name} pod/{name}-0`"
     )]
     NotStarted { why: String, namespace: String, name: String },
+    #[error("{image} does not start, so the driver keeps its image: {why}")]
+    BadImage { image: String, why: String },
+    #[error(
+        "the driver's claim is gone, and nothing supervises the run's Pods; `levelhead journal restore BACKUP` or `levelhead up` takes them over"
+    )]
+    Unsupervised,
 }
 
 struct DriverPod<'a> {
@@ -78,9 +88,20 @@ impl<'a> DriverPod<'a> {
         note: &(dyn Fn(String) + Sync),
     ) -> Result<bool, PodError> {
         let Cluster { api, options, .. } = self.cluster;
-        let claim = self.get(CLAIMS).await?;
-        if claim.is_none() && purpose != PodUse::Install {
-            return Ok(false);
+        let mut claim = self.get(CLAIMS).await?;
+        if claim.is_none() {
+            let known = self.known_uuid().await?;
+            match (known, purpose) {
+    (Some(_), PodUse::Install | PodUse::Update) => note("warning: the driver's claim is gone; without a backup of its journal, a new one takes over the run's Pods and volumes".to_owned()),
+    (None, PodUse::Install) => {}
+    (Some(uuid), PodUse::Visit) if !api.list::<IgnoredAny>(PODS, &format!("{}={uuid}", names::RUN)).await?.0.is_empty() => return Err(PodError::Unsupervised),
+    (_, PodUse::Update | PodUse::Visit) => { note(format!("note: {} has no driver of `{}`", api.target, self.run)); return Ok(false); }
+  }
+        }
+        if purpose != PodUse::Visit
+            && let Some(wrong) = claim.take_if(|claim| self.is_mistake(claim))
+        {
+            self.discard(&wrong).await?;
         }
         // A Role that lacks this right is refused before it leaves a claim.
         let set = self.get(STATEFUL_SETS).await?;
@@ -92,7 +113,7 @@ impl<'a> DriverPod<'a> {
         };
         match set {
             None => self.create(&claim).await?,
-            Some(set) if purpose != PodUse::Visit => self.update(&set).await?,
+            Some(set) if purpose != PodUse::Visit => self.update(&set, note).await?,
             Some(_) => {}
         }
         if purpose != PodUse::Visit
@@ -101,7 +122,13 @@ impl<'a> DriverPod<'a> {
         {
             note(format!("warning: the driver's claim cannot grow to {size}: {error}"));
         }
-        self.until_running(note).await?;
+        if let Some(why) = self.obstacle(&self.pod, note).await? {
+            return Err(PodError::NotStarted {
+                why,
+                namespace: api.target.namespace.clone(),
+                name: self.name.clone(),
+            });
+        }
         if purpose != PodUse::Visit && !self.send_authorities().await? {
             note("warning: cannot give the driver this machine's certificate authorities, which it needs for HTTPS".to_owned());
         }
@@ -125,8 +152,8 @@ impl<'a> DriverPod<'a> {
         api.create_or_get::<IgnoredAny>(STATEFUL_SETS, &set).await.map(drop)
     }
 
-    /// Replaces the Pod if the options name another image.
-    async fn update(&self, set: &Value) -> Result<(), ApiError> {
+    /// Replaces the Pod if the options name another image, and that starts.
+    async fn update(&self, set: &Value, note: &(dyn Fn(String) + Sync)) -> Result<(), PodError> {
         let Cluster { api, options, .. } = self.cluster;
         let image = manifest::image(options);
         if set["spec"]["template"]["spec"]["containers"][0]["image"] == image {
@@ -135,9 +162,26 @@ impl<'a> DriverPod<'a> {
         let secrets: Value =
             options.pull_secrets.iter().map(|name| json!({"name": name})).collect();
         let pod = json!({"containers": [{"name": names::NODE, "image": image}], "imagePullSecrets": secrets});
+        let mut trial = set["spec"]["template"]["spec"].clone();
+        trial["volumes"] = Value::Null;
+        trial["imagePullSecrets"] = secrets;
+        trial["restartPolicy"] = "Never".into();
+        trial["terminationGracePeriodSeconds"] = 1.into();
+        let container = &mut trial["containers"][0];
+        container["image"] = image.into();
+        container["volumeMounts"] = Value::Null;
+        container["command"] = json!(["sh", "-c", "sleep 60"]);
+        let metadata = json!({"generateName": format!("{}-trial-", self.name), "ownerReferences": set["metadata"]["ownerReferences"]});
+        let trial: Object = api.create(PODS, &json!({"metadata": metadata, "spec": trial})).await?;
+        let obstacle = self.obstacle(&trial.metadata.name, note).await;
+        api.delete(PODS, &trial.metadata, None).await?;
+        if let Some(why) = obstacle? {
+            return Err(PodError::BadImage { image: image.to_owned(), why });
+        }
+        note(format!("note: restarting the driver's Pod with {image}; the nodes keep running"));
         let object = Meta::deserialize(&set["metadata"]).unwrap_or_default();
         api.patch(STATEFUL_SETS, "", &object, json!({"spec": {"template": {"spec": pod}}})).await?;
-        self.delete(PODS, &self.pod).await
+        Ok(self.delete(PODS, &self.pod).await?)
     }
 
     async fn delete(&self, kind: &str, name: &str) -> Result<(), ApiError> {
@@ -145,32 +189,73 @@ impl<'a> DriverPod<'a> {
         self.cluster.api.delete(kind, &found.metadata, None).await
     }
 
-    async fn until_running(&self, note: &(dyn Fn(String) + Sync)) -> Result<(), PodError> {
+    async fn known_uuid(&self) -> Result<Option<Uuid>, PodError> {
+        Ok(self.get(LEASES).await?.and_then(|found| found["data"]["uuid"].as_str()?.parse().ok()))
+    }
+
+    async fn remember_uuid(&self, uuid: Uuid) -> Result<(), PodError> {
+        if self.known_uuid().await? == Some(uuid) {
+            return Ok(());
+        }
+        let wanted = json!({"metadata": {"name": self.name, "labels": {manifest::LABEL: self.name}}, "data": {"uuid": uuid}});
+        let found: Object = self.cluster.api.create_or_get(LEASES, &wanted).await?;
+        Ok(self.cluster.api.patch(LEASES, "", &found.metadata, wanted).await?)
+    }
+
+    /// True for a claim that never got a disk, and was made with other options.
+    fn is_mistake(&self, claim: &Value) -> bool {
+        let wanted = manifest::claim(self.run, &self.cluster.options);
+        let options = |claim: &Value| claim["metadata"]["annotations"][manifest::OPTIONS].clone();
+        claim["status"]["phase"] == "Pending"
+            && claim["spec"]["volumeName"].is_null()
+            && !options(claim).is_null()
+            && options(claim) != options(&wanted)
+    }
+
+    async fn discard(&self, claim: &Value) -> Result<(), PodError> {
+        self.delete(STATEFUL_SETS, &self.name).await?;
+        self.delete(PODS, &self.pod).await?;
+        self.cluster
+            .api
+            .delete(CLAIMS, &Meta::deserialize(&claim["metadata"]).unwrap_or_default(), None)
+            .await?;
+        let begun = Instant::now();
+        // The account that it may own goes a moment later.
+        while begun.elapsed() < GRACE
+            && (self.get(CLAIMS).await?.is_some()
+                || matches!(self.get("serviceaccounts").await, Ok(Some(_))))
+        {
+            tokio::time::sleep(POLL).await;
+        }
+        Ok(())
+    }
+
+    /// Waits until the Pod `name` runs. Returns the reason if it does not.
+    async fn obstacle(
+        &self,
+        name: &str,
+        note: &(dyn Fn(String) + Sync),
+    ) -> Result<Option<String>, ApiError> {
         let begun = Instant::now();
         let mut reported = None;
         loop {
             let pod = self
                 .cluster
                 .api
-                .get::<Pod>(PODS, &self.pod)
+                .get::<Pod>(PODS, name)
                 .await?
                 .filter(|pod| !pod.is_deleted())
                 .unwrap_or_default();
             let trouble = pod.trouble();
             if pod.run(names::NODE) == Run::Running && trouble.is_none() {
-                return Ok(());
+                return Ok(None);
             }
             let is_hopeless = pod.blocked(names::NODE).is_some_and(|(_, is_hopeless)| is_hopeless);
             if is_hopeless
                 || begun.elapsed()
                     > self.cluster.options.schedule_timeout.max(Duration::from_mins(1))
             {
-                let why = trouble.unwrap_or_else(|| "it timed out".to_owned());
-                return Err(PodError::NotStarted {
-                    why,
-                    namespace: self.cluster.api.target.namespace.clone(),
-                    name: self.name.clone(),
-                });
+                return Ok(Some(trouble.unwrap_or_else(|| "it timed out".to_owned())));
             }
             if begun.elapsed() > Duration::from_secs(5) && reported.as_ref() != Some(&trouble) {
                 note(format!(
@@ -237,7 +322,7 @@ impl<'a> DriverPod<'a> {
         self.delete(STATEFUL_SETS, &self.name).await?;
         self.delete(PODS, &self.pod).await?;
         Ok(Some(format!(
-            "the driver's Pod is removed. Its claim keeps the history and the backups, until `kubectl delete -n {} pvc {}`",
+            "the driver's Pod is removed. Its claim keeps the run's history, secrets and backups; once you need none of them, run `kubectl delete -n {} pvc {}`",
             self.cluster.api.target.namespace, self.name
         )))
     }
@@ -259,6 +344,18 @@ impl Platform for Cluster {
                 .start(purpose, &|line| drop(notes.send(line)))
                 .await
                 .map_err(AccessError::failed)
+        })
+    }
+
+    fn known_uuid<'a>(&'a self, run: &'a RunName) -> PlatformCall<'a, Option<Uuid>> {
+        Box::pin(
+            async move { DriverPod::of(self, run).known_uuid().await.map_err(AccessError::failed) },
+        )
+    }
+
+    fn remember_uuid<'a>(&'a self, run: &'a RunName, uuid: Uuid) -> PlatformCall<'a, ()> {
+        Box::pin(async move {
+            DriverPod::of(self, run).remember_uuid(uuid).await.map_err(AccessError::failed)
         })
     }
 

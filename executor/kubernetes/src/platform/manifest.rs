@@ -9,6 +9,8 @@ use crate::{config::options::Options, names};
 const HOME: &str = "/levelhead";
 const USER: u32 = 65_532;
 pub(super) const LABEL: &str = "levelhead/driver";
+/// The annotation with the spec of the claim, before the cluster added its defaults.
+pub(super) const OPTIONS: &str = "levelhead/options";
 
 /// A `StatefulSet` adds a hash to its name in a label.
 pub(super) fn name(run: &RunName) -> String {
@@ -25,14 +27,13 @@ pub(super) fn image(options: &Options) -> &str {
 }
 
 pub(super) fn claim(run: &RunName, options: &Options) -> Value {
-    json!({
-        "metadata": {"name": name(run), "labels": {LABEL: name(run)}},
-        "spec": {
-            "accessModes": ["ReadWriteOnce"],
-            "storageClassName": options.storage_class,
-            "resources": {"requests": {"storage": options.driver_size.as_ref().unwrap_or(&options.volume_size)}},
-        },
-    })
+    let spec = json!({
+        "accessModes": ["ReadWriteOnce"],
+        "storageClassName": options.storage_class,
+        "resources": {"requests": {"storage": options.driver_size.as_ref().unwrap_or(&options.volume_size)}},
+    });
+    let annotations = json!({OPTIONS: spec.to_string()});
+    json!({"metadata": {"name": name(run), "labels": {LABEL: name(run)}, "annotations": annotations}, "spec": spec})
 }
 
 /// The metadata of an object that is deleted with `claim`.
@@ -85,12 +86,12 @@ pub(super) fn stateful_set(
         "serviceAccountName": account,
         "automountServiceAccountToken": true,
         "enableServiceLinks": false,
-        // The sandbox's first process then reaps the driver and its proxies.
-        "shareProcessNamespace": true,
         "imagePullSecrets": options.pull_secrets.iter().map(|name| json!({"name": name})).collect::<Value>(),
         "securityContext": {
             "runAsNonRoot": true, "runAsUser": USER, "runAsGroup": USER, "fsGroup": USER,
             "fsGroupChangePolicy": "OnRootMismatch",
+            // The proxy of a service has the port of its Service.
+            "sysctls": [{"name": "net.ipv4.ip_unprivileged_port_start", "value": "0"}],
             "seccompProfile": {"type": "RuntimeDefault"},
         },
         "volumes": [

@@ -1,5 +1,6 @@
 #!/bin/sh
 # The first program of the driver's Pod. It keeps the installed driver of the run in $1 running.
+# As process 1, it also reaps the driver and its proxies.
 state=$1/state
 pid=
 rm -f "$LEVELHEAD_DRIVER_STOPPED_FILE"

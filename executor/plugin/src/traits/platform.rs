@@ -3,7 +3,11 @@
 
 use std::collections::BTreeSet;
 
-use reconciler_model::{desired::ClusterShape, effect::ExitStatus, id::RunName};
+use reconciler_model::{
+    desired::ClusterShape,
+    effect::ExitStatus,
+    id::{RunName, Uuid},
+};
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::{AccessError, BoxFuture, ExecIo, TerminalSize};
@@ -18,7 +22,7 @@ pub type PlatformCall<'a, T> = BoxFuture<'a, Result<T, AccessError>>;
 pub enum PodUse {
     /// Create its disk if there is none, and apply the provider's options.
     Install,
-    /// Apply those options, if it has a disk.
+    /// The same, but only where the run has been before.
     Update,
     /// Only start it, if it has a disk.
     Visit,
@@ -44,6 +48,12 @@ pub trait Platform: Send + Sync {
         purpose: PodUse,
         notes: UnboundedSender<String>,
     ) -> PlatformCall<'a, bool>;
+
+    /// The UUID that the run last had here. It outlasts the driver's disk, so that a new journal finds the nodes and
+    /// volumes.
+    fn known_uuid<'a>(&'a self, run: &'a RunName) -> PlatformCall<'a, Option<Uuid>>;
+
+    fn remember_uuid<'a>(&'a self, run: &'a RunName, uuid: Uuid) -> PlatformCall<'a, ()>;
 
     /// Removes that Pod unless it has a driver or a command. Returns a description of what stays.
     fn remove_idle_pod<'a>(&'a self, run: &'a RunName) -> PlatformCall<'a, Option<String>>;

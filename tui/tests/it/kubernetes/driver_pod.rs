@@ -43,3 +43,54 @@ fn the_driver_moves_into_a_restricted_namespace_and_heals_without_a_client() {
         assert_eq!(cluster.kubectl("get statefulsets -o name"), "");
     });
 }
+
+#[test]
+fn mistakes_and_a_lost_claim_cost_no_pod() {
+    in_cluster(|cluster| {
+        let world = world("");
+        let write = |options: &str, more: &str| {
+            world.write_raw(&format!("run = 'it'\ndriver.host = 'k8s'\n[provider.k8s]\nkind = 'kubernetes'\nlock_images = false\n\
+                 copy_image = 'localhost/bb:1'\n{options}\n[service.web]\nlisten = 80\n[group.web]\n{POD}\nboot.ports = ['http']\n{more}"))
+        };
+        write("storage_class = 'typo'", "");
+        let mut first = world.spawn("up", &["up", "--yes"]);
+        until_true("the Pod waits", || !cluster.kubectl("get pods -o name").is_empty());
+        first.kill().unwrap();
+        first.wait().unwrap();
+        write("", "");
+        let mut second = world.spawn("up", &["up", "--yes"]);
+        until_true("the claim is replaced", || !cluster.kubectl("get pvc").contains("typo"));
+        cluster.add_disk("levelhead-it");
+        assert!(
+            second.wait().unwrap().success(),
+            "{}",
+            fs::read_to_string(world.dir().join("up.err")).unwrap()
+        );
+        let pod = cluster.pod("web-0")["metadata"]["uid"].clone();
+
+        write("driver_image = 'Not An Image'", "");
+        assert!(world.expect(71, &["up"]).err.contains("keeps its image"));
+        write(
+            "",
+            "boot.volumes = ['data']\n[volume.data]\nbackup = { schedule = '@daily', to = '/tmp/b' }",
+        );
+        assert!(world.expect(65, &["plan"]).err.contains("relative path"));
+        write("", "");
+        let driver = || world.status()["driver"]["pid"].as_u64();
+        let pid = driver().unwrap();
+        cluster.kubectl(&format!("exec levelhead-it-0 -- kill -9 {pid}"));
+        until_true("the driver is back", || driver().is_some_and(|new| new != pid));
+
+        cluster.kubectl(&format!(
+            "delete sts/levelhead-it pvc/levelhead-it pv/{}-levelhead-it",
+            cluster.namespace
+        ));
+        cluster.add_disk("levelhead-it");
+        fs::remove_dir_all(world.state()).unwrap();
+        assert!(world.expect(71, &["status"]).err.contains("nothing supervises"));
+        world.expect(0, &["up", "--yes"]);
+        assert_eq!(cluster.pod("web-0")["metadata"]["uid"], pod);
+        assert_eq!(cluster.objects("pods").len(), 1);
+        world.expect(0, &["down", "--yes"]);
+    });
+}

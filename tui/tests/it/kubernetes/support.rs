@@ -143,7 +143,7 @@ impl Cluster {
     /// Provides the storage for one claim.
     pub(crate) fn add_disk(&self, claim: &str) {
         let name = format!("{}-{claim}", self.namespace);
-        let path = format!("/var/lib/disks/{name}");
+        let path = format!("/var/lib/disks/{}", uuid::Uuid::new_v4());
         // Like a new disk in a cloud, it belongs to root.
         let pid = fs::read_to_string(dir().join("pid")).unwrap();
         let mut make = Command::new("nsenter");

@@ -16,6 +16,9 @@ use super::{one, terminal};
 /// The exit code with which `ssh` reports a failure of its own.
 const CONNECTION_FAILED: u8 = 255;
 
+/// Undoes the mouse reports, the hidden cursor and the screen of a console that was cut off.
+const LEAVE_SCREEN: &[u8] = b"\x1b[?1000;1002;1003;1006l\x1b[?25h\x1b[?1047l";
+
 #[derive(Debug, clap::Args)]
 pub(crate) struct InDriverPod {
     /// The kind of the provider.
@@ -40,6 +43,9 @@ pub(crate) fn run(args: &InDriverPod, catalogue: &ProviderRegistry) -> u8 {
         .map_err(failed)
         .and_then(|runtime| runtime.block_on(attend(args, catalogue)))
         .unwrap_or_else(|failure| {
+            if args.terminal {
+                print::raw(LEAVE_SCREEN);
+            }
             print::message(format!(
                 "cannot run a command in the driver's Pod: {}",
                 failure.message
