@@ -109,6 +109,15 @@ pub(crate) async fn run(
     failure(status, &io.output).await
 }
 
+/// True if the runtime has found the container running, even if its image lacks `true`.
+pub(crate) async fn is_alive(cluster: &Cluster, pod: &str) -> bool {
+    let params = AttachParams::default().container(names::NODE);
+    let run = async {
+        status_of(&mut start(cluster, pod, vec!["true".to_owned()], &params).await?).await
+    };
+    limited(run).await.is_ok_and(|status| is_success(&status) || cannot_start(&status).is_some())
+}
+
 /// The process ids of a command and of the shell that waits for it.
 #[derive(Clone, Copy)]
 struct Ids {

@@ -30,7 +30,7 @@ const REOPEN_PAUSE: Duration = Duration::from_secs(1);
 /// A short timeout, so that reading the output does not delay the report of an exit.
 const TAIL_TIME: Duration = Duration::from_secs(3);
 
-pub(crate) async fn open(
+pub(super) async fn open(
     cluster: &Cluster,
     pod: &str,
     container: &str,
@@ -43,7 +43,7 @@ pub(crate) async fn open(
 }
 
 /// Splits the kubelet's timestamp, in nanoseconds, from a line.
-pub(crate) fn timed(line: &[u8]) -> Option<(i64, &[u8])> {
+pub(super) fn timed(line: &[u8]) -> Option<(i64, &[u8])> {
     let (time, text) = line.split_at(memchr::memchr(b' ', line)?);
     let time: jiff::Timestamp = str::from_utf8(time).ok()?.parse().ok()?;
     Some((time.as_nanosecond().try_into().ok()?, text.get(1..)?))

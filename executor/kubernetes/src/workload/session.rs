@@ -12,7 +12,7 @@ use reconciler_model::{
 
 use super::{helper, room};
 use crate::{
-    access::logs,
+    access::exec,
     api::{client::PODS, error::definite, objects::Pod},
     context::Cluster,
     lease::{identity::Identity, lifecycle::Lease},
@@ -96,11 +96,12 @@ pub(crate) async fn start(
     Ok(pod.handle())
 }
 
-/// The kubelet reports an exit seconds late, so a service without probes would count as ready meanwhile. It
-/// ends the log at once, though. In that case, this waits for the report.
+/// The kubelet reports an exit seconds late, so a service without probes would count as ready meanwhile. But a
+/// command in its container fails at once. In that case, this waits for the report.
 async fn await_early_exit(cluster: &Cluster, request: &NodeRequest, pod: &Pod) {
-    const WATCHED: Duration = Duration::from_millis(1_200);
-    const REPORT_MAX: Duration = Duration::from_secs(20);
+    const FIRST_MOMENT: Duration = Duration::from_millis(250);
+    const USUAL_DELAY: Duration = Duration::from_secs(3);
+    const DELAY_MAX: Duration = Duration::from_secs(15);
     let Some(shape) =
         cluster.resources.get().and_then(executor_plugin::ResourceDirectory::live_shape)
     else {
@@ -110,34 +111,19 @@ async fn await_early_exit(cluster: &Cluster, request: &NodeRequest, pod: &Pod) {
     if policy.kind == GroupKind::Job
         || policy.probes.startup.is_some()
         || policy.probes.readiness.is_some()
-        || pod.status.phase == "Running"
     {
         return;
     }
-    let Ok(mut lines) =
-        logs::open(cluster, &pod.metadata.name, names::NODE, "follow=true&tailLines=1").await
-    else {
+    tokio::time::sleep(FIRST_MOMENT).await;
+    if exec::is_alive(cluster, &pod.metadata.name).await {
         return;
-    };
-    let is_whole = async {
-        loop {
-            match lines.next().await {
-                // The kubelet's own messages have no time.
-                Ok(Some(line)) if logs::timed(&line).is_some() => {}
-                Ok(None) => return true,
-                Ok(Some(_)) | Err(_) => return false,
-            }
-        }
-    };
-    let patience = match tokio::time::timeout(WATCHED, is_whole).await {
-        Ok(true) => REPORT_MAX,
-        Ok(false) => WATCHED * 2,
-        Err(_still_running) => return,
-    };
+    }
+    let may_exec = cluster.api.may("", "pods/exec", "create").await.unwrap_or(false);
+    let until = Instant::now() + if may_exec { DELAY_MAX } else { USUAL_DELAY };
     let has_ended = |now: Option<&Pod>| {
         now.is_none_or(|now| now.run(names::NODE) != Run::Running).then_some(())
     };
-    cluster.wait(request.run, &pod.metadata, Instant::now() + patience, has_ended).await;
+    cluster.wait(request.run, &pod.metadata, until, has_ended).await;
 }
 
 /// Names the verify command at `index` of a session.
