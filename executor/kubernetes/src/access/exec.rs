@@ -109,13 +109,16 @@ pub(crate) async fn run(
     failure(status, &io.output).await
 }
 
-/// True if the runtime has found the container running, even if its image lacks `true`.
+/// True if the runtime has found the container running, even if its image lacks `false`. A success
+/// would prove nothing.
 pub(crate) async fn is_alive(cluster: &Cluster, pod: &str) -> bool {
     let params = AttachParams::default().container(names::NODE);
     let run = async {
-        status_of(&mut start(cluster, pod, vec!["true".to_owned()], &params).await?).await
+        status_of(&mut start(cluster, pod, vec!["false".to_owned()], &params).await?).await
     };
-    limited(run).await.is_ok_and(|status| is_success(&status) || cannot_start(&status).is_some())
+    limited(run)
+        .await
+        .is_ok_and(|status| exit_code(&status) == Some(1) || cannot_start(&status).is_some())
 }
 
 /// The process ids of a command and of the shell that waits for it.
@@ -282,6 +285,11 @@ fn cannot_start(status: &Status) -> Option<&str> {
     marks.into_iter().find_map(|mark| message.get(message.find(mark)?..))
 }
 
+fn exit_code(status: &Status) -> Option<i32> {
+    let mut causes = status.details.iter().flat_map(|details| details.causes.iter().flatten());
+    causes.find(|cause| cause.reason.as_deref() == Some("ExitCode"))?.message.as_ref()?.parse().ok()
+}
+
 fn is_success(status: &Status) -> bool {
     status.status.as_deref() == Some("Success")
 }
@@ -295,9 +303,7 @@ async fn failure(
     if is_success(&status) {
         return Err(ApiError::Broken(LOST.to_owned()));
     }
-    let mut causes = status.details.iter().flat_map(|it| it.causes.iter().flatten());
-    let code = causes.find(|it| it.reason.as_deref() == Some("ExitCode"));
-    if let Some(code) = code.and_then(|it| it.message.as_ref()?.parse().ok()) {
+    if let Some(code) = exit_code(&status) {
         return Ok(ExitStatus::Code(code));
     }
     let Some(why) = cannot_start(&status) else {
