@@ -23,7 +23,7 @@ pub(super) const SESSION: &str = "levelhead/session";
 /// The annotation with the last hook of a lease.
 pub(super) const HOOK: &str = "levelhead/hook";
 
-/// The annotation of a claim that any user may write to: `empty`, or `used`.
+/// The annotation of a claim that any user may write to: `empty`, or the group that it got.
 pub(super) const CONTENT: &str = "levelhead/content";
 /// The annotation of a rank's Pod: `closed` until all ranks have a place.
 pub(super) const GATE: &str = "levelhead/gate";

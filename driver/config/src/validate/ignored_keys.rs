@@ -65,15 +65,12 @@ pub(crate) fn check(
     }
 }
 
-/// Gives one warning for each rule.
 fn check_table(written: &DeValue<'_>, schema: &TableSchema, kinds: &[&str], out: &mut Report) {
-    let mut given = Vec::new();
     for (name, value) in written.as_table().into_iter().flatten() {
         let Some(key) = schema.keys.iter().find(|key| key.name == name.get_ref()) else { continue };
         let Some(rule) = Rule::of(schema.id, key.name) else { continue };
         if value.get_ref().as_bool() == Some(false)
             || value.get_ref().as_array().is_some_and(|list| list.is_empty())
-            || given.contains(&rule.reason)
         {
             continue;
         }
@@ -91,7 +88,6 @@ fn check_table(written: &DeValue<'_>, schema: &TableSchema, kinds: &[&str], out:
         };
         let message = format!("`{}` {verdict} on `{kind}`: {}", key.name, rule.reason);
         out.warn(Diagnostic::new(value.span(), message).hint(rule.advice));
-        given.push(rule.reason);
     }
 }
 

@@ -514,6 +514,13 @@ impl Checkout {
     /// A new journal would not know the nodes that may still run.
     fn refuse_if_lost(&self) -> Outcome {
         let Some(place) = Standing::of(&self.paths)?.moved_to else { return Ok(()) };
+        // A cluster knows the UUID, so a new journal finds them.
+        if let crate::journal::Place::Server { target, .. } = &place
+            && let Some(options) = hosts::options_for(&self.providers, target)
+            && self.known_uuid(&options)?.is_some()
+        {
+            return Ok(());
+        }
         let quoted_mark = self.front_end.quoted(&moved_path(&self.paths));
         Err(RunError::JournalLost { place, quoted_mark }.into())
     }

@@ -55,7 +55,7 @@ enum PodError {
     #[error("{image} does not start, so the driver keeps its image: {why}")]
     BadImage { image: String, why: String },
     #[error(
-        "the driver's claim is gone, and nothing supervises the run's Pods; `levelhead journal restore BACKUP` or `levelhead up` takes them over"
+        "the driver's claim is gone, and nothing supervises the run's Pods and volumes; `levelhead journal restore BACKUP` or `levelhead up` takes them over"
     )]
     Unsupervised,
 }
@@ -94,7 +94,7 @@ impl<'a> DriverPod<'a> {
             match (known, purpose) {
     (Some(_), PodUse::Install | PodUse::Update) => note("warning: the driver's claim is gone; without a backup of its journal, a new one takes over the run's Pods and volumes".to_owned()),
     (None, PodUse::Install) => {}
-    (Some(uuid), PodUse::Visit) if !api.list::<IgnoredAny>(PODS, &format!("{}={uuid}", names::RUN)).await?.0.is_empty() => return Err(PodError::Unsupervised),
+    (Some(uuid), PodUse::Visit) if self.has_objects(uuid).await? => return Err(PodError::Unsupervised),
     (_, PodUse::Update | PodUse::Visit) => { note(format!("note: {} has no driver of `{}`", api.target, self.run)); return Ok(false); }
   }
         }
@@ -112,7 +112,10 @@ impl<'a> DriverPod<'a> {
             api.create_or_get(CLAIMS, &manifest::claim(self.run, options)).await?
         };
         match set {
-            None => self.create(&claim).await?,
+            Some(_) if is_deleted(&claim) => note("warning: the driver's claim is being deleted, and goes when its Pod ends; run `levelhead journal backup` and `levelhead env export` now, and copy the backups".to_owned()),
+None => self.create(&claim).await?,
+// The namespace may have got a quota since.
+Some(set) if api.get::<Object>(PODS, &self.pod).await?.is_none() && self.refusal(&set).await.is_some() => { self.delete(STATEFUL_SETS, &self.name).await?; self.create(&claim).await?; }
             Some(set) if purpose != PodUse::Visit => self.update(&set, note).await?,
             Some(_) => {}
         }
@@ -139,15 +142,13 @@ impl<'a> DriverPod<'a> {
         let Cluster { api, options, .. } = self.cluster;
         let account = rights::account(api, &manifest::owned_by(claim)).await?;
         let mut set = manifest::stateful_set(self.run, options, claim, &account);
-        let pod = &mut set["spec"]["template"]["spec"];
         // A quota may ask for limits.
-        let trial = json!({"metadata": {"generateName": self.name}, "spec": pod});
-        if api
-            .dry_run(PODS, &trial)
-            .await
-            .is_err_and(|error| error.has_code(403) && !error.may_pass())
-        {
-            pod["containers"][0]["resources"]["limits"] = json!({"cpu": "1", "memory": "1Gi"});
+        if self.refusal(&set).await.is_some_and(|error| !error.is_over_quota()) {
+            set["spec"]["template"]["spec"]["containers"][0]["resources"]["limits"] =
+                json!({"cpu": "1", "memory": "1Gi"});
+            if let Some(error) = self.refusal(&set).await {
+                return Err(error);
+            }
         }
         api.create_or_get::<IgnoredAny>(STATEFUL_SETS, &set).await.map(drop)
     }
@@ -187,6 +188,33 @@ impl<'a> DriverPod<'a> {
     async fn delete(&self, kind: &str, name: &str) -> Result<(), ApiError> {
         let Some(found) = self.cluster.api.get::<Object>(kind, name).await? else { return Ok(()) };
         self.cluster.api.delete(kind, &found.metadata, None).await
+    }
+
+    async fn has_objects(&self, run: Uuid) -> Result<bool, ApiError> {
+        for kind in [PODS, CLAIMS] {
+            if !self
+                .cluster
+                .api
+                .list::<IgnoredAny>(kind, &format!("{}={run}", names::RUN))
+                .await?
+                .0
+                .is_empty()
+            {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// The reason that the namespace refuses the Pod of `set`.
+    async fn refusal(&self, set: &Value) -> Option<ApiError> {
+        let trial = json!({"metadata": {"generateName": self.name}, "spec": set["spec"]["template"]["spec"]});
+        self.cluster
+            .api
+            .dry_run(PODS, &trial)
+            .await
+            .err()
+            .filter(|error| error.has_code(403) && (error.is_over_quota() || !error.may_pass()))
     }
 
     async fn known_uuid(&self) -> Result<Option<Uuid>, PodError> {
@@ -315,9 +343,15 @@ impl<'a> DriverPod<'a> {
         .await
     }
 
-    async fn remove_if_idle(&self) -> Result<Option<String>, ApiError> {
+    async fn remove_if_idle(&self) -> Result<Option<String>, PodError> {
         if !self.succeeds(IS_IDLE, &manifest::home(self.run), Vec::new()).await? {
             return Ok(None);
+        }
+        if self.get(CLAIMS).await?.is_some_and(|claim| is_deleted(&claim)) {
+            return Ok(Some(format!(
+                "the driver's Pod stays, because its claim would go with it; `kubectl delete sts {}` ends both",
+                self.name
+            )));
         }
         self.delete(STATEFUL_SETS, &self.name).await?;
         self.delete(PODS, &self.pod).await?;
@@ -376,4 +410,8 @@ impl Platform for Cluster {
             DriverPod::of(self, run).exec(argv, terminal, io).await.map_err(AccessError::failed)
         })
     }
+}
+
+fn is_deleted(object: &Value) -> bool {
+    !object["metadata"]["deletionTimestamp"].is_null()
 }

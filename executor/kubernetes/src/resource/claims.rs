@@ -59,18 +59,16 @@ async fn mounted(cluster: &Cluster, pod: &Value) -> Result<Vec<Meta>, ApiError> 
 pub(crate) async fn create_pod(cluster: &Cluster, pod: &Value) -> Result<Pod, ApiError> {
     let claims = mounted(cluster, pod).await?;
     let contents: Vec<_> = claims.iter().map(|claim| claim.annotations.content.as_str()).collect();
-    if contents.iter().any(|content| !content.is_empty())
-        && pod["spec"]["securityContext"]["fsGroup"].is_null()
-    {
+    if contents.iter().any(|content| !content.is_empty()) {
         let mut opened = pod.clone();
         let context = &mut opened["spec"]["securityContext"];
-        if contents.contains(&EMPTY) && !contents.contains(&"") {
+        if contents.contains(&EMPTY) && !contents.contains(&"") && context["fsGroup"].is_null() {
             context["fsGroup"] = GROUP.into();
             context["fsGroupChangePolicy"] = "OnRootMismatch".into();
-        } else {
-            let others = context["supplementalGroups"].as_array().into_iter().flatten().cloned();
-            context["supplementalGroups"] = others.chain([GROUP.into()]).collect();
         }
+        let others = context["supplementalGroups"].as_array().into_iter().flatten().cloned();
+        let groups = contents.iter().filter_map(|content| content.parse::<u32>().ok());
+        context["supplementalGroups"] = others.chain(groups.map(Value::from)).collect();
         match cluster.api.create_or_get(PODS, &opened).await {
             // The namespace may assign the groups itself, as on OpenShift.
             Err(error) if error.has_code(403) && !error.may_pass() => {}
@@ -81,13 +79,13 @@ pub(crate) async fn create_pod(cluster: &Cluster, pod: &Value) -> Result<Pod, Ap
 }
 
 /// Call it once a Pod has started with the claim. Without the right to, all later Pods get `fsGroup`.
-pub(crate) async fn mark_used(cluster: &Cluster, name: &str) {
+pub(crate) async fn mark_used(cluster: &Cluster, name: &str, group: Option<u32>) {
     let mark = async {
         let claim = cluster.api.get::<Object>(CLAIMS, name).await?;
         let Some(claim) = claim.filter(|claim| claim.metadata.annotations.content == EMPTY) else {
             return Ok(());
         };
-        let patch = json!({"metadata": {"annotations": {names::CONTENT: "used"}}});
+        let patch = json!({"metadata": {"annotations": {names::CONTENT: group.unwrap_or(GROUP).to_string()}}});
         cluster.api.patch(CLAIMS, "", &claim.metadata, patch).await
     };
     if let Err(error) = mark.await {

@@ -41,6 +41,9 @@ pub(crate) struct Defects(Mutex<Option<(Instant, Arc<ClusterShape>)>>);
 impl Defects {
     pub(super) async fn current(&self, cluster: &Cluster) -> Option<Vec<(ResourceId, Redacted)>> {
         let shape = cluster.resources.get()?.live_shape()?;
+        if let Err(error) = cluster.groups.update(cluster).await {
+            tracing::debug!(%error, "cannot check the objects of the groups");
+        }
         if locked(&self.0)
             .as_ref()
             .is_some_and(|(at, seen)| at.elapsed() < PERIOD && Arc::ptr_eq(seen, &shape))
@@ -141,7 +144,7 @@ fn defect(ingress: &Value) -> Option<String> {
         }
         let secret = tls["secretName"].as_str()?;
         return Some(format!(
-            "{address} serves no valid certificate for {domain}; create the Secret {secret}, or name an issuer in `ingress.annotations`"
+            "{address} serves no valid certificate for {domain}; put one into the Secret {secret}, or name an issuer in `ingress.annotations`"
         ));
     }
     None
@@ -191,7 +194,10 @@ impl ServerCertVerifier for AnyIssuer {
         ) {
             Err(
                 error @ rustls::Error::InvalidCertificate(
-                    CertificateError::Expired | CertificateError::ExpiredContext { .. },
+                    CertificateError::NotValidYet
+                    | CertificateError::NotValidYetContext { .. }
+                    | CertificateError::Expired
+                    | CertificateError::ExpiredContext { .. },
                 ),
             ) => Err(error),
             Ok(()) | Err(_) => Ok(ServerCertVerified::assertion()),

@@ -1,6 +1,6 @@
 //! The objects of a whole group: a headless Service with its name, and its disruption budget.
 //!
-//! They are updated with the leases. A refusal fails no node, and the plan has warned of it.
+//! They are updated with the Pods, and by a supervising driver. A refusal fails no node, and the plan has warned of it.
 
 use std::{
     collections::BTreeMap,
@@ -108,7 +108,7 @@ impl Groups {
 fn unless_refused(result: Result<Vec<String>, ApiError>) -> Result<Vec<String>, ApiError> {
     match result {
         Err(error @ ApiError::Refused { code: 400 | 403 | 404 | 422, .. }) => {
-            tracing::info!(%error, "cannot update the objects of the groups");
+            tracing::debug!(%error, "cannot update the objects of the groups");
             Ok(Vec::new())
         }
         other => other,

@@ -120,7 +120,11 @@ impl<'a> Transfer<'a> {
             pod = wait(cluster.pod(&pod.metadata))?
                 .ok_or_else(|| io::Error::other("the pod was deleted"))?;
         }
-        Handle::current().block_on(Box::pin(super::claims::mark_used(cluster, &transfer.claim)));
+        Handle::current().block_on(Box::pin(super::claims::mark_used(
+            cluster,
+            &transfer.claim,
+            None,
+        )));
         Ok(transfer)
     }
 

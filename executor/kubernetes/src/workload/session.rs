@@ -88,9 +88,20 @@ pub(crate) async fn start(
         Err(_) => {}
     }
     started?;
+    let group = start
+        .request
+        .spec
+        .settings()
+        .user
+        .as_deref()
+        .and_then(|user| crate::config::group::user_ids(user)?.1);
     for mount in start.request.spec.volume_mounts() {
-        claims::mark_used(cluster, &volume::claim_name(cluster, &mount.name, &start.request)?)
-            .await;
+        claims::mark_used(
+            cluster,
+            &volume::claim_name(cluster, &mount.name, &start.request)?,
+            group,
+        )
+        .await;
     }
     Box::pin(await_early_exit(cluster, &start.request, &pod)).await;
     Ok(pod.handle())
@@ -108,10 +119,8 @@ async fn await_early_exit(cluster: &Cluster, request: &NodeRequest, pod: &Pod) {
         return;
     };
     let Some(policy) = shape.group(&request.slot.group).map(|group| &group.policy) else { return };
-    if policy.kind == GroupKind::Job
-        || policy.probes.startup.is_some()
-        || policy.probes.readiness.is_some()
-    {
+    let mut probes = policy.probes.startup.iter().chain(&policy.probes.readiness);
+    if policy.kind == GroupKind::Job || probes.any(|probe| !probe.is_engine_health()) {
         return;
     }
     tokio::time::sleep(FIRST_MOMENT).await;

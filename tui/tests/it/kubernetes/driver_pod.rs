@@ -81,12 +81,18 @@ fn mistakes_and_a_lost_claim_cost_no_pod() {
         cluster.kubectl(&format!("exec levelhead-it-0 -- kill -9 {pid}"));
         until_true("the driver is back", || driver().is_some_and(|new| new != pid));
 
+        cluster.kubectl("create quota limits --hard=limits.memory=8Gi");
+        until_true("the quota counts", || cluster.kubectl("get quota limits").contains("0/8Gi"));
+        cluster.kubectl("delete pod levelhead-it-0");
+        until_true("the driver is back", || driver().is_some());
+        cluster.kubectl("delete --wait=false pvc levelhead-it");
+        assert!(world.expect(0, &["status"]).err.contains("is being deleted"));
         cluster.kubectl(&format!(
             "delete sts/levelhead-it pvc/levelhead-it pv/{}-levelhead-it",
             cluster.namespace
         ));
         cluster.add_disk("levelhead-it");
-        fs::remove_dir_all(world.state()).unwrap();
+
         assert!(world.expect(71, &["status"]).err.contains("nothing supervises"));
         world.expect(0, &["up", "--yes"]);
         assert_eq!(cluster.pod("web-0")["metadata"]["uid"], pod);
