@@ -19,7 +19,7 @@ use super::transfer::TransferError;
 /// The longest silence. A transfer that resumes first hashes what it has.
 const SILENCE_MAX: Duration = Duration::from_mins(15);
 /// The most bytes of one message to the node, and of its errors.
-const PIECE: usize = 64 * 1024;
+const PIECE: usize = 256 * 1024;
 
 /// `upload` counts the bytes that go to the node.
 pub(super) async fn exchange<T: Send + 'static>(

@@ -24,7 +24,7 @@ use tokio::{
 use crate::os::user::Credentials;
 
 /// The most bytes in one piece of output.
-pub(super) const PIECE: usize = 64 * 1_024;
+pub(super) const PIECE: usize = 256 * 1_024;
 /// How long a stream of a command that has exited may stay silent. A process that escaped the kill
 /// could keep it open forever.
 const LINGER: Duration = Duration::from_millis(500);

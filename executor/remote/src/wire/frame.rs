@@ -87,14 +87,22 @@ pub(super) fn encode(header: &Header, payload: &[u8]) -> io::Result<Vec<u8>> {
     }
 }
 
-pub(super) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<(Header, Vec<u8>)> {
+/// A frame can take long on a slow link, so `on_progress` is called for each part of it.
+pub(super) async fn read(
+    from: &mut (impl AsyncRead + Unpin),
+    on_progress: impl Fn(),
+) -> io::Result<(Header, Vec<u8>)> {
     let (header, payload) = (from.read_u32().await? as usize, from.read_u32().await? as usize);
     if header.saturating_add(payload) > FRAME_MAX {
         return Err(malformed());
     }
     let (mut header, mut payload) = (vec![0; header], vec![0; payload]);
     from.read_exact(&mut header).await?;
-    from.read_exact(&mut payload).await?;
+    on_progress();
+    for part in payload.chunks_mut(super::peer::CHUNK) {
+        from.read_exact(part).await?;
+        on_progress();
+    }
     Ok((serde_json::from_slice(&header).map_err(|_may_quote_a_secret| malformed())?, payload))
 }
 
@@ -112,13 +120,13 @@ mod tests {
         let sent = [b"Welcome \xff\nno newline", greeting().as_bytes(), &frame].concat();
         let mut from = sent.as_slice();
         expect_greeting(&mut from).await.unwrap();
-        let (header, payload) = read(&mut from).await.unwrap();
+        let (header, payload) = read(&mut from, || ()).await.unwrap();
         assert!(matches!(header, Header::Credit(7)) && payload == b"abc");
 
         let error = expect_greeting(&mut &b"levelhead-host 0/0.0.1\n"[..]).await.unwrap_err();
         assert!(error.to_string().contains("version 0/0.0.1"), "{error}");
         assert!(expect_greeting(&mut &b"sh: not found\n"[..]).await.is_err());
-        let error = read(&mut &[0xff_u8; 8][..]).await.err().unwrap();
+        let error = read(&mut &[0xff_u8; 8][..], || ()).await.err().unwrap();
         assert_eq!(error.kind(), io::ErrorKind::InvalidData);
     }
 
@@ -135,10 +143,10 @@ mod tests {
         let frame = encode(&Header::Call(1, "hello".into()), b"abc").unwrap();
         assert_eq!(frame, b"\0\0\0\x14\0\0\0\x03{\"Call\":[1,\"hello\"]}abc");
         for length in 0..frame.len() {
-            let error = read(&mut &frame[..length]).await.err().unwrap();
+            let error = read(&mut &frame[..length], || ()).await.err().unwrap();
             assert_eq!(error.kind(), io::ErrorKind::UnexpectedEof);
         }
-        let error = read(&mut &b"\0\0\0\x08\0\0\0\0\"secret\""[..]).await.err().unwrap();
+        let error = read(&mut &b"\0\0\0\x08\0\0\0\0\"secret\""[..], || ()).await.err().unwrap();
         assert_eq!(error.to_string(), "received a malformed message");
         assert!(encode(&Header::Ping, &vec![0; FRAME_MAX]).is_err());
     }

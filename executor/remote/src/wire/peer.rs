@@ -158,8 +158,8 @@ impl Peer {
         mut on_call: impl FnMut(Value, Ends),
     ) -> io::Result<()> {
         loop {
-            let (header, payload) = frame::read(&mut from).await?;
-            self.unanswered.store(0, Ordering::Relaxed);
+            let (header, payload) =
+                frame::read(&mut from, || self.unanswered.store(0, Ordering::Relaxed)).await?;
             match header {
                 Header::Call(call, request) => on_call(request, self.open(call, false)?),
                 Header::Item(call, item) => self.deliver(call, Incoming::Item(item, payload))?,

@@ -74,7 +74,7 @@ pub trait ResourceHandler: Send + Sync {
     }
 
     /// For a provider's own services: each of the run's resources that exists but lacks something, with the
-    /// reason. `None` if that is unknown. It changes nothing.
+    /// reason. `None` if that is unknown. It also repairs the names and budgets of groups.
     #[doc(hidden)]
     fn defects(&self) -> BoxFuture<'_, Option<Vec<(ResourceId, Redacted)>>> {
         Box::pin(std::future::ready(Some(Vec::new())))
