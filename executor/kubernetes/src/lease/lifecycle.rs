@@ -75,8 +75,9 @@ pub(crate) async fn destroy(
     let name = lease.id.as_str();
     let found: Option<Object> = cluster.api.get(LEASES, name).await?;
     found.as_ref().map(|it| Identity::owned(ctx, &it.metadata)).transpose()?;
-    remove_named(cluster, ctx, &names::helper(name), Duration::ZERO).await?;
-    remove_named(cluster, ctx, name, Duration::ZERO).await?;
+    let helper = names::helper(name);
+    let remove = |pod| Box::pin(remove_named(cluster, ctx, pod, Duration::ZERO));
+    tokio::try_join!(remove(&helper), remove(name))?;
     cluster.forwards.close(name);
     cluster.groups.update(cluster).await?;
     let Some(found) = found else { return Ok(()) };

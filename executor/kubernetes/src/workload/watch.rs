@@ -47,7 +47,12 @@ async fn finish(cluster: &Cluster, run: Uuid, pod: &Meta, mut last: Option<Arc<P
             (ExitStatus::Unknown, cause.or_else(|| Some("the pod was deleted".to_owned())))
         }
     };
-    let output = logs::tail(cluster, &pod.name, names::NODE).await;
+    // A stop saves the output itself.
+    let output = if cluster.traffic.is_stopping(&pod.uid) {
+        reconciler_model::redact::Redacted::default()
+    } else {
+        logs::tail(cluster, &pod.name, names::NODE).await
+    };
     Exit { status, tail: with_cause(cause.as_deref(), &output) }
 }
 
