@@ -66,9 +66,8 @@ pub(crate) fn platform(review: &Review, group: &RunNodeGroupSpec) -> Option<Stri
     let chosen = if let Some(selected) = selector["kubernetes.io/arch"].as_str() {
         platform_of(selected)
     } else {
-        let all: Vec<_> = review.architectures.iter().map(|name| platform_of(name)).collect();
-        let chosen = all.iter().find(|platform| **platform == own).or(all.first())?.clone();
-        if all.len() > 1 || (review.is_guess && chosen != own) {
+        let chosen = choose(review, &own)?;
+        if review.architectures.len() > 1 || (review.is_guess && chosen != own) {
             print::note(format!(
                 "warning: building `{}` for {chosen}, which some of the cluster's nodes may not run; `shape.platform` chooses both the image and the nodes",
                 group.group
@@ -77,4 +76,26 @@ pub(crate) fn platform(review: &Review, group: &RunNodeGroupSpec) -> Option<Stri
         chosen
     };
     (chosen != own).then_some(chosen)
+}
+
+/// Prefers `own`, which needs no emulator.
+fn choose(review: &Review, own: &str) -> Option<String> {
+    let all = || review.architectures.iter().map(|name| platform_of(name));
+    all().find(|platform| platform == own).or_else(|| all().next())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_arm_laptop_builds_for_the_nodes() {
+        let chosen = |nodes: &[&str]| {
+            let architectures = nodes.iter().map(ToString::to_string).collect();
+            choose(&Review { architectures, ..Review::default() }, "linux/arm64")
+        };
+        assert_eq!(chosen(&["amd64"]).unwrap(), "linux/amd64");
+        assert_eq!(chosen(&["amd64", "arm64"]).unwrap(), "linux/arm64");
+        assert_eq!(chosen(&[]), None);
+    }
 }
