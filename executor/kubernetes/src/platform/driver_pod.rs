@@ -49,13 +49,15 @@ enum PodError {
     #[error("{kind}/{name} exists and is not a driver's; choose another `run` or namespace")]
     Foreign { kind: &'static str, name: String },
     #[error(
-        "the driver's Pod does not start: {why}; see `kubectl describe -n {namespace} sts/{name} pvc/{name} pod/{name}-0`"
+        "the driver's Pod does not start: {why}; see `kubectl describe -n {namespace} sts/{name} \
+         pvc/{name} pod/{name}-0`"
     )]
     NotStarted { why: String, namespace: String, name: String },
     #[error("{image} does not start, so the driver keeps its image: {why}")]
     BadImage { image: String, why: String },
     #[error(
-        "the driver's claim is gone, and nothing supervises the run's Pods and volumes; `levelhead journal restore BACKUP` or `levelhead up` takes them over"
+        "the driver's claim is gone, and nothing supervises the run's Pods and volumes; \
+         `levelhead journal restore BACKUP` or `levelhead up` takes them over"
     )]
     Unsupervised,
 }
@@ -92,11 +94,20 @@ impl<'a> DriverPod<'a> {
         if claim.is_none() {
             let known = self.known_uuid().await?;
             match (known, purpose) {
-    (Some(_), PodUse::Install | PodUse::Update) => note("warning: the driver's claim is gone; without a backup of its journal, a new one takes over the run's Pods and volumes".to_owned()),
-    (None, PodUse::Install) => {}
-    (Some(uuid), PodUse::Visit) if self.has_objects(uuid).await? => return Err(PodError::Unsupervised),
-    (_, PodUse::Update | PodUse::Visit) => { note(format!("note: {} has no driver of `{}`", api.target, self.run)); return Ok(false); }
-  }
+                (Some(_), PodUse::Install | PodUse::Update) => note(
+                    "warning: the driver's claim is gone; without a backup of its journal, a new \
+                     one takes over the run's Pods and volumes"
+                        .to_owned(),
+                ),
+                (None, PodUse::Install) => {}
+                (Some(uuid), PodUse::Visit) if self.has_objects(uuid).await? => {
+                    return Err(PodError::Unsupervised);
+                }
+                (_, PodUse::Update | PodUse::Visit) => {
+                    note(format!("note: {} has no driver of `{}`", api.target, self.run));
+                    return Ok(false);
+                }
+            }
         }
         if purpose != PodUse::Visit
             && let Some(wrong) = claim.take_if(|claim| self.is_mistake(claim))
@@ -112,10 +123,20 @@ impl<'a> DriverPod<'a> {
             api.create_or_get(CLAIMS, &manifest::claim(self.run, options)).await?
         };
         match set {
-            Some(_) if is_deleted(&claim) => note("warning: the driver's claim is being deleted, and goes when its Pod ends; run `levelhead journal backup` and `levelhead env export` now, and copy the backups".to_owned()),
-None => self.create(&claim).await?,
-// The namespace may have got a quota since.
-Some(set) if api.get::<Object>(PODS, &self.pod).await?.is_none() && self.refusal(&set).await.is_some() => { self.delete(STATEFUL_SETS, &self.name).await?; self.create(&claim).await?; }
+            Some(_) if is_deleted(&claim) => note(
+                "warning: the driver's claim is being deleted, and goes when its Pod ends; run \
+                 `levelhead journal backup` and `levelhead env export` now, and copy the backups"
+                    .to_owned(),
+            ),
+            None => self.create(&claim).await?,
+            // The namespace may have got a quota since.
+            Some(set)
+                if api.get::<Object>(PODS, &self.pod).await?.is_none()
+                    && self.refusal(&set).await.is_some() =>
+            {
+                self.delete(STATEFUL_SETS, &self.name).await?;
+                self.create(&claim).await?;
+            }
             Some(set) if purpose != PodUse::Visit => self.update(&set, note).await?,
             Some(_) => {}
         }
@@ -133,7 +154,11 @@ Some(set) if api.get::<Object>(PODS, &self.pod).await?.is_none() && self.refusal
             });
         }
         if purpose != PodUse::Visit && !self.send_authorities().await? {
-            note("warning: cannot give the driver this machine's certificate authorities, which it needs for HTTPS".to_owned());
+            note(
+                "warning: cannot give the driver this machine's certificate authorities, which it \
+                 needs for HTTPS"
+                    .to_owned(),
+            );
         }
         Ok(true)
     }
@@ -349,14 +374,16 @@ Some(set) if api.get::<Object>(PODS, &self.pod).await?.is_none() && self.refusal
         }
         if self.get(CLAIMS).await?.is_some_and(|claim| is_deleted(&claim)) {
             return Ok(Some(format!(
-                "the driver's Pod stays, because its claim would go with it; `kubectl delete sts {}` ends both",
+                "the driver's Pod stays, because its claim would go with it; `kubectl delete sts \
+                 {}` ends both",
                 self.name
             )));
         }
         self.delete(STATEFUL_SETS, &self.name).await?;
         self.delete(PODS, &self.pod).await?;
         Ok(Some(format!(
-            "the driver's Pod is removed. Its claim keeps the run's history, secrets and backups; once you need none of them, run `kubectl delete -n {} pvc {}`",
+            "the driver's Pod is removed. Its claim keeps the run's history, secrets and backups; \
+             once you need none of them, run `kubectl delete -n {} pvc {}`",
             self.cluster.api.target.namespace, self.name
         )))
     }

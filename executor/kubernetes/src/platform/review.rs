@@ -22,7 +22,11 @@ pub(super) async fn review(cluster: &Cluster, shape: &ClusterShape) -> Result<Re
         let Some(feature) = need(cluster, shape, rule.resource) else { continue };
         let verbs = rule.lacking(&cluster.api).await?.join(", ");
         if !verbs.is_empty() {
-            review.warnings.push(format!("the Role lacks `{verbs}` on {}, for {feature}; apply this version's examples/kubernetes/rbac.yaml", rule.resource));
+            review.warnings.push(format!(
+                "the Role lacks `{verbs}` on {}, for {feature}; apply this version's \
+                 examples/kubernetes/rbac.yaml",
+                rule.resource
+            ));
         }
     }
     if let Err(error) = add_conflicts(cluster, shape, &mut review.warnings).await {
@@ -46,13 +50,19 @@ async fn add_conflicts(
                 .await?
                 .is_some_and(|found| found.metadata.labels.run != shape.uuid.to_string())
             {
-                warnings.push(format!("the namespace has another Service `{name}`, so that name does not lead to this group; use `{name}-0`, `{{service:NAME}}` or another namespace"));
+                warnings.push(format!(
+                    "the namespace has another Service `{name}`, so that name does not lead to \
+                     this group; use `{name}-0`, `{{service:NAME}}` or another namespace"
+                ));
             }
         } else if group.policy.kind == GroupKind::Service
             && !group.spec.network_attachments().is_empty()
             && !group.spec.boot.ports.is_empty()
         {
-            warnings.push(format!("the name `{name}` does not resolve in a cluster; use lower-case letters, digits and hyphens"));
+            warnings.push(format!(
+                "the name `{name}` does not resolve in a cluster; use lower-case letters, digits \
+                 and hyphens"
+            ));
         }
     }
     let small = defects::of_claims(cluster, shape).await?;

@@ -79,7 +79,8 @@ impl std::fmt::Display for SmallClaim {
             Some(why) => write!(f, "claim {name} cannot grow to {size}: {why}"),
             None => write!(
                 f,
-                "claim {name} is still smaller than {size}; `kubectl describe pvc {name}` shows why, and another size asks again"
+                "claim {name} is still smaller than {size}; `kubectl describe pvc {name}` shows \
+                 why, and another size asks again"
             ),
         }
     }
@@ -132,7 +133,11 @@ async fn of_ingresses(
 fn defect(ingress: &Value) -> Option<String> {
     let balancer = &ingress["status"]["loadBalancer"]["ingress"][0];
     let Some(address) = balancer["ip"].as_str().or(balancer["hostname"].as_str()) else {
-        return Some("its Ingress has no address; install an ingress controller, and name its class in `ingress.class`".to_owned());
+        return Some(
+            "its Ingress has no address; install an ingress controller, and name its class in \
+             `ingress.class`"
+                .to_owned(),
+        );
     };
     let tls = &ingress["spec"]["tls"][0];
     for domain in tls["hosts"].as_array()?.iter().filter_map(Value::as_str) {
@@ -144,7 +149,8 @@ fn defect(ingress: &Value) -> Option<String> {
         }
         let secret = tls["secretName"].as_str()?;
         return Some(format!(
-            "{address} serves no valid certificate for {domain}; put one into the Secret {secret}, or name an issuer in `ingress.annotations`"
+            "{address} serves no valid certificate for {domain}; put one into the Secret \
+             {secret}, or name an issuer in `ingress.annotations`"
         ));
     }
     None
