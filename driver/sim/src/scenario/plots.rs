@@ -359,6 +359,7 @@ fn trials(plot: &mut Plot) {
     for _ in 0..40 {
         plot.wait(5..10).exit("train-0", 1);
         plot.exit("train-1", 1);
+        plot.exit("train-2", 1);
     }
 }
 
