@@ -240,6 +240,10 @@ defects! {
     SharedIgnored => "ranks-share-files",
     /// `at_once` is not read.
     AtOnceIgnored => "trials-take-turns",
+    /// The provider of a sweep does not say that it rents machines.
+    RentUndeclared => "sweeps-hold",
+    /// The planner does not know that a provider is a cluster.
+    ClusterUndeclared => "gateway-stays",
     /// A new driver does not know which trials have completed.
     FinishedForgotten => "finished-work-stays",
     /// A lease does not say how long its machine may be idle.

@@ -318,7 +318,7 @@ struct Factory {
 
 impl ProviderFactory for Factory {
     fn is_platform(&self) -> bool {
-        self.is_cluster
+        self.is_cluster && self.defect != Some(Defect::ClusterUndeclared)
     }
 
     fn kind(&self) -> &'static str {
@@ -355,7 +355,7 @@ impl ProviderFactory for Factory {
     }
 
     fn rents_machines(&self, _options: &ProviderOptions) -> bool {
-        self.kind == RENTED
+        self.kind == RENTED && self.defect != Some(Defect::RentUndeclared)
     }
 
     fn max_price(&self, _options: &ProviderOptions, _spec: &NodeSpec) -> Option<Money> {

@@ -124,3 +124,13 @@ fn defects_of_resources_are_found() {
     ]);
     assert_found("user-forgotten", plain(&json!({"name": "app"}), &steps));
 }
+
+#[test]
+fn a_gateway_that_closes_at_a_move_is_found() {
+    assert_found("cluster-undeclared", Script::generate(169));
+}
+
+#[test]
+fn a_sweep_that_is_not_held_is_found() {
+    assert_found("rent-undeclared", Script::generate(21));
+}
