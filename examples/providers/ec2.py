@@ -22,6 +22,7 @@ CONFIG = Config(retries={"total_max_attempts": 1}, connect_timeout=5, read_timeo
 # EC2 is eventually consistent. An id that is unknown this soon after its launch may still appear.
 VISIBILITY_SECONDS = 300
 GONE = ("shutting-down", "terminated")
+STOPPED = ("stopping", "stopped")
 UNKNOWN_ID = ("InvalidInstanceID.NotFound", "InvalidInstanceID.Malformed")
 # Prefixes of the error codes that mean that nothing happened. The first match counts.
 REFUSALS = {
@@ -103,7 +104,8 @@ class Ec2:
         handle = {"launched": str(int(instance["LaunchTime"].timestamp()))}
         handle |= {"peer_address": private} if private else {}
         address = private if self.options.private else public
-        return Machine(instance["InstanceId"], address, tags, handle)
+        stopped = instance["State"]["Name"] in STOPPED
+        return Machine(instance["InstanceId"], address, tags, handle, can_stop=True, stopped=stopped)
 
     def machines(self, query: Json) -> list[Machine]:
         pages = self.ec2.get_paginator("describe_instances").paginate(**query)
@@ -161,6 +163,12 @@ class Ec2:
             }],
         )
         return self.machine(reservation["Instances"][0])
+
+    def stop(self, machine_id: str) -> None:
+        self.ec2.stop_instances(InstanceIds=[machine_id])
+
+    def start(self, machine_id: str) -> None:
+        self.ec2.start_instances(InstanceIds=[machine_id])
 
     def destroy(self, lease: Json) -> None:
         try:

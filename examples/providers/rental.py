@@ -5,7 +5,7 @@ import sys
 from argparse import ArgumentParser, Namespace
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from typing import Any, Protocol
+from typing import Any, Protocol, runtime_checkable
 
 Json = dict[str, Any]
 Tags = dict[str, str]
@@ -34,6 +34,9 @@ class Machine:
     address: str | None
     tags: Tags
     handle: dict[str, str] = field(default_factory=dict)
+    can_stop: bool = False
+    """True if its cloud is `Stoppable`."""
+    stopped: bool = False
 
 
 class Cloud(Protocol):
@@ -56,6 +59,17 @@ class Cloud(Protocol):
         """Ends the rental. Succeeds if it has already ended."""
 
 
+@runtime_checkable
+class Stoppable(Protocol):
+    """A cloud that does not bill a stopped machine, apart from its disk."""
+
+    def stop(self, machine_id: str) -> None:
+        """Stops a machine and keeps its disk. Succeeds if it is stopped already."""
+
+    def start(self, machine_id: str) -> None:
+        """Starts a machine. Succeeds if it runs already."""
+
+
 def tags_of(request: Json, *names: str) -> Tags:
     return {PREFIX + name: str(request[name]) for name in names}
 
@@ -65,12 +79,19 @@ def describe(machine: Machine) -> Json:
         return machine.tags[PREFIX + name]
 
     handle = machine.handle | {"ssh_user": tag("user")}
+    lease = {
+        "id": machine.id,
+        "handle": handle,
+        "price_per_hour": "0" if machine.stopped else tag("price"),
+        "can_stop": machine.can_stop,
+        "stopped": machine.stopped,
+    }
     return {
         "slot": tag("slot"),
         "attempt": tag("attempt"),
         "fence": int(tag("fence")),
         "revision": tag("revision-1") + tag("revision-2"),
-        "lease": {"id": machine.id, "handle": handle, "price_per_hour": tag("price")},
+        "lease": lease,
         "endpoint": {"host": machine.address, "ports": {"ssh": 22}} if machine.address else None,
     }
 
@@ -118,6 +139,12 @@ def answer(cloud: Cloud, request: Json, options: Namespace) -> Json:
         return describe(machine) if machine else {"endpoint": None}
     if call == "destroy-lease":
         cloud.destroy(request["lease"])
+        return {}
+    if call == "stop-lease" and isinstance(cloud, Stoppable):
+        cloud.stop(request["lease"]["id"])
+        return {}
+    if call == "start-lease" and isinstance(cloud, Stoppable):
+        cloud.start(request["lease"]["id"])
         return {}
     raise Failure("invalid", f'{call} is not implemented; set bootstrap = "ssh"')
 

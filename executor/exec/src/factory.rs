@@ -53,6 +53,10 @@ impl ProviderFactory for ExecFactory {
         options::read(options).0.retry_forever
     }
 
+    fn duration_options(&self) -> &'static [&'static str] {
+        &["stop_after"]
+    }
+
     fn version_2_defaults(&self) -> ProviderOptions {
         [("list_interval".to_owned(), "5000ms".into())].into()
     }
@@ -76,11 +80,13 @@ impl ProviderFactory for ExecFactory {
         let identity = Identity::new(options.program.words());
         let capabilities = capabilities(&options);
         let plugin = ExecPlugin::new(program, identity, fences, capabilities, options.timeout);
-        let plugin = Arc::new(plugin.with_logs(options.logs).with_agent(options.agent));
-        Ok(match options.ssh {
-            Some(ssh) => rented::bootstrapped(plugin, ssh, env),
-            None => Arc::new(CompositeProvider::new(Arc::clone(&plugin), plugin)),
-        })
+        let plugin = plugin.with_logs(options.logs).with_agent(options.agent);
+        if let Some(ssh) = options.ssh {
+            let plugin = Arc::new(plugin.only_renting(options.stop_after));
+            return Ok(rented::bootstrapped(plugin, ssh, env));
+        }
+        let plugin = Arc::new(plugin);
+        Ok(Arc::new(CompositeProvider::new(Arc::clone(&plugin), plugin)))
     }
 }
 

@@ -14,6 +14,7 @@ mod logs;
 mod options;
 mod pipe;
 mod plugin;
+mod power;
 mod program;
 mod request;
 mod response;

@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::fields;
 
-const KEYS: [&str; 15] = [
+const KEYS: [&str; 16] = [
     "program",
     "bootstrap",
     "timeout_ms",
@@ -31,6 +31,7 @@ const KEYS: [&str; 15] = [
     "agent",
     "retry_forever",
     "max_price",
+    "stop_after",
 ];
 
 /// The upper limit for durations: one hour. A larger value is probably a typo.
@@ -64,6 +65,8 @@ pub(crate) struct Options {
     pub(super) retry_forever: bool,
     /// The highest hourly price of a lease.
     pub(super) max_price: Option<Money>,
+    /// How long a machine may be idle.
+    pub(super) stop_after: Option<Duration>,
 }
 
 /// The value of the option `program`.
@@ -131,7 +134,11 @@ pub(super) fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
             "give the price of one hour",
             fields::amount,
         ),
+        stop_after: reader.duration("stop_after", "for example, stop_after = \"15m\""),
     };
+    if found.stop_after.is_some() && found.ssh.is_none() {
+        reader.report("stop_after", "is an option of the SSH bootstrap", "add bootstrap = \"ssh\"");
+    }
     if found.agent.is_some() && !found.secrets && found.ssh.is_none() {
         let hint = "set `secrets` to true; the agent's join token is passed as a secret";
         reader.report("agent", "an agent needs a program that passes secrets to nodes", hint);

@@ -49,6 +49,10 @@ pub(crate) struct ExecPlugin {
     agent: Option<String>,
     /// Limits the concurrent `logs` calls. `None` if the program has no such call.
     pub(super) log_calls: Option<tokio::sync::Semaphore>,
+    /// How long a machine may be idle. `None` leaves that to the driver's default.
+    pub(super) stop_after: Option<Duration>,
+    /// True with the SSH bootstrap.
+    only_rents: bool,
 }
 
 impl ExecPlugin {
@@ -70,6 +74,8 @@ impl ExecPlugin {
             recent,
             agent: None,
             log_calls: None,
+            stop_after: None,
+            only_rents: false,
         }
     }
 
@@ -80,12 +86,20 @@ impl ExecPlugin {
         }
     }
 
+    pub(super) fn only_renting(self, stop_after: Option<Duration>) -> Self {
+        Self { stop_after, only_rents: true, ..self }
+    }
+
     pub(super) fn with_agent(self, agent: Option<String>) -> Self {
         Self { agent, ..self }
     }
 }
 
 impl ProviderPlugin for ExecPlugin {
+    fn abilities(&self) -> Abilities<'_> {
+        Abilities { machines: self.only_rents.then_some(self), ..Abilities::default() }
+    }
+
     fn capabilities(&self) -> Capabilities {
         self.capabilities.clone()
     }
@@ -108,7 +122,10 @@ impl ProviderPlugin for ExecPlugin {
             let known = self.recent.holds(ctx.attempt.uuid);
             self.recent.note(ctx.attempt.uuid);
             let read = |ok: &Value| response::leased(ok, ctx.fence);
-            let result = self.effect(ctx, call, Duration::ZERO, read).await;
+            let mut result = self.effect(ctx, call, Duration::ZERO, read).await;
+            if let Ok(leased) = &mut result {
+                self.add_stop_after(&mut leased.lease);
+            }
             let definite = |failure: &EffectFailure| failure.certainty == Certainty::Definite;
             if result.as_ref().is_err_and(definite) && !known {
                 self.recent.forget(ctx.attempt.uuid);
@@ -134,7 +151,12 @@ impl ProviderPlugin for ExecPlugin {
         Box::pin(async move {
             let call = Request::of_run(Call::ListOwned, run);
             let read = |ok: &Value| response::listed(ok, run, &self.program);
-            self.observe(call, LISTING_MAX, read).await.unwrap_or_else(Listing::Unknown)
+            let mut listing =
+                self.observe(call, LISTING_MAX, read).await.unwrap_or_else(Listing::Unknown);
+            if let Listing::Complete(owned) | Listing::Partial(owned, _) = &mut listing {
+                owned.iter_mut().for_each(|listed| self.add_stop_after(&mut listed.lease));
+            }
+            listing
         })
     }
 
@@ -152,7 +174,12 @@ impl ProviderPlugin for ExecPlugin {
                 Ok(Inspection::Absent) if self.recent.holds(attempt.uuid) => {
                     Inspection::Unknown { why: Redacted::new(Inspection::NOT_VISIBLE_YET) }
                 }
-                Ok(inspection) => inspection,
+                Ok(mut inspection) => {
+                    if let Inspection::Present { lease, .. } = &mut inspection {
+                        self.add_stop_after(lease);
+                    }
+                    inspection
+                }
                 Err(why) => Inspection::Unknown { why },
             }
         })

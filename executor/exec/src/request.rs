@@ -33,6 +33,10 @@ pub(crate) enum Call {
     Inspect,
     /// Destroys a lease.
     DestroyLease,
+    /// Stops a machine, which keeps its disk.
+    StopLease,
+    /// Starts a stopped machine.
+    StartLease,
     /// Runs the verify commands and starts the workload.
     StartBootstrap,
     /// Stops the workload.

@@ -22,6 +22,7 @@ use serde_json::Value;
 
 use super::{
     fields::{self, FieldError, Fields},
+    power::add_fact,
     program::Program,
 };
 
@@ -199,13 +200,19 @@ fn lease(of: &Fields<'_>, fence: Fence) -> Result<LeaseFacts, FieldError> {
     let beside = of.number("fence")?;
     let of = of.object("lease")?.ok_or_else(|| FieldError::Missing(of.at("lease")))?;
     let within = of.number("fence")?;
-    let lease = LeaseFacts {
+    let mut lease = LeaseFacts {
         id: LeaseId::new(need_text(&of, "id")?),
         fence: within.or(beside).map_or(fence, Fence::new),
         handle: of
             .object("handle")?
             .map_or_else(|| Ok(ProviderMetadata::default()), |at| handle(&at))?,
     };
+    if of.flag("can_stop")? == Some(true) {
+        add_fact(&mut lease, ProviderMetadata::STOPPABLE, "true");
+        if of.flag("stopped")? == Some(true) {
+            add_fact(&mut lease, ProviderMetadata::STOPPED, "true");
+        }
+    }
     Ok(lease.with_price(of.read("price_per_hour", fields::AMOUNT, fields::amount)?))
 }
 

@@ -69,6 +69,14 @@ impl<'a> OptionReader<'a> {
         })
     }
 
+    /// Reads a duration of up to a day, which the loader has converted to milliseconds.
+    pub fn duration(&mut self, key: &str, hint: &str) -> Option<Duration> {
+        self.value(key, "a duration from 100ms to 24h", hint, |value| {
+            let millis = value.as_str()?.strip_suffix("ms")?.parse().ok()?;
+            (100..=86_400_000).contains(&millis).then(|| Duration::from_millis(millis))
+        })
+    }
+
     /// Reads the size at which a log file is rotated.
     pub fn log_max_bytes(&mut self) -> Option<u64> {
         let expected = format!("a number of bytes, at least {LOG_BYTES_MIN}");

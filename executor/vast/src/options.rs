@@ -50,12 +50,7 @@ impl Options {
         let lock_images = image_locks::option(&mut reader).unwrap_or(true);
         let mut duration = |key: &str, default: u64| {
             let hint = format!("the default is \"{default}s\"");
-            let read = |value: &Value| {
-                let millis = value.as_str()?.strip_suffix("ms")?.parse().ok();
-                millis.filter(|it| (100..=86_400_000).contains(it)).map(Duration::from_millis)
-            };
-            let given = reader.value(key, "a duration from 100ms to 24h", &hint, read);
-            given.unwrap_or(Duration::from_secs(default))
+            reader.duration(key, &hint).unwrap_or(Duration::from_secs(default))
         };
         let read = Self {
             access: url.zip(key),

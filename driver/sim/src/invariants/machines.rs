@@ -1,12 +1,13 @@
 //! Invariants of rented machines: none is paid for without an end, and none takes outputs with it.
 
-use reconciler_core::{desired::GroupKind, id::LogicalNodeId};
+use reconciler_core::{desired::GroupKind, id::LogicalNodeId, problem::ProblemKind};
 
 use super::registry::{CheckResult, Invariant, invariant, unless};
 use crate::{
     scenario::{event::Event, script::MachineCall},
     simulation::Simulation,
     world::{
+        data_tasks::stored_record,
         machines::{HEAD_START_MS, Machine, TICK_MS, fails, stop_after_ms},
         resources::Resource,
     },
@@ -21,7 +22,7 @@ pub(super) const INVARIANTS: [Invariant; 5] = [
     invariant(
         "idle-machine-stops",
         "jobs",
-        "the machine of a stopped node is stopped after `stop_after`",
+        "the machine of a stopped node is stopped after `stop_after`, or is a problem if it cannot be",
         idle_machine_stops,
     ),
     invariant(
@@ -168,5 +169,11 @@ fn idle_machine_stops(sim: &Simulation, _event: &Event<'_>) -> CheckResult {
     sim.coverage.count_if(sim.machines.by_lease.values().any(|machine| machine.overdue.idle > 0));
     let limit = stop_after_ms(sim).unwrap_or(0) + PARK_MS;
     let Some(slot) = slot_where(sim, |overdue| overdue.idle > limit) else { return Ok(()) };
-    Err(format!("{slot} is stopped, and its machine is still billed in full"))
+    let cannot_stop = sim.setup().is_some_and(|setup| setup.cannot_stop);
+    let is_reported = stored_record(sim).problems.iter().any(|problem| {
+        problem.kind == ProblemKind::MachineIdle && problem.subject == slot.to_string()
+    });
+    unless(!(cannot_stop && is_reported), || {
+        format!("{slot} is stopped, and its machine is still billed in full")
+    })
 }

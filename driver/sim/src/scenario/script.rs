@@ -95,6 +95,8 @@ pub struct Setup {
     /// Makes each lease of `rented` a machine that ends itself at its deadline, and stops after this
     /// many seconds without a workload and a driver.
     pub stop_after: Option<u64>,
+    /// True if those machines can only be destroyed.
+    pub cannot_stop: bool,
 }
 
 /// Steady traffic, of which one request in a hundred fails.

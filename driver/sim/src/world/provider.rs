@@ -119,7 +119,9 @@ impl SimProvider {
             };
             Money::from_micros(HOURLY_DOLLARS * dollar).store_as_price(&mut facts);
             if self.machines.is_some() {
-                facts.insert(ProviderMetadata::STOPPABLE.into(), "true".into());
+                if !self.shared.with(|sim| sim.setup().is_some_and(|setup| setup.cannot_stop)) {
+                    facts.insert(ProviderMetadata::STOPPABLE.into(), "true".into());
+                }
                 facts.insert(ProviderMetadata::REUSABLE.into(), "true".into());
                 if self.defect != Some(Defect::StopAfterUnreported) {
                     let limit = self.shared.with(|sim| super::machines::stop_after_ms(sim));

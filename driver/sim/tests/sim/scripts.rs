@@ -423,4 +423,7 @@ fn repeated_trials_and_idle_machines_are_found() {
     assert_found("finished-forgotten", script(&json!({}), &setup, &steps));
     let steps = json!([[30, {"stop": "train-0"}], [300, {"start": "train-0"}]]);
     assert_found("stop-after-unreported", script(&json!({}), &setup, &steps));
+    let mut only_destroys = script(&json!({}), &setup, &steps);
+    only_destroys.setup.as_mut().unwrap().cannot_stop = true;
+    assert_found("stop-after-unreported", only_destroys);
 }

@@ -213,6 +213,8 @@ tables! {
         max_price: TEXT_OR_NUMBER,
         /// The shell command with which a machine ends itself, such as `sudo poweroff`.
         shutdown_command: Text,
+        /// How long a machine may have no workload before it is stopped. Default: 15m.
+        stop_after: Duration,
     }
 
     KUBERNETES("a `kubernetes` provider") {

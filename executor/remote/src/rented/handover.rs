@@ -40,6 +40,17 @@ impl Machines {
         EffectContext { slot: first.slot, attempt: first.attempt, ..ctx.clone() }
     }
 
+    /// `node` with the attempt that has rented its machine. The slot stays, for messages.
+    pub(super) fn node_for_renter(&self, node: &NodeRef) -> NodeRef {
+        let mut renamed = node.clone();
+        if let Some(machine) = self.of_attempt(node.request.attempt.uuid, &node.lease)
+            && machine.record.lease == node.lease.id
+        {
+            renamed.request.attempt = machine.record.rented_for().attempt;
+        }
+        renamed
+    }
+
     /// Names the attempt that has the machine of `listed` now.
     pub(super) fn translate(&self, listed: &mut OwnedLease) {
         let Some(Machine { record, .. }) = self.of_lease(&listed.lease.id, None) else { return };

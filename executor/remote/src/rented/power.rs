@@ -8,7 +8,7 @@ use executor_plugin::{
 use executor_util::mutex::locked;
 use reconciler_model::{
     effect::{Inspection, WorkloadState},
-    observed::Endpoint,
+    observed::{Endpoint, ProviderMetadata},
     redact::Redacted,
 };
 use tokio::time::{Instant, sleep};
@@ -55,7 +55,7 @@ impl RentedMachines for Leases {
     fn start<'a>(&'a self, permit: &'a Permit, node: &'a NodeRef) -> Outcome<'a, Option<Duration>> {
         Box::pin(async move {
             self.admit(permit)?;
-            self.switch()?.start(permit, node).await?;
+            self.switch()?.start(permit, &self.machines.node_for_renter(node)).await?;
             let (request, until) = (&node.request, Instant::now() + LOGIN_TIME_MAX);
             // An inspection also records the machine's new address.
             while let Inspection::Present { workload: WorkloadState::Unknown, .. }
@@ -76,7 +76,7 @@ impl RentedMachines for Leases {
     fn stop<'a>(&'a self, permit: &'a Permit, node: &'a NodeRef) -> Outcome<'a, ()> {
         Box::pin(async move {
             self.admit(permit)?;
-            self.switch()?.stop(permit, node).await
+            self.switch()?.stop(permit, &self.machines.node_for_renter(node)).await
         })
     }
 
@@ -88,10 +88,14 @@ impl RentedMachines for Leases {
     ) -> Outcome<'a, Option<Duration>> {
         Box::pin(async move {
             let command = self.machines.options.shutdown_command.as_deref();
-            let period = match self.switch() {
+            let entry = node.lease.handle.get(ProviderMetadata::STOP_AFTER);
+            let millis = entry.and_then(|text| text.parse().ok());
+            let stop_after = millis.map_or(watchdog::STOP_AFTER, Duration::from_millis);
+            let own = match self.switch() {
                 Ok(renter) => renter.limit(permit, node, limit).await?,
-                Err(_) => command.map(|_| watchdog::contact_period(watchdog::STOP_AFTER)),
+                Err(_) => None,
             };
+            let period = own.or_else(|| command.map(|_| watchdog::contact_period(stop_after)));
             let Some(period) = period else { return Ok(None) };
             let attempt = node.request.attempt.uuid;
             // Until a login has worked, the address may still lead to the previous tenant. After it,
@@ -104,7 +108,7 @@ impl RentedMachines for Leases {
             let least =
                 if limit.keeps_disk { period * watchdog::CONTACTS_MISSED } else { Duration::ZERO };
             let left = limit.left.map(|left| (left.max(least) + HEAD_START).as_secs().to_string());
-            let script = command.map(|end| watchdog::script(end, watchdog::STOP_AFTER));
+            let script = command.map(|end| watchdog::script(end, stop_after));
             let (left, script) = (left.unwrap_or_default(), script.unwrap_or_default());
             let action = if limit.keeps_disk { "stop" } else { "destroy" };
             self.admit(permit)?;

@@ -83,8 +83,9 @@ pub fn idle_until(record: &NodeRecord, desired: &ClusterShape) -> Option<Timesta
 
 /// Like [`idle_until`], also for a machine that its provider cannot stop.
 pub fn wasted_from(record: &NodeRecord, desired: &ClusterShape) -> Option<Timestamp> {
-    let job = record.job()?;
-    let is_kept = record.is_completed() && job.terms.release_after.is_some();
+    // A node that has no outputs and was never stopped has no such facts.
+    let job = record.job();
+    let is_kept = record.is_completed() && job.is_some_and(|job| job.terms.release_after.is_some());
     let runs = record.has_machine() && !record.is_machine_stopped();
     let is_busy = has_work(record, desired) || record.has_commands() || record.is_open();
     if !runs || is_kept || is_busy || !record.is_live() || record.is_releasing() {
@@ -92,7 +93,8 @@ pub fn wasted_from(record: &NodeRecord, desired: &ClusterShape) -> Option<Timest
     }
     let entry = record.stage.lease()?.handle.get(ProviderMetadata::STOP_AFTER);
     let limit = entry.and_then(|text| text.parse().ok()).map_or(STOP_AFTER, Millis::new);
-    Some(record.since.max(job.switched_at).max(job.used_at.unwrap_or_default()).after(limit))
+    let used_at = job.map(|job| job.switched_at.max(job.used_at.unwrap_or_default()));
+    Some(record.since.max(used_at.unwrap_or_default()).after(limit))
 }
 
 /// The start of the round of fetches that `at` is in. All ranks share it.

@@ -122,6 +122,55 @@ fn machine_runs_its_shutdown_command_at_its_ttl_without_a_driver() {
     until_true("it has shut down", || off.exists());
 }
 
+/// Replaces the guide's service with a job that ends at once, and has no results.
+fn declare_job(world: &World) {
+    let file = fs::read_to_string(world.dir().join("cluster.toml")).unwrap();
+    let (provider, _) = file.split_once("[group.web]").unwrap();
+    let job = "[group.job]\nprovider = 'mine'\nkind = 'job'\nboot.command = 'touch {data}/kept'\n";
+    world.write_raw(&format!("{provider}{job}"));
+}
+
+#[test]
+fn idle_machine_is_stopped_and_exec_starts_it_again() {
+    let Some(rig) = Rig::start(1) else { return };
+    let mut world = prepare(&rig, 1, "stop_after = '2s'\nlist_interval = '500ms'\n");
+    let power = r#"
+    if call in ("stop-lease", "start-lease"):
+        Path("off").touch() if call == "stop-lease" else Path("off").unlink(missing_ok=True)
+        return {"ok": {}}
+    if call == "inspect":"#;
+    let program = PROGRAM.replace("\n    if call == \"inspect\":", power).replace(
+        r#""lease": {"id""#,
+        r#""lease": {"can_stop": True, "stopped": Path("off").exists(), "id""#,
+    );
+    fs::write(world.dir().join("exec-provider.py"), program).unwrap();
+    declare_job(&world);
+    world.drive();
+    let off = world.dir().join("off");
+    until_true("it is stopped", || off.exists());
+    until_true("status says so", || world.run(&["status"]).out.contains("machine is stopped"));
+    let listed = world.expect(0, &["exec", "job-0", "--", "sh", "-c", "ls $LEVELHEAD_DATA"]);
+    assert!(listed.out.contains("kept"), "{}", listed.out);
+    assert!(!off.exists());
+    until_true("it is stopped again", || off.exists());
+    world.expect(0, &["down", "--yes"]);
+    assert_eq!(rented(&world), 0);
+}
+
+#[test]
+fn idle_machine_that_cannot_be_stopped_is_a_problem_until_its_advice_is_followed() {
+    let Some(rig) = Rig::start(1) else { return };
+    let mut world = prepare(&rig, 1, "stop_after = '1s'\n");
+    declare_job(&world);
+    world.drive();
+    let status = until("the problem is shown", || {
+        Some(world.run(&["status"]).out).filter(|text| text.contains("pays for an idle machine"))
+    });
+    let advice = status.split('`').find(|text| text.starts_with("levelhead scale")).unwrap();
+    world.expect(0, &advice.split(' ').skip(1).chain(["--yes"]).collect::<Vec<_>>());
+    assert_eq!(rented(&world), 0);
+}
+
 #[test]
 fn doctor_waits_for_a_machine_that_boots_for_over_a_minute() {
     let Some(rig) = Rig::start(2) else { return };

@@ -189,6 +189,14 @@ class Ec2(Checks, unittest.TestCase):
         self.call("destroy-lease", lease=lease)
         self.assertEqual(self.cloud.machines(self.run_id), [])
 
+    def test_instance_is_stopped_and_started(self):
+        lease = self.create()["ok"]["lease"]
+        self.assertEqual((lease["can_stop"], lease["stopped"]), (True, False))
+        for call, stopped, price in [("stop-lease", True, "0"), ("start-lease", False, "0.024000")]:
+            self.assertIn("ok", self.call(call, lease=lease))
+            found = self.call("inspect", lease=lease)["ok"]["lease"]
+            self.assertEqual((found["stopped"], found["price_per_hour"]), (stopped, price))
+
     def test_new_instance_that_is_not_visible_does_not_count_as_destroyed(self):
         lease = self.create()["ok"]["lease"]
         self.cloud.late = True
