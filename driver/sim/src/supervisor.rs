@@ -52,7 +52,7 @@ impl Supervisor {
                 sim.fail("converges", "the script tests nothing: its file is invalid".to_owned());
             }
         });
-        if shared.with(|sim| sim.setup().is_some_and(|setup| setup.standing_orders)) {
+        if shared.with(|sim| sim.setup().is_some_and(|setup| setup.host_nodes.is_some())) {
             standing_orders::begin(shared.clone());
         }
         Self {

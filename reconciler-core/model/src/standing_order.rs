@@ -1,4 +1,4 @@
-//! A host's order to restart a crashed service while no driver supervises it, and its backoff.
+//! A host's order to restart a crashed service, or to stop an overdue job, while no driver supervises it.
 #![allow(missing_docs, reason = "internal")]
 
 use alloc::collections::BTreeSet;
@@ -33,7 +33,7 @@ pub fn depth(shape: &ClusterShape, group: &GroupId) -> u32 {
     0
 }
 
-/// The order to start one workload again on its lease.
+/// The order to start one workload again on its lease, or to stop it at its `time_limit`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Order {
     pub request: NodeRequest,
@@ -43,6 +43,24 @@ pub struct Order {
     pub restart: RestartPolicy,
     /// True for a service that is restarted only after a failure.
     pub may_complete: bool,
+    /// Set for a job, which is stopped and never restarted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_limit: Option<TimeLimit>,
+}
+
+/// The end of a job's time. Both times are by the driver's clock, which may differ from the host's.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TimeLimit {
+    pub ends_at: Timestamp,
+    /// The driver sets this when it sends the order.
+    pub sent_at: Timestamp,
+}
+
+impl TimeLimit {
+    /// True if the job's time is over, `age` after the host has received the order.
+    pub fn is_over(self, age: Millis) -> bool {
+        self.sent_at.after(age) >= self.ends_at
+    }
 }
 
 /// A host's recent restarts of one workload, from which the backoff follows.
@@ -57,7 +75,7 @@ pub struct Streak {
 impl Streak {
     /// Notes that the workload of `order` has exited, and returns true once it is to be started.
     pub fn is_due(&mut self, order: &Order, status: &ExitStatus, now: Timestamp) -> bool {
-        if order.may_complete && *status == ExitStatus::Code(0) {
+        if order.time_limit.is_some() || (order.may_complete && *status == ExitStatus::Code(0)) {
             return false;
         }
         if self.due_at.is_none() && now.since(self.started_at) >= STABLE_AFTER {

@@ -20,7 +20,12 @@ impl EventLoop {
 
     /// Makes it a driver with `[driver] host`, or one without.
     pub fn set_on_server(&mut self, is_on_server: bool) {
-        self.cx.work.given_orders = is_on_server.then(std::collections::BTreeMap::new);
+        self.cx.work.is_on_server = is_on_server;
+    }
+
+    /// Makes it ask its clusters what their resources lack.
+    pub fn check_supports(&mut self) {
+        self.work.register::<crate::work::supports::CheckSupports>();
     }
 
     /// Replaces the reading of the use of GPUs.

@@ -43,8 +43,9 @@ pub(crate) struct WorkState {
     pub(super) since: Timestamp,
     /// True while the driver decides about nodes: it has observed them, and is not paused or stopping.
     pub(crate) is_supervising: bool,
-    /// `None` for a run without `[driver] host`, whose hosts get no standing orders.
-    pub(crate) given_orders: Option<Given>,
+    /// True for a run with `[driver] host`. Only its hosts restart services.
+    pub(crate) is_on_server: bool,
+    pub(crate) given_orders: Given,
     /// Set by a result that changes the snapshot without a pass.
     pub(crate) has_news: bool,
     /// Set by a result that may be a problem, which a command should report before it ends.
@@ -104,7 +105,8 @@ impl WorkState {
             options: Arc::new(options.clone()),
             since: (options.clock)(),
             is_supervising: false,
-            given_orders: Delivered::is_in(&options.base_dir).then(Given::new),
+            is_on_server: Delivered::is_in(&options.base_dir),
+            given_orders: Given::new(),
             has_news: false,
             has_new_condition: false,
             data: DataTasks::new(),

@@ -40,13 +40,18 @@ impl Work<Context> for StandingOrders {
     const TIME_MAX: Option<Duration> = Some(Duration::from_secs(20));
 
     fn is_active(cx: &Context) -> bool {
-        cx.work.given_orders.is_some() && cx.work.is_supervising
+        cx.work.is_supervising
     }
 
     fn due(cx: &Context) -> Vec<Due<Machine, Table>> {
         let cluster = cx.controller.cluster();
         let shape = cx.controller.shape();
-        let due = standing_order::due(cluster, shape).into_iter().map(|(machine, orders)| {
+        let orders = if cx.work.is_on_server {
+            standing_order::due(cluster, shape)
+        } else {
+            standing_order::due_for_jobs(cluster, shape)
+        };
+        let due = orders.into_iter().map(|(machine, orders)| {
             let gateway = cluster.gateways().all().get(&machine);
             let has_gateway = gateway.is_some_and(|gateway| gateway.health == Health::Serving);
             Due::now(machine, Table { orders, generation: shape.generation, has_gateway })
@@ -64,8 +69,11 @@ impl Work<Context> for StandingOrders {
         let provider = Arc::clone(cx.work.gateways.around.providers.get(&provider)?);
         let services = cx.work.gateways.around.services.clone();
         let run = cx.controller.shape().uuid;
-        let is_given = cx.work.given_orders.as_ref()?.get(machine) == Some(table);
-        let orders = table.orders.clone();
+        let is_given = cx.work.given_orders.get(machine) == Some(table);
+        let mut orders = table.orders.clone();
+        for limit in orders.iter_mut().filter_map(|order| order.time_limit.as_mut()) {
+            limit.sent_at = cx.now();
+        }
         Some(Box::pin(async move {
             let Some(sites) = provider.sites() else { return Ok(true) };
             if sites.renew_orders(&permit, &host, run).await? && is_given {
@@ -87,15 +95,13 @@ impl Work<Context> for StandingOrders {
     ) -> Duration {
         if result.is_ok() {
             cx.work.refusing.remove(machine);
-        } else {
+        } else if cx.work.is_on_server {
             cx.work.refusing.insert(machine.clone());
         }
-        if let Some(given) = &mut cx.work.given_orders {
-            match result {
-                Ok(true) => given.insert(machine.clone(), table.clone()),
-                Ok(false) | Err(_) => given.remove(machine),
-            };
-        }
+        match result {
+            Ok(true) => cx.work.given_orders.insert(machine.clone(), table.clone()),
+            Ok(false) | Err(_) => cx.work.given_orders.remove(machine),
+        };
         Duration::from_millis(RENEWAL_PERIOD.get())
     }
 
@@ -109,6 +115,10 @@ impl Work<Context> for StandingOrders {
 async fn with_addresses(services: &Services, orders: Vec<Order>) -> Vec<Order> {
     let mut filled = Vec::new();
     for mut order in orders {
+        if order.time_limit.is_some() {
+            filled.push(order);
+            continue;
+        }
         match services.fill(&mut order.request, &mut []).await {
             Ok(()) => filled.push(order),
             Err(failure) => {

@@ -94,6 +94,8 @@ defects! {
     CopyFaked => "moves-keep-data",
     /// A host adds each list of standing orders to those that it has.
     OrdersNotWithdrawn => "standing-orders-current",
+    /// A host does not stop a job at its `time_limit`.
+    TimeLimitLeftToDriver => "time-limit-holds",
     /// A new driver does not know which problems were reported.
     ProblemsForgotten => "problems-reported-once",
     /// `up` does not adopt the nodes that a copy of the journal lacks.
@@ -244,6 +246,8 @@ defects! {
     RentUndeclared => "sweeps-hold",
     /// The planner does not know that a provider is a cluster.
     ClusterUndeclared => "gateway-stays",
+    /// A cluster does not report that its Ingress lacks an address.
+    IngressTroubleUnreported => "gateway-stays",
     /// A new driver does not know which trials have completed.
     FinishedForgotten => "finished-work-stays",
     /// A lease does not say how long its machine may be idle.

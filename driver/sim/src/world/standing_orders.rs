@@ -1,4 +1,4 @@
-//! The standing orders on the simulated hosts, and the restarts that follow from them.
+//! The standing orders on the simulated hosts, and the restarts and stops that follow from them.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -7,7 +7,7 @@ use reconciler_core::{
     id::Fence,
     redact::Redacted,
     standing_order::{Order, SILENCE, Streak},
-    time::Timestamp,
+    time::{Millis, Timestamp},
 };
 
 use super::{
@@ -23,7 +23,8 @@ use crate::{
 pub(crate) struct Keeper {
     fence: Fence,
     /// In simulated milliseconds.
-    renewed_at: u64,
+    pub(crate) renewed_at: u64,
+    given_at: u64,
     pub(crate) orders: Vec<(Order, Streak)>,
 }
 
@@ -64,7 +65,9 @@ impl Worker {
             if sim.defect == Some(Defect::OrdersNotWithdrawn) {
                 orders.extend(sim.keepers.remove(host).into_iter().flat_map(|old| old.orders));
             }
-            sim.keepers.insert(host.to_owned(), Keeper { fence, renewed_at: sim.now(), orders });
+            let now = sim.now();
+            let keeper = Keeper { fence, renewed_at: now, given_at: now, orders };
+            sim.keepers.insert(host.to_owned(), keeper);
             Ok(())
         })
     }
@@ -77,15 +80,45 @@ pub(crate) fn begin(shared: SharedSim) {
         loop {
             tokio::time::sleep(Duration::from_secs(1)).await;
             shared.with(restart_crashed);
+            shared.with(stop_overdue);
         }
     });
 }
 
+impl Keeper {
+    /// True if its driver has been silent for long enough, and no newer one has acted.
+    pub(crate) fn acts(&self, highest: Fence, now: u64) -> bool {
+        self.fence >= highest && now - self.renewed_at > SILENCE.get()
+    }
+}
+
+pub(crate) fn highest_fence(sim: &Simulation) -> Fence {
+    sim.resources.highest.get(OWN).copied().unwrap_or_default()
+}
+
+fn stop_overdue(sim: &mut Simulation) {
+    if sim.defect == Some(Defect::TimeLimitLeftToDriver) {
+        return;
+    }
+    let now = sim.now();
+    let mut overdue = Vec::new();
+    for keeper in sim.keepers.values().filter(|keeper| keeper.acts(highest_fence(sim), now)) {
+        let age = Millis::new(now - keeper.given_at);
+        for (order, _) in &keeper.orders {
+            if order.time_limit.is_some_and(|limit| limit.is_over(age)) {
+                overdue.push(order.lease.id.clone());
+            }
+        }
+    }
+    for lease in overdue {
+        sim.exit(lease.as_str(), 143);
+    }
+}
+
 fn restart_crashed(sim: &mut Simulation) {
     let now = sim.now();
-    let highest = sim.resources.highest.get(OWN).copied().unwrap_or_default();
-    let acts =
-        |keeper: &&mut Keeper| keeper.fence >= highest && now - keeper.renewed_at > SILENCE.get();
+    let highest = highest_fence(sim);
+    let acts = |keeper: &&mut Keeper| keeper.acts(highest, now);
     let mut restarted = Vec::new();
     for (order, streak) in sim.keepers.values_mut().filter(acts).flat_map(|own| &mut own.orders) {
         let Some(lease) = sim.resources.leases.get_mut(order.lease.id.as_str()) else { continue };

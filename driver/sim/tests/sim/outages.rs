@@ -61,6 +61,16 @@ fn a_host_restarts_a_service_without_a_driver_and_the_next_drivers_count_that_on
 }
 
 #[test]
+fn a_host_stops_a_job_at_its_time_limit_without_a_driver() {
+    let setup = json!({
+        "host-nodes": 3,
+        "schedule": {"every": 30, "replaces": false, "time-limit": 25, "waits": false, "on-hosts": true}
+    });
+    let steps = json!([[30, {"crash": ["now", 90_000]}], [150, {"scale": ["web", 2]}]]);
+    assert_found("time-limit-left-to-driver", script(&json!({"provider": "own"}), &setup, &steps));
+}
+
+#[test]
 fn a_host_does_not_repeat_a_job() {
     let steps = json!([[5, {"crash": ["now", 60_000]}], [6, {"exit": ["web-0", 1]}]]);
     let outcome = play(&on_server(&json!({"provider": "own", "kind": "job"}), &steps));

@@ -20,7 +20,7 @@ use reconciler_model::{
     effect::{CommandKind, EffectFailure, ExitStatus, Inspection, WorkloadState, idempotency_key},
     id::{Fence, OperationId, StepId},
     observed::Endpoint,
-    standing_order::{Order, SILENCE, Streak},
+    standing_order::{Order, SILENCE, Streak, TimeLimit},
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
@@ -64,7 +64,7 @@ pub(super) struct Table {
 }
 
 struct Keeper {
-    host: Host,
+    host: Arc<Host>,
     fence: Fence,
     started: Instant,
     renewed: Mutex<Instant>,
@@ -146,15 +146,20 @@ impl Keeper {
     fn new(hello: Hello, fence: Fence) -> io::Result<Self> {
         let hold = Hold::new(root_of(&hello)?, hello.operator.clone());
         let started = Instant::now();
-        let host = Host::new(hello, hold)?;
+        let host = Arc::new(Host::new(hello, hold)?);
         Ok(Self { host, fence, started, renewed: Mutex::new(started), orders: Mutex::default() })
     }
 
     fn replace_orders(self: &Arc<Self>, orders: Vec<SuppliedOrder>, restarts: &mut JoinSet<()>) {
         let mut kept = Vec::new();
         for SuppliedOrder { order, supplies } in orders {
-            self.host.receive(supplies);
             let order = Arc::new(order);
+            if let Some(limit) = order.time_limit {
+                restarts.spawn_boxed(Arc::clone(self).enforce(Arc::downgrade(&order), limit));
+                kept.push(order);
+                continue;
+            }
+            self.host.receive(supplies);
             restarts.spawn_boxed(Arc::clone(self).keep(Arc::downgrade(&order)));
             if order.may_complete && order.request.spec.shape.image.is_some() {
                 restarts.spawn_boxed(Arc::clone(self).watch(Arc::downgrade(&order)));
@@ -195,7 +200,7 @@ impl Keeper {
         loop {
             sleep(PERIOD).await;
             let Some(order) = order.upgrade() else { return };
-            if !self.may_restart(&order) {
+            if !self.may_act(&order) {
                 continue;
             }
             let Some((status, _)) = self.exit_of(&order).await else { continue };
@@ -204,6 +209,24 @@ impl Keeper {
                     log(format_args!("cannot restart {}: {}", order.request.slot, failure.message));
                 }
                 streak.note_start(self.now());
+            }
+        }
+    }
+
+    /// Stops a job at its limit. The next driver then counts the attempt as failed.
+    async fn enforce(self: Arc<Self>, order: Weak<Order>, limit: TimeLimit) {
+        let received = self.now();
+        loop {
+            sleep(PERIOD).await;
+            let Some(order) = order.upgrade() else { return };
+            let is_current = self.host.directory.check(self.fence).is_ok();
+            if !is_current || !self.may_act(&order) || !limit.is_over(self.now().since(received)) {
+                continue;
+            }
+            let slot = &order.request.slot;
+            match super::stop::stop_overdue(&self.host, &order.lease.id).await {
+                Ok(()) => return log(format_args!("{slot} has reached its time_limit")),
+                Err(error) => log(format_args!("cannot stop {slot} at its time_limit: {error}")),
             }
         }
     }
@@ -243,7 +266,7 @@ impl Keeper {
         provider.watch(&lease, &workload)
     }
 
-    fn may_restart(&self, order: &Order) -> bool {
+    fn may_act(&self, order: &Order) -> bool {
         self.is_driver_silent() && self.host.orders.is_armed(&order.lease.id)
     }
 
@@ -269,7 +292,7 @@ impl Keeper {
         let _turn = host.directory.enter(&[&ctx.slot.to_string()], ctx.fence, ctx.deadline).await?;
         // A driver may have had the lock meanwhile.
         let Some((status, endpoint)) = self.exit_of(order).await else { return Ok(()) };
-        if !self.may_restart(order) {
+        if !self.may_act(order) {
             return Ok(());
         }
         let mut start = StartRequest {

@@ -49,6 +49,10 @@ pub(crate) async fn give(host: &Host, fence: Fence, orders: Vec<SuppliedOrder>) 
     let has_keeper = renew(host, fence).await?;
     let has_gateway = executor_gateway::has_entry(host.top()?, host.hello.run);
     if orders.is_empty() && !has_gateway && !has_keeper {
+        // The keeper of an earlier driver may still have a job's former limit. The new fence ends it.
+        if host.orders.dir().join(SOCKET).exists() {
+            admit(host, fence)?;
+        }
         return Ok(());
     }
     let fence = admit(host, fence)?;

@@ -20,7 +20,7 @@ use executor_util::{
 use reconciler_model::{
     effect::{CommandKind, Inspection, Listing, OwnedLease, WorkloadState, idempotency_key},
     id::{AttemptId, AttemptOrdinal, OperationId, StepId},
-    observed::ProviderMetadata,
+    observed::{LeaseId, ProviderMetadata},
     run_record::Expulsions,
 };
 use tokio::{runtime::Builder, task::JoinSet, time::timeout_at};
@@ -141,6 +141,16 @@ async fn stop_where(host: &Arc<Host>, is_due: impl Fn(&OwnedLease) -> bool) -> i
         }
     }
     result
+}
+
+/// Stops one job, which has reached its `time_limit`.
+pub(super) async fn stop_overdue(host: &Arc<Host>, lease: &LeaseId) -> io::Result<()> {
+    let (Listing::Complete(nodes) | Listing::Partial(nodes, _)) = queries::list(host).await? else {
+        return Err(io::Error::other("the nodes cannot be listed"));
+    };
+    let node = nodes.into_iter().find(|node| node.lease.id == *lease);
+    stop(Arc::clone(host), node.ok_or_else(|| io::Error::other("it is not listed"))?).await?;
+    host.orders.disarm(lease)
 }
 
 async fn stop(host: Arc<Host>, mut node: OwnedLease) -> io::Result<Turn> {

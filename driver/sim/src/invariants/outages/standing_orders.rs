@@ -2,12 +2,26 @@
 
 use std::collections::BTreeSet;
 
-use reconciler_core::{desired::GroupKind, standing_order::Order};
+use reconciler_core::{
+    desired::GroupKind,
+    standing_order::{Order, SILENCE},
+};
 
 use crate::invariants::registry::{CheckResult, Invariant, invariant, unless};
-use crate::{scenario::event::Event, simulation::Simulation};
+use crate::{
+    scenario::event::Event, simulation::Simulation, world::standing_orders::highest_fence,
+};
 
-pub(crate) const INVARIANTS: [Invariant; 2] = [
+/// The time that a host has to stop a job, in milliseconds. A driver learns of a start with a delay.
+const STOP_MS: u64 = 15_000;
+
+pub(crate) const INVARIANTS: [Invariant; 3] = [
+    invariant(
+        "time-limit-holds",
+        "schedules",
+        "a job on a host ends at its `time_limit`, also without a driver",
+        time_limit_holds,
+    ),
     invariant(
         "standing-orders-current",
         "durability",
@@ -22,16 +36,35 @@ pub(crate) const INVARIANTS: [Invariant; 2] = [
     ),
 ];
 
-/// Checks that each of `orders` is for a service, and that the journal has its start.
+/// Checks that each of `orders` is for a service or limits a job, and that the journal has its start.
 pub(crate) fn follow_journal(sim: &Simulation, orders: &[Order]) -> CheckResult {
     orders.iter().try_for_each(|order| {
         let slot = &order.request.slot;
         let record = sim.disk.record(slot).and_then(|slot| slot.of_attempt(order.request.attempt));
-        let is_started_service = record.is_some_and(|record| {
-            record.policy.kind == GroupKind::Service && record.next_session > order.session
+        let kind = if order.time_limit.is_some() { GroupKind::Job } else { GroupKind::Service };
+        let is_started = record.is_some_and(|record| {
+            record.policy.kind == kind && record.next_session > order.session
         });
-        unless(!is_started_service, || format!("{slot} has an order, but is no started service"))
+        unless(!is_started, || format!("{slot} has an order, but is no started {kind:?}"))
     })
+}
+
+fn time_limit_holds(sim: &Simulation, _event: &Event<'_>) -> CheckResult {
+    let limit = sim.setup().and_then(|setup| setup.schedule?.time_limit);
+    let (Some(limit), false) = (limit, sim.history.jumped) else { return Ok(()) };
+    let now = sim.now();
+    for keeper in sim.keepers.values().filter(|keeper| keeper.acts(highest_fence(sim), now)) {
+        for (order, _) in keeper.orders.iter().filter(|(order, _)| order.time_limit.is_some()) {
+            let Some(lease) = sim.resources.leases.get(order.lease.id.as_str()) else { continue };
+            let life = sim.truth.lives.get(&lease.attempt);
+            let Some(started) = life.and_then(|life| life.started_at) else { continue };
+            let due = (started + limit * 1_000).max(keeper.renewed_at + SILENCE.get());
+            let is_due = now > due + STOP_MS;
+            sim.coverage.count_if(is_due);
+            unless(is_due && lease.runs(), || format!("{} runs past its limit", lease.slot))?;
+        }
+    }
+    Ok(())
 }
 
 fn is_settled_with_orders(sim: &Simulation, event: &Event<'_>) -> bool {
@@ -59,6 +92,7 @@ fn orders_are_current(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     }
     let reachable = sim.keepers.iter().filter(|(host, _)| !sim.resources.down.contains(*host));
     let orders = reachable.flat_map(|(_, keeper)| &keeper.orders);
+    let orders = orders.filter(|(order, _)| order.time_limit.is_none());
     let ordered: BTreeSet<_> = orders.map(|(order, _)| order.lease.id.as_str()).collect();
     sim.coverage.count_if(!running.is_empty());
     unless(ordered != running, || format!("orders for {ordered:?}, but {running:?} run"))

@@ -1,4 +1,4 @@
-//! Hosts restart their services and their gateway while no driver runs.
+//! Hosts restart their services and their gateway, and stop overdue jobs, while no driver runs.
 
 use std::fs;
 
@@ -7,7 +7,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use super::support::{Checkout, lines};
 use crate::{
     ssh::support::Rig,
-    support::world::{kill, node, until, until_true},
+    support::world::{World, kill, node, until, until_true},
 };
 
 const SECRET: &str = "kept-in-memory-only";
@@ -107,4 +107,38 @@ fn a_host_restarts_a_container_and_the_next_driver_keeps_it() {
     assert_eq!(running(), container);
     ada.expect(0, "levelhead down --yes");
     assert_eq!(running(), "");
+}
+
+/// Two jobs that never end by themselves, and exit with 0 when they are stopped.
+fn declare_jobs(world: &World, rig: &Rig, limit_of_freed: &str) {
+    let mut file = rig.provider("own");
+    for (name, limit) in [("late", "time_limit = '25s'"), ("freed", limit_of_freed)] {
+        file += &format!(
+            "[group.{name}]\nprovider = 'own'\nkind = 'job'\ncount = 1\npolicy.restart.attempts = 1\n{limit}\n\
+             boot.command = ['sh', '-c', \"trap 'exit 0' TERM; while :; do sleep 0.2; done\"]\n"
+        );
+    }
+    world.write(&file);
+}
+
+#[test]
+fn a_host_stops_a_job_at_its_last_time_limit_without_any_driver() {
+    let Some(rig) = Rig::start(1) else { return };
+    let mut world = rig.world("");
+    declare_jobs(&world, &rig, "time_limit = '20s'");
+    world.drive();
+    until_true("both run", || world.alive().len() == 2);
+    let first = until("the host has the limits", || daemon(&rig, "levelhead-keep"));
+    world.stop_drivers();
+    declare_jobs(&world, &rig, "");
+    world.drive();
+    world.expect(0, &["up", "--yes", "--detach"]);
+    until_true("the host has the new ones", || daemon(&rig, "levelhead-keep") != Some(first));
+    world.stop_drivers();
+
+    until_true("the late job is stopped", || !world.alive().contains_key("late-0"));
+    assert!(world.alive().contains_key("freed-0"));
+    world.drive();
+    until_true("its exit with 0 is a failure", || node(&world.status(), "late-0")["failures"] == 1);
+    world.expect(0, &["down", "--yes"]);
 }
