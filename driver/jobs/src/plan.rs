@@ -7,7 +7,7 @@ use reconciler_core::{
     desired::{ClusterShape, GroupKind},
     effect::CommandKind,
     id::{GroupId, LogicalNodeId},
-    job::{self, Start},
+    job::{self, NoReturn, Start},
     observed::{ClusterState, NodeRecord},
     plan::LifecyclePlan,
     tree::CollectTree as _,
@@ -153,6 +153,31 @@ fn start_note(start: Start, folder: &str) -> Option<String> {
     Some(format!(
         "The job starts over, without its checkpoint, because {why}. The old results are kept beside {folder}. To go on from the checkpoint, use `up --resume`."
     ))
+}
+
+/// The notes for the jobs that `up --resume` leaves as they are.
+pub fn resume_notes(
+    cluster: &ClusterState,
+    live: &ClusterShape,
+    target: &ClusterShape,
+) -> Vec<(GroupId, String)> {
+    let mut notes = Vec::new();
+    for name in target.groups().map(|group| &group.group) {
+        let why = match job::no_return(cluster, live, target, name) {
+            None => continue,
+            Some(NoReturn::NoEarlierRun) => "no earlier run of the job is known".to_owned(),
+            Some(NoReturn::HasResumed) => "the job has resumed already".to_owned(),
+            Some(NoReturn::HasNoNodes) => "the job has no nodes".to_owned(),
+            Some(NoReturn::HasWorkedLonger { current, earlier }) => {
+                format!("this run has worked for {current}, and the one before only for {earlier}")
+            }
+        };
+        let note = format!(
+            "`--resume` does not return to an earlier run, because {why}. The job stays in its current run."
+        );
+        notes.push((name.clone(), note));
+    }
+    notes
 }
 
 /// Refuses a plan that nobody has seen, if it destroys such results.

@@ -89,8 +89,7 @@ impl StateRef<'_> {
             target = reconciler_core::release::with_later_variables(live, &target);
         }
         let target = self.with_callers_restarted(target);
-        let resumes = matches!(edit, Edit::File { shape, .. } if shape.origin().options.resumes);
-        let target = job::with_runs(self.cluster, live, &target, resumes);
+        let target = job::with_runs(self.cluster, live, &target, resumes(edit));
         let target =
             target.with_settings_history(live, |group, revision| self.may_run(group, revision));
         target
@@ -118,6 +117,18 @@ impl StateRef<'_> {
             && live.volume_moves.open == target.volume_moves.open
             && (origin.down == live.origin().down || !depends_on_down(&target));
         Ok(if is_same { Arc::clone(live) } else { Arc::new(target.with_origin(origin)) })
+    }
+
+    pub(super) fn resume_notes(
+        &self,
+        edit: &Edit,
+        target: &ClusterShape,
+    ) -> Vec<(GroupId, String)> {
+        if resumes(edit) {
+            driver_jobs::plan::resume_notes(self.cluster, self.shape, target)
+        } else {
+            Vec::new()
+        }
     }
 
     fn kept_gateways(
@@ -350,4 +361,9 @@ fn still_needed(error: &ShapeError) -> Refusal {
 
 pub(super) fn invalid(error: &ShapeError) -> Refusal {
     refuse(RefusalKind::Invalid, error.to_string())
+}
+
+/// True for `up --resume`.
+fn resumes(edit: &Edit) -> bool {
+    matches!(edit, Edit::File { shape, .. } if shape.origin().options.resumes)
 }

@@ -95,6 +95,8 @@ pub struct PlanJob {
     goes_back: bool,
     /// The notes of a rollback to an earlier release.
     restores: Vec<(GroupId, String)>,
+    /// The notes for the jobs that `up --resume` cannot take back.
+    not_resumed: Vec<(GroupId, String)>,
     returns_to: Option<u64>,
     after_success: Vec<String>,
     /// The groups whose nodes may have slot data.
@@ -334,7 +336,7 @@ impl PlanJob {
         hosts::note_given_up(&mut view.notes, &self.given_up);
         migrate::add_notes(&mut view.notes, &self.base, &self.target);
         run_notes::add(&mut view, self.decisions.get().map_or(&[], Vec::as_slice));
-        for (group, note) in &self.restores {
+        for (group, note) in self.restores.iter().chain(&self.not_resumed) {
             run_notes::add_note(&mut view, group, note.clone());
         }
         let goes_back = self.goes_back || !self.restores.is_empty();
@@ -513,6 +515,7 @@ impl Planner {
                 Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }
             ),
             restores: state.rollback_notes(edit, &target),
+            not_resumed: state.resume_notes(edit, &target),
             returns_to: if let Edit::Restore { groups, to: None } = edit {
                 release::rollback_number(state.cluster, state.shape, groups)
             } else {

@@ -22,7 +22,7 @@ pub use self::{
     history::{history_changes, result_of},
     idle::{IdleWatch, reading_period},
     rules::{JobDecision, concerned, decide, next_due, recalls, release_time},
-    runs::{Start, next_start, with_runs},
+    runs::{NoReturn, Start, next_start, no_return, with_runs},
 };
 pub use crate::{
     desired::settings::job::{Input, JobRun, JobTerms, Outputs, Trial, Values},

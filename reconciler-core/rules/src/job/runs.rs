@@ -34,6 +34,20 @@ pub enum Start {
     NeverResumes,
 }
 
+/// The reason why `up --resume` leaves a job in its current run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NoReturn {
+    NoEarlierRun,
+    /// The current run has itself begun with `--resume`.
+    HasResumed,
+    /// Returning would set aside more work than it regains.
+    HasWorkedLonger {
+        current: Millis,
+        earlier: Millis,
+    },
+    HasNoNodes,
+}
+
 /// `target` with the run of each job, and the slots of its trials. `resumes` is `up --resume`.
 pub fn with_runs(
     observed: &ClusterState,
@@ -62,13 +76,13 @@ pub fn with_runs(
                 if (has_matrix || !is_back(old, new)) && old.spec.does_same_work(&new.spec) =>
             {
                 match interrupted_run(observed, name, &run) {
-                    Some(earlier) if resumes => {
+                    Ok(earlier) if resumes => {
                         before = &earlier.trials;
                         let slots = new.count.max(u32::try_from(before.len()).unwrap_or(0));
                         shape = shape.with_slots(name, |group| restart_slots(group, slots));
                         returned(earlier, new)
                     }
-                    Some(_) | None => JobRun { current, ..run },
+                    Ok(_) | Err(_) => JobRun { current, ..run },
                 }
             }
             Some(_) | None => {
@@ -92,17 +106,43 @@ fn interrupted_run<'a>(
     observed: &'a ClusterState,
     name: &GroupId,
     current: &JobRun,
-) -> Option<&'a JobHistory> {
+) -> Result<&'a JobHistory, NoReturn> {
+    if current.was_resumed {
+        return Err(NoReturn::HasResumed);
+    }
     let all = histories(observed, name);
     let others = || all.iter().filter(|known| !known.run.is_same(current));
     // Brief runs in between were mistakes too.
-    let least = (others().map(JobHistory::length).max()?.get() / 4).min(BRIEF.get());
-    let earlier = others().rfind(|known| known.length().get() >= least)?;
-    let own = all.iter().find(|known| known.run.is_same(current));
+    let longest = others().map(JobHistory::length).max().unwrap_or_default();
+    let least = (longest.get() / 4).min(BRIEF.get());
+    let earlier = others().rfind(|known| known.length().get() >= least);
+    let earlier = earlier.ok_or(NoReturn::NoEarlierRun)?;
 
-    let is_short =
-        own.is_none_or(|own| own.length() < earlier.length().max(Millis::from_secs(3_600)));
-    (is_short && !current.was_resumed && !observed.group(name)?.is_empty()).then_some(earlier)
+    if let Some(own) = all.iter().find(|known| known.run.is_same(current))
+        && own.length() >= earlier.length().max(Millis::from_secs(3_600))
+    {
+        return Err(NoReturn::HasWorkedLonger { current: own.length(), earlier: earlier.length() });
+    }
+    if observed.group(name).is_none_or(|group| group.is_empty()) {
+        return Err(NoReturn::HasNoNodes);
+    }
+    Ok(earlier)
+}
+
+/// Says why `up --resume` changes nothing for the job `name`. `None` if it has an effect, or if that is
+/// no job with outputs.
+pub fn no_return(
+    observed: &ClusterState,
+    live: &ClusterShape,
+    target: &ClusterShape,
+    name: &GroupId,
+) -> Option<NoReturn> {
+    target.settings(name)?.job.outputs.as_ref()?;
+    let old = live.group(name)?;
+    if old.revision != target.group(name)?.revision || old.count == 0 {
+        return None;
+    }
+    interrupted_run(observed, name, &last_run(observed, live, name)?).err()
 }
 
 /// Each slot goes one round further, so that they keep their differences.

@@ -66,6 +66,7 @@ fn job_returns_to_its_previous_run_and_to_a_state_that_loads() {
     world.drive();
     world.expect(0, &["up", "--yes", "--detach"]);
     arrives(&world, "good\n");
+    shows(&world, 0, "up --yes --resume --detach", "because no earlier run of the job is known");
     world.stop_drivers();
     vast.write(&world, "", &(job(&world, script) + "shape.disk = '30G'"));
     shows(&world, 0, "up --dry-run", "resumes from its last checkpoint");
@@ -80,6 +81,7 @@ fn job_returns_to_its_previous_run_and_to_a_state_that_loads() {
     shows(&world, 0, "up --yes --resume", "returns to the checkpoint of its previous run");
     assert_eq!(read(&world, "results/gpu-0/model"), "good\n");
     shows(&world, 0, "status", "resumes from an earlier state");
+    shows(&world, 0, "up --yes --resume", "earlier run, because the job has resumed already");
 }
 
 #[test]
