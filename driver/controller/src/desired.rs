@@ -284,6 +284,7 @@ impl Desired {
             origin.groups.retain(|name, _| size(&self.shape, name) == size(target, name));
         }
         origin.kept_gateways.clone_from(&target.origin().kept_gateways);
+        origin.outside_callers.clone_from(&target.origin().outside_callers);
         origin.job_runs.extend(target.origin().job_runs.clone());
         origin.job_runs.retain(|name, _| target.group(name).is_some());
         origin.down = is_down_after(edit, &self.shape);

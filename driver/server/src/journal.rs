@@ -36,7 +36,7 @@ use executor_util::atomic_file::{if_found, write_private};
 use executor_volume::create_private_dir;
 use reconciler_core::{
     desired::ClusterShape,
-    id::{Fence, ResourceName},
+    id::{Fence, ResourceName, Uuid},
     observed::{ClusterState, NodeRecord},
     release,
     run_record::Expulsions,
@@ -338,6 +338,21 @@ pub(crate) fn install(
         restore.preview().and_then(|preview| restore.confirm(preview.hash, &mut |_step| ()));
     restored.map_err(|error| failed(io::Error::other(chain(&error))))?;
     remove(&moved_path(paths))
+}
+
+/// Begins an empty journal whose fence is above `seen`, unless `paths` has one.
+pub(crate) fn begin_above(paths: &StatePaths, run: Uuid, seen: Fence) -> Outcome {
+    let failed = cannot("begin a journal");
+    executor_volume::create_private_dir(paths.dir()).map_err(&failed)?;
+    let now = system_clock()();
+    let empty =
+        Replacement { dir: paths.dir(), source: Source::Nothing, run: Some(run), seen, now };
+    let begun = empty.preview().and_then(|preview| match preview.present {
+        Some(_) => Ok(()),
+        None => empty.confirm(preview.hash, &mut |_step| ()).map(drop),
+    });
+    begun.map_err(|error| failed(io::Error::other(chain(&error))))?;
+    Ok(())
 }
 
 /// Stops the ingress, proxies and tunnels of a run that has arrived elsewhere, and sets its journal aside.

@@ -224,6 +224,8 @@ pub(crate) enum Request {
     Check(Vec<Target>),
     /// Lets the command switch the driver to this binary once its plan is confirmed.
     AllowUpgrade,
+    /// Begins an empty journal that may take over nodes which were created under `fence`.
+    BeginAbove { uuid: Uuid, fence: Fence },
     /// Stores what the command needs.
     Prepare(Box<Visit>),
     /// Signals the command.

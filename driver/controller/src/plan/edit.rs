@@ -112,6 +112,9 @@ impl StateRef<'_> {
         let mut origin = target.origin().clone();
         origin.down = is_down_after(edit, live);
         origin.kept_gateways = self.kept_gateways(edit, &target)?;
+        let clusters = self.providers.fit().clusters();
+        origin.outside_callers =
+            gateways::outside_callers(live, &target, &|name| clusters.contains(name));
 
         let is_same = live.same_content(&target)
             && live.volume_moves.open == target.volume_moves.open
@@ -153,8 +156,14 @@ impl StateRef<'_> {
         let runs = |name: &&GroupId| {
             self.cluster.group(name).is_some_and(|seen| seen.started() > seen.completed())
         };
-        let callers = target.stale_callers(self.shape);
-        if callers.is_empty() { target } else { target.with_restarts(callers.keys().filter(runs)) }
+        let clusters = self.providers.fit().clusters();
+        let pods =
+            gateways::callers_left_behind(self.shape, &target, &|name| clusters.contains(name));
+        let containers = target.stale_callers(self.shape);
+        if containers.is_empty() && pods.is_empty() {
+            return target;
+        }
+        target.with_restarts(containers.keys().chain(pods.keys()).filter(runs))
     }
 
     /// True if nodes of `group` run `revision`, or a rollback may restore it.

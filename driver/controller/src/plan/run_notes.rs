@@ -4,7 +4,7 @@ use driver_config::cron;
 use driver_protocol::{Plan, PlanGroupView};
 use reconciler_core::{
     desired::{ClusterShape, ExpiryCause},
-    gateways::{IsCluster, has_gateway, is_on_cluster},
+    gateways::{IsCluster, callers_left_behind, has_gateway, is_on_cluster},
     id::{GroupId, ResourceId},
     run::RunDecision,
     run_record::{DataTask, RunRecord},
@@ -162,6 +162,9 @@ pub(super) fn add_gateways(
     goes_back: bool,
     is_cluster: IsCluster<'_>,
 ) {
+    for (caller, service) in callers_left_behind(base, target, is_cluster) {
+        add_note(plan, &caller, format!("It restarts, because `{service}` leaves the cluster."));
+    }
     let mut notes = std::collections::BTreeSet::new();
     for (name, service) in target.services().filter(|(_, service)| service.http.is_some()) {
         let Some(group) = target.group(&service.group).filter(|group| group.count_on() > 0) else {

@@ -10,7 +10,7 @@ use executor_plugin::{
 use executor_remote::link::{Link, Target};
 use reconciler_core::{
     desired::ClusterShape,
-    gateways::{has_gateway, is_on_cluster},
+    gateways::{has_gateway, is_on_cluster, tied_to_driver},
     id::Uuid,
 };
 use tokio::sync::mpsc::unbounded_channel;
@@ -22,6 +22,7 @@ use crate::{
     front_end::Context,
     hosts::{self, CLUSTER, Providers},
     journal::Standing,
+    messages::Request,
 };
 
 /// A Pod that this command has found running, or has started.
@@ -87,21 +88,17 @@ pub(super) fn check_gateways(context: &Context) -> Outcome {
     let loaded = context.loaded();
     let Some(live) = context.applied().filter(|live| !live.origin().down) else { return Ok(()) };
     let is_cluster = |name: &_| loaded.providers.get(name).is_some_and(|decl| decl.kind == CLUSTER);
-    for group in live.groups().filter(|group| group.count > 0 && is_cluster(&group.spec.provider)) {
-        if let Some(name) = group
-            .spec
-            .services_used()
-            .into_iter()
-            .find(|name| !is_on_cluster(live, name, &is_cluster))
-        {
-            let message = format!(
-                "the Pods of `{}` reach service `{name}` through the driver's machine; nothing was changed",
-                group.group
-            );
-            return Err(Failure::new(Exit::Refused, message).hint(
-                "undo the change of `[driver] host`, and move that service to the cluster first",
-            ));
-        }
+    if let Some((group, service)) = tied_to_driver(live, &is_cluster).pop_first() {
+        let message = format!(
+            "the Pods of `{group}` reach service `{service}` through the driver's machine; nothing was changed"
+        );
+        let step = if is_on_cluster(live, &service, &is_cluster) {
+            format!("run `levelhead restart --rolling {group}`")
+        } else {
+            "move that service to the cluster".to_owned()
+        };
+        return Err(Failure::new(Exit::Refused, message)
+            .hint(format!("undo the change of `[driver] host`, and {step} first")));
     }
     let has_hosts = [live, &loaded.shape].iter().all(|shape| {
         shape.run_settings().ingress.as_ref().is_some_and(|ingress| !ingress.hosts.is_empty())
@@ -200,6 +197,18 @@ impl Checkout {
     pub(super) fn remember_uuid(&self, server: &Server, uuid: Uuid) -> Outcome {
         let Some(pod) = self.pod_of(server.options()) else { return Ok(()) };
         self.block_on(pod.platform.remember_uuid(&self.run, uuid))?.map_err(unusable)
+    }
+
+    /// Lets a new journal act on the Pods of one that was lost with its claim.
+    pub(super) fn prepare_takeover(&self, server: &mut Server, uuid: Uuid) -> Outcome {
+        if server.greeting.standing.has_run {
+            return Ok(());
+        }
+        let Some(pod) = self.pod_of(server.options()) else { return Ok(()) };
+        match self.block_on(pod.platform.highest_fence(uuid))?.map_err(unusable)? {
+            Some(fence) => server.tell(&Request::BeginAbove { uuid, fence }),
+            None => Ok(()),
+        }
     }
 
     fn pod_of(&self, options: &ProviderOptions) -> Option<std::cell::Ref<'_, StartedPod>> {

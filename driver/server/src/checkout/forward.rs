@@ -384,6 +384,9 @@ impl Checkout {
         if intent.is_some() && hosts::is_cluster(server.options()) {
             super::cluster::check_file(&context.loaded().shape, fleet.providers)?;
             fleet.checkout.remember_uuid(server, fleet.uuid)?;
+            if !matches!(intent, Some(Intent::Plan)) {
+                fleet.checkout.prepare_takeover(server, fleet.uuid)?;
+            }
         }
         delivery::send(&*fleet.checkout.front_end, context, server, &mut visit, intent)?;
         let release = visit.release.clone();

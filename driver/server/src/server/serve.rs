@@ -179,6 +179,7 @@ impl Server<'_> {
             Request::Pin { routes, replaces } => call.send(&self.pin(routes, replaces)?),
             Request::Check(targets) => self.check(&targets),
             Request::AllowUpgrade => self.allow_upgrade(),
+            Request::BeginAbove { uuid, fence } => journal::begin_above(&state, uuid, fence),
             Request::Prepare(visit) => self.prepare(visit),
             Request::Signal(number) => {
                 if let Some(signal) = Signal::from_named_raw(number) {

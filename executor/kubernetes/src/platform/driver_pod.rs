@@ -13,7 +13,7 @@ use executor_plugin::{
 use reconciler_model::{
     desired::ClusterShape,
     effect::ExitStatus,
-    id::{RunName, Uuid},
+    id::{Fence, RunName, Uuid},
 };
 use serde::{Deserialize as _, de::IgnoredAny};
 use serde_json::{Value, json};
@@ -28,6 +28,7 @@ use crate::{
         objects::{Meta, Object, Pod},
     },
     context::Cluster,
+    lease::identity::Identity,
     names,
     pod::state::Run,
     resource::claims::{self, Resize},
@@ -217,14 +218,9 @@ impl<'a> DriverPod<'a> {
 
     async fn has_objects(&self, run: Uuid) -> Result<bool, ApiError> {
         for kind in [PODS, CLAIMS] {
-            if !self
-                .cluster
-                .api
-                .list::<IgnoredAny>(kind, &format!("{}={run}", names::RUN))
-                .await?
-                .0
-                .is_empty()
-            {
+            let selector = format!("{}={run}", names::RUN);
+            let (objects, _) = self.cluster.api.list::<IgnoredAny>(kind, &selector).await?;
+            if !objects.is_empty() {
                 return Ok(true);
             }
         }
@@ -417,6 +413,16 @@ impl Platform for Cluster {
     fn remember_uuid<'a>(&'a self, run: &'a RunName, uuid: Uuid) -> PlatformCall<'a, ()> {
         Box::pin(async move {
             DriverPod::of(self, run).remember_uuid(uuid).await.map_err(AccessError::failed)
+        })
+    }
+
+    fn highest_fence(&self, uuid: Uuid) -> PlatformCall<'_, Option<Fence>> {
+        Box::pin(async move {
+            let selector = format!("{}={uuid}", names::RUN);
+            let listed = self.api.list::<Object>(LEASES, &selector).await;
+            let (leases, _) = listed.map_err(AccessError::failed)?;
+            let identities = leases.iter().filter_map(|lease| Identity::of(&lease.metadata));
+            Ok(identities.map(|identity| identity.fence).max())
         })
     }
 

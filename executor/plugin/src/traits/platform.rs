@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use reconciler_model::{
     desired::ClusterShape,
     effect::ExitStatus,
-    id::{RunName, Uuid},
+    id::{Fence, RunName, Uuid},
 };
 use tokio::sync::mpsc::UnboundedSender;
 
@@ -54,6 +54,9 @@ pub trait Platform: Send + Sync {
     fn known_uuid<'a>(&'a self, run: &'a RunName) -> PlatformCall<'a, Option<Uuid>>;
 
     fn remember_uuid<'a>(&'a self, run: &'a RunName, uuid: Uuid) -> PlatformCall<'a, ()>;
+
+    /// The highest fence under which a node of the run was created, if it has any.
+    fn highest_fence(&self, uuid: Uuid) -> PlatformCall<'_, Option<Fence>>;
 
     /// Removes that Pod unless it has a driver or a command. Returns a description of what stays.
     fn remove_idle_pod<'a>(&'a self, run: &'a RunName) -> PlatformCall<'a, Option<String>>;

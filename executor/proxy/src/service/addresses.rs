@@ -165,6 +165,10 @@ impl Addresses<'_> {
             .parse()
             .ok()
             .and_then(|name| self.view.desired.group(&self.view.service(&name)?.group));
+        // The address of a service that is leaving the cluster ends with its last Pod.
+        let is_leaving =
+            served.is_some_and(|group| group.spec.provider != self.request.spec.provider);
+        let native = if is_leaving { None } else { native };
         // A service that moves with this Pod is about to get its address in the cluster.
         if native.is_none()
             && is_pod(self.view, self.request)

@@ -79,7 +79,7 @@ pub use settings::{
     },
     migration::{Migration, Migrations},
     node::{NodeSettings, StopTarget},
-    origin::{AppliedInputs, ApplyOptions, DeclaredGroup, Origin, UpdateWatch},
+    origin::{AppliedInputs, ApplyOptions, DeclaredGroup, Origin, OutsideCaller, UpdateWatch},
     ports::{PortSpec, PortSpecError},
     provider_defaults::{DefaultsByProvider, ProviderDefaults},
     run::{EffectLimits, RunSettings},

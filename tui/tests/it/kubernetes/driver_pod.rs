@@ -100,3 +100,30 @@ fn mistakes_and_a_lost_claim_cost_no_pod() {
         world.expect(0, &["down", "--yes"]);
     });
 }
+
+#[test]
+fn mistakes_with_the_claim_give_no_false_down() {
+    in_cluster(|cluster| {
+        let world = world(&format!(
+            "lock_images = false\ncopy_image = 'localhost/bb:1'\n[driver]\nhost = 'k8s'\n[group.web]\n{POD}\n\
+             boot.command = 'sleep 6000'\nboot.stop_grace = '1s'\n"
+        ));
+        cluster.add_disk("levelhead-it");
+        world.expect(0, &["up", "--yes"]);
+        cluster.kubectl("delete --wait=false pvc levelhead-it");
+        let down = world.expect(0, &["down", "--yes"]);
+        assert!(down.err.contains("the driver's Pod stays"), "{down:?}");
+        assert!(cluster.objects("pods").is_empty());
+
+        world.expect(0, &["up", "--yes"]);
+        let disk = format!("pv/{}-levelhead-it", cluster.namespace);
+        cluster.kubectl(&format!(
+            "delete --ignore-not-found sts/levelhead-it pvc/levelhead-it {disk}"
+        ));
+        cluster.add_disk("levelhead-it");
+        assert!(world.expect(71, &["down", "--yes"]).err.contains("nothing supervises"));
+        world.expect(0, &["up", "--yes"]);
+        world.expect(0, &["down", "--yes"]);
+        assert!(cluster.objects("pods").is_empty());
+    });
+}

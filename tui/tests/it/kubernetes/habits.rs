@@ -69,6 +69,42 @@ fn a_group_has_a_name_a_budget_and_a_claim_that_it_can_write_to_and_that_grows()
 }
 
 #[test]
+fn a_late_right_a_freed_name_and_another_group_of_the_user_are_followed() {
+    in_cluster(|cluster| {
+        let file = |user: &str| {
+            format!(
+                "lock_images = false\n[volume.data]\nname = 'data'\n[group.web]\n{POD}\nboot.user = '{user}'\n\
+                 boot.volumes = ['data:/data']\nboot.stop_grace = '1s'\nkubernetes.disruption_budget = 1\n\
+                 boot.command = ['sh', '-ec', 'touch /data/$(id -g); exec sleep 6000']\n"
+            )
+        };
+        let role = include_str!("../../../../examples/kubernetes/rbac.yaml");
+        cluster.feed("apply -f -", &role.replace("poddisruptionbudgets", "others"));
+        let other = world(&format!(
+            "lock_images = false\n[group.web]\n{POD}\nboot.command = 'sleep 6000'\nboot.stop_grace = '1s'\n"
+        ));
+        other.write_raw(&fs::read_to_string(other.file()).unwrap().replace("\"it\"", "\"other\""));
+        other.expect(0, &["up", "--yes"]);
+        cluster.add_disk("data");
+        let world = world(&file("1000:1000"));
+        world.expect(0, &["up", "-d", "--yes"]);
+        write(&world, &file("2000:2000"));
+        world.expect(0, &["up", "-d", "--yes"]);
+        assert_eq!(world.expect(0, &["exec", "web", "--", "ls", "/data"]).out, "1000\n2000\n");
+
+        assert!(cluster.objects("pdb").is_empty());
+        cluster.feed("apply -f -", role);
+        other.expect(0, &["down", "--yes"]);
+        until_true("the budget exists", || cluster.objects("pdb").len() == 1);
+        until_true("the name leads to this run", || {
+            cluster.kubectl("get services -o jsonpath={..spec.selector}").contains(world.uuid())
+                && cluster.kubectl("get services -o name").lines().any(|name| name == "service/web")
+        });
+        world.expect(0, &["down", "--volumes", "--yes"]);
+    });
+}
+
+#[test]
 fn a_pod_that_crashes_at_once_is_not_ready() {
     in_cluster(|_| {
         let world = world(&format!(

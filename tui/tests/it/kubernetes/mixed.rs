@@ -2,7 +2,7 @@
 
 use std::process::{self, Command};
 
-use super::support::{POD, fetch, in_cluster, until_shown, world};
+use super::support::{POD, fetch, in_cluster, until_shown, world, write};
 use crate::{ssh::support::Rig, support::world::until_true};
 
 /// Connects the cluster's network, where the calling test runs, to the bridge of the hosts.
@@ -59,5 +59,52 @@ fn one_run_spans_processes_hosts_and_pods() {
         world.expect(0, &["down", "--yes"]);
         cluster.until_empty();
         assert!(world.alive().is_empty());
+    });
+}
+
+#[test]
+fn a_pod_keeps_its_service_when_that_or_the_driver_moves() {
+    in_cluster(|cluster| {
+        let scratch = tempfile::tempdir().unwrap();
+        let here = format!("boot.env.TMPDIR = \"{}\"", scratch.path().display());
+        let file = |top: &str, place: &str| {
+            let api =
+                server("api", 1, place).replace("[group.", "listen = '10.78.0.1:18431'\n[group.");
+            format!(
+                "lock_images = false\ncopy_image = 'localhost/bb:1'\n{top}\n{api}\
+                 [group.caller]\n{POD}\nboot.command = 'sleep 6000'\nboot.env.API = '{{service:api}}'\n\
+                 boot.stop_grace = '1s'\n"
+            )
+        };
+        let outside = "driver_address = '10.78.0.1'";
+        let world = world(&file(outside, POD));
+        let script =
+            "for try in 1 2 3 4 5 6 7 8; do timeout 3 wget -qO- $API && exit; sleep 1; done; echo $API";
+        let call = |step: &str| {
+            let called = world.run(&["exec", "caller", "--", "sh", "-c", script]);
+            assert_eq!(called.out, "api\n", "{step}: {called:?}");
+        };
+        world.expect(0, &["up", "-d", "--yes"]);
+        call("in the cluster");
+        write(&world, &file(outside, &here));
+        let left = world.expect(0, &["up", "-d", "--yes"]);
+        assert!(left.err.contains("`api` leaves the cluster"), "{left:?}");
+        until_true("its Service is gone", || !cluster.kubectl("get services").contains("it-api"));
+        call("after leaving");
+        write(&world, &file(outside, POD));
+        world.expect(0, &["up", "-d", "--yes"]);
+        call("after returning");
+
+        let inside = file("[driver]\nhost = 'k8s'", POD);
+        write(&world, &inside);
+        cluster.add_disk("levelhead-it");
+        let refused = world.expect(71, &["up", "--yes"]);
+        assert!(refused.err.contains("`levelhead restart --rolling caller"), "{refused:?}");
+        write(&world, &file(outside, POD));
+        world.expect(0, &["restart", "--rolling", "caller", "--yes"]);
+        write(&world, &inside);
+        world.expect(0, &["up", "--yes"]);
+        call("after the driver has moved");
+        world.expect(0, &["down", "--yes"]);
     });
 }

@@ -14,8 +14,17 @@ use crate::{
     desired::{
         ClusterShape, DefaultsByProvider, DeferredFile, Migrations, RunNodeGroupSpec, compact_serde,
     },
-    id::{Generation, GroupId, LogicalNodeId},
+    id::{Generation, GroupId, LogicalNodeId, RevisionDigest},
 };
+
+/// The Pods of one revision and round of restarts, which call a service outside their cluster.
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutsideCaller {
+    pub revision: RevisionDigest,
+    pub round: u32,
+    pub service: crate::id::ResourceName,
+}
 
 /// Where a run's shape was last applied from. It is journaled with the shape, and is not part of
 /// the shape's content.
@@ -73,6 +82,10 @@ pub struct Origin {
     #[doc(hidden)]
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub kept_gateways: BTreeSet<crate::id::ResourceName>,
+    /// For each group, the last Pods that were started with an address on the driver's machine.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub outside_callers: BTreeMap<GroupId, OutsideCaller>,
     /// The last requested generation, and the last of those after it that do not supersede it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) aside: Option<(Generation, Generation)>,
@@ -192,6 +205,7 @@ impl Origin {
         releases: Releases::NONE,
         job_runs: BTreeMap::new(),
         kept_gateways: BTreeSet::new(),
+        outside_callers: BTreeMap::new(),
         options: ApplyOptions {
             merge: false,
             reset_inputs: false,
