@@ -56,6 +56,9 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
     driver.set_gpu_reader(crate::world::training::gpu_reader(worker.clone()));
     driver.set_gateway_io(Arc::new(worker.clone()), Arc::new(worker.clone()));
     driver.set_copier(worker.clone().copier(), worker.clone().sealer());
+    if shared.with(|sim| sim.setup().is_some_and(|setup| setup.cluster.is_some())) {
+        driver.check_supports();
+    }
     driver.set_on_server(shared.with(|sim| sim.setup().is_some_and(|setup| setup.standing_orders)));
     driver.set_data_worker(worker.data_worker());
     driver.set_service_handler(Arc::new(SimHandler { shared: shared.clone(), process: number }));

@@ -19,7 +19,7 @@ pub(super) const INVARIANTS: [Invariant; 7] = [
     invariant(
         "gateway-stays",
         "traffic",
-        "the gateways still serve a site that has moved to a cluster",
+        "the gateways still serve a site that has moved to a cluster, whose Ingress does not work",
         gateway_stays,
     ),
     invariant(

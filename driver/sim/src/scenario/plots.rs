@@ -158,6 +158,10 @@ fn troubled_hosts(plot: &mut Plot) {
     plot.setup.host_nodes = Some(3);
     plot.setup.replace_after = Some(20);
     plot.setup.standing_orders = true;
+    // One run follows the other, so that one is under way when the driver goes.
+    let time_limit = Some(25);
+    plot.setup.schedule =
+        Some(Schedule { every: 10, on_hosts: true, time_limit, ..Schedule::default() });
     plot.wait(10..20).act(Action::HostDown("b".to_owned()));
     plot.wait(45..70).act(Action::HostUp("b".to_owned()));
     plot.wait(20..30).act(Action::CodeMissing(true));
@@ -425,4 +429,5 @@ fn moved_site(plot: &mut Plot) {
     plot.wait(20..30).command(Command::Migrate(WEB.to_owned(), "strict".to_owned()));
     plot.wait(1..30).remove_driver_for(5);
     plot.wait(40..60).deploy(&[WEB], 1);
+    plot.wait(40..60).deploy(&[WEB], crate::world::config::RETIRING);
 }

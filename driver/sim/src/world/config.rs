@@ -40,6 +40,8 @@ pub(crate) const FIRST_MINUTE: u64 = START_TIME_MS / 60_000;
 
 /// The name of the scheduled job.
 pub(crate) const CRON: &str = "cron";
+/// The revision with which a site that has moved to a cluster retires its gateway.
+pub(crate) const RETIRING: u32 = 2;
 /// The last minute in which it fires, counted from [`FIRST_MINUTE`].
 pub(crate) const LAST_CRON_MINUTE: u64 = 4;
 
@@ -201,6 +203,9 @@ impl ConfigFile {
             self.groups.iter().find(|(group, _)| self.setup.site.as_ref() == Some(&group.name));
         match (self.setup.edits, served) {
             (Some(seed), Some((_, revision))) => Edits::new(seed, *revision),
+            (None, Some((_, RETIRING))) if self.setup.cluster.is_some() => {
+                Edits { service: "ingress.gateway = false".to_owned(), ..Edits::default() }
+            }
             _ => Edits::default(),
         }
     }

@@ -127,7 +127,7 @@ fn defects_of_resources_are_found() {
 
 #[test]
 fn a_gateway_that_closes_at_a_move_is_found() {
-    assert_found("cluster-undeclared", Script::generate(169));
+    assert_all_found(&["cluster-undeclared", "ingress-trouble-unreported"], Script::generate(169));
 }
 
 #[test]
