@@ -69,7 +69,7 @@ fn a_pod_keeps_its_service_when_that_or_the_driver_moves() {
         let here = format!("boot.env.TMPDIR = \"{}\"", scratch.path().display());
         let file = |top: &str, place: &str| {
             let api =
-                server("api", 1, place).replace("[group.", "listen = '10.78.0.1:18431'\n[group.");
+                server("api", 1, place).replace("[group.", "listen = '0.0.0.0:18431'\n[group.");
             format!(
                 "lock_images = false\ncopy_image = 'localhost/bb:1'\n{top}\n{api}\
                  [group.caller]\n{POD}\nboot.command = 'sleep 6000'\nboot.env.API = '{{service:api}}'\n\
