@@ -108,6 +108,19 @@ pub fn add_notes(
         };
         found.insert((name, note));
     }
+    for record in
+        job::concerned(cluster).filter(|record| record.outage.is_some() && record.may_run())
+    {
+        let name = &record.slot.group;
+        let limit = |shape: &ClusterShape| shape.settings(name).and_then(|own| own.time_limit);
+        if let Some(old) = limit(live).filter(|old| Some(*old) != limit(target)) {
+            let note = format!(
+                "Warning: the host of {} is unreachable. Until it answers, it keeps the time_limit of {old}.",
+                record.slot
+            );
+            found.insert((name, note));
+        }
+    }
     for name in target.origin().job_runs.keys() {
         let count = target.group(name).map_or(0, |group| group.count);
         let slots = (0..count).map(|index| LogicalNodeId::new(name.clone(), index));

@@ -35,6 +35,27 @@ fn size_of(path: &Path) -> u64 {
     bytes
 }
 
+/// Names the results that `up --resume` may need, and that a person has moved or deleted.
+pub(crate) fn name_moved_results(context: &Context, file: &ClusterShape, group: &RunNodeGroupSpec) {
+    let outputs = file.settings(&group.group).and_then(|own| own.job.outputs.as_ref());
+    let (Some(outputs), true) = (outputs, file.origin().options.resumes) else { return };
+    let folder = executor_results::folder(&context.base_dir(), &outputs.to);
+    for index in 0..group.count {
+        let slot = format!("{}-{index}", group.group);
+        let is_known = |name: &String| folder.join(".levelhead").join(name).exists();
+        let previous =
+            (1..u32::MAX).map(|number| format!("{slot}.{number}")).take_while(is_known).last();
+        for name in [slot].into_iter().chain(previous).filter(is_known) {
+            if !folder.join(&name).exists() {
+                print::note(format!(
+                    "warning: {}/{name} was moved or deleted, so that run would start from nothing; to resume it, move it back first",
+                    outputs.to
+                ));
+            }
+        }
+    }
+}
+
 pub(crate) fn check_inputs(
     context: &Context,
     file: &ClusterShape,

@@ -131,6 +131,7 @@ fn snapshots(
             continue;
         };
         crate::data_sets::check_inputs(context, file, group)?;
+        crate::data_sets::name_moved_results(context, file, group);
         let dir = &source.dir;
         if !taken.contains_key(dir) {
             let refuse = |error| refusal(group, &format!("`{dir}`"), &error);

@@ -104,7 +104,8 @@ fn describe(record: &NodeRecord, decision: &JobDecision) -> Option<String> {
             format!("fetched and verified its outputs: {files} file(s), {bytes} bytes")
         }
         JobChange::Started(_) => "started its stopped machine".to_owned(),
-        JobChange::Stopped(true) => "stopped its machine, which keeps its disk".to_owned(),
+        JobChange::Stopped => "stopped its machine, which keeps its disk".to_owned(),
+        JobChange::StopFailed(why) => format!("cannot stop its machine: {why}"),
         JobChange::Failed(why) => {
             let last = record.job().and_then(|job| job.setback.as_ref());
             last.is_none_or(|last| last.why != *why).then(|| why.to_string())?
@@ -122,7 +123,6 @@ fn describe(record: &NodeRecord, decision: &JobDecision) -> Option<String> {
         | JobChange::Opened
         | JobChange::Checked(_)
         | JobChange::Fetched { before: None, .. }
-        | JobChange::Stopped(false)
         | JobChange::Armed(_)
         | JobChange::Idle(_)
         | JobChange::Retry => return None,

@@ -175,7 +175,7 @@ impl Work<Context> for Chores {
             let why = Redacted::new(&cx.secrets.cleaned(&failure.to_string()));
             if assignment.chore == Chore::StopMachine {
                 tracing::warn!("cannot stop the machine of {attempt}: {why}");
-                JobChange::Stopped(false)
+                JobChange::StopFailed(why)
             } else if assignment.chore == Chore::CheckCommands {
                 JobChange::Checked(None)
             } else if let Failure::Failed(Inspected { seen, .. }) = &failure {
@@ -215,7 +215,7 @@ impl Target {
         }
         if chore == Chore::StopMachine {
             machines.stop(permit, &self.node).await.map_err(ChoreError::Provider)?;
-            return Ok(JobChange::Stopped(true));
+            return Ok(JobChange::Stopped);
         }
         let stopped_for = machines.start(permit, &self.node).await.map_err(ChoreError::Provider)?;
         Ok(JobChange::Started(stopped_for.map(millis)))

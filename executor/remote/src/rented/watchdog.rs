@@ -11,7 +11,8 @@ pub const CONTACTS_MISSED: u32 = 4;
 
 /// `limit` has the time of the driver's last contact, the deadline or 0, and `stop` or `destroy`. One
 /// from before the boot is void, since a driver has started the machine to fetch from it. A program
-/// can overwrite its variables and its parent can be killed, so either sign of a workload counts.
+/// can overwrite its variables and its parent can be killed, so either sign of a workload counts. But
+/// if a shim has recorded the exit of each of its workloads, only a person's command does.
 const WATCH: &str = r"mkdir -p ~/.levelhead-watch;cd ~/.levelhead-watch
 rm -f limit was;mv stopped was;>on
 s=$(date +%s)
@@ -19,7 +20,12 @@ while sleep 2;do
 n=$(date +%s) c=0 e=0
 [ -e limit ]&&read c e a<limit
 [ $c -gt $s ]&&s=$c
-grep -qsx levelhead-shim /proc/*/comm||grep -qs LEVELHEAD_[S]LOT= /proc/*/environ&&s=$n
+v=LEVELHEAD_[S]LOT=
+for p in $(grep -lsx levelhead-shim /proc/*/comm);do
+r=$(grep -hsc . ${p%comm}cwd/*/process.json)
+case $r in *1*|'')s=$n;;*)v=LEVELHEAD_[V]ERIFY=exec;;esac
+done
+grep -qs $v /proc/*/environ&&s=$n
 [ $e -gt 0 -a $n -ge $e ]||{ a=stop;[ $((n-s)) -ge $i ]; }||{ rm -f stopped;continue; }
 echo $n >stopped;sync;end $a;sleep 9
 done";

@@ -76,8 +76,12 @@ pub fn history_changes(observed: &ClusterState, desired: &ClusterShape) -> Vec<R
         {
             let mut all: Vec<_> =
                 known.iter().filter(|other| !other.run.is_same(run)).cloned().collect();
+            // A series of brief runs must not push out the one that is worth returning to.
+            if all.len() >= RUNS_KEPT {
+                let longest = all.iter().map(JobHistory::length).max();
+                all.remove(usize::from(all.first().map(JobHistory::length) == longest));
+            }
             all.push(current);
-            all.drain(..all.len().saturating_sub(RUNS_KEPT));
             facts.push(RunFact::Jobs(name.clone(), all));
         }
     }

@@ -10,6 +10,9 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
+/// The time in which a machine that runs again reports how its workload has ended.
+const EXIT_NEWS: Millis = Millis::from_secs(120);
+
 /// The running attempts that have a limit, each with that limit and its end. An attempt with an
 /// open step is left out, because the result of that step causes another pass.
 fn limited<'a>(
@@ -21,8 +24,18 @@ fn limited<'a>(
     groups.flat_map(|(limit, group)| {
         let attempts = group.records().flat_map(|record| record.attempts());
         let idle = attempts.filter(|one| !one.is_open() && one.blocking_hold().is_none());
-        idle.filter_map(move |one| Some((one, limit, one.running_since()?.after(limit))))
+        idle.filter_map(move |one| Some((one, limit, end(one, limit)?)))
     })
+}
+
+/// A machine that has stopped itself may have a job that succeeded in time. Only its start shows that.
+fn end(record: &NodeRecord, limit: Millis) -> Option<Timestamp> {
+    let end = record.running_since()?.after(limit);
+    match record.job().filter(|job| job.stop.is_some()) {
+        Some(_) if record.is_machine_stopped() => None,
+        Some(job) => Some(end.max(job.switched_at.after(EXIT_NEWS))),
+        None => Some(end),
+    }
 }
 
 pub(super) fn decide(

@@ -9,16 +9,32 @@ use reconciler_model::job::chores::{idle_until, wasted_from};
 impl Survey<'_> {
     pub(super) fn add_idle_machines(&mut self) {
         for record in job::concerned(self.observed) {
-            if idle_until(record, self.desired).is_none()
-                && wasted_from(record, self.desired).is_some_and(|at| at <= self.now)
-            {
-                let slot = &record.slot;
-                let message = format!(
-                    "its provider cannot stop it; save what you need with `levelhead cp`, and run `levelhead scale {}=0`",
+            let Some(since) = wasted_from(record, self.desired) else { continue };
+            let slot = &record.slot;
+            let why = match record.job().and_then(|job| job.stop_failure.as_ref()) {
+                Some(failure) => format!("its provider has failed to stop it: {failure}"),
+                None if since <= self.now && idle_until(record, self.desired).is_none() => {
+                    "its provider cannot stop it".to_string()
+                }
+                None => continue,
+            };
+            let is_alone = self.desired.group(&slot.group).is_none_or(|group| group.count <= 1);
+            let step = if is_alone {
+                format!(
+                    "save what you need with `levelhead cp`, and run `levelhead scale {}=0`",
                     slot.group
-                );
-                self.add(ProblemKind::MachineIdle, &slot.to_string(), Some(&slot.group), &message);
-            }
+                )
+            } else {
+                format!(
+                    "give it work with `levelhead start {slot}`, or save what you need with `levelhead cp` and lower the count"
+                )
+            };
+            self.add(
+                ProblemKind::MachineIdle,
+                &slot.to_string(),
+                Some(&slot.group),
+                &format!("{why}; {step}"),
+            );
         }
     }
 

@@ -74,8 +74,9 @@ pub enum JobChange {
     },
     /// Its machine runs again. It had stopped itself this long ago, if it did so.
     Started(Option<Millis>),
-    /// The driver has tried to stop its machine, and says whether that worked.
-    Stopped(bool),
+    /// The driver has stopped its machine.
+    Stopped,
+    StopFailed(Redacted),
     /// Its machine knows that it is to destroy itself at this time, or never.
     Armed(Option<Timestamp>),
     Failed(Redacted),
@@ -282,11 +283,13 @@ fn apply(f: &mut NodeUpdate<'_>, change: &JobChange) {
             (job.switched_at, job.setback) = (now, None);
             started(f);
         }
-        JobChange::Stopped(has_worked) => {
+        JobChange::Stopped => {
             job.switched_at = now;
-            if *has_worked {
-                stopped(f, price(f.record));
-            }
+            stopped(f, price(f.record));
+        }
+        JobChange::StopFailed(why) => {
+            job.switched_at = now;
+            job.stop_failure = Some(why.clone());
         }
         JobChange::Armed(at) => job.destroys_at = *at,
         JobChange::Failed(why) => {
@@ -338,6 +341,7 @@ fn stopped(f: &mut NodeUpdate<'_>, of_disk: Option<Money>) {
     job.stop = Some(Stop { prices: (stop.prices.0, of_disk), ..stop });
     // A stopped machine cannot act on its deadline.
     job.destroys_at = None;
+    job.stop_failure = None;
     reprice(&mut f.record.stage, of_disk);
 }
 

@@ -160,3 +160,22 @@ fn ranks_wait_for_offers_and_their_time_limit_needs_no_driver() {
         vast.live().iter().filter(|machine| machine["state"] == "stopped").count() == 2
     });
 }
+
+#[test]
+fn job_that_ends_in_time_without_a_driver_stops_its_machine_and_is_not_repeated() {
+    let Some(vast) = Vast::start() else { return };
+    let mut world = vast.world();
+    let script =
+        "echo >>$2/starts; sleep 900 & until [ -e $2/end ]; do sleep 0.1; done; echo >$1/model";
+    vast.write(&world, "stop_after = '3s'", &(job(&world, script) + "time_limit = '30s'"));
+    world.drive();
+    world.expect(0, &["up", "--yes", "--detach"]);
+    until_true("it runs", || world.status()["ready"] == 1);
+    let limit = std::time::Instant::now() + std::time::Duration::from_secs(31);
+    world.stop_drivers();
+    fs::write(world.dir().join("end"), "").unwrap();
+    until_true("its limit is over", || std::time::Instant::now() > limit);
+    world.expect(0, &["up", "--yes"]);
+    assert_eq!(read(&world, "starts"), "\n");
+    assert_eq!(vast.instances().len(), 1);
+}

@@ -54,6 +54,10 @@ pub struct JobFacts {
     /// When the driver last stopped, started or released the machine. Older listings do not show that.
     #[doc(hidden)]
     pub switched_at: Timestamp,
+    /// The reason that the last stop of its machine has failed.
+    #[doc(hidden)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub stop_failure: Option<Redacted>,
     /// When the machine destroys itself.
     pub destroys_at: Option<Timestamp>,
     /// True if its machine was rented for another attempt.
