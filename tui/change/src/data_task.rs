@@ -122,6 +122,8 @@ pub async fn follow(
                     return Err(unfinished(context, Failure::new(exit_of(reason), "interrupted")));
                 };
                 print::note("interrupted; cleaning up");
+                // The task has ended already, and its nodes may never start.
+                deadline = deadline.map(|_| Instant::now());
                 signal = Some(reason);
                 order = DataOrder::Cancel(number);
                 pause = Duration::ZERO;

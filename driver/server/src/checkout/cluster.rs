@@ -11,7 +11,7 @@ use executor_remote::link::{Link, Target};
 use reconciler_core::{
     desired::ClusterShape,
     gateways::{has_gateway, is_on_cluster, tied_to_driver},
-    id::Uuid,
+    id::{Fence, Uuid},
 };
 use tokio::sync::mpsc::unbounded_channel;
 
@@ -22,13 +22,21 @@ use crate::{
     front_end::Context,
     hosts::{self, CLUSTER, Providers},
     journal::Standing,
-    messages::Request,
 };
 
 /// A Pod that this command has found running, or has started.
 pub(super) struct StartedPod {
     options: ProviderOptions,
     platform: Box<dyn Platform>,
+}
+
+/// The Pods of a run for which the driver's claim has no journal.
+pub(super) enum FoundPods {
+    None,
+    /// A new journal takes them over. It must begin above this fence.
+    OfLostClaim(Fence),
+    /// The run's driver has never been in this cluster.
+    OfOtherDriver,
 }
 
 /// A cluster that does not answer may still run the driver, so it must not count as a lost server.
@@ -199,16 +207,27 @@ impl Checkout {
         self.block_on(pod.platform.remember_uuid(&self.run, uuid))?.map_err(unusable)
     }
 
-    /// Lets a new journal act on the Pods of one that was lost with its claim.
-    pub(super) fn prepare_takeover(&self, server: &mut Server, uuid: Uuid) -> Outcome {
+    pub(super) fn pods_without_journal(&self, server: &Server, uuid: Uuid) -> Outcome<FoundPods> {
         if server.greeting.standing.has_run {
+            return Ok(FoundPods::None);
+        }
+        let Some(pod) = self.pod_of(server.options()) else { return Ok(FoundPods::None) };
+        let fence = self.block_on(pod.platform.highest_fence(uuid))?.map_err(unusable)?;
+        let Some(fence) = fence else { return Ok(FoundPods::None) };
+        let was_here = self.known_uuid(server.options())? == Some(uuid);
+        Ok(if was_here { FoundPods::OfLostClaim(fence) } else { FoundPods::OfOtherDriver })
+    }
+
+    /// A new claim has no journal, so the run would look as if it were down.
+    pub(super) fn refuse_if_unsupervised(&self, server: &Server, uuid: Uuid) -> Outcome {
+        if matches!(self.line.kind, Kind::Journal | Kind::Restore)
+            || !matches!(self.pods_without_journal(server, uuid)?, FoundPods::OfLostClaim(_))
+        {
             return Ok(());
         }
-        let Some(pod) = self.pod_of(server.options()) else { return Ok(()) };
-        match self.block_on(pod.platform.highest_fence(uuid))?.map_err(unusable)? {
-            Some(fence) => server.tell(&Request::BeginAbove { uuid, fence }),
-            None => Ok(()),
-        }
+        let message = "the driver has no journal, and nothing supervises the run's Pods";
+        Err(Failure::new(Exit::Refused, message)
+            .hint("`levelhead journal restore BACKUP` or `levelhead up` takes them over"))
     }
 
     fn pod_of(&self, options: &ProviderOptions) -> Option<std::cell::Ref<'_, StartedPod>> {

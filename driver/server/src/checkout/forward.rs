@@ -19,7 +19,9 @@ use tokio::runtime::Runtime;
 use tracing::debug;
 
 use super::{
-    CommandLine, Deploy, Kind, ResetFlags, delivery,
+    CommandLine, Deploy, Kind, ResetFlags,
+    cluster::FoundPods,
+    delivery,
     keys::Fleet,
     locate::{Found, Location},
     recovery::uuid_path,
@@ -323,6 +325,7 @@ impl Checkout {
                 self.resume(&context, server, &fleet)
             });
         }
+        self.refuse_if_unsupervised(server, uuid)?;
         let mut visit = self.visit(server)?;
         let is_journal = matches!(kind, Kind::Journal | Kind::Restore);
         let needs_file = matches!(kind, Kind::Providers | Kind::MoveJournal)
@@ -383,9 +386,12 @@ impl Checkout {
     ) -> Outcome<Option<ClusterShape>> {
         if intent.is_some() && hosts::is_cluster(server.options()) {
             super::cluster::check_file(&context.loaded().shape, fleet.providers)?;
-            fleet.checkout.remember_uuid(server, fleet.uuid)?;
-            if !matches!(intent, Some(Intent::Plan)) {
-                fleet.checkout.prepare_takeover(server, fleet.uuid)?;
+            match fleet.checkout.pods_without_journal(server, fleet.uuid)? {
+                FoundPods::None => fleet.checkout.remember_uuid(server, fleet.uuid)?,
+                FoundPods::OfLostClaim(fence) if !matches!(intent, Some(Intent::Plan)) => {
+                    server.tell(&Request::BeginAbove { uuid: fleet.uuid, fence })?;
+                }
+                FoundPods::OfLostClaim(_) | FoundPods::OfOtherDriver => {}
             }
         }
         delivery::send(&*fleet.checkout.front_end, context, server, &mut visit, intent)?;

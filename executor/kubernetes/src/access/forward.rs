@@ -17,9 +17,11 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::api::Portforwarder;
 use reconciler_model::observed::LeaseFacts;
 use tokio::{
-    io::AsyncWriteExt as _,
+    io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpStream},
+    sync::Notify,
     task::{AbortHandle, JoinSet},
+    time::timeout,
 };
 
 use crate::{
@@ -36,6 +38,8 @@ use crate::{
 pub(crate) const CLOSE_DELAY: Duration = Duration::from_secs(1);
 /// The time for which a stream that was opened for a probe waits for its connection.
 const SPARE_LIFE: Duration = Duration::from_secs(2);
+/// The silence of a Pod after which a connection that the client has half closed is ended.
+const REPLY_WAIT: Duration = Duration::from_secs(2);
 
 /// The listeners, by Pod and port.
 #[derive(Default)]
@@ -169,15 +173,26 @@ impl Target {
         client.set_nodelay(true).ok()?;
         let (mut from_pod, mut to_pod) = tokio::io::split(stream.0.take_stream(self.port)?);
         let (mut from_client, mut to_client) = client.split();
+        let has_replied = Notify::new();
         let up = async {
             tokio::io::copy(&mut from_client, &mut to_pod).await?;
+            // The API server ends both directions at once, and the client may still wait for a reply.
+            while timeout(REPLY_WAIT, has_replied.notified()).await.is_ok() {}
             to_pod.shutdown().await?;
-            std::future::pending::<io::Result<u64>>().await
+            std::future::pending::<io::Result<()>>().await
+        };
+        let down = async {
+            let mut buffer = vec![0; 8192];
+            while let count @ 1.. = from_pod.read(&mut buffer).await? {
+                to_client.write_all(&buffer[..count]).await?;
+                has_replied.notify_one();
+            }
+            io::Result::Ok(())
         };
         // The forward ends when the Pod closes or refuses the connection.
         tokio::select! {
             _ = up => None,
-            _ = tokio::io::copy(&mut from_pod, &mut to_client) => Some(()),
+            _ = down => Some(()),
         }
     }
 }

@@ -50,10 +50,15 @@ impl Defects {
         {
             return Some(Vec::new());
         }
-        let found = tokio::try_join!(of_ingresses(cluster, &shape), of_claims(cluster, &shape));
-        let (mut all, claims) = found
+        let found = tokio::try_join!(
+            of_deleted_claims(cluster, &shape),
+            of_ingresses(cluster, &shape),
+            of_claims(cluster, &shape)
+        );
+        let (mut all, ingresses, claims) = found
             .inspect_err(|error| tracing::debug!(%error, "cannot check the cluster's resources"))
             .ok()?;
+        all.extend(ingresses);
         all.extend(
             claims
                 .into_iter()
@@ -106,6 +111,25 @@ pub(crate) async fn of_claims(
             };
             let name = claim["metadata"]["name"].as_str().unwrap_or_default().to_owned();
             found.push(SmallClaim { volume: id.clone(), name, size: size.clone(), refusal });
+        }
+    }
+    Ok(found)
+}
+
+/// Kubernetes keeps a deleted claim for as long as a Pod uses it.
+async fn of_deleted_claims(
+    cluster: &Cluster,
+    shape: &ClusterShape,
+) -> Result<Vec<(ResourceId, Redacted)>, ApiError> {
+    let mut found = Vec::new();
+    for (id, spec) in shape.resources() {
+        if spec.as_volume().is_none() {
+            continue;
+        }
+        let claims = Owned { cluster, kind: CLAIMS, run: shape.uuid, id }.list().await?;
+        for claim in claims.iter().filter(|claim| claim.metadata.deletion_timestamp.is_some()) {
+            let why = super::volume::being_deleted(&claim.metadata.name);
+            found.push((id.clone(), Redacted::new(&why)));
         }
     }
     Ok(found)

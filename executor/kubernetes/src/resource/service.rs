@@ -11,7 +11,7 @@ use reconciler_model::{
     resource::ResourceInspection,
     tree::CollectTree as _,
 };
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     ingress,
@@ -48,8 +48,12 @@ impl ResourceHandler for Services {
             let earlier = call.record.location().and_then(|text| text.parse::<SocketAddr>().ok());
             let wanted = json!({"selector": selector, "ports": [only], "clusterIP": earlier.map(|it| it.ip())});
             let service = Owned::new(&self.0, SERVICES, call).ensure(&name, &wanted).await?;
-            let patch =
-                json!({"spec": {"selector": selector, "ports": [only, {"$patch": "replace"}]}});
+            let found: Option<Value> = self.0.api.get(SERVICES, &name).await?;
+            let mut ports = found
+                .map(|found| earlier_ports(&found, &only, earlier.is_none()))
+                .unwrap_or_default();
+            ports.extend([only, json!({"$patch": "replace"})]);
+            let patch = json!({"spec": {"selector": selector, "ports": ports}});
             self.0.api.patch(SERVICES, "", &service.metadata, patch).await?;
             let ip = service
                 .spec
@@ -100,4 +104,17 @@ impl ResourceHandler for Services {
     fn node_address(&self, lease: &LeaseFacts, port: u16) -> Option<(String, u16)> {
         forward::known_address(&self.0, lease, port)
     }
+}
+
+/// The ports that `service` keeps beside `current`. A journal that `is_new` to it picks another port, while
+/// the Pods that it adopts go on calling the old one.
+fn earlier_ports(service: &Value, current: &Value, is_new: bool) -> Vec<Value> {
+    let mut kept = Vec::new();
+    for port in service["spec"]["ports"].as_array().into_iter().flatten() {
+        let number = &port["port"];
+        if *number != current["port"] && (is_new || port["name"] != current["name"]) {
+            kept.push(json!({"name": format!("earlier-{number}"), "port": number, "targetPort": current["targetPort"]}));
+        }
+    }
+    kept
 }

@@ -55,6 +55,12 @@ pub(super) fn wait<T, E: Into<EffectFailure>>(
     result.map_err(|error| io::Error::other(error.into().message.to_string()))
 }
 
+pub(super) fn being_deleted(claim: &str) -> String {
+    format!(
+        "claim {claim} is being deleted, and its data goes when its Pod ends; stop nothing, and save the files with `levelhead cp`"
+    )
+}
+
 fn name_of(part: Part<'_>) -> String {
     let Volume { run, name, spec, .. } = part.volume;
     let own = || names::label(&format!("{name}-{:.8}", run.to_string()));
@@ -128,6 +134,9 @@ impl VolumeBackend for Claims {
         let found: Option<Object> =
             if is_virtual(part) { None } else { wait(self.0.api.get(CLAIMS, &name_of(part)))? };
         let Some(found) = found else { return Ok(Found::Absent) };
+        if found.metadata.deletion_timestamp.is_some() {
+            return Err(io::Error::other(being_deleted(&found.metadata.name)));
+        }
         let is_own =
             part.volume.spec.external || self.with(part.volume, |owned| owned.is_ours(&found));
         Ok(if is_own { Found::Present } else { Found::Foreign })

@@ -105,8 +105,8 @@ fn mistakes_and_a_lost_claim_cost_no_pod() {
 fn mistakes_with_the_claim_give_no_false_down() {
     in_cluster(|cluster| {
         let world = world(&format!(
-            "lock_images = false\ncopy_image = 'localhost/bb:1'\n[driver]\nhost = 'k8s'\n[group.web]\n{POD}\n\
-             boot.command = 'sleep 6000'\nboot.stop_grace = '1s'\n"
+            "lock_images = false\ncopy_image = 'localhost/bb:1'\n[driver]\nhost = 'k8s'\n[service.web]\n[group.web]\n{POD}\n\
+             boot.ports = ['http']\nboot.command = 'httpd -f -p {{port}}'\nboot.stop_grace = '1s'\n"
         ));
         cluster.add_disk("levelhead-it");
         world.expect(0, &["up", "--yes"]);
@@ -116,13 +116,19 @@ fn mistakes_with_the_claim_give_no_false_down() {
         assert!(cluster.objects("pods").is_empty());
 
         world.expect(0, &["up", "--yes"]);
+        let ports = || cluster.kubectl("get service it-web -o jsonpath={.spec.ports[*].port}");
+        let called = ports();
         let disk = format!("pv/{}-levelhead-it", cluster.namespace);
         cluster.kubectl(&format!(
             "delete --ignore-not-found sts/levelhead-it pvc/levelhead-it {disk}"
         ));
         cluster.add_disk("levelhead-it");
         assert!(world.expect(71, &["down", "--yes"]).err.contains("nothing supervises"));
+        // A declined plan leaves a claim without a run.
+        world.expect(71, &["up"]);
+        assert!(world.expect(71, &["status"]).err.contains("nothing supervises"));
         world.expect(0, &["up", "--yes"]);
+        assert!(ports().contains(&called), "{called} is not among {}", ports());
         world.expect(0, &["down", "--yes"]);
         assert!(cluster.objects("pods").is_empty());
     });

@@ -78,8 +78,7 @@ fn a_pod_keeps_its_service_when_that_or_the_driver_moves() {
         };
         let outside = "driver_address = '10.78.0.1'";
         let world = world(&file(outside, POD));
-        let script =
-            "for try in 1 2 3 4 5 6 7 8; do timeout 3 wget -qO- $API && exit; sleep 1; done; echo $API";
+        let script = "for try in 1 2 3 4 5 6 7 8; do timeout 3 wget -qO- $API && exit; sleep 1; done; echo $API";
         let call = |step: &str| {
             let called = world.run(&["exec", "caller", "--", "sh", "-c", script]);
             assert_eq!(called.out, "api\n", "{step}: {called:?}");
