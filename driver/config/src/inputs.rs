@@ -23,6 +23,9 @@ pub struct Inputs {
     /// The variables of a run on a server, into which the env files are merged.
     #[doc(hidden)]
     pub owned: Option<Arc<OwnedVariables>>,
+    /// True for `levelhead dev`, which has defaults of its own.
+    #[doc(hidden)]
+    pub is_development: bool,
 }
 
 impl Inputs {

@@ -18,6 +18,7 @@ pub mod cron;
 mod declared;
 mod defaults;
 pub mod delivered;
+mod development;
 pub mod driver_host;
 #[doc(hidden)]
 pub mod fingerprints;
@@ -67,6 +68,7 @@ pub use salvage::providers_for;
 pub use schema::json_schema;
 pub use sections::{
     agent::AgentListenConfig,
+    boot::sync::SyncRule,
     build::Build,
     provider::ProviderDecl,
     resources::services::ascii_domain,

@@ -32,6 +32,7 @@ use super::{
     registry::ProviderRegistry,
     sections::{
         agent,
+        boot::sync::SyncRule,
         build::{self, Build},
         capacity, group, guardrail, placement,
         provider::{self, ProviderDecl},
@@ -113,6 +114,9 @@ pub struct Resolved {
     /// The `watch` of each group that has the key.
     #[doc(hidden)]
     pub watches: BTreeMap<GroupId, Vec<String>>,
+    /// The `sync` of each group that has the key.
+    #[doc(hidden)]
+    pub syncs: BTreeMap<GroupId, Vec<SyncRule>>,
     /// The files of secrets and keys.
     #[doc(hidden)]
     pub private_files: Vec<PathBuf>,
@@ -125,6 +129,7 @@ pub struct Resolved {
 struct ClientKeys {
     builds: BTreeMap<GroupId, Build>,
     watches: BTreeMap<GroupId, Vec<String>>,
+    syncs: BTreeMap<GroupId, Vec<SyncRule>>,
 }
 
 /// Reads and validates a config file, with the variables of this process.
@@ -187,7 +192,7 @@ pub(super) fn validate<'d>(
     });
     let files = texts.files.clone();
     match loaded {
-        Some((loaded, ClientKeys { builds, watches }))
+        Some((loaded, ClientKeys { builds, watches, syncs }))
             if out.is_empty() && document.syntax.is_empty() =>
         {
             let root = Section::root(&tree, &mut Report::default());
@@ -201,6 +206,7 @@ pub(super) fn validate<'d>(
                     files: document.files(),
                     builds,
                     watches,
+                    syncs,
                     private_files: super::private_files::of(&tree, base_dir(source)),
                     driver: DriverHost {
                         env_files: document.env_files(),
@@ -265,7 +271,11 @@ fn root_settings(
     }
     let initial = super::sections::autoscale::read(&mut parsed, out);
     let builds = build::read(&mut parsed, &providers, out);
-    let keys = ClientKeys { builds, watches: super::sections::boot::watch::read(&parsed, out) };
+    let keys = ClientKeys {
+        builds,
+        watches: super::sections::boot::watch::read(&parsed, out),
+        syncs: super::sections::boot::sync::read(&parsed, out),
+    };
     super::sections::boot::source::apply(&mut parsed, &providers, out);
     defaults::workdirs(version, &providers, &mut parsed);
     defaults::boot_times(&providers, registry, &mut parsed);
@@ -275,6 +285,9 @@ fn root_settings(
     super::sections::provider_settings::pass_to_clusters(&file, &mut parsed, &mut resources);
     super::sections::autoscale::check(&parsed, &resources, &providers, out);
     super::sections::boot::files::apply(base_dir(source), &mut parsed, out);
+    if inputs.is_development {
+        super::development::apply(root, &mut parsed, &mut resources);
+    }
     let mut origin = super::declared::origin(root, version, &parsed, out);
     origin.defaults = defaults::by_provider(&file, registry, &parsed, &resources, out);
     let placement = placement::pools::read(root, &parsed, &providers, registry, out);

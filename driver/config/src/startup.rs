@@ -73,6 +73,7 @@ impl Startup {
             },
             builds: BTreeMap::new(),
             watches: BTreeMap::new(),
+            syncs: BTreeMap::new(),
             private_files: Vec::new(),
             driver: crate::driver_host::DriverHost::default(),
             variables: BTreeMap::new(),

@@ -1,7 +1,7 @@
 //! Builds process providers.
 //!
-//! The options are `log_max_bytes`, the size at which a log file is rotated (default 10 MiB), and
-//! `gpus`, the devices that nodes may get.
+//! The options are `log_max_bytes`, the size at which a log file is rotated (default 10 MiB),
+//! `gpus`, the devices that nodes may get, and `inherit_env`.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -120,17 +120,25 @@ impl ProviderFactory for ProcessFactory {
         options: &ProviderOptions,
         env: &ProviderEnv,
     ) -> Result<Arc<dyn Provider>, BuildError> {
-        let (log_max_bytes, gpus) = reject_invalid(read(options))?;
-        Ok(Arc::new(ProcessProvider::with_gpus(env.clone(), log_max_bytes, gpus)))
+        let options = reject_invalid(read(options))?;
+        Ok(Arc::new(ProcessProvider::with_options(env.clone(), options)))
     }
 }
 
-/// Reads `log_max_bytes` and `gpus`.
-fn read(options: &ProviderOptions) -> ((u64, Option<Vec<u32>>), Vec<OptionProblem>) {
+pub(crate) struct Options {
+    pub(crate) log_max_bytes: u64,
+    pub(crate) gpus: Option<Vec<u32>>,
+    pub(crate) inherits_env: bool,
+}
+
+fn read(options: &ProviderOptions) -> (Options, Vec<OptionProblem>) {
     let mut reader = OptionReader::new(options);
-    let log_max_bytes = reader.log_max_bytes().unwrap_or(LOG_BYTES_DEFAULT);
-    let gpus = reader.gpus();
-    let mut problems = reader.finish(&["gpus", "log_max_bytes"], |key| key);
+    let found = Options {
+        log_max_bytes: reader.log_max_bytes().unwrap_or(LOG_BYTES_DEFAULT),
+        gpus: reader.gpus(),
+        inherits_env: reader.flag("inherit_env"),
+    };
+    let mut problems = reader.finish(&["gpus", "inherit_env", "log_max_bytes"], |key| key);
     problems.sort_by(|a, b| a.key.cmp(&b.key));
-    ((log_max_bytes, gpus), problems)
+    (found, problems)
 }

@@ -25,6 +25,7 @@ use super::{
     bootstrap::{attach, exec, hook, probe, session, stop, watch::watch},
     context::ProcessContext,
     error::Problem,
+    factory::Options,
     lease::{inspect, lifecycle},
     logs::{archive, files},
     source,
@@ -60,8 +61,12 @@ pub(super) const fn capabilities() -> Capabilities {
 }
 
 impl ProcessPlugin {
-    pub(super) fn new(env: ProviderEnv, log_max_bytes: u64, gpus: Option<Vec<u32>>) -> Self {
-        let provider = ProcessContext::new(env, log_max_bytes);
+    pub(super) fn new(env: ProviderEnv, options: Options) -> Self {
+        let Options { log_max_bytes, gpus, inherits_env } = options;
+        let mut provider = ProcessContext::new(env, log_max_bytes);
+        if inherits_env {
+            provider.inherited.add_all();
+        }
         crate::lease::torn::clear(&provider);
         Self { gpus, provider: Arc::new(provider) }
     }

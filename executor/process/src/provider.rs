@@ -19,7 +19,7 @@ use reconciler_model::{
     redact::Redacted,
 };
 
-use super::{logs::files, plugin::ProcessPlugin};
+use super::{factory::Options, logs::files, plugin::ProcessPlugin};
 
 /// Runs nodes as local processes, each in its own session so that it survives the driver.
 #[derive(Debug)]
@@ -28,11 +28,11 @@ pub struct ProcessProvider(CompositeProvider<ProcessPlugin, ProcessPlugin>);
 impl ProcessProvider {
     /// Creates a provider. Nothing is written to disk before the first lease.
     pub fn new(env: ProviderEnv, log_max_bytes: u64) -> Self {
-        Self::with_gpus(env, log_max_bytes, None)
+        Self::with_options(env, Options { log_max_bytes, gpus: None, inherits_env: false })
     }
 
-    pub(crate) fn with_gpus(env: ProviderEnv, log_max_bytes: u64, gpus: Option<Vec<u32>>) -> Self {
-        let plugin = Arc::new(ProcessPlugin::new(env, log_max_bytes, gpus));
+    pub(crate) fn with_options(env: ProviderEnv, options: Options) -> Self {
+        let plugin = Arc::new(ProcessPlugin::new(env, options));
         Self(CompositeProvider::new(Arc::clone(&plugin), plugin))
     }
 

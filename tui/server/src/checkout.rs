@@ -100,7 +100,7 @@ impl Checkout {
 const fn flags_of(flags: driver_server::ResetFlags) -> ResetFlags {
     let driver_server::ResetFlags { reset, reset_inputs, resume, renew_certificates, force } =
         flags;
-    ResetFlags { reset, reset_inputs, resume, renew_certificates, force }
+    ResetFlags { is_development: false, reset, reset_inputs, resume, renew_certificates, force }
 }
 
 const fn purpose_of(purpose: front_end::Purpose) -> Purpose {

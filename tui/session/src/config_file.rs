@@ -72,6 +72,7 @@ impl ConfigFile {
             (driver_config::absolute_path(file), driver_config::stand_in::read(file).ok());
         let state_dir = global.state_dir.as_deref().map(driver_config::absolute_path);
         let mut inputs = global.inputs.given();
+        inputs.is_development = matches!(purpose, Purpose::Apply(flags) if flags.is_development);
         let in_file = |inputs: &Inputs| driver_config::identify_with(source.as_ref()?, inputs);
         let (declared, is_remote) = (in_file(&inputs), global.driver.attach.is_some());
         let applied = if is_remote {

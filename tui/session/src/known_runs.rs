@@ -65,7 +65,7 @@ impl KnownRun {
     }
 
     /// True if the run was last applied from the absolute path `file`.
-    pub(crate) fn is_from(&self, file: &Path) -> bool {
+    pub fn is_from(&self, file: &Path) -> bool {
         self.shape.origin().path.as_deref() == Some(&file.to_string_lossy())
     }
 

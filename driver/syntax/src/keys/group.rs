@@ -59,6 +59,8 @@ tables! {
         release_after: Period,
         /// The files whose edits `levelhead dev` loads, as patterns such as `**/*.py`.
         watch: Several(&Text),
+        /// The files that `levelhead dev` copies into the running containers when they are saved.
+        sync: Several(&Table(&SYNC)),
         /// The image and resources of each node.
         shape: Table(&SHAPE),
         /// The command and its environment.
@@ -93,6 +95,19 @@ tables! {
         require: Map(&Several(&Text)),
         /// The labels over whose values nodes are spread evenly. Earlier ones matter more.
         spread: Several(&Text),
+    }
+
+    SYNC("`sync`") {
+        /// A file or a folder, relative to the cluster file. Required.
+        from: Text,
+        /// Its absolute path in the container. Required.
+        to: Text,
+        /// The files to copy, as patterns like those of `watch`. Default: all of `from`.
+        files: Several(&Text),
+        /// Restarts the container after a copy.
+        restart: Flag,
+        /// A command to run in the container after a copy.
+        command: Command,
     }
 
     OUTPUTS("`outputs`") {

@@ -54,6 +54,8 @@ tables! {
         gpus: List(&COUNT),
         /// The size at which a log file is rotated, in bytes. Default: 10 MiB.
         log_max_bytes: Number,
+        /// Gives nodes all variables of the command that started the driver. They are not journaled.
+        inherit_env: Flag,
     }
 
     DOCKER("a `docker` provider") {

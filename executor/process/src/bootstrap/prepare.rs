@@ -47,6 +47,9 @@ use crate::{
 
 /// The variables that a node inherits from the driver.
 const INHERITED: [&str; 5] = ["PATH", "HOME", "LANG", "TZ", "TMPDIR"];
+/// The variables that not even `inherit_env` passes on.
+const OF_SHELL: [&str; 9] =
+    ["_", "COLUMNS", "LINES", "OLDPWD", "PAGER", "PORT", "PWD", "SHLVL", "TERM"];
 /// The variables that hold the name of the node's user.
 const USER_VARS: [&str; 2] = ["USER", "LOGNAME"];
 /// The defaults for a workload with a terminal. A pager would wait for a key that nobody presses.
@@ -73,6 +76,16 @@ impl Inherited {
             name.iter().flat_map(|name| USER_VARS.map(|var| (var.to_owned(), name.clone()))),
         );
         Self(env)
+    }
+
+    /// Adds the driver's other variables, apart from those that describe its own terminal or run.
+    pub(crate) fn add_all(&mut self) {
+        for (name, value) in env::vars_os() {
+            let Ok(name) = name.into_string() else { continue };
+            if !OF_SHELL.contains(&name.as_str()) && !name.starts_with("LEVELHEAD_") {
+                self.0.entry(name).or_insert_with(|| value.as_bytes().to_vec());
+            }
+        }
     }
 
     pub(crate) fn variables(&self) -> impl Iterator<Item = (&str, &OsStr)> {

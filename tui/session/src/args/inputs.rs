@@ -31,6 +31,9 @@ impl InputFlags {
 #[derive(Clone, Copy, Debug, Default, Args)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a flag of the command line")]
 pub struct ResetFlags {
+    /// Set by `dev`.
+    #[arg(skip)]
+    pub is_development: bool,
     /// Also undo `scale` and `stop` where the file has not changed.
     #[arg(long)]
     pub reset: bool,

@@ -4,6 +4,7 @@ mod env;
 pub(crate) mod files;
 mod node_settings;
 mod ports;
+pub(crate) mod sync;
 mod table;
 pub(crate) mod watch;
 
