@@ -8,9 +8,10 @@ use driver_config::{
 };
 
 use super::{
-    compose, deploy, dockerfile,
+    compose::{self, backing},
+    deploy, dockerfile,
     outcome::{ImportError, Imported, Note, Rank, Result},
-    procfile,
+    procfile::{self, Use},
     site::Target,
     variables::{self, Variables},
 };
@@ -69,14 +70,24 @@ pub fn find_project(directory: &Path) -> Option<PathBuf> {
     project_files(directory).into_iter().next()
 }
 
-/// `Procfile.dev` is the first choice for a working copy.
-fn project_files(directory: &Path) -> Vec<PathBuf> {
+/// All such files. `Procfile.dev` is the first choice for a working copy.
+pub fn project_files(directory: &Path) -> Vec<PathBuf> {
     let existing = |name| Some(directory.join(name)).filter(|path| path.is_file());
-    let dev = existing(PROCFILE_DEV);
-    if dev.is_some() {
-        return Vec::from_iter(dev);
+    let mut files = Vec::from_iter(existing(PROCFILE_DEV));
+    files.extend(compose_files(directory));
+    if existing(PROCFILE_DEV).is_none() {
+        files.extend(existing("Procfile"));
     }
-    find_files(directory).unwrap_or_else(|_none| Vec::from_iter(existing(DOCKERFILE)))
+    if files.is_empty() {
+        files.extend(existing(DOCKERFILE));
+    }
+    files
+}
+
+fn compose_files(directory: &Path) -> Vec<PathBuf> {
+    let mut files = find_files(directory).unwrap_or_default();
+    files.retain(|file| !file.ends_with("Procfile") && !file.ends_with(PROCFILE_DEV));
+    files
 }
 
 /// Writes a file for the project in `directory`.
@@ -94,13 +105,75 @@ pub fn start(directory: &Path, target: Target<'_>, inputs: &Inputs) -> Result<Im
     if first.ends_with(DOCKERFILE) {
         return Ok(dockerfile::convert(&source::read(first)?, directory, target));
     }
-    let mut imported = import_for(&files, &[], inputs, target)?;
-    if !first.ends_with(PROCFILE_DEV) {
+    let containers = compose_files(directory);
+    let Some(processes) = files.iter().find(|file| !containers.contains(file)) else {
+        return import_for(&containers, &[], inputs, target);
+    };
+    let processes = source::read(processes)?;
+    let mut imported = if containers.is_empty() {
+        procfile::convert(&processes, directory, target, Use::Development)?
+    } else {
+        combine(&processes, &containers, directory, target, inputs)?
+    };
+    imported.notes.sort_by_key(|note| note.rank);
+    directory.clone_into(&mut imported.directory);
+    Ok(imported)
+}
+
+/// Takes the application from a Procfile, and its databases and tools from Compose files.
+fn combine(
+    processes: &Source,
+    containers: &[PathBuf],
+    directory: &Path,
+    target: Target<'_>,
+    inputs: &Inputs,
+) -> Result<Imported> {
+    let compose_file = containers.first().map_or(directory, PathBuf::as_path);
+    let alone = |why: String| {
+        let mut imported = procfile::convert(processes, directory, target, Use::Development)?;
+        imported.notes.push(Note::general(compose_file, format!("not used, because {why}")));
+        Ok(imported)
+    };
+    if !target.has_docker {
+        return alone("`docker` is not installed".to_owned());
+    }
+    let is_dev = processes.path.ends_with(PROCFILE_DEV);
+    let sources: Vec<Source> =
+        containers.iter().map(|file| Ok(source::read(file)?)).collect::<Result<_>>()?;
+    let variables = Variables::read(directory, inputs)?;
+    let lines = procfile::parse(processes)?;
+    let names: Vec<_> = lines.iter().map(|process| process.name).collect();
+    // A `Procfile.dev` has always named its run after the folder.
+    let folder_name = super::names::valid(&super::names::of_directory(directory)).parse().ok();
+    let run = if is_dev { target.run.or(folder_name.as_ref()) } else { target.run };
+    let split =
+        match backing::split(&sources, directory, &variables, Target { run, ..target }, &names) {
+            Err(error) if is_dev => return alone(format!("it cannot be read: {error}")),
+            split => split?,
+        };
+    // A plain Procfile is then for production, and this machine may lack its programs.
+    if !is_dev && (split.builds_project || split.imported.is_none()) {
+        let mut imported = import_for(containers, &[], inputs, target)?;
+        let message = "not used, because the Compose file runs the application; \
+                       to run it as processes, copy this file to Procfile.dev";
+        imported.notes.push(Note::general(&processes.path, message).ranked(Rank::Action));
         return Ok(imported);
     }
-    if let Some(unread) = find_files(directory)?.first().filter(|file| is_yaml(file)) {
-        let message = "not used, because Procfile.dev comes first; `levelhead import` converts it";
-        imported.notes.push(Note::general(unread, message));
+    let Some(mut imported) = split.imported else {
+        return alone("it has no service beside the application".to_owned());
+    };
+    let groups = procfile::groups_beside(processes, directory, Use::Development, &split.services)?;
+    imported.text = format!("{}\n{}", imported.text, groups.text);
+    imported.notes.extend(groups.notes);
+    if !split.replaced.is_empty() {
+        let names = split.replaced.join(", ");
+        let message =
+            format!("the processes of {} run in place of {names}", processes.path.display());
+        imported.notes.push(Note::general(compose_file, message));
+    }
+    for service in split.services.iter().filter(|service| service.is_store && !service.has_port) {
+        let message = format!("the processes cannot reach `{}`; give it `ports`", service.group);
+        imported.notes.push(Note::general(compose_file, message).ranked(Rank::Action));
     }
     Ok(imported)
 }
@@ -118,7 +191,9 @@ pub fn import_for(
     let directory = first.path.parent().unwrap_or(Path::new(""));
     let variables = Variables::read(directory, inputs)?;
     let mut imported = match sources.iter().find(|source| is_procfile(source)) {
-        Some(source) if sources.len() == 1 => procfile::convert(source, directory, target)?,
+        Some(source) if sources.len() == 1 => {
+            procfile::convert(source, directory, target, Use::Plain)?
+        }
         Some(source) => {
             let path = source.path.display();
             return Err(ImportError::general(format!(

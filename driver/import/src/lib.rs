@@ -26,7 +26,7 @@ mod watch;
 mod yaml;
 
 pub use deploy::add_databases;
-pub use files::{find_files, find_project, import, import_for, start};
+pub use files::{find_files, find_project, import, import_for, project_files, start};
 pub use outcome::{ImportError, Imported, Note, Question, Rank};
 pub use project::{Choices, Engine};
 pub use site::{Site, Target};

@@ -12,6 +12,7 @@ use super::{
         escaped, foreman_env, is_wrapped, own_port, passed_variables, port_argument, variables,
         wrapped,
     },
+    compose::backing::Backing,
     document::{self, Table, Value},
     names,
     outcome::{ImportError, Imported, Note, Result},
@@ -20,8 +21,19 @@ use super::{
     watch,
 };
 
-const LISTEN: &str = "127.0.0.1:${PORT:-5000}";
 const PROCESSES_MAX: usize = 1_000;
+const LOCAL_ENV_FILE: &str = ".env.local";
+/// The tries of `release` beside a container, whose database may not accept connections yet.
+const RELEASE_ATTEMPTS: i64 = 6;
+
+/// The purpose of a conversion.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Use {
+    /// For `import`.
+    Plain,
+    /// For a working copy. The processes also get `.env.local` and the shell's variables.
+    Development,
+}
 
 pub(super) struct Process<'a> {
     line: usize,
@@ -37,6 +49,7 @@ struct Siblings {
     databases: BTreeSet<String>,
     /// The ports that a variable can change.
     ports: BTreeSet<u16>,
+    has_containers: bool,
 }
 
 impl Siblings {
@@ -85,28 +98,84 @@ impl Siblings {
 }
 
 fn is_database(line: &str) -> bool {
+    watch::DATABASES.split(' ').any(|known| known == program_of(line))
+}
+
+fn program_of(line: &str) -> &str {
     let last_command = line.rsplit([';', '&']).next().unwrap_or(line);
     let program = last_command
         .split_whitespace()
         .find(|word| !["exec", "env"].contains(word) && !word.contains('='));
-    let name = program.unwrap_or_default().rsplit('/').next();
-    watch::DATABASES.split(' ').any(|known| Some(known) == name)
+    program.unwrap_or_default().rsplit('/').next().unwrap_or_default()
 }
 
-pub(super) fn convert(source: &Source, directory: &Path, target: Target<'_>) -> Result<Imported> {
-    let processes = parse(source)?;
-    let groups = names::assign(&processes.iter().map(|it| it.name).collect::<Vec<_>>(), &[]);
-    let env_file = if directory.join(".env").is_file() {
-        Value::text(".env")
-    } else {
-        Value::optional_file(".env")
-    };
-    let env_file = Value::List(vec![env_file]);
+/// True if one of `services` does what the line of `process` does.
+fn is_replaced(process: &Process<'_>, services: &[Backing]) -> bool {
+    let program = program_of(process.command);
+    let starts_compose = ["docker compose", "docker-compose"]
+        .iter()
+        .any(|name| process.command.starts_with(name) && process.command.contains(" up"));
+    services.iter().any(|service| {
+        let has_program = !service.image.is_empty() && program.starts_with(&service.image);
+        starts_compose
+            || service.group == process.name
+            || (is_database(process.command) && has_program)
+    })
+}
+
+fn env_files(directory: &Path, purpose: Use) -> Value {
+    let is_there = directory.join(".env").is_file();
+    let mut files = vec![if is_there { Value::text(".env") } else { Value::optional_file(".env") }];
+    if purpose == Use::Development && directory.join(LOCAL_ENV_FILE).is_file() {
+        files.push(Value::optional_file(LOCAL_ENV_FILE));
+    }
+    Value::List(files)
+}
+
+/// AirPlay has port 5000 on a Mac.
+fn listen() -> Value {
+    let port = if std::env::consts::OS == "macos" { 5001 } else { 5000 };
+    Value::text(format!("127.0.0.1:${{PORT:-{port}}}"))
+}
+
+pub(super) fn convert(
+    source: &Source,
+    directory: &Path,
+    target: Target<'_>,
+    purpose: Use,
+) -> Result<Imported> {
     let run = names::valid(&names::of_directory(directory));
     let mut root = target.root(&run);
-    root.set("env_file", env_file.clone());
-    let (mut tables, mut notes) = (vec![root], Vec::new());
-    let siblings = Siblings::of(&processes, &groups);
+    root.set("env_file", env_files(directory, purpose));
+    let groups = groups_beside(source, directory, purpose, &[])?;
+    Ok(Imported { text: format!("{}\n{}", document::render([root]), groups.text), ..groups })
+}
+
+/// The tables of the processes, for a file that has `services` already.
+pub(super) fn groups_beside(
+    source: &Source,
+    directory: &Path,
+    purpose: Use,
+    services: &[Backing],
+) -> Result<Imported> {
+    let (mut tables, mut notes) = (Vec::new(), Vec::new());
+    let (replaced, processes): (Vec<_>, Vec<_>) =
+        parse(source)?.into_iter().partition(|process| is_replaced(process, services));
+    for Process { line, name, .. } in replaced {
+        notes.push(Note::at(&source.path, line, name, "not run, because the Compose file has it"));
+    }
+    let groups = names::assign(&processes.iter().map(|it| it.name).collect::<Vec<_>>(), &[]);
+    let env_file = env_files(directory, purpose);
+    let mut siblings = Siblings::of(&processes, &groups);
+    let stores = services.iter().filter(|service| service.is_store);
+    siblings.databases.extend(stores.map(|service| service.group.clone()));
+    siblings.has_containers = !services.is_empty();
+    if purpose == Use::Development {
+        let mut provider = Table::new("provider", "process");
+        provider.set("kind", Value::text("process"));
+        provider.set("inherit_env", Value::Flag(true));
+        tables.push(provider);
+    }
     for process in &processes {
         let mut note =
             |message: &str| notes.push(Note::at(&source.path, process.line, process.name, message));
@@ -129,6 +198,10 @@ pub(super) fn convert(source: &Source, directory: &Path, target: Target<'_>) -> 
                 "in a second checkout, set PORT_{port}, and also change that port in .env and in your code"
             ));
         }
+        // After SIGTERM, PostgreSQL waits until its last client has left.
+        if purpose == Use::Development && program_of(process.command) == "postgres" {
+            table.set("boot.stop_signal", Value::text("INT"));
+        }
         if name != RELEASE {
             table.set("boot.tty", Value::Flag(true));
             table.set_list("watch", watch::of_command(process.command, directory));
@@ -142,7 +215,7 @@ pub(super) fn convert(source: &Source, directory: &Path, target: Target<'_>) -> 
             ));
         } else if name == WEB {
             let mut service = Table::new("service", WEB);
-            service.set("listen", Value::text(LISTEN));
+            service.set("listen", listen());
             tables.push(service);
             if !variables(process.command).contains("PORT")
                 && port_argument(process.command).is_none()
@@ -151,9 +224,17 @@ pub(super) fn convert(source: &Source, directory: &Path, target: Target<'_>) -> 
             }
         }
     }
+    notes.extend(environment_notes(source, directory, purpose));
+    Ok(Imported { text: document::render(tables), notes, ..Imported::default() })
+}
+
+fn environment_notes(source: &Source, directory: &Path, purpose: Use) -> Vec<Note> {
+    let mut notes = Vec::new();
     let inherited = "nodes get `.env`, but of your shell's variables only PATH, HOME, LANG, TZ, TMPDIR and those \
                      in their command; pass another with `boot.env.NAME = \"${NAME}\"`";
-    notes.push(Note::general(&source.path, inherited));
+    if purpose == Use::Plain {
+        notes.push(Note::general(&source.path, inherited));
+    }
     let has_venv = |name: &&str| directory.join(name).join("bin/activate").is_file();
     if let Some(venv) = [".venv", "venv"].into_iter().find(has_venv) {
         let message = format!(
@@ -161,7 +242,7 @@ pub(super) fn convert(source: &Source, directory: &Path, target: Target<'_>) -> 
         );
         notes.push(Note::general(&source.path, message));
     }
-    Ok(Imported { text: document::render(tables), notes, ..Imported::default() })
+    notes
 }
 
 pub(super) fn parse(source: &Source) -> Result<Vec<Process<'_>>> {
@@ -225,7 +306,8 @@ fn group(
     if name == WEB {
         table.set("policy.probes.readiness", Value::tcp_probe("http"));
     } else if name == RELEASE {
-        table.set("policy.restart.attempts", Value::Number(1));
+        let attempts = if siblings.has_containers { RELEASE_ATTEMPTS } else { 1 };
+        table.set("policy.restart.attempts", Value::Number(attempts));
     }
     table
 }

@@ -73,7 +73,7 @@ pub(super) fn write(
         table.set("count", service.count.clone());
         dependencies.write_order(service, &mut table);
         if site.is_none() {
-            table.set_list("watch", develop::watch(variables, service.node, image.is_built())?);
+            develop::write(variables, service.node, image.is_built(), &mut table)?;
         }
         image.write(&mut table);
         container::shape(variables, service.node, &mut table)?;

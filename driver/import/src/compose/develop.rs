@@ -2,69 +2,108 @@
 
 use super::project::rebased;
 use crate::{
-    document::Value, outcome::Result, template::Template, variables::Variables, yaml::Node,
+    document::{Table, Value},
+    outcome::Result,
+    template::Template,
+    variables::Variables,
+    yaml::Node,
 };
 
-/// The value of `watch`. `is_built` is true if the group has `shape.build`.
-pub(super) fn watch(variables: &Variables, service: &Node, is_built: bool) -> Result<Vec<Value>> {
-    let Some(develop) = service.section(&["develop"])? else { return Ok(Vec::new()) };
-    let mut rules = Vec::new();
+/// Sets `watch` and `sync`. `is_built` is true if the group has `shape.build`.
+pub(super) fn write(
+    variables: &Variables,
+    service: &Node,
+    is_built: bool,
+    table: &mut Table,
+) -> Result<()> {
+    let Some(develop) = service.section(&["develop"])? else { return Ok(()) };
+    let mut watched = Vec::new();
+    let mut synced = Vec::new();
     for rule in develop.items_of("watch")? {
         let path = Template::literal(variables.fixed(rule.require("path")?)?);
         let path = rebased(&path, rule).value();
         if path.starts_with(['/', '~']) {
-            rule.skip("`watch` takes only paths that are relative to the file");
-        } else if fits(variables, rule, is_built)? {
-            rules.push((anchored(&path), rule));
+            rule.skip("only paths that are relative to the file are watched");
+            continue;
+        }
+        let action = variables.fixed(rule.require("action")?)?;
+        match action.as_str() {
+            "rebuild" if !is_built => rule.skip("the group has no `shape.build`"),
+            "rebuild" | "restart" => {
+                rule.get("target").into_iter().for_each(Node::accept);
+                watched.push((anchored(&path), rule));
+            }
+            "sync" | "sync+restart" | "sync+exec" => {
+                synced.push(sync_rule(variables, rule, &path, &action)?);
+            }
+            _ => rule.skip("the actions are rebuild, restart, sync, sync+restart and sync+exec"),
         }
     }
     // The last match wins, and one rule's `ignore` must not hide the path of another.
-    rules.sort_by_key(|(path, rule)| (rule.peek("ignore").is_none(), path.len()));
+    watched.sort_by_key(|(path, rule)| (rule.peek("ignore").is_none(), path.len()));
+    let mut all = Vec::new();
+    for (path, rule) in watched {
+        all.extend(patterns(variables, rule, &path)?);
+    }
+    all.dedup();
+    table.set_list("watch", all);
+    table.set_list("sync", synced);
+    Ok(())
+}
+
+fn literal(text: impl Into<String>) -> Value {
+    Value::Text(Template::literal(text.into()).written())
+}
+
+/// The files of `rule`, whose path is the pattern `path`.
+fn patterns(variables: &Variables, rule: &Node, path: &str) -> Result<Vec<Value>> {
     let mut patterns = Vec::new();
-    for (path, rule) in rules {
-        let included = texts(variables, rule, "include")?;
-        if included.is_empty() {
-            patterns.push(if path.is_empty() { ".".to_owned() } else { path.clone() });
-        }
-        for pattern in included {
-            let depth = if pattern.contains('/') { "" } else { "**/" };
-            patterns.push(format!("{path}/{depth}{pattern}"));
-        }
-        let ignored = texts(variables, rule, "ignore")?.into_iter();
-        patterns.extend(ignored.map(|pattern| match pattern.strip_prefix('!') {
+    let included = texts(variables, rule, "include")?;
+    if included.is_empty() {
+        patterns.push(literal(if path.is_empty() { "." } else { path }));
+    }
+    for pattern in included {
+        let depth = if pattern.contains('/') { "" } else { "**/" };
+        patterns.push(literal(format!("{path}/{depth}{pattern}")));
+    }
+    for pattern in texts(variables, rule, "ignore")? {
+        patterns.push(literal(match pattern.strip_prefix('!') {
             Some(exception) => format!("{path}/{exception}"),
             None => format!("!{path}/{pattern}"),
         }));
     }
-    patterns.dedup();
-    Ok(patterns
-        .into_iter()
-        .map(|pattern| Value::Text(Template::literal(pattern).written()))
-        .collect())
+    Ok(patterns)
 }
 
-/// True if a new build or a restart gives the container the edit, as the rule's action would.
-fn fits(variables: &Variables, rule: &Node, is_built: bool) -> Result<bool> {
-    let action = rule.require("action")?;
-    match variables.fixed(action)?.as_str() {
-        "rebuild" | "sync" | "sync+restart" | "sync+exec" if !is_built => {
-            rule.skip("the group has no `shape.build`; mount the path with `boot.mounts`, and list it in `watch`");
-            return Ok(false);
+fn sync_rule(variables: &Variables, rule: &Node, path: &str, action: &str) -> Result<Value> {
+    rule.get("initial_sync").into_iter().for_each(Node::accept);
+    let is_filtered = rule.peek("include").is_some() || rule.peek("ignore").is_some();
+    let files = patterns(variables, rule, &anchored(path))?;
+    let mut command = None;
+    if let Some(exec) = rule.section(&["exec"])? {
+        let written = exec.require("command")?;
+        let mut words = Vec::new();
+        if written.is_text() {
+            words.extend([literal("sh"), literal("-c"), literal(variables.fixed(written)?)]);
+        } else {
+            for word in written.items()? {
+                words.push(literal(variables.fixed(word)?));
+            }
         }
-        "rebuild" | "restart" => {}
-        "sync" | "sync+restart" | "sync+exec" => {
-            action.note("an edit builds the image again and replaces the container; to keep that running, mount the path and take it out of `watch`");
-        }
-        _ => {
-            rule.skip("the actions are rebuild, restart, sync, sync+restart and sync+exec");
-            return Ok(false);
-        }
+        command = Some(Value::List(words));
     }
-    ["target", "initial_sync"].into_iter().filter_map(|key| rule.get(key)).for_each(Node::accept);
-    if let Some(exec) = rule.get("exec") {
-        exec.skip("the container starts again instead");
-    }
-    Ok(true)
+    // Compose takes a relative target from the root.
+    let target = variables.fixed(rule.require("target")?)?;
+    Ok(Value::fields([
+        ("from", Some(literal(path))),
+        (
+            "to",
+            Some(literal(format!("/{}", target.trim_start_matches("./").trim_start_matches('/')))),
+        ),
+        ("files", is_filtered.then_some(Value::List(files))),
+        ("restart", (action == "sync+restart").then_some(Value::Flag(true))),
+        ("command", command),
+    ]))
 }
 
 /// `path` as a pattern that matches nowhere else. It is empty for the project's folder.

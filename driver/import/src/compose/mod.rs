@@ -25,4 +25,4 @@ mod project;
 mod report;
 
 pub(super) use convert::convert;
-pub(super) use production::Stack;
+pub(super) use production::{Stack, backing};

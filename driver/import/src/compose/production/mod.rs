@@ -1,6 +1,7 @@
 //! Makes a Compose project fit for a server, by rewriting its tree before it is converted.
 
 mod application;
+pub(crate) mod backing;
 mod credentials;
 mod front;
 mod restarts;
