@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use checkpoint::read_journal;
 use driver_config::stand_in;
 use driver_protocol::Plan;
-use reconciler_core::{desired::Origin, id::ResourceId};
+use reconciler_core::{desired::Origin, id::ResourceId, resource::ResourceRecord};
 use tui_session::{
     context::Context,
     known_runs::KnownRun,
@@ -19,7 +19,7 @@ use tui_text::command_hint::quoted;
 
 use crate::{change::request::ChangeRequest, volumes::Deletion};
 
-fn is_local(context: &Context) -> bool {
+pub fn is_local(context: &Context) -> bool {
     context.remote.is_none() && !context.is_in_etcd() && visit::current().is_none()
 }
 
@@ -55,21 +55,27 @@ pub fn of_run(context: &Context) -> Option<PathBuf> {
     user_of(&origin, context)
 }
 
-/// The volumes with data and a `name` of their own in the journal in `dir`. An unreadable journal has none.
-fn named_volumes(dir: &Path) -> Vec<(ResourceId, String)> {
+/// The volumes with data in the journal in `dir`. An unreadable journal has none.
+pub fn volumes(dir: &Path) -> Vec<ResourceRecord> {
     let found = read_journal(dir).and_then(|mut journal| journal.recovered_with_resources());
-    let records = found.map(|(_, records)| records).unwrap_or_default();
-    let mut volumes = Vec::new();
-    for record in records.iter().filter(|record| record.holds_data()) {
+    let mut records = found.map(|(_, records)| records).unwrap_or_default();
+    records.retain(ResourceRecord::holds_data);
+    records
+}
+
+/// Those with a `name` of their own, and their places.
+pub fn named_volumes(dir: &Path) -> Vec<(ResourceId, String)> {
+    let mut named = Vec::new();
+    for record in volumes(dir) {
         if record.spec.as_volume().is_some_and(|volume| volume.name.is_some()) {
-            volumes.extend(record.location().map(|place| (record.id.clone(), place.to_owned())));
+            named.extend(record.location().map(|place| (record.id.clone(), place.to_owned())));
         }
     }
-    volumes
+    named
 }
 
 /// The volumes of this run that a run in another folder has too.
-pub fn shared_volumes(context: &Context) -> Vec<(ResourceId, PathBuf)> {
+pub(crate) fn shared_volumes(context: &Context) -> Vec<(ResourceId, PathBuf)> {
     let mut shared = Vec::new();
     let own = named_volumes(context.paths.dir());
     if own.is_empty() {
@@ -84,6 +90,44 @@ pub fn shared_volumes(context: &Context) -> Vec<(ResourceId, PathBuf)> {
         }
     }
     shared
+}
+
+/// The state of a volume that Compose has made, for the project of one folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Adoption {
+    /// Its run uses that volume.
+    Adopted,
+    /// Its run has its data in a volume of its own.
+    Declined,
+    OfOtherFolder,
+    /// No run has decided yet.
+    Open,
+}
+
+/// The journal records an adoption, so that a later `docker compose up` does not change the file that is
+/// converted for `file`. `volume` is Compose's name for it, which is `PROJECT_KEY`.
+pub fn adoption(file: &Path, volume: &str) -> Adoption {
+    let file = driver_config::absolute_path(file);
+    let mut found = Adoption::Open;
+    for run in KnownRun::all(None) {
+        let is_used = named_volumes(&run.dir).iter().any(|(_, place)| place == volume);
+        if !run.is_from(&file) {
+            let other =
+                run.shape.origin().path.as_deref().and_then(|path| Path::new(path).parent());
+            if is_used && other.is_some_and(|other| other.exists() && Some(other) != file.parent())
+            {
+                found = Adoption::OfOtherFolder;
+            }
+        } else if is_used {
+            return Adoption::Adopted;
+        } else if volumes(&run.dir).iter().any(|record| {
+            let is_unnamed = record.spec.as_volume().is_some_and(|spec| spec.name.is_none());
+            is_unnamed && volume.ends_with(&format!("_{}", record.id.name))
+        }) {
+            return Adoption::Declined;
+        }
+    }
+    found
 }
 
 /// False if [`check`] passes for every plan.

@@ -8,9 +8,9 @@ use std::{
 };
 
 use clap::{FromArgMatches as _, error::ErrorKind};
-use driver_config::ProviderRegistry;
+use driver_config::{ProviderRegistry, stand_in};
 use reconciler_core::{id::GroupId, redact::excerpt};
-use tui_project::{import, init};
+use tui_project::{import, init, lookup};
 use tui_server::{Checkout, CommandLine, Forwarded};
 use tui_session::{
     args::global::OutputFormat,
@@ -82,6 +82,9 @@ pub fn main(
             cli.global.json,
         );
     };
+    if let Err(failure) = convert_project(&verb, &target) {
+        return ended(Err(failure), as_json);
+    }
     let advice = advice_for_group(&verb, &file);
     let outcome = run(verb, &target, serve_host).map_err(|failure| match advice {
         Some(hint) if failure.exit == Exit::Invalid => {
@@ -94,6 +97,28 @@ pub fn main(
         Some(_) | None => failure,
     });
     ended(outcome, as_json)
+}
+
+/// Converts a project that has no cluster file. Only a verb that applies the file follows its edits.
+fn convert_project(verb: &Verb, target: &Target<'_>) -> Result<(), Failure> {
+    let Target { global, file, .. } = *target;
+    let is_dev = matches!(verb, Verb::Run(RunVerb::Change(ChangeVerb::Dev(_))));
+    if is_dev || !verb.reads_file() || global.driver.attach.is_some() || visit::current().is_some()
+    {
+        return Ok(());
+    }
+    let applies = matches!(
+        verb,
+        Verb::Standalone(StandaloneVerb::Validate { .. })
+            | Verb::Run(RunVerb::Change(
+                ChangeVerb::Plan { .. } | ChangeVerb::Apply { .. } | ChangeVerb::Up { .. }
+            ))
+    );
+    if (applies && stand_in::is_used(file)) || lookup::is_fresh(file, global.state_dir.as_deref()) {
+        lookup::announce(file);
+        lookup::convert(file)?;
+    }
+    Ok(())
 }
 
 /// The right commands, if `file` is probably a group, as in Compose's `up web`.
@@ -171,9 +196,14 @@ fn forward(
 fn parse(mut words: Vec<OsString>) -> Result<(Cli, PathBuf, Option<CommandLine>), clap::Error> {
     let color = style::requested(&words);
     let mut command = help::command_for(&mut words).color(color);
-    let words = file_option::normalize(&command, words);
-    let matches = command.try_get_matches_from_mut(&words)?;
+    let mut words = file_option::normalize(&command, words);
+    let mut matches = command.try_get_matches_from_mut(&words)?;
     let mut cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
+    if let Some(file) = file_option::of_project(&cli, &matches) {
+        words = file_option::with_file(&command, words, &matches, file);
+        matches = command.try_get_matches_from_mut(&words)?;
+        cli = Cli::from_arg_matches(&matches).map_err(|error| error.format(&mut command))?;
+    }
     cli.global.json |= cli.global.output_format == OutputFormat::Json;
     Ok((cli, file_option::chosen(&matches), forwarding::describe(words, &matches)))
 }
@@ -297,6 +327,10 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
                     one_off.run(&target.for_console()?, &groups, &change.flags).await
                 })
                 .map(ExitCode::from)
+        }
+        // With `--exec`, it exits with its command's status.
+        RunVerb::Change(ChangeVerb::Dev(args)) => {
+            runtime.block_on(Box::pin(super::commands::dev::run(target, &args))).map(ExitCode::from)
         }
         RunVerb::Change(verb) => runtime.block_on(verb.run(target)).map(print::code),
         RunVerb::Inspect(InspectVerb::Port(Port { name, number: Some(port), .. })) => {

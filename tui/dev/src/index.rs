@@ -18,12 +18,16 @@ use executor_source::{
 };
 use reconciler_core::{id::GroupId, tree::CollectTree as _};
 
-pub(crate) type Paths = BTreeSet<PathBuf>;
+pub type Paths = BTreeSet<PathBuf>;
 
 /// The files to watch. All paths are absolute, and their folders have no links.
 #[derive(Clone, Debug, Default)]
 pub struct Scope {
     pub groups: BTreeMap<GroupId, Patterns>,
+    /// Further files whose saves are reported.
+    pub others: Vec<Patterns>,
+    /// True to watch a compiler's output, which git ignores.
+    pub includes_ignored: bool,
     /// The cluster file and its inputs. They count even if they are ignored.
     pub config: Paths,
     /// Files and folders that Levelhead itself writes.
@@ -42,13 +46,17 @@ impl Scope {
     /// Does not read the ignore files.
     pub(crate) fn covers(&self, path: &Path, is_folder: bool) -> bool {
         let wants = if is_folder { Patterns::may_match_in } else { Patterns::matches };
-        self.groups.values().any(|patterns| wants(patterns, path))
+        self.patterns().any(|patterns| wants(patterns, path))
             && !self.excluded.contains(path)
             && !is_scratch(path)
     }
 
     pub(crate) fn top(&self) -> Option<&Path> {
-        self.groups.values().filter_map(Patterns::top).min()
+        self.patterns().filter_map(Patterns::top).min()
+    }
+
+    fn patterns(&self) -> impl Iterator<Item = &Patterns> {
+        self.groups.values().chain(&self.others)
     }
 }
 
@@ -99,6 +107,15 @@ impl Index {
         self.folders.values().flat_map(Files::keys).cloned().collect_tree()
     }
 
+    pub(crate) fn has_file(&self, file: &Path) -> bool {
+        let files = file.parent().and_then(|folder| self.folders.get(folder));
+        files.is_some_and(|files| files.contains_key(file))
+    }
+
+    pub(crate) fn has_folder(&self, folder: &Path) -> bool {
+        self.folders.contains_key(folder)
+    }
+
     /// The known folders in `top`, and itself.
     pub(crate) fn folders_in<'a>(&'a self, top: &'a Path) -> impl Iterator<Item = &'a PathBuf> {
         let later = self.folders.range(top.to_owned()..).map(|(folder, _)| folder);
@@ -145,6 +162,9 @@ impl Index {
         let known = Arc::clone(&self.folders);
         let scope = Arc::clone(scope);
         let mut walk = scan::walker(top);
+        if scope.includes_ignored {
+            walk.standard_filters(false);
+        }
         walk.require_git(false).filter_entry(move |entry| {
             let path = entry.path();
             let is_folder = entry.file_type().is_some_and(|kind| kind.is_dir());

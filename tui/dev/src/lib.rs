@@ -1,16 +1,35 @@
-//! Internal: the parts of `levelhead dev` that need no driver.
+//! Internal: the parts of `levelhead dev`. The command line ties them together.
 //!
-//! - `selection` finds the groups to start.
+//! - `project` is the file that runs, `selection` the groups to start, and `checkouts` refuses to start
+//!   them on the data of another folder.
 //! - `index` knows the watched files, and `watcher` reports each save of them once.
+//! - `entry` finds the file that a command really runs, and `outputs` watches it.
+//! - `loops` finds the files that nodes generate.
+//! - `sync` packs saved files, and `containers` copies them.
+//! - `database`, `addresses` and `settings` read the variables and programs of groups.
+//! - `report` prints what happens.
 //!
-//! May depend on: `executor-proxy`, `executor-source`, `reconciler-core`.
+//! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-protocol`, `driver-runtime`,
+//! `executor-plugin`, `executor-proxy`, `executor-source`, `executor-util`, `reconciler-core`,
+//! `tui-change`, `tui-release`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
+mod addresses;
+pub mod checkouts;
+pub mod containers;
+pub mod database;
+mod entry;
 mod index;
+pub mod loops;
+pub mod outputs;
+pub mod project;
+pub mod report;
 pub mod selection;
+pub mod settings;
+pub mod sync;
 #[cfg(test)]
 mod tests;
 mod watcher;
 
-pub use index::Scope;
+pub use index::{Paths, Scope};
 pub use watcher::{WatchError, Watcher};

@@ -72,3 +72,7 @@ pub fn narrowed(
     }
     shape.at_generation(file.generation).with_origin(origin)
 }
+
+pub fn names<'a>(groups: impl IntoIterator<Item = &'a GroupId>) -> Vec<String> {
+    groups.into_iter().map(ToString::to_string).collect()
+}

@@ -31,6 +31,8 @@ impl Project {
             groups: [("web".parse().unwrap(), patterns)].into(),
             config: [self.path.join(".env")].into(),
             excluded: [self.path.join("state")].into(),
+            includes_ignored: self.watcher.scope().includes_ignored,
+            others: Vec::new(),
         };
         self.watcher.set_scope(scope).unwrap();
     }
@@ -71,7 +73,7 @@ async fn every_way_of_changing_a_file_is_seen() {
     let mut project = Project::new("mkdir src; echo > src/a.py", "*.py").await;
     for script in [
         "echo 1 >> src/a.py",
-        "sed -i s/1/2/ src/a.py",
+        "sed s/1/2/ src/a.py > src/sedX7f; mv src/sedX7f src/a.py",
         "mv src/a.py src/a.py~; echo 3 > src/a.py",
         "chmod +x src/a.py",
         "rm -r src; mkdir src; echo 44 > src/a.py",
@@ -114,4 +116,26 @@ async fn temporary_file_of_any_name_is_no_part_of_a_save() {
     let saving = project.run("echo 1 > sedX7f; sleep 0.2; mv sedX7f a.py; rm .git/index.lock");
     let ((), save) = tokio::join!(saving, project.save());
     assert_eq!(save, "a.py");
+}
+
+#[tokio::test]
+async fn one_watch_can_cover_a_thousand_folders_as_on_a_mac() {
+    let script = "echo build >.gitignore; mkdir build; seq 1000 | xargs mkdir; touch 999/a.py";
+    let mut project = Project::new(script, "nothing").await;
+    project.watcher = Watcher::new().unwrap();
+    project.watcher.trees = Some([].into());
+    project.watch("*.py");
+    assert_eq!(project.watcher.trees, Some([project.path.clone()].into()));
+    assert_eq!(project.after("echo 1 > build/b.py; echo 1 > 999/a.py").await, "a.py");
+    assert_eq!(project.after("rm -r 999").await, "a.py");
+    assert_eq!(project.after("mkdir 999; echo 1 > 999/c.py").await, "c.py");
+}
+
+#[tokio::test]
+async fn ignored_output_is_watched_even_if_its_folder_is_made_again() {
+    let mut project = Project::new("echo dist >.gitignore", "nothing").await;
+    project.watcher.set_scope(Scope { includes_ignored: true, ..Scope::default() }).unwrap();
+    project.watch("/dist/**/*.js");
+    assert_eq!(project.after("mkdir dist; echo 1 > dist/a.js").await, "a.js");
+    assert_eq!(project.after("rm -r dist; mkdir dist; echo 22 > dist/a.js").await, "a.js");
 }

@@ -1,6 +1,7 @@
 //! Turns the events of the file system into saves.
 //!
-//! Each folder is watched by itself, so ignored ones such as `node_modules` use up no watches.
+//! On Linux each folder is watched by itself, so that ignored ones such as `node_modules` use up no
+//! watches. macOS allows only 21 watches at its usual limit on open files, but one covers a whole tree.
 
 use std::{
     fs, io,
@@ -21,6 +22,7 @@ use tokio::{
     sync::mpsc,
     time::{Instant, timeout_at},
 };
+use tui_session::output::exit::{Exit, Failure, chain};
 
 use crate::index::{Index, Paths, Scope};
 
@@ -47,8 +49,14 @@ pub enum WatchError {
     Folder { folder: PathBuf, source: notify::Error },
 }
 
+impl From<WatchError> for Failure {
+    fn from(error: WatchError) -> Self {
+        Self::new(Exit::Unavailable, chain(&error)).hint(error.hint())
+    }
+}
+
 impl WatchError {
-    pub const fn hint(&self) -> &'static str {
+    const fn hint(&self) -> &'static str {
         match self {
             Self::Start(_) => {
                 "close other programs that watch files, or run `sudo sysctl fs.inotify.max_user_instances=1024`"
@@ -63,6 +71,8 @@ impl WatchError {
 
 pub struct Watcher {
     system: RecommendedWatcher,
+    /// The trees that are watched as a whole. `None` if each folder has its own watch.
+    pub(crate) trees: Option<Paths>,
     events: mpsc::Receiver<PathBuf>,
     has_lost_events: Arc<AtomicBool>,
     scope: Arc<Scope>,
@@ -97,6 +107,7 @@ impl Watcher {
         let config = Config::default().with_event_kinds(EventKindMask::CORE);
         Ok(Self {
             system: RecommendedWatcher::new(handler, config).map_err(WatchError::Start)?,
+            trees: (std::env::consts::OS == "macos").then(Paths::new),
             events,
             has_lost_events,
             scope: Arc::default(),
@@ -113,7 +124,11 @@ impl Watcher {
         &self.scope
     }
 
-    /// The files that groups watch.
+    pub fn has_file(&self, file: &Path) -> bool {
+        self.index.has_file(file)
+    }
+
+    /// The files in the scope.
     pub fn files(&self) -> Paths {
         self.index.files()
     }
@@ -122,18 +137,20 @@ impl Watcher {
     pub fn set_scope(&mut self, scope: Scope) -> Result<(), WatchError> {
         let old = std::mem::replace(&mut self.scope, Arc::new(scope));
         let new = Arc::clone(&self.scope);
-        for folder in new.config.iter().filter_map(|file| file.parent()) {
+        for folder in
+            new.top().into_iter().chain(new.config.iter().filter_map(|file| file.parent()))
+        {
             self.watch(folder)?;
         }
         let all = self.index.folders_in(Path::new("/")).cloned().collect_tree();
-        self.refresh(all)?;
+        let refreshed = self.refresh(all);
         self.changed.retain(|path| {
             [&old, &new]
                 .iter()
                 .all(|scope| scope.config.contains(path) || scope.covers(path, false))
         });
         self.new_files.retain(|file| self.changed.contains(file));
-        Ok(())
+        refreshed
     }
 
     /// Waits for a save, and returns its files. It is cancel safe.
@@ -199,7 +216,7 @@ impl Watcher {
             if path == parent
                 || !inside.is_empty()
                 || self.scope.config.contains(&path)
-                || self.scope.covers(&path, path.is_dir())
+                || (self.index.has_folder(parent) && self.scope.covers(&path, path.is_dir()))
             {
                 stale.insert(parent.to_owned());
             }
@@ -230,7 +247,8 @@ impl Watcher {
                 }
             }
             for folder in &found.lost_folders {
-                if self.scope.config.iter().all(|file| file.parent() != Some(folder)) {
+                let has_config = self.scope.config.iter().any(|file| file.parent() == Some(folder));
+                if self.trees.is_none() && !has_config {
                     // The watch of a deleted folder is gone already.
                     drop(self.system.unwatch(folder));
                 }
@@ -245,9 +263,17 @@ impl Watcher {
     }
 
     fn watch(&mut self, folder: &Path) -> Result<(), WatchError> {
-        let Err(source) = self.system.watch(folder, RecursiveMode::NonRecursive) else {
-            return Ok(());
-        };
+        let mut mode = RecursiveMode::NonRecursive;
+        if let Some(trees) = &mut self.trees {
+            if trees.iter().any(|tree| folder.starts_with(tree)) {
+                return Ok(());
+            }
+            if self.scope.top() == Some(folder) {
+                trees.insert(folder.to_owned());
+                mode = RecursiveMode::Recursive;
+            }
+        }
+        let Err(source) = self.system.watch(folder, mode) else { return Ok(()) };
         let folder = folder.to_owned();
         if matches!(source.kind, ErrorKind::MaxFilesWatch) {
             let needed = self.index.folders_in(Path::new("/")).count().max(1);

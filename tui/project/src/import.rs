@@ -12,13 +12,14 @@ use reconciler_core::{
     id::{RunName, Uuid},
     tree::CollectTree as _,
 };
+use tui_change::other_folder::{self, Adoption};
 use tui_session::output::{
     exit::{Exit, Failure, Outcome},
     print,
 };
 use tui_text::command_hint::quoted;
 
-use super::engine_volumes::EngineVolumes;
+use super::engine_volumes::{EngineVolumes, has_docker, is_of_other_project};
 
 const TARGET: &str = "cluster.toml";
 
@@ -80,30 +81,23 @@ pub(crate) fn start(
 ) -> Result<Imported, Failure> {
     let volumes = EngineVolumes::default();
     let tracked = if site.is_some() { tui_release::tracked_files(dir) } else { Vec::new() };
-    let target =
-        Target { run, site, tracked: &tracked, may_have_volume: &|name| volumes.may_have(name) };
+    let may_adopt = |name: &str| match other_folder::adoption(&dir.join(TARGET), name) {
+        _ if site.is_some() => volumes.may_have(name),
+        Adoption::Adopted => true,
+        Adoption::Declined | Adoption::OfOtherFolder => false,
+        Adoption::Open => volumes.may_have(name) && !is_of_other_project(name, dir),
+    };
+    let target = Target {
+        run,
+        site,
+        tracked: &tracked,
+        may_have_volume: &may_adopt,
+        has_docker: has_docker(),
+    };
     driver_import::start(dir, target, &Inputs::from_environment()).map_err(|error| invalid(&error))
 }
 
-/// A project that was converted in memory.
-pub struct Converted {
-    /// Its Procfile, Dockerfile or first Compose file.
-    pub source: PathBuf,
-    pub text: String,
-    /// The lines to show, without the harmless notes.
-    pub notes: Vec<String>,
-}
-
-/// The file that `init --project` would write in `dir`, if there is a project.
-pub fn for_dev(dir: &Path) -> Result<Option<Converted>, Failure> {
-    let Some(source) = driver_import::find_project(dir) else { return Ok(None) };
-    let imported = start(dir, None, None)?;
-    let notes = imported.notes.iter().filter(|note| note.rank != Rank::Harmless).map(line_of);
-    let builds = imported.builds.iter().map(|build| format!("first run: {build}"));
-    Ok(Some(Converted { source, notes: notes.chain(builds).collect(), text: imported.text }))
-}
-
-fn line_of(note: &Note) -> String {
+pub(crate) fn line_of(note: &Note) -> String {
     format!("{}{note}", if note.rank == Rank::Action { "warning: " } else { "" })
 }
 

@@ -1,6 +1,6 @@
-//! Internal: the verbs that take in a project and prepare its servers.
+//! Internal: the verbs that take in a project and prepare its servers. `lookup` finds it for all verbs.
 //!
-//! May depend on: `driver-config`, `driver-import`, `executor-util`, `reconciler-core`,
+//! May depend on: `checkpoint`, `driver-config`, `driver-import`, `executor-util`, `reconciler-core`,
 //! `tui-change`, `tui-release`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
@@ -8,5 +8,6 @@ mod engine_volumes;
 pub mod host_setup;
 pub mod import;
 pub mod init;
+pub mod lookup;
 mod questions;
 mod secrets_file;

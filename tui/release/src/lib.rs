@@ -25,7 +25,7 @@ mod undeployed;
 mod working_copy;
 
 pub use build_context::keep_out_of_images;
-pub use edited::{edited, edited_lines};
+pub use edited::{Program, edited, edited_lines, programs};
 pub use git::tracked_files;
 pub use idle::first_node_edit;
 pub use machines::no_binary;

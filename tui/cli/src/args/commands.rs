@@ -53,6 +53,17 @@ pub(crate) enum Verb {
 }
 
 /// Verbs that need neither a driver nor the async runtime.
+impl Verb {
+    /// True if it works on a project's cluster file.
+    pub(crate) const fn reads_file(&self) -> bool {
+        matches!(
+            self,
+            Self::Run(_)
+                | Self::Standalone(StandaloneVerb::Validate { .. } | StandaloneVerb::Journal(_))
+        )
+    }
+}
+
 #[derive(Debug, Subcommand)]
 pub(crate) enum StandaloneVerb {
     /// Create a starter cluster.toml.

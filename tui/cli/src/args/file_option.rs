@@ -11,13 +11,57 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use clap::{Arg, ArgMatches, Command};
+use clap::{Arg, ArgMatches, Command, parser::ValueSource};
+use tui_project::lookup;
+
+use super::commands::{Cli, Verb};
 
 /// The cluster file of the innermost verb that has an argument named `file`.
 pub(crate) fn chosen(matches: &ArgMatches) -> PathBuf {
     let levels = std::iter::successors(Some(matches), |level| Some(level.subcommand()?.1));
     let files = levels.filter_map(|level| level.try_get_one::<PathBuf>("file").ok().flatten());
     files.last().cloned().unwrap_or_else(|| PathBuf::from("cluster.toml"))
+}
+
+fn is_given(matches: &ArgMatches) -> bool {
+    let mut levels = std::iter::successors(Some(matches), |level| Some(level.subcommand()?.1));
+    levels.any(|level| {
+        level.try_contains_id("file").is_ok_and(|has_file| has_file)
+            && level.value_source("file") != Some(ValueSource::DefaultValue)
+    })
+}
+
+/// The cluster file to use instead, in a subfolder of a project or if a Procfile is named.
+pub(crate) fn of_project(cli: &Cli, matches: &ArgMatches) -> Option<PathBuf> {
+    if !cli.verb.as_ref().is_none_or(Verb::reads_file) || cli.global.driver.attach.is_some() {
+        return None;
+    }
+    if is_given(matches) {
+        lookup::beside(&chosen(matches))
+    } else {
+        lookup::in_parents(cli.global.state_dir.as_deref())
+    }
+}
+
+/// `words`, which gave `matches`, with `file` as their cluster file.
+pub(crate) fn with_file(
+    root: &Command,
+    mut words: Vec<OsString>,
+    matches: &ArgMatches,
+    file: PathBuf,
+) -> Vec<OsString> {
+    if is_given(matches) {
+        let given = chosen(matches);
+        let as_flag = joined("--file=", given.as_os_str().as_bytes());
+        if let Some(word) = words.iter_mut().find(|word| **word == as_flag) {
+            *word = joined("--file=", file.as_os_str().as_bytes());
+        } else if let Some(word) = words.iter_mut().find(|word| **word == given) {
+            *word = file.into();
+        }
+        return words;
+    }
+    words.insert(1, joined("--file=", file.as_os_str().as_bytes()));
+    normalize(root, words)
 }
 
 /// True if `word`, which may also be a group or a node, means a file.

@@ -148,11 +148,6 @@ impl ChangeVerb {
         let act =
             async |action, how| Box::pin(start_stop::run(&target.open()?, action, &how)).await;
         let update = async |what, args| update::run(&target.open()?, what, args).await;
-        if matches!(self, Self::Plan { .. } | Self::Apply { .. } | Self::Up { .. })
-            && driver_config::stand_in::is_used(target.file)
-        {
-            crate::commands::dev::convert(target)?;
-        }
         match self {
             Self::Plan { without: Some(host), .. } => crate::commands::inspect::without::run(
                 &target.local("plan --without")?.lenient()?,
@@ -168,9 +163,14 @@ impl ChangeVerb {
             }
             Self::Up { supervision, message, how, flags, reset, .. } => {
                 let context = target.local_if(supervision.background, "up -d")?.applying(reset)?;
+                if driver_config::stand_in::is_used(target.file) && !reset.force {
+                    tui_dev::checkouts::check(&context, "up")?;
+                }
                 up::run(context, (supervision, message.as_deref()), &how, &flags).await
             }
-            Self::Dev(args) => Box::pin(crate::commands::dev::run(target, &args)).await,
+            Self::Dev(_) => {
+                unreachable!("`dev` has an exit code of its own, and is run before this")
+            }
             Self::Down(args) => down::run(&target.for_down()?, &args).await,
             Self::Scale { counts, data, change } => {
                 scale::run(&target.open()?, counts, data, &change).await

@@ -21,7 +21,7 @@ use tui_session::{context::Context, visit};
 
 use super::{
     code,
-    program::{self, Keeps},
+    program::{self, Keeps, Program},
     walk,
 };
 use crate::working_copy::WorkingCopy;
@@ -80,6 +80,20 @@ pub fn edited_lines(context: &Context, all: &[Edited]) -> Vec<String> {
         )
     });
     lines.collect()
+}
+
+/// The processes of one node of each group that runs from the working copy.
+pub fn programs(context: &Context) -> BTreeMap<GroupId, Vec<Program>> {
+    let mut all = BTreeMap::new();
+    let Ok(journal) = Offline::open(&context.paths) else { return all };
+    let records = journal.records().iter().filter(|record| runs_in_place(context, &record.spec));
+    for record in records {
+        let process = record.stage.workload().and_then(Process::from_handle);
+        if let Some(process) = process.filter(program::is_running) {
+            all.entry(record.slot.group.clone()).or_insert_with(|| program::tree(&process));
+        }
+    }
+    all
 }
 
 fn runs_in_place(context: &Context, spec: &NodeSpec) -> bool {

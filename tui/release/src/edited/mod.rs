@@ -5,4 +5,5 @@ mod groups;
 mod program;
 mod walk;
 
-pub use groups::{edited, edited_lines};
+pub use groups::{edited, edited_lines, programs};
+pub use program::Program;

@@ -1,6 +1,6 @@
 //! Examines the process of a node: when it started, and whether it keeps the project's code.
 
-use std::time::SystemTime;
+use std::{path::PathBuf, time::SystemTime};
 
 use executor_os::{
     identity::{self, Process},
@@ -24,6 +24,44 @@ pub(super) enum Keeps {
     Nothing,
     NamedFiles,
     Folder,
+}
+
+/// The most processes of one node that are examined.
+const PROGRAMS_MAX: usize = 32;
+
+/// A process of a node.
+#[derive(Clone, Debug)]
+pub struct Program {
+    pub words: Vec<String>,
+    pub dir: PathBuf,
+    pub started: SystemTime,
+    /// False for a stock server, and for a program that loads edits by itself.
+    pub keeps_code: bool,
+}
+
+/// `process` and its descendants, parents first. Those below a reloader are its concern.
+pub(super) fn tree(process: &Process) -> Vec<Program> {
+    let mut programs = Vec::new();
+    let mut open = std::collections::VecDeque::from_iter(process.pid());
+    while let Some(pid) = open.pop_front()
+        && programs.len() < PROGRAMS_MAX
+    {
+        // A process may end at any moment.
+        let (Some(bytes), Some(dir), Ok(Some(stat))) =
+            (table::command_line(pid), table::working_dir(pid), table::stat(pid))
+        else {
+            continue;
+        };
+        let line = String::from_utf8_lossy(&bytes);
+        let keeps_code = judge(&line) == Keeps::Folder;
+        if keeps_code {
+            open.extend(children(pid).unwrap_or_default());
+        }
+        let words = line.split_terminator('\0').map(str::to_owned).collect();
+        let started = SystemTime::now() - table::age(stat.start);
+        programs.push(Program { words, dir, started, keeps_code });
+    }
+    programs
 }
 
 /// When `process` started, rounded up. `None` if that was before the last boot.

@@ -11,7 +11,7 @@ use driver_protocol::{Change, DevEnd, Edit, RunState, WaitsForView};
 use driver_runtime::DriverClient;
 use reconciler_core::id::Generation;
 use tokio::signal::unix::{Signal, SignalKind, signal};
-use tui_dev::selection::Groups;
+use tui_dev::selection::{Groups, names};
 use tui_session::{
     context::Context,
     driver_gone::DRIVERS_TRIED,
@@ -23,7 +23,7 @@ use tui_session::{
 };
 use tui_text::node_status::NodeStatus;
 
-use super::session::{RECONNECT_PAUSE, Session, confirm, names};
+use super::session::{RECONNECT_PAUSE, Session, confirm};
 use crate::change::wait::problem_lines;
 
 /// Time for the last lines of the nodes. Logs are read five times a second.

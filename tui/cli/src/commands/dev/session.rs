@@ -1,6 +1,9 @@
-//! Applies the file, and then turns each save into an ordinary change of the run.
+//! Applies the file, and then follows the saves and the run.
 
-use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use driver_api::{RequestError, Update};
 use driver_controller::StartMode;
@@ -12,11 +15,20 @@ use driver_runtime::DriverClient;
 use executor_util::task::SpawnBoxed as _;
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec},
-    id::{Generation, GroupId, PlanHash},
+    id::{Generation, PlanHash},
     tree::CollectTree as _,
 };
-use tokio::task::JoinSet;
-use tui_dev::{WatchError, Watcher, selection::Groups};
+use tokio::{task::JoinSet, time::MissedTickBehavior};
+use tui_dev::{
+    Watcher,
+    containers::Containers,
+    loops::Loops,
+    outputs::Outputs,
+    project::Project,
+    report::Report,
+    selection::{Groups, names},
+    settings::{self, Secrets},
+};
 use tui_release::Intent;
 use tui_session::{
     args::flags::{ApplyFlags, ConfirmFlags},
@@ -24,19 +36,16 @@ use tui_session::{
     context::{Context, who},
     known_runs::KnownRun,
     output::{
-        exit::{Exit, Failure, Outcome, chain},
+        exit::{Exit, Failure},
         print,
     },
 };
 use tui_text::node_status::NodeStatus;
 
-use super::{
-    project::Project,
-    report::{self, Report},
-};
+use super::{saves::restart, verb::Dev};
 use crate::{
     change::{entry, request::ChangeRequest},
-    commands::{deploy::secrets::note_old_secrets, logs},
+    commands::logs,
     verbs::target::Target,
 };
 
@@ -48,30 +57,25 @@ const REPORT_PERIOD: Duration = Duration::from_secs(1);
 pub(super) const RECONNECT_PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) struct Session<'a> {
-    target: &'a Target<'a>,
-    project: Project,
-    named: &'a [GroupId],
-    yes: bool,
-    watcher: Watcher,
-    report: Report,
+    pub(super) target: &'a Target<'a>,
+    pub(super) args: &'a Dev,
+    pub(super) project: Project,
+    pub(super) watcher: Watcher,
+    pub(super) outputs: Outputs,
+    pub(super) loops: Loops,
+    pub(super) containers: Containers,
+    pub(super) secrets: Secrets,
+    pub(super) report: Report,
     /// Prints the output of nodes, also while an image is built.
     printing: JoinSet<Result<(), Failure>>,
     /// The groups that Ctrl-C stops.
     pub(super) started: Groups,
     /// The groups with a save that could not be loaded.
-    unloaded: Groups,
+    pub(super) unloaded: Groups,
 }
 
-fn cannot_watch(error: &WatchError) -> Failure {
-    Failure::new(Exit::Unavailable, chain(error)).hint(error.hint())
-}
-
-fn ships(spec: &NodeSpec) -> bool {
+pub(super) fn ships(spec: &NodeSpec) -> bool {
     spec.source().is_some() || spec.is_built() || spec.files().next().is_some()
-}
-
-pub(super) fn names<'a>(groups: impl IntoIterator<Item = &'a GroupId>) -> Vec<String> {
-    groups.into_iter().map(ToString::to_string).collect()
 }
 
 /// Has the driver plan and confirm `change` in one step.
@@ -91,38 +95,32 @@ pub(super) async fn confirm(link: &DriverClient, change: Change) -> Result<Gener
     }
 }
 
-/// Leaves out stopped groups and scheduled jobs, which read their code when they next start.
-async fn restart(link: &DriverClient, live: &ClusterShape, groups: &Groups) -> Result<(), Failure> {
-    let runs = |name: &&GroupId| {
-        live.group(name).is_some_and(|group| group.count_on() > 0) && live.schedule(name).is_none()
-    };
-    let subjects = names(groups.iter().filter(runs));
-    if !subjects.is_empty() {
-        confirm(link, Edit::Restart { subjects }.into()).await?;
-    }
-    Ok(())
-}
-
 impl<'a> Session<'a> {
     pub(super) fn new(
         target: &'a Target<'a>,
         mut project: Project,
-        named: &'a [GroupId],
-        yes: bool,
+        args: &'a Dev,
     ) -> Result<Self, Failure> {
         project.context.launcher = Some(Box::new(Launcher::new(true)));
+        let secrets = settings::secrets(&project);
+        settings::note_shell(&project, &secrets);
         let mut session = Self {
             target,
+            args,
             project,
-            named,
-            yes,
-            watcher: Watcher::new().map_err(|error| cannot_watch(&error))?,
+            watcher: Watcher::new()?,
+            outputs: Outputs::new()?,
+            loops: Loops::default(),
+            containers: Containers::default(),
+            secrets,
             report: Report::default(),
             printing: JoinSet::new(),
             started: Groups::new(),
             unloaded: Groups::new(),
         };
-        session.watch()?;
+        if args.exec.is_none() {
+            session.watch()?;
+        }
         Ok(session)
     }
 
@@ -140,18 +138,20 @@ impl<'a> Session<'a> {
         Ok(tui_session::attach::Session::open(self.context(), begin, Duration::ZERO).await?.link)
     }
 
-    /// Returns once the run was taken down from outside, or nobody reads the output.
-    pub(super) async fn run(&mut self) -> Outcome {
+    /// Returns the exit code once the command of `--exec` has ended, the run was taken down from outside,
+    /// or nobody reads the output.
+    pub(super) async fn run(&mut self) -> Result<u8, Failure> {
         let mut since = jiff::Timestamp::now();
         let edited = tui_release::edited(self.context());
         Box::pin(self.apply(None)).await.map_err(|failure| self.with_port_advice(failure))?;
         let mut link = self.connect(StartMode::Driving).await?;
         self.start_stopped(&link).await?;
+        self.loops.note_reload(Instant::now());
         self.load_earlier_edits(&link, edited).await?;
         loop {
             let mut query = LogQuery::default();
             query.since = Some(since.as_microsecond());
-            if !self.named.is_empty() {
+            if !self.args.names_or_file.is_empty() {
                 query.subjects = names(&self.project.needed);
             }
             self.printing = JoinSet::new();
@@ -160,15 +160,18 @@ impl<'a> Session<'a> {
                 query,
                 self.context().global.json,
             ));
+            if let Some(command) = &self.args.exec {
+                return Box::pin(self.exec(&link, command)).await;
+            }
             since = Box::pin(self.serve(&link)).await?;
             if print::is_stdout_closed() {
-                return Ok(Exit::Done);
+                return Ok(0);
             }
             tokio::time::sleep(RECONNECT_PAUSE).await;
             if self.live().is_none_or(|live| live.origin().down) {
                 print::note("the run was taken down by another command");
                 self.started.clear();
-                return Ok(Exit::Done);
+                return Ok(0);
             }
             if !self.context().is_driven()? {
                 print::note("warning: the driver has exited; starting another one");
@@ -183,20 +186,20 @@ impl<'a> Session<'a> {
         let mut states = link.watch();
         let mut latest = None;
         let followed = self.project.needed.clone();
+        let mut ticks = tokio::time::interval(REPORT_PERIOD);
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
+            let mut loaded = Ok(());
+            let mut saved_at = None;
             tokio::select! {
                 files = self.watcher.next() => {
-                    let files = files.map_err(|error| cannot_watch(&error))?;
-                    let saved_at = jiff::Timestamp::now();
-                    if let Err(failure) = Box::pin(self.load(link, &files)).await {
-                        print::failure(&self.target.with_hints(failure), self.context().global.json);
-                        print::note("this save was not loaded; the next one tries again");
-                    }
-                    let is_cut = self.printing.try_join_next().is_some();
-                    if is_cut || (!self.named.is_empty() && followed != self.project.needed) {
-                        self.printing.abort_all();
-                        return Ok(saved_at);
-                    }
+                    saved_at = Some(jiff::Timestamp::now());
+                    let files = self.without_generated(files?);
+                    loaded = Box::pin(self.load(link, &files)).await;
+                }
+                files = self.outputs.watcher.next() => {
+                    let files = files?;
+                    loaded = self.load_outputs(link, &files).await;
                 }
                 update = states.next_update() => match update {
                     Ok(Update::View(view)) => {
@@ -213,81 +216,32 @@ impl<'a> Session<'a> {
                     Ok(Err(failure)) if failure.exit != Exit::Unavailable => return Err(failure),
                     Ok(_) | Err(_) => break,
                 },
-                () = tokio::time::sleep(REPORT_PERIOD) => {}
+                _ = ticks.tick() => if self.report.has_young_node() {
+                    self.outputs.follow(&self.project, &self.watcher)?;
+                }
             }
             if let Some(view) = &latest {
                 self.report.show(&self.project, view, states.resources());
+                loaded = loaded.and(Box::pin(self.catch_up(link, view)).await);
+            }
+            if let Err(failure) = loaded {
+                print::failure(&self.target.with_hints(failure), self.context().global.json);
+                print::note("this save was not loaded; the next one tries again");
+            }
+            let follows_others =
+                !self.args.names_or_file.is_empty() && followed != self.project.needed;
+            if let Some(saved_at) = saved_at
+                && (self.printing.try_join_next().is_some() || follows_others)
+            {
+                self.printing.abort_all();
+                return Ok(saved_at);
             }
         }
         Ok(jiff::Timestamp::now())
     }
 
-    fn watch(&mut self) -> Result<(), Failure> {
-        self.watcher.set_scope(self.project.scope()?).map_err(|error| cannot_watch(&error))?;
-        report::watching(&self.project, &self.watcher);
-        Ok(())
-    }
-
-    /// Reads the file again. Its notes are shown only if it `has_changed`.
-    fn reopen(&mut self, has_changed: bool) -> Result<(), Failure> {
-        if self.project.converted_from.is_none() {
-            // A branch without the file must not bring a Procfile's groups in its place.
-            driver_config::read(self.target.file).map_err(driver_config::ConfigError::from)?;
-        }
-        let muted = (!has_changed).then(print::mute);
-        let mut project = Project::open(self.target, self.named)?;
-        drop(muted);
-        if project.context.loaded.shape.uuid != self.context().loaded.shape.uuid {
-            let failure = Failure::new(Exit::Invalid, "the file now describes another run");
-            return Err(failure.hint("press Ctrl-C, and run `levelhead dev` again"));
-        }
-        project.check_names(self.named)?;
-        project.context.launcher = self.project.context.launcher.take();
-        self.project = project;
-        if has_changed { self.watch() } else { Ok(()) }
-    }
-
-    async fn load(
-        &mut self,
-        link: &DriverClient,
-        files: &BTreeSet<PathBuf>,
-    ) -> Result<(), Failure> {
-        let is_config = !files.is_disjoint(&self.watcher.scope().config);
-        let Some(before) = self.live() else { return Ok(()) };
-        self.unloaded.extend(self.watcher.scope().groups_of(files));
-        self.unloaded.retain(|name| before.group(name).is_some_and(|group| group.count > 0));
-        let groups = self.unloaded.clone();
-        if groups.is_empty() && !is_config {
-            return Ok(());
-        }
-        self.report.saved(self.project.context.base_dir().as_path(), files, &groups);
-        let needs_file = |name: &GroupId| {
-            is_config || before.group(name).is_some_and(|group| ships(&group.spec))
-        };
-        let (mut applied, in_place): (Groups, Groups) = groups.into_iter().partition(needs_file);
-        // These must not wait for the build of another group, nor fail with it.
-        restart(link, &before, &in_place).await?;
-        self.unloaded.clone_from(&applied);
-        if is_config || !applied.is_empty() {
-            self.reopen(is_config)?;
-            Box::pin(self.apply(Some(&applied))).await?;
-            let Some(after) = self.live() else { return Ok(()) };
-            // A new revision replaces its nodes anyway.
-            let revision = |shape: &ClusterShape, name: &GroupId| {
-                shape.group(name).map(|group| group.revision)
-            };
-            applied.retain(|name| revision(&before, name) == revision(&after, name));
-            restart(link, &after, &applied).await?;
-        }
-        self.unloaded.clear();
-        if is_config {
-            Box::pin(note_old_secrets(self.context())).await;
-        }
-        Ok(())
-    }
-
     /// Applies the file as `up` does. After a save, only the `saved` groups get new code.
-    async fn apply(&mut self, saved: Option<&Groups>) -> Result<(), Failure> {
+    pub(super) async fn apply(&mut self, saved: Option<&Groups>) -> Result<(), Failure> {
         let context = self.context();
         // The remarks on uncommitted files would come with every save.
         let muted = saved.map(|_| print::mute());
@@ -297,6 +251,7 @@ impl<'a> Session<'a> {
         tokio::task::yield_now().await;
         let mut edit = edit?;
         let started = self.started_after_apply().await?;
+        let kept = if saved.is_some() { self.databases_to_keep() } else { Groups::new() };
         if let Edit::File { shape, .. } = &mut edit {
             let mut origin = shape.origin().clone();
             origin.started_by_dev = Some(started.clone());
@@ -318,20 +273,42 @@ impl<'a> Session<'a> {
                     Some(_) | None => NodeSpec::clone(&group.spec),
                 }
             });
-            **shape = coded.with_origin(origin);
+            let running = context.config.applied().into_iter().flat_map(ClusterShape::groups);
+            let unchanged = running.filter(|group| kept.contains(&group.group));
+            let unchanged = unchanged.map(|group| (group.group.clone(), Arc::clone(&group.spec)));
+            **shape = coded.with_specs(unchanged).with_origin(origin);
         }
         let flags =
-            ApplyFlags { yes: self.yes, detach: true, ..ApplyFlags::unasked(Duration::MAX) };
+            ApplyFlags { yes: self.args.yes, detach: true, ..ApplyFlags::unasked(Duration::MAX) };
         let request = ChangeRequest {
             is_step: true,
             asks_only_if_costly: true,
             ..ChangeRequest::new(context, &flags)
         };
-        let words = [vec!["dev".to_owned()], names(self.named)].concat().join(" ");
+        let words = [vec!["dev".to_owned()], names(&self.args.names_or_file)].concat().join(" ");
         let how = ConfirmFlags { dry_run: false, confirm: None };
         Box::pin(entry::run_request(request, edit, &words, &how)).await?;
         self.started = started;
+        kept.iter().for_each(|name| self.report.kept(name));
         Ok(())
+    }
+
+    /// The running databases that the file would replace only for their variables.
+    fn databases_to_keep(&self) -> Groups {
+        let mut kept = Groups::new();
+        let live = self.context().config.applied();
+        for group in
+            self.context().loaded.shape.groups().filter(|group| self.is_database(&group.group))
+        {
+            let old =
+                live.and_then(|live| live.group(&group.group)).filter(|old| old.count_on() > 0);
+            if old.is_some_and(|old| settings::only_variables_differ(&old.spec, &group.spec))
+                && self.report.is_running(&group.group)
+            {
+                kept.insert(group.group.clone());
+            }
+        }
+        kept
     }
 
     /// [`Self::started`] with the groups that do not run yet, and those of a `dev` that was killed.
@@ -386,7 +363,7 @@ impl<'a> Session<'a> {
 
     /// A converted project has no file in which to change a port.
     fn with_port_advice(&self, mut failure: Failure) -> Failure {
-        if self.project.converted_from.is_some()
+        if !self.project.converted_from.is_empty()
             && failure.refusal.as_deref() == Some(&RefusalCode::PortInUse)
         {
             let advice = "note: PORT=5001 moves the `web` of a Procfile or Dockerfile, and a variable such as PORT_6379=6380 any other port";

@@ -1,14 +1,15 @@
 //! The arguments of `dev`, and its course from the start to Ctrl-C.
 
 use reconciler_core::id::GroupId;
+use tui_dev::{checkouts, project::Project};
+use tui_project::lookup;
 use tui_session::{
-    args::flags::FileFlag,
-    output::exit::{Exit, Failure, Outcome},
+    args::{flags::FileFlag, inputs::ResetFlags},
+    output::exit::{Exit, Failure},
 };
 
 use super::{
     ending::{self, Signals},
-    project::Project,
     session::Session,
 };
 use crate::verbs::target::Target;
@@ -17,27 +18,46 @@ use crate::verbs::target::Target;
 pub(crate) struct Dev {
     /// The groups to start, along with those that they need [default: all].
     #[arg(value_name = "GROUP")]
-    names_or_file: Vec<GroupId>,
+    pub(super) names_or_file: Vec<GroupId>,
     #[command(flatten)]
     file: FileFlag,
     /// Do not even ask about a plan that deletes data or costs money.
     #[arg(short, long)]
-    yes: bool,
+    pub(super) yes: bool,
+    /// Run this shell command once everything is ready, then stop, and exit with its status.
+    #[arg(long, value_name = "COMMAND")]
+    pub(super) exec: Option<String>,
+    /// Start even if a volume or an address leads to the data of another checkout.
+    #[arg(long)]
+    force: bool,
 }
 
-pub(crate) async fn run(target: &Target<'_>, args: &Dev) -> Outcome {
-    let project = Project::open(target.local("dev")?, &args.names_or_file)?;
-    project.check_names(&args.names_or_file)?;
+impl Dev {
+    pub(super) fn open(&self, target: &Target<'_>) -> Result<Project, Failure> {
+        let converted_from = lookup::convert(target.file)?;
+        let flags = ResetFlags { is_development: true, ..ResetFlags::default() };
+        let project = Project::new(target.applying(flags)?, &self.names_or_file, converted_from)?;
+        if !self.force {
+            checkouts::check(&project.context, "dev")?;
+        }
+        Ok(project)
+    }
+}
+
+/// Returns the exit code.
+pub(crate) async fn run(target: &Target<'_>, args: &Dev) -> Result<u8, Failure> {
+    lookup::announce(target.local("dev")?.file);
+    let project = args.open(target)?;
     let _lock = project.lock()?;
     let _log = project.context.log()?;
     let mut signals = Signals::listen()?;
-    let mut session = Session::new(target, project, &args.names_or_file, args.yes)?;
-    let outcome: Result<Exit, Failure> = tokio::select! {
+    let mut session = Session::new(target, project, args)?;
+    let outcome = tokio::select! {
         biased;
-        exit = signals.next() => Ok(exit),
+        exit = signals.next() => Ok(exit as u8),
         outcome = Box::pin(session.run()) => match outcome {
             // A setup has seen the signal first. It must not count again, as a second Ctrl-C.
-            Err(failure) if matches!(failure.exit, Exit::Interrupted | Exit::Terminated) => Ok(signals.next().await),
+            Err(failure) if matches!(failure.exit, Exit::Interrupted | Exit::Terminated) => Ok(signals.next().await as u8),
             outcome => outcome,
         },
     };

@@ -1,6 +1,7 @@
 //! `levelhead dev`, and several checkouts of one project.
 
 mod checkouts;
+mod projects;
 mod saves;
 mod stops;
 pub(crate) mod support;

@@ -63,8 +63,13 @@ impl Laptop {
     }
 
     pub(crate) fn dev(&self, words: &str) -> Dev {
+        self.dev_after("true", words)
+    }
+
+    /// Starts `dev` in a shell that has run `script`.
+    pub(crate) fn dev_after(&self, script: &str, words: &str) -> Dev {
         let output = self.path("said");
-        let mut shell = self.shell(&format!("exec levelhead dev {words}"));
+        let mut shell = self.shell(&format!("{script}; exec levelhead dev {words}"));
         Dev { child: shell.stdout(File::create(&output).unwrap()).spawn().unwrap(), output }
     }
 

@@ -1,24 +1,24 @@
 //! The file that `dev` runs, and the files that it watches.
 
 use std::{
+    collections::BTreeMap,
     fs::File,
     io,
     path::{Path, PathBuf},
 };
 
-use checkpoint::local::{make_dir, paths::StatePaths};
-use driver_config::stand_in;
-use driver_runtime::StartError;
-use executor_source::watch::Patterns;
-use executor_util::{atomic_file, lock_file};
-use reconciler_core::{id::GroupId, tree::CollectTree as _};
-use tui_change::other_folder;
-use tui_dev::{
+use crate::{
     Scope,
     selection::{self, Groups},
+    sync::Rule,
 };
+use checkpoint::local::{make_dir, paths::StatePaths};
+use driver_runtime::StartError;
+use executor_source::watch::Patterns;
+use executor_util::lock_file;
+use reconciler_core::{id::GroupId, tree::CollectTree as _};
+use tui_change::other_folder;
 use tui_session::{
-    args::inputs::ResetFlags,
     context::Context,
     output::{
         exit::{DISK_HINT, Exit, Failure},
@@ -28,20 +28,23 @@ use tui_session::{
 };
 use tui_text::command_hint::quoted;
 
-use crate::verbs::target::Target;
-
-pub(super) struct Project {
+pub struct Project {
     /// Its file has nodes only for the groups that `dev` is to run.
-    pub(super) context: Context,
-    pub(super) needed: Groups,
-    /// The Procfile or Compose file, if there is no cluster file.
-    pub(super) converted_from: Option<PathBuf>,
+    pub context: Context,
+    pub needed: Groups,
+    /// The Procfile and Compose files, if there is no cluster file.
+    pub converted_from: Vec<PathBuf>,
+    /// The real path of its folder.
+    pub base: PathBuf,
+    pub syncs: BTreeMap<GroupId, Vec<Rule>>,
 }
 
 impl Project {
-    pub(super) fn open(target: &Target<'_>, named: &[GroupId]) -> Result<Self, Failure> {
-        let converted_from = convert(target)?;
-        let mut context = target.applying(ResetFlags::default())?;
+    pub fn new(
+        mut context: Context,
+        named: &[GroupId],
+        converted_from: Vec<PathBuf>,
+    ) -> Result<Self, Failure> {
         refuse_server(&context)?;
         let needed = selection::needed(&context.loaded.shape, named);
         context.loaded.shape =
@@ -49,10 +52,35 @@ impl Project {
         if let Some(resolved) = &mut context.config.resolved {
             resolved.loaded.shape = context.loaded.shape.clone();
         }
-        Ok(Self { context, needed, converted_from })
+        let base = context.base_dir().canonicalize();
+        let base =
+            base.map_err(|error| Failure::internal("cannot find the folder of the file", &error))?;
+        let mut syncs = BTreeMap::new();
+        for (group, rules) in context.config.resolved.iter().flat_map(|file| &file.syncs) {
+            if needed.contains(group) {
+                let rules: io::Result<_> =
+                    rules.iter().map(|rule| Rule::new(&base, rule)).collect();
+                let rules =
+                    rules.map_err(|error| Failure::internal("cannot use `sync`", &error))?;
+                syncs.insert(group.clone(), rules);
+            }
+        }
+        let project = Self { context, needed, converted_from, base, syncs };
+        project.check_names(named)?;
+        Ok(project)
     }
 
-    pub(super) fn check_names(&self, named: &[GroupId]) -> Result<(), Failure> {
+    /// The path of `file` as a person in the project knows it.
+    pub fn name_of(&self, file: &Path) -> String {
+        file.strip_prefix(&self.base).unwrap_or(file).display().to_string()
+    }
+
+    pub fn patterns(&self, texts: &[String]) -> Result<Patterns, Failure> {
+        Patterns::new(&self.base, texts)
+            .map_err(|error| Failure::internal("cannot use `watch`", &error))
+    }
+
+    fn check_names(&self, named: &[GroupId]) -> Result<(), Failure> {
         let shape = &self.context.loaded.shape;
         let Some(unknown) = named.iter().find(|name| shape.group(name).is_none()) else {
             return Ok(());
@@ -63,7 +91,7 @@ impl Project {
     }
 
     /// Keeps a second `dev` out, and refuses a run whose nodes belong to another checkout.
-    pub(super) fn lock(&self) -> Result<File, Failure> {
+    pub fn lock(&self) -> Result<File, Failure> {
         let context = &self.context;
         if let Some(folder) = other_folder::of_run(context) {
             let shared =
@@ -79,12 +107,6 @@ impl Project {
             }
             print::note(format!("warning: {shared}; {advice}"));
         }
-        for (volume, folder) in other_folder::shared_volumes(context) {
-            print::note(format!(
-                "warning: the folder {} uses {volume} too; give it another `name`, or set COMPOSE_PROJECT_NAME",
-                quoted(&folder)
-            ));
-        }
         make_dir(context.paths.dir()).map_err(StartError::Journal)?;
         let path = context.paths.dir().join("dev.lock");
         lock_file::try_lock(&path).map_err(|error| unwritable(&path, &error))?.ok_or_else(|| {
@@ -96,22 +118,24 @@ impl Project {
         })
     }
 
-    pub(super) fn scope(&self) -> Result<Scope, Failure> {
+    pub fn scope(&self) -> Result<Scope, Failure> {
         let context = &self.context;
         let mut scope = Scope::default();
         let Some(resolved) = &context.config.resolved else { return Ok(scope) };
-        let base = context.base_dir().canonicalize();
-        let base =
-            base.map_err(|error| Failure::internal("cannot find the folder of the file", &error))?;
+        let base = &self.base;
         for (group, patterns) in &resolved.watches {
             if self.needed.contains(group) && !patterns.is_empty() {
-                let patterns = Patterns::new(&base, patterns);
-                let patterns =
-                    patterns.map_err(|error| Failure::internal("cannot use `watch`", &error))?;
-                scope.groups.insert(group.clone(), patterns);
+                scope.groups.insert(group.clone(), self.patterns(patterns)?);
             }
         }
-        for file in resolved.files.iter().chain(&self.converted_from) {
+        scope.others.extend(self.syncs.values().flatten().map(|rule| rule.patterns.clone()));
+        let mut inputs = [&resolved.files, &resolved.private_files, &self.converted_from]
+            .map(Vec::as_slice)
+            .concat();
+        if !self.converted_from.is_empty() {
+            inputs.push(base.join(".env.local"));
+        }
+        for file in inputs.iter().filter(|file| !file.is_dir()) {
             scope.config.extend(real(file).into_iter().chain(file.canonicalize()));
         }
         // The output of this command may be redirected into the project.
@@ -136,34 +160,6 @@ fn real(file: &Path) -> Option<PathBuf> {
 
 fn unwritable(path: &Path, error: &io::Error) -> Failure {
     Failure::new(Exit::Journal, format!("cannot write {}: {error}", path.display())).hint(DISK_HINT)
-}
-
-/// Stores the stand-in for a missing `cluster.toml`, and returns the file that it comes from.
-pub(crate) fn convert(target: &Target<'_>) -> Result<Option<PathBuf>, Failure> {
-    let file = target.file;
-    if file.exists() || !file.ends_with("cluster.toml") {
-        return Ok(None);
-    }
-    let Some(path) = stand_in::path(file) else { return Ok(None) };
-    let Some(converted) = tui_project::import::for_dev(file.parent().unwrap_or(Path::new("")))?
-    else {
-        let message =
-            format!("there is no {}, and no Procfile or Compose file in its place", file.display());
-        return Err(
-            Failure::new(Exit::Invalid, message).hint("`levelhead init` writes a starter file")
-        );
-    };
-    print::note(format!(
-        "using {}; `levelhead init --project` writes a file that you can edit",
-        converted.source.display()
-    ));
-    if !stand_in::read(file).is_ok_and(|known| known.text == converted.text) {
-        converted.notes.iter().for_each(print::note);
-        path.parent().map_or(Ok(()), make_dir).map_err(StartError::Journal)?;
-        atomic_file::write_private(&path, converted.text.as_bytes())
-            .map_err(|error| unwritable(&path, &error))?;
-    }
-    Ok(Some(converted.source))
 }
 
 /// Each save would be a deploy there, and Ctrl-C an outage.
