@@ -36,7 +36,7 @@ jobs:
       CARGO_PROFILE_DEV_DEBUG: 0
     steps:
       # `upgrade` builds the releases from their commits.
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           fetch-depth: 0
           persist-credentials: false
@@ -47,7 +47,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v5
         with:
           persist-credentials: false
       - uses: taiki-e/install-action@v2
