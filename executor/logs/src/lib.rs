@@ -18,6 +18,7 @@ mod merge;
 mod reader;
 mod source;
 mod suspects;
+pub mod terminal;
 
 pub use batch::{LogBatch, LogLine, LogNotice, LogNoticeKind, LogOrigin, LogRun};
 pub use escape::{without_colours, without_escapes};

@@ -3,10 +3,9 @@
 
 use std::{io, sync::Arc};
 
-use executor_logs::{LogRun, filter_once};
+use executor_logs::terminal::replay;
 use executor_os::identity::Process;
-use executor_plugin::{AccessError, ChunkStart, ExecCall, ExecInput, ExecIo, ExecOutput, LogChunk};
-use executor_secret::Secrets;
+use executor_plugin::{AccessError, ExecCall, ExecInput, ExecIo, ExecOutput};
 use executor_util::task::spawn_blocking;
 use reconciler_model::effect::{ExitStatus, NodeRequest};
 use rustix::termios::tcsetwinsize;
@@ -25,11 +24,8 @@ use crate::{
         exit_status::recorded,
         identity::{Liveness, liveness},
     },
-    shim::{Attachment, RECENT_MAX},
+    shim::Attachment,
 };
-
-/// The lines of earlier output that are shown first. They fit a terminal of the traditional height.
-const REPLAYED_LINES: usize = 20;
 
 enum End {
     Detached,
@@ -45,7 +41,8 @@ pub(crate) async fn run(
     let failed = |problem: Problem| AccessError::Failed(problem.message());
     let request = call.node.request.clone();
     let context = Arc::clone(provider);
-    let connected = spawn_blocking(move || connect(&context, &request)).await;
+    let is_piped = call.terminal.is_none();
+    let connected = spawn_blocking(move || connect(&context, &request, is_piped)).await;
     let (attachment, dir, process) = connected.map_err(AccessError::failed)?.map_err(failed)?;
     if let Some(size) = call.terminal {
         tcsetwinsize(&attachment.master, winsize(size)).map_err(AccessError::failed)?;
@@ -64,6 +61,7 @@ pub(crate) async fn run(
 fn connect(
     provider: &ProcessContext,
     request: &NodeRequest,
+    is_piped: bool,
 ) -> Result<(Attachment, LeaseDir, Process), Problem> {
     let dir = provider.dir(&request.slot, request.attempt);
     let owner = owned_by(&dir, request.run, &request.slot, request.attempt)?;
@@ -74,9 +72,9 @@ fn connect(
         return Err(not_running());
     }
     let socket = started.shim.filter(|shim| shim.terminal).and_then(|shim| shim.socket);
-    let opened = socket
-        .ok_or_else(|| io::ErrorKind::NotFound.into())
-        .and_then(|socket| Attachment::open(&provider.env.state_dir, &socket, started.process.pid));
+    let opened = socket.ok_or_else(|| io::ErrorKind::NotFound.into()).and_then(|socket| {
+        Attachment::open(&provider.env.state_dir, &socket, started.process.pid, is_piped)
+    });
     let mut attachment = opened.map_err(|error| {
         Problem::Workload(format!(
             "levelhead-shim does not have its terminal ({error}); restart the node for a new one"
@@ -84,27 +82,6 @@ fn connect(
     })?;
     attachment.recent = replay(attachment.recent, request, &provider.env.secrets).into_bytes();
     Ok((attachment, dir, started.process))
-}
-
-/// The last lines, filtered as `logs` does. An old query in raw output would make the person's
-/// terminal type its answer. An unfinished line, such as a prompt, stays unfinished.
-fn replay(recent: Vec<u8>, request: &NodeRequest, secrets: &Secrets) -> String {
-    if secrets.of(request.revision).resolve(&request.spec.boot).is_err() {
-        return "[levelhead] Earlier output is withheld, because a secret cannot be read.\r\n"
-            .into();
-    }
-    let is_finished = recent.ends_with(b"\n");
-    let is_cut = recent.len() >= RECENT_MAX;
-    let mut chunk = LogChunk::new(0, "stdout", 0, recent);
-    if is_cut {
-        chunk.start = ChunkStart::Cut;
-    }
-    let runs = filter_once(request.slot.clone(), chunk, secrets.clone());
-    let lines: Vec<&str> = runs.iter().map(LogRun::text).flat_map(str::lines).collect();
-    // A line that was cut may have lost the key that marks its secret.
-    let first = lines.len().saturating_sub(REPLAYED_LINES).max(usize::from(is_cut));
-    let text = lines.get(first..).unwrap_or_default().join("\r\n");
-    if is_finished { text + "\r\n" } else { text }
 }
 
 async fn relay(attachment: Attachment, io: ExecIo) -> io::Result<End> {

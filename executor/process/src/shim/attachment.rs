@@ -14,6 +14,7 @@ use std::{
     path::Path,
 };
 
+use executor_logs::terminal::keep_last;
 use executor_os::sockets::{self, SocketPath};
 use rustix::io::Errno;
 
@@ -22,8 +23,6 @@ use super::{
     protocol::{Request, send},
 };
 
-/// The bytes of earlier output that a terminal keeps.
-pub(crate) const RECENT_MAX: usize = 8 * 1024;
 /// The most output that waits for a slow viewer. It then misses the oldest, and the workload goes on.
 const BACKLOG_MAX: usize = 1 << 20;
 
@@ -37,12 +36,12 @@ pub(crate) struct Attachment {
 
 impl Attachment {
     /// Connects to the workload `pid`, whose shim has `socket` in the provider's directory `dir`.
-    pub(crate) fn open(dir: &Path, socket: &Path, pid: i32) -> io::Result<Self> {
+    pub(crate) fn open(dir: &Path, socket: &Path, pid: i32, is_piped: bool) -> io::Result<Self> {
         let mut output = UnixStream::connect(&SocketPath::new(dir, socket)?)?;
         output.set_read_timeout(Some(REPLY_TIMEOUT))?;
         // Nothing follows the greeting before a request, so the buffer takes no more than that.
         BufReader::new(&output).skip_until(b'\n')?;
-        send(&output, &Request::Attach { pid })?;
+        send(&output, &Request::Attach { pid, is_piped })?;
         let mut length = [0; 2];
         let (master, _) =
             sockets::receive_descriptor(&output, &mut length)?.ok_or(io::ErrorKind::NotFound)?;
@@ -56,6 +55,7 @@ impl Attachment {
 pub(super) struct Viewer {
     socket: UnixStream,
     backlog: VecDeque<u8>,
+    pub(super) is_piped: bool,
 }
 
 impl Viewer {
@@ -63,10 +63,11 @@ impl Viewer {
         socket: UnixStream,
         master: BorrowedFd<'_>,
         recent: &VecDeque<u8>,
+        is_piped: bool,
     ) -> io::Result<Self> {
         let length = u16::try_from(recent.len()).map_err(io::Error::other)?.to_be_bytes();
         sockets::send_descriptor(&socket, master, &length)?;
-        Ok(Self { socket, backlog: recent.clone() })
+        Ok(Self { socket, backlog: recent.clone(), is_piped })
     }
 
     pub(super) fn has_backlog(&self) -> bool {
@@ -87,11 +88,4 @@ impl Viewer {
             }
         }
     }
-}
-
-/// Appends `bytes`, and drops the oldest beyond `max`.
-pub(super) fn keep_last(queue: &mut VecDeque<u8>, bytes: &[u8], max: usize) {
-    let (_, bytes) = bytes.split_at(bytes.len().saturating_sub(max));
-    queue.drain(..(queue.len() + bytes.len()).saturating_sub(max));
-    queue.extend(bytes);
 }

@@ -27,6 +27,6 @@ mod stream;
 mod terminal;
 
 pub(super) use address::PIPES;
-pub(super) use attachment::{Attachment, RECENT_MAX};
+pub(super) use attachment::Attachment;
 pub(super) use client::{Shim, Spawned};
 pub(super) use server::serve;

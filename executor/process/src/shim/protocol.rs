@@ -29,7 +29,12 @@ pub(crate) enum Request {
     Monitor,
     /// Turns the connection into an [`Attachment`](super::Attachment) to the terminal of a workload.
     /// It is closed if there is none.
-    Attach { pid: i32 },
+    Attach {
+        pid: i32,
+        /// True if the viewer has no terminal that would answer the workload's queries.
+        #[serde(default)]
+        is_piped: bool,
+    },
 }
 
 #[derive(Serialize, Deserialize)]

@@ -256,13 +256,13 @@ impl Server {
 
     /// Makes a client a viewer of the terminal of `pid`. Its socket then wakes that terminal whenever
     /// it has room again or is closed.
-    fn attach(&mut self, client: Id, pid: i32) {
+    fn attach(&mut self, client: Id, pid: i32, is_piped: bool) {
         let Some(Client { socket, .. }) = self.clients.remove(&client) else { return };
         if let Some(id) = self.children.get(&pid).and_then(|child| child.streams.first())
             && let Some(terminal) = self.terminals.get_mut(id)
             && self.poller.report_room(socket.as_fd(), *id).is_ok()
         {
-            terminal.add_viewer(socket);
+            terminal.add_viewer(socket, is_piped);
         } else {
             self.close(socket);
         }
@@ -307,7 +307,7 @@ impl Server {
             Ok(Request::Start(start)) => self.start(id, &start),
             Ok(Request::Sync { lease }) => client.syncs = Some(lease),
             Ok(Request::Monitor) => client.monitors = true,
-            Ok(Request::Attach { pid }) => self.attach(id, pid),
+            Ok(Request::Attach { pid, is_piped }) => self.attach(id, pid, is_piped),
             Err(_) => self.disconnect(id),
         }
     }

@@ -1,4 +1,5 @@
 //! The terminal of a workload with `boot.tty`. Its output goes to the log and to all who are attached.
+//! The shim answers the queries in it, unless the terminal of a viewer does.
 
 use std::{
     collections::VecDeque,
@@ -11,23 +12,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use executor_logs::terminal::{Queries, RECENT_MAX, keep_last};
 use executor_output::{Stamper, append};
-use executor_plugin::TerminalSize;
 use rustix::{
     io::Errno,
     process::{Pid, test_kill_process_group},
     termios::{InputModes, OptionalActions, tcgetattr, tcsetattr},
 };
 
-use super::{
-    attachment::{RECENT_MAX, Viewer, keep_last},
-    leader::Leader,
-    protocol::Start,
-};
+use super::{attachment::Viewer, leader::Leader, protocol::Start};
 use crate::{bootstrap::streams::open_terminal, lease::files::STREAMS};
-
-/// The size until somebody attaches. It is wide, so that programs wrap few lines of the log.
-const SIZE: TerminalSize = TerminalSize { columns: 120, rows: 40 };
 
 /// The master of a terminal.
 pub(crate) struct Terminal {
@@ -38,6 +32,7 @@ pub(crate) struct Terminal {
     max_bytes: u64,
     times: Stamper,
     line_ends: LineEnds,
+    queries: Queries,
     recent: VecDeque<u8>,
     viewers: Vec<Viewer>,
 }
@@ -53,7 +48,7 @@ struct Foreground {
 impl Terminal {
     /// Returns the terminal, and the end for the workload.
     pub(super) fn open(start: &Start) -> io::Result<(Self, File)> {
-        let (master, peer) = open_terminal(SIZE)?;
+        let (master, peer) = open_terminal(Queries::SIZE)?;
         let peer = peer.file;
         rustix::io::ioctl_fionbio(&master, true)?;
         // Otherwise a stray Ctrl-S would block the workload, also after its sender has detached.
@@ -74,6 +69,7 @@ impl Terminal {
             max_bytes: start.log_max_bytes,
             times: Stamper::default(),
             line_ends: LineEnds::default(),
+            queries: Queries::default(),
             recent: VecDeque::new(),
             viewers: Vec::new(),
         };
@@ -113,8 +109,12 @@ impl Terminal {
         self.viewers.iter().any(Viewer::has_backlog)
     }
 
-    pub(super) fn add_viewer(&mut self, socket: UnixStream) {
-        self.viewers.extend(Viewer::greet(socket, self.master.as_fd(), &self.recent));
+    pub(super) fn add_viewer(&mut self, socket: UnixStream, is_piped: bool) {
+        if let Ok(mut viewer) = Viewer::greet(socket, self.master.as_fd(), &self.recent, is_piped)
+            && viewer.show(self.queries.unfinished())
+        {
+            self.viewers.push(viewer);
+        }
     }
 
     /// Copies up to one buffer of output. Returns false once no process has the terminal open.
@@ -130,6 +130,11 @@ impl Terminal {
         };
         let (output, _) = buffer.split_at(len);
         self.viewers.retain_mut(|viewer| viewer.show(output));
+        let answers = self.queries.answer(output);
+        if !answers.is_empty() && self.viewers.iter().all(|viewer| viewer.is_piped) {
+            // This fails if the input is full, and then the workload is not waiting for an answer.
+            rustix::io::write(&self.master, &answers).unwrap_or_default();
+        }
         let text = self.line_ends.restore(output);
         if !text.is_empty() {
             keep_last(&mut self.recent, &text, RECENT_MAX);

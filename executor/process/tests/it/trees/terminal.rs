@@ -4,6 +4,7 @@ use std::{fs, sync::Arc, time::Duration};
 
 use executor_plugin::{
     AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, Leased, NodeRef, Provider as _, Stopped,
+    TerminalSize,
 };
 use reconciler_core::effect::ExitStatus;
 use tokio::{sync::mpsc, time::timeout};
@@ -29,6 +30,7 @@ async fn attach(
 ) -> Result<ExitStatus, AccessError> {
     let mut call = ExecCall::new(NodeRef::new(node.request.clone(), leased.lease.clone()), vec![]);
     call.attaches = true;
+    call.terminal = Some(TerminalSize { columns: 80, rows: 24 });
     timeout(DEADLINE, sandbox.provider.exec(&call, io)).await.unwrap()
 }
 
@@ -78,7 +80,7 @@ async fn a_server_shuts_down_gracefully_after_its_wrapper_and_nothing_is_left() 
 async fn a_later_driver_attaches_twice_and_a_stalled_viewer_blocks_nobody() {
     let mut sandbox = Sandbox::new();
     let text =
-        r"printf 'password=hunter2\n\033[6n> '; read a; seq 400000; echo $a; read b; exit $b";
+        r"printf 'password=hunter2\n\033[21t> '; read a; seq 400000; echo $a; read b; exit $b";
     let node = with_terminal(&sandbox, text);
     let (leased, _) = sandbox.up(&node).await;
     until("it prompts", || log(&sandbox, &node).ends_with("> ")).await;
@@ -101,6 +103,28 @@ async fn a_later_driver_attaches_twice_and_a_stalled_viewer_blocks_nobody() {
         active
     );
     assert_eq!((stayed, left), (Ok(ExitStatus::Code(7)), Ok(ExitStatus::Unknown)));
+}
+
+#[tokio::test]
+async fn a_query_is_answered_by_the_shim_or_else_by_the_viewer() {
+    let sandbox = Sandbox::new();
+    // The second query begins before the viewer attaches, and ends afterwards.
+    let text = r"stty -icanon -echo; answer() { head -c 6 | tr -d '\033['; }
+        printf '\033[6n'; answer; printf '> \033[6'; read a; printf n; answer; echo; read a";
+    let node = with_terminal(&sandbox, text);
+    let (leased, _) = sandbox.up(&node).await;
+    until("it has an answer", || log(&sandbox, &node).ends_with("1;1R> \x1b[6")).await;
+    let (io, keys, mut screen) = ExecIo::channels();
+    let viewer = async {
+        assert_eq!(read_until(&mut screen, "\x1b[6").await, "1;1R> \x1b[6");
+        keys.send(ExecInput::Stdin(b"\r".to_vec())).await.unwrap();
+        read_until(&mut screen, "n").await;
+        keys.send(ExecInput::Stdin(b"\x1b[7;7R".to_vec())).await.unwrap();
+        assert_eq!(read_until(&mut screen, "\r\n").await, "7;7R\r\n");
+        keys.send(ExecInput::Stdin(b"\r".to_vec())).await.unwrap();
+    };
+    let (status, ()) = tokio::join!(attach(&sandbox, &node, &leased, io), viewer);
+    assert_eq!(status, Ok(ExitStatus::Code(0)));
 }
 
 #[tokio::test]
