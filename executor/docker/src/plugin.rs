@@ -85,6 +85,7 @@ impl ProviderPlugin for DockerPlugin {
             volumes: Some(&self.provider.volumes),
             networks: Some(self.provider.as_ref()),
             names: Some(self.provider.as_ref()),
+            host_name: Some(self.provider.as_ref()),
             ..Abilities::default()
         }
     }

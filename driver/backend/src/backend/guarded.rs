@@ -59,6 +59,7 @@ impl Provider for Guarded {
             images: own.images,
             offers: own.offers,
             names: own.names,
+            host_name: own.host_name,
             gpus: own.gpus,
             // Only the server on an SSH host calls this, within a preparation.
             image_loader: own.image_loader,

@@ -92,6 +92,8 @@ pub struct Abilities<'a> {
     #[doc(hidden)]
     pub machines: Option<&'a dyn RentedMachines>,
     #[doc(hidden)]
+    pub host_name: Option<&'a dyn HostName>,
+    #[doc(hidden)]
     pub non_exhaustive: (),
 }
 
@@ -117,6 +119,7 @@ impl<'a> Abilities<'a> {
             gpus: self.gpus.or(other.gpus),
             gateways: self.gateways.or(other.gateways),
             machines: self.machines.or(other.machines),
+            host_name: self.host_name.or(other.host_name),
             non_exhaustive: (),
         }
     }
@@ -160,6 +163,17 @@ pub trait Names: Send + Sync {
         run: Uuid,
         ready: &'a BTreeMap<GroupId, Vec<LeaseId>>,
     ) -> BoxFuture<'a, ()>;
+}
+
+/// Names the driver's machine for nodes that know no address of it, as in a virtual machine.
+#[doc(hidden)]
+pub trait HostName: Send + Sync {
+    /// The name that leads a node with `spec` to this machine's loopback interface. With `None`,
+    /// the node uses [`host_address`](super::ProviderPlugin::host_address).
+    fn host_name<'a>(
+        &'a self,
+        spec: &'a NodeSpec,
+    ) -> BoxFuture<'a, Result<Option<&'static str>, EffectFailure>>;
 }
 
 /// Runs commands in nodes, for `levelhead exec`.

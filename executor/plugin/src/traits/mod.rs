@@ -29,7 +29,9 @@ mod session;
 mod warning;
 mod written;
 
-pub use abilities::{Abilities, Exec, Gpus, Images, Logs, Names, Offers, Usage, Warnings};
+pub use abilities::{
+    Abilities, Exec, Gpus, HostName, Images, Logs, Names, Offers, Usage, Warnings,
+};
 pub use access::{
     AccessError, ChunkStart, ExecCall, ExecInput, ExecIo, ExecOutput, ExecStop, FailedProbe,
     Gateways, ImageStore, LogChunk, LogRequest, LogSender, MachineLimit, NodeRef, RentedMachines,

@@ -20,8 +20,20 @@ use super::{
     routes::{View, port_of},
 };
 
-/// The address of the driver's machine as a node sees it, or the reason that it has none.
-pub(super) type Host = Result<IpAddr, EffectFailure>;
+/// The driver's machine as a node sees it, or the reason that the node cannot reach it.
+pub(super) type Host = Result<Machine, EffectFailure>;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Machine {
+    /// One of its addresses, on which a service must then listen.
+    Address(IpAddr),
+    /// A name that leads to its loopback interface.
+    Name(&'static str),
+}
+
+impl Machine {
+    pub(super) const LOCAL: Self = Self::Address(IpAddr::V4(Ipv4Addr::LOCALHOST));
+}
 
 /// The addresses of a run, as the node of `request` reaches them.
 pub(super) struct Addresses<'a> {
@@ -199,9 +211,11 @@ impl Addresses<'_> {
         if address.ip().is_loopback() || address.ip().is_unspecified() {
             let advice =
                 format!("set `listen` in [service.{name}] to an address that the node can reach");
-            let host = self.host(&format!("service {name}"), &advice)?;
-            if !host.is_loopback() || address.ip().is_unspecified() {
-                address.set_ip(host);
+            match self.host(&format!("service {name}"), &advice)? {
+                Machine::Name(host) if part == Some("host") => return Ok(Some(host.to_owned())),
+                Machine::Name(host) => return Ok(Some(authority(host, address.port()))),
+                Machine::Address(host) if host.is_loopback() && address.ip().is_loopback() => {}
+                Machine::Address(host) => address.set_ip(host),
             }
         }
         Ok(Some(if part == Some("host") { address.ip().to_string() } else { address.to_string() }))
@@ -250,11 +264,15 @@ impl Addresses<'_> {
         }
         let (what, advice) = (&peer.slot, "put both groups on one network with `boot.networks`");
         let ours = self.host(&what.to_string(), advice)?;
-        if ours != Ipv4Addr::LOCALHOST && peer.spec.shape.image.is_some() {
+        if ours != Machine::LOCAL && peer.spec.shape.image.is_some() {
             let message = format!("the node shares no declared network with {what}; {advice}");
             return Err(failure(FailureClass::Invalid, &message));
         }
-        Ok(if ours.is_loopback() { host } else { ours.to_string() })
+        Ok(match ours {
+            Machine::Address(address) if address.is_loopback() => host,
+            Machine::Address(address) => address.to_string(),
+            Machine::Name(name) => name.to_owned(),
+        })
     }
 
     fn host(&self, what: &str, advice: &str) -> Host {
@@ -280,8 +298,9 @@ mod tests {
 
     use super::*;
 
-    const LOCAL: Host = Ok(IpAddr::V4(Ipv4Addr::LOCALHOST));
-    const GATEWAY: Host = Ok(IpAddr::V4(Ipv4Addr::new(172, 17, 0, 1)));
+    const LOCAL: Host = Ok(Machine::LOCAL);
+    const GATEWAY: Host = Ok(Machine::Address(IpAddr::V4(Ipv4Addr::new(172, 17, 0, 1))));
+    const NAMED: Host = Ok(Machine::Name("outside"));
 
     fn process() -> NodeSpec {
         let mut spec = spec();
@@ -347,6 +366,8 @@ mod tests {
             ("0.0.0.0:7000", LOCAL, "127.0.0.1:7000 127.0.0.1 7000"),
             ("[::1]:7000", LOCAL, "[::1]:7000 ::1 7000"),
             ("127.0.0.1:7000", GATEWAY, "172.17.0.1:7000 172.17.0.1 7000"),
+            ("127.0.0.1:7000", NAMED, "outside:7000 outside 7000"),
+            ("192.0.2.1:7000", NAMED, "192.0.2.1:7000 192.0.2.1 7000"),
             ("192.0.2.1:7000", GATEWAY, "192.0.2.1:7000 192.0.2.1 7000"),
         ] {
             assert_eq!(fill(&service_at(listen), spec(), &host, text).unwrap(), expected);
@@ -393,6 +414,7 @@ mod tests {
         let listed = |host, text| fill(&processes, spec(), host, text).unwrap();
         assert_eq!(listed(&LOCAL, "{nodes:db}"), "127.0.0.1:8000,192.0.2.2:8001");
         assert_eq!(listed(&GATEWAY, "{nodes:db.admin}"), "172.17.0.1:9000,192.0.2.2:9001");
+        assert_eq!(listed(&NAMED, "{nodes:db}"), "outside:8000,192.0.2.2:8001");
 
         let containers = view(container(), &["127.0.0.1"], &[]);
         let neighbours = fill(&containers, container(), &GATEWAY, "{nodes:db}");

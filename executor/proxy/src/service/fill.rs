@@ -1,7 +1,7 @@
 //! Fills the placeholders for addresses in a copy of what a provider or an agent is sent. The
 //! stored spec and its revision keep the placeholders.
 
-use std::{cell::Cell, collections::BTreeSet, net::Ipv4Addr, sync::Arc, time::Duration};
+use std::{cell::Cell, collections::BTreeSet, sync::Arc, time::Duration};
 
 use executor_kit::probe::is_loopback;
 use executor_plugin::BoxFuture;
@@ -15,7 +15,7 @@ use reconciler_model::{
 };
 
 use super::{
-    addresses::{Addresses, Host, addresses_in},
+    addresses::{Addresses, Host, Machine, addresses_in},
     handler::failure,
     routes::{Services, View},
 };
@@ -262,7 +262,8 @@ impl Services {
 
     /// Makes the services that a node uses listen on the address at which it sees this machine.
     async fn expose(&self, request: &NodeRequest, argv: &[String]) -> Result<(), EffectFailure> {
-        let (Ok(host), Some(view)) = (self.host(request).await, self.view()) else { return Ok(()) };
+        let Ok(Machine::Address(host)) = self.host(request).await else { return Ok(()) };
+        let Some(view) = self.view() else { return Ok(()) };
         // Those of its hooks and probes are among the services that the spec lists.
         let written = used(&request.spec.boot, argv).filter_map(|address| match address {
             Address::Service(name, _) => name.parse().ok(),
@@ -310,7 +311,12 @@ impl Services {
         let provider =
             provider.ok_or_else(|| failure(FailureClass::Invalid, "it has no provider"))?;
         if provider.tunnels().is_some() {
-            return Ok(Ipv4Addr::LOCALHOST.into());
+            return Ok(Machine::LOCAL);
+        }
+        if let Some(names) = provider.abilities().host_name
+            && let Some(name) = names.host_name(&request.spec).await?
+        {
+            return Ok(Machine::Name(name));
         }
         let host = provider.host_address(&request.spec).await?;
         let may_be_remote = host.is_loopback() && !provider.capabilities().images;
@@ -318,7 +324,7 @@ impl Services {
             Some(remote) => {
                 Err(failure(FailureClass::Invalid, &format!("it runs on {}", remote.host)))
             }
-            None => Ok(host),
+            None => Ok(Machine::Address(host)),
         }
     }
 }

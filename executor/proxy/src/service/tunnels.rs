@@ -3,7 +3,7 @@
 use std::{
     cell::RefCell,
     collections::{BTreeMap, BTreeSet},
-    net::{Ipv4Addr, SocketAddr},
+    net::SocketAddr,
     sync::Arc,
 };
 
@@ -15,7 +15,7 @@ use reconciler_model::{
 };
 
 use super::{
-    addresses::Addresses,
+    addresses::{Addresses, Machine},
     routes::{Services, View},
 };
 
@@ -26,7 +26,7 @@ fn targets(view: &View, request: &NodeRequest, argv: &[String]) -> BTreeSet<Sock
         found.borrow_mut().insert(target);
         target
     };
-    let host = Ok(Ipv4Addr::LOCALHOST.into());
+    let host = Ok(Machine::LOCAL);
     let addresses = Addresses { view, request, host: &host, tunnel: Some(&note) };
     for text in request.spec.boot.texts().chain(argv) {
         // The error is reported when the text is filled.
