@@ -21,7 +21,7 @@ use reconciler_model::{
 use tokio::sync::Notify;
 
 use super::{
-    bootstrap::health::HealthCache,
+    bootstrap::{health::HealthCache, terminal::Terminals},
     config::options::Options,
     data::Claims,
     engine::{Engine, exit_waiters::ExitWaiters, list_waiters::ListBatcher},
@@ -61,6 +61,7 @@ pub(crate) struct DockerContext {
     /// The run's resource records, in which nodes find their networks.
     pub(super) resources: OnceLock<ResourceDirectory>,
     pub(super) health: HealthCache,
+    pub(super) terminals: Terminals,
     pub(super) pinned: PinnedNames,
     pub(super) host_network: HostNetwork,
     pub(super) fence: Arc<RecordedFence>,
@@ -82,10 +83,12 @@ pub(crate) struct DockerContext {
 pub(crate) struct Container {
     pub(super) id: String,
     pub(super) name: String,
-    labels: Labels,
+    pub(super) labels: Labels,
     pub(super) run: Run,
     pub(super) env: Vec<String>,
     pub(super) networks: Vec<String>,
+    /// True if it has a terminal, and the engine passes input to it.
+    pub(super) takes_keys: bool,
 }
 
 /// A container, as a listing shows it.
@@ -121,6 +124,7 @@ impl DockerContext {
             pins: Pins::default(),
             resources: OnceLock::new(),
             health: HealthCache::default(),
+            terminals: Terminals::default(),
             pinned: PinnedNames::default(),
             host_network: HostNetwork::default(),
             warnings_stale: Arc::default(),
@@ -232,10 +236,10 @@ pub(super) fn lease(id: &str, identity: &Identity) -> LeaseFacts {
 }
 
 impl Container {
-    /// A container that was just created. Its environment and networks are not cached.
+    /// A container that was just created. Its environment, networks and terminal are not cached.
     pub(super) fn fresh(id: &str, CreatedContainer { name, labels, .. }: CreatedContainer) -> Self {
         let (env, networks) = (Vec::new(), Vec::new());
-        Self { id: id.to_owned(), name, labels, run: Run::Never, env, networks }
+        Self { id: id.to_owned(), name, labels, run: Run::Never, env, networks, takes_keys: false }
     }
 
     pub(super) fn of(found: ContainerInspectResponse) -> Result<Self, EngineError> {
@@ -250,6 +254,7 @@ impl Container {
             run,
             env: config.env.unwrap_or_default(),
             networks: networks.unwrap_or_default().into_keys().collect(),
+            takes_keys: config.tty == Some(true) && config.open_stdin == Some(true),
         })
     }
 

@@ -191,6 +191,7 @@ impl ProviderPlugin for DockerPlugin {
 
     fn close(&self) -> BoxFuture<'_, ()> {
         self.provider.exit_waiters.close();
+        self.provider.terminals.close();
         Box::pin(async {
             self.provider.data.ledgers.flush().await;
             self.provider.pins.update(&self.provider).await;

@@ -14,7 +14,7 @@ use driver_controller::snapshot::published::Snapshot;
 use driver_protocol::{ExecRequest, Refusal, RefusalKind, refusal::refuse};
 use executor_plugin::{AccessError, ExecCall, ExecIo, NodeRef};
 use executor_util::lock_file;
-use reconciler_core::id::LogicalNodeId;
+use reconciler_core::{desired::JoinMode, id::LogicalNodeId};
 
 use super::{
     exec::{Running, WHO_MAX, choose, has_ended},
@@ -41,6 +41,14 @@ impl Handle {
         };
         let provider =
             self.reach().access.provider(&node.request.spec.provider).map_err(&failed)?;
+        // Only the providers that use a Docker Engine have a store of images.
+        if node.request.spec.shape.image.is_some() && provider.image_store().is_none() {
+            let text = format!(
+                "cannot attach to {slot}: only processes and Docker containers can be attached to"
+            );
+            let hint = format!("`levelhead exec {slot}` opens a shell in it");
+            return Err(refuse(RefusalKind::Invalid, text).with_hint(hint));
+        }
         let paths = &self.reach().paths;
         let lock = lock(paths, &slot).map_err(|error| {
             let why = format!("cannot lock a file in {}: {error}", lock_dir(paths).display());
@@ -68,11 +76,9 @@ fn node_with_terminal(snapshot: &Snapshot, subject: &str) -> Result<NodeRef, Ref
     let slot = &record.slot;
     let group = &slot.group;
     let invalid = |text: String, hint: String| refuse(RefusalKind::Invalid, text).with_hint(hint);
-    if record.spec.shape.image.is_some() {
+    if record.spec.join == JoinMode::Agent {
         return Err(invalid(
-            format!(
-                "cannot attach to {slot}: it runs an image, and only processes can be attached to"
-            ),
+            format!("cannot attach to {slot}: its agent passes no input to the workload"),
             format!("`levelhead exec {slot}` opens a shell in it"),
         ));
     }

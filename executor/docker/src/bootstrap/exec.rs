@@ -41,7 +41,7 @@ signal KILL"#;
 /// How long after its grace period a command is given up, as in an image without a shell.
 const KILL_TIME: Duration = Duration::from_secs(3);
 /// The engine always has keys that detach from a terminal. Its own, Ctrl-P Ctrl-Q, delay Ctrl-P.
-const DETACH_KEYS: &str = "ctrl-^,ctrl-],ctrl-^,ctrl-]";
+pub(super) const DETACH_KEYS: &str = "ctrl-^,ctrl-],ctrl-^,ctrl-]";
 /// The start of the message that the engine writes as output if it cannot start the program.
 const NOT_STARTED: &[u8] = b"OCI runtime exec failed";
 /// The engine may close the streams just before it records the exit.
@@ -54,6 +54,9 @@ pub(crate) async fn run(
     call: &ExecCall,
     io: ExecIo,
 ) -> Result<ExitStatus, AccessError> {
+    if call.attaches {
+        return Box::pin(super::attach::run(provider, call, io)).await;
+    }
     if call.is_own || call.has_ended {
         return Box::pin(super::stand_in::run(provider, call, io)).await;
     }

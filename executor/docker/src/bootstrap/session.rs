@@ -6,6 +6,7 @@ use bollard::query_parameters::StopContainerOptions;
 use executor_plugin::{EffectContext, SessionObservation, SessionSink, StartRequest, Stopped};
 use executor_secret::Missing;
 use reconciler_model::{
+    desired::JoinMode,
     effect::{Certainty, EffectFailure, ExitStatus},
     id::SessionId,
     observed::{LeaseFacts, ProviderMetadata, SessionStage},
@@ -72,6 +73,9 @@ pub(crate) async fn start(
     progress.report(SessionStage::SwactorStarting, None);
     shared::stop_guests(provider, &start.request, ctx.deadline).await.map_err(failed)?;
     provider.pinned.before_start(&node.id).await;
+    if start.request.spec.has_terminal() && start.request.spec.join != JoinMode::Agent {
+        provider.terminals.before_start(provider, &node).await;
+    }
     let result = launch(provider, ctx, &node).await.map_err(failed);
     match &result {
         Ok(_) => progress.report(SessionStage::WaitingForSwactorJoin, None),

@@ -108,6 +108,22 @@ impl Engine {
             .await
     }
 
+    /// Connects to the streams of a container that has a terminal. They are not framed.
+    pub(crate) async fn attach(
+        &self,
+        id: &str,
+        detach_keys: &str,
+        limit: Instant,
+    ) -> Result<hyper::upgrade::Upgraded, EngineError> {
+        let path = format!(
+            "/containers/{}/attach?stream=1&stdin=1&stdout=1&stderr=1&detachKeys={}",
+            escaped(id),
+            escaped(detach_keys)
+        );
+        self.with_session(limit, |session| async move { session.transport.upgrade(&path).await })
+            .await
+    }
+
     /// Lists the networks whose name contains `name`.
     pub(crate) async fn list_networks(
         &self,

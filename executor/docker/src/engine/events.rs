@@ -97,7 +97,13 @@ async fn ended(provider: &DockerContext, id: &str, started: &mut Option<String>)
         }
         Ok(None) => Some(unknown_exit("its container was removed")),
         Ok(Some(container)) => match container.run {
-            Run::Running { started: now } if now == started => None,
+            Run::Running { started: ref now } if now == started => {
+                // An earlier driver may have started it, or the engine may have restarted.
+                if container.takes_keys {
+                    provider.terminals.keep(provider, &container).await;
+                }
+                None
+            }
             Run::Unclear => None,
             Run::Ended { started: last, status, why } if last == started => {
                 let tail = tail(provider, id).await;

@@ -9,10 +9,11 @@ use bollard::{API_DEFAULT_VERSION, BollardRequest, Docker, errors::Error};
 use executor_util::task;
 use http_body_util::BodyExt as _;
 use hyper::{
-    Request, Response,
+    Request, Response, StatusCode,
     body::{Bytes, Incoming},
     client::conn::http1,
-    header::{CONTENT_TYPE, HOST, HeaderValue},
+    header::{CONNECTION, CONTENT_TYPE, HOST, HeaderValue, UPGRADE},
+    upgrade::Upgraded,
 };
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
@@ -87,17 +88,22 @@ impl Transport {
         self.json(request.body(bollard::body_full(body.to_string().into()))?).await
     }
 
+    /// Turns a connection into a raw stream. bollard would take some bytes of it for a frame's header.
+    pub(super) async fn upgrade(&self, path: &str) -> Result<Upgraded, Error> {
+        let request = Request::post(path).header(CONNECTION, "Upgrade").header(UPGRADE, "tcp");
+        let response = self.clone().send(request.body(bollard::body_full(Bytes::new()))?).await?;
+        if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+            return Err(refusal(response).await);
+        }
+        Ok(hyper::upgrade::on(response).await?)
+    }
+
     async fn json(&self, request: BollardRequest) -> Result<Value, Error> {
         let response = self.clone().send(request).await?;
-        let status = response.status();
-        let body = response.into_body().collect().await?.to_bytes();
-        let json = serde_json::from_slice::<Value>(&body);
-        if status.is_success() {
-            return Ok(json?);
+        if !response.status().is_success() {
+            return Err(refusal(response).await);
         }
-        let message = json.ok().and_then(|json| Some(json.get("message")?.as_str()?.to_owned()));
-        let message = message.unwrap_or_else(|| String::from_utf8_lossy(&body).into_owned());
-        Err(Error::DockerResponseServerError { status_code: status.as_u16(), message })
+        Ok(serde_json::from_slice(&response.into_body().collect().await?.to_bytes())?)
     }
 
     async fn send(self, mut request: BollardRequest) -> Result<Response<Incoming>, Error> {
@@ -142,6 +148,19 @@ impl Transport {
             }
         })
     }
+}
+
+/// The error that `response` reports.
+async fn refusal(response: Response<Incoming>) -> Error {
+    let status_code = response.status().as_u16();
+    let body = match response.into_body().collect().await {
+        Ok(body) => body.to_bytes(),
+        Err(error) => return error.into(),
+    };
+    let json = serde_json::from_slice::<Value>(&body);
+    let message = json.ok().and_then(|json| Some(json.get("message")?.as_str()?.to_owned()));
+    let message = message.unwrap_or_else(|| String::from_utf8_lossy(&body).into_owned());
+    Error::DockerResponseServerError { status_code, message }
 }
 
 /// Trusts `files.ca` alone, as the `docker` command does. Reading the files for each connection

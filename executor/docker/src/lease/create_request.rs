@@ -113,7 +113,8 @@ impl ContainerSpec<'_> {
         }
         let settings = self.request.spec.settings();
         body.stop_signal = settings.stop_signal.map(|signal| signal.to_string());
-        body.open_stdin = settings.open_stdin.then_some(true);
+        // A read from a terminal waits either way, but only an open one can be attached to.
+        body.open_stdin = (settings.open_stdin || self.request.spec.has_terminal()).then_some(true);
         if settings.stop_target == Some(StopTarget::Group) {
             body.env.get_or_insert_default().push(SIGNAL_GROUP.to_owned());
         }

@@ -7,7 +7,7 @@ use executor_secret::redact::log_tail::{TAIL_LINES_READ, clean};
 use futures_util::StreamExt as _;
 use reconciler_model::redact::Redacted;
 
-use crate::context::DockerContext;
+use crate::{context::DockerContext, error::EngineError};
 
 /// The number of bytes to keep from the end of the output.
 const TAIL_READ: usize = 64 * 1024;
@@ -16,8 +16,11 @@ const READ_MAX: usize = 1024 * 1024;
 /// A short timeout, so that reading the output does not delay the report of an exit.
 const TAIL_TIME: Duration = Duration::from_secs(5);
 
-/// The last lines of a container. Empty if they cannot be read.
-pub(crate) async fn tail(provider: &DockerContext, id: &str) -> Redacted {
+/// The raw end of a container's log, and whether its first line was cut.
+pub(crate) async fn last_bytes(
+    provider: &DockerContext,
+    id: &str,
+) -> Result<(Vec<u8>, bool), EngineError> {
     let options = LogsOptions {
         stdout: true,
         stderr: true,
@@ -38,7 +41,12 @@ pub(crate) async fn tail(provider: &DockerContext, id: &str) -> Redacted {
         }
         Ok((bytes, truncated))
     };
-    match provider.engine.call(Instant::now() + TAIL_TIME, read).await {
+    provider.engine.call(Instant::now() + TAIL_TIME, read).await
+}
+
+/// The last lines of a container. Empty if they cannot be read.
+pub(crate) async fn tail(provider: &DockerContext, id: &str) -> Redacted {
+    match last_bytes(provider, id).await {
         Ok((bytes, truncated)) => {
             let text = provider.env.secrets.cleaned(&String::from_utf8_lossy(&bytes));
             let mut cut = text.len().saturating_sub(TAIL_READ);

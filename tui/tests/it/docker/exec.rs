@@ -1,7 +1,7 @@
 //! Commands in containers.
 
 use super::support::fleet::{Fleet, IMAGE, provider, sleepers};
-use crate::cli::exec::checks;
+use crate::cli::exec::{attach, checks};
 
 #[test]
 fn commands_run_in_containers() {
@@ -16,6 +16,34 @@ fn commands_run_in_containers() {
     checks::streams(&fleet.world);
     checks::copies(&fleet.world, "/there");
     checks::terminal(&fleet.world);
+}
+
+/// The file does not ask for an open input.
+fn prompting(script: &str) -> String {
+    provider("networks = ['none']")
+        + &format!(
+            "[group.web]\ncount = 1\nprovider = 'box'\nshape.image = '{IMAGE}'\nboot.tty = true\n\
+             boot.settle = '50ms'\nboot.stop_grace = '1s'\nboot.command = ['sh', '-c', '''{script}''']\n"
+        )
+}
+
+const PROMPT: &str = r#"while printf 'ask> '; read -r line; do eval "$line"; done"#;
+
+#[test]
+fn a_container_is_attached_to_after_its_prompt_and_keeps_its_input() {
+    let Some(mut fleet) = Fleet::new(&prompting(PROMPT)) else { return };
+    fleet.world.drive();
+    fleet.world.until_state("converged");
+    let before = fleet.ids();
+    attach::check_queries(&fleet.world);
+    // Without a driver, and then with one that did not start the container.
+    fleet.world.stop_drivers();
+    attach::check_input(&fleet.world);
+    fleet.world.drive();
+    assert_eq!(fleet.ids(), before);
+    attach::check_input(&fleet.world);
+    attach::check_queries(&fleet.world);
+    attach::check_exit(&fleet.world);
 }
 
 #[test]

@@ -51,7 +51,7 @@ pub struct ExecCall {
     #[doc(hidden)]
     #[serde(default)]
     pub has_placeholders: bool,
-    /// True to connect to the terminal of a process with `boot.tty`, in place of a command. The
+    /// True to connect to the terminal of a workload with `boot.tty`, in place of a command. The
     /// end of the input then detaches, with an unknown status.
     #[doc(hidden)]
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

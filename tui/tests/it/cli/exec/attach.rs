@@ -35,6 +35,10 @@ struct Attached {
 
 impl Attached {
     fn to(world: &World) -> Self {
+        Self::showing(world, "ask> ")
+    }
+
+    fn showing(world: &World, wanted: &str) -> Self {
         let (master, peer) = executor_os::pipes::terminal().unwrap();
         let master = File::from(master);
         rustix::io::ioctl_fionbio(&master, true).unwrap();
@@ -42,7 +46,7 @@ impl Attached {
         let mut command = world.command(&["attach", "web"]);
         let child = command.stdin(peer()).stdout(peer()).stderr(peer()).spawn().unwrap();
         let attached = Self { master, child };
-        attached.answers("", "ask> ");
+        attached.answers("", wanted);
         attached
     }
 
@@ -53,6 +57,11 @@ impl Attached {
             drop((&self.master).read_to_end(&mut screen));
             String::from_utf8_lossy(&screen).contains(wanted)
         });
+    }
+
+    fn detach(self) {
+        self.answers("\x1d", "Detached from web-0");
+        self.ends_cleanly();
     }
 
     fn ends_cleanly(mut self) {
@@ -77,10 +86,38 @@ pub(crate) fn check_keys_and_sizes(world: &mut World) {
     tcsetwinsize(&first.master, size).unwrap();
     send(&first.child, Signal::WINCH);
     second.answers("", "33 99");
-    first.answers("\x1d", "Detached from web-0");
-    first.ends_cleanly();
+    first.detach();
     second.answers("\x03", "web-0 was ended by signal 2");
     second.ends_cleanly();
+}
+
+/// Needs a running `web` that evaluates each line after the prompt `ask> `.
+pub(crate) fn check_queries(world: &World) {
+    let ask = r"stty -icanon; printf '\033[6n'; read -r -d R at; stty icanon";
+    let attached = Attached::to(world);
+    attached.answers(&format!("{ask}; echo \"[${{at#??}}]\"\r"), "\x1b[6n");
+    attached.answers("\x1b[77;7R", "[77;7]");
+    let later = format!("echo $((1 + 1))nd; until rm /tmp/go 2>&-; do sleep 0.1; done; {ask}");
+    attached.answers(&format!("{later}; echo $((3 + 4))th\r"), "2nd");
+    attached.detach();
+    let answered = || world.expect(0, &["logs", "web"]).out.matches("7th").count();
+    let before = answered();
+    world.expect(0, &["exec", "web", "--", "touch", "/tmp/go"]);
+    until_true("the driver has answered", || answered() > before);
+    Attached::to(world).detach();
+}
+
+/// Sizes and keys arrive, and so does output that starts like the header of a Docker stream.
+pub(crate) fn check_input(world: &World) {
+    let attached = Attached::showing(world, "7th");
+    attached.answers("sleep 0.1; printf '\\001\\0\\0\\0\\177'; stty size\r", "24 80\r\nask> ");
+    attached.detach();
+}
+
+pub(crate) fn check_exit(world: &World) {
+    let attached = Attached::to(world);
+    attached.answers("exit 3\r", "web-0 ");
+    attached.ends_cleanly();
 }
 
 #[test]
