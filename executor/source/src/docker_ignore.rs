@@ -153,6 +153,12 @@ pub struct DockerIgnore(Vec<Rule>);
 impl DockerIgnore {
     pub const FILE: &str = ".dockerignore";
 
+    /// The ignore file of one Dockerfile, such as `Dockerfile.dockerignore`, if it exists. With
+    /// `BuildKit`, it replaces that of the context.
+    pub fn of_dockerfile(dockerfile: &Path) -> Option<PathBuf> {
+        Some(dockerfile.with_added_extension("dockerignore")).filter(|file| file.is_file())
+    }
+
     /// A missing file has no rules.
     pub fn read(file: &Path) -> io::Result<Self> {
         ignore_file::check(file)?;

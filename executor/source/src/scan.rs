@@ -61,10 +61,10 @@ pub fn walker(root: &Path) -> WalkBuilder {
     walk
 }
 
-/// Lists a build context by its `.dockerignore`. Only Docker knows which of the files it uses.
-pub fn context(dir: &Path, excluded: &[PathBuf]) -> io::Result<Listing> {
+/// Lists a build context by the rules in `ignore_file`. Only Docker knows which of the files it uses.
+pub fn context(dir: &Path, ignore_file: &Path, excluded: &[PathBuf]) -> io::Result<Listing> {
     let root = open(dir)?;
-    let rules = DockerIgnore::read(&root.join(DockerIgnore::FILE))?;
+    let rules = DockerIgnore::read(ignore_file)?;
     let mut walk = WalkBuilder::new(&root);
     walk.standard_filters(false);
     Listing::empty(root.clone()).walk(walk, &[], excluded, move |entry| rules.admits(&root, entry))

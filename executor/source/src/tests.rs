@@ -92,8 +92,12 @@ fn an_ignore_file_is_read_rightly_or_refused() {
         for (rules, fault) in cases {
             let dir = folder(&[(".git/config", ""), ("app/key", ""), ("app/main", "")]);
             fs::write(dir.path().join(name), rules).unwrap();
-            let list = if name == "app/.dockerignore" { scan::context } else { scan::folder };
-            let listing = list(&dir.path().join("app"), &[]);
+            let app = dir.path().join("app");
+            let listing = if name == "app/.dockerignore" {
+                scan::context(&app, &dir.path().join(name), &[])
+            } else {
+                scan::folder(&app, &[])
+            };
             if fault.is_empty() {
                 assert_eq!(names(&listing.unwrap()), "main", "{name}");
             } else {
@@ -110,7 +114,7 @@ fn a_context_follows_the_rules_of_docker() {
     let files = ["a.log", "app/b.log", "docs/drop", "docs/keep"].map(|name| (name, ""));
     let dir = folder(&[&files[..], &[(".dockerignore", rules)]].concat());
     assert_eq!(
-        names(&scan::context(dir.path(), &[]).unwrap()),
+        names(&scan::context(dir.path(), &dir.path().join(".dockerignore"), &[]).unwrap()),
         ".dockerignore app/b.log docs/keep"
     );
 }

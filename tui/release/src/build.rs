@@ -109,7 +109,7 @@ impl<'a> Builder<'a> {
             }
         };
         // An edit during the build must count as a difference afterwards.
-        let content = match self.copy.context_id(&build.context, self.mode) {
+        let content = match self.copy.context_id(build, self.mode) {
             // Docker would not understand that ignore file either, and copy everything.
             Err(error) if error.kind() == io::ErrorKind::InvalidData => {
                 return Err(failed("build", Exit::Invalid)(error).hint("fix .dockerignore"));

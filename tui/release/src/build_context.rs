@@ -49,17 +49,15 @@ impl BuildContext {
             real.flat_map(|path| path.strip_prefix(&root).map(Path::to_owned)).collect_tree();
         Self {
             name: build.context.clone(),
-            dockerfile: root.join(build.dockerfile.as_deref().unwrap_or("Dockerfile")),
+            dockerfile: dockerfile(&root, build),
             tracked: Tracked::of(&root),
             private,
             root,
         }
     }
 
-    /// `Dockerfile.dockerignore` replaces `.dockerignore`, but the legacy builder does not know it.
     fn ignore_file(&self) -> PathBuf {
-        let own = self.dockerfile.with_added_extension("dockerignore");
-        if own.is_file() && has_buildkit() { own } else { self.root.join(DockerIgnore::FILE) }
+        ignore_file(&self.root, &self.dockerfile)
     }
 
     fn shown(&self, file: &Path) -> String {
@@ -169,6 +167,18 @@ impl BuildContext {
             OpenOptions::new().append(true).create(true).open(file)?.write_all(text.as_bytes())?;
         }
         Ok(rules)
+    }
+}
+
+pub(crate) fn dockerfile(root: &Path, build: &Build) -> PathBuf {
+    root.join(build.dockerfile.as_deref().unwrap_or("Dockerfile"))
+}
+
+/// `Dockerfile.dockerignore` replaces `.dockerignore`, but the legacy builder does not know it.
+pub(crate) fn ignore_file(root: &Path, dockerfile: &Path) -> PathBuf {
+    match DockerIgnore::of_dockerfile(dockerfile) {
+        Some(own) if has_buildkit() => own,
+        Some(_) | None => root.join(DockerIgnore::FILE),
     }
 }
 

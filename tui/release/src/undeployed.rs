@@ -36,8 +36,10 @@ pub fn undeployed(context: &Context) -> Vec<Undeployed> {
             && let Some(built) =
                 running.shape.image.as_ref().and_then(|it| releases.contexts.get(it))
         {
-            let take = |dir: &&str| copy.context_id(dir, Mode::Compare).ok();
-            if contexts.entry(build.context.as_str()).or_insert_with_key(take).as_ref()? != built {
+            // Each Dockerfile may have its own ignore file.
+            let key = (&build.context, &build.dockerfile);
+            let take = || copy.context_id(build, Mode::Compare).ok();
+            if contexts.entry(key).or_insert_with(take).as_ref()? != built {
                 return Some((Cause::Build, None));
             }
         }

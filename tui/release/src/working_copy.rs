@@ -5,11 +5,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use driver_config::Build;
 use executor_source::{Mode, Snapshot, Store, scan};
 use reconciler_core::release::FileCounts;
 use tui_session::context::Context;
 
-use crate::folder::Folder;
+use crate::{
+    build_context::{dockerfile, ignore_file},
+    folder::Folder,
+};
 
 pub(crate) struct WorkingCopy {
     pub(crate) base: PathBuf,
@@ -54,8 +58,10 @@ impl WorkingCopy {
     }
 
     /// An id of the content of a build context.
-    pub(crate) fn context_id(&self, dir: &str, mode: Mode) -> io::Result<String> {
-        let listing = scan::context(&self.base.join(dir), &self.excluded)?;
+    pub(crate) fn context_id(&self, build: &Build, mode: Mode) -> io::Result<String> {
+        let root = self.base.join(&build.context);
+        let rules = ignore_file(&root, &dockerfile(&root, build));
+        let listing = scan::context(&root, &rules, &self.excluded)?;
         Ok(self.store.capture(&listing, mode)?.id())
     }
 

@@ -74,12 +74,14 @@ impl Stage {
 pub(super) fn image_has(directory: &Path, build: &Build, source: &Path, target: &Path) -> bool {
     let context = normalized(Path::new(&build.context));
     let root = directory.join(&context);
+    let dockerfile = root.join(build.dockerfile.as_deref().unwrap_or("Dockerfile"));
+    let ignore_file =
+        DockerIgnore::of_dockerfile(&dockerfile).unwrap_or_else(|| root.join(DockerIgnore::FILE));
     // The build reports an ignore file or a Dockerfile that cannot be read.
-    let rules = DockerIgnore::read(&root.join(DockerIgnore::FILE)).unwrap_or_default();
+    let rules = DockerIgnore::read(&ignore_file).unwrap_or_default();
     if source.strip_prefix(&context).is_ok_and(|within| rules.excludes(within)) {
         return false;
     }
-    let dockerfile = root.join(build.dockerfile.as_deref().unwrap_or("Dockerfile"));
     let Ok(dockerfile) = source::read(&dockerfile) else { return source == context };
     Stage::read(&dockerfile.text, build).copies.iter().any(|copied| {
         let lands_within = copied.target.as_ref().is_none_or(|path| path.starts_with(target));

@@ -114,6 +114,33 @@ pub(crate) fn write_project(world: &World, version: &str) {
 }
 
 #[test]
+fn a_file_that_the_dockerfile_ignores_is_no_change() {
+    let Some(mut fleet) = Fleet::new("") else { return };
+    let world = &mut fleet.world;
+    let Some(_builds) = Builds::of(world) else { return };
+    // The engine of the tests may lack BuildKit, which the rules need.
+    let docker = sh("command -v docker").unwrap();
+    put(world, "bin/docker", &format!("#!/bin/sh\n[ $1 = buildx ] || exec {docker} \"$@\"\n"));
+    let bin = world.dir().join("bin").display().to_string();
+    sh(&format!("chmod +x {bin}/docker")).unwrap();
+    world.run_under(vec!["env".to_owned(), format!("PATH={bin}:/usr/bin:/bin")]);
+    world.write_raw(&format!(
+        "run = 'it'\nuuid = '{}'\n[group.web]\nshape.build = 'app'\nboot.settle = '50ms'\n\
+         boot.stop_grace = '100ms'",
+        world.uuid()
+    ));
+    write_project(world, "1");
+    put(world, "app/Dockerfile.dockerignore", "scratch\n");
+    world.expect(0, &["up", "--yes"]);
+    put(world, "app/scratch", "");
+    assert!(world.status()["undeployed"].is_null());
+    // Only `.dockerignore` names this one.
+    put(world, "app/notes", "");
+    assert!(!world.status()["undeployed"].is_null());
+    world.expect(0, &["down", "--yes"]);
+}
+
+#[test]
 fn up_builds_and_rollback_returns_to_the_earlier_image() {
     let Some(fleet) = Fleet::new("") else { return };
     let world = &fleet.world;
