@@ -162,14 +162,41 @@ pub fn is_in_use(address: IpAddr, port: u16, udp: bool) -> bool {
     let is_taken = |address| {
         bind(address, port, udp).is_err_and(|error| error.kind() == io::ErrorKind::AddrInUse)
     };
+    if cfg!(target_os = "macos") && !udp {
+        return overlapping(address).into_iter().any(is_taken);
+    }
     // The machine may have no IPv6, or keep it apart from IPv4.
     is_taken(address)
         || (address == PortSpec::EVERY_ADDRESS && is_taken(Ipv4Addr::UNSPECIFIED.into()))
 }
 
+/// The addresses whose listeners share connections with one on `address`.
+///
+/// With `SO_REUSEADDR`, which Rust's listeners set, macOS refuses only the very same address. It
+/// allows 127.0.0.1 beside 0.0.0.0, so each has to be tried.
+fn overlapping(address: IpAddr) -> Vec<IpAddr> {
+    let mut all = vec![Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into()];
+    if address.is_unspecified() {
+        all.extend([IpAddr::from(Ipv4Addr::LOCALHOST), Ipv6Addr::LOCALHOST.into()]);
+    } else {
+        all.push(address);
+    }
+    all
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_listener_on_loopback_and_one_on_every_address_find_each_other() {
+        let [every, loopback] = [Ipv4Addr::UNSPECIFIED, Ipv4Addr::LOCALHOST].map(IpAddr::from);
+        for (bound, wanted) in [(every, loopback), (loopback, every), (loopback, loopback)] {
+            let listener = TcpListener::bind((bound, 0)).unwrap();
+            assert!(is_in_use(wanted, listener.local_addr().unwrap().port(), false));
+            assert!(overlapping(wanted).contains(&bound));
+        }
+    }
 
     #[test]
     fn only_the_files_of_ended_reservations_are_removed() {
