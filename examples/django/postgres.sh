@@ -5,6 +5,11 @@
 # first start uses that copy instead of an empty cluster.
 set -eu
 bin=$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -V | tail -n 1)
+# Debian keeps these programs off the PATH. Other systems, such as a Mac with Homebrew, have them there.
+if [ ! -d "$bin" ]; then
+    server=$(command -v postgres) || { echo "install PostgreSQL, and put its programs on the PATH" >&2; exit 1; }
+    bin=$(dirname "$server")
+fi
 if [ "${1:-}" = --backup ]; then
     rm -rf "$BACKUPS/new"
     "$bin/pg_basebackup" --host=127.0.0.1 --port="$2" --username=postgres --checkpoint=fast --pgdata="$BACKUPS/new"
