@@ -29,7 +29,8 @@ PREFIX = "levelhead."
 HOST = "127.0.0.1"
 PORTS = range(20000, 32000)  # Outgoing connections use higher ones.
 EXITS = Path.home() / ".local/state/levelhead-apple-container"
-WAITER = '{ container start --attach "$1" 2>&1; echo $? >code; } | tail -c 2000 >tail'
+WAITER = '{ container start --attach "$1" 2>&1; echo $? >code; } | tee output | tail -c 2000 >tail'
+MEMORY_MIN_MIB = 200
 POLL_SECONDS = 0.2
 # These keep a page of logs below 1 MiB, even if JSON escapes every character.
 PAGE_BYTES = 500_000
@@ -51,7 +52,11 @@ def cli(*words: str, secrets: dict[str, str] | None = None) -> str:
     done = subprocess.run([program, *words], env=env, stdin=subprocess.DEVNULL, capture_output=True)
     if done.returncode != 0:
         why = done.stderr.decode(errors="replace").strip()[-500:]
-        raise Failure("unavailable", f"`container {words[0]}` failed: {why}", definite=False)
+        message = f"`container {words[0]}` failed: {why}"
+        # The tool has no exit code for arguments that it refuses. A retry would not help.
+        if words[0] == "create" and "invalidArgument" in why:
+            raise Failure("invalid", message)
+        raise Failure("unavailable", message, definite=False)
     return done.stdout.decode(errors="replace")
 
 
@@ -93,6 +98,16 @@ class Container:
             return (self.exit_dir / name).read_text(errors="replace").strip()
         except FileNotFoundError:
             return ""
+
+    def output(self) -> str:
+        """`container logs` fails if one byte is not UTF-8. The waiter has a copy."""
+        try:
+            return cli("logs", self.id) if self.session else ""
+        except Failure:
+            copy = self.exit_dir / "output"
+            if not copy.exists():
+                raise
+            return copy.read_bytes().decode(errors="replace").lstrip("\r\n")
 
     def workload(self) -> Json:
         if self.state in ("running", "stopping") or self.has_waiter():
@@ -196,6 +211,8 @@ def create_lease(request: Json, others: list[Container]) -> Container:
     for key, is_set in unsupported.items():
         if is_set:
             raise Failure("invalid", f"this provider does not support {key}; remove that key")
+    if shape["memory_mib"] and shape["memory_mib"] < MEMORY_MIN_MIB:
+        raise Failure("invalid", f"a container needs at least {MEMORY_MIN_MIB} MiB; raise shape.memory")
     taken = {port for other in others for port in other.ports.values()}
     ports: dict[str, int] = {}
     uses_port = any("{port}" in text for text in [*boot["command"], *boot["env"].values()])
@@ -242,7 +259,7 @@ def start(request: Json, of_attempt: list[Container]) -> Json:
 
 def logs(request: Json, container: Container) -> Json:
     """The cursor is a session and a number of lines. The tool records no times or streams."""
-    *lines, unfinished = (cli("logs", container.id) if container.session else "").split("\n")
+    *lines, unfinished = container.output().split("\n")
     if unfinished and container.state == "stopped":
         lines.append(unfinished)
     first = max(0, len(lines) - request.get("tail", len(lines)))

@@ -191,6 +191,18 @@ class AppleContainer(Mac):
         self.sh("levelhead doctor --provider apple")
         self.assert_nothing_is_left()
 
+    def test_refusals_are_final_and_logs_need_not_be_utf8(self):
+        head = self.file.read_text().partition("[group.")[0] + '[group.web]\nprovider = "apple"\n'
+        command = r"""boot.command = ["sh", "-c", 'printf "one \377 two\n"; exec sleep 600']"""
+        for shape, why in (('image = "a", memory = "199MiB"', "200 MiB"), ('image = "A"', "invalidArgument")):
+            self.file.write_text(f"{head}shape = {{ {shape} }}\n{command}\n")
+            self.assertIn(why, self.sh("levelhead up --yes", 72).stderr)
+        self.edit('image = "A"', 'image = "a"')
+        self.sh("levelhead up --yes")
+        self.until(lambda: "one \ufffd two" in self.sh("levelhead logs web-0").stdout)
+        self.sh("levelhead down --yes")
+        self.assert_nothing_is_left()
+
     def test_site_is_updated_repaired_and_removed(self):
         self.edit("count = 2", "count = 1")
         self.sh("levelhead up -d --yes")

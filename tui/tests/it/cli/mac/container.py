@@ -65,11 +65,20 @@ def parse():
     option("--time", type=int, default=5)
     verb("start", start)("--attach", action="store_true", required=True)
     verb("delete", delete)("--force", action="store_true")
-    verb("logs", lambda args: sys.stdout.write((args.state / "log").read_text()))
+    verb("logs", logs)
     return parser.parse_args()
 
 
+def logs(args):
+    try:
+        sys.stdout.write((args.state / "log").read_text(encoding="utf-8"))
+    except UnicodeDecodeError:
+        sys.exit('Error: internalError: "failed to convert container logs to utf8"')
+
+
 def create(args):
+    if args.image != args.image.lower():
+        sys.exit(f'Error: invalidArgument: "invalid format for image reference {args.image}"')
     env = dict(pair.split("=", 1) if "=" in pair else (pair, os.environ[pair]) for pair in args.env)
     draft = Path.home() / f"draft-{os.getpid()}"
     draft.mkdir()
@@ -90,17 +99,26 @@ def list_all(_args):
     print(json.dumps(entries))
 
 
+def follow(path):
+    """Prints the log while it grows, and exits with the status of the child."""
+    with open(path, "rb") as log:
+        while True:
+            ended, status = os.waitpid(-1, os.WNOHANG)
+            sys.stdout.buffer.write(log.read())
+            sys.stdout.buffer.flush()
+            if ended:
+                sys.exit(os.waitstatus_to_exitcode(status))
+            time.sleep(0.02)
+
+
 def start(args):
     state = args.state
     if (state / "pid").exists():
         sys.exit("Error: attach is currently unsupported on already running containers")
     config = json.loads((state / "config").read_text())
-    with open(state / "log", "w+") as log:
+    with open(state / "log", "w") as log:
         if os.fork():
-            code = os.waitstatus_to_exitcode(os.wait()[1])
-            log.seek(0)
-            print(log.read(), end="")
-            sys.exit(code)
+            follow(state / "log")
         os.dup2(log.fileno(), 1)
         os.dup2(log.fileno(), 2)
     (state / "attached").write_text(str(os.getpgrp()))
