@@ -57,3 +57,17 @@ jobs:
       - run: cargo xtask test --quick
       - run: cargo xtask test xtask install_script
         if: ${{ !cancelled() }}
+      # 256 open files is the default of a Mac, and its watcher gets only a share of them.
+      - name: Run dev in a project with 1,000 folders
+        if: ${{ !cancelled() }}
+        timeout-minutes: 30
+        run: |
+          cargo build --locked -p tui --bin levelhead
+          mkdir "$RUNNER_TEMP/project"
+          cd "$RUNNER_TEMP/project"
+          mkdir folder{1..1000}
+          touch folder{1..1000}/module.py
+          echo 'import time; time.sleep(600)' > worker.py
+          echo 'worker: python3 worker.py' > Procfile
+          ulimit -Sn 256
+          "$GITHUB_WORKSPACE/target/debug/levelhead" dev --exec true

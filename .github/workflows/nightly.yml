@@ -43,6 +43,41 @@ jobs:
       - run: xtask/runner.sh hosts
       - run: cargo xtask ${{ matrix.task }}
 
+  # An install from source on a Mac builds the binaries for its servers with musl. Nothing else does.
+  musl:
+    runs-on: macos-15
+    timeout-minutes: 150
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: xtask/runner.sh rust
+      - run: rustup target add x86_64-unknown-linux-musl aarch64-unknown-linux-musl
+      - run: brew install zig
+      - run: cargo install --locked cargo-zigbuild
+      - run: cargo xtask dist --hosts "$RUNNER_TEMP/prefix"
+      - uses: actions/upload-artifact@v7
+        with:
+          name: musl
+          path: ${{ runner.temp }}/prefix/libexec/levelhead
+          if-no-files-found: error
+          retention-days: 1
+
+  musl-on-linux:
+    needs: musl
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 15
+    steps:
+      - uses: actions/download-artifact@v8
+        with:
+          name: musl
+      - run: install "linux-$(uname -m)" levelhead
+      - run: ./levelhead doctor --provider process
+
   advisories:
     runs-on: ubuntu-24.04
     timeout-minutes: 15
