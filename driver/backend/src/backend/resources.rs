@@ -2,10 +2,10 @@
 
 use std::time::Instant;
 
-use executor_plugin::{BoxFuture, ResourceCall, ResourceHandler};
+use executor_plugin::{BoxFuture, Defect, ResourceCall, ResourceHandler};
 use reconciler_core::{
     effect::{Certainty, EffectFailure, FailureClass},
-    id::{GroupId, ResourceId, ResourceKind, Uuid},
+    id::{GroupId, ResourceKind, Uuid},
     observed::{LeaseFacts, ProviderMetadata},
     redact::Redacted,
     resource::ResourceInspection,
@@ -113,7 +113,7 @@ impl ResourceHandler for Guarded {
         }
     }
 
-    fn defects(&self) -> BoxFuture<'_, Option<Vec<(ResourceId, Redacted)>>> {
+    fn defects(&self) -> BoxFuture<'_, Option<Vec<Defect>>> {
         Box::pin(
             async move { self.0.provider.resource_handler(ResourceKind::Service)?.defects().await },
         )

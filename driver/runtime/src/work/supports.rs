@@ -4,7 +4,7 @@ use std::{io, sync::Arc, time::Duration};
 
 use checkpoint::{etcd::Cluster, store::Commit};
 use driver_work::{Basis, Due, Failure, Task, Work};
-use executor_plugin::{Provider, permit::Permit};
+use executor_plugin::{Defect, Provider, permit::Permit};
 use executor_util::task::spawn_blocking;
 use futures_util::future::{join, join_all};
 use reconciler_core::{
@@ -76,7 +76,7 @@ impl Work<Context> for CheckSupports {
         let etcd = cx.work.etcd.clone();
         let clusters: Vec<_> = clusters(cx).cloned().collect();
         let mut earlier = cx.controller.cluster().run_record().supports.clone();
-        earlier.retain(|support| matches!(support.kind, SupportKind::Resource { .. }));
+        earlier.retain(is_defect);
         let run = cx.controller.shape().uuid;
         Some(Box::pin(async move {
             let mut members = Vec::new();
@@ -109,8 +109,7 @@ impl Work<Context> for CheckSupports {
                 support.kind.clone(),
                 support.host.clone(),
                 support.trouble.is_some(),
-                matches!(support.kind, SupportKind::Resource { .. })
-                    .then(|| support.trouble.clone()),
+                is_defect(support).then(|| support.trouble.clone()),
             )
         };
         if found.iter().map(summary).ne(cx
@@ -173,15 +172,20 @@ fn clusters(cx: &Context) -> impl Iterator<Item = &Arc<dyn Provider>> {
         .filter(|provider| provider.abilities().services.is_some())
 }
 
+const fn is_defect(support: &Support) -> bool {
+    matches!(support.kind, SupportKind::Resource { .. } | SupportKind::DeletedVolume { .. })
+}
+
 async fn defects(clusters: &[Arc<dyn Provider>]) -> Option<Vec<Support>> {
     let mut found = Vec::new();
     for cluster in clusters {
-        for (id, why) in cluster.abilities().services?.defects().await? {
-            found.push(Support {
-                kind: SupportKind::Resource { id },
-                host: None,
-                trouble: Some(why),
-            });
+        for Defect { id, why, is_deleted } in cluster.abilities().services?.defects().await? {
+            let kind = if is_deleted {
+                SupportKind::DeletedVolume { id }
+            } else {
+                SupportKind::Resource { id }
+            };
+            found.push(Support { kind, host: None, trouble: Some(why) });
         }
     }
     Some(found)

@@ -148,11 +148,15 @@ fn draw(sim: &mut Simulation) -> (Fate, u64) {
 
 impl ResourceHandler for SimHandler {
     /// The Ingress of a site that has moved to the cluster never gets an address.
-    fn defects(&self) -> BoxFuture<'_, Option<Vec<(ResourceId, Redacted)>>> {
+    fn defects(&self) -> BoxFuture<'_, Option<Vec<executor_plugin::Defect>>> {
         let site = self.shared.with(|sim| {
             let is_reported = sim.defect != Some(Defect::IngressTroubleUnreported);
             let site = sim.setup()?.site.as_ref()?.parse().ok()?;
-            is_reported.then(|| (ResourceId::service(site), Redacted::new("it has no address")))
+            is_reported.then(|| executor_plugin::Defect {
+                id: ResourceId::service(site),
+                why: Redacted::new("it has no address"),
+                is_deleted: false,
+            })
         });
         Box::pin(std::future::ready(Some(Vec::from_iter(site))))
     }

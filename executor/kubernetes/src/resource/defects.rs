@@ -1,4 +1,4 @@
-//! Finds the Ingresses that visitors cannot use, and the claims that have not grown.
+//! Finds the Ingresses that visitors cannot use, and the claims that are deleted or have not grown.
 
 use std::{
     io,
@@ -7,6 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use executor_plugin::Defect;
 use executor_util::mutex::locked;
 use reconciler_model::{desired::ClusterShape, id::ResourceId, redact::Redacted};
 use rustls::{
@@ -39,7 +40,7 @@ const HANDSHAKE_MAX: Duration = Duration::from_secs(3);
 pub(crate) struct Defects(Mutex<Option<(Instant, Arc<ClusterShape>)>>);
 
 impl Defects {
-    pub(super) async fn current(&self, cluster: &Cluster) -> Option<Vec<(ResourceId, Redacted)>> {
+    pub(super) async fn current(&self, cluster: &Cluster) -> Option<Vec<Defect>> {
         let shape = cluster.resources.get()?.live_shape()?;
         if let Err(error) = cluster.groups.update(cluster).await {
             tracing::debug!(%error, "cannot check the objects of the groups");
@@ -58,12 +59,9 @@ impl Defects {
         let (mut all, ingresses, claims) = found
             .inspect_err(|error| tracing::debug!(%error, "cannot check the cluster's resources"))
             .ok()?;
-        all.extend(ingresses);
-        all.extend(
-            claims
-                .into_iter()
-                .map(|small| (small.volume.clone(), Redacted::new(&small.to_string()))),
-        );
+        let small = claims.iter().map(|it| (it.volume.clone(), Redacted::new(&it.to_string())));
+        let others = ingresses.into_iter().chain(small);
+        all.extend(others.map(|(id, why)| Defect { id, why, is_deleted: false }));
         *locked(&self.0) = all.is_empty().then(|| (Instant::now(), shape));
         Some(all)
     }
@@ -120,7 +118,7 @@ pub(crate) async fn of_claims(
 async fn of_deleted_claims(
     cluster: &Cluster,
     shape: &ClusterShape,
-) -> Result<Vec<(ResourceId, Redacted)>, ApiError> {
+) -> Result<Vec<Defect>, ApiError> {
     let mut found = Vec::new();
     for (id, spec) in shape.resources() {
         if spec.as_volume().is_none() {
@@ -129,7 +127,7 @@ async fn of_deleted_claims(
         let claims = Owned { cluster, kind: CLAIMS, run: shape.uuid, id }.list().await?;
         for claim in claims.iter().filter(|claim| claim.metadata.deletion_timestamp.is_some()) {
             let why = super::volume::being_deleted(&claim.metadata.name);
-            found.push((id.clone(), Redacted::new(&why)));
+            found.push(Defect { id: id.clone(), why: Redacted::new(&why), is_deleted: true });
         }
     }
     Ok(found)

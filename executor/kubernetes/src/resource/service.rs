@@ -2,12 +2,11 @@
 
 use std::{net::SocketAddr, sync::Arc};
 
-use executor_plugin::{BoxFuture, ResourceCall, ResourceHandler};
+use executor_plugin::{BoxFuture, Defect, ResourceCall, ResourceHandler};
 use reconciler_model::{
     effect::EffectFailure,
-    id::{GroupId, ResourceId, Uuid},
+    id::{GroupId, Uuid},
     observed::{LeaseFacts, ProviderMetadata},
-    redact::Redacted,
     resource::ResourceInspection,
     tree::CollectTree as _,
 };
@@ -97,7 +96,7 @@ impl ResourceHandler for Services {
         Box::pin(async move { Ok(self.0.traffic.route(&self.0, run, group, serving).await?) })
     }
 
-    fn defects(&self) -> BoxFuture<'_, Option<Vec<(ResourceId, Redacted)>>> {
+    fn defects(&self) -> BoxFuture<'_, Option<Vec<Defect>>> {
         Box::pin(self.0.defects.current(&self.0))
     }
 

@@ -53,7 +53,7 @@ pub use preflight::Preflight;
 pub use prepare::{ImageLoader, Preparation, Prepare, Stage, StageSink};
 pub use probe::{INDIRECT_PORTS, ProbeCall};
 pub use provider::{BoxFuture, EffectContext, Exit, Leased, Provider, Stopped};
-pub use resource::{ResourceCall, ResourceDirectory, ResourceHandler};
+pub use resource::{Defect, ResourceCall, ResourceDirectory, ResourceHandler};
 pub use session::{SessionObservation, SessionSink, StartRequest};
 pub use warning::Warning;
 #[doc(hidden)]

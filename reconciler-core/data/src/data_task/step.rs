@@ -6,12 +6,13 @@ use super::nodes::{is_active, is_held, is_in_the_way, nodes_in_the_way};
 use crate::{
     backup,
     desired::ClusterShape,
-    id::{Fence, LogicalNodeId},
+    id::{Fence, LogicalNodeId, ResourceId},
     observed::{ClusterState, NodeRecord},
     reconcile::resource_steps,
     redact::Redacted,
     run_record::{
-        DataAction, DataFailure, DataOutcome, DataTask, SlotDataSet, TaskEnd, TaskStage, VolumeWork,
+        DataAction, DataFailure, DataOutcome, DataTask, SlotDataSet, SupportKind, TaskEnd,
+        TaskStage, VolumeWork,
     },
     time::{Millis, Timestamp},
 };
@@ -88,6 +89,11 @@ fn of_queued(
     work: &VolumeWork,
 ) -> Step {
     let volume = &work.volume;
+    let deleted = SupportKind::DeletedVolume { id: ResourceId::volume(volume.clone()) };
+    let support = observed.run_record().supports.iter().find(|support| support.kind == deleted);
+    if let Some(why) = support.and_then(|support| support.trouble.as_ref()) {
+        return end(DataOutcome::Failed(DataFailure::Unavailable, why.clone()));
+    }
     if work.is_scheduled() && work.stop {
         if let Some(host) = backup::unreachable_destination(observed, desired, volume) {
             let why = format!("its host {host} is unreachable, so no node was stopped");

@@ -4,13 +4,13 @@ use reconciler_core::{
     backup::{self, ArchiveQuality},
     data_task::{self, Admission, DriverFacts, Step, TaskRefusal},
     desired::{BackupFile, ClusterShape, Demand, GuardedAction, Guardrail},
-    id::Fence,
+    id::{Fence, ResourceId},
     plan::judge_actions,
     problem,
     redact::Redacted,
     run_record::{
-        DataAction, DataFailure, DataOutcome, DataTask, FilePath, RunFact, RunRecord, TaskEnd,
-        TaskStage, VolumeAction, VolumeWork,
+        DataAction, DataFailure, DataOutcome, DataTask, FilePath, RunFact, RunRecord, Support,
+        SupportKind, TaskEnd, TaskStage, VolumeAction, VolumeWork,
     },
     time::Millis,
 };
@@ -68,6 +68,19 @@ fn enter(fleet: &mut Fleet, task: &DataTask, stage: TaskStage) -> DataTask {
 
 const fn ended(outcome: DataOutcome) -> TaskStage {
     TaskStage::Ended(TaskEnd { outcome, is_seen: false })
+}
+
+#[test]
+fn no_node_is_stopped_for_a_volume_whose_data_would_go_with_it() {
+    let mut fleet = on_a(database());
+    let task = request(&mut fleet, "data", SNAPSHOT);
+    assert_eq!(step(&fleet, &task), Step::Enter(TaskStage::Active));
+    let why = Redacted::new("the claim is being deleted");
+    let kind = SupportKind::DeletedVolume { id: ResourceId::volume(volume("data")) };
+    let support = Support { kind, host: None, trouble: Some(why.clone()) };
+    fleet.state.fold_run_record(RunFact::Supports(vec![support]));
+    let failed = ended(DataOutcome::Failed(DataFailure::Unavailable, why));
+    assert_eq!(step(&fleet, &task), Step::Enter(failed));
 }
 
 #[test]

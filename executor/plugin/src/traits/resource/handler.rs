@@ -76,7 +76,7 @@ pub trait ResourceHandler: Send + Sync {
     /// For a provider's own services: each of the run's resources that exists but lacks something, with the
     /// reason. `None` if that is unknown. It also repairs the names and budgets of groups.
     #[doc(hidden)]
-    fn defects(&self) -> BoxFuture<'_, Option<Vec<(ResourceId, Redacted)>>> {
+    fn defects(&self) -> BoxFuture<'_, Option<Vec<Defect>>> {
         Box::pin(std::future::ready(Some(Vec::new())))
     }
 
@@ -95,4 +95,14 @@ pub trait ResourceHandler: Send + Sync {
     fn node_address(&self, _lease: &LeaseFacts, _port: u16) -> Option<(String, u16)> {
         None
     }
+}
+
+/// A resource that exists, and does not work as declared.
+#[doc(hidden)]
+#[derive(Debug)]
+pub struct Defect {
+    pub id: ResourceId,
+    pub why: Redacted,
+    /// True for a volume whose data goes as soon as its nodes stop.
+    pub is_deleted: bool,
 }

@@ -7,4 +7,4 @@ mod directory;
 mod handler;
 
 pub use directory::ResourceDirectory;
-pub use handler::{ResourceCall, ResourceHandler};
+pub use handler::{Defect, ResourceCall, ResourceHandler};
