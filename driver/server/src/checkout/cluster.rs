@@ -230,6 +230,12 @@ impl Checkout {
             .hint("`levelhead journal restore BACKUP` or `levelhead up` takes them over"))
     }
 
+    /// True if `host` is a cluster in which this command has found the driver's Pod.
+    pub(super) fn has_pod(&self, host: &str) -> Outcome<bool> {
+        let options = hosts::options_for(&self.providers, &hosts::named(&self.providers, host)?);
+        Ok(options.is_some_and(|options| self.pod_of(&options).is_some()))
+    }
+
     fn pod_of(&self, options: &ProviderOptions) -> Option<std::cell::Ref<'_, StartedPod>> {
         let is_it =
             |pod: &&StartedPod| hosts::is_cluster(options) && pod.options == of_provider(options);

@@ -258,6 +258,11 @@ impl Checkout {
                 self.refuse_if_lost()?;
                 self.run_on(&mut self.connect(&self.providers, host)?)
             }
+            (_, Found::Nothing, Some(host)) if self.has_pod(host)? => {
+                let server = self.connect(&self.providers, host)?;
+                self.refuse_if_unsupervised(&server, self.uuid_on(&server)?)?;
+                Ok(Forwarded::Local)
+            }
             (_, Found::Run(Location::Here) | Found::Nothing | Found::Lost(_), _) => {
                 Ok(Forwarded::Local)
             }
