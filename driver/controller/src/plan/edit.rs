@@ -122,18 +122,6 @@ impl StateRef<'_> {
         Ok(if is_same { Arc::clone(live) } else { Arc::new(target.with_origin(origin)) })
     }
 
-    pub(super) fn resume_notes(
-        &self,
-        edit: &Edit,
-        target: &ClusterShape,
-    ) -> Vec<(GroupId, String)> {
-        if resumes(edit) {
-            driver_jobs::plan::resume_notes(self.cluster, self.shape, target)
-        } else {
-            Vec::new()
-        }
-    }
-
     fn kept_gateways(
         &self,
         edit: &Edit,
@@ -373,6 +361,6 @@ pub(super) fn invalid(error: &ShapeError) -> Refusal {
 }
 
 /// True for `up --resume`.
-fn resumes(edit: &Edit) -> bool {
+pub(super) fn resumes(edit: &Edit) -> bool {
     matches!(edit, Edit::File { shape, .. } if shape.origin().options.resumes)
 }

@@ -6,6 +6,7 @@ use std::{
 };
 
 use checkpoint::model::record::UsedPlan;
+use driver_jobs::plan::resume_notes;
 use driver_protocol::{
     Change, DriftView, Edit, Plan, RecoveryVerb, Refusal, RefusalCode, RefusalKind, Rights,
     plan::bindings::Bindings, refusal::refuse, requester::Frontend,
@@ -34,6 +35,7 @@ use reconciler_core::{
 use super::{
     budget::cost,
     diff::compare::config_changes,
+    edit::resumes,
     fixed_ports::NewPorts,
     guardrails,
     images::Images,
@@ -515,7 +517,7 @@ impl Planner {
                 Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }
             ),
             restores: state.rollback_notes(edit, &target),
-            not_resumed: state.resume_notes(edit, &target),
+            not_resumed: resume_notes(state.cluster, state.shape, &target, resumes(edit)),
             returns_to: if let Edit::Restore { groups, to: None } = edit {
                 release::rollback_number(state.cluster, state.shape, groups)
             } else {
