@@ -50,6 +50,8 @@ struct Siblings {
     /// The ports that a variable can change.
     ports: BTreeSet<u16>,
     has_containers: bool,
+    /// True if the processes get the whole environment of the shell.
+    inherits_env: bool,
 }
 
 impl Siblings {
@@ -170,6 +172,7 @@ pub(super) fn groups_beside(
     let stores = services.iter().filter(|service| service.is_store);
     siblings.databases.extend(stores.map(|service| service.group.clone()));
     siblings.has_containers = !services.is_empty();
+    siblings.inherits_env = purpose == Use::Development;
     if purpose == Use::Development {
         let mut provider = Table::new("provider", "process");
         provider.set("kind", Value::text("process"));
@@ -301,7 +304,10 @@ fn group(
         table.set("boot.ports", fixed.unwrap_or_else(|| Value::List(vec![Value::text("http")])));
     }
     table.set("boot.env_file", env_file.clone());
-    let env = [foreman_env(), passed_variables(process.command)].concat();
+    let mut env = foreman_env();
+    if !siblings.inherits_env {
+        env.extend(passed_variables(process.command));
+    }
     table.set_each("boot.env", env);
     if name == WEB {
         table.set("policy.probes.readiness", Value::tcp_probe("http"));

@@ -24,13 +24,22 @@ pub struct Target<'a> {
     pub tracked: &'a [PathBuf],
     /// False if the Docker Engine has no volume of that name, so that there is nothing to adopt.
     pub may_have_volume: &'a dyn Fn(&str) -> bool,
+    /// The name for this checkout's own volume, if the one of that name belongs to another folder.
+    pub separate_volume: &'a dyn Fn(&str) -> Option<String>,
     /// False if this machine has no `docker`, so that a Procfile runs without a Compose file beside it.
     pub has_docker: bool,
 }
 
 impl Default for Target<'_> {
     fn default() -> Self {
-        Self { run: None, site: None, tracked: &[], may_have_volume: &|_| true, has_docker: true }
+        Self {
+            run: None,
+            site: None,
+            tracked: &[],
+            may_have_volume: &|_| true,
+            separate_volume: &|_| None,
+            has_docker: true,
+        }
     }
 }
 

@@ -81,17 +81,33 @@ pub(crate) fn start(
 ) -> Result<Imported, Failure> {
     let volumes = EngineVolumes::default();
     let tracked = if site.is_some() { tui_release::tracked_files(dir) } else { Vec::new() };
-    let may_adopt = |name: &str| match other_folder::adoption(&dir.join(TARGET), name) {
+    let adoption = |name: &str| other_folder::adoption(&dir.join(TARGET), name);
+    let may_adopt = |name: &str| match adoption(name) {
         _ if site.is_some() => volumes.may_have(name),
         Adoption::Adopted => true,
         Adoption::Declined | Adoption::OfOtherFolder => false,
-        Adoption::Open => volumes.may_have(name) && !is_of_other_project(name, dir),
+        Adoption::Open => volumes.may_have(name),
+    };
+    // Without a name, the engine's provider would refuse an empty volume beside that of Compose.
+    let separate = |name: &str| {
+        let folder = dir.canonicalize().or_else(|_| std::env::current_dir()).ok()?;
+        let hash = blake3::hash(folder.as_os_str().as_encoded_bytes());
+        let own = format!("{name}-{:.8}", hash.to_hex());
+        let is_separate = site.is_none()
+            && (adoption(&own) == Adoption::Adopted
+                || match adoption(name) {
+                    Adoption::Adopted | Adoption::Declined => false,
+                    Adoption::OfOtherFolder => true,
+                    Adoption::Open => volumes.may_have(name) && is_of_other_project(name, dir),
+                });
+        is_separate.then_some(own)
     };
     let target = Target {
         run,
         site,
         tracked: &tracked,
         may_have_volume: &may_adopt,
+        separate_volume: &separate,
         has_docker: has_docker(),
     };
     driver_import::start(dir, target, &Inputs::from_environment()).map_err(|error| invalid(&error))

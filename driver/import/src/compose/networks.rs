@@ -257,6 +257,9 @@ fn local_volume_name(
         return Some(name);
     }
     let usual = format!("{}_{}", project.name, volume.key);
+    if let Some(own) = (project.target.separate_volume)(&usual) {
+        return Some(Template::literal(&own));
+    }
     if project.name.is_empty() || !(project.target.may_have_volume)(&usual) {
         return None;
     }
