@@ -1,8 +1,14 @@
 //! Finds the file that a command really runs, which may be a compiler's output that git ignores.
 
-use std::path::{Path, PathBuf};
+use std::{
+    ffi::OsStr,
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+};
 
 use executor_source::{scan::normalized, watch::is_scratch};
+
+const SCRIPTS: &str = "cjs dll exs jar jl js lua mjs mts php pl py R rb ru sh ts tsx war wasm";
 
 /// The program of `words` if that is in `project`, or else its script. `dir` is the working directory.
 ///
@@ -17,9 +23,16 @@ pub(crate) fn file_of(words: &[String], dir: &Path, project: &Path) -> Option<Pa
         // Node adds these itself.
         let forms =
             paths.flat_map(|word| ["", ".js", "/index.js"].map(|end| format!("{word}{end}")));
-        forms.map(|word| normalized(&dir.join(word))).find(|path| path.is_file())?
+        forms.map(|word| normalized(&dir.join(word))).find(|path| is_script(path))?
     };
     is_code(&file, project).then_some(file)
+}
+
+/// False for a data file, such as that of `json-server db.json`.
+fn is_script(file: &Path) -> bool {
+    let is_known = |end: &OsStr| SCRIPTS.split(' ').any(|known| end == known);
+    let Ok(found) = file.metadata() else { return false };
+    found.is_file() && file.extension().map_or(found.mode() & 0o111 != 0, is_known)
 }
 
 /// False for the tools in `node_modules` or in a virtual environment.
@@ -72,6 +85,7 @@ mod tests {
             ("./bin/app data.json", Some("/bin/app")),
             ("env/bin/python app.py", Some("/app.py")),
             ("node node_modules/.bin/x data.json", None),
+            ("json-server data.json", None),
             ("sleep 600", None),
         ] {
             let words: Vec<_> = line.split(' ').map(str::to_owned).collect();

@@ -22,7 +22,7 @@ const STEPS_SUSPECT: u32 = 3;
 /// The number of quiet waits that prove it.
 const WAITS_PROOF: u32 = 2;
 /// A change that comes later than this after a reload has another cause.
-const LAG_MAX: Duration = Duration::from_mins(1);
+pub(crate) const LAG_MAX: Duration = Duration::from_mins(1);
 /// Larger files are not compared.
 const HASHED_BYTES_MAX: u64 = 4 << 20;
 

@@ -4,15 +4,20 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    path::PathBuf,
+    fs::File,
+    path::{Path, PathBuf},
+    time::Instant,
 };
 
-use crate::{Paths, Scope, Watcher, database, entry, selection::Groups};
+use crate::{Paths, Scope, Watcher, database, entry, loops::LAG_MAX, selection::Groups};
 use reconciler_core::{desired::GroupKind, id::GroupId};
 use tui_release::Program;
 use tui_session::output::{exit::Failure, print};
 
 use super::project::Project;
+
+/// The restarts of a group with no save between them, after which its own start counts as the writer.
+const RESTARTS_MAX: u32 = 3;
 
 pub struct Outputs {
     pub watcher: Watcher,
@@ -21,6 +26,13 @@ pub struct Outputs {
     pub entries: Paths,
     /// The groups in which a known store runs, perhaps behind a script.
     pub stores: Groups,
+    contents: BTreeMap<PathBuf, blake3::Hash>,
+    /// The last restart of each group, and the number of those in quick succession since the last save.
+    restarts: BTreeMap<GroupId, (Instant, u32)>,
+}
+
+fn content_of(file: &Path) -> Option<blake3::Hash> {
+    Some(blake3::Hasher::new().update_reader(File::open(file).ok()?).ok()?.finalize())
 }
 
 fn entry_of(program: &Program, project: &Project) -> Option<PathBuf> {
@@ -28,6 +40,10 @@ fn entry_of(program: &Program, project: &Project) -> Option<PathBuf> {
         return None;
     }
     entry::file_of(&program.words, &program.dir, &project.base)
+}
+
+fn has_store(programs: &[Program]) -> bool {
+    programs.iter().filter_map(|program| program.words.first()).any(|word| database::is_store(word))
 }
 
 impl Outputs {
@@ -38,19 +54,25 @@ impl Outputs {
             patterns: BTreeMap::new(),
             entries: Paths::new(),
             stores: Groups::new(),
+            contents: BTreeMap::new(),
+            restarts: BTreeMap::new(),
         })
     }
 
-    /// Examines the running processes. `saves` has the files that are watched already.
-    pub fn follow(&mut self, project: &Project, saves: &Watcher) -> Result<(), Failure> {
+    pub fn find_stores(&mut self, project: &Project) {
+        let running = tui_release::programs(&project.context).into_iter();
+        self.stores
+            .extend(running.filter(|(_, programs)| has_store(programs)).map(|(name, _)| name));
+    }
+
+    /// Examines the running processes. `saves` has the files that are watched already. Returns the
+    /// files that are watched only now, and may have changed before.
+    pub fn follow(&mut self, project: &Project, saves: &Watcher) -> Result<Paths, Failure> {
+        let known = self.watcher.files();
         let mut has_new = false;
         for (name, programs) in tui_release::programs(&project.context) {
             let group = project.context.loaded.shape.group(&name);
-            if programs
-                .iter()
-                .any(|program| program.words.first().is_some_and(|word| database::is_store(word)))
-            {
-                self.stores.insert(name);
+            if has_store(&programs) {
                 continue;
             }
             // A file without `watch` asks for no restarts, but a converted one only had no guess.
@@ -95,12 +117,40 @@ impl Outputs {
             }
             self.watcher.set_scope(scope)?;
         }
-        Ok(())
+        Ok(&self.watcher.files() - &known)
     }
 
-    /// The groups that run an older version of `files`. A command that builds before it starts its
-    /// program does not, or each start would cause the next.
-    pub fn outdated(&self, project: &Project, files: &Paths) -> Groups {
+    pub fn note_save(&mut self) {
+        self.restarts.clear();
+    }
+
+    /// The groups to restart for `files`. A shell that builds and then becomes the program looks older
+    /// than its output, so the same content again, or too many restarts, end that loop.
+    pub fn take_outdated(&mut self, project: &Project, files: &Paths) -> Groups {
+        let mut changed = Paths::new();
+        for file in files {
+            let Some(content) = content_of(file) else { continue };
+            if self.contents.insert(file.clone(), content) != Some(content) {
+                changed.insert(file.clone());
+            }
+        }
+        let mut groups = self.outdated(project, &changed);
+        groups.retain(|name| {
+            let (last, count) = self.restarts.entry(name.clone()).or_insert((Instant::now(), 0));
+            *count = if last.elapsed() < LAG_MAX { *count + 1 } else { 1 };
+            *last = Instant::now();
+            if *count > RESTARTS_MAX {
+                print::note(format!(
+                    "warning: the files that {name} runs keep changing, so it is not reloaded until the next save"
+                ));
+            }
+            *count <= RESTARTS_MAX
+        });
+        groups
+    }
+
+    /// The groups that run an older version of `files`.
+    fn outdated(&self, project: &Project, files: &Paths) -> Groups {
         let written = files
             .iter()
             .filter_map(|file| file.metadata().and_then(|found| found.modified()).ok())

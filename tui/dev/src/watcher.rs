@@ -85,6 +85,8 @@ pub struct Watcher {
     last_change: Instant,
     /// True if git had its lock when the open save was last checked.
     is_git_busy: bool,
+    /// True if the last scope has left folders in the index that have no watch.
+    has_failed: bool,
 }
 
 impl Watcher {
@@ -117,6 +119,7 @@ impl Watcher {
             first_change: Instant::now(),
             last_change: Instant::now(),
             is_git_busy: false,
+            has_failed: false,
         })
     }
 
@@ -150,6 +153,11 @@ impl Watcher {
                 .all(|scope| scope.config.contains(path) || scope.covers(path, false))
         });
         self.new_files.retain(|file| self.changed.contains(file));
+        let had_failed = std::mem::replace(&mut self.has_failed, refreshed.is_err());
+        if had_failed && refreshed.is_ok() {
+            let known: Vec<_> = self.index.folders_in(Path::new("/")).cloned().collect();
+            return known.iter().try_for_each(|folder| self.watch(folder));
+        }
         refreshed
     }
 

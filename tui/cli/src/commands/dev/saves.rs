@@ -126,6 +126,7 @@ impl Session<'_> {
         if used.is_empty() {
             return Ok(());
         }
+        self.outputs.note_save();
         let Some(live) = self.live() else { return Ok(()) };
         let mut rest = Rest::default();
         // A new image has the files too.
@@ -154,7 +155,7 @@ impl Session<'_> {
         link: &DriverClient,
         files: &Paths,
     ) -> Result<(), Failure> {
-        let groups = self.outputs.outdated(&self.project, files);
+        let groups = self.outputs.take_outdated(&self.project, files);
         if groups.is_empty() {
             return Ok(());
         }
@@ -211,6 +212,9 @@ impl Session<'_> {
         self.unloaded.clone_from(&applied);
         if !is_config && applied.is_empty() {
             return Ok(());
+        }
+        if is_config {
+            self.outputs.find_stores(&self.project);
         }
         self.reopen(is_config)?;
         Box::pin(self.apply(Some(&applied))).await?;

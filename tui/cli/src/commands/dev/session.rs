@@ -217,7 +217,8 @@ impl<'a> Session<'a> {
                     Ok(_) | Err(_) => break,
                 },
                 _ = ticks.tick() => if self.report.has_young_node() {
-                    self.outputs.follow(&self.project, &self.watcher)?;
+                    let files = self.outputs.follow(&self.project, &self.watcher)?;
+                    loaded = self.load_outputs(link, &files).await;
                 }
             }
             if let Some(view) = &latest {

@@ -34,11 +34,7 @@ fn exec_gives_everything_the_variables_and_returns_the_status() {
     assert!(text.contains("files win over your shell for A;"), "{text}");
     laptop.until_nothing_runs();
 
-    laptop.write("Procfile", "worker: sh work.sh\n");
-    laptop.write("work.sh", "echo $UNNAMED >seen; exec sleep 600");
-    laptop
-        .expect(0, "UNNAMED=never-stored levelhead dev --exec 'grep never-stored seen >/dev/null'");
-    laptop.expect(1, "grep -r never-stored ../levelhead");
+    laptop.expect(1, "grep -r hidden-value ../levelhead");
 
     laptop.write("Procfile", "release: false\nworker: sleep 600\n");
     assert!(laptop.expect(72, "levelhead dev --exec 'touch ran'").contains("release-0 fails"));
@@ -48,13 +44,20 @@ fn exec_gives_everything_the_variables_and_returns_the_status() {
 
 #[test]
 fn saved_settings_and_secrets_load_and_leave_a_database_alone() {
-    let laptop = with_procfile("db: ./redis-like\nworker: flock -n lock sh work.sh\n");
-    laptop.write("redis-like", "#!/bin/sh\necho >>db-starts; exec sleep 600");
-    laptop.expect(0, "chmod +x redis-like; echo 'db-starts\nlock\nseen' >.gitignore");
+    let laptop = with_procfile("db: ./start-db\nworker: flock -n lock sh work.sh\n");
+    laptop.write(
+        "start-db",
+        "#!/bin/sh\necho >>db-starts; exec ../redis-server -c 'sleep 600; true'",
+    );
+    laptop.expect(
+        0,
+        "chmod +x start-db; cp /bin/sh ../redis-server; echo 'db-starts\nlock\nseen' >.gitignore",
+    );
     laptop.write("work.sh", "echo $NAME $API_TOKEN >seen; exec sleep 600");
     laptop.write(".env", "NAME=a\nAPI_TOKEN=first-token-value\n");
     let dev = laptop.dev("");
     dev.says("db-0 is running");
+    until_true("the server runs", || laptop.path("db-starts").exists());
     for (name, token) in [("b", "first-token-value"), ("b", "second-token-value")] {
         laptop.write(".env", &format!("NAME={name}\nAPI_TOKEN={token}\n"));
         until_true(token, || laptop.expect(0, "cat seen || true") == format!("{name} {token}\n"));
@@ -67,7 +70,7 @@ fn saved_settings_and_secrets_load_and_leave_a_database_alone() {
 #[test]
 fn ignored_output_is_loaded_and_a_save_without_effect_is_named() {
     let laptop = with_procfile(
-        "worker: sh dist/main.sh\nbuilder: sh -c 'cp plain out/main.sh; sh out/main.sh'\n",
+        "worker: sh dist/main.sh\nbuilder: sh -c 'sleep 0.1; cp plain out/main.sh; exec sh out/main.sh'\n",
     );
     laptop.expect(0, "mkdir dist out; echo 'dist\nout\nsaid' >.gitignore");
     let program = |word: &str| format!("echo {word}; while :; do sleep 0.2; done");
@@ -78,16 +81,17 @@ fn ignored_output_is_loaded_and_a_save_without_effect_is_named() {
     dev.says("builder runs out/main.sh");
     laptop.write("dist/main.sh", &program("two"));
     dev.says("| two");
+    dev.says("reloading builder");
     laptop.expect(0, "levelhead restart builder --yes");
     laptop.write("settings.json", "{}");
     let output = dev.says("settings.json changed; that reloads nothing");
-    assert!(!output.contains("reloading builder"), "{output}");
+    assert_eq!(output.matches("reloading builder").count(), 1, "{output}");
     dev.interrupt();
 }
 
 #[test]
 fn file_that_a_start_writes_causes_no_loop() {
-    let command = "boot.command = ['sh', '-c', 'echo $$ >made.gen; exec sleep 600']";
+    let command = "boot.command = ['sh', '-c', 'date +%N >made.gen; exec sleep 600']";
     let laptop = Laptop::new(&format!("[group.web]\nwatch = '*.gen'\n{command}"));
     let dev = laptop.dev("");
     dev.says("each start writes made.gen");

@@ -88,7 +88,7 @@ fn lack_of_watches_names_the_limit() {
     if laptop.expect(0, "unshare -Ur true || echo no").contains("no") {
         return crate::skip::missing("user namespaces");
     }
-    let limited = "echo 2 > /proc/sys/user/max_inotify_watches && exec levelhead dev";
+    let limited = "echo 2 > /proc/sys/user/max_inotify_watches && exec timeout 60 levelhead dev";
     let said = laptop.expect(69, &format!("mkdir a b c; unshare -Ur sh -c '{limited}'"));
     assert!(said.contains("needs 4 or more") && said.contains("max_user_watches"), "{said}");
 }
