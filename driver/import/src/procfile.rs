@@ -113,6 +113,7 @@ fn program_of(line: &str) -> &str {
 
 /// True if one of `services` does what the line of `process` does.
 fn is_replaced(process: &Process<'_>, services: &[Backing]) -> bool {
+    // tidy: reads a line of a Procfile
     let program = program_of(process.command);
     let starts_compose = ["docker compose", "docker-compose"]
         .iter()
@@ -134,7 +135,7 @@ fn env_files(directory: &Path, purpose: Use) -> Value {
     Value::List(files)
 }
 
-/// AirPlay has port 5000 on a Mac.
+/// `AirPlay` has port 5000 on a Mac.
 fn listen() -> Value {
     let port = if std::env::consts::OS == "macos" { 5001 } else { 5000 };
     Value::text(format!("127.0.0.1:${{PORT:-{port}}}"))

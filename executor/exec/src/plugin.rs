@@ -154,7 +154,9 @@ impl ProviderPlugin for ExecPlugin {
             let mut listing =
                 self.observe(call, LISTING_MAX, read).await.unwrap_or_else(Listing::Unknown);
             if let Listing::Complete(owned) | Listing::Partial(owned, _) = &mut listing {
-                owned.iter_mut().for_each(|listed| self.add_stop_after(&mut listed.lease));
+                for listed in owned {
+                    self.add_stop_after(&mut listed.lease);
+                }
             }
             listing
         })

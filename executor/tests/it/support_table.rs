@@ -43,6 +43,7 @@ fn features(factory: &dyn ProviderFactory, options: &ProviderOptions, dir: &Path
         image_loader: _,
         gpus,
         gateways: _,
+        host_name: _,
         non_exhaustive: (),
     } = provider.abilities();
     assert_eq!(factory.has_volumes(), volumes.is_some(), "{}", factory.kind());

@@ -112,7 +112,7 @@ impl Outputs {
             for (name, patterns) in &self.patterns {
                 scope.groups.insert(
                     name.clone(),
-                    project.patterns(&Vec::from_iter(patterns.iter().cloned()))?,
+                    project.patterns(&patterns.iter().cloned().collect::<Vec<_>>())?,
                 );
             }
             self.watcher.set_scope(scope)?;

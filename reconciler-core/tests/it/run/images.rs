@@ -69,7 +69,7 @@ fn only_a_change_that_stops_a_node_to_start_another_is_checked() {
     let (update, restart) = (update_to(&at_image("v2", 2)), ImageCheck::Restart(group("web")));
     let one_restarted = powered(&at_image("v1", 2), "web", |power| power.restarted_slot(1));
     let stopped = powered(&at_image("v2", 2), "web", |power| power.switched(true));
-    let table: [(_, _, _, &[u32]); 9] = [
+    let table: Vec<(_, _, _, &[u32])> = vec![
         (["v1", "v1"], at_image("v1", 2), None, &[]),
         (["v1", "v1"], at_image("v1", 1), None, &[]),
         (["v1", "v1"], at_image("v2", 0), None, &[]),

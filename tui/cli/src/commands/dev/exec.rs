@@ -36,10 +36,10 @@ impl Session<'_> {
     /// Returns the status of `command`.
     pub(super) async fn exec(&mut self, link: &DriverClient, command: &str) -> Result<u8, Failure> {
         let generation = self.live().map(|live| live.generation);
-        let mut states = link.watch();
+        let mut updates = link.watch();
         loop {
-            let Update::View(view) = states.next_update().await? else { continue };
-            self.report.show(&self.project, &view, states.resources());
+            let Update::View(view) = updates.next_update().await? else { continue };
+            self.report.show(&self.project, &view, updates.resources());
             if Some(view.generation) >= generation && is_ready(&self.project, &view)? {
                 break;
             }
@@ -84,7 +84,7 @@ fn file_variables(project: &Project) -> Vec<(String, String)> {
             match variables.read(&project.base, file) {
                 Ok(found) => names.extend(found),
                 Err(error) => {
-                    print::note(format!("warning: the command does not get {file}: {error}"))
+                    print::note(format!("warning: the command does not get {file}: {error}"));
                 }
             }
         }

@@ -290,7 +290,9 @@ impl<'a> Session<'a> {
         let how = ConfirmFlags { dry_run: false, confirm: None };
         Box::pin(entry::run_request(request, edit, &words, &how)).await?;
         self.started = started;
-        kept.iter().for_each(|name| self.report.kept(name));
+        for name in &kept {
+            self.report.kept(name);
+        }
         Ok(())
     }
 

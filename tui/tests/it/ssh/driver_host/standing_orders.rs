@@ -113,10 +113,11 @@ fn a_host_restarts_a_container_and_the_next_driver_keeps_it() {
 fn declare_jobs(world: &World, rig: &Rig, limit_of_freed: &str) {
     let mut file = rig.provider("own");
     for (name, limit) in [("late", "time_limit = '25s'"), ("freed", limit_of_freed)] {
-        file += &format!(
+        let job = format!(
             "[group.{name}]\nprovider = 'own'\nkind = 'job'\ncount = 1\npolicy.restart.attempts = 1\n{limit}\n\
              boot.command = ['sh', '-c', \"trap 'exit 0' TERM; while :; do sleep 0.2; done\"]\n"
         );
+        file += &job;
     }
     world.write(&file);
 }
