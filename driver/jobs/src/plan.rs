@@ -108,14 +108,12 @@ pub fn add_notes(
         };
         found.insert((name, note));
     }
-    for record in
-        job::concerned(cluster).filter(|record| record.outage.is_some() && record.may_run())
-    {
+    for record in job::concerned(cluster).filter(|record| record.may_run() && is_remote(record)) {
         let name = &record.slot.group;
         let limit = |shape: &ClusterShape| shape.settings(name).and_then(|own| own.time_limit);
         if let Some(old) = limit(live).filter(|old| Some(*old) != limit(target)) {
             let note = format!(
-                "Warning: the host of {} is unreachable. Until it answers, it keeps the time_limit of {old}.",
+                "The machine of {} keeps the time_limit of {old} until a driver has reached it. `status` shows whether it is unreachable.",
                 record.slot
             );
             found.insert((name, note));
@@ -166,6 +164,10 @@ fn start_note(start: Start, folder: &str) -> Option<String> {
     Some(format!(
         "The job starts over, without its checkpoint, because {why}. The old results are kept beside {folder}. To go on from the checkpoint, use `up --resume`."
     ))
+}
+
+fn is_remote(record: &NodeRecord) -> bool {
+    record.has_machine() || record.spec.site().is_some()
 }
 
 /// The notes for the jobs that `up --resume` leaves as they are.

@@ -35,25 +35,47 @@ fn size_of(path: &Path) -> u64 {
     bytes
 }
 
-/// Names the results that `up --resume` may need, and that a person has moved or deleted.
-pub(crate) fn name_moved_results(context: &Context, file: &ClusterShape, group: &RunNodeGroupSpec) {
-    let outputs = file.settings(&group.group).and_then(|own| own.job.outputs.as_ref());
-    let (Some(outputs), true) = (outputs, file.origin().options.resumes) else { return };
-    let folder = executor_results::folder(&context.base_dir(), &outputs.to);
-    for index in 0..group.count {
-        let slot = format!("{}-{index}", group.group);
+/// Names the results that `up --resume` may need, and that a person has moved or deleted. Returns false if
+/// the flag must be dropped, because it would only replace a job's run by one that starts from nothing.
+pub(crate) fn may_resume(context: &Context, file: &ClusterShape) -> Result<bool, Failure> {
+    let live = context.config.applied().filter(|live| !live.origin().down);
+    let (mut endangered, mut is_needed) = (None, false);
+    for group in file.groups() {
+        let outputs = file.settings(&group.group).and_then(|own| own.job.outputs.as_ref());
+        let Some(outputs) = outputs else { continue };
+        let old = live.and_then(|live| live.group(&group.group));
+        let goes_back = old.is_some_and(|old| old.revision == group.revision && old.count > 0);
+        is_needed |= !goes_back;
+        let folder = executor_results::folder(&context.base_dir(), &outputs.to);
         let is_known = |name: &String| folder.join(".levelhead").join(name).exists();
-        let previous =
-            (1..u32::MAX).map(|number| format!("{slot}.{number}")).take_while(is_known).last();
-        for name in [slot].into_iter().chain(previous).filter(is_known) {
-            if !folder.join(&name).exists() {
+        for index in 0..group.count {
+            let slot = format!("{}-{index}", group.group);
+            let numbered = (1..u32::MAX).map(|number| format!("{slot}.{number}"));
+            let needed = if goes_back { numbered.take_while(is_known).last() } else { Some(slot) };
+            let Some(name) = needed.filter(|name| is_known(name) && !folder.join(name).exists())
+            else {
+                continue;
+            };
+            let moved = format!("{}/{name} was moved or deleted", outputs.to);
+            if goes_back {
+                endangered = Some(moved);
+            } else {
                 print::note(format!(
-                    "warning: {}/{name} was moved or deleted, so that run would start from nothing; to resume it, move it back first",
-                    outputs.to
+                    "warning: {moved}, so that run would start from nothing; to resume it, move it back first"
                 ));
             }
         }
     }
+    let Some(moved) = endangered else { return Ok(true) };
+    if is_needed {
+        let message =
+            format!("{moved}, so --resume cannot return to that run; nothing was changed");
+        return Err(Failure::new(Exit::Refused, message).hint("move it back, and try again"));
+    }
+    print::note(format!(
+        "warning: {moved}, so --resume changes nothing; to return to that run, move it back first"
+    ));
+    Ok(false)
 }
 
 pub(crate) fn check_inputs(

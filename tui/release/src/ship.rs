@@ -88,6 +88,8 @@ pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure>
     }
     let mut origin = coded.origin().clone();
     origin.options.release = note;
+    origin.options.resumes =
+        origin.options.resumes && crate::data_sets::may_resume(context, &coded)?;
     **shape = coded.with_origin(origin);
     Ok(edit)
 }
@@ -131,7 +133,6 @@ fn snapshots(
             continue;
         };
         crate::data_sets::check_inputs(context, file, group)?;
-        crate::data_sets::name_moved_results(context, file, group);
         let dir = &source.dir;
         if !taken.contains_key(dir) {
             let refuse = |error| refusal(group, &format!("`{dir}`"), &error);

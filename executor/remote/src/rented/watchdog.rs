@@ -13,21 +13,29 @@ pub const CONTACTS_MISSED: u32 = 4;
 /// from before the boot is void, since a driver has started the machine to fetch from it. A program
 /// can overwrite its variables and its parent can be killed, so either sign of a workload counts. But
 /// if a shim has recorded the exit of each of its workloads, only a person's command does.
+///
+/// Before a stop, a workload gets SIGTERM and ten seconds to save. Its shim is killed first, because an
+/// exit with 0 after that signal must not be recorded as a success.
 const WATCH: &str = r"mkdir -p ~/.levelhead-watch;cd ~/.levelhead-watch
 rm -f limit was;mv stopped was;>on
 s=$(date +%s)
 while sleep 2;do
-n=$(date +%s) c=0 e=0
+n=$(date +%s) c=0 e=0 k=
 [ -e limit ]&&read c e a<limit
 [ $c -gt $s ]&&s=$c
 v=LEVELHEAD_[S]LOT=
 for p in $(grep -lsx levelhead-shim /proc/*/comm);do
 r=$(grep -hsc . ${p%comm}cwd/*/process.json)
-case $r in *1*|'')s=$n;;*)v=LEVELHEAD_[V]ERIFY=exec;;esac
+case $r in *1*|'')s=$n;k=$(echo $k $p|tr -dc '0-9 ');;*)v=LEVELHEAD_[V]ERIFY=exec;;esac
 done
 grep -qs $v /proc/*/environ&&s=$n
 [ $e -gt 0 -a $n -ge $e ]||{ a=stop;[ $((n-s)) -ge $i ]; }||{ rm -f stopped;continue; }
-echo $n >stopped;sync;end $a;sleep 9
+[ $a = stop ]&&for p in $k;do
+w=$(grep -ls ^PPid:.$p$ /proc/*/status|cut -d/ -f3);kill -9 $p
+for p in $w;do kill -15 -$p;done
+for p in $(seq 10);do kill -0 $w&&sleep 1;done
+done
+date +%s >stopped;sync;end $a;sleep 9
 done";
 
 /// Starts the script `$3` unless it is empty or runs, and stores the limit: `$1` seconds, then `$2`.

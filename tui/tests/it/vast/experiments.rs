@@ -78,6 +78,10 @@ fn job_returns_to_its_previous_run_and_to_a_state_that_loads() {
     world.expect(0, &["down", "--yes"]);
     world.expect(0, &["up", "--yes", "--detach"]);
     arrives(&world, "new\n");
+    let (previous, moved) = (world.dir().join("results/gpu-0.1"), world.dir().join("best"));
+    fs::rename(&previous, &moved).unwrap();
+    shows(&world, 0, "up --yes --resume --detach", "so --resume changes nothing");
+    fs::rename(&moved, &previous).unwrap();
     shows(&world, 0, "up --yes --resume", "returns to the checkpoint of its previous run");
     assert_eq!(read(&world, "results/gpu-0/model"), "good\n");
     shows(&world, 0, "status", "resumes from an earlier state");
@@ -143,7 +147,7 @@ fn offer_fits_the_image_and_its_disk_survives_a_lack_of_credit() {
 fn ranks_wait_for_offers_and_their_time_limit_needs_no_driver() {
     let Some(vast) = Vast::start() else { return };
     let mut world = vast.world();
-    let keys = job(&world, "echo >$1/model; exec sleep 600")
+    let keys = job(&world, "trap 'echo >>$2/saved; exit 0' TERM; echo >$1/model; sleep 600")
         + "count = 2\ntogether = true\ntime_limit = '30s'\npolicy.restart.attempts = 1";
     vast.write(&world, "stop_after = '8s'", &keys);
     vast.order(&json!({"offers": 0}));
@@ -159,6 +163,9 @@ fn ranks_wait_for_offers_and_their_time_limit_needs_no_driver() {
     until_true("both machines are stopped", || {
         vast.live().iter().filter(|machine| machine["state"] == "stopped").count() == 2
     });
+    assert_eq!(read(&world, "saved"), "\n\n");
+    world.drive();
+    world.expect(72, &["wait"]);
 }
 
 #[test]
