@@ -58,7 +58,11 @@ fn stop_needs_code(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         return Ok(());
     }
     let is_wanted = sim.disk.shape().is_some_and(|row| row.shape.wanted(&call.slot).is_some());
-    unless(is_wanted && !sim.history.causes.contains(&call.attempt.uuid), || {
+    let record = sim.disk.record(&call.slot);
+    let has_timed_out = record
+        .is_some_and(|record| crate::invariants::schedules::is_over_its_time_limit(sim, record));
+    let has_cause = has_timed_out || sim.history.causes.contains(&call.attempt.uuid);
+    unless(is_wanted && !has_cause, || {
         format!("{} is stopped, although no successor can start", call.slot)
     })
 }
