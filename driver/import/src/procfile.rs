@@ -127,7 +127,8 @@ fn is_replaced(process: &Process<'_>, services: &[Backing]) -> bool {
 }
 
 fn env_files(directory: &Path, purpose: Use) -> Value {
-    let is_there = directory.join(".env").is_file();
+    // `dev` must not convert the project differently once the file appears.
+    let is_there = purpose == Use::Plain && directory.join(".env").is_file();
     let mut files = vec![if is_there { Value::text(".env") } else { Value::optional_file(".env") }];
     if purpose == Use::Development && directory.join(LOCAL_ENV_FILE).is_file() {
         files.push(Value::optional_file(LOCAL_ENV_FILE));

@@ -111,19 +111,25 @@ pub fn adoption(file: &Path, volume: &str) -> Adoption {
     let mut found = Adoption::Open;
     for run in KnownRun::all(None) {
         let is_used = named_volumes(&run.dir).iter().any(|(_, place)| place == volume);
+        let mut unnamed = volumes(&run.dir);
+        unnamed.retain(|record| {
+            record.spec.as_volume().is_some_and(|spec| spec.name.is_none())
+                && volume.ends_with(&format!("_{}", record.id.name))
+        });
         if !run.is_from(&file) {
             let other =
                 run.shape.origin().path.as_deref().and_then(|path| Path::new(path).parent());
-            if is_used && other.is_some_and(|other| other.exists() && Some(other) != file.parent())
+            // Compose may have made it in a folder whose run has a volume of its own.
+            let is_beside =
+                !unnamed.is_empty() && volume.starts_with(&format!("{}_", run.shape.run));
+            if (is_used || is_beside)
+                && other.is_some_and(|other| other.exists() && Some(other) != file.parent())
             {
                 found = Adoption::OfOtherFolder;
             }
         } else if is_used {
             return Adoption::Adopted;
-        } else if volumes(&run.dir).iter().any(|record| {
-            let is_unnamed = record.spec.as_volume().is_some_and(|spec| spec.name.is_none());
-            is_unnamed && volume.ends_with(&format!("_{}", record.id.name))
-        }) {
+        } else if !unnamed.is_empty() {
             return Adoption::Declined;
         }
     }

@@ -11,6 +11,7 @@ use reconciler_core::{
     desired::ClusterShape,
     effect::ExitStatus,
     id::{GroupId, LogicalNodeId, RevisionDigest},
+    observed::StageName,
 };
 use tui_session::{
     context::who,
@@ -41,7 +42,10 @@ pub struct Rest {
 }
 
 fn is_up(node: &NodeView) -> bool {
-    matches!(NodeStatus::of(node), NodeStatus::Running | NodeStatus::NotReady)
+    let status = NodeStatus::of(node);
+    let has_started = matches!(node.stage, StageName::BootstrapRunning | StageName::SwactorJoined);
+    matches!(status, NodeStatus::Running | NodeStatus::NotReady)
+        || (status == NodeStatus::Starting && has_started)
 }
 
 impl Containers {

@@ -126,7 +126,7 @@ impl Report {
         let new: Paths = unused.difference(&self.unused).cloned().collect_tree();
         if !new.is_empty() {
             let advice = if self.unused.is_empty() {
-                "; if a program does not load it by itself, run `levelhead restart GROUP`, or add it to `watch`"
+                "; if a program does not load it by itself, run `levelhead restart GROUP`; if it is part of an image, start `dev` again"
             } else {
                 ""
             };

@@ -243,10 +243,8 @@ fn develop_watch_is_carried_over_as_far_as_it_fits() {
     image: proxy
     develop: {watch: [{action: restart, path: .}, {action: sync, path: a, target: /a}]}";
     let (text, notes) = imported(&[("compose.yaml", compose)]);
-    let web = r#"watch = ["/web", "!/web/*.json", "../lib/**/*.go", "/web/package.json"]"#;
-    assert_has(&text, &[web, r#"watch = ["."]"#]);
-    assert_has(
-        &notes,
-        &["watch[1].action: an edit builds", "proxy.develop.watch[1]: not imported"],
-    );
+    let web = r#"watch = ["../lib/**/*.go", "/web/package.json"]"#;
+    let synced = r#"sync = [{ from = "./web", to = "/app", files = ["/web", "!/web/*.json"] }]"#;
+    assert_has(&text, &[web, synced, r#"watch = ["."]"#, r#"sync = [{ from = "a", to = "/a" }]"#]);
+    assert!(!notes.contains("not imported"), "{notes}");
 }

@@ -87,9 +87,10 @@ fn every_key_has_exactly_one_reach() {
 
 #[test]
 fn every_command_is_known_to_redaction() {
-    // Neither the command of a build nor its output is stored.
+    // Neither the command of a build or of `sync` nor its output is stored.
     let known = "AUTOSCALE.command BACKUP.after BACKUP.before BOOT.command BOOT.entrypoint BOOT.setup EXEC.program \
-                 BUILD.command HEALTHCHECK.command HOOK.command INSTALL.command NOTIFY.command PROBE.exec VERIFY.command";
+                 BUILD.command HEALTHCHECK.command HOOK.command INSTALL.command NOTIFY.command PROBE.exec \
+                 SYNC.command VERIFY.command";
     assert_eq!(
         Keys::of_file().commands,
         known.split(' ').map(str::to_owned).collect(),

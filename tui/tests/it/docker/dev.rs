@@ -115,7 +115,7 @@ fn procfile_gets_its_database_from_compose_and_a_clone_gets_its_own_volume() {
     fs::copy("/bin/busybox", laptop.path("busybox")).unwrap();
     let labels =
         format!("--label com.docker.compose.project={name} --label com.docker.compose.volume=data");
-    laptop.expect(0, "rm cluster.toml; cp -r . ../clone; cp -r . ../early");
+    laptop.expect(0, "rm cluster.toml; for to in clone early late; do cp -r . ../$to; done");
     let in_db = |folder: &str, code, words: &str| {
         let command =
             format!("levelhead exec worker -- true && levelhead exec db -- /busybox {words}");
@@ -123,12 +123,16 @@ fn procfile_gets_its_database_from_compose_and_a_clone_gets_its_own_volume() {
     };
     in_db("early", 0, "touch /data/early");
     laptop.expect(0, &format!("docker volume create {labels} {name}_data"));
+    in_db("early", 0, "test -e /data/early");
+    let delete = format!("levelhead down --volumes --yes --typed {name}");
+    in_db("late", 0, "touch /data/late");
+    laptop.expect(0, &format!("cd ../late; {delete}; docker volume inspect {name}_data"));
+    laptop.expect(0, &format!("cd ../early; {delete}; cd ..; rm -r early late"));
     in_db("main", 0, "touch /data/main");
     in_db("clone", 1, "test -e /data/main");
-    in_db("early", 0, "test -e /data/early");
     in_db("main", 0, "test -e /data/main");
-    for folder in ["early", "clone", "main"] {
-        laptop.expect(0, &format!("cd ../{folder}; levelhead down --volumes --yes --typed {name}"));
+    for folder in ["clone", "main"] {
+        laptop.expect(0, &format!("cd ../{folder}; {delete}"));
     }
-    laptop.expect(0, &format!("docker volume rm --force {name}_data"));
+    laptop.expect(1, &format!("docker volume inspect {name}_data"));
 }
