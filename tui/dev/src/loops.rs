@@ -19,6 +19,8 @@ use crate::index::Paths;
 
 /// The number of changes in step with the reloads that make a file suspect.
 const STEPS_SUSPECT: u32 = 3;
+/// The same for source code, which a script or an agent may well save after each reload.
+const STEPS_SUSPECT_SOURCE: u32 = 50;
 /// The number of quiet waits that prove it.
 const WAITS_PROOF: u32 = 2;
 /// A change that comes later than this after a reload has another cause.
@@ -43,6 +45,7 @@ struct History {
     /// The time from the last reload to its last change.
     lag: Duration,
     steps: u32,
+    is_source: bool,
     quiet_waits: u32,
     /// The end of the wait of its reload.
     due: Option<Instant>,
@@ -73,8 +76,13 @@ impl Loops {
         self.last_reload = Some(now);
     }
 
-    /// Judges a change of `file`.
-    pub fn judge(&mut self, file: &Path, now: Instant) -> Verdict {
+    /// Judges a change of `file`. `is_source` is asked only if the file is in step with the reloads.
+    pub fn judge(
+        &mut self,
+        file: &Path,
+        now: Instant,
+        is_source: impl FnOnce() -> bool,
+    ) -> Verdict {
         let lag = self.last_reload.map_or(Duration::MAX, |at| now.duration_since(at));
         let history = self.files.entry(file.to_owned()).or_default();
         let before = std::mem::replace(&mut history.content, content_of(file));
@@ -96,7 +104,11 @@ impl Loops {
         }
         history.lag = lag.min(LAG_MAX);
         history.steps += 1;
-        if history.steps <= STEPS_SUSPECT {
+        if history.steps == STEPS_SUSPECT + 1 && !history.is_source {
+            history.is_source = is_source();
+        }
+        let steps_suspect = if history.is_source { STEPS_SUSPECT_SOURCE } else { STEPS_SUSPECT };
+        if history.steps <= steps_suspect {
             return Verdict::Reload;
         }
         history.quiet_waits += 1;
@@ -104,7 +116,7 @@ impl Loops {
             return Verdict::Generated;
         }
         history.due = Some(now + history.wait());
-        if history.steps == STEPS_SUSPECT + 1 { Verdict::Suspect } else { Verdict::Skip }
+        if history.steps == steps_suspect + 1 { Verdict::Suspect } else { Verdict::Skip }
     }
 
     /// The suspect files whose wait is over.
@@ -125,7 +137,7 @@ mod tests {
 
     /// Plays ten minutes in tenths of a second. `writes` gets the time and the time since the last reload,
     /// and returns the new content. Returns the times of the reloads.
-    fn play(mut writes: impl FnMut(u32, u32) -> Option<String>) -> Vec<u32> {
+    fn play(is_source: bool, mut writes: impl FnMut(u32, u32) -> Option<String>) -> Vec<u32> {
         let dir = tempfile::tempdir().unwrap();
         let file = dir.path().join("file.py");
         let start = Instant::now();
@@ -137,7 +149,7 @@ mod tests {
             let mut is_due = !loops.take_due(now).is_empty();
             if let Some(content) = writes(tenth, tenth - reloads.last().unwrap()) {
                 fs::write(&file, content).unwrap();
-                is_due |= loops.judge(&file, now) == Verdict::Reload;
+                is_due |= loops.judge(&file, now, || is_source) == Verdict::Reload;
             }
             if is_due {
                 loops.note_reload(now);
@@ -149,15 +161,15 @@ mod tests {
 
     #[test]
     fn files_that_nodes_write_stop_causing_reloads() {
-        assert_eq!(play(|_, since| (since == 3).then(String::new)).len(), 1);
+        assert_eq!(play(false, |_, since| (since == 3).then(String::new)).len(), 1);
         for lag in [1, 20, 150] {
             assert_eq!(
-                play(|now, since| (since == lag).then(|| now.to_string())).len(),
+                play(false, |now, since| (since == lag).then(|| now.to_string())).len(),
                 5,
                 "{lag}"
             );
             assert_eq!(
-                play(|now, since| (since % lag == 0).then(|| now.to_string())).len(),
+                play(false, |now, since| (since % lag == 0).then(|| now.to_string())).len(),
                 3,
                 "{lag}"
             );
@@ -168,10 +180,12 @@ mod tests {
     fn the_last_save_of_a_person_is_loaded() {
         for period in [5, 20, 100] {
             let reloads =
-                play(|now, _| (now % period == 0 && now <= 1_000).then(|| now.to_string()));
+                play(false, |now, _| (now % period == 0 && now <= 1_000).then(|| now.to_string()));
             assert!(*reloads.last().unwrap() >= 1_000, "{period}: {reloads:?}");
         }
-        let edited = play(|now, since| (since == 3 || now == 3_000).then(|| now.to_string()));
+        assert_eq!(play(true, |now, since| (since == 5).then(|| now.to_string())).len(), 52);
+        let edited =
+            play(false, |now, since| (since == 3 || now == 3_000).then(|| now.to_string()));
         assert!(edited.contains(&3_000), "{edited:?}");
     }
 }

@@ -75,6 +75,16 @@ impl Project {
         file.strip_prefix(&self.base).unwrap_or(file).display().to_string()
     }
 
+    /// True for a file that a command names, or that git tracks.
+    pub fn is_source(&self, file: &Path) -> bool {
+        let name = self.name_of(file);
+        let mut commands = self.context.loaded.shape.groups().map(|group| &group.spec.boot.command);
+        commands.any(|words| words.iter().any(|word| word.trim_start_matches("./") == name))
+            || tui_release::tracked_files(&self.base)
+                .iter()
+                .any(|tracked| file == self.base.join(tracked))
+    }
+
     pub fn patterns(&self, texts: &[String]) -> Result<Patterns, Failure> {
         Patterns::new(&self.base, texts)
             .map_err(|error| Failure::internal("cannot use `watch`", &error))

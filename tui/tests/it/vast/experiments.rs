@@ -183,6 +183,6 @@ fn job_that_ends_in_time_without_a_driver_stops_its_machine_and_is_not_repeated(
     fs::write(world.dir().join("end"), "").unwrap();
     until_true("its limit is over", || std::time::Instant::now() > limit);
     world.expect(0, &["up", "--yes"]);
-    assert_eq!(read(&world, "starts"), "\n");
+    assert_eq!(read(&world, "starts"), "\n", "{}", world.expect(0, &["events"]).out);
     assert_eq!(vast.instances().len(), 1);
 }

@@ -93,7 +93,7 @@ impl Session<'_> {
             if !restarts || scope.config.contains(file) || self.outputs.entries.contains(file) {
                 return true;
             }
-            let verdict = self.loops.judge(file, Instant::now());
+            let verdict = self.loops.judge(file, Instant::now(), || self.project.is_source(file));
             report::judged(&self.project.name_of(file), verdict);
             verdict == Verdict::Reload
         });
