@@ -13,6 +13,9 @@ use crate::{
 /// The time in which a machine that runs again reports how its workload has ended.
 const EXIT_NEWS: Millis = Millis::from_secs(120);
 
+/// The time in which a new driver learns of a workload that has ended without one.
+const TAKEOVER_NEWS: Millis = Millis::from_secs(10);
+
 /// The running attempts that have a limit, each with that limit and its end. An attempt with an
 /// open step is left out, because the result of that step causes another pass.
 fn limited<'a>(
@@ -21,16 +24,23 @@ fn limited<'a>(
 ) -> impl Iterator<Item = (&'a NodeRecord, Millis, Timestamp)> {
     let groups = desired.settings.declared.iter();
     let groups = groups.filter_map(|(name, it)| Some((it.time_limit?, observed.group(name)?)));
-    groups.flat_map(|(limit, group)| {
+    groups.flat_map(move |(limit, group)| {
         let attempts = group.records().flat_map(|record| record.attempts());
         let idle = attempts.filter(|one| !one.is_open() && one.blocking_hold().is_none());
-        idle.filter_map(move |one| Some((one, limit, end(one, limit)?)))
+        idle.filter_map(move |one| Some((one, limit, end(observed, one, limit)?)))
     })
 }
 
-/// A machine that has stopped itself may have a job that succeeded in time. Only its start shows that.
-fn end(record: &NodeRecord, limit: Millis) -> Option<Timestamp> {
-    let end = record.running_since()?.after(limit);
+/// A job may have succeeded in time while no driver ran. Only a listing shows that, or the start of a
+/// machine that has stopped itself.
+fn end(observed: &ClusterState, record: &NodeRecord, limit: Millis) -> Option<Timestamp> {
+    let (started, resumed) = (record.running_since()?, observed.resumed_at());
+    let mut end = started.after(limit);
+    if started < resumed {
+        let provider = observed.providers().get(&record.spec.provider);
+        let is_listed = provider.is_some_and(|it| it.listed_at >= Some(resumed) || it.partial);
+        end = end.max(resumed.after(if is_listed { TAKEOVER_NEWS } else { EXIT_NEWS }));
+    }
     match record.job().filter(|job| job.stop.is_some()) {
         Some(_) if record.is_machine_stopped() => None,
         Some(job) => Some(end.max(job.switched_at.after(EXIT_NEWS))),
