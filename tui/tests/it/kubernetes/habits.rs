@@ -102,9 +102,9 @@ fn a_late_right_a_freed_name_and_another_group_of_the_user_are_followed() {
         });
 
         cluster.kubectl("delete --wait=false pvc data");
-        until_shown(&world, &["status"], "claim data is being deleted");
         let backup = world.run(&["volume", "backup", "data", "data.tar", "--stop", "--yes"]);
         assert!(backup.code != 0 && backup.err.contains("is being deleted"), "{backup:?}");
+        until_shown(&world, &["status"], "claim data is being deleted");
         assert_eq!(world.expect(0, &["exec", "web", "--", "ls", "/data"]).out, "1000\n2000\n");
         world.expect(0, &["down", "--volumes", "--yes"]);
     });
