@@ -97,7 +97,7 @@ pub struct PlanJob {
     goes_back: bool,
     /// The notes of a rollback to an earlier release.
     restores: Vec<(GroupId, String)>,
-    /// The notes for the jobs that `up --resume` cannot take back.
+    /// The notes for the jobs that `up --resume` leaves as they are.
     not_resumed: Vec<(GroupId, String)>,
     returns_to: Option<u64>,
     after_success: Vec<String>,

@@ -20,7 +20,7 @@ use super::session::Session;
 /// A service is retried for ever, but nobody is there to fix it.
 const FAILURES_MAX: u32 = 5;
 
-/// Ends the command if `dev` is told to stop.
+/// Ends the command if `dev` gets a signal.
 struct Running(Child);
 
 impl Drop for Running {
