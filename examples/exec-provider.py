@@ -1,6 +1,6 @@
 """An exec provider that only rents machines. Levelhead runs the workloads on them through SSH.
 
-Use it with `bootstrap = "ssh"`; see docs/providers/exec.md. It lends out the machines that
+Use it with `bootstrap = "ssh"`; see docs/reference/providers/exec.md. It lends out the machines that
 machines.txt lists. To use a cloud instead, rewrite the three methods of Pool.
 """
 

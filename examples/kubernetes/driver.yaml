@@ -1,4 +1,4 @@
-# Runs the driver in the cluster, under the account of rbac.yaml. See docs/providers/kubernetes.md.
+# Runs the driver in the cluster, under the account of rbac.yaml. See docs/reference/providers/kubernetes.md.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:

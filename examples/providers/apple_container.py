@@ -1,4 +1,4 @@
-"""An exec provider for Apple's `container`. See docs/providers/exec.md.
+"""An exec provider for Apple's `container`. See docs/reference/providers/exec.md.
 
 A container's command is fixed at its creation, but placeholders and secrets arrive only with
 `start-bootstrap`. So a lease is a container that never starts, and each session gets another.

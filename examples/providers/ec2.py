@@ -1,4 +1,4 @@
-"""An exec provider that rents on-demand EC2 instances. See docs/providers/exec.md."""
+"""An exec provider that rents on-demand EC2 instances. See docs/reference/providers/exec.md."""
 
 from __future__ import annotations
 

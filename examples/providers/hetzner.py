@@ -1,4 +1,4 @@
-"""An exec provider that rents Hetzner Cloud servers. See docs/providers/exec.md."""
+"""An exec provider that rents Hetzner Cloud servers. See docs/reference/providers/exec.md."""
 
 import os
 from argparse import ArgumentParser, Namespace

@@ -1,4 +1,4 @@
-"""The exec protocol for a cloud that rents machines. See docs/providers/exec.md."""
+"""The exec protocol for a cloud that rents machines. See docs/reference/providers/exec.md."""
 
 import json
 import sys

@@ -138,7 +138,8 @@ fn check_native(
         } else if !has_gateway(target, name, is_cluster) && matches!(http.tls, Tls::Files { .. }) {
             (
                 "is an Ingress, which reads its certificate from a Secret",
-                "remove `tls`, and create the Secret that docs/providers/kubernetes.md names",
+                "remove `tls`, and create the Secret that \
+                 docs/reference/providers/kubernetes.md names",
             )
         } else if is_native && *http.options != HttpOptions::default() {
             (

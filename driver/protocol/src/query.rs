@@ -30,7 +30,8 @@ use crate::{
 pub trait Query: Clone + Serialize + DeserializeOwned + Send + Sync + 'static {
     type Answer: Serialize + DeserializeOwned + Send + 'static;
 
-    /// The route. Use one under `/v1/query/`, unless `docs/api.md` promises it to other programs.
+    /// The route. Use one under `/v1/query/`, unless `docs/reference/api.md` promises it to other
+    /// programs.
     const PATH: &'static str;
     /// The field of the response that has the answer, unless the response is the answer itself.
     const FIELD: Option<&'static str> = None;

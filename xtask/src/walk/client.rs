@@ -21,7 +21,7 @@ const POLL_PERIOD: Duration = Duration::from_millis(20);
 /// A broken promise quotes this many lines from the end of a command's output.
 const LINES_QUOTED: usize = 4;
 
-/// The exit codes of `docs/commands.md`, as far as the walk tells them apart.
+/// The exit codes of `docs/reference/command-line.md`, as far as the walk tells them apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Exit {
     Done,

@@ -3,7 +3,7 @@
 //!
 //! `run` starts each sequence in namespaces of its own. There, `site` deploys the `project` on the
 //! `machines`, performs each `step` through `actions`, and applies the `checks`. A check that fails
-//! names a `promise`. `docs/walk.md` says how to add an action or a promise.
+//! names a `promise`. `docs/reference/walk.md` says how to add an action or a promise.
 
 mod actions;
 mod advice;

@@ -63,7 +63,7 @@ impl Fault {
         match self {
             Self::ExposesKeys => {
                 "remove the mount: put code in the image, and data in a volume. If it was \
-                 deployed, replace the keys as \"Exposed keys\" in docs/operating/secrets.md says"
+                 deployed, replace the keys as \"Exposed keys\" in docs/concepts/secrets.md says"
             }
             Self::NamesKeys => {
                 "mount only the folder that it needs, unless you trust it with every run of that login"

@@ -55,7 +55,7 @@ fn refusal(MoveRequest { volume, to, .. }: &MoveRequest, why: &MoveRefusal) -> R
     let (kind, hint) = match why {
         MoveRefusal::Undeclared => (Invalid, "levelhead volume list".to_owned()),
         MoveRefusal::NoHosts => {
-            (Invalid, "follow \"To another provider\" in docs/volumes.md".to_owned())
+            (Invalid, "follow \"To another provider\" in docs/concepts/volumes.md".to_owned())
         }
         MoveRefusal::UnknownHost => (Invalid, "levelhead host list".to_owned()),
         MoveRefusal::Down => (Forbidden, "levelhead up -d".to_owned()),

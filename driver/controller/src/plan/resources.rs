@@ -254,8 +254,9 @@ fn refusal(error: &ResourceRefusal, cluster: &ClusterState, target: &ClusterShap
                     "its data is on host {from}; run `levelhead volume move {name} {to}` first, or keep `host = \"{from}\"`"
                 ),
                 None => format!(
-                    "to keep the data, undo that edit and follow \"To another provider\" in docs/volumes.md; \
-                     to discard it, run `levelhead down` and then `levelhead volume delete {name}`"
+                    "to keep the data, undo that edit and follow \"To another provider\" in \
+                     docs/concepts/volumes.md; to discard it, run `levelhead down` and then \
+                     `levelhead volume delete {name}`"
                 ),
             };
             (RefusalKind::Forbidden, keys(id), hint)

@@ -1,10 +1,10 @@
-//! Hold codes and the sections of `docs/operating/holds.md` match one to one.
+//! Hold codes and the sections of `docs/reference/holds.md` match one to one.
 
 use std::collections::BTreeMap;
 
 use reconciler_core::hold::HoldCode;
 
-const PAGE: &str = include_str!("../../../../docs/operating/holds.md");
+const PAGE: &str = include_str!("../../../../docs/reference/holds.md");
 
 #[test]
 fn every_hold_code_has_exactly_one_section() {

@@ -1,4 +1,4 @@
-//! Compares placement with a naive model of the order that `docs/placement.md` describes.
+//! Compares placement with a naive model of the order that `docs/concepts/placement.md` describes.
 
 use proptest::prelude::*;
 use reconciler_core::desired::SiteMark;

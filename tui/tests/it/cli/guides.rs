@@ -10,8 +10,8 @@ use rustix::process::Signal;
 
 use crate::support::world::{World, code, ended, kill, send, servers, until, until_true};
 
-const INSTALL: &str = include_str!("../../../../docs/install.md");
-const REMOTE: &str = include_str!("../../../../docs/operating/remote-access.md");
+const INSTALL: &str = include_str!("../../../../docs/reference/install.md");
+const REMOTE: &str = include_str!("../../../../docs/concepts/remote-access.md");
 
 /// A shell in the run's directory, with `levelhead` on its `PATH`.
 pub(crate) fn shell(world: &World, line: &str) -> Command {

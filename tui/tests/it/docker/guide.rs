@@ -5,7 +5,7 @@ use std::{fs, process::Command};
 use super::support::fleet::Fleet;
 use crate::cli::guides::follow;
 
-const GUIDE: &str = include_str!("../../../../docs/providers/docker.md");
+const GUIDE: &str = include_str!("../../../../docs/reference/providers/docker.md");
 const EXAMPLE: &str = include_str!("../../../../examples/web-stack.toml");
 
 #[test]

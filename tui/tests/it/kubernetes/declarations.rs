@@ -92,7 +92,7 @@ fn the_manual_has_the_declarations() {
             .collect();
         rows.push(format!("| `{}` | {} |\n", names.join("`, `"), cells.join(" | ")));
     }
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/providers/README.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/providers/README.md");
     let page = fs::read_to_string(path).unwrap();
     let (before, table) = page.split_once(BEGIN).unwrap();
     if env::var_os("LEVELHEAD_UPDATE_DOCS").is_some() {

@@ -5,7 +5,7 @@ use std::fs;
 use super::support::in_cluster;
 use crate::{cli::guides::follow, support::world::World};
 
-const GUIDE: &str = include_str!("../../../../docs/providers/kubernetes.md");
+const GUIDE: &str = include_str!("../../../../docs/reference/providers/kubernetes.md");
 const EXAMPLE: &str = include_str!("../../../../examples/kubernetes/cluster.toml");
 
 #[test]

@@ -1,4 +1,5 @@
-//! Follows `docs/move-to-kubernetes.md` under load, from an SSH host with a database to the cluster.
+//! Follows `docs/guides/move-to-kubernetes.md` under load, from an SSH host with a database to the
+//! cluster.
 
 use std::{
     collections::BTreeSet,

@@ -12,7 +12,7 @@ use crate::{
     },
 };
 
-const TUTORIAL: &str = include_str!("../../../../docs/tutorials/laptop.md");
+const TUTORIAL: &str = include_str!("../../../../docs/guides/laptop.md");
 const README: &str = include_str!("../../../../README.md");
 
 /// Opens a window with a shell in `folder`. Its runs are in the default state directory.

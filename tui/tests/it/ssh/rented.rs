@@ -8,7 +8,7 @@ use crate::{
     support::world::{World, until, until_true},
 };
 
-const GUIDE: &str = include_str!("../../../../docs/providers/exec.md");
+const GUIDE: &str = include_str!("../../../../docs/reference/providers/exec.md");
 const PROGRAM: &str = include_str!("../../../../examples/exec-provider.py");
 
 /// The guide's directory, with the rig's hosts as its machines and `more` in the provider's table.

@@ -10,7 +10,7 @@ use crate::{
     support::world::{World, until_true},
 };
 
-const GUIDE: &str = include_str!("../../../../docs/tutorials/training.md");
+const GUIDE: &str = include_str!("../../../../docs/guides/training.md");
 
 /// Writes the tutorial's files for two machines of the mock. The script waits for the file `gate`.
 fn write_project(vast: &Vast, world: &World) {

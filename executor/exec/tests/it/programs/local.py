@@ -1,4 +1,4 @@
-"""An exec provider: nodes are local processes under $EXAMPLE_STATE. See docs/providers/exec.md."""
+"""An exec provider: nodes are local processes under $EXAMPLE_STATE. See docs/reference/providers/exec.md."""
 import fcntl, json, os, pathlib, shutil, signal, socket, subprocess, sys, time
 ask = json.load(sys.stdin)
 node = pathlib.Path(os.environ.get("EXAMPLE_STATE", "exec-state")).resolve() / ask["run"] / ask.get("attempt", "")

@@ -14,7 +14,7 @@ use crate::{
     support::world::{World, servers},
 };
 
-const GUIDE: &str = include_str!("../../../../../docs/operating/troubleshooting.md");
+const GUIDE: &str = include_str!("../../../../../docs/reference/troubleshooting.md");
 
 fn names(world: &World) -> Vec<String> {
     let names = fs::read_dir(world.dir()).unwrap().map(|it| it.unwrap().file_name());

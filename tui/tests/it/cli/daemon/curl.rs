@@ -1,4 +1,5 @@
-//! Uses the control API with only `curl`, as `docs/api.md` describes. Skipped without `curl`.
+//! Uses the control API with only `curl`, as `docs/reference/api.md` describes.
+//! Skipped without `curl`.
 
 use std::process::Command;
 

@@ -11,7 +11,7 @@ use crate::{
     support::world::{World, servers, until_true},
 };
 
-const PAGE: &str = include_str!("../../../../../docs/operating/journal.md");
+const PAGE: &str = include_str!("../../../../../docs/concepts/journal.md");
 
 fn rows(world: &World, table: &str) -> i64 {
     let db = rusqlite::Connection::open(world.state().join("journal.db")).unwrap();

@@ -9,7 +9,7 @@ use crate::{
     support::world::{World, servers},
 };
 
-const PAGE: &str = include_str!("../../../../../docs/operating/monitoring.md");
+const PAGE: &str = include_str!("../../../../../docs/concepts/monitoring.md");
 
 #[test]
 fn the_example_works_and_mistakes_are_explained() {

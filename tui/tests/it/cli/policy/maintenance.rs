@@ -7,7 +7,7 @@ use crate::{
     support::world::{World, servers, until_true},
 };
 
-const PAGE: &str = include_str!("../../../../../docs/operating/maintenance.md");
+const PAGE: &str = include_str!("../../../../../docs/concepts/maintenance.md");
 
 /// A window that opens in about twelve hours.
 pub(crate) fn closed() -> String {

@@ -7,7 +7,7 @@ use crate::{
     support::world::{World, group, kill, node, until_true},
 };
 
-const PAGE: &str = include_str!("../../../../../docs/operating/health.md");
+const PAGE: &str = include_str!("../../../../../docs/concepts/health.md");
 const SLEEP: &str = r#"["sleep", "86395"]"#;
 
 fn body(window: &str, web: &str) -> String {

@@ -8,7 +8,7 @@ use crate::{
     support::world::World,
 };
 
-const GUIDE: &str = include_str!("../../../../../docs/services.md");
+const GUIDE: &str = include_str!("../../../../../docs/concepts/services.md");
 
 /// Copies the example to `world`, on a free port. Returns false if its programs are not installed.
 pub(crate) fn install(world: &World) -> bool {

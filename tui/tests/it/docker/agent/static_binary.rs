@@ -1,5 +1,5 @@
-//! The static binary as an agent, as `docs/agent.md` describes: mounted into an image without
-//! libraries, or alone in its own image.
+//! The static binary as an agent, as `docs/concepts/agent.md` describes: mounted into an image
+//! without libraries, or alone in its own image.
 
 use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, process::Command};
 

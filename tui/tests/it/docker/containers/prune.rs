@@ -14,7 +14,7 @@ use crate::{
     support::{registry, world::kill},
 };
 
-const PAGE: &str = include_str!("../../../../../docs/operating/images.md");
+const PAGE: &str = include_str!("../../../../../docs/concepts/images.md");
 const UP: [&str; 2] = ["up", "--yes"];
 const PRUNE: [&str; 3] = ["image", "prune", "--yes"];
 

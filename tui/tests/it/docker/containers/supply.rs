@@ -14,7 +14,7 @@ use crate::{
     },
 };
 
-const PAGE: &str = include_str!("../../../../../docs/operating/supply-chain.md");
+const PAGE: &str = include_str!("../../../../../docs/concepts/supply-chain.md");
 const FLAGS: &str = "--yes --use-signing-config=false --tlog-upload=false";
 
 /// A run, a registry, and the key pairs `cosign` and `other`.

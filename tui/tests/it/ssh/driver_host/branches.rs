@@ -3,7 +3,7 @@
 use super::support::{Checkout, assert_has, home};
 use crate::ssh::support::Rig;
 
-const MANUAL: &str = include_str!("../../../../../docs/deploys.md");
+const MANUAL: &str = include_str!("../../../../../docs/concepts/deploys.md");
 
 const SITE: &str = r#"
 [deploy]

@@ -20,8 +20,8 @@ use crate::{
     support::world::{code, until, until_true},
 };
 
-const TUTORIAL: &str = include_str!("../../../../../docs/tutorials/site.md");
-const VOLUMES: &str = include_str!("../../../../../docs/volumes.md");
+const TUTORIAL: &str = include_str!("../../../../../docs/guides/site.md");
+const VOLUMES: &str = include_str!("../../../../../docs/concepts/volumes.md");
 
 /// The site's nodes beside the database. `writer` adds a row several times a second.
 const APPLICATION: &str = r#"

@@ -7,7 +7,7 @@ use crate::{
     cli::guides::blocks, etcd::cluster::tool, ssh::support::Rig, support::world::until_true,
 };
 
-const GUIDE: &str = include_str!("../../../../../docs/operating/standbys.md");
+const GUIDE: &str = include_str!("../../../../../docs/guides/standbys.md");
 
 /// The first block of the guide in `language`, for the hosts of a rig.
 fn block(language: &str) -> String {

@@ -8,7 +8,7 @@ use crate::{
     support::world::{code, ended, kill, until_true},
 };
 
-const GUIDE: &str = include_str!("../../../../../docs/deploys.md");
+const GUIDE: &str = include_str!("../../../../../docs/concepts/deploys.md");
 const COMMIT: &str = "git add -A && git -c user.name=a -c user.email=a@a.invalid commit -qm change";
 
 /// The code block of the guide that has `text`.

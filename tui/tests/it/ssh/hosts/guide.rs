@@ -3,7 +3,7 @@
 use super::support::running_on;
 use crate::{cli::guides::follow, ssh::support::Rig};
 
-const GUIDE: &str = include_str!("../../../../../docs/providers/ssh.md");
+const GUIDE: &str = include_str!("../../../../../docs/reference/providers/ssh.md");
 
 #[test]
 fn ssh_guide_works() {

@@ -9,7 +9,7 @@ use crate::{
     support::world::{World, until, until_true},
 };
 
-const GUIDE: &str = include_str!("../../../../../docs/volumes.md");
+const GUIDE: &str = include_str!("../../../../../docs/concepts/volumes.md");
 const OFTEN: &str = "*/5 * * * * *";
 
 /// The block of the manual that has `text`, for the hosts of a rig.

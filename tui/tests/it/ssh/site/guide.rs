@@ -14,7 +14,7 @@ use crate::{
     },
 };
 
-const GUIDE: &str = include_str!("../../../../../docs/tutorials/site.md");
+const GUIDE: &str = include_str!("../../../../../docs/guides/site.md");
 const INTERNET: Option<usize> = Some(4);
 /// Each page shows this counter, which is on the one host that does not reboot.
 const COUNTER: &str = r#"
