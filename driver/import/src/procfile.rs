@@ -162,13 +162,15 @@ pub(super) fn groups_beside(
     purpose: Use,
     services: &[Backing],
 ) -> Result<Imported> {
-    let (mut tables, mut notes) = (Vec::new(), Vec::new());
+    let mut tables = Vec::new();
+    let mut notes = Vec::new();
     let (replaced, processes): (Vec<_>, Vec<_>) =
         parse(source)?.into_iter().partition(|process| is_replaced(process, services));
     for Process { line, name, .. } in replaced {
         notes.push(Note::at(&source.path, line, name, "not run, because the Compose file has it"));
     }
-    let groups = names::assign(&processes.iter().map(|it| it.name).collect::<Vec<_>>(), &[]);
+    let written: Vec<_> = processes.iter().map(|process| process.name).collect();
+    let groups = names::assign(&written, &[]);
     let env_file = env_files(directory, purpose);
     let mut siblings = Siblings::of(&processes, &groups);
     let stores = services.iter().filter(|service| service.is_store);

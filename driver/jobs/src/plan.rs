@@ -178,7 +178,10 @@ pub fn resume_notes(
     resumes: bool,
 ) -> Vec<(GroupId, String)> {
     let mut notes = Vec::new();
-    for name in target.groups().filter(|_| resumes).map(|group| &group.group) {
+    if !resumes {
+        return notes;
+    }
+    for name in target.groups().map(|group| &group.group) {
         let why = match job::no_return(cluster, live, target, name) {
             None => continue,
             Some(NoReturn::NoEarlierRun) => "no earlier run of the job is known".to_owned(),

@@ -23,7 +23,8 @@ fn limited<'a>(
     desired: &'a ClusterShape,
 ) -> impl Iterator<Item = (&'a NodeRecord, Millis, Timestamp)> {
     let groups = desired.settings.declared.iter();
-    let groups = groups.filter_map(|(name, it)| Some((it.time_limit?, observed.group(name)?)));
+    let groups =
+        groups.filter_map(|(name, settings)| Some((settings.time_limit?, observed.group(name)?)));
     groups.flat_map(move |(limit, group)| {
         let attempts = group.records().flat_map(|record| record.attempts());
         let idle = attempts.filter(|one| !one.is_open() && one.blocking_hold().is_none());
@@ -34,11 +35,13 @@ fn limited<'a>(
 /// A job may have succeeded in time while no driver ran. Only a listing shows that, or the start of a
 /// machine that has stopped itself.
 fn end(observed: &ClusterState, record: &NodeRecord, limit: Millis) -> Option<Timestamp> {
-    let (started, resumed) = (record.running_since()?, observed.resumed_at());
+    let started = record.running_since()?;
+    let resumed = observed.resumed_at();
     let mut end = started.after(limit);
     if started < resumed {
         let provider = observed.providers().get(&record.spec.provider);
-        let is_listed = provider.is_some_and(|it| it.listed_at >= Some(resumed) || it.partial);
+        let is_listed = provider
+            .is_some_and(|provider| provider.listed_at >= Some(resumed) || provider.partial);
         end = end.max(resumed.after(if is_listed { TAKEOVER_NEWS } else { EXIT_NEWS }));
     }
     match record.job().filter(|job| job.stop.is_some()) {

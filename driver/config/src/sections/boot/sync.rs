@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use reconciler_core::id::GroupId;
-use toml::de::DeValue;
 
 use super::{table, watch};
 use crate::{
@@ -37,14 +36,9 @@ pub(crate) fn read(
             let problem = Diagnostic::new(value.span(), "`sync` is only for containers");
             out.push(problem.hint("use `watch`; a process reads the files where they are"));
         }
-        let items = match value.get_ref() {
-            DeValue::Array(items) => items.iter().collect(),
-            DeValue::String(_)
-            | DeValue::Integer(_)
-            | DeValue::Float(_)
-            | DeValue::Boolean(_)
-            | DeValue::Datetime(_)
-            | DeValue::Table(_) => vec![value],
+        let items = match value.get_ref().as_array() {
+            Some(items) => items.iter().collect(),
+            None => vec![value],
         };
         let mut rules = Vec::new();
         for item in items {
