@@ -43,6 +43,8 @@ pub struct Job {
     pub note_read: Wake,
     /// Makes a copy or a restore undo its work and fail, unless it is nearly done.
     pub cancel: Arc<Notify>,
+    /// True if it only checks that the volume will outlast its nodes.
+    pub only_checks: bool,
 }
 
 #[derive(Default)]
@@ -61,6 +63,12 @@ pub fn worker() -> Worker {
 async fn run(permit: Permit, job: Job) -> Result<Done, DataError> {
     permit.check()?;
     match job.action.on_volume() {
+        Some(work) if job.only_checks => {
+            let (store, volume) = job.open(work)?;
+            let slot = work.slot.clone();
+            spawn_blocking(move || store.check_parts(&volume, slot.as_ref())).await??;
+            Ok(Done::default())
+        }
         Some(work) if work.is_scheduled() => archive::run(permit, &job, work).await,
         Some(_) | None => Ok(Done { report: job.run_requested().await?, ..Done::default() }),
     }

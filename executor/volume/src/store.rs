@@ -163,6 +163,19 @@ impl VolumeStore {
         Ok(self.users_of(&parts(volume, &slots))?)
     }
 
+    /// Fails if the backend cannot say whether a part exists, or is about to delete it.
+    #[doc(hidden)]
+    pub fn check_parts(
+        &self,
+        volume: &Volume,
+        slot: Option<&LogicalNodeId>,
+    ) -> Result<(), VolumeError> {
+        for part in parts(volume, &self.selected(volume, slot)?) {
+            self.backend.find(part)?;
+        }
+        Ok(())
+    }
+
     pub(super) fn users_of(&self, parts: &[Part<'_>]) -> io::Result<Vec<VolumeUser>> {
         let mut users = Vec::new();
         for part in parts {

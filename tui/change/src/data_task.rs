@@ -201,6 +201,7 @@ pub async fn run_here(
     stops: &mut StopSignals,
 ) -> Result<CopyReport, Failure> {
     let job = Job {
+        only_checks: false,
         options: Arc::new(context.options(StartMode::Waiting, Duration::ZERO)),
         shape: Arc::new(context.loaded.shape.clone()),
         record: Arc::default(),

@@ -19,7 +19,7 @@ use driver_protocol::data_task::{DataCall, DataProgress};
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::permit::Permit;
 use reconciler_core::{
-    data_task::{self, DriverFacts, Step},
+    data_task::{self, DriverFacts, Step, VolumeCheck},
     id::ResourceId,
     redact::Redacted,
     run_record::{
@@ -40,6 +40,8 @@ pub(crate) struct DataTasks {
     /// True while tasks may take steps.
     pub(crate) is_enabled: bool,
     running: BTreeMap<u64, Running>,
+    /// The results that no step has used yet.
+    checks: BTreeMap<u64, VolumeCheck>,
 }
 
 #[derive(Clone, Default)]
@@ -55,6 +57,7 @@ impl DataTasks {
             has_client: false,
             is_enabled: false,
             running: BTreeMap::new(),
+            checks: BTreeMap::new(),
         }
     }
 }
@@ -83,13 +86,25 @@ pub(crate) fn answer(cx: &mut Context, call: &DataCall, responder: Responder<Dat
 
 fn next_step(cx: &Context, task: &DataTask) -> Step {
     let running = cx.work.data.running.get(&task.number);
+    let check = match cx.work.data.checks.get(&task.number) {
+        Some(result) => result,
+        None if is_on_cluster(cx, task) => &VolumeCheck::Due,
+        None => &VolumeCheck::Passed,
+    };
     let driver = DriverFacts {
+        check,
         fence: cx.controller.fence(),
         since: cx.work.since,
         is_running: running.is_some(),
         has_read_volume: running.is_some_and(|job| job.has_read_volume.load(Ordering::SeqCst)),
     };
     data_task::next_step(cx.controller.cluster(), cx.controller.shape(), task, driver, cx.now())
+}
+
+fn is_on_cluster(cx: &Context, task: &DataTask) -> bool {
+    let Some(work) = task.action.on_volume() else { return false };
+    let provider = cx.work.gateways.around.providers.get(&work.spec.provider);
+    provider.is_some_and(|provider| provider.abilities().services.is_some())
 }
 
 /// Takes the steps that need no work, such as stopping and starting nodes.
@@ -111,6 +126,8 @@ pub(crate) fn advance(cx: &mut Context) {
             enter(cx, task, stage, None);
         }
     }
+    // A task that has to wait after all is checked again.
+    cx.work.data.checks.clear();
 }
 
 fn enter(cx: &mut Context, task: &DataTask, stage: TaskStage, archives: Option<Archives>) {
@@ -150,9 +167,23 @@ fn failed(cx: &Context, task: &DataTask, kind: DataFailure, why: &str) -> DataOu
     DataOutcome::Failed(kind, Redacted::new(&format!("{}{doubt}", cx.secrets.cleaned(why))))
 }
 
-/// The origin of a task. A command waits for its own, and its driver must stay for an inherited deletion.
+fn fold_check(cx: &mut Context, number: u64, result: Result<Done, Failure<DataError>>) -> Duration {
+    let check = match result {
+        Ok(_) => VolumeCheck::Passed,
+        Err(Failure::Revoked(_) | Failure::Failed(DataError::Revoked(_))) => return RETRY_PAUSE,
+        Err(failure) => {
+            VolumeCheck::Failed(Redacted::new(&cx.secrets.cleaned(&failure.to_string())))
+        }
+    };
+    cx.work.data.checks.insert(number, check);
+    cx.work.has_news = true;
+    Duration::ZERO
+}
+
+/// A command waits for its own task, and its driver must stay for an inherited deletion.
 #[derive(PartialEq)]
-pub(crate) enum Origin {
+pub(crate) enum Kind {
+    Check,
     InheritedDeletion,
     Other,
 }
@@ -160,7 +191,7 @@ pub(crate) enum Origin {
 impl Work<Context> for DataTasks {
     /// The number of the task.
     type Key = u64;
-    type Item = Origin;
+    type Item = Kind;
     type Output = Done;
     type Error = DataError;
 
@@ -168,17 +199,22 @@ impl Work<Context> for DataTasks {
     const BASIS: Basis = Basis::Records;
     const TIME_MAX: Option<Duration> = None;
 
-    fn due(cx: &Context) -> Vec<Due<u64, Origin>> {
+    fn due(cx: &Context) -> Vec<Due<u64, Kind>> {
         // The result of a running task is still journaled while the driver stops.
         if !cx.work.data.is_enabled {
             return Vec::new();
         }
         let open = cx.controller.cluster().run_record().open_tasks();
         let mut due = Vec::new();
-        for task in open.filter(|task| next_step(cx, task) == Step::Run) {
+        for task in open {
             let is_inherited = task.volume().is_none() && task.fence != cx.controller.fence();
-            let origin = if is_inherited { Origin::InheritedDeletion } else { Origin::Other };
-            due.push(Due::now(task.number, origin));
+            let kind = match next_step(cx, task) {
+                Step::Check => Kind::Check,
+                Step::Run if is_inherited => Kind::InheritedDeletion,
+                Step::Run => Kind::Other,
+                Step::Wait | Step::Enter(_) => continue,
+            };
+            due.push(Due::now(task.number, kind));
         }
         due
     }
@@ -186,12 +222,15 @@ impl Work<Context> for DataTasks {
     fn start(
         cx: &mut Context,
         number: &u64,
-        _: &Origin,
+        kind: &Kind,
         permit: Permit,
     ) -> Option<Task<Done, DataError>> {
         let task = cx.controller.cluster().run_record().task(*number)?;
         let running = Running::default();
-        cx.work.data.running.insert(*number, running.clone());
+        let only_checks = *kind == Kind::Check;
+        if !only_checks {
+            cx.work.data.running.insert(*number, running.clone());
+        }
         let wake = Arc::clone(&cx.work.gateways.around.wake);
         let shape = Arc::clone(cx.controller.shape());
         let record = Arc::clone(cx.controller.cluster().run_record());
@@ -215,12 +254,16 @@ impl Work<Context> for DataTasks {
                 wake();
             }),
             cancel: running.cancel,
+            only_checks,
         };
+        let worker = Arc::clone(&cx.work.data.worker);
+        if only_checks {
+            return Some(worker(permit, job));
+        }
         let commands = before(cx, &task.action);
         let id = task.volume().cloned().map(ResourceId::volume);
         let record = id.and_then(|id| cx.controller.cluster().resource(&id)).cloned();
         let guards = cx.controller.providers().backends().clone();
-        let worker = Arc::clone(&cx.work.data.worker);
         Some(Box::pin(async move {
             // Archives of another backend's volume would push the real ones beyond `keep`.
             if let Some(record) =
@@ -243,9 +286,12 @@ impl Work<Context> for DataTasks {
     fn fold(
         cx: &mut Context,
         number: &u64,
-        _: &Origin,
+        kind: &Kind,
         result: Result<Done, Failure<DataError>>,
     ) -> Duration {
+        if *kind == Kind::Check {
+            return fold_check(cx, *number, result);
+        }
         cx.work.data.running.remove(number);
         let Some(task) = cx.controller.cluster().run_record().task(*number).cloned() else {
             return RETRY_PAUSE;
@@ -275,11 +321,11 @@ impl Work<Context> for DataTasks {
         RETRY_PAUSE
     }
 
-    fn is_obsolete(cx: &Context, number: &u64, _: &Origin) -> bool {
+    fn is_obsolete(cx: &Context, number: &u64, _: &Kind) -> bool {
         cx.controller.cluster().run_record().task(*number).is_none_or(|task| !task.is_open())
     }
 
-    fn delays_exit(origin: &Origin) -> bool {
-        *origin == Origin::InheritedDeletion
+    fn delays_exit(kind: &Kind) -> bool {
+        *kind == Kind::InheritedDeletion
     }
 }

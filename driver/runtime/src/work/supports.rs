@@ -173,18 +173,14 @@ fn clusters(cx: &Context) -> impl Iterator<Item = &Arc<dyn Provider>> {
 }
 
 const fn is_defect(support: &Support) -> bool {
-    matches!(support.kind, SupportKind::Resource { .. } | SupportKind::DeletedVolume { .. })
+    matches!(support.kind, SupportKind::Resource { .. })
 }
 
 async fn defects(clusters: &[Arc<dyn Provider>]) -> Option<Vec<Support>> {
     let mut found = Vec::new();
     for cluster in clusters {
-        for Defect { id, why, is_deleted } in cluster.abilities().services?.defects().await? {
-            let kind = if is_deleted {
-                SupportKind::DeletedVolume { id }
-            } else {
-                SupportKind::Resource { id }
-            };
+        for Defect { id, why } in cluster.abilities().services?.defects().await? {
+            let kind = SupportKind::Resource { id };
             found.push(Support { kind, host: None, trouble: Some(why) });
         }
     }

@@ -155,7 +155,6 @@ impl ResourceHandler for SimHandler {
             is_reported.then(|| executor_plugin::Defect {
                 id: ResourceId::service(site),
                 why: Redacted::new("it has no address"),
-                is_deleted: false,
             })
         });
         Box::pin(std::future::ready(Some(Vec::from_iter(site))))

@@ -59,9 +59,12 @@ impl Defects {
         let (mut all, ingresses, claims) = found
             .inspect_err(|error| tracing::debug!(%error, "cannot check the cluster's resources"))
             .ok()?;
-        let small = claims.iter().map(|it| (it.volume.clone(), Redacted::new(&it.to_string())));
-        let others = ingresses.into_iter().chain(small);
-        all.extend(others.map(|(id, why)| Defect { id, why, is_deleted: false }));
+        for (id, why) in ingresses {
+            all.push(Defect { id, why });
+        }
+        for claim in claims {
+            all.push(Defect { why: Redacted::new(&claim.to_string()), id: claim.volume });
+        }
         *locked(&self.0) = all.is_empty().then(|| (Instant::now(), shape));
         Some(all)
     }
@@ -127,7 +130,7 @@ async fn of_deleted_claims(
         let claims = Owned { cluster, kind: CLAIMS, run: shape.uuid, id }.list().await?;
         for claim in claims.iter().filter(|claim| claim.metadata.deletion_timestamp.is_some()) {
             let why = super::volume::being_deleted(&claim.metadata.name);
-            found.push(Defect { id: id.clone(), why: Redacted::new(&why), is_deleted: true });
+            found.push(Defect { id: id.clone(), why: Redacted::new(&why) });
         }
     }
     Ok(found)

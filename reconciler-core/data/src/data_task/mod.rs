@@ -15,4 +15,4 @@ pub use nodes::{Restart, nodes_in_the_way, restart_of};
 pub use request::{
     Admission, TaskRefusal, admit, adopt_old_state, fired, guarded, left_to_person, relocation,
 };
-pub use step::{DriverFacts, Step, Switch, next_step, switch};
+pub use step::{DriverFacts, Step, Switch, VolumeCheck, next_step, switch};

@@ -6,13 +6,12 @@ use super::nodes::{is_active, is_held, is_in_the_way, nodes_in_the_way};
 use crate::{
     backup,
     desired::ClusterShape,
-    id::{Fence, LogicalNodeId, ResourceId},
+    id::{Fence, LogicalNodeId},
     observed::{ClusterState, NodeRecord},
     reconcile::resource_steps,
     redact::Redacted,
     run_record::{
-        DataAction, DataFailure, DataOutcome, DataTask, SlotDataSet, SupportKind, TaskEnd,
-        TaskStage, VolumeWork,
+        DataAction, DataFailure, DataOutcome, DataTask, SlotDataSet, TaskEnd, TaskStage, VolumeWork,
     },
     time::{Millis, Timestamp},
 };
@@ -22,17 +21,30 @@ const WAIT_MAX: Millis = Millis::from_secs(10 * 60);
 
 /// The knowledge of the present driver about one task.
 #[derive(Clone, Copy, Debug)]
-pub struct DriverFacts {
+pub struct DriverFacts<'a> {
     pub fence: Fence,
     /// The driver's start. The time without a driver does not count as waiting.
     pub since: Timestamp,
     pub is_running: bool,
     pub has_read_volume: bool,
+    pub check: &'a VolumeCheck,
+}
+
+/// Whether a volume outlasts its nodes. Kubernetes keeps a deleted claim only while a Pod uses it, so
+/// stopping that Pod for a backup would destroy the data.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum VolumeCheck {
+    Due,
+    /// It does, or its provider has no such state.
+    Passed,
+    Failed(Redacted),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     Wait,
+    /// Nothing but a [`VolumeCheck`] is missing.
+    Check,
     /// The data may be copied, restored or deleted.
     Run,
     /// The task enters this stage; see [`switch`].
@@ -47,7 +59,7 @@ pub fn next_step(
     observed: &ClusterState,
     desired: &ClusterShape,
     task: &DataTask,
-    driver: DriverFacts,
+    driver: DriverFacts<'_>,
     now: Timestamp,
 ) -> Step {
     if !task.is_open() {
@@ -67,7 +79,7 @@ pub fn next_step(
         return end(DataOutcome::Cancelled);
     }
     match task.stage {
-        TaskStage::Queued => of_queued(observed, desired, task, work),
+        TaskStage::Queued => of_queued(observed, desired, task, work, driver.check),
         TaskStage::Active if driver.has_read_volume && !task.slots.is_empty() => {
             Step::Enter(TaskStage::Read(driver.fence))
         }
@@ -87,13 +99,9 @@ fn of_queued(
     desired: &ClusterShape,
     task: &DataTask,
     work: &VolumeWork,
+    check: &VolumeCheck,
 ) -> Step {
     let volume = &work.volume;
-    let deleted = SupportKind::DeletedVolume { id: ResourceId::volume(volume.clone()) };
-    let support = observed.run_record().supports.iter().find(|support| support.kind == deleted);
-    if let Some(why) = support.and_then(|support| support.trouble.as_ref()) {
-        return end(DataOutcome::Failed(DataFailure::Unavailable, why.clone()));
-    }
     if work.is_scheduled() && work.stop {
         if let Some(host) = backup::unreachable_destination(observed, desired, volume) {
             let why = format!("its host {host} is unreachable, so no node was stopped");
@@ -116,7 +124,11 @@ fn of_queued(
     if is_moving || is_taken || stopped.any(|node| is_in_the_way(node, work)) {
         return Step::Wait;
     }
-    Step::Enter(TaskStage::Active)
+    match check {
+        VolumeCheck::Due if work.stop => Step::Check,
+        VolumeCheck::Failed(why) => end(DataOutcome::Failed(DataFailure::Unavailable, why.clone())),
+        VolumeCheck::Due | VolumeCheck::Passed => Step::Enter(TaskStage::Active),
+    }
 }
 
 fn of_active(

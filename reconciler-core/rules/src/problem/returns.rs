@@ -75,7 +75,7 @@ impl Survey<'_> {
                         &message,
                     );
                 }
-                SupportKind::Resource { id } | SupportKind::DeletedVolume { id } => {
+                SupportKind::Resource { id } => {
                     self.add(ProblemKind::ResourceIncomplete, &format!("{id}"), None, why.as_str());
                 }
                 SupportKind::Tunnel { .. } | SupportKind::Relays => {

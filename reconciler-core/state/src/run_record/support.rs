@@ -27,10 +27,6 @@ pub enum SupportKind {
     },
     /// The processes at which the host's nodes reach services.
     Relays,
-    /// Somebody has deleted this volume's storage, which lasts only while its nodes run.
-    DeletedVolume {
-        id: crate::id::ResourceId,
-    },
     /// An object of a cluster, such as an Ingress.
     Resource {
         id: crate::id::ResourceId,

@@ -2,7 +2,7 @@
 
 use reconciler_core::{
     backup::{self, ArchiveQuality},
-    data_task::{self, Admission, DriverFacts, Step, TaskRefusal},
+    data_task::{self, Admission, DriverFacts, Step, TaskRefusal, VolumeCheck},
     desired::{BackupFile, ClusterShape, Demand, GuardedAction, Guardrail},
     id::{Fence, ResourceId},
     plan::judge_actions,
@@ -52,7 +52,12 @@ fn request(fleet: &mut Fleet, name: &str, kind: VolumeAction) -> DataTask {
 }
 
 fn step(fleet: &Fleet, task: &DataTask) -> Step {
-    let driver = DriverFacts { fence: FENCE, since: T0, is_running: false, has_read_volume: false };
+    step_after(fleet, task, &VolumeCheck::Passed)
+}
+
+fn step_after(fleet: &Fleet, task: &DataTask, check: &VolumeCheck) -> Step {
+    let driver =
+        DriverFacts { fence: FENCE, since: T0, is_running: false, has_read_volume: false, check };
     data_task::next_step(&fleet.state, &fleet.shape, task, driver, T0)
 }
 
@@ -75,12 +80,10 @@ fn no_node_is_stopped_for_a_volume_whose_data_would_go_with_it() {
     let mut fleet = on_a(database());
     let task = request(&mut fleet, "data", SNAPSHOT);
     assert_eq!(step(&fleet, &task), Step::Enter(TaskStage::Active));
+    assert_eq!(step_after(&fleet, &task, &VolumeCheck::Due), Step::Check);
     let why = Redacted::new("the claim is being deleted");
-    let kind = SupportKind::DeletedVolume { id: ResourceId::volume(volume("data")) };
-    let support = Support { kind, host: None, trouble: Some(why.clone()) };
-    fleet.state.fold_run_record(RunFact::Supports(vec![support]));
-    let failed = ended(DataOutcome::Failed(DataFailure::Unavailable, why));
-    assert_eq!(step(&fleet, &task), Step::Enter(failed));
+    let failed = ended(DataOutcome::Failed(DataFailure::Unavailable, why.clone()));
+    assert_eq!(step_after(&fleet, &task, &VolumeCheck::Failed(why)), Step::Enter(failed));
 }
 
 #[test]

@@ -163,3 +163,24 @@ fn ranks_wait_for_gpus_and_resume_from_their_volumes() {
         world.expect(0, &["down", "--yes"]);
     });
 }
+
+/// No driver runs, so none has seen the deletion.
+#[test]
+fn a_backup_does_not_stop_the_pod_of_a_slot_whose_claim_is_being_deleted() {
+    in_cluster(|cluster| {
+        cluster.add_disk("data");
+        let world = world(&format!(
+            "lock_images = false\n[volume.data]\naccess = 'per-slot'\n[group.web]\n{POD}\n\
+             boot.volumes = ['data:/data']\nboot.stop_grace = '1s'\n\
+             boot.command = ['sh', '-ec', 'touch /data/kept; exec sleep 6000']\n"
+        ));
+        world.expect(0, &["up", "--yes"]);
+        let pods = cluster.kubectl("get pods -o jsonpath={..uid}");
+        cluster.kubectl("delete --wait=false pvc --all");
+        let backup = world.run(&["volume", "backup", "data", "data.tar", "--stop", "--yes"]);
+        assert!(backup.code != 0 && backup.err.contains("is being deleted"), "{backup:?}");
+        assert_eq!(cluster.kubectl("get pods -o jsonpath={..uid}"), pods);
+        assert_eq!(world.expect(0, &["exec", "web", "--", "ls", "/data"]).out, "kept\n");
+        world.expect(0, &["down", "--volumes", "--yes"]);
+    });
+}

@@ -44,12 +44,6 @@ pub(super) async fn run(
     // The command outlives a closed terminal, because it may be the only driver.
     let _hangups = signal(SignalKind::hangup())
         .map_err(|error| Failure::internal("cannot listen for signals", &error))?;
-    // A claim that is being deleted goes with its Pod, and a driver may not have seen that yet.
-    let provider = context.loaded.providers.get(&target.reader.volume.spec.provider);
-    if target.stop && provider.is_some_and(|provider| provider.kind == "kubernetes") {
-        let reader = target.reader.clone();
-        super::known::blocking(move || reader.report()).await?;
-    }
     let ended = match Box::pin(attempt(context, target, &action)).await? {
         Attempt::Ended(ended) => ended,
         Attempt::NoDriver(why) => {

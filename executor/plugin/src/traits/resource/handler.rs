@@ -103,6 +103,4 @@ pub trait ResourceHandler: Send + Sync {
 pub struct Defect {
     pub id: ResourceId,
     pub why: Redacted,
-    /// True for a volume whose data goes as soon as its nodes stop.
-    pub is_deleted: bool,
 }
