@@ -10,7 +10,7 @@ use crate::{
     cli::guides::blocks, etcd::cluster::tool, ssh::support::Rig, support::world::until_true,
 };
 
-const MANUAL: &str = include_str!("../../../../../docs/concepts/driver-host.md");
+const MANUAL: &str = include_str!("../../../../../docs/concepts/high-availability.md");
 
 fn on(host: usize) -> String {
     format!("provider = 'own'\nplacement.require.host = '{}'\n", Rig::address(host))

@@ -4,18 +4,14 @@ use std::fs;
 
 use super::support::{Checkout, assert_has, lines};
 use crate::{
+    cli::guides::blocks,
     ssh::support::Rig,
     support::world::{code, ended, kill, until_true},
 };
 
-const GUIDE: &str = include_str!("../../../../../docs/concepts/deploys.md");
+const CI: &str = include_str!("../../../../../docs/guides/deploy-from-ci.md");
+const STAGING: &str = include_str!("../../../../../docs/guides/staging.md");
 const COMMIT: &str = "git add -A && git -c user.name=a -c user.email=a@a.invalid commit -qm change";
-
-/// The code block of the guide that has `text`.
-fn recipe(text: &str) -> &'static str {
-    let block = GUIDE.split("```").skip(1).step_by(2).find(|block| block.contains(text));
-    block.unwrap().split_once('\n').unwrap().1
-}
 
 /// Deploys a project as `init` writes it. Its programs note their values on the host.
 fn deployed(rig: &Rig) -> Checkout {
@@ -66,7 +62,8 @@ fn a_secret_belongs_to_its_release_and_ci_keeps_the_servers_values() {
         rig.identity_file().display(),
         rig.known_hosts().display()
     );
-    let up = ci.expect(0, &format!("set -e; rm .env; {variables}\n{}", recipe("ssh-agent")));
+    let job = blocks(CI, "sh file=deploy.sh")[0];
+    let up = ci.expect(0, &format!("set -e; rm .env; {variables}\n{job}"));
     assert_has(&up.err, &["has no .env, so the server keeps its values"]);
     assert_eq!(last(&rig, "web"), "3 live first-token for-live-mail");
     ada.write("app/version", "3");
@@ -85,11 +82,12 @@ fn a_secret_belongs_to_its_release_and_ci_keeps_the_servers_values() {
 fn staging_gets_its_own_values_and_names_those_of_production() {
     let Some(rig) = Rig::start(1) else { return };
     let ada = deployed(&rig);
-    ada.write("staging.toml", recipe("shop-staging"));
+    let deploy = "levelhead up -d --yes --overlay staging.toml --env-file staging.env";
+    ada.write("staging.toml", &format!("run = 'shop-staging'\n{}", blocks(STAGING, "toml")[0]));
     ada.write("staging.env", "MODE=test\nAPI_TOKEN=staging-token\n");
-    assert_has(&ada.expect(71, recipe("--overlay staging.toml")).err, &["MAIL_PASSWORD"]);
+    assert_has(&ada.expect(71, deploy).err, &["MAIL_PASSWORD"]);
     ada.expect(0, "sed -i '/^strict/d' cluster.toml");
-    let up = ada.expect(0, recipe("--overlay staging.toml"));
+    let up = ada.expect(0, deploy);
     assert_has(&up.err, &["takes the secrets MAIL_PASSWORD from .env"]);
     assert_eq!(last(&rig, "release"), "1 test staging-token for-live-mail");
     ada.expect(0, "rm .env staging.env; levelhead plan --overlay staging.toml --detailed-exitcode");
