@@ -66,7 +66,7 @@ impl Verb {
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum StandaloneVerb {
-    /// Create a starter cluster.toml.
+    /// Write a cluster.toml: a demo, or one for your project.
     Init(Init),
     /// Convert a Compose file or a Procfile.
     Import(Import),

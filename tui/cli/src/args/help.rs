@@ -17,17 +17,23 @@ Terms:
   node    One process, container or machine of a group, such as web-0
   driver  The process that supervises a run and restarts failed nodes
 
-New here? Run `levelhead init`, then `levelhead up -d`.
-Run `levelhead help COMMAND` for details and examples.
-Run `levelhead help --all` for all commands and options.";
+Run `levelhead help COMMAND` for details and examples.";
 
-/// The options that the short help lists.
-const COMMON_OPTIONS: [(&str, &str); 4] = [
-    ("-f, --file FILE", "Use this file instead of cluster.toml"),
-    ("    --json", "Print JSON"),
-    ("-h, --help", "Print help"),
-    ("-V, --version", "Print the version"),
-];
+/// The verbs that the short help lists.
+const FIRST_VERBS: [&str; 10] =
+    ["dev", "up", "rollback", "offers", "budget", "init", "status", "logs", "console", "down"];
+
+/// The end of the short help.
+const FIRST_STEPS: &str = "\
+New here? Run `levelhead dev` in your project, or `levelhead init` for a demo.
+See `levelhead help COMMAND` for examples, and `levelhead help --all` for more.";
+
+/// The two forms of the main help.
+#[derive(Clone, Copy)]
+enum Listing {
+    Short,
+    Complete,
+}
 
 /// The parser for `words`. It turns `help --all`, which clap does not know, into a long `--help`.
 pub(crate) fn command_for(words: &mut Vec<OsString>) -> Command {
@@ -39,7 +45,7 @@ pub(crate) fn command_for(words: &mut Vec<OsString>) -> Command {
         return command;
     }
     words.splice(1.., ["--help".into()]);
-    let template = main_template(&command, true);
+    let template = main_template(&command, Listing::Complete);
     command.help_template(template)
 }
 
@@ -47,7 +53,7 @@ pub(crate) fn command_for(words: &mut Vec<OsString>) -> Command {
 pub(crate) fn command() -> Command {
     let entries: Vec<Entry> = groups().flat_map(|(_, entries)| entries).collect();
     let command = Cli::command().mut_subcommands(|verb| describe(verb, "", &entries));
-    let template = main_template(&command, false);
+    let template = main_template(&command, Listing::Short);
     command.help_template(template).after_help(TERMS)
 }
 
@@ -57,32 +63,48 @@ fn describe(verb: Command, parent: &str, entries: &[Entry]) -> Command {
     let path = path.trim_start();
     let Some(entry) = entries.iter().find(|entry| entry.path == path) else { return verb };
     let summary = verb.get_about().map(ToString::to_string).unwrap_or_default();
-    // clap wraps each paragraph to the terminal's width.
-    let paragraphs: Vec<String> =
-        entry.description.split("\n\n").map(|text| text.replace('\n', " ")).collect();
-    verb.long_about(format!("{summary}.\n\n{}", paragraphs.join("\n\n")))
+    verb.long_about(format!("{summary}.\n\n{}", paragraphs(entry.description)))
         .after_help(format!("{EXAMPLES}{}", entry.examples))
         .mut_subcommands(|below| describe(below, path, entries))
 }
 
-/// The layout of the main help. clap itself can list subcommands under only one heading.
-fn main_template(command: &Command, is_complete: bool) -> String {
-    let styles = command.get_styles();
-    let (header, literal) = (styles.get_header(), styles.get_literal());
-    let mut lines = vec!["{about}\n\n{usage-heading} {usage}".to_owned()];
-    for (heading, entries) in groups().take(if is_complete { usize::MAX } else { 1 }) {
-        lines.push(format!("\n{header}{heading}:{header:#}"));
-        for Entry { path, .. } in entries.filter(|entry| !entry.path.contains(' ')) {
-            let summary = command.find_subcommand(path).and_then(Command::get_about);
-            let summary = summary.map_or_else(|| HELP_SUMMARY.to_owned(), ToString::to_string);
+/// Puts each paragraph on one line, which clap then wraps to the terminal's width.
+pub(super) fn paragraphs(description: &str) -> String {
+    let lines: Vec<String> =
+        description.split("\n\n").map(|text| text.replace('\n', " ")).collect();
+    lines.join("\n\n")
+}
 
-            lines.push(format!("  {literal}{path:<12}{literal:#} {summary}"));
+/// The one-line summary of the verb or subcommand at `path`.
+pub(super) fn summary(root: &Command, path: &str) -> String {
+    if path == "help" {
+        return HELP_SUMMARY.to_owned();
+    }
+    let verb = path.split(' ').try_fold(root, |parent, name| parent.find_subcommand(name));
+    verb.and_then(Command::get_about).map(ToString::to_string).unwrap_or_default()
+}
+
+/// The layout of the main help. clap itself can list subcommands under only one heading.
+fn main_template(command: &Command, listing: Listing) -> String {
+    let header = command.get_styles().get_header();
+    let literal = command.get_styles().get_literal();
+    let mut lines = vec!["{about}\n\n{usage-heading} {usage}".to_owned()];
+    for (heading, entries) in groups() {
+        let verbs = entries.map(|entry| entry.path).filter(|path| match listing {
+            Listing::Short => FIRST_VERBS.contains(path),
+            Listing::Complete => !path.contains(' '),
+        });
+        for (index, verb) in verbs.enumerate() {
+            if index == 0 {
+                lines.push(format!("\n{header}{heading}:{header:#}"));
+            }
+            lines.push(format!("  {literal}{verb:<12}{literal:#} {}", summary(command, verb)));
         }
     }
-    let common =
-        COMMON_OPTIONS.map(|(flag, text)| format!("  {literal}{flag:<16}{literal:#} {text}"));
-    let options = if is_complete { "{options}".to_owned() } else { common.join("\n") };
-    lines.push(format!("\n{header}Options:{header:#}\n{options}{{after-help}}"));
+    lines.push(match listing {
+        Listing::Short => format!("\n{FIRST_STEPS}"),
+        Listing::Complete => format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}"),
+    });
     lines.join("\n")
 }
 
@@ -90,7 +112,7 @@ fn main_template(command: &Command, is_complete: bool) -> String {
 mod tests {
     use clap::{Command, error::ErrorKind};
 
-    use super::{command, groups};
+    use super::{FIRST_VERBS, command, groups};
     use crate::args::file_option::normalize;
 
     /// Collects the visible subcommands of `parent` at any depth, with their paths.
@@ -135,8 +157,11 @@ mod tests {
     #[test]
     fn short_help_fits_a_screen() {
         let short = help("--help");
-        assert!(short.lines().count() <= 50 && short.lines().all(|it| it.len() <= 80), "{short}");
-        assert!(short.contains("`levelhead up -d`") && short.contains("help --all"), "{short}");
+        assert!(short.lines().count() <= 24, "{short}");
+        assert!(short.lines().all(|line| line.len() <= 80), "{short}");
+        let rows = short.lines().filter_map(|line| line.strip_prefix("  "));
+        assert_eq!(rows.filter_map(|row| row.split(' ').next()).collect::<Vec<_>>(), FIRST_VERBS);
+        assert!(short.contains("`levelhead dev`") && short.contains("help --all"), "{short}");
         assert_eq!(help("help"), short);
     }
 

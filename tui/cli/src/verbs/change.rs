@@ -23,7 +23,7 @@ use crate::commands::deploy::{
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ChangeVerb {
-    /// Show what `up` would change, without changing anything.
+    /// Show what `up` would change, without applying it.
     Plan {
         #[command(flatten)]
         file: FileArg,
@@ -54,7 +54,7 @@ pub(crate) enum ChangeVerb {
         #[command(flatten)]
         flags: ApplyFlags,
     },
-    /// Create, update or remove nodes to match the file.
+    /// Deploy: create, update or remove nodes to match the file.
     Up {
         #[command(flatten)]
         file: FileArg,
@@ -70,7 +70,7 @@ pub(crate) enum ChangeVerb {
         #[command(flatten)]
         flags: ApplyFlags,
     },
-    /// Run groups in the foreground, and reload them when you save.
+    /// Run the project in the foreground, and reload it when you save.
     Dev(crate::commands::dev::Dev),
     /// Stop and remove all nodes, keeping their data.
     Down(down::Down),

@@ -83,7 +83,7 @@ pub(crate) enum ManageVerb {
     /// List, destroy or adopt nodes that the journal does not know.
     #[command(subcommand)]
     Orphans(OrphansVerb),
-    /// Retry a node or group that is on hold.
+    /// End the hold on a failing node or group, so that it is retried.
     Release {
         /// Groups such as `web`, or single nodes such as `web-0`.
         #[arg(required = true, value_name = "GROUP|NODE")]

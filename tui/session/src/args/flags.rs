@@ -81,7 +81,7 @@ impl ApplyFlags {
 /// Flags that split a change into a review step and a confirmation step.
 #[derive(Clone, Debug, Args)]
 pub struct ConfirmFlags {
-    /// Show the plan and its hash without changing anything.
+    /// Show the plan and its hash, without applying it.
     #[arg(long, conflicts_with_all = ["confirm", "yes"])]
     pub dry_run: bool,
     /// Apply only the plan with this hash (at least its first 12 digits).

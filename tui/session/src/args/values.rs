@@ -11,8 +11,8 @@ use crate::settings::SettingsFile;
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Remote driver")]
 pub struct Attach {
-    /// Connect to this driver: a socket path or `https://HOST:PORT`. Of several, separated by
-    /// commas, the leader is used.
+    /// Send the command to this driver: a socket path or `https://HOST:PORT`. Of several, separated
+    /// by commas, the leader is used. For a node's terminal, see `levelhead attach`.
     #[arg(long, global = true, value_name = "SOCKET|URL", num_args = 1, env = "LEVELHEAD_ATTACH")]
     pub attach: Option<Vec<String>>,
     /// CA certificate (PEM) to verify the driver with. Required for https.

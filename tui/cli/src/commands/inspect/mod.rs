@@ -79,7 +79,7 @@ pub(crate) enum InspectVerb {
     Trace(trace::Trace),
     /// Print the address of a service.
     Port(port::Port),
-    /// List the machines for rent that match a group.
+    /// List the machines that `up` could rent for a group, with prices.
     Offers(offers::Offers),
     /// Print the file with the current node counts, or save them to it.
     Export {
