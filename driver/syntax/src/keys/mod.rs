@@ -6,6 +6,8 @@ mod policy;
 mod providers;
 #[cfg(test)]
 mod reach;
+#[cfg(test)]
+mod reference;
 mod resources;
 mod run;
 pub mod support;

@@ -6,3 +6,5 @@ pub(crate) mod forwarding;
 pub(crate) mod habits;
 pub(crate) mod help;
 pub(crate) mod recovery;
+#[cfg(test)]
+mod reference;
