@@ -92,7 +92,7 @@ pub(crate) enum Verb {
     },
     /// Run examples/demo.sh: the console on a temporary run, slowed down
     Demo,
-    /// Run the console on the shop example, and save its screen as the README's image
+    /// Record the console on the shop example, as the README's animated image
     Screenshot(crate::screenshot::Args),
     /// Run the simulator until an invariant fails
     Sim {

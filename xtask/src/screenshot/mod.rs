@@ -1,5 +1,6 @@
-//! `cargo xtask screenshot`: the image of the console in the README.
+//! `cargo xtask screenshot`: the animated recording of the console in the README.
 
+mod film;
 mod scene;
 mod svg;
 mod terminal;

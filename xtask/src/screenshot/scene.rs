@@ -1,4 +1,4 @@
-//! Runs the console on the shop example, and captures it in the middle of an update.
+//! Records the console on the shop example, while a count is raised and the new nodes start.
 
 use std::{
     fs,
@@ -6,13 +6,19 @@ use std::{
     net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream},
     num::NonZero,
     path::{Path, PathBuf},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use anyhow::{Context, Result, ensure};
 
-use super::{svg, terminal::Terminal};
+use super::{
+    film::{Film, Frame},
+    terminal::Terminal,
+};
 use crate::shell::{Cmd, Shell};
+
+/// The time for which the recording stays on the result of a key.
+const PAUSE: Duration = Duration::from_secs(2);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
@@ -20,10 +26,10 @@ pub(crate) struct Args {
     #[arg(long, value_name = "PATH")]
     binary: Option<PathBuf>,
     /// Width of the terminal, at least 80
-    #[arg(long, default_value = "120")]
+    #[arg(long, default_value = "90")]
     columns: NonZero<u16>,
     /// Height of the terminal, at least 24
-    #[arg(long, default_value = "36")]
+    #[arg(long, default_value = "26")]
     rows: NonZero<u16>,
     /// The file to write, relative to the workspace root
     #[arg(long, value_name = "PATH", default_value = "docs/console.svg")]
@@ -43,13 +49,18 @@ pub(crate) fn run(shell: &Shell, args: &Args) -> Result<()> {
     }
     let address = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?;
     let shop = Shop { dir: dir.path(), binary: &binary, address };
-    let screen = shop.capture(args);
+    let frames = shop.record(args);
     let removed = shop.levelhead("down shop.toml --yes");
-    let screen = screen?;
+    let frames = frames?;
     removed?;
-    check_private(&screen.contents(), dir.path())?;
+    for frame in &frames {
+        check_private(&frame.screen.contents(), dir.path())?;
+    }
+    // The new nodes have passed the most stages just before the run converges.
+    let still = frames.iter().rposition(|frame| frame.screen.contents().contains("CONVERGING"));
+    let film = Film { frames, still: still.context("no frame shows the nodes starting")? };
     let output = shell.root().join(&args.output);
-    fs::write(&output, svg::render(&screen))
+    fs::write(&output, film.render())
         .with_context(|| format!("could not write {}", output.display()))?;
     Shell::print(&args.output.display().to_string())
 }
@@ -65,6 +76,36 @@ fn check_private(text: &str, dir: &Path) -> Result<()> {
     Ok(())
 }
 
+/// Collects the different screens of a terminal, with the time for which each was shown.
+struct Camera<'a> {
+    terminal: &'a Terminal<'a>,
+    frames: Vec<Frame>,
+}
+
+impl Camera<'_> {
+    /// Records until the screen has `text`, and then for `pause`.
+    fn shoot(&mut self, caption: &'static str, text: &str, pause: Duration) -> Result<()> {
+        let mut captured_at = Instant::now();
+        let mut shown_at = None;
+        self.terminal.until(text, |screen| {
+            let mut is_new = true;
+            if let Some(previous) = self.frames.last_mut() {
+                previous.length += captured_at.elapsed();
+                is_new = previous.caption != caption
+                    || previous.screen.contents_formatted() != screen.contents_formatted();
+            }
+            captured_at = Instant::now();
+            if is_new {
+                self.frames.push(Frame { screen: screen.clone(), caption, length: Duration::ZERO });
+            }
+            if screen.contents().contains(text) {
+                shown_at.get_or_insert(captured_at);
+            }
+            shown_at.is_some_and(|start| start.elapsed() >= pause)
+        })
+    }
+}
+
 /// A copy of the example.
 struct Shop<'a> {
     dir: &'a Path,
@@ -74,21 +115,31 @@ struct Shop<'a> {
 }
 
 impl Shop<'_> {
-    fn capture(&self, args: &Args) -> Result<vt100::Screen> {
-        let console = self.words("console shop.toml --pace 150ms --color always");
+    fn record(&self, args: &Args) -> Result<Vec<Frame>> {
+        let console = self.words("console shop.toml --pace 800ms --color always");
         let terminal = Terminal::open(self.dir, args.columns, args.rows, &console)?;
-        terminal.until("a converged run", |text| text.contains("CONVERGED"), || ())?;
+        terminal.until("a converged run", |screen| screen.contents().contains("CONVERGED"))?;
         terminal.enter(":go web")?;
-        // A request fails only if the console has exited, which the wait reports.
-        let visit = || drop(self.visit());
-        let is_at_rest = |text: &str| text.matches('%').count() >= 5 && !text.contains('●');
-        terminal.until("nodes at rest with their usage", is_at_rest, visit)?;
-        // The driver reloads the file. The ribbon of the fourth node shows every stage.
-        let (file, edited) = (self.dir.join("shop.toml"), self.dir.join("edited"));
-        let text = fs::read_to_string(&file)?;
-        fs::write(&edited, text.replace("count = 3", "count = 4").replace("Welcome", "Hello"))?;
-        fs::rename(edited, file)?;
-        terminal.until("an update", |text| text.contains("█░") && text.contains("◉─○"), visit)
+        terminal.until("nodes at rest with their usage", |screen| {
+            // A request fails only if the console has exited, which the wait reports.
+            drop(self.visit());
+            let text = screen.contents();
+            text.matches('%').count() >= 4 && !text.contains('●')
+        })?;
+        let mut camera = Camera { terminal: &terminal, frames: Vec::new() };
+        camera.shoot("A database, a migration and three web nodes", "CONVERGED", PAUSE)?;
+        terminal.press('+')?;
+        camera.shoot("Press + to raise the count of web", "draft", PAUSE / 3)?;
+        terminal.press('+')?;
+        camera.shoot("Press + to raise the count of web", "draft", PAUSE)?;
+        terminal.press('p')?;
+        camera.shoot("Press p to see the plan", "web-4", PAUSE * 3 / 2)?;
+        terminal.press('a')?;
+        let caption = "Press a to apply it: each new node moves through its stages";
+        camera.shoot(caption, "CONVERGING", Duration::ZERO)?;
+        camera.shoot(caption, "CONVERGED", Duration::ZERO)?;
+        camera.shoot("All five web nodes are ready", "CONVERGED", PAUSE * 3 / 2)?;
+        Ok(camera.frames)
     }
 
     fn visit(&self) -> io::Result<u64> {

@@ -9,6 +9,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
+use vt100::Screen;
 
 const TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -41,24 +42,23 @@ impl<'a> Terminal<'a> {
         self.tmux(&["send-keys", "Enter"]).map(drop)
     }
 
-    /// Calls `meanwhile` until the text on the screen satisfies `is_shown`, and returns that screen.
-    pub(super) fn until(
-        &self,
-        what: &str,
-        is_shown: impl Fn(&str) -> bool,
-        meanwhile: impl Fn(),
-    ) -> Result<vt100::Screen> {
+    /// Types one character.
+    pub(super) fn press(&self, key: char) -> Result<()> {
+        self.tmux(&["send-keys", "-l", &key.to_string()]).map(drop)
+    }
+
+    /// Captures the screen ten times a second, until `is_done` accepts it.
+    pub(super) fn until(&self, what: &str, mut is_done: impl FnMut(&Screen) -> bool) -> Result<()> {
         let deadline = Instant::now() + TIMEOUT;
         loop {
             let captured = self.tmux(&["capture-pane", "-p", "-e", "-N"])?;
             let mut parser = vt100::Parser::new(self.rows, self.columns, 0);
             parser.process(captured.trim_end_matches('\n').replace('\n', "\r\n").as_bytes());
-            let text = parser.screen().contents();
-            if is_shown(&text) {
-                return Ok(parser.screen().clone());
+            if is_done(parser.screen()) {
+                return Ok(());
             }
+            let text = parser.screen().contents();
             ensure!(Instant::now() < deadline, "the console did not show {what}:\n{text}");
-            meanwhile();
             sleep(Duration::from_millis(100));
         }
     }
