@@ -43,7 +43,7 @@ pub struct Job {
     pub note_read: Wake,
     /// Makes a copy or a restore undo its work and fail, unless it is nearly done.
     pub cancel: Arc<Notify>,
-    /// True if it only checks that the volume will outlast its nodes.
+    /// True if it only checks that the volumes of the nodes to stop will outlast them.
     pub only_checks: bool,
 }
 
@@ -64,9 +64,7 @@ async fn run(permit: Permit, job: Job) -> Result<Done, DataError> {
     permit.check()?;
     match job.action.on_volume() {
         Some(work) if job.only_checks => {
-            let (store, volume) = job.open(work)?;
-            let slot = work.slot.clone();
-            spawn_blocking(move || store.check_parts(&volume, slot.as_ref())).await??;
+            job.check_volumes(work).await?;
             Ok(Done::default())
         }
         Some(work) if work.is_scheduled() => archive::run(permit, &job, work).await,
@@ -103,6 +101,31 @@ impl Job {
                 self.restore(work, found.path).await
             }
         }
+    }
+
+    /// Checks the volume of `work`, and the others that its nodes mount.
+    async fn check_volumes(&self, work: &VolumeWork) -> Result<(), DataError> {
+        let (store, own) = self.open(work)?;
+        let mut volumes = vec![own];
+        for group in self.shape.groups() {
+            let mounts = group.spec.volume_mounts();
+            if mounts.iter().all(|mount| mount.name != work.volume) {
+                continue;
+            }
+            for mount in mounts.into_iter().filter(|mount| mount.name != work.volume) {
+                let spec = self.shape.volume(&mount.name);
+                if let Some(spec) = spec.filter(|spec| spec.provider == work.spec.provider) {
+                    volumes.push(Volume::new(self.options.uuid, mount.name, spec.clone()));
+                }
+            }
+        }
+        let slot = work.slot.clone();
+        let checking = spawn_blocking(move || {
+            volumes.iter().try_for_each(|volume| {
+                store.check_parts(volume, slot.as_ref().filter(|_| volume.is_per_slot()))
+            })
+        });
+        Ok(checking.await??)
     }
 
     pub(crate) fn open(&self, work: &VolumeWork) -> Result<(VolumeStore, Volume), DataError> {

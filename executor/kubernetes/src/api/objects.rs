@@ -71,6 +71,19 @@ pub(crate) struct Spec {
     pub(crate) ephemeral_containers: Box<[Named]>,
     #[serde(rename = "schedulingGates")]
     pub(crate) scheduling_gates: Box<[Named]>,
+    pub(crate) volumes: Box<[PodVolume]>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct PodVolume {
+    #[serde(rename = "persistentVolumeClaim")]
+    pub(crate) claim: Option<ClaimName>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+pub(crate) struct ClaimName {
+    #[serde(rename = "claimName")]
+    pub(crate) name: String,
 }
 
 #[derive(Clone, Debug, Deserialize)]

@@ -65,6 +65,8 @@ async fn add_conflicts(
             ));
         }
     }
+    let deleted = defects::of_deleted_claims(cluster, shape).await?;
+    warnings.extend(deleted.iter().map(|defect| defect.why.to_string()));
     let small = defects::of_claims(cluster, shape).await?;
     warnings.extend(small.iter().filter(|claim| claim.refusal.is_some()).map(ToString::to_string));
     Ok(())

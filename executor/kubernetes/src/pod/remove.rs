@@ -8,7 +8,11 @@ use reconciler_model::effect::EffectFailure;
 use super::state::Run;
 use crate::{
     access::archive::Capture,
-    api::{client::PODS, error::ambiguous, objects::Pod},
+    api::{
+        client::{CLAIMS, PODS},
+        error::{ambiguous, invalid},
+        objects::{Object, Pod},
+    },
     context::{Cluster, in_time},
     lease::identity::Identity,
     names,
@@ -39,6 +43,7 @@ pub(crate) async fn remove(
     grace: Duration,
 ) -> Result<Stopped, EffectFailure> {
     let identity = Identity::owned(ctx, &pod.metadata)?;
+    check_claims(cluster, pod).await?;
     let run = pod.run(names::NODE);
     if run == Run::Running {
         cluster.traffic.withdraw(cluster, pod).await?;
@@ -56,6 +61,29 @@ pub(crate) async fn remove(
     let end = last.as_ref().and_then(|last| last.container(names::NODE)?.state.terminated.as_ref());
     let was_killed = end.is_some_and(|end| end.exit_code == KILLED && end.reason == "Error");
     Ok(if was_killed { Stopped::Killed } else { Stopped::Gracefully })
+}
+
+/// Kubernetes keeps a deleted claim only while a Pod has it, even one that has ended. Removing that
+/// Pod would delete the data, so it is left to a person.
+async fn check_claims(cluster: &Cluster, pod: &Pod) -> Result<(), EffectFailure> {
+    if !pod.is_node() || pod.is_deleted() || pod.spec.node_name.is_empty() {
+        return Ok(());
+    }
+    for claim in pod.spec.volumes.iter().filter_map(|volume| volume.claim.as_ref()) {
+        let found = match cluster.api.get::<Object>(CLAIMS, &claim.name).await {
+            // Only `kubernetes.spec` can have named a claim that the Role may not read.
+            Err(error) if error.has_code(403) => None,
+            found => found?,
+        };
+        if found.is_some_and(|claim| claim.metadata.deletion_timestamp.is_some()) {
+            return Err(invalid(format!(
+                "claim {} is being deleted, so this Pod is kept; save the files with `levelhead cp`, \
+                 then run `kubectl -n {} delete pod {}`",
+                claim.name, cluster.api.target.namespace, pod.metadata.name
+            )));
+        }
+    }
+    Ok(())
 }
 
 async fn delete(

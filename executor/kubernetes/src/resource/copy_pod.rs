@@ -66,6 +66,17 @@ pub(super) fn forms(
     [plain].into_iter().chain(restricted).flat_map(with_limits).collect()
 }
 
+/// The user and the `fsGroup` of the nodes that mount `volume`, if `boot.user` names both.
+pub(super) fn owner(cluster: &Cluster, volume: &ResourceName) -> Option<(u32, u32)> {
+    let shape = cluster.resources.get().and_then(ResourceDirectory::live_shape)?;
+    let mounts = |spec: &&NodeSpec| spec.volume_mounts().iter().any(|mount| mount.name == *volume);
+    let mut specs = shape.groups().map(|group| &*group.spec).filter(mounts);
+    specs.find_map(|spec| {
+        let (user, group) = user_ids(spec.settings().user.as_deref()?)?;
+        Some((user, group?))
+    })
+}
+
 /// True for a form that runs as root.
 pub(super) fn is_root(pod: &Value) -> bool {
     pod["spec"]["securityContext"].is_null()

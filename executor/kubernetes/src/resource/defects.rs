@@ -118,16 +118,20 @@ pub(crate) async fn of_claims(
 }
 
 /// Kubernetes keeps a deleted claim for as long as a Pod uses it.
-async fn of_deleted_claims(
+pub(crate) async fn of_deleted_claims(
     cluster: &Cluster,
     shape: &ClusterShape,
 ) -> Result<Vec<Defect>, ApiError> {
     let mut found = Vec::new();
     for (id, spec) in shape.resources() {
-        if spec.as_volume().is_none() {
-            continue;
+        let Some(volume) = spec.as_volume() else { continue };
+        let mut claims = Owned { cluster, kind: CLAIMS, run: shape.uuid, id }.list().await?;
+        if volume.external
+            && cluster.groups_of(shape).any(|group| group.spec.provider == volume.provider)
+        {
+            let name = volume.name.as_deref().unwrap_or(id.name.as_str());
+            claims.extend(cluster.api.get(CLAIMS, name).await?);
         }
-        let claims = Owned { cluster, kind: CLAIMS, run: shape.uuid, id }.list().await?;
         for claim in claims.iter().filter(|claim| claim.metadata.deletion_timestamp.is_some()) {
             let why = super::volume::being_deleted(&claim.metadata.name);
             found.push(Defect { id: id.clone(), why: Redacted::new(&why) });

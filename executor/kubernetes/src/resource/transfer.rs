@@ -91,6 +91,8 @@ pub(super) struct Transfer<'a> {
     cluster: &'a Arc<Cluster>,
     claim: String,
     is_root: bool,
+    /// See [`copy_pod::owner`].
+    owner: Option<(u32, u32)>,
 }
 
 impl<'a> Transfer<'a> {
@@ -106,7 +108,9 @@ impl<'a> Transfer<'a> {
         let node = users(cluster, &claim)?.into_iter().find(|it| it.may_run).map(|it| it.node);
         let forms = copy_pod::forms(cluster, volume, &object.metadata, node.as_deref());
         let (name, options) = (copy_pod::name(&claim), &cluster.options);
-        let (mut transfer, begun) = (Self { cluster, claim, is_root: true }, Instant::now());
+        let owner = copy_pod::owner(cluster, volume);
+        let mut transfer = Self { cluster, claim, is_root: true, owner };
+        let begun = Instant::now();
         let mut pod = transfer.create(&forms)?;
         while pod.run(names::NODE) != Run::Running {
             let blocked = pod.blocked(names::NODE).is_some_and(|(_, is_hopeless)| is_hopeless);
@@ -209,7 +213,19 @@ impl<'a> Transfer<'a> {
                 plain.append_filled(&mut tar, Path::new(ROOT), data)
             })?;
             tar.into_inner()?.flush()
-        })
+        })?;
+        self.keep_modes()
+    }
+
+    /// The kubelet opens every file to `fsGroup`, unless the volume's own folder is open to it.
+    /// Files that the nodes' user owns need none of that, and a database may refuse it.
+    fn keep_modes(&self) -> io::Result<()> {
+        let Some((user, group)) = self.owner.filter(|_| self.is_root) else { return Ok(()) };
+        let script = format!(
+            "[ -z \"$(find /{ROOT} -maxdepth 0 -user {user})\" ] || \
+             {{ chgrp {group} /{ROOT} && chmod ug+rwx,g+s /{ROOT}; }}"
+        );
+        self.run(&script, |_, _| Ok(()))
     }
 
     /// Runs `script`, and gives its input and output to `work`.
@@ -236,7 +252,12 @@ impl<'a> Transfer<'a> {
             ExitStatus::Code(0) | ExitStatus::Unknown => worked,
             ExitStatus::Code(_) | ExitStatus::Signal(_) => {
                 let why = String::from_utf8_lossy(&output.errors);
-                Err(io::Error::other(format!("`tar` failed in the pod: {:.500}", why.trim())))
+                let why = if why.trim().is_empty() {
+                    "it was killed, as by an eviction"
+                } else {
+                    why.trim()
+                };
+                Err(io::Error::other(format!("`tar` failed in the pod: {why:.500}")))
             }
         }
     }

@@ -106,6 +106,7 @@ fn a_late_right_a_freed_name_and_another_group_of_the_user_are_followed() {
         assert!(backup.code != 0 && backup.err.contains("is being deleted"), "{backup:?}");
         until_shown(&world, &["status"], "claim data is being deleted");
         assert_eq!(world.expect(0, &["exec", "web", "--", "ls", "/data"]).out, "1000\n2000\n");
+        cluster.kubectl("delete pods --all");
         world.expect(0, &["down", "--volumes", "--yes"]);
     });
 }
@@ -166,21 +167,59 @@ fn ranks_wait_for_gpus_and_resume_from_their_volumes() {
 
 /// No driver runs, so none has seen the deletion.
 #[test]
-fn a_backup_does_not_stop_the_pod_of_a_slot_whose_claim_is_being_deleted() {
+fn no_command_stops_a_pod_whose_claim_is_being_deleted() {
     in_cluster(|cluster| {
-        cluster.add_disk("data");
+        cluster.add_disk("data.web-0");
+        cluster.add_disk("logs");
         let world = world(&format!(
-            "lock_images = false\n[volume.data]\naccess = 'per-slot'\n[group.web]\n{POD}\n\
-             boot.volumes = ['data:/data']\nboot.stop_grace = '1s'\n\
+            "lock_images = false\n[volume.data]\nname = 'data'\naccess = 'per-slot'\n\
+             [volume.logs]\nname = 'logs'\n[group.web]\n{POD}\n\
+             boot.volumes = ['data:/data', 'logs:/logs']\nboot.stop_grace = '1s'\n\
              boot.command = ['sh', '-ec', 'touch /data/kept; exec sleep 6000']\n"
         ));
         world.expect(0, &["up", "--yes"]);
         let pods = cluster.kubectl("get pods -o jsonpath={..uid}");
-        cluster.kubectl("delete --wait=false pvc --all");
-        let backup = world.run(&["volume", "backup", "data", "data.tar", "--stop", "--yes"]);
-        assert!(backup.code != 0 && backup.err.contains("is being deleted"), "{backup:?}");
+        cluster.kubectl("delete --wait=false pvc data.web-0");
+        for volume in ["data", "logs"] {
+            let backup = world.run(&["volume", "backup", volume, "all.tar", "--stop", "--yes"]);
+            assert!(backup.code != 0 && backup.err.contains("is being deleted"), "{backup:?}");
+        }
+        assert!(world.expect(0, &["plan"]).err.contains("is being deleted"));
+        let down = world.expect(72, &["down", "--yes"]);
+        assert!(down.err.contains("so this Pod is kept"), "{down:?}");
+        assert!(!down.err.contains("kept volume data"), "{down:?}");
         assert_eq!(cluster.kubectl("get pods -o jsonpath={..uid}"), pods);
-        assert_eq!(world.expect(0, &["exec", "web", "--", "ls", "/data"]).out, "kept\n");
+
+        world.expect(0, &["cp", "web-0:/data/kept", "saved"]);
+        assert!(world.dir().join("saved").exists());
+        cluster.kubectl("delete pods --all");
+        assert_eq!(world.paste(down.next()).code, 0);
+        world.expect(0, &["down", "--volumes", "--yes"]);
+    });
+}
+
+#[test]
+fn restored_files_of_the_pods_user_keep_their_modes() {
+    in_cluster(|cluster| {
+        cluster.add_disk("pg");
+        let world = world(&format!(
+            "lock_images = false\n[volume.pg]\nname = 'pg'\n[volume.db]\n\
+             [group.db]\nboot.volumes = ['db']\n\
+             boot.command = ['sh', '-ec', 'mkdir -m 700 {{volume:db}}/base; chown -R 1000:1000 {{volume:db}}; exec sleep 6000']\n\
+             [group.pg]\n{POD}\nboot.user = '1000:1000'\nboot.volumes = ['pg:/data']\n\
+             boot.stop_grace = '1s'\nboot.command = 'sleep 6000'\n"
+        ));
+        for words in [
+            "up --yes",
+            "stop db pg --yes",
+            "volume backup db db.tar",
+            "volume restore pg db.tar --yes",
+            "start pg --yes",
+        ] {
+            world.expect(0, &words.split(' ').collect::<Vec<_>>());
+        }
+        let mode = world.expect(0, &["exec", "pg", "--", "stat", "-c", "%a", "/data/base"]);
+        assert_eq!(mode.out, "700\n");
         world.expect(0, &["down", "--volumes", "--yes"]);
     });
 }
