@@ -37,4 +37,4 @@ pub use checkout::{
 };
 pub use error::{Outcome, cannot};
 pub use messages::Hello;
-pub use server::{Assignment, RunningVisit, VariablesChange, serve};
+pub use server::{Assignment, RunningVisit, VariablesChange, discard_ended_visits, serve};

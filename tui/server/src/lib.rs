@@ -18,7 +18,8 @@ mod visit;
 
 pub use checkout::{Checkout, Forwarded};
 pub use driver_server::{
-    Assignment, CommandLine, Deploy, Direction, Kind, ResetFlags, RunningVisit, visit::moved_to,
+    Assignment, CommandLine, Deploy, Direction, Kind, ResetFlags, RunningVisit,
+    discard_ended_visits, visit::moved_to,
 };
 pub use serve::serve;
 pub use visit::{

@@ -173,6 +173,21 @@ impl Home {
     }
 }
 
+/// Removes the files of the commands that have ended, if `state` is that of a run on a server.
+///
+/// A driver calls it when it starts. It would otherwise finish a backup for a command that died with
+/// it, and report an archive that nobody receives.
+pub fn discard_ended_visits(state: &StatePaths) {
+    let Some(dir) = state.dir().parent() else { return };
+    let home = Home { dir: dir.to_owned() };
+    if home.state().dir() == state.dir()
+        && home.delivered().is_ok_and(|file| file.is_some())
+        && let Ok((own, _lock)) = home.open_visit()
+    {
+        discard_dir(&own);
+    }
+}
+
 fn lock_dir(path: &Path) -> io::Result<File> {
     let dir = File::open(path)?;
     dir.lock()?;
@@ -206,6 +221,16 @@ mod tests {
         assert!(!ended.exists());
         assert_eq!(home.other_visits(&own), [open]);
         assert_eq!(Home::of_visit(&own).dir, home.dir);
+    }
+
+    #[test]
+    fn a_folder_that_only_looks_like_a_home_is_left_alone() {
+        let dir = tempfile::tempdir().unwrap();
+        let home = Home { dir: dir.path().to_owned() };
+        let own = dir.path().join("visits/own");
+        std::fs::create_dir_all(&own).unwrap();
+        super::discard_ended_visits(&home.state());
+        assert!(own.exists());
     }
 
     #[test]

@@ -14,6 +14,7 @@ mod standby;
 pub(crate) mod variables;
 mod visit;
 
+pub use home::discard_ended_visits;
 pub use serve::serve;
 pub use variables::{Assignment, VariablesChange};
 pub use visit::RunningVisit;
