@@ -53,7 +53,7 @@ impl From<ServerError> for Failure {
         match error {
             ServerError::Login(_) => failure.hint(
                 "check that ssh logs in there; if that server is lost, set `[driver] host` to \
-                 another one and run `levelhead up`",
+                 another one and run `levelhead driver -d`",
             ),
             ServerError::ConnectionLost { .. } => failure
                 .hint("`levelhead status` shows the current state; the command is safe to repeat"),
@@ -254,12 +254,13 @@ impl From<MoveError> for Failure {
             )),
             MoveError::BothHaveRun { .. } => failure.hint("undo the change of `[driver] host`"),
             MoveError::LocalNodes { .. } => with_second_run(failure).hint(
-                "remove those nodes with `levelhead down`, or move them to an `ssh` provider with \
+                "remove those nodes with `levelhead rm GROUP`, or move them to an `ssh` provider with \
                  `levelhead migrate GROUP --to PROVIDER`; then repeat this command",
             ),
             MoveError::LocalData { .. } => with_second_run(failure).hint(
-                "save what you need, as with `levelhead volume backup NAME FILE`; then delete it \
-                 with `levelhead down --volumes`, and repeat this command",
+                "save what you need, as with `levelhead volume backup NAME FILE`; then delete a \
+                 volume with `levelhead volume delete NAME`, or the data of a node with \
+                 `levelhead rm GROUP --volumes`, and repeat this command",
             ),
             MoveError::AlreadyLeaving | MoveError::Superseded => failure.hint("levelhead status"),
             MoveError::SavedPlan
