@@ -75,6 +75,15 @@ impl Query for Features {
     const PATH: &'static str = "/v1/query/features";
 }
 
+/// The resources and the features, as [`Status`] has them.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Report;
+
+impl Query for Report {
+    type Answer = status::Report;
+    const PATH: &'static str = "/v1/query/report";
+}
+
 /// The groups and nodes.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub struct Run;

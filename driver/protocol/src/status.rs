@@ -17,9 +17,10 @@ use reconciler_core::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    BundleView, CostView, Drivers, LimitsView, MaintenanceView, ResourceView, RunView,
-    TraceExportView,
+    BundleView, CostView, Drivers, HostView, LimitsView, MaintenanceView, ResourceView, RunState,
+    RunView, TraceExportView,
     history::{Deploying, HistoryEntry},
+    traffic::TrafficView,
 };
 
 /// A run with its resources, its cost and its optional features. Empty parts are left out of the
@@ -89,6 +90,14 @@ impl Status {
             Err(error) => Self { drivers_problem: Some(error.to_string()), ..self },
         }
     }
+}
+
+/// The part of a [`Status`] that has no entry for each node, and so may be polled.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Report {
+    pub resources: Vec<ResourceView>,
+    pub features: Features,
 }
 
 /// The outputs and the rented machine of one node.
@@ -196,9 +205,20 @@ pub struct Features {
     /// True if the run has domains, and no gateway serves them.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_site_down: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub hosts: Vec<HostView>,
+    /// By service, and then with the newest release first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub traffic: Vec<TrafficView>,
 }
 
 impl Features {
+    /// The state to show for a run whose nodes have the state `of_nodes`. Commands wait for the
+    /// nodes alone, and report on the gateways afterwards.
+    pub fn run_state(&self, of_nodes: RunState) -> RunState {
+        if of_nodes == RunState::Converged && self.is_site_down { RunState::Held } else { of_nodes }
+    }
+
     /// Selects [`Self::image_leases`] from all leases of a run.
     pub fn kept_images(mut leases: Vec<ImageLease>) -> Vec<ImageLease> {
         leases.retain(|lease| lease.remark().is_some());

@@ -9,5 +9,6 @@ pub mod help;
 pub mod node_status;
 pub mod quotes;
 pub mod release_text;
+pub mod report;
 pub mod timeline;
 pub mod usage_text;

@@ -3,7 +3,7 @@
 use driver_protocol::{
     LimitsView,
     query::{self, Query},
-    status::{Features, Status},
+    status::{Features, Report, Status},
 };
 use executor_plugin::BoxFuture;
 
@@ -19,6 +19,11 @@ pub(super) fn response<'a>(
 ) -> BoxFuture<'a, Result<Option<Vec<u8>>, RequestError>> {
     Box::pin(async move {
         let body = match path {
+            // Release 0.1.3 has these only within a status.
+            query::Report::PATH => {
+                let Status { resources, features, .. } = client.query(query::Status).await?;
+                query::Report::encode(&Report { resources, features })
+            }
             // Release 0.1.1 has a route for each part.
             query::Status::PATH => query::Status::encode(&status(client).await?),
             query::Features::PATH => query::Features::encode(&features(client).await?),

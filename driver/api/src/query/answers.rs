@@ -8,10 +8,11 @@ use checkpoint::{
 };
 use driver_controller::{explain_past, read_trace, snapshot::published::Snapshot};
 use driver_protocol::{
-    BundleView, Refusal, RefusalKind, RunState, query,
+    BundleView, Refusal, RefusalKind, query,
     refusal::refuse,
-    status::{Features, Status},
+    status::{Features, Report, Status},
 };
+use executor_proxy::gateway_status::GatewayStatus;
 use reconciler_core::{problem, time::Timestamp};
 
 use super::{
@@ -20,6 +21,7 @@ use super::{
     console, events,
     route::route,
     source::{Inspect, Source},
+    traffic,
 };
 use crate::{
     mailbox::drivers::read_etcd,
@@ -49,6 +51,7 @@ pub(crate) fn routes() -> Vec<Route> {
         route::<query::Orphans>(),
         route::<query::Output>(),
         route::<query::Pulls>(),
+        route::<query::Report>(),
         route::<query::Resources>(),
         route::<query::Status>(),
         route::<query::Supply>(),
@@ -68,18 +71,14 @@ impl Answer for query::Status {
             None => Denials::default(),
         };
         let reading = source.read(Inspect::NodesAndResources).await?;
-        let (now, features) = (source.now(), features_of(source.paths(), source.driver()));
-        let services_dir = source.paths().services();
+        let now = source.now();
+        let report = report_of(source.paths(), source.driver());
         let status = blocking(move || {
-            let snapshot = &reading.snapshot;
-            let resources = snapshot.resources_with_warnings(&services_dir);
+            let Report { resources, features } = report(&reading.snapshot, now);
             let mut view = reading.view();
-            // Commands wait for the nodes alone, and report on the gateways afterwards.
-            if view.state == RunState::Converged && problem::is_site_down(snapshot.cluster()) {
-                view.state = RunState::Held;
-            }
+            view.state = features.run_state(view.state);
             let status = Status::new(view, resources);
-            let (cost, features) = (snapshot.cost(now), features(snapshot, now));
+            let cost = reading.snapshot.cost(now);
             Status { cost, features, etcd_denies, stale: reading.stale, ..status }
         });
         Ok(status.await?.with_drivers(drivers))
@@ -87,6 +86,29 @@ impl Answer for query::Status {
 
     fn remove_visitors_paths(status: &mut Status) {
         query::Features::remove_visitors_paths(&mut status.features);
+    }
+}
+
+impl Answer for query::Report {
+    async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
+        from_snapshot(source, Inspect::Resources, report_of(source.paths(), source.driver())).await
+    }
+
+    fn remove_visitors_paths(report: &mut Report) {
+        query::Features::remove_visitors_paths(&mut report.features);
+    }
+}
+
+/// Like [`features_of`], with the resources.
+fn report_of(
+    paths: &StatePaths,
+    driver: Option<&Handle>,
+) -> impl FnOnce(&Snapshot, Timestamp) -> Report + use<> {
+    let features = features_of(paths, driver);
+    let services_dir = paths.services();
+    move |snapshot, now| Report {
+        resources: snapshot.resources_with_warnings(&services_dir),
+        features: features(snapshot, now),
     }
 }
 
@@ -129,6 +151,11 @@ fn features_of(
         missing_files: snapshot.missing_files(),
         problems: problem::present(snapshot.cluster(), snapshot.shape(), now),
         is_site_down: problem::is_site_down(snapshot.cluster()),
+        hosts: snapshot.hosts(),
+        traffic: match &snapshot.gateways {
+            Some(gateways) => traffic::read(gateways, snapshot.shape(), now),
+            None => traffic::read(&GatewayStatus::read(&paths.services()), snapshot.shape(), now),
+        },
         traces,
     }
 }

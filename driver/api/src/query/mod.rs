@@ -10,6 +10,7 @@ pub mod console;
 pub mod events;
 pub(crate) mod route;
 mod source;
+mod traffic;
 
 pub use answer::{Answer, Answered};
 pub use source::{Inspect, Reading, Source};

@@ -16,7 +16,7 @@ use std::{
 };
 
 use executor_proxy::{
-    gateway_status::{Counts, LATENCY_BOUNDS},
+    gateway_status::{Counts, LATENCY_BOUNDS, PERIOD_SECONDS},
     parts::Node,
 };
 use executor_util::{atomic_file::if_found, mutex::locked};
@@ -24,7 +24,7 @@ use hyper::{
     Method, Request, Response, StatusCode, Uri, Version, header::USER_AGENT, http::uri::Authority,
 };
 use reconciler_model::{
-    id::Uuid,
+    id::{RevisionDigest, Uuid},
     observed::pages::{Outcome, PageVisit},
     time::Millis,
 };
@@ -62,6 +62,12 @@ pub(crate) struct AccessLog {
     waiting: Mutex<(Vec<u8>, u64)>,
 }
 
+/// The result of a visitor's request.
+struct Served {
+    revision: Option<RevisionDigest>,
+    is_error: bool,
+}
+
 /// A request. It is counted and logged when this is dropped.
 pub(super) struct Visit {
     client: Arc<Client>,
@@ -96,13 +102,22 @@ impl Counters {
         locked(&self.0).clone()
     }
 
-    fn add(&self, status: u16, latency: Duration) {
+    fn add(&self, status: u16, latency: Duration, served: Option<Served>) {
         let micros = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX);
+        let bucket = LATENCY_BOUNDS.iter().position(|bound| micros <= bound * 1_000);
+        let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
         let mut counts = locked(&self.0);
         counts.classes[usize::from(status / 100).clamp(1, 5) - 1] += 1;
         counts.micros = counts.micros.saturating_add(micros);
-        if let Some(bucket) = LATENCY_BOUNDS.iter().position(|bound| micros <= bound * 1_000) {
+        if let Some(bucket) = bucket {
             counts.latencies[bucket] += 1;
+        }
+        let Some(Served { revision, is_error }) = served else { return };
+        let period = counts.period(now.as_secs() / PERIOD_SECONDS, revision);
+        period.requests += 1;
+        period.errors += u64::from(is_error);
+        if let Some(bucket) = bucket {
+            period.latencies[bucket] += 1;
         }
     }
 }
@@ -226,7 +241,11 @@ impl Drop for Visit {
         }
         let (status, latency) = self.answer.unwrap_or_else(|| (CLIENT_LEFT, self.began.elapsed()));
         if let Some(service) = &self.service {
-            service.counters.add(status, latency);
+            let served = (!self.is_own).then(|| Served {
+                revision: self.node.as_ref().and_then(|node| service.revisions.revision_of(node)),
+                is_error: status >= 500 || self.outcome == Some(Outcome::Failed),
+            });
+            service.counters.add(status, latency, served);
         }
         self.log(status, latency, self.node.as_ref().map_or(UNKNOWN, |node| &node.route.name), "");
     }

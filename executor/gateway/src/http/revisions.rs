@@ -130,6 +130,10 @@ impl Revisions {
         Some(state.round)
     }
 
+    pub(super) fn revision_of(&self, node: &Node) -> Option<RevisionDigest> {
+        locked(&self.0).revision_of(node)
+    }
+
     pub(super) fn count(&self, node: &Node, visit: &PageVisit<'_>) {
         let now = Instant::now();
         let state = &mut *locked(&self.0);

@@ -6,6 +6,7 @@ use driver_protocol::{
     BundleView, Drivers, MaintenanceView, Member, RestartBudgetView, TraceExportView,
     history::Preparation,
     status::{Features, ProviderTestView, ScheduleView},
+    traffic::TrafficView,
 };
 use reconciler_core::{
     image::ImageLease,
@@ -15,7 +16,7 @@ use reconciler_core::{
     supply::ImageVerdict,
 };
 use tui_console::model::external::Brief;
-use tui_text::quotes;
+use tui_text::{quotes, report};
 
 use super::{escape, style};
 
@@ -41,12 +42,27 @@ pub fn lines(features: &Features) -> impl Iterator<Item = String> + use<> {
     let mut lines: Vec<_> = features.schedules.iter().flat_map(schedule).collect();
     lines.extend(super::job_text::lines(&features.jobs));
     lines.extend(release_lines(features));
+    lines.extend(features.traffic.iter().filter_map(traffic_line));
     lines.extend(features.update_errors.iter().map(errors_line));
     // The run's view has the unreachable hosts too, with the time.
     let problems =
         features.problems.iter().filter(|problem| problem.kind != ProblemKind::HostUnreachable);
     lines.extend(problems.map(problem_line));
     lines.into_iter().chain(entries(features).flat_map(|entry| entry.lines))
+}
+
+fn traffic_line(traffic: &TrafficView) -> Option<String> {
+    // Without a node and without errors, they are redirects and requests for a password.
+    if traffic.requests == 0 || (traffic.revision.is_none() && traffic.errors == 0) {
+        return None;
+    }
+    Some(format!(
+        "{}traffic of {}, {}: {}",
+        if traffic.is_failing() { "warning: " } else { "" },
+        traffic.service,
+        report::answered_by(traffic),
+        report::traffic_figures(traffic)
+    ))
 }
 
 pub fn problem_line(problem: &Problem) -> String {
@@ -119,13 +135,9 @@ fn release_lines(features: &Features) -> Vec<String> {
     lines
 }
 
-/// The entries of the console's row. Jobs and schedules are shown with their groups instead.
+/// The features that the console has no table for.
 pub fn briefs(features: &Features) -> Vec<Brief> {
-    let problems = features
-        .problems
-        .iter()
-        .map(|problem| Brief { text: problem.headline(), is_problem: true });
-    problems.chain(entries(features).map(|entry| entry.brief)).collect()
+    entries(features).map(|entry| entry.brief).collect()
 }
 
 fn provider_tests(tests: &[ProviderTestView]) -> Option<Entry> {

@@ -1,7 +1,10 @@
 //! Formats volumes, networks and services for `status`, `explain` and the end of a change.
 
+use std::net::SocketAddr;
+
 use driver_protocol::{DomainView, Edit, ResourceView};
 use reconciler_core::{id::ResourceKind, resource::ResourceStatus, time::Timestamp};
+use tui_text::report::condition;
 
 /// The table of `status`. With `problems`, resources that are ready or kept are left out.
 pub fn table(resources: &[ResourceView], problems: bool) -> Vec<String> {
@@ -25,18 +28,6 @@ pub fn table(resources: &[ResourceView], problems: bool) -> Vec<String> {
         format!("{id:<ids$}  {status:<statuses$}  {place:<places$}  {reason}")
     };
     [String::new()].into_iter().chain(rows.iter().map(line)).collect()
-}
-
-/// The status, unless `ready` would suggest that the resource can be used.
-fn condition(view: &ResourceView) -> &'static str {
-    let lacks_nodes = view.nodes.is_some_and(|nodes| nodes.ready == 0 && nodes.want > 0);
-    if view.unreachable {
-        "unreachable"
-    } else if lacks_nodes && view.status == ResourceStatus::Ready {
-        "no nodes"
-    } else {
-        view.status.as_str()
-    }
 }
 
 /// The lines of `status` with warnings, and with how to delete a kept volume or clear a lost one.
@@ -98,7 +89,7 @@ fn domain_line(service: &ResourceView, domain: &DomainView) -> String {
 pub fn explanation(it: &ResourceView) -> Vec<String> {
     let used_by: Vec<_> = it.used_by.iter().map(ToString::to_string).collect();
     let state = [
-        ("status", Some(it.status.as_str().to_owned())),
+        ("status", Some(condition(it).to_owned())),
         ("location", it.location.clone()),
         ("declared", Some(if it.declared { "yes" } else { "no" }.to_owned())),
         ("used by", (!used_by.is_empty()).then(|| used_by.join(", "))),
@@ -112,7 +103,7 @@ pub fn explanation(it: &ResourceView) -> Vec<String> {
 
 /// A resource's status and its reason in one line.
 pub fn headline(it: &ResourceView) -> String {
-    format!("{}: {}: {}", it.id, it.status.as_str(), it.reason)
+    format!("{}: {}: {}", it.id, condition(it), it.reason)
 }
 
 /// The lines after `up` and `down`: the address of each service, and the volumes that are kept.
@@ -126,7 +117,11 @@ pub fn outcome(edit: &Edit, resources: &[ResourceView]) -> Vec<String> {
             return Some(format!("kept volume {name}: {place}"));
         }
         let is_served = it.id.kind == ResourceKind::Service && it.status == ResourceStatus::Ready;
-        (is_served && it.domains.is_empty()).then(|| format!("service {name}: {place}"))
+        // The loopback address of a server is of no use on the person's machine.
+        let is_reachable = crate::visit::current().is_none()
+            || !place.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
+        (is_served && is_reachable && it.domains.is_empty())
+            .then(|| format!("service {name}: {place}"))
     };
     let services: Vec<_> =
         resources.iter().filter(|it| it.id.kind == ResourceKind::Service).cloned().collect();

@@ -10,7 +10,7 @@ use tui_session::{
         table::table,
     },
 };
-use tui_text::command_hint::quoted;
+use tui_text::{command_hint::quoted, report::host_status};
 
 /// The most nodes that a line names.
 const NAMED_MAX: usize = 6;
@@ -32,13 +32,12 @@ pub(super) async fn run(context: &Context) -> Outcome {
 }
 
 fn row(host: &HostView) -> Vec<String> {
-    let status = if host.unreachable.is_some() { "Unreachable" } else { "Ready" };
     let labels: Vec<_> = host.labels.iter().map(|(key, value)| format!("{key}={value}")).collect();
     let or_dash = |text: String| if text.is_empty() { "-".to_owned() } else { text };
     vec![
         host.name.clone(),
         host.provider.to_string(),
-        status.to_owned(),
+        host_status(host).to_owned(),
         host.placement.as_str().to_owned(),
         or_dash(labels.join(",")),
         or_dash(named(&host.nodes)),
