@@ -174,21 +174,27 @@ impl Report {
         self.last_start.is_some_and(|at| at.elapsed() < YOUTH)
     }
 
-    pub fn show(&mut self, project: &Project, view: &RunView, resources: &[ResourceView]) {
+    /// Returns the lines for whatever has changed since the last call.
+    pub fn follow(
+        &mut self,
+        project: &Project,
+        view: &RunView,
+        resources: &[ResourceView],
+    ) -> Vec<String> {
         let hints = &project.context.hints;
         let general = general_lines(project, view, resources);
-        for line in general.iter().filter(|line| !self.general.contains(*line)) {
-            print::note(hints.text(line));
-        }
+        let new = general.iter().filter(|line| !self.general.contains(*line));
+        let mut lines: Vec<_> = new.map(|line| hints.text(line)).collect();
         self.general = general.into_iter().collect_tree();
         for node in view.nodes.iter().filter(|node| project.needed.contains(&node.slot.group)) {
             if let Some(line) = self.news(node) {
-                print::note(hints.text(&line));
+                lines.push(hints.text(&line));
                 self.last_start = Some(Instant::now());
             }
         }
         let running = view.nodes.iter().filter(|node| NodeStatus::of(node) == NodeStatus::Running);
         self.running = running.map(|node| node.slot.group.clone()).collect_tree();
+        lines
     }
 
     fn news(&mut self, node: &NodeView) -> Option<String> {

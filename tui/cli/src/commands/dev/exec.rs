@@ -39,7 +39,7 @@ impl Session<'_> {
         let mut updates = link.watch();
         loop {
             let Update::View(view) = updates.next_update().await? else { continue };
-            self.report.show(&self.project, &view, updates.resources());
+            Box::pin(self.show_news(link, &view, updates.resources())).await?;
             if Some(view.generation) >= generation && is_ready(&self.project, &view)? {
                 break;
             }

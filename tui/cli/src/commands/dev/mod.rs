@@ -2,6 +2,7 @@
 
 mod ending;
 mod exec;
+mod news;
 mod saves;
 mod session;
 mod verb;

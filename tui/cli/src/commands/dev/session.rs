@@ -222,7 +222,7 @@ impl<'a> Session<'a> {
                 }
             }
             if let Some(view) = &latest {
-                self.report.show(&self.project, view, states.resources());
+                Box::pin(self.show_news(link, view, states.resources())).await?;
                 loaded = loaded.and(Box::pin(self.catch_up(link, view)).await);
             }
             if let Err(failure) = loaded {

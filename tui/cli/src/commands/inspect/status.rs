@@ -83,7 +83,7 @@ pub(crate) async fn read(context: &Context) -> Result<Status, Failure> {
 }
 
 /// Adds what only this command line knows: its file, and the flags for suggested commands.
-fn completed(context: &Context, status: Status) -> Status {
+pub(crate) fn completed(context: &Context, status: Status) -> Status {
     let cost = status.cost.map(|cost| context.hints.cost(cost));
     let resources = context.hints.resources(status.resources);
     let (view, undeployed) =

@@ -118,3 +118,20 @@ fn edit_from_before_the_start_is_loaded() {
     dev.says("| second");
     dev.interrupt();
 }
+
+#[test]
+fn a_program_is_told_of_a_crash_with_the_report_of_status() {
+    let laptop = Laptop::new(&format!("{WEB}policy.restart = {{ initial = '1h', cap = '1h' }}"));
+    laptop.write("app.sh", "echo last words; exit 3");
+    let dev = laptop.dev("--json");
+    dev.says("will be retried");
+    let status: serde_json::Value =
+        serde_json::from_str(&laptop.expect(0, "levelhead status --json")).unwrap();
+    let printed = dev.interrupt();
+    let lines: Vec<serde_json::Value> =
+        printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    assert!(lines.iter().all(|line| line["line"].is_string()), "{printed}");
+    let crash = lines.iter().rfind(|line| line["stream"] == "status").unwrap();
+    assert_eq!(crash["status"]["nodes"][0]["failures"], 1);
+    assert_eq!(crash["status"]["nodes"][0]["last_error"], status["nodes"][0]["last_error"]);
+}
