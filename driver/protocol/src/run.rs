@@ -266,6 +266,19 @@ pub struct HoldView {
     pub way_out: String,
 }
 
+impl HoldView {
+    /// The group of a subject that is a slot, or else the subject.
+    #[doc(hidden)]
+    pub fn group(&self) -> Option<GroupId> {
+        group_of(&self.subject)
+    }
+}
+
+fn group_of(subject: &str) -> Option<GroupId> {
+    let slot = subject.parse::<LogicalNodeId>().ok();
+    slot.map(|slot| slot.group).or_else(|| subject.parse().ok())
+}
+
 /// The kind of event that an outstanding item is waiting for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -341,8 +354,7 @@ impl OutstandingView {
 
     /// The group of a subject that is a slot, or else the subject.
     pub fn group(&self) -> Option<GroupId> {
-        let slot = self.subject.parse::<LogicalNodeId>().ok();
-        slot.map(|slot| slot.group).or_else(|| self.subject.parse().ok())
+        group_of(&self.subject)
     }
 
     /// Returns the label to print before [`line`](Self::line).

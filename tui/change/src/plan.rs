@@ -13,6 +13,7 @@ use tui_session::{
     args::hash::HashPrefix,
     context::Context,
     output::{
+        deploy_text,
         exit::{Exit, Failure, Outcome},
         plan_text, print,
     },
@@ -202,6 +203,7 @@ pub(crate) fn show(context: &Context, plan: &Plan, next: &str) -> Result<(), Fai
             checkout_notes: visit::notes(),
         });
     }
+    print::line(deploy_text::heading(context));
     applied_from.iter().map(|path| path_note(context, path)).for_each(print::line);
     visit::notes().iter().for_each(print::line);
     for line in plan_text::lines(plan) {

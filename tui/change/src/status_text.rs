@@ -2,7 +2,8 @@
 
 use checkpoint::etcd::EtcdError;
 use driver_protocol::{
-    DriftView, GroupView, NodeView, OutstandingView, RunState, RunView, SurgeView, UpdateView,
+    DriftView, GroupView, HoldView, NodeView, OutstandingView, RunState, RunView, SurgeView,
+    UpdateView,
     plan::config_change::as_written,
     status::{ScheduleView, Status},
 };
@@ -292,8 +293,17 @@ pub fn retry_line(view: &RunView, subject: &str) -> Option<String> {
 }
 
 /// The ways out of a hold. `command` has the whole hash, which only programs need.
-pub(crate) fn hold_advice(context: &Context, code: HoldCode, command: &str) -> Vec<String> {
-    let may_be_code = [HoldCode::CrashLoop, HoldCode::Refused].contains(&code);
+pub(crate) fn hold_advice(
+    context: &Context,
+    view: &RunView,
+    hold: &HoldView,
+    command: &str,
+) -> Vec<String> {
+    // Ending its hold would run the migration of the failed release under the old code.
+    if progress::failed_migrations(view).any(|job| Some(job) == hold.group().as_ref()) {
+        return fix_and_deploy(context);
+    }
+    let may_be_code = [HoldCode::CrashLoop, HoldCode::Refused].contains(&hold.code);
     let fix = may_be_code.then(|| {
         format!(
             "to deploy a fix of the file or the code, which also retries: {}",
@@ -305,6 +315,14 @@ pub(crate) fn hold_advice(context: &Context, code: HoldCode, command: &str) -> V
     };
     let words: Vec<_> = command.split(' ').map(short).collect();
     fix.into_iter().chain([format!("next: {}", words.join(" "))]).collect()
+}
+
+/// The advice after a deploy that was rolled back.
+pub(crate) fn fix_and_deploy(context: &Context) -> Vec<String> {
+    vec![
+        "fix the cause, then deploy again".to_owned(),
+        format!("next: {}", context.command("up -d")),
+    ]
 }
 
 /// Describes a slot's surge attempt.
@@ -383,7 +401,7 @@ fn remarks(context: &Context, view: &RunView) -> Vec<String> {
         if hold.code == HoldCode::Unrecognised {
             lines.push("`journal verify` finds damage, and `journal repair` fixes it".to_owned());
         }
-        lines.extend(hold_advice(context, hold.code, &hold.way_out));
+        lines.extend(hold_advice(context, view, hold, &hold.way_out));
     }
     if let Some(file) = &view.file {
         let expired = view.outstanding.iter().filter(|one| one.is_expiry());

@@ -22,6 +22,7 @@ use tui_session::{
     attach::Session,
     context::Context,
     output::{
+        deploy_text,
         exit::{Exit, Failure, Outcome},
         plan_text, print,
     },
@@ -108,6 +109,7 @@ impl Deletion {
             }
             print::json(&document)?;
         } else {
+            print::line(deploy_text::heading(context));
             self.lines(plan).iter().for_each(print::line);
             if !plan.empty {
                 print::line(format!("next: {next}"));

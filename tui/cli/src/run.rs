@@ -210,6 +210,7 @@ fn parse(mut words: Vec<OsString>) -> Result<(Cli, PathBuf, Option<CommandLine>)
 
 /// Prints the failure, if any, and returns the exit code.
 fn ended(outcome: Result<ExitCode, Failure>, as_json: bool) -> ExitCode {
+    print::ending();
     match outcome {
         Ok(_) if print::was_lost() => {
             let failure = Failure::new(Exit::Internal, "cannot write to stdout");

@@ -101,7 +101,10 @@ impl OpenRun for Opened {
     fn release(&self, intent: Intent<'_>) -> Outcome<Option<Box<ClusterShape>>> {
         let intent = match intent {
             Intent::Plan => tui_release::Intent::Plan,
-            Intent::Deploy { message } => tui_release::Intent::Deploy { message },
+            Intent::Deploy { message } => {
+                tui_session::output::deploy_text::announce(&self.0);
+                tui_release::Intent::Deploy { message }
+            }
         };
         let Edit::File { shape, .. } = tui_release::file_edit(&self.0, intent)? else {
             return Ok(None);

@@ -308,7 +308,7 @@ pub fn check_prepared(failures: Vec<(Preparation, EffectFailure)>) -> Result<(),
         .source()
         .is_some_and(|source| !source.setup.is_empty() || source.install.is_some());
     let hint = has_setup.then(|| {
-        format!("the setup gets only the variables of `boot.setup_env`; `levelhead logs {group}` shows its output")
+        format!("`levelhead logs {group}` shows the output of the setup, which gets only the variables of `boot.setup_env`")
     });
     Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
 }

@@ -33,11 +33,27 @@ impl ConfigChange {
 
     /// The lines of those `changes` that are in `group`, or outside the groups for `None`.
     pub(crate) fn lines(changes: &[Self], group: Option<&GroupId>) -> Vec<String> {
-        let is_of_group =
-            |change: &&Self| change.in_group().map(|(name, _)| name) == group.map(GroupId::as_str);
+        Self::shown(changes, group).map(Self::line).collect()
+    }
+
+    /// The changes that get a line.
+    pub fn shown<'a>(
+        changes: &'a [Self],
+        group: Option<&'a GroupId>,
+    ) -> impl Iterator<Item = &'a Self> {
+        let is_of_group = move |change: &&Self| {
+            change.in_group().map(|(name, _)| name) == group.map(GroupId::as_str)
+        };
         let changes = changes.iter().filter(is_of_group);
         let has_cause = changes.clone().any(|it| it.forces_replacement && !it.is_derived());
-        changes.filter(|it| !(has_cause && it.is_derived())).map(Self::line).collect()
+        changes.filter(move |it| !(has_cause && it.is_derived()))
+    }
+
+    /// True if a group that had code gets another snapshot of it.
+    pub fn is_new_code(&self) -> bool {
+        self.old.is_some()
+            && self.new.is_some()
+            && self.in_group().is_some_and(|(_, key)| key == SNAPSHOT)
     }
 
     /// True for a key that no file has, and that follows from other changes if there are any.
@@ -58,6 +74,8 @@ impl ConfigChange {
         }
     }
 }
+
+const SNAPSHOT: &str = "snapshot";
 
 /// The key under which a plan lists a rolling restart.
 pub const ROLLING_RESTART: &str = "rolling restart";

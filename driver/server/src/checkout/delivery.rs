@@ -98,8 +98,11 @@ pub(super) fn send(
         let (release, _paths) = pem::moved(&release, &base, &project);
         visit.release = Some(release);
     }
-    let also = if named.is_empty() { String::new() } else { format!(", with copies of {named}") };
-    visit.notes.push(format!("note: the driver runs on {}{also}", server.target));
+    if context.applied().is_none() {
+        let also =
+            if named.is_empty() { String::new() } else { format!(", with copies of {named}") };
+        visit.notes.push(format!("note: the driver runs on {}{also}", server.target));
+    }
     for path in resolved.driver.env_files.keys().filter(|path| !base.join(path).exists()) {
         visit
             .notes

@@ -148,7 +148,7 @@ fn notes(
         name => name.to_owned(),
     });
     let count = names.collect_tree::<BTreeSet<_>>().len();
-    if count > 0 {
+    if count > 0 && sent.differing(kept).next().is_some() {
         notes.push(format!(
             "note: {count} secret(s) are read on this machine, and kept on the server in a file of \
              mode 0600, outside the journal"

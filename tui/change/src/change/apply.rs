@@ -3,7 +3,8 @@
 use driver_api::{RequestError, StopReason};
 use driver_controller::StartMode;
 use driver_protocol::{
-    Accepted, Consent, Edit, Frontend, RecoveryVerb, Refusal, RefusalCode, RefusalKind, Requester,
+    Accepted, Consent, Edit, Frontend, Plan, RecoveryVerb, Refusal, RefusalCode, RefusalKind,
+    Requester,
 };
 use driver_runtime::Offline;
 use reconciler_core::id::{Fence, Generation, PlanHash};
@@ -14,6 +15,7 @@ use tui_session::{
     context::who,
     driver_gone, logging,
     output::{
+        deploy_text,
         exit::{Exit, Failure, Outcome},
         plan_text, print,
     },
@@ -22,6 +24,7 @@ use tui_session::{
 };
 
 use super::{
+    deploy::Deploy,
     kills::Kills,
     prompt::ask,
     renew::Renewed,
@@ -60,6 +63,9 @@ pub async fn change(
     volumes: Option<&Edit>,
 ) -> Outcome {
     request.context.check_may_lead()?;
+    if !request.is_step {
+        deploy_text::announce(request.context);
+    }
     visit::notes().iter().for_each(print::note);
     let mut log = None;
     let mut turn = Turn::default();
@@ -83,7 +89,7 @@ pub async fn change(
         let (hash, plan) = (plan.hash, deletion.bind(plan));
         let yes = request.flags.yes || request.needs_no_question(&plan);
         if !request.is_step || !yes {
-            deletion.lines(&plan).iter().for_each(print::note);
+            plan_lines(&edit, &plan, &deletion).iter().for_each(print::note);
         } else if request.asks_only_if_costly {
             // They warn of files that a new release leaves behind, for example.
             for (group, notes) in &plan.notes {
@@ -158,6 +164,14 @@ pub async fn change(
                 return Ok(outcome);
             }
         }
+    }
+}
+
+fn plan_lines(edit: &Edit, plan: &Plan, deletion: &Deletion) -> Vec<String> {
+    if let Edit::File { shape, .. } = edit {
+        deploy_text::lines(plan, shape)
+    } else {
+        deletion.lines(plan)
     }
 }
 
@@ -312,15 +326,19 @@ async fn apply_and_wait(
         }));
     }
     let kills = Kills::new();
-    let visited = Box::pin(visits::before(&session.link, &edit));
+    let visited = Box::pin(async {
+        visits::before(&session.link, &edit).await;
+        Deploy::begin(request, &session.link, &edit).await
+    });
     let visited = tokio::select! {
         biased;
         visited = deadline.wait("the driver's response", visited) => visited,
         reason = stops.requested() => Err(Failure::new(exit_of(reason), "interrupted; nothing was changed")),
     };
-    if let Err(failure) = visited {
-        return renewed.finish(context, Err(failure)).await.and(Ok(Exit::Done));
-    }
+    let mut deploy = match visited {
+        Ok(deploy) => deploy,
+        Err(failure) => return renewed.finish(context, Err(failure)).await.and(Ok(Exit::Done)),
+    };
     let accepted = apply(request, session, &edit, shown);
     let ships = matches!(&edit, Edit::File { shape, .. }
         if shape.groups().any(|it| it.spec.source().is_some() || it.spec.is_built()));
@@ -340,6 +358,9 @@ async fn apply_and_wait(
     };
     let generation = renewed.finish(context, accepted.flatten()).await?;
     turn.release();
+    if let Some(deploy) = &mut deploy {
+        Box::pin(deploy.accepted(&session.link)).await;
+    }
     if matches!(edit, Edit::Recover { verb: RecoveryVerb::Release, .. }) {
         print::note("operation closed; the driver will plan any remaining work");
         return Ok(Exit::Done);
@@ -365,10 +386,10 @@ async fn apply_and_wait(
         return Ok(exit);
     }
     if deletion.is_empty() {
-        return wait::run(request, session, &edit, generation, stops, kills).await;
+        return wait::run(request, session, &edit, generation, stops, kills, deploy).await;
     }
     let task = Box::pin(deletion.begin(session, flags.confirmation())).await;
-    let outcome = wait::run(request, session, &edit, generation, stops, kills).await;
+    let outcome = wait::run(request, session, &edit, generation, stops, kills, None).await;
     let deleted = match task {
         Ok(task) => Box::pin(deletion.finish(context, session, task, &outcome, stops)).await,
         Err(failure) => Err(failure),
@@ -468,7 +489,7 @@ async fn apply_current_plan(
     if let Some(plan) = accepted.plan.filter(|_| !request.is_step) {
         print::note("the nodes have changed in the meantime; applying this plan instead:");
         let plan = request.context.hints.proposed(*plan);
-        plan_text::lines(&plan).iter().for_each(print::note);
+        plan_lines(edit, &plan, &Deletion::default()).iter().for_each(print::note);
     }
     Ok(accepted.generation)
 }

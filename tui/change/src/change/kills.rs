@@ -26,10 +26,8 @@ impl Kills {
         Self { since, newest: None, shown: BTreeSet::new() }
     }
 
-    /// Prints a warning for each kill in `view` that was not printed yet; returns true if there was
-    /// one.
-    pub(crate) fn show(&mut self, context: &Context, view: &RunView) -> bool {
-        let before = self.shown.len();
+    /// Prints a warning for each kill in `view` that was not printed yet.
+    pub(crate) fn show(&mut self, context: &Context, view: &RunView) {
         // A view holds only the last events. In a large fleet, those between two views are read
         // from the journal.
         let oldest = view.events.last().map_or(0, |event| event.seq);
@@ -41,7 +39,6 @@ impl Kills {
         }
         view.events.iter().rev().for_each(|event| self.warn(event));
         self.newest = view.events.first().map(|event| event.seq);
-        self.shown.len() > before
     }
 
     fn warn(&mut self, event: &EventView) {

@@ -2,14 +2,17 @@
 
 pub mod apply;
 pub mod deadline;
+mod deploy;
 pub mod entry;
 mod gateways;
 pub(crate) mod kills;
+mod output;
 pub mod prompt;
 pub mod pulls;
 mod renew;
 pub mod request;
 mod runs;
+mod summary;
 mod turn;
 mod visits;
 pub mod wait;

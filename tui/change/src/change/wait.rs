@@ -1,13 +1,12 @@
-//! Waits for an accepted change to finish, and prints the summary.
+//! Waits for an accepted change to finish.
 
 use std::{sync::Arc, time::Duration};
 
 use driver_controller::{StartMode, clock::millis};
 use driver_protocol::{
-    Edit, FileProblemKind, OutstandingKind, OutstandingView, ResourceView, RunState, RunView,
-    UpdateView, WaitsForView, status::Status,
+    Edit, OutstandingKind, OutstandingView, ResourceView, RunState, RunView, WaitsForView,
 };
-use reconciler_core::{id::Generation, resource::ResourceStatus};
+use reconciler_core::id::Generation;
 use tokio::time::Instant;
 use tui_session::{
     args::flags::ApplyFlags,
@@ -17,14 +16,14 @@ use tui_session::{
     output::{
         exit::{Exit, Failure, Outcome},
         features, print,
-        progress::{self, Progress},
-        resource_text, style,
+        progress::Progress,
+        style,
     },
     signals::{StopSignals, exit_of},
 };
 
-use super::{kills::Kills, request::ChangeRequest, visits};
-use crate::status_text::{hold_advice, retry_line, warn_of_old_driver};
+pub use super::summary::problem_lines;
+use super::{deploy::Deploy, kills::Kills, request::ChangeRequest, summary, visits};
 
 /// Bounds of the poll interval. The interval is about ten times the driver's cost of building a
 /// view, so small changes finish promptly and large fleets are not polled constantly.
@@ -48,10 +47,14 @@ pub(super) async fn run(
     mut generation: Generation,
     stops: &mut StopSignals,
     mut kills: Kills,
+    mut deploy: Option<Deploy>,
 ) -> Outcome {
     let ChangeRequest { context, flags, deadline, .. } = request;
     let (mut rolled_back, mut seen, mut problems) = (false, None, Vec::new());
     let mut progress = Progress::new(&context.hints);
+    if let Some(deploy) = &deploy {
+        progress.ignore_failures_of(&deploy.migrations);
+    }
     let mut reassure_at = (!request.is_step).then(|| Instant::now() + LONG_WAIT);
     loop {
         let view = tokio::select! {
@@ -76,15 +79,12 @@ pub(super) async fn run(
                 continue;
             }
         };
-        if kills.show(context, &view) {
-            progress.keep_screen();
-        }
+        kills.show(context, &view);
         if !request.is_step {
             progress.show(&view);
         }
         if reassure_at.take_if(|at| *at <= Instant::now()).is_some() {
             print::note(still_waiting(context, deadline.until()));
-            progress.keep_screen();
         }
         problems = timeout_details(context, &view);
         let latest = view.requested.unwrap_or(view.generation);
@@ -93,17 +93,26 @@ pub(super) async fn run(
         }
         if latest > generation && is_rolled_back(&view) {
             note_takeover(&view);
-            progress.keep_screen();
             (generation, rolled_back) = (latest, true);
         }
         if latest > generation {
-            return Err(superseded(generation, latest));
+            let successor = match &deploy {
+                Some(deploy) => deploy.successor(&session.link).await,
+                None => None,
+            };
+            return Err(superseded(&view, successor));
         }
         match view.state {
             RunState::Converged if request.is_step && !rolled_back => return Ok(Exit::Done),
             RunState::Converged | RunState::Held => {
                 let view = if rolled_back { as_held(view) } else { view };
-                return conclude(request, session, edit, &view, stops).await;
+                if let Some(deploy) = &mut deploy {
+                    Box::pin(deploy.finish_output(&session.link)).await;
+                    progress.show(&view);
+                }
+                drop(progress);
+                let concluding = conclude(request, session, edit, &view, stops, deploy.as_ref());
+                return Box::pin(concluding).await;
             }
             // A pending inspection can leave the run held without another pass, so do not wait for
             // one.
@@ -121,6 +130,7 @@ async fn conclude(
     edit: &Edit,
     view: &RunView,
     stops: &mut StopSignals,
+    deploy: Option<&Deploy>,
 ) -> Outcome {
     let resources = tokio::select! {
         resources = final_resources(session, edit, view.state, deadline.until()) => resources,
@@ -141,7 +151,7 @@ async fn conclude(
         check_provider_tests(context, session).await?;
     }
     show_jobs(context, &session.link, view).await;
-    summary(context, session, edit, view, &context.hints.resources(resources))
+    summary::show(context, session, edit, view, &context.hints.resources(resources), deploy).await
 }
 
 /// Fails if machines that `doctor` rented may still be billed.
@@ -256,8 +266,11 @@ pub(super) async fn reconnect(
     Ok(())
 }
 
-fn superseded(generation: Generation, latest: Generation) -> Failure {
-    let text = format!("generation {generation} was superseded by {latest}");
+/// `successor` names the newer release, if the other change has made one.
+fn superseded(view: &RunView, successor: Option<String>) -> Failure {
+    let who = view.changed_who.as_deref().unwrap_or("somebody else");
+    let successor = successor.unwrap_or_else(|| format!("a change by {who}"));
+    let text = format!("this change was superseded by {successor}");
     Failure::new(Exit::NotConverged, text).hint("levelhead status")
 }
 
@@ -289,7 +302,7 @@ fn is_blocked(view: &RunView) -> bool {
 }
 
 /// True if the driver made the last change, to roll back a failed update or for an expiry.
-fn is_rolled_back(view: &RunView) -> bool {
+pub(super) fn is_rolled_back(view: &RunView) -> bool {
     view.changed_by.as_deref() == Some("driver")
 }
 
@@ -303,147 +316,6 @@ fn as_held(view: Arc<RunView>) -> Arc<RunView> {
     let changed = OutstandingView::for_operator(view.run.to_string(), OutstandingKind::Other, why);
     view.outstanding.push(changed);
     Arc::new(RunView { state: RunState::Held, ..view })
-}
-
-/// True if a stop, start or restart has finished and only a paused update remains.
-fn is_done_in_pause(edit: &Edit, view: &RunView) -> bool {
-    matches!(
-        edit,
-        Edit::Stop { .. } | Edit::Start { .. } | Edit::Restart { .. } | Edit::RollingRestart { .. }
-    ) && view.state == RunState::Held
-        && view.holds.is_empty()
-        && view.outstanding.iter().all(|one| one.kind == OutstandingKind::UpdatePaused)
-}
-
-/// The jobs on hold, if a rollback has finished and nothing else remains. It leaves jobs alone.
-fn jobs_left_by_rollback<'a>(edit: &Edit, view: &'a RunView) -> Option<Vec<&'a str>> {
-    let is_held_job = |subject: &str| {
-        let node = view.nodes.iter().find(|it| it.hold.is_some() && it.slot.to_string() == subject);
-        let group = node.and_then(|node| view.groups.iter().find(|it| it.group == node.slot.group));
-        group.is_some_and(|group| group.completed.is_some())
-    };
-    let held: Vec<_> = view.holds.iter().map(|hold| hold.subject.as_str()).collect();
-    let open = view.outstanding.iter().map(|one| one.subject.as_str());
-    let is_done = matches!(edit, Edit::Restore { .. })
-        && !held.is_empty()
-        && held.iter().copied().chain(open).all(is_held_job);
-    is_done.then_some(held)
-}
-
-fn warn_of_unused_file(context: &Context, edit: &Edit, view: &RunView) {
-    let file = view
-        .file
-        .as_ref()
-        .filter(|file| file.problem_kind == Some(FileProblemKind::ProvidersChanged));
-    let problem = file.and_then(|file| file.problem.as_deref());
-    if let (Some(problem), Edit::File { .. }) = (problem, edit) {
-        print::note(
-            context.hints.text(&format!("warning: the file is not fully in use: {problem}")),
-        );
-        print::note(
-            "`up` renews only a driver on its own machine, and not a console or an earlier release",
-        );
-    }
-}
-
-fn summary(
-    context: &Context,
-    session: &Session,
-    edit: &Edit,
-    view: &RunView,
-    resources: &[ResourceView],
-) -> Outcome {
-    if context.global.json {
-        print::json(&Status::new(context.hints.run_view(view.clone()), resources.to_vec()))?;
-    } else {
-        warn_of_old_driver(view);
-    }
-    let left = jobs_left_by_rollback(edit, view);
-    let done = is_done_in_pause(edit, view) || left.is_some();
-    let held = view.state == RunState::Held && !done;
-    let word = if held {
-        "held"
-    } else if done {
-        "done"
-    } else {
-        "converged"
-    };
-    print::note(format!(
-        "{word}: {}, generation {}, pass {}",
-        progress::outcome(view, held),
-        view.generation,
-        view.pass
-    ));
-    warn_of_unused_file(context, edit, view);
-    resource_text::outcome(edit, resources).iter().for_each(print::note);
-    let has_kept = resources.iter().any(|it| it.status == ResourceStatus::Kept);
-    if has_kept && matches!(edit, Edit::Down | Edit::File { .. }) {
-        let words = if *edit == Edit::Down { "down --volumes" } else { "volume prune" };
-        print::note(format!("to delete the kept volumes: {}", context.command(words)));
-    }
-    match left {
-        Some(jobs) => print::note(format!(
-            "on hold until you deploy a fix, because a rollback runs no job: {}",
-            jobs.join(", ")
-        )),
-        None => problem_lines(context, view).iter().for_each(print::note),
-    }
-    if let Edit::RollingRestart { subjects: groups } = edit
-        && view.outstanding.iter().any(OutstandingView::is_rollback)
-    {
-        let again = context.command(&format!("restart --rolling {}", groups.join(" ")));
-        print::note("fix the code and repeat the restart, or run `up` to stay on the old nodes");
-        print::note(
-            "if a secret has changed, the old nodes keep its earlier value; correct it, and run `up` first",
-        );
-        print::note(format!("next: {again}"));
-    }
-    if matches!(edit, Edit::Variables(_)) && is_rolled_back(view) {
-        print::note("the run keeps its earlier variables; repeat the command with other values");
-    }
-    if held {
-        return Ok(Exit::Partial);
-    }
-    if session.is_own() && view.has_work() {
-        print::note(
-            "the nodes are running but not supervised; run a driver to restart them on failure",
-        );
-        // `up` could undo the live edit that was just made.
-        let drive =
-            context.command(if matches!(edit, Edit::File { .. }) { "up -d" } else { "driver -d" });
-        print::note(format!("next: {drive}   (or `console`, for a dashboard)"));
-    }
-    Ok(Exit::Done)
-}
-
-/// The holds and outstanding work, each with its reason and the command that resolves it.
-pub fn problem_lines(context: &Context, view: &RunView) -> Vec<String> {
-    let mut lines = Vec::new();
-    for hold in &view.holds {
-        lines.push(format!(
-            "hold {}: {}: {}",
-            hold.subject,
-            hold.code.as_str(),
-            context.hints.text(&hold.text)
-        ));
-        lines.extend(retry_line(view, &hold.subject));
-        lines.extend(hold_advice(context, hold.code, &context.command(&hold.way_out)));
-    }
-    let held = |one: &&OutstandingView| {
-        !one.is_rollback() && view.holds.iter().any(|hold| hold.subject == one.subject)
-    };
-    for one in view.outstanding.iter().filter(|one| !held(one)) {
-        lines.push(format!("{}: {}", one.heading(), context.hints.text(&one.line())));
-        let paused = one.group().filter(|_| one.kind == OutstandingKind::UpdatePaused);
-        let group = view.groups.iter().find(|it| Some(&it.group) == paused.as_ref());
-        let can_go_back = |update: &UpdateView| update.prior.is_some() && !update.reverts;
-        if let Some(group) = group.filter(|it| it.update.as_ref().is_some_and(can_go_back)) {
-            let back = context.command(&format!("rollback {}", group.group));
-            lines.push(format!("to undo the update instead of resuming it: {back}"));
-        }
-        lines.extend(one.way_out.iter().map(|out| format!("next: {}", context.command(out))));
-    }
-    lines
 }
 
 /// A completed job does not run again by itself, even if its results are gone.

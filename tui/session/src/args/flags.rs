@@ -16,7 +16,7 @@ pub struct FileArg {
 }
 
 /// The cluster file as `--file`, for verbs that have other positional arguments.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub struct FileFlag {
     /// Path to the cluster file.
     #[arg(

@@ -1,6 +1,7 @@
 //! Printing.
 
 pub mod cost_text;
+pub mod deploy_text;
 pub mod escape;
 mod etcd_error;
 pub mod exit;

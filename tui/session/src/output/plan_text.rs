@@ -22,9 +22,21 @@ pub fn lines(plan: &Plan) -> Vec<String> {
 }
 
 /// Like [`lines`], with `additions` just before the totals.
-pub fn lines_with(plan: &Plan, mut additions: Vec<String>) -> Vec<String> {
+pub fn lines_with(plan: &Plan, additions: Vec<String>) -> Vec<String> {
     let mut paragraphs: Vec<_> =
         plan.groups.iter().flat_map(|changed| group(plan, changed)).collect();
+    paragraphs.extend(after_groups(plan, additions, footer(plan)));
+    paragraphs.retain(|paragraph| !paragraph.is_empty());
+    paragraphs.join(&String::new())
+}
+
+/// The paragraphs that follow those of the groups. Some may be empty.
+pub(super) fn after_groups(
+    plan: &Plan,
+    mut additions: Vec<String>,
+    footer: String,
+) -> Vec<Vec<String>> {
+    let mut paragraphs = Vec::new();
     let resources = &plan.resources;
     paragraphs.push(resources.iter().flat_map(resource).collect());
     paragraphs.push(plan.changed_keys(None));
@@ -51,11 +63,10 @@ pub fn lines_with(plan: &Plan, mut additions: Vec<String>) -> Vec<String> {
             .collect(),
     );
     let cost = plan.cost.map(|cost| cost.to_string());
-    let totals = [Some(summary(plan)), resource_totals(resources), cost, Some(footer(plan))];
+    let totals = [Some(summary(plan)), resource_totals(resources), cost, Some(footer)];
     additions.extend(totals.into_iter().flatten());
     paragraphs.push(additions);
-    paragraphs.retain(|paragraph| !paragraph.is_empty());
-    paragraphs.join(&String::new())
+    paragraphs
 }
 
 /// The flags that confirm this plan: its hash, and the word that a guardrail requires.
@@ -83,13 +94,16 @@ fn group(plan: &Plan, group: &PlanGroupView) -> Vec<Vec<String>> {
     if keys.is_empty() {
         head.append(&mut nodes);
     }
-    let remarks = [
-        group.impact.as_ref().map(|impact| format!("This {}.", impact.summary)),
-        plan.images.get(&group.group).map(|id| format!("New nodes run image {id}")),
-        hooks(plan, group),
-    ];
-    let remarks = remarks.into_iter().flatten().chain(plan.notes_of(&group.group).iter().cloned());
+    let impact = group.impact.as_ref().map(|impact| format!("This {}.", impact.summary));
+    let remarks = impact.into_iter().chain(remarks(plan, group));
     vec![head, nodes, remarks.map(|note| format!("    {note}")).collect()]
+}
+
+/// The sentences about a group, apart from its availability.
+pub(super) fn remarks(plan: &Plan, group: &PlanGroupView) -> Vec<String> {
+    let image = plan.images.get(&group.group).map(|id| format!("New nodes run image {id}"));
+    let notes = plan.notes_of(&group.group).iter().cloned();
+    image.into_iter().chain(hooks(plan, group)).chain(notes).collect()
 }
 
 /// The line of one resource, and its changed keys.
@@ -120,8 +134,9 @@ fn resource_totals(changes: &[ResourceChangeView]) -> Option<String> {
     (!totals.is_empty()).then(|| format!("Resources: {}.", totals.join(", ")))
 }
 
-fn node(change: &ChangeView) -> String {
-    let (mark, action) = match change.kind {
+/// The mark and the verb of a change.
+pub(super) fn action(change: &ChangeView) -> (&'static str, &'static str) {
+    match change.kind {
         ChangeKind::Create => ("+", "create"),
         ChangeKind::Replace => ("-/+", "replace"),
         ChangeKind::Repair if change.is_awaited() => ("..", "await"),
@@ -132,7 +147,11 @@ fn node(change: &ChangeView) -> String {
         ChangeKind::Restart => ("~", "restart"),
         ChangeKind::Waits => ("..", "waiting"),
         ChangeKind::Held => ("!", "held"),
-    };
+    }
+}
+
+fn node(change: &ChangeView) -> String {
+    let (mark, action) = action(change);
     let ready = if change.ready { "; currently ready" } else { "" };
     format!("  {mark:>3} {action:<7} {}  ({}{ready})", change.slot, change.why)
 }

@@ -11,6 +11,7 @@ use std::{
 use executor_util::mutex::locked;
 use reconciler_core::redact::excerpt;
 use serde::Serialize;
+use tui_console::style::ansi::Styled;
 use tui_text::quotes::Quotes;
 
 use super::{
@@ -29,6 +30,7 @@ const LOST: u8 = 2;
 /// Prints one line on stdout. A closed pipe is recorded, and does not end the program.
 pub fn line(text: impl AsRef<str>) {
     let text = crate::visit::shown(text.as_ref());
+    keep_progress();
     record_write(writeln!(io::stdout().lock(), "{}", escape::lines(&text)));
 }
 
@@ -60,6 +62,14 @@ pub fn was_lost() -> bool {
 pub fn note(text: impl AsRef<str>) {
     if !QUIET.load(Ordering::Relaxed) {
         write_stderr(&locked(&QUOTES).unfold(&escape::line(text.as_ref())));
+    }
+}
+
+/// Prints a line that the program `source` has written, unless notes are suppressed.
+pub fn output(source: &str, text: &str) {
+    if !is_quiet() {
+        let plain = Styled::parse(text);
+        write_stderr(&format!("  {source} | {}", escape::lines(&escape::short(plain.text()))));
     }
 }
 
@@ -104,8 +114,47 @@ pub fn notes(text: &str) {
     }
 }
 
+/// The number of lines at the end of stderr that [`progress`] has drawn.
+static DRAWN: Mutex<usize> = Mutex::new(0);
+
+/// The text takes the place of any progress, which is drawn below it the next time.
 fn write_stderr(text: &str) {
-    drop(writeln!(io::stderr().lock(), "{}", crate::visit::shown(text)));
+    let mut drawn = locked(&DRAWN);
+    let erase = erasing(std::mem::take(&mut drawn));
+    drop(writeln!(io::stderr().lock(), "{erase}{}", crate::visit::shown(text)));
+}
+
+fn erasing(lines: usize) -> String {
+    if lines == 0 { String::new() } else { format!("\x1b[{lines}A\r\x1b[J") }
+}
+
+/// Replaces the last progress on a terminal. No line may be long enough to wrap.
+pub(super) fn progress(lines: &[String]) {
+    let mut drawn = locked(&DRAWN);
+    let mut text = erasing(std::mem::replace(&mut drawn, lines.len()));
+    for line in lines {
+        text.push_str(line);
+        text.push('\n');
+    }
+    drop(io::stderr().lock().write_all(text.as_bytes()));
+}
+
+/// Leaves the last progress on the screen.
+pub fn keep_progress() {
+    *locked(&DRAWN) = 0;
+}
+
+static ENDING: Mutex<Vec<String>> = Mutex::new(Vec::new());
+
+/// Keeps `lines` for [`ending`], so that the result of a command follows all of its remarks.
+pub fn end_with(lines: Vec<String>) {
+    *locked(&ENDING) = lines;
+}
+
+/// Prints the notes that were kept for the end of the command.
+pub fn ending() {
+    let lines = std::mem::take(&mut *locked(&ENDING));
+    lines.iter().for_each(note);
 }
 
 /// Prints one JSON document on one line.

@@ -2,11 +2,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    io::{self, IsTerminal as _, Write as _},
+    io::{self, IsTerminal as _},
     time::{Duration, Instant},
 };
 
-use driver_protocol::{GroupView, NodeView, OutstandingKind, RunState, RunView};
+use driver_protocol::{GroupView, NodeView, OutstandingKind, OutstandingView, RunState, RunView};
 use reconciler_core::{id::GroupId, tree::CollectTree as _};
 use tui_text::{command_hint::CommandHints, node_status::NodeStatus};
 
@@ -25,7 +25,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 pub struct Progress {
     terminal: bool,
-    drawn: usize,
+    /// The groups that have had work during this wait. Only those are shown.
+    active: BTreeSet<GroupId>,
     last_printed: BTreeMap<GroupId, (String, Instant)>,
     setbacks: Setbacks,
 }
@@ -36,27 +37,30 @@ impl Progress {
         let dumb = std::env::var_os("TERM").is_none_or(|term| term == "dumb");
         let ci = std::env::var_os("CI").is_some();
         let terminal = io::stderr().is_terminal() && !dumb && !ci && !print::is_quiet();
-        Self { terminal, drawn: 0, last_printed: BTreeMap::new(), setbacks: Setbacks::new(hints) }
+        Self {
+            terminal,
+            active: BTreeSet::new(),
+            last_printed: BTreeMap::new(),
+            setbacks: Setbacks::new(hints),
+        }
     }
 
-    /// Draws the next bars below whatever was printed since the last ones.
-    pub const fn keep_screen(&mut self) {
-        self.drawn = 0;
+    /// Reports no failure of `groups`, because the caller shows their output and their result.
+    pub fn ignore_failures_of(&mut self, groups: &[GroupId]) {
+        self.setbacks.ignored = groups.to_vec();
     }
 
     pub fn show(&mut self, view: &RunView) {
-        let notes = self.setbacks.news(view);
-        if !notes.is_empty() && self.drawn > 0 {
-            // The notes take the place of the bars, which move below them.
-            drop(write!(io::stderr().lock(), "\x1b[{}A\r\x1b[J", self.drawn));
-            self.drawn = 0;
-        }
-        notes.iter().for_each(print::note);
-        if self.terminal { self.draw(view) } else { self.print_changes(view) }
+        self.setbacks.news(view).iter().for_each(print::note);
+        let busy = view.groups.iter().filter(|group| has_work(view, group));
+        self.active.extend(busy.map(|group| group.group.clone()));
+        let groups =
+            view.groups.iter().filter(|group| self.active.contains(&group.group)).collect();
+        if self.terminal { draw(view, groups) } else { self.print_changes(view, groups) }
     }
 
-    fn print_changes(&mut self, view: &RunView) {
-        for group in &view.groups {
+    fn print_changes(&mut self, view: &RunView, groups: Vec<&GroupView>) {
+        for group in groups {
             let text = counts(view, group);
             let is_over = matches!(view.state, RunState::Converged | RunState::Held);
             let is_busy = done(group) != running_target(group) || group.deleting > 0;
@@ -73,31 +77,42 @@ impl Progress {
             }
         }
     }
+}
 
-    fn draw(&mut self, view: &RunView) {
-        let mut groups: Vec<&GroupView> = view.groups.iter().collect();
-        groups.sort_by_key(|group| (done(group) == running_target(group), group.group.clone()));
-        let more = groups.len().saturating_sub(BARS_MAX);
-        let bars = groups.iter().take(BARS_MAX);
-        let width = bars.clone().map(|group| group.group.as_str().len()).max().unwrap_or(0);
-        let line = |group: &&GroupView| {
-            let (bar, name, counts) = (bar(group), group.group.as_str(), counts(view, group));
-            format!("{bar} {name:<width$} {counts}").chars().take(LINE_WIDTH).collect()
-        };
-        let mut lines: Vec<String> = bars.map(line).collect();
-        if more > 0 {
-            lines.push(format!("+{more} more groups"));
-        }
-        let back = if self.drawn > 0 { format!("\x1b[{}A", self.drawn) } else { String::new() };
-        self.drawn = lines.len();
-        let drawn = lines.join("\x1b[K\n\r");
-        drop(io::stderr().lock().write_all(format!("{back}\r{drawn}\x1b[K\n").as_bytes()));
+impl Drop for Progress {
+    fn drop(&mut self) {
+        print::keep_progress();
     }
+}
+
+fn has_work(view: &RunView, group: &GroupView) -> bool {
+    let is_changing =
+        done(group) != running_target(group) || group.deleting > 0 || group.update.is_some();
+    is_changing && !view.awaits_schedule(group)
+}
+
+fn draw(view: &RunView, mut groups: Vec<&GroupView>) {
+    groups.sort_by_key(|group| (done(group) == running_target(group), group.group.clone()));
+    let more = groups.len().saturating_sub(BARS_MAX);
+    let bars = groups.iter().take(BARS_MAX);
+    let width = bars.clone().map(|group| group.group.as_str().len()).max().unwrap_or(0);
+    let line = |group: &&GroupView| {
+        let (bar, name, counts) = (bar(group), group.group.as_str(), counts(view, group));
+        format!("{bar} {name:<width$} {counts}").chars().take(LINE_WIDTH).collect()
+    };
+    let mut lines: Vec<String> = bars.map(line).collect();
+    if more > 0 {
+        lines.push(format!("+{more} more groups"));
+    }
+    print::progress(&lines);
 }
 
 fn bar(group: &GroupView) -> String {
     let total = usize::try_from(running_target(group).max(1)).unwrap_or(1);
-    let done = usize::try_from(done(group)).unwrap_or(0) * BAR_WIDTH / total;
+    // The old nodes of an update are ready too.
+    let update = group.update.as_ref().filter(|_| group.completed.is_none());
+    let done = update.map_or_else(|| done(group), |update| update.ready);
+    let done = usize::try_from(done).unwrap_or(0) * BAR_WIDTH / total;
     format!("[{}{}]", "#".repeat(done), ".".repeat(BAR_WIDTH - done.min(BAR_WIDTH)))
 }
 
@@ -116,13 +131,15 @@ fn counts(view: &RunView, group: &GroupView) -> String {
         if is_job { "running" } else { "completed" },
         other.count().try_into().unwrap_or(u32::MAX),
     );
-    let parts = [other, ("deleting", group.deleting), ("failing", failing), ("held", group.held)];
+    // An update deletes the nodes that it replaces, which is no news.
+    let deleting = if group.update.is_some() { 0 } else { group.deleting };
+    let parts = [other, ("deleting", deleting), ("failing", failing), ("held", group.held)];
     let counted = parts.into_iter().filter(|(_, n)| *n > 0);
     let more: Vec<String> = counted.map(|(word, n)| format!(", {n} {word}")).collect();
     let stopped = (group.off > 0).then(|| format!(", {} stopped", group.off));
     let gates = (!group.waits_for.is_empty()).then(|| group.waits_for.join(", "));
     let gates = gates.map(|gates| format!(", waiting for {}", escape::line(&gates)));
-    let update = group.update.as_ref().filter(|update| !update.reverts);
+    let update = group.update.as_ref().filter(|update| !update.reverts && !is_job);
     let updated = update.map(|update| format!(", {} updated", update.ready));
     let more: String = more.into_iter().chain(stopped).chain(updated).chain(gates).collect();
     let word = if is_job { "completed" } else { "ready" };
@@ -160,6 +177,9 @@ const fn running_target(group: &GroupView) -> u32 {
 
 /// The text after `converged:` or `held:`. A held run may have all its nodes, so the cause comes first.
 pub fn outcome(view: &RunView, is_held: bool) -> String {
+    if is_held && let Some(jobs) = names(failed_migrations(view).map(ToString::to_string)) {
+        return format!("the job {jobs} failed, and the deploy was rolled back");
+    }
     let counts = format!("{} of {} nodes ready", view.ready, view.want);
     let of_kind = |kind| view.outstanding.iter().filter(move |one| one.kind == kind);
     let groups = |kind| names(of_kind(kind).filter_map(|one| Some(one.group()?.to_string())));
@@ -172,6 +192,17 @@ pub fn outcome(view: &RunView, is_held: bool) -> String {
         held.map(|it| format!("{it} cannot go on")),
     ];
     causes.into_iter().flatten().filter(|_| is_held).chain([counts]).collect::<Vec<_>>().join("; ")
+}
+
+/// The jobs that are on hold after a deploy was rolled back, if other groups depend on them.
+pub fn failed_migrations(view: &RunView) -> impl Iterator<Item = &GroupId> {
+    let rolled_back = view.outstanding.iter().filter(|one| one.is_rollback());
+    let rolled_back: Vec<_> = rolled_back.filter_map(OutstandingView::group).collect();
+    let held = view.groups.iter().filter(|job| job.completed.is_some() && job.held > 0);
+    held.map(|job| &job.group).filter(move |job| {
+        let mut groups = view.groups.iter();
+        groups.any(|group| group.after.contains_key(*job) && rolled_back.contains(&group.group))
+    })
 }
 
 /// The first few of `all`, and the number of the others.

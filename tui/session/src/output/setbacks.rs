@@ -5,9 +5,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use driver_protocol::{GroupView, NodeView, RunView};
+use driver_protocol::{GroupView, NodeView, RunView, SurgeView};
 use reconciler_core::{
     id::{GroupId, LogicalNodeId},
+    observed::StageName,
     tree::CollectTree as _,
 };
 use tui_text::{command_hint::CommandHints, node_status::NodeStatus};
@@ -19,9 +20,13 @@ const RECENT_MS: u64 = 1_000;
 /// The most lines of each kind for one group.
 const LINES_MAX: usize = 3;
 
+const RUNNING: [StageName; 2] = [StageName::HandedOff, StageName::Dormant];
+
 /// The setbacks that were reported so far.
 pub(crate) struct Setbacks {
     hints: CommandHints,
+    /// The groups whose failures are not reported.
+    pub(super) ignored: Vec<GroupId>,
     /// The failures that each slot had before this wait. `None` until the first view.
     earlier: Option<BTreeMap<LogicalNodeId, u32>>,
     failed: BTreeSet<LogicalNodeId>,
@@ -35,6 +40,7 @@ impl Setbacks {
     pub(crate) fn new(hints: &CommandHints) -> Self {
         Self {
             hints: hints.clone(),
+            ignored: Vec::new(),
             earlier: None,
             failed: BTreeSet::new(),
             errors: BTreeMap::new(),
@@ -52,7 +58,9 @@ impl Setbacks {
         });
         let mut lines = Vec::new();
         for node in view.nodes.iter().filter(|node| !node.off) {
-            if let Some(error) = self.first_error(node) {
+            if let Some(error) = self.first_error(node)
+                && !self.ignored.contains(&node.slot.group)
+            {
                 // The node that still serves is not the one that failed.
                 let previous = if node.ready { " --previous" } else { "" };
                 let logs = self.hints.command(&format!("logs {}{previous}", node.slot));
@@ -60,11 +68,12 @@ impl Setbacks {
                 lines.push(format!("  to see its output: {logs}"));
             }
             let is_gated = |it: &GroupView| it.group == node.slot.group && !it.waits_for.is_empty();
+            let reason = replacement(node).map_or(&node.reason, |second| &second.reason);
             if self.has_stalled(node)
                 && !view.groups.iter().any(is_gated)
-                && is_new(&mut self.stalls, node, &node.reason)
+                && is_new(&mut self.stalls, node, reason)
             {
-                lines.push(format!("waiting for {}: {}", node.slot, self.hints.text(&node.reason)));
+                lines.push(format!("waiting for {}: {}", node.slot, self.hints.text(reason)));
             }
         }
         lines
@@ -86,12 +95,17 @@ impl Setbacks {
 
     fn has_stalled(&mut self, node: &NodeView) -> bool {
         let slow = [NodeStatus::Pending, NodeStatus::Starting, NodeStatus::NotReady];
-        if !slow.contains(&NodeStatus::of(node)) {
+        if !slow.contains(&NodeStatus::of(node)) && replacement(node).is_none() {
             self.starting.remove(&node.slot);
             return false;
         }
         self.starting.entry(node.slot.clone()).or_insert_with(Instant::now).elapsed() >= STALL
     }
+}
+
+/// The attempt that an update starts beside the node, until it runs.
+fn replacement(node: &NodeView) -> Option<&SurgeView> {
+    node.second.as_ref().filter(|second| !second.deleting && !RUNNING.contains(&second.stage))
 }
 
 /// Records `text` for the group of `node`. False if the group has had it, or has had enough.

@@ -416,3 +416,42 @@ fn dependencies_are_installed_once_and_written_files_move_into_a_volume() {
     assert!(project.down().contains("all releases"));
     assert!(!project.0.state().join("providers/process/source").exists());
 }
+
+#[test]
+fn a_deploy_fits_a_screen_and_the_one_step_after_a_failed_migration_works() {
+    let project = Project::deployed("deploy.atomic = true", "");
+    let world = &project.0;
+    let talks = APP.replace("\ncase $1", "\necho \"$1 of $v speaks\"\ncase $1");
+    project.put("app/app.sh", &talks);
+    project.up(0, 2);
+
+    let deployed = project.up(0, 3);
+    let lines: Vec<_> = deployed.lines().collect();
+    // A slow machine adds lines of progress.
+    let is_progress = |line: &&&str| line.contains(" ready") || line.starts_with("waiting for");
+    assert!(lines.iter().filter(|line| !is_progress(line)).count() <= 18, "{deployed}");
+    assert!(lines[0].starts_with("Run it on "), "{deployed}");
+    for once in ["1 file changed", "| setup of 3 speaks", "migrate-0 | migrate of 3 speaks"] {
+        assert_eq!(deployed.matches(once).count(), 1, "{once}: {deployed}");
+    }
+    assert!(!deployed.contains("of 2 speaks") && !deployed.contains("| web of"), "{deployed}");
+    let [.., release, url] = lines[..] else { panic!("{deployed}") };
+    assert_eq!(release, "it: deployed release 3");
+    assert!(url.starts_with("service site: 127.0.0.1:"), "{deployed}");
+
+    project.put("fail-migrate-4", "");
+    let failed = project.up(72, 4);
+    for part in [
+        "migrate-0 | migrate of 4 fails",
+        "it: release 4 failed in the job migrate\nserving: release 3 on web-0, worker-0\n",
+    ] {
+        assert!(failed.contains(part), "{part}: {failed}");
+    }
+    assert_eq!(failed.matches("next: ").count(), 1, "{failed}");
+    let next = failed.lines().last().unwrap().strip_prefix("next: ").unwrap();
+    assert!(world.expect(0, &["status"]).out.contains("\nnext: levelhead up -d"));
+    project.remove("fail-migrate-4");
+    assert_eq!(world.paste(&format!("{next} --yes")).code, 0);
+    assert_eq!(project.served(), "4");
+    project.down();
+}

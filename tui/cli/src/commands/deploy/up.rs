@@ -13,6 +13,7 @@ use tui_session::{
     context::Context,
     driver_gone::is_gone,
     output::{
+        deploy_text,
         exit::{Exit, Failure, Outcome},
         print, resource_text,
     },
@@ -92,6 +93,9 @@ async fn apply(
     // The logs matter most while nodes start, so they are shown in place of the progress.
     let flags = &ApplyFlags { detach: flags.detach || logs, ..flags.clone() };
     let intent = if how.dry_run { Intent::Plan } else { Intent::Deploy { message } };
+    if !how.dry_run {
+        deploy_text::announce(context);
+    }
     let edit = tui_release::file_edit(context, intent)?;
     tui_systemd::add_host_binaries(context);
     // A dry run ends with the command that confirms it.

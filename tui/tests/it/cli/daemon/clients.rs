@@ -155,7 +155,7 @@ fn attach_by_socket_works_from_any_directory() {
     let events = away.expect(0, &["events", "--attach", &socket]).out;
     assert!(events.contains("web-0"), "{events}");
     let scaled = away.expect(0, &["scale", "web=2", "--yes", "--attach", &socket]);
-    assert!(scaled.err.contains("2/2 ready") || scaled.out.contains("2 of 2"), "{scaled:?}");
+    assert!(scaled.err.contains("converged: 2 of 2"), "{scaled:?}");
     assert_eq!(world.status()["ready"], 2);
     assert!(!away.state().exists(), "nothing is written where the caller is");
     away.expect(0, &["logs", "web-0", "--attach", &socket]);

@@ -1,0 +1,207 @@
+//! Follows one deploy: shows the output that it waits for, and names its release in the end.
+
+use std::{collections::BTreeMap, time::SystemTime};
+
+use driver_api::query::console::Workloads;
+use driver_protocol::{Edit, RunView, history::HistoryEntry, query};
+use driver_runtime::DriverClient;
+use reconciler_core::{
+    desired::{ClusterShape, GroupKind},
+    id::GroupId,
+    release::{Kind, Outcome},
+};
+use tui_session::output::{deploy_text::listed, print, progress::failed_migrations};
+
+use super::{
+    output::{Output, Source},
+    request::ChangeRequest,
+};
+
+/// The most nodes that are asked for their release.
+const NODES_MAX: usize = 200;
+
+pub(super) struct Deploy {
+    began: SystemTime,
+    /// The number of the newest release before this deploy.
+    earlier: u64,
+    /// Its own release. A change of a count makes none.
+    number: Option<u64>,
+    /// The jobs that other groups wait for.
+    pub(super) migrations: Vec<GroupId>,
+    output: Option<Output>,
+    /// The migrations whose output was printed.
+    pub(super) shown: Vec<GroupId>,
+}
+
+impl Deploy {
+    /// Call it before `edit` is submitted. Returns `None` unless that may make a release that a
+    /// person waits for, and the driver knows releases.
+    pub(super) async fn begin(
+        request: &ChangeRequest<'_>,
+        link: &DriverClient,
+        edit: &Edit,
+    ) -> Option<Self> {
+        let shape: &ClusterShape = if let Edit::File { shape, .. } = edit {
+            shape
+        } else if matches!(
+            edit,
+            Edit::Variables(_) | Edit::Restore { .. } | Edit::RollingRestart { .. }
+        ) {
+            &request.context.loaded.shape
+        } else {
+            return None;
+        };
+        if request.is_step || request.flags.detach || print::is_quiet() {
+            return None;
+        }
+        let history = link.query(query::History).await.ok()?;
+        let began = SystemTime::now();
+        Some(Self {
+            began,
+            earlier: history.last().map_or(0, |release| release.number),
+            number: None,
+            migrations: migrations(shape),
+            output: Some(Output::follow(link, &with_setup(shape), Source::Setup, began)),
+            shown: Vec::new(),
+        })
+    }
+
+    /// Call it once the driver has accepted the change, which ends the setups.
+    pub(super) async fn accepted(&mut self, link: &DriverClient) {
+        let history = link.query(query::History).await.unwrap_or_default();
+        self.number =
+            history.iter().map(|release| release.number).find(|number| *number > self.earlier);
+        self.finish_output(link).await;
+        self.shown.clear();
+        self.output = Some(Output::follow(link, &self.migrations, Source::Job, self.began));
+    }
+
+    pub(super) async fn finish_output(&mut self, link: &DriverClient) {
+        if let Some(output) = self.output.take() {
+            self.shown = output.finish(link).await;
+        }
+    }
+
+    /// Names the release that has replaced this one.
+    pub(super) async fn successor(&self, link: &DriverClient) -> Option<String> {
+        let history = link.query(query::History).await.ok()?;
+        let newest =
+            history.last().filter(|last| last.number > self.number.unwrap_or(self.earlier))?;
+        let author = newest.author.strip_prefix("op:").unwrap_or(&newest.author);
+        Some(format!("{} by {author}", name(newest)))
+    }
+
+    /// Says what became of the release, and after a failure what is serving.
+    pub(super) async fn result(
+        &self,
+        link: &DriverClient,
+        view: &RunView,
+        is_held: bool,
+    ) -> Vec<String> {
+        // The change has finished even if the driver exits before it answers.
+        let history = link.query(query::History).await.unwrap_or_default();
+        let run = &view.run;
+        let own = history.iter().find(|release| Some(release.number) == self.number);
+        let Some(own) = own else {
+            let mut lines = Vec::new();
+            if !is_held {
+                let current = history.iter().rfind(|release| release.result == Outcome::Deployed);
+                lines.extend(current.map(|release| format!("{run}: still at {}", name(release))));
+            }
+            return lines;
+        };
+        if !is_held || own.result == Outcome::Deployed {
+            return vec![format!("{run}: {}", success(own, &history))];
+        }
+        let jobs: Vec<_> = failed_migrations(view).map(ToString::to_string).collect();
+        let end = match own.result {
+            _ if !jobs.is_empty() => format!("failed in the job {}", listed(&jobs)),
+            Outcome::Paused => "is paused".to_owned(),
+            Outcome::InProgress | Outcome::Superseded | Outcome::Deployed => {
+                "has not finished".to_owned()
+            }
+            Outcome::RolledBack | Outcome::Held | Outcome::Failed => "failed".to_owned(),
+        };
+        let mut lines = vec![format!("{run}: {} {end}", name(own))];
+        lines.extend(serving(link, view, own, &history).await);
+        lines
+    }
+}
+
+/// The jobs without a schedule that other groups wait for.
+fn migrations(shape: &ClusterShape) -> Vec<GroupId> {
+    let jobs = shape.groups().filter(|job| {
+        job.policy.kind == GroupKind::Job
+            && shape.schedule(&job.group).is_none()
+            && shape.groups().any(|other| other.policy.after.contains_key(&job.group))
+    });
+    jobs.map(|job| job.group.clone()).collect()
+}
+
+fn with_setup(shape: &ClusterShape) -> Vec<GroupId> {
+    let groups = shape.groups().filter(|group| {
+        group
+            .spec
+            .source()
+            .is_some_and(|source| !source.setup.is_empty() || source.install.is_some())
+    });
+    groups.map(|group| group.group.clone()).collect()
+}
+
+fn name(release: &HistoryEntry) -> String {
+    match &release.commit {
+        Some(commit) => format!("release {} (commit {commit})", release.number),
+        None => format!("release {}", release.number),
+    }
+}
+
+fn name_of(number: u64, history: &[HistoryEntry]) -> String {
+    let found = history.iter().find(|release| release.number == number);
+    found.map_or_else(|| format!("release {number}"), name)
+}
+
+fn success(own: &HistoryEntry, history: &[HistoryEntry]) -> String {
+    if own.kind == Kind::Deploy {
+        return format!("deployed {}", name(own));
+    }
+    match own.groups.iter().filter_map(|group| group.restores).max() {
+        Some(number) => format!("rolled back to {}", name_of(number, history)),
+        None => "rolled back".to_owned(),
+    }
+}
+
+/// One line for each release that has ready nodes in the services that `own` was to change, and
+/// one for those services that have none.
+async fn serving(
+    link: &DriverClient,
+    view: &RunView,
+    own: &HistoryEntry,
+    history: &[HistoryEntry],
+) -> Vec<String> {
+    let services = view.groups.iter().filter(|group| {
+        group.completed.is_none()
+            && group.want > group.off
+            && own.groups.iter().any(|changed| changed.group == group.group)
+    });
+    let (up, down): (Vec<_>, Vec<_>) = services.partition(|group| group.ready > 0);
+    let ready = view.nodes.iter().filter(|node| {
+        node.ready && !node.off && up.iter().any(|group| group.group == node.slot.group)
+    });
+    let asked = Workloads::of(ready.map(|node| &node.slot).take(NODES_MAX));
+    let workloads = link.query(asked).await.map(|answer| answer.nodes).unwrap_or_default();
+    let mut by_release: BTreeMap<u64, Vec<String>> = BTreeMap::new();
+    for workload in workloads {
+        if let Some(number) = workload.release {
+            by_release.entry(number).or_default().push(workload.slot.to_string());
+        }
+    }
+    let mut lines = Vec::new();
+    for (number, slots) in by_release {
+        lines.push(format!("serving: {} on {}", name_of(number, history), listed(&slots)));
+    }
+    if !down.is_empty() {
+        let groups: Vec<_> = down.iter().map(|group| group.group.to_string()).collect();
+        lines.push(format!("not serving: {}", listed(&groups)));
+    }
+    lines
+}

@@ -1,0 +1,146 @@
+//! Prints the output of installs, setups and migrations while a deploy waits for them.
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Mutex},
+    time::{Duration, SystemTime},
+};
+
+use driver_protocol::{LogLine, LogQuery};
+use driver_runtime::DriverClient;
+use executor_plugin::Stage;
+use executor_util::{mutex::locked, task::SpawnBoxed as _};
+use reconciler_core::id::{GroupId, LogicalNodeId};
+use tokio::{
+    task::JoinSet,
+    time::{sleep, timeout},
+};
+use tui_session::output::print;
+
+const POLL_PERIOD: Duration = Duration::from_millis(250);
+/// The longest wait for the last lines. A host that does not answer must not delay the deploy.
+const LAST_LINES_MAX: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Source {
+    /// `boot.install` and `boot.setup`.
+    Setup,
+    Job,
+}
+
+/// The number of lines of each log, which is known by its slot, attempt and stream.
+type Positions = BTreeMap<(LogicalNodeId, u32, String), usize>;
+
+/// Follows the output of some groups until it is dropped.
+pub(super) struct Output {
+    readers: Vec<Reader>,
+    tasks: JoinSet<()>,
+}
+
+#[derive(Clone)]
+struct Reader {
+    group: GroupId,
+    source: Source,
+    /// In microseconds since 1970.
+    since: i64,
+    shown: Arc<Mutex<Positions>>,
+}
+
+impl Output {
+    /// Shows what `groups` have written after `since`.
+    pub(super) fn follow(
+        link: &DriverClient,
+        groups: &[GroupId],
+        source: Source,
+        since: SystemTime,
+    ) -> Self {
+        let since = since.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+        let since = i64::try_from(since.as_micros()).unwrap_or(i64::MAX);
+        let mut output = Self { readers: Vec::new(), tasks: JoinSet::new() };
+        for group in groups {
+            let reader = Reader { group: group.clone(), source, since, shown: Arc::default() };
+            output.tasks.spawn_boxed(reader.clone().follow(link.clone()));
+            output.readers.push(reader);
+        }
+        output
+    }
+
+    /// Prints the lines that have not arrived yet. Returns the groups that had any output.
+    pub(super) async fn finish(mut self, link: &DriverClient) -> Vec<GroupId> {
+        self.tasks.shutdown().await;
+        let reading = async {
+            for reader in &self.readers {
+                reader.read(link, reader.query()).await;
+            }
+        };
+        // `logs` still has whatever is missed here.
+        drop(timeout(LAST_LINES_MAX, reading).await);
+        self.readers.retain(|reader| !locked(&reader.shown).is_empty());
+        self.readers.into_iter().map(|reader| reader.group).collect()
+    }
+}
+
+impl Reader {
+    fn query(&self) -> LogQuery {
+        let mut query = LogQuery::default();
+        query.subjects = vec![self.group.to_string()];
+        query.since = Some(self.since);
+        query
+    }
+
+    async fn follow(self, link: DriverClient) {
+        loop {
+            // Until then, the log is that of an earlier setup.
+            while self.source == Source::Setup && !self.is_setting_up(&link).await {
+                sleep(POLL_PERIOD).await;
+            }
+            let mut query = self.query();
+            query.follow = true;
+            self.read(&link, query).await;
+            sleep(POLL_PERIOD).await;
+        }
+    }
+
+    async fn is_setting_up(&self, link: &DriverClient) -> bool {
+        let pulls = link.pulls().await.unwrap_or_default();
+        let mut preparing = pulls.iter().filter_map(|pull| pull.preparing.as_ref());
+        preparing.any(|one| one.group == self.group && one.stage == Stage::Setup)
+    }
+
+    /// Reads from the start, and prints the lines that no earlier read has printed.
+    async fn read(&self, link: &DriverClient, query: LogQuery) {
+        let mut stream = match link.logs(query).await {
+            Ok(stream) => stream,
+            Err(error) => return tracing::debug!(%error, "cannot read the output of a deploy"),
+        };
+        let mut read = Positions::new();
+        while let Some(Ok(batch)) = stream.next().await {
+            for line in batch.lines() {
+                self.print(&line, &mut read);
+            }
+        }
+    }
+
+    fn print(&self, line: &LogLine, read: &mut Positions) {
+        let mut shown = locked(&self.shown);
+        // The output of a setup belongs to no attempt. Each host has the same, so one is shown.
+        let is_wanted = match self.source {
+            Source::Setup => line.attempt == 0 && shown.keys().all(|(slot, ..)| *slot == line.slot),
+            Source::Job => line.attempt > 0,
+        };
+        if !is_wanted {
+            return;
+        }
+        let log = (line.slot.clone(), line.attempt, line.stream.clone());
+        let position = read.entry(log.clone()).or_default();
+        *position += 1;
+        let printed = shown.entry(log).or_default();
+        if *position > *printed {
+            *printed = *position;
+            match self.source {
+                Source::Setup => print::output(&format!("{} setup", self.group), &line.text),
+                Source::Job => print::output(&line.slot.to_string(), &line.text),
+            }
+        }
+    }
+}

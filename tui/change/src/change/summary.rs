@@ -1,0 +1,206 @@
+//! Prints the result of a change that has converged or is held.
+
+use driver_protocol::{
+    Edit, FileProblemKind, OutstandingKind, OutstandingView, ResourceView, RunState, RunView,
+    UpdateView, status::Status,
+};
+use reconciler_core::{id::GroupId, resource::ResourceStatus};
+use tui_session::{
+    attach::Session,
+    context::Context,
+    output::{
+        exit::{Exit, Outcome},
+        print, progress, resource_text,
+    },
+};
+use tui_text::quotes::brief;
+
+use super::{deploy::Deploy, wait::is_rolled_back};
+use crate::status_text::{fix_and_deploy, hold_advice, retry_line, warn_of_old_driver};
+
+/// A hold or outstanding work.
+struct Obstacle {
+    cause: Vec<String>,
+    /// Ends with the `next:` line, unless it is empty.
+    advice: Vec<String>,
+}
+
+/// True if a stop, start or restart has finished and only a paused update remains.
+fn is_done_in_pause(edit: &Edit, view: &RunView) -> bool {
+    matches!(
+        edit,
+        Edit::Stop { .. } | Edit::Start { .. } | Edit::Restart { .. } | Edit::RollingRestart { .. }
+    ) && view.state == RunState::Held
+        && view.holds.is_empty()
+        && view.outstanding.iter().all(|one| one.kind == OutstandingKind::UpdatePaused)
+}
+
+/// The jobs on hold, if a rollback has finished and nothing else remains. It leaves jobs alone.
+fn jobs_left_by_rollback<'a>(edit: &Edit, view: &'a RunView) -> Option<Vec<&'a str>> {
+    let is_held_job = |subject: &str| {
+        let node = view.nodes.iter().find(|it| it.hold.is_some() && it.slot.to_string() == subject);
+        let group = node.and_then(|node| view.groups.iter().find(|it| it.group == node.slot.group));
+        group.is_some_and(|group| group.completed.is_some())
+    };
+    let held: Vec<_> = view.holds.iter().map(|hold| hold.subject.as_str()).collect();
+    let open = view.outstanding.iter().map(|one| one.subject.as_str());
+    let is_done = matches!(edit, Edit::Restore { .. })
+        && !held.is_empty()
+        && held.iter().copied().chain(open).all(is_held_job);
+    is_done.then_some(held)
+}
+
+fn warn_of_unused_file(context: &Context, edit: &Edit, view: &RunView) {
+    let file = view
+        .file
+        .as_ref()
+        .filter(|file| file.problem_kind == Some(FileProblemKind::ProvidersChanged));
+    let problem = file.and_then(|file| file.problem.as_deref());
+    if let (Some(problem), Edit::File { .. }) = (problem, edit) {
+        print::note(
+            context.hints.text(&format!("warning: the file is not fully in use: {problem}")),
+        );
+        print::note(
+            "`up` renews only a driver on its own machine, and not a console or an earlier release",
+        );
+    }
+}
+
+pub(super) async fn show(
+    context: &Context,
+    session: &Session,
+    edit: &Edit,
+    view: &RunView,
+    resources: &[ResourceView],
+    deploy: Option<&Deploy>,
+) -> Outcome {
+    if context.global.json {
+        print::json(&Status::new(context.hints.run_view(view.clone()), resources.to_vec()))?;
+    } else {
+        warn_of_old_driver(view);
+    }
+    let left = jobs_left_by_rollback(edit, view);
+    let done = is_done_in_pause(edit, view) || left.is_some();
+    let held = view.state == RunState::Held && !done;
+    let word = if held {
+        "held"
+    } else if done {
+        "done"
+    } else {
+        "converged"
+    };
+    print::note(format!("{word}: {}", progress::outcome(view, held)));
+    warn_of_unused_file(context, edit, view);
+    let mut ending = Vec::new();
+    if let Some(deploy) = deploy {
+        ending = deploy.result(&session.link, view, held).await;
+    }
+    ending.extend(resource_text::outcome(edit, resources));
+    let has_kept = resources.iter().any(|it| it.status == ResourceStatus::Kept);
+    if has_kept && matches!(edit, Edit::Down | Edit::File { .. }) {
+        let words = if *edit == Edit::Down { "down --volumes" } else { "volume prune" };
+        ending.push(format!("to delete the kept volumes: {}", context.command(words)));
+    }
+    if let Some(jobs) = left {
+        print::note(format!(
+            "on hold until you deploy a fix, because a rollback runs no job: {}",
+            jobs.join(", ")
+        ));
+    } else {
+        let obstacles = obstacles(context, view, deploy.map_or(&[], |deploy| &deploy.shown));
+        obstacles.iter().flat_map(|obstacle| &obstacle.cause).for_each(print::note);
+        ending.extend(next_step(context, edit, view, obstacles));
+    }
+    if !held && session.is_own() && view.has_work() {
+        let unsupervised =
+            "the nodes are running but not supervised; run a driver to restart them on failure";
+        // `up` could undo the live edit that was just made.
+        let drive =
+            context.command(if matches!(edit, Edit::File { .. }) { "up -d" } else { "driver -d" });
+        ending.push(unsupervised.to_owned());
+        ending.push(format!("next: {drive}   (or `console`, for a dashboard)"));
+    }
+    if deploy.is_some() {
+        print::end_with(ending);
+    } else {
+        ending.iter().for_each(print::note);
+    }
+    Ok(if held { Exit::Partial } else { Exit::Done })
+}
+
+/// The advice for the first obstacle that has any, or else for a change that was rolled back.
+fn next_step(
+    context: &Context,
+    edit: &Edit,
+    view: &RunView,
+    obstacles: Vec<Obstacle>,
+) -> Vec<String> {
+    let has_rollback = view.outstanding.iter().any(OutstandingView::is_rollback);
+    if let Edit::RollingRestart { subjects: groups } = edit
+        && has_rollback
+    {
+        let again = context.command(&format!("restart --rolling {}", groups.join(" ")));
+        return vec![
+            "fix the code and repeat the restart, or run `up` to stay on the old nodes".to_owned(),
+            "if a secret has changed, the old nodes keep its earlier value; correct it, and run `up` first".to_owned(),
+            format!("next: {again}"),
+        ];
+    }
+    if matches!(edit, Edit::Variables(_)) && is_rolled_back(view) {
+        return vec![
+            "the run keeps its earlier variables; repeat the command with other values".to_owned(),
+        ];
+    }
+    let mut all = obstacles.into_iter().map(|obstacle| obstacle.advice);
+    let Some(mut advice) = all.find(|advice| !advice.is_empty()) else {
+        return if has_rollback { fix_and_deploy(context) } else { Vec::new() };
+    };
+    if all.any(|other| !other.is_empty() && other != advice) {
+        let status = context.command("status");
+        advice.insert(0, format!("this step is for the first of these; `{status}` shows the rest"));
+    }
+    advice
+}
+
+/// The holds and outstanding work, each with its reason and the command that resolves it.
+pub fn problem_lines(context: &Context, view: &RunView) -> Vec<String> {
+    let obstacles = obstacles(context, view, &[]).into_iter();
+    obstacles.flat_map(|Obstacle { cause, advice }| [cause, advice].concat()).collect()
+}
+
+/// The output of the groups that were `shown` is not quoted again.
+fn obstacles(context: &Context, view: &RunView, shown: &[GroupId]) -> Vec<Obstacle> {
+    let mut all = Vec::new();
+    for hold in &view.holds {
+        let mut text = context.hints.text(&hold.text);
+        if hold.group().is_some_and(|group| shown.contains(&group)) {
+            text = brief(&text);
+        }
+        let mut cause = vec![format!("hold {}: {}: {text}", hold.subject, hold.code.as_str())];
+        cause.extend(retry_line(view, &hold.subject));
+        let advice = hold_advice(context, view, hold, &context.command(&hold.way_out));
+        all.push(Obstacle { cause, advice });
+    }
+    let has_failed_migration = progress::failed_migrations(view).next().is_some();
+    let is_explained = |one: &&OutstandingView| {
+        if one.is_rollback() {
+            has_failed_migration
+        } else {
+            view.holds.iter().any(|hold| hold.subject == one.subject)
+        }
+    };
+    for one in view.outstanding.iter().filter(|one| !is_explained(one)) {
+        let cause = vec![format!("{}: {}", one.heading(), context.hints.text(&one.line()))];
+        let mut advice = Vec::new();
+        let paused = one.group().filter(|_| one.kind == OutstandingKind::UpdatePaused);
+        let group = view.groups.iter().find(|it| Some(&it.group) == paused.as_ref());
+        let can_go_back = |update: &UpdateView| update.prior.is_some() && !update.reverts;
+        if let Some(group) = group.filter(|it| it.update.as_ref().is_some_and(can_go_back)) {
+            let back = context.command(&format!("rollback {}", group.group));
+            advice.push(format!("to undo the update instead of resuming it: {back}"));
+        }
+        advice.extend(one.way_out.iter().map(|out| format!("next: {}", context.command(out))));
+        all.push(Obstacle { cause, advice });
+    }
+    all
+}
