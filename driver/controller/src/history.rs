@@ -152,11 +152,9 @@ pub(crate) fn letter(record: Option<&NodeRecord>) -> char {
     if record.deletion.is_some() {
         return 'X';
     }
-    // A scheduled job rests like this between its runs.
-    if record.policy.kind == GroupKind::Job
-        && matches!(record.stage, NodeStage::Destroyed { failure: None, .. })
-    {
-        return 'd';
+    // A scheduled job rests like this between its runs, and any other slot between its nodes.
+    if matches!(record.stage, NodeStage::Destroyed { failure: None, .. }) {
+        return if record.policy.kind == GroupKind::Job { 'd' } else { NOTHING };
     }
     match record.stage.name() {
         StageName::New | StageName::LeaseRequested => 'N',

@@ -2,13 +2,10 @@
 //!
 //! After a failed query the last answer stays, and the header shows if the connection is lost.
 
-use std::{
-    mem::{discriminant, take},
-    time::Duration,
-};
+use std::{mem::discriminant, time::Duration};
 
-use driver_api::query::console::{Domains, WorkloadView, Workloads, WorkloadsView};
-use driver_protocol::{ResourceView, RunState, query};
+use driver_api::query::console::{WorkloadView, Workloads, WorkloadsView};
+use driver_protocol::{RunState, query};
 use driver_runtime::DriverClient;
 use reconciler_core::tree::CollectTree as _;
 use tokio::{
@@ -29,11 +26,10 @@ const GAP: Duration = Duration::from_millis(100);
 pub(crate) async fn feed(
     link: DriverClient,
     interest: Receiver<Option<Interest>>,
-    resources: Receiver<Vec<ResourceView>>,
     messages: UnboundedSender<Finished>,
 ) {
     let nodes = of_nodes(&link, interest.clone(), sender(messages.clone()));
-    tokio::join!(nodes, of_run(&link, interest, resources, sender(messages)));
+    tokio::join!(nodes, of_run(&link, interest, sender(messages)));
 }
 
 /// Returns a function that sends a fact unless it equals the last of its kind.
@@ -72,15 +68,13 @@ async fn of_nodes(
 async fn of_run(
     link: &DriverClient,
     mut interest: Receiver<Option<Interest>>,
-    resources: Receiver<Vec<ResourceView>>,
     mut send: impl FnMut(Fact),
 ) {
     let phase_of = |interest: &Option<Interest>| interest.as_ref().map(|interest| interest.phase);
-    let is_site =
-        |view: &ResourceView| view.spec.as_service().is_some_and(|spec| spec.http.is_some());
     let mut settled = None;
     let mut known = (false, None);
-    loop {
+    // A paused console keeps the facts that it has.
+    while interest.wait_for(Option::is_some).await.is_ok() {
         let phase = phase_of(&interest.borrow());
         if phase != settled
             && let Ok(releases) = link.query(query::History).await
@@ -88,7 +82,8 @@ async fn of_run(
             settled = phase.filter(|(_, state)| *state == RunState::Converged);
             send(Fact::Releases(releases));
         }
-        if let Ok(mut all) = link.query(query::Features).await {
+        if let Ok(mut report) = link.query(query::Report).await {
+            let all = &mut report.features;
             // A release prepares, and may end there, without a change of the run's phase.
             let preparation = (
                 all.deploying.is_some(),
@@ -98,14 +93,12 @@ async fn of_run(
                 known = preparation;
                 settled = None;
             }
-            send(Fact::Jobs(take(&mut all.jobs)));
-            send(Fact::Schedules(take(&mut all.schedules)));
-            send(Fact::Features(features::briefs(&all)));
-        }
-        if !resources.borrow().iter().any(is_site) {
-            send(Fact::Domains(Vec::new()));
-        } else if let Ok(domains) = link.query(Domains).await {
-            send(Fact::Domains(domains));
+            // The console shows no paths of visitors, and a recording must not have them.
+            for errors in &mut all.update_errors {
+                errors.failing_paths.clear();
+            }
+            send(Fact::Features(features::briefs(all)));
+            send(Fact::Report(Box::new(report)));
         }
         if timeout(INTERVAL, interest.wait_for(|next| phase_of(next) != phase)).await.is_ok() {
             sleep(GAP).await;

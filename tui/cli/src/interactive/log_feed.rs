@@ -2,22 +2,29 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use driver_api::CallError;
-use driver_protocol::{LogBatch, LogNoticeKind, LogQuery, RefusalKind};
+use driver_api::RequestError;
+use driver_protocol::{LogBatch, LogNoticeKind, LogQuery, RefusalKind, query::AccessLog};
 use driver_runtime::DriverClient;
-use reconciler_core::{id::LogicalNodeId, time::Timestamp};
+use reconciler_core::{
+    id::{LogicalNodeId, ResourceName},
+    time::Timestamp,
+};
 use tokio::{sync::watch, task::yield_now, time::sleep};
 use tui_console::{
     Backoff,
     model::logs::{
         buffer::{Buffer, Line},
-        source::{Delivery, Request, Status},
+        source::{Delivery, Request, Status, Subject},
     },
 };
 use tui_session::output::exit::chain;
 
 /// How long a selection must last before its logs are read, so that moving through a list is free.
 const SETTLE: Duration = Duration::from_millis(60);
+/// How often the gateways are asked for new requests.
+const ACCESS_PERIOD: Duration = Duration::from_secs(1);
+/// The most requests that each gateway sends at a time.
+const ACCESS_LINES: usize = 2_000;
 
 /// Serves the latest request until the console closes.
 pub(crate) async fn feed(
@@ -51,7 +58,7 @@ async fn serve(link: &DriverClient, request: &Request, delivery: &watch::Sender<
         let (why, retries) = match read(link, request, delivery).await {
             Ok(()) if request.previous => return,
             Ok(()) => ("the driver has stopped sending logs".to_owned(), true),
-            Err(CallError::Refused(refusal)) => {
+            Err(RequestError::Refused(refusal)) => {
                 let hint = refusal.hint.map(|hint| format!("; {hint}")).unwrap_or_default();
                 let why = format!("cannot show logs: {}{hint}", refusal.message);
                 (why, refusal.kind != RefusalKind::Forbidden)
@@ -75,7 +82,10 @@ async fn read(
     link: &DriverClient,
     request: &Request,
     delivery: &watch::Sender<Delivery>,
-) -> Result<(), CallError> {
+) -> Result<(), RequestError> {
+    if let Subject::Access(service) = &request.subject {
+        return read_access_log(link, service, request, delivery).await;
+    }
     let mut query = LogQuery::default();
     query.subjects = request.subject.names();
     (query.tail, query.follow, query.previous) =
@@ -105,6 +115,39 @@ async fn read(
             return Ok(());
         }
         yield_now().await;
+    }
+}
+
+/// Ends only with an error.
+async fn read_access_log(
+    link: &DriverClient,
+    service: &ResourceName,
+    request: &Request,
+    delivery: &watch::Sender<Delivery>,
+) -> Result<(), RequestError> {
+    let mut cursor = None;
+    let mut reported = Vec::new();
+    loop {
+        let is_first = cursor.is_none();
+        let page = link.query(AccessLog { cursor, since: 0, limit: ACCESS_LINES }).await?;
+        let mut lines = Buffer::default();
+        for line in page.lines.iter().filter(|line| line.service == service.as_str()) {
+            lines.push(Line::request(Timestamp::from_millis(line.time / 1_000), &line.text));
+        }
+        for problem in page.problems.iter().filter(|problem| !reported.contains(*problem)) {
+            lines.push(Line::note(problem));
+        }
+        delivery.send_modify(|delivery| {
+            if is_first {
+                let status = Some(Status::Open);
+                *delivery =
+                    Delivery { request: request.id, replaces: true, status, ..Delivery::default() };
+            }
+            delivery.lines.append(lines);
+        });
+        reported = page.problems;
+        cursor = Some(page.cursor);
+        sleep(ACCESS_PERIOD).await;
     }
 }
 

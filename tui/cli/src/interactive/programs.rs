@@ -5,10 +5,12 @@ use std::{io, path::Path, process::ExitStatus, sync::Arc};
 use driver_config::Source;
 use driver_protocol::Edit;
 use driver_runtime::DriverClient;
+use executor_util::task::SpawnBoxed as _;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
     process::{Child, Command},
     sync::mpsc,
+    task::JoinSet,
 };
 use tui_console::{
     model::external::{Finished, Program},
@@ -22,14 +24,16 @@ use tui_session::{
 };
 
 use super::{edits, file_copy::FileCopy, line_diff, local_access::LocalAccess, reports};
-use crate::commands::{exec, inspect::trace};
+use crate::commands::{exec, inspect::trace, volume};
 
 /// Runs the console's programs one at a time. Dropping the future ends the current one.
 pub(crate) async fn serve(
     context: &Arc<Context>,
     link: &DriverClient,
     mut launches: mpsc::UnboundedReceiver<Launch>,
+    messages: mpsc::UnboundedSender<Finished>,
 ) {
+    let mut backups = JoinSet::new();
     while let Some((program, result)) = launches.recv().await {
         let finished = match program {
             Program::Shell(name) => Finished::Message(shell(context, link, &name).await),
@@ -48,12 +52,37 @@ pub(crate) async fn serve(
             Program::Report(report) => Box::pin(reports::read(context, link, report))
                 .await
                 .unwrap_or_else(|failure| Finished::Message(failure.message)),
+            Program::BackUp(volume) => {
+                match Box::pin(volume::begin_backup(context, link, &volume)).await {
+                    Ok(backup) => {
+                        let messages = messages.clone();
+                        let link = link.clone();
+                        backups.spawn_boxed(async move {
+                            // The console may have exited.
+                            drop(messages.send(backup_result(backup.finish(&link).await)));
+                        });
+                        Finished::Message(format!("the backup of {volume} has started"))
+                    }
+                    Err(failure) => backup_result(Err(failure)),
+                }
+            }
             Program::Editor { fresh } => {
                 edit(context, fresh).await.unwrap_or_else(Finished::Message)
             }
         };
         // The console may have exited.
         drop(result.send(finished));
+    }
+}
+
+/// A failure gets a popup, so that it is not missed.
+fn backup_result(result: Result<String, Failure>) -> Finished {
+    match result {
+        Ok(text) => Finished::Message(text),
+        Err(Failure { message, hint, .. }) => Finished::Report {
+            title: "Backup".to_owned(),
+            lines: [format!("error: {message}")].into_iter().chain(hint).collect(),
+        },
     }
 }
 

@@ -1,7 +1,7 @@
 //! Commands that change the run without the draft, such as `:stop` and `:rollback`. They are
 //! planned and confirmed like a draft.
 
-use driver_protocol::{Change, Edit, released};
+use driver_protocol::{Change, Edit, HostAction, released};
 use reconciler_core::id::GroupId;
 
 use super::external::is_deploy;
@@ -29,6 +29,8 @@ pub(crate) fn edit(verb: &str, words: &str) -> Option<Edit> {
             Some(Edit::RollingRestart { subjects })
         }
         "restart" => Some(Edit::Restart { subjects: subjects() }),
+        "drain" => Some(hosts(HostAction::Drain, subjects())),
+        "uncordon" => Some(hosts(HostAction::Uncordon, subjects())),
         "run" => Some(Edit::Run { groups: groups(&names)? }),
         "rm" => Some(Edit::Remove { groups: groups(&names)? }),
         "resume" => Some(Edit::Resume { groups: groups(&names)? }),
@@ -56,6 +58,10 @@ pub(crate) fn edit(verb: &str, words: &str) -> Option<Edit> {
     }
 }
 
+pub(crate) const fn hosts(action: HostAction, hosts: Vec<String>) -> Edit {
+    Edit::Hosts { action, hosts, abandon_data: false }
+}
+
 /// Formats an edit as the command that requests it. Returns `None` for edits from the draft.
 pub(crate) fn describe(edit: &Edit) -> Option<String> {
     let listed = |groups: &[GroupId]| {
@@ -68,12 +74,18 @@ pub(crate) fn describe(edit: &Edit) -> Option<String> {
         | Edit::Counts { .. }
         | Edit::ClearExpiry { .. }
         | Edit::CancelDeferred
-        | Edit::Hosts { .. }
+        | Edit::Hosts { action: HostAction::Cordon | HostAction::Forget, .. }
         | Edit::Orphans { .. }
         | Edit::MoveVolume(_)
         | Edit::Migrate { .. } => None,
         Edit::File { .. } if is_deploy(edit) => Some("up".to_owned()),
         Edit::File { .. } => Some("the file".to_owned()),
+        Edit::Hosts { action: HostAction::Drain, hosts, .. } => {
+            Some(format!("drain {}", hosts.join(" ")))
+        }
+        Edit::Hosts { action: HostAction::Uncordon, hosts, .. } => {
+            Some(format!("uncordon {}", hosts.join(" ")))
+        }
         Edit::Variables(_) => Some("env".to_owned()),
         Edit::Down => Some("down".to_owned()),
         Edit::Stop { subjects } => Some(format!("stop {}", subjects.join(" "))),
@@ -99,7 +111,7 @@ pub(crate) fn describe(edit: &Edit) -> Option<String> {
 }
 
 /// The form of `edit` in the console's public messages. They cover every edit that it makes, except
-/// for a rollback to an earlier release, which only its tools can send.
+/// for a rollback to an earlier release and a change of a host, which only its tools can send.
 pub(crate) fn released(edit: &Edit) -> released::Edit {
     released::Change::from(Change::from(edit.clone())).edit
 }

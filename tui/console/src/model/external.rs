@@ -1,6 +1,7 @@
 //! Work that the console hands to the command line, such as a shell or a report, and its results.
 
 use driver_protocol::{Edit, TraceView, history::PendingEdits};
+use reconciler_core::id::ResourceName;
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -21,6 +22,8 @@ pub enum Program {
     Trace(Option<String>),
     /// Reads a report. The console keeps the terminal.
     Report(Report),
+    /// Starts a backup of this volume. The console keeps the terminal.
+    BackUp(ResourceName),
 }
 
 /// A text about the run that a `:` command shows.

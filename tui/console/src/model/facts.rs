@@ -1,15 +1,15 @@
-//! The facts about a run that arrive apart from its snapshots: releases, schedules, domains, jobs,
+//! The facts about a run that arrive apart from its snapshots: its report, its releases,
 //! and the workloads of the nodes on screen.
 
-use std::{collections::BTreeMap, path::Path};
+use std::{collections::BTreeMap, mem::take, path::Path};
 
 use driver_protocol::{
-    DomainView, NodeView, RunState,
+    DomainView, NodeView, ResourceView, RunState,
     history::{HistoryEntry, PendingEdits},
-    status::{JobView, MachineState, ScheduleView},
+    status::{JobView, MachineState, Report, ScheduleView},
 };
 use reconciler_core::{
-    id::{Generation, GroupId, LogicalNodeId, ResourceKind},
+    id::{Generation, GroupId, LogicalNodeId},
     job::Fetched,
     time::Timestamp,
     tree::CollectTree as _,
@@ -28,6 +28,8 @@ const WORKLOADS_MAX: usize = 300;
 pub enum Fact {
     /// Oldest first.
     Releases(Vec<HistoryEntry>),
+    Report(Box<Report>),
+    /// Earlier recordings have this and the next two in place of a report.
     Schedules(Vec<ScheduleView>),
     Domains(Vec<DomainView>),
     Jobs(Vec<JobView>),
@@ -90,7 +92,8 @@ pub(crate) struct Facts {
     /// Newest first.
     pub(crate) releases: Vec<HistoryEntry>,
     pub(crate) schedules: Vec<ScheduleView>,
-    pub(crate) domains: Vec<DomainView>,
+    /// Its schedules and jobs are moved to the fields for those.
+    pub(crate) report: Report,
     pub(crate) edits: PendingEdits,
     pub(crate) features: Vec<Brief>,
     pub(crate) jobs: BTreeMap<LogicalNodeId, JobView>,
@@ -115,23 +118,13 @@ impl Facts {
         self.totals.contains_key(group) || self.ranked.contains(group)
     }
 
-    /// The index of release `number`, or else that of the newest.
-    pub(crate) fn release_index(&self, number: Option<u64>) -> usize {
-        self.releases.iter().position(|release| Some(release.number) == number).unwrap_or(0)
+    fn set_jobs(&mut self, jobs: Vec<JobView>) {
+        self.totals.clear();
+        for job in &jobs {
+            self.totals.entry(job.slot.group.clone()).or_default().add(job);
+        }
+        self.jobs = jobs.into_iter().map(|job| (job.slot.clone(), job)).collect_tree();
     }
-}
-
-/// The subject of a row in the strip above the footer.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Topic {
-    Edits,
-    Release,
-    Jobs,
-    Outputs,
-    Domains,
-    Schedules,
-    Resources(ResourceKind),
-    Features,
 }
 
 impl Model {
@@ -143,18 +136,19 @@ impl Model {
             Fact::Releases(releases) => facts.releases = releases.into_iter().rev().collect(),
             Fact::Schedules(schedules) => facts.schedules = schedules,
             Fact::Edits(edits) => facts.edits = edits,
-            Fact::Domains(domains) => facts.domains = domains,
+            // They do not name their services.
+            Fact::Domains(_) => {}
+            Fact::Report(mut report) => {
+                facts.schedules = take(&mut report.features.schedules);
+                facts.set_jobs(take(&mut report.features.jobs));
+                facts.report = *report;
+            }
             Fact::Features(features) => facts.features = features,
             Fact::Workloads { nodes, ranked } => (facts.workloads, facts.ranked) = (nodes, ranked),
-            Fact::Jobs(jobs) => {
-                facts.totals.clear();
-                for job in &jobs {
-                    facts.totals.entry(job.slot.group.clone()).or_default().add(job);
-                }
-                facts.jobs = jobs.into_iter().map(|job| (job.slot.clone(), job)).collect_tree();
-            }
+            Fact::Jobs(jobs) => facts.set_jobs(jobs),
         }
         self.dirty = true;
+        self.list_problems();
         self.sync_cursors();
     }
 
@@ -170,24 +164,9 @@ impl Model {
         Some(Interest { phase: (view.generation, view.state), nodes })
     }
 
-    /// The rows of the strip that the run has a use for.
-    pub(crate) fn topics(&self) -> impl Iterator<Item = Topic> {
-        let facts = &self.facts;
-        let first = [
-            (Topic::Edits, !facts.edits.edited.is_empty() || !facts.edits.undeployed.is_empty()),
-            (Topic::Release, facts.releases.len() > 1),
-            (Topic::Jobs, !facts.totals.is_empty() || !facts.ranked.is_empty()),
-            (Topic::Outputs, facts.totals.values().any(|job| job.folder.is_some())),
-            (Topic::Schedules, !facts.schedules.is_empty()),
-            (Topic::Domains, !facts.domains.is_empty()),
-        ];
-        let resources = ResourceKind::ALL.iter().rev().map(|kind| {
-            (Topic::Resources(*kind), self.resources.iter().any(|view| view.id.kind == *kind))
-        });
-        let all = first
-            .into_iter()
-            .chain(resources)
-            .chain([(Topic::Features, !facts.features.is_empty())]);
-        all.filter_map(|(topic, is_used)| is_used.then_some(topic))
+    /// The volumes, networks and services, as `status` has them once a report has arrived.
+    pub(crate) fn reported_resources(&self) -> &[ResourceView] {
+        let reported = &self.facts.report.resources;
+        if reported.is_empty() { &self.resources } else { reported }
     }
 }

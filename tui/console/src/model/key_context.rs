@@ -20,8 +20,8 @@ impl Model {
                 | Popup::Report { .. }
                 | Popup::Invalid { .. },
             ) => Context::Reading,
-            Some(Popup::Operations(_) | Popup::Releases { .. }) => Context::Choice,
-            Some(Popup::WriteBack) => Context::Asked,
+            Some(Popup::Operations(_)) => Context::Choice,
+            Some(Popup::WriteBack | Popup::BackUp(_)) => Context::Asked,
             Some(Popup::Release { stage, .. }) => match stage.as_ref() {
                 ReleaseStage::Prompt(_) => Context::Typed,
                 ReleaseStage::Inspecting { .. }
@@ -47,6 +47,12 @@ impl Model {
 
     /// Returns the context of the focused pane, whether or not a popup covers it.
     pub(crate) const fn pane_context(&self) -> Context {
-        if self.logs.focused { Context::Logs } else { Context::Browse(self.pane) }
+        if self.logs.focused {
+            Context::Logs
+        } else if self.table.is_some() {
+            Context::Table
+        } else {
+            Context::Browse(self.pane)
+        }
     }
 }

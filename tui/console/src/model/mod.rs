@@ -22,6 +22,8 @@ pub(crate) mod rows;
 pub(crate) mod selection;
 pub(crate) mod sort;
 mod state;
+pub(crate) mod table;
+mod tracks;
 pub(crate) mod usage;
 
 pub use state::*;

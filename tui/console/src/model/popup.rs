@@ -3,7 +3,7 @@
 //! At most one popup is open. In each, `top` is the index of the first visible line.
 
 use driver_protocol::{Edit, ExplainView, NodeView, RecoveryOperationView, RecoveryVerb, Refusal};
-use reconciler_core::id::{GroupId, LogicalNodeId, OperationId, PassNumber};
+use reconciler_core::id::{GroupId, LogicalNodeId, OperationId, PassNumber, ResourceName};
 
 use super::{confirm::Prompt, release::ReleaseStage};
 use crate::style::time::Moment;
@@ -34,10 +34,8 @@ pub(crate) enum Popup {
     },
     /// The open operations and their recovery actions.
     Operations(Box<Operations>),
-    /// The releases, with the number of the selected one. `None` selects the newest.
-    Releases {
-        chosen: Option<u64>,
-    },
+    /// The prompt to back up a volume.
+    BackUp(ResourceName),
     /// The ranks, machines and outputs of jobs.
     Jobs {
         top: usize,
@@ -168,7 +166,7 @@ impl Popup {
             | Self::Trace { top, .. }
             | Self::Report { top, .. }
             | Self::Pass { top, .. } => Some(top),
-            Self::Operations(_) | Self::Releases { .. } | Self::WriteBack | Self::Quit => None,
+            Self::Operations(_) | Self::BackUp(_) | Self::WriteBack | Self::Quit => None,
         }
     }
 }

@@ -7,6 +7,7 @@ use super::{
     HoldId, Model,
     cursor::{Cursor, Items},
     rows::RowId,
+    table::Item,
 };
 use crate::style::layout::{self, Pane};
 
@@ -16,6 +17,28 @@ impl Model {
         for pane in Pane::ALL {
             self.move_cursor(pane, None);
         }
+        self.move_table_cursor(None);
+    }
+
+    /// Moves the cursor of the open table, or else that of the focused pane, to index `to`.
+    pub(crate) fn move_focus(&mut self, to: usize) {
+        if self.table.is_some() {
+            self.move_table_cursor(Some(to));
+        } else {
+            self.move_cursor(self.pane, Some(to));
+        }
+    }
+
+    fn move_table_cursor(&mut self, to: Option<usize>) {
+        let Some(table) = self.table else { return };
+        let all = self.items(table);
+        let items = Items {
+            len: all.len(),
+            height: self.layout().table_height(),
+            find: |id: &Item| all.iter().position(|item| item == id),
+            name: |at: usize| all.get(at).cloned(),
+        };
+        move_to(&mut self.table_cursor, to, &items);
     }
 
     /// Moves a pane's cursor to index `to`, or with `None` finds its current selection again.
@@ -130,6 +153,9 @@ impl Model {
 
     /// The cursor index and the length of the focused list.
     pub(crate) fn focus_position(&self) -> (usize, usize) {
+        if let Some(table) = self.table {
+            return (self.table_cursor.at(), self.items(table).len());
+        }
         let at = match self.pane {
             Pane::Groups => self.groups.at(),
             Pane::Fleet => self.fleet.at(),

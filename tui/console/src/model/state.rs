@@ -23,6 +23,8 @@ use super::{
     popup::{Entry, Pending, PlanStage, Popup},
     rows::{Criteria, Rows},
     sort::Order,
+    table::{Item, problems::Problem},
+    tracks::Tracks,
     usage::Usage,
 };
 pub use crate::style::layout::Pane;
@@ -34,7 +36,7 @@ use crate::{
     style::{
         clock::Zone,
         glyphs::Glyphs,
-        layout::{Layout, Logs},
+        layout::{Layout, Logs, Table},
         palette::Palette,
     },
 };
@@ -73,7 +75,11 @@ pub struct Model {
     pub(crate) live_ages: Arc<Ages>,
     /// Those of the displayed snapshot.
     pub(crate) ages: Arc<Ages>,
-    /// The displayed volumes, networks and services.
+    pub(crate) live_tracks: Arc<Tracks>,
+    /// Those of the displayed snapshot.
+    pub(crate) tracks: Arc<Tracks>,
+    /// The volumes, networks and services that came with the snapshot. Tables prefer those of the
+    /// report, which say more.
     pub(crate) resources: Vec<ResourceView>,
     pub(crate) facts: Facts,
     pub(crate) usage: Usage,
@@ -99,6 +105,12 @@ pub struct Model {
     /// Mouse support is enabled.
     pub(crate) mouse: bool,
     pub(crate) pane: Pane,
+    /// The table that is shown in place of the panes.
+    pub(crate) table: Option<Table>,
+    pub(crate) table_cursor: Cursor<Item>,
+    pub(crate) problem_list: Vec<Problem>,
+    /// The rows of the nodes that were changing when the rows were built, latest first.
+    pub(crate) changing: Vec<usize>,
     pub(crate) groups: Cursor<GroupId>,
     pub(crate) fleet: Cursor<RowId>,
     pub(crate) passes: Cursor<PassNumber>,
@@ -150,6 +162,8 @@ impl Model {
             shown: None,
             live_ages: Arc::default(),
             ages: Arc::default(),
+            live_tracks: Arc::default(),
+            tracks: Arc::default(),
             resources: Vec::new(),
             facts: Facts::default(),
             usage: Usage::default(),
@@ -166,6 +180,10 @@ impl Model {
             utc: false,
             mouse: false,
             pane: Pane::Fleet,
+            table: None,
+            table_cursor: Cursor::new(),
+            problem_list: Vec::new(),
+            changing: Vec::new(),
             groups: Cursor::new(),
             fleet: Cursor::new(),
             passes: Cursor::following(),
@@ -271,9 +289,15 @@ impl Model {
             (false, _) if self.options.keys.has_tools() => Logs::Unfocused,
             (false, _) => Logs::Absent,
         };
-        let rows = u16::try_from(self.topics().count()).unwrap_or_default();
-        let layout =
-            Layout::of(screen).with_resources(rows).with_logs(logs, self.events_until().is_none());
+        let mut layout = Layout::of(screen);
+        if self.options.keys.has_tools() {
+            layout = layout.with_table_tabs();
+        }
+        layout = layout.with_logs(logs, self.events_until().is_none());
+        if let Some(table) = self.table {
+            let rows = u16::try_from(self.items(table).len()).unwrap_or(u16::MAX);
+            layout = layout.with_table(rows, self.below_table());
+        }
         if self.overview || !self.stacks_logs {
             return layout;
         }
@@ -300,6 +324,7 @@ impl Model {
         if changes {
             self.resources = resources.to_vec();
             self.dirty = true;
+            self.list_problems();
             self.sync_cursors();
         }
         changes
@@ -361,7 +386,7 @@ impl Model {
                 | Popup::Detail { .. }
                 | Popup::Release { .. }
                 | Popup::Operations(_)
-                | Popup::Releases { .. }
+                | Popup::BackUp(_)
                 | Popup::Jobs { .. }
                 | Popup::Pass { .. }
                 | Popup::Trace { .. }
@@ -401,6 +426,8 @@ impl Model {
         self.rows_due = next_change.map(|left| now.after(left));
         self.counts =
             shown.map(|view| NodeCounts::new(view, self.past.is_some())).unwrap_or_default();
+        self.changing = self.changing_rows();
+        self.list_problems();
         self.sync_cursors();
     }
 }

@@ -39,7 +39,7 @@ pub(crate) fn next_wake(model: &Model) -> Option<Millis> {
         link,
         rows,
         quiet,
-        of_strip(model),
+        of_table(model),
         of_header(model),
         of_fleet(model),
         of_holds(model),
@@ -50,15 +50,13 @@ pub(crate) fn next_wake(model: &Model) -> Option<Millis> {
     .min()
 }
 
-fn of_strip(model: &Model) -> Option<Millis> {
-    let (facts, now) = (&model.facts, model.now.wall);
-    let release =
-        facts.releases.first().filter(|_| facts.releases.len() > 1).map(|release| release.at);
-    let fetches = facts.totals.values().filter_map(|job| Some(job.fetched?.at));
-    let ages = fetches.chain(release).map(|since| clock::until_age_changes(since, now));
-    let runs = facts.schedules.iter().filter_map(|schedule| schedule.next_at);
-    let ends = facts.domains.iter().filter_map(|domain| domain.valid_until);
-    runs.chain(ends).filter_map(|due| clock::until_left_changes(due, now)).chain(ages).min()
+/// Every table has ages or countdowns.
+fn of_table(model: &Model) -> Option<Millis> {
+    model.layout().table().map(|_| next_second(model))
+}
+
+fn next_second(model: &Model) -> Millis {
+    Millis::new(1_000 - model.now.wall.as_millis() % 1_000)
 }
 
 fn of_header(model: &Model) -> Option<Millis> {
@@ -70,13 +68,12 @@ fn of_header(model: &Model) -> Option<Millis> {
 fn of_fleet(model: &Model) -> Option<Millis> {
     let layout = model.layout();
     layout.pane(Pane::Fleet, model.pane)?;
-    let view = model.shown.as_deref()?;
     let height = layout.list_height(Pane::Fleet, model.pane);
     if model.overview || model.past.is_some() {
         return None;
     }
     let ages = layout.tier == Tier::Full;
-    let nodes = model.rows.nodes(view, model.fleet.top(), height);
+    let nodes = model.visible_nodes(height).into_iter();
     let now = model.now.wall;
     nodes
         .flat_map(|node| {
@@ -104,11 +101,7 @@ fn of_holds(model: &Model) -> Option<Millis> {
 
 fn of_popup(model: &Model) -> Option<Millis> {
     match model.popup.as_ref()? {
-        Popup::Releases { .. } => {
-            let times = model.facts.releases.iter().map(|release| release.at);
-            times.map(|at| clock::until_age_changes(at, model.now.wall)).min()
-        }
-        Popup::Jobs { .. } => Some(Millis::new(1_000 - model.now.wall.as_millis() % 1_000)),
+        Popup::Jobs { .. } => Some(next_second(model)),
         Popup::Help { .. }
         | Popup::Operations(_)
         | Popup::Pass { .. }
@@ -116,6 +109,7 @@ fn of_popup(model: &Model) -> Option<Millis> {
         | Popup::Report { .. }
         | Popup::Invalid { .. }
         | Popup::WriteBack
+        | Popup::BackUp(_)
         | Popup::Quit => None,
         Popup::Release { stage, .. } => match stage.as_ref() {
             ReleaseStage::Inspecting { since, .. } | ReleaseStage::Waiting { since, .. } => {

@@ -171,7 +171,10 @@ impl Console {
 
     /// Lends the terminal to `program`. An embedded driver keeps running meanwhile.
     async fn run_program(&mut self, program: Program) -> Result<Option<Farewell>, ConsoleError> {
-        if matches!(program, Program::Trace(_) | Program::Report(_) | Program::FindEdits) {
+        if matches!(
+            program,
+            Program::Trace(_) | Program::Report(_) | Program::FindEdits | Program::BackUp(_)
+        ) {
             self.tools.start(program);
             return Ok(None);
         }
@@ -351,7 +354,9 @@ impl Console {
     fn execute(&mut self, cmd: Cmd) -> Result<Option<Farewell>, ConsoleError> {
         match cmd {
             Cmd::Plan { id, edit } => match &self.model.last_edit {
-                Some(whole @ Edit::Restore { .. }) => self.tools.plan(id, whole.clone()),
+                Some(whole @ (Edit::Restore { .. } | Edit::Hosts { .. })) => {
+                    self.tools.plan(id, whole.clone())
+                }
                 _ => self.send(Request { id, ask: Ask::Plan(edit) }),
             },
             Cmd::Apply(confirmed) => {

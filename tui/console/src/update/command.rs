@@ -10,7 +10,7 @@ use super::{
     },
     focus::{detail, filter_by, focus, resort},
     history,
-    input::{browse, copy, logs},
+    input::{browse, copy, logs, table},
 };
 use crate::{
     keymap::{COMMANDS, COUNT, GROUP, ROLLBACK, SUBJECT, UPDATE, named},
@@ -22,7 +22,7 @@ use crate::{
         filter::Filter,
         sort::SortKey,
     },
-    style::layout::Pane,
+    style::layout::{Pane, Table},
 };
 
 /// The maximum number of completions shown in the footer.
@@ -52,6 +52,9 @@ pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
     }
     let is_unsupported = match command.name {
         "attach" | "logs" => !has_tools,
+        "drain" | "uncordon" if !has_tools => {
+            return in_shell(model, &format!("host {}", command.name), rest);
+        }
         "history" => !has_tools || !rest.is_empty(),
         _ => false,
     };
@@ -115,6 +118,10 @@ fn run_with_args(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
             Err(_) => model.flash("usage: pass N"),
         },
         "go" => go(model, rest),
+        "logs" if rest == "--access" => {
+            table::open(model, Table::Services);
+            logs::open(model);
+        }
         "logs" => {
             go(model, rest);
             if model.subject().is_some_and(|row| row.name() == rest || row.group().as_str() == rest)

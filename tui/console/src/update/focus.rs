@@ -19,6 +19,12 @@ pub(super) fn resort(model: &mut Model) {
 
 pub(super) fn focus(model: &mut Model, pane: Pane) {
     model.pane = pane;
+    model.table = None;
+    leave_logs(model);
+}
+
+/// Returns the focus to the open table or the pane.
+pub(super) fn leave_logs(model: &mut Model) {
     (model.logs.focused, model.logs.full_screen) = (false, false);
     model.sync_cursors();
 }
@@ -27,6 +33,7 @@ pub(super) fn focus(model: &mut Model, pane: Pane) {
 pub(super) fn show(model: &mut Model, view: Option<Arc<RunView>>) {
     model.shown = view;
     model.ages = Arc::clone(&model.live_ages);
+    model.tracks = Arc::clone(&model.live_tracks);
     model.rebuild_rows();
 }
 

@@ -43,6 +43,7 @@ pub(super) fn snapshot(model: &mut Model, view: Arc<RunView>) {
     }
     let same_run = if other_run { None } else { model.live.as_deref() };
     model.live_ages = Arc::new(model.live_ages.next(same_run, &view));
+    model.live_tracks = Arc::new(model.live_tracks.next(same_run, &view));
     model.live = Some(view);
     let frozen = model.paused || model.past.is_some();
     if !frozen || model.shown.is_none() {

@@ -11,10 +11,11 @@ use crate::{
     style::{layout::Pane, palette::Role, text},
 };
 
-pub(super) fn content(model: &Model, width: usize) -> Content {
+pub(super) fn content(model: &Model) -> Content {
     let here = model.pane_context().scopes();
     let rest = Scope::ALL.iter().filter(|scope| !here.contains(scope));
-    let mut body = everyday(model, width);
+    // The first page has the position of this line.
+    let mut body = Vec::from_iter(model.options.keys.has_tools().then(Line::default));
     let mut before = "";
     for (index, scope) in here.iter().chain(rest).enumerate() {
         if index == here.len() {
@@ -33,98 +34,47 @@ pub(super) fn content(model: &Model, width: usize) -> Content {
             body.push(row(&binding.shown, binding.of.what));
         }
     }
+    let focus = match model.table {
+        _ if model.logs.focused => "Logs",
+        Some(table) => table.title(),
+        None => model.pane.title(),
+    };
     Content {
-        title: format!("Help: {}", if model.logs.focused { "Logs" } else { model.pane.title() }),
+        title: format!("Help: {focus}"),
         body,
-        foot: keys(
-            model,
-            &[("?", "close"), ("j k", "scroll for all keys, filters and the legend")],
-        ),
+        foot: keys(model, &[("?", "close"), ("j k", "scroll")]),
     }
 }
 
-/// A heading with default keys and their descriptions.
-type Section = (&'static str, &'static [(&'static str, &'static str)]);
+/// The default keys of the first page, with their descriptions.
+const LOOK: &[(&str, &str)] = &[
+    ("j k", "select a row"),
+    ("Enter", "show its details"),
+    ("L", "go to its logs"),
+    ("/", "filter the nodes, or search the logs"),
+    ("6 7 8 9", "services, hosts, volumes, jobs"),
+    ("H 0", "releases, problems"),
+    ("Esc", "go back"),
+    ("q", "quit"),
+];
+const CHANGE: &[(&str, &str)] = &[
+    ("+ -", "edit the count of the selected group"),
+    ("p", "show the plan for that, and apply it"),
+    ("r", "restart the selection, after a plan"),
+    ("B", "roll back the last deploy, after a plan"),
+];
 
-const LOOK: Section = (
-    "Look around",
-    &[
-        ("j k", "select a node or group"),
-        ("Enter", "details"),
-        ("/", "filter nodes"),
-        ("x", "only problems"),
-        ("1 2", "groups, fleet"),
-        ("3 4 5", "passes, events, holds"),
-        ("H O", "releases, jobs and outputs"),
-        (":", "run a command"),
-        ("q", "quit"),
-    ],
-);
-const CHANGE: Section = (
-    "Act (changes show a plan first)",
-    &[
-        ("r X A", "restart, stop, start"),
-        ("D B", "load edits, roll back"),
-        ("+ -", "scale the draft"),
-        ("p", "plan and apply the draft"),
-        ("E", "edit the file in $EDITOR"),
-        ("i !", "attach, shell in the node"),
-    ],
-);
-const LOGS: Section = (
-    "Logs",
-    &[
-        ("L", "go to the logs, and back"),
-        ("F", "full screen"),
-        ("a", "all groups"),
-        ("P", "previous attempts"),
-    ],
-);
-const IN_LOGS: Section = (
-    "In the logs",
-    &[
-        ("j k", "scroll; also PgUp, PgDn"),
-        ("g G", "oldest line, newest line"),
-        ("f", "pause or follow"),
-        ("/", "search"),
-        ("n N", "older, newer match"),
-        ("x", "only matching lines"),
-        ("w T", "wrap, timestamps"),
-        ("d", "raw or formatted JSON"),
-        ("< >", "scroll sideways"),
-        ("J K", "next, previous node"),
-        ("c e", "copy, export"),
-    ],
-);
-const COLUMN_WIDTH: usize = 38;
-
-/// The first page, which fits a screen of 80 by 24. It has two columns if there is room.
-fn everyday(model: &Model, width: usize) -> Vec<Line> {
-    let keys = &model.options.keys;
-    let column = |context, sections: &[Section]| {
-        let mut lines = Vec::new();
-        for (title, rows) in sections {
-            lines.push(Line::of(Role::Strong, text::cell(title, COLUMN_WIDTH)));
-            lines.extend(rows.iter().map(|(usual, what)| {
-                let key = format!("  {} ", text::cell(&keys.label(context, usual), 7));
-                Line::of(Role::Strong, key).and(Role::Plain, text::cell(what, COLUMN_WIDTH - 10))
-            }));
-            lines.push(Line::of(Role::Plain, text::cell("", COLUMN_WIDTH)));
-        }
-        lines
-    };
-    if !keys.has_tools() {
-        return Vec::new();
+pub(super) fn first_page(model: &Model) -> Content {
+    let changes = if model.options.read_only { &[] } else { CHANGE };
+    let rows = changes.iter().chain(LOOK).map(|(usual, what)| {
+        let key = model.options.keys.label(Context::Browse(Pane::Fleet), usual);
+        Line::of(Role::Strong, text::cell(&key, 10)).and(Role::Plain, *what)
+    });
+    Content {
+        title: "Help".to_owned(),
+        body: rows.collect(),
+        foot: keys(model, &[("?", "close"), ("j", "all keys, filters and the legend")]),
     }
-    let left: &[Section] = if model.options.read_only { &[LOOK] } else { &[LOOK, CHANGE] };
-    let mut lines = column(Context::Browse(Pane::Fleet), left);
-    let right = column(Context::Logs, &[LOGS, IN_LOGS]);
-    if width < 2 * COLUMN_WIDTH {
-        return [lines, right].concat();
-    }
-    lines.resize(lines.len().max(right.len()), Line::of(Role::Plain, text::cell("", COLUMN_WIDTH)));
-    lines.iter_mut().zip(right).for_each(|(line, more)| line.0.extend(more.0));
-    lines
 }
 
 const STATUSES: &[(&str, &str)] = &[

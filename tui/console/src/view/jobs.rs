@@ -1,15 +1,15 @@
-//! The ranks, cost and outputs of jobs: by group in the strip, and by node in a popup.
+//! The ranks, cost and outputs of jobs: by node in a popup.
 
 use driver_protocol::{
     GroupView, NodeView,
     status::{JobView, MachineState},
 };
-use reconciler_core::job::Fetched;
+use reconciler_core::{id::GroupId, job::Fetched};
 use tui_text::usage_text;
 
 use super::{
     paint::{Line, Theme},
-    panes::{overview::nodes_of, strip::Entry},
+    panes::overview::nodes_of,
     popup::{Content, keys},
 };
 use crate::{
@@ -25,18 +25,6 @@ fn groups(model: &Model) -> impl Iterator<Item = &GroupView> {
     all.filter(|view| model.facts.is_job(&view.group))
 }
 
-/// The size, progress and cost of each job.
-pub(super) fn summaries(model: &Model) -> Vec<Entry> {
-    let entry = |group: &GroupView| {
-        let line = summary(model, group);
-        match model.facts.totals.get(&group.group).and_then(|job| job.problem.as_ref()) {
-            Some((slot, problem)) => (true, line.and(Role::Bad, format!("  {slot}: {problem}"))),
-            None => (false, line),
-        }
-    };
-    groups(model).map(entry).collect()
-}
-
 fn summary(model: &Model, group: &GroupView) -> Line {
     let noun = if model.facts.ranked.contains(&group.group) { "rank" } else { "node" };
     let mut line = Line::of(Role::Strong, group.group.as_str())
@@ -44,28 +32,28 @@ fn summary(model: &Model, group: &GroupView) -> Line {
     if let Some(done @ 1..) = group.completed {
         line = line.and(Role::Good, format!(", {done} completed"));
     }
-    let cost = model.cost.iter().flat_map(|run| &run.groups).find(|cost| cost.group == group.group);
-    if let Some(cost) = cost.filter(|cost| !cost.per_hour.is_zero() || !cost.spent.is_zero()) {
-        line = line.and(Role::Plain, format!(", {}/h, {} spent", cost.per_hour, cost.spent));
+    let cost = cost(model, &group.group);
+    if !cost.0.is_empty() {
+        line = line.and(Role::Plain, ", ");
     }
-    match model.facts.totals.get(&group.group).map_or(0, |job| job.idle) {
-        0 => line,
-        idle => line.and(Role::Draft, format!(", {idle} idle but billed")),
+    line.0.extend(cost.0);
+    line
+}
+
+/// The machines that are billed in vain, the hourly price and the spend. Empty for a free job.
+pub(super) fn cost(model: &Model, group: &GroupId) -> Line {
+    let mut line = Line::default();
+    if let idle @ 1.. = model.facts.totals.get(group).map_or(0, |job| job.idle) {
+        line = line.and(Role::Draft, format!("{idle} idle but billed "));
+    }
+    let cost = model.cost.iter().flat_map(|run| &run.groups).find(|cost| cost.group == *group);
+    match cost.filter(|cost| !cost.per_hour.is_zero() || !cost.spent.is_zero()) {
+        Some(cost) => line.and(Role::Plain, format!("{}/h, {} spent", cost.per_hour, cost.spent)),
+        None => line,
     }
 }
 
-/// The amount, age and folder of each job's outputs. The entries share `width` columns.
-pub(super) fn outputs(model: &Model, width: usize) -> Vec<Entry> {
-    let totals = &model.facts.totals;
-    let entries = totals.iter().filter_map(|(group, job)| {
-        let line = Line::of(Role::Plain, format!("{group}: {} to ", fetched(model, job.fetched)));
-        let room = (width / totals.len()).saturating_sub(line.width() + 2);
-        Some((false, line.and(Role::Strong, text::fit_path(job.folder.as_ref()?, room) + "/")))
-    });
-    entries.collect()
-}
-
-fn fetched(model: &Model, fetched: Option<Fetched>) -> String {
+pub(super) fn fetched(model: &Model, fetched: Option<Fetched>) -> String {
     let Some(Fetched { at, files, bytes }) = fetched else { return "not fetched yet".to_owned() };
     let age = clock::length(model.now.wall.since(at));
     format!("{}, {}, fetched {age} ago", counted(files, "file"), size(bytes))

@@ -11,12 +11,13 @@ mod pass;
 mod plan;
 mod popup;
 mod release;
-mod releases;
 mod replay;
 mod screen;
+mod table;
 mod trace;
 
 pub(crate) use panes::header::due as header_due;
 pub(crate) use popup::{size as popup_size, text as popup_text};
 pub(crate) use replay::bar as replay_bar;
 pub use screen::draw;
+pub(crate) use table::details_text;

@@ -77,6 +77,10 @@ impl<'a> Pen<'a> {
         Some(Self { buf, theme, row, x: row.x })
     }
 
+    pub(super) fn clean(&self, text: &str) -> String {
+        self.theme.clean(text)
+    }
+
     /// The number of columns remaining.
     pub(super) fn room(&self) -> usize {
         usize::from(self.row.right().saturating_sub(self.x))

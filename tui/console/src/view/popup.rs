@@ -1,12 +1,16 @@
 //! Lays out and draws popups: a title, a scrollable body and a fixed footer.
 
 use ratatui::{buffer::Buffer, layout::Rect};
+use reconciler_core::{
+    desired::Scheduled,
+    id::{ResourceKind, ResourceName},
+};
 
 use super::{
     help, jobs, operations, outcome,
     paint::{Line, Pen, Theme, blank, frame, lines},
     panes::detail,
-    pass, plan, release, releases,
+    pass, plan, release,
 };
 use crate::{
     model::{
@@ -66,11 +70,7 @@ fn scrolled(model: &Model, width: usize, height: usize) -> usize {
             let chosen = operations::chosen_line(model, list, width);
             chosen.saturating_add(1).saturating_sub(height)
         }
-        // The list starts below its heading.
-        Some(Popup::Releases { chosen }) => {
-            (model.facts.release_index(*chosen) + 2).saturating_sub(height)
-        }
-        Some(Popup::WriteBack | Popup::Quit) | None => 0,
+        Some(Popup::WriteBack | Popup::BackUp(_) | Popup::Quit) | None => 0,
     }
 }
 
@@ -123,7 +123,8 @@ fn parts(area: Rect, content: &Content) -> (Rect, Rect) {
 
 fn content(model: &Model, popup: &Popup, width: usize) -> Content {
     match popup {
-        Popup::Help { .. } => help::content(model, width),
+        Popup::Help { top: 0 } if model.options.keys.has_tools() => help::first_page(model),
+        Popup::Help { .. } => help::content(model),
         Popup::Detail { slot, explanation, raw, .. } => {
             detail::content(model, slot, explanation, *raw, width)
         }
@@ -137,7 +138,7 @@ fn content(model: &Model, popup: &Popup, width: usize) -> Content {
             body: preformatted(model, lines, width),
             foot: keys(model, &[("Esc", "close")]),
         },
-        Popup::Releases { chosen } => releases::content(model, *chosen, width),
+        Popup::BackUp(volume) => back_up(model, volume, width),
         Popup::Jobs { .. } => jobs::content(model, width),
         Popup::WriteBack => write_back(model, width),
         Popup::Quit => quit(model, width),
@@ -191,6 +192,34 @@ fn write_back(model: &Model, width: usize) -> Content {
         title: "Save the live counts to the cluster file?".to_owned(),
         body,
         foot: keys(model, &[("y", "write"), ("Esc", "cancel")]),
+    }
+}
+
+fn back_up(model: &Model, volume: &ResourceName, width: usize) -> Content {
+    let users = model.resource(ResourceKind::Volume, volume).map(|view| view.used_by.as_slice());
+    let users: Vec<_> = users.unwrap_or_default().iter().map(ToString::to_string).collect();
+    let mut steps = Vec::new();
+    if model.schedule(&Scheduled::Backup(volume.clone())).is_some() {
+        let text = format!(
+            "Runs the backup of [volume.{volume}.backup] now, with its `before`, `stop`, `after` and `keep`."
+        );
+        steps.push((Role::Plain, text));
+    } else {
+        let text =
+            "The volume has no scheduled backup, so this takes a snapshot on the driver's machine.";
+        steps.push((Role::Plain, text.to_owned()));
+        if !users.is_empty() {
+            let text = format!("The nodes of {} are stopped during the copy.", users.join(", "));
+            steps.push((Role::Draft, text));
+        }
+    }
+    let body = steps.into_iter().flat_map(|(role, text)| {
+        words::wrap(&text, width).into_iter().map(move |line| Line::of(role, line))
+    });
+    Content {
+        title: format!("Back up volume {volume}?"),
+        body: body.collect(),
+        foot: keys(model, &[("y", "back up"), ("Esc", "cancel")]),
     }
 }
 

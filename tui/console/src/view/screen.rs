@@ -5,8 +5,8 @@ use ratatui::{Frame, buffer::Buffer, layout::Rect};
 use super::{
     holds,
     paint::{Line, Theme, blank, frame, lines, scroll_marks},
-    panes::{events, fleet, footer, groups, header, logs, passes, strip},
-    popup,
+    panes::{events, fleet, footer, groups, header, logs, passes},
+    popup, table,
 };
 use crate::{
     model::Model,
@@ -38,9 +38,10 @@ fn paint(model: &Model, buf: &mut Buffer, screen: Rect) {
     if let Some(area) = layout.logs(model.pane) {
         logs::draw(model, buf, &layout, area);
     }
-    strip::draw(model, buf, layout.resources);
+    table::tabs(model, buf, layout.table_tabs);
+    table::draw(model, buf, &layout);
     if !model.is_connected() {
-        for area in [layout.body, layout.resources] {
+        for area in [layout.body, layout.table_tabs] {
             buf.set_style(area.intersection(buf.area), theme.style(Role::Faint));
         }
     }
@@ -89,7 +90,7 @@ fn tabs(model: &Model, buf: &mut Buffer, theme: Theme, layout: &Layout) {
     let panes = Pane::ALL.into_iter().map(|pane| {
         let mark = if pane == Pane::Holds && held { "!" } else { "" };
         let name = format!("{} {}{mark}", pane.number(), pane.title());
-        (name, pane == model.pane && !model.logs.focused)
+        (name, pane == model.pane && !model.logs.focused && model.table.is_none())
     });
     let keys = &model.options.keys;
     let logs = keys.has_tools().then(|| (keys.label_of_tool("L") + " Logs", model.logs.focused));

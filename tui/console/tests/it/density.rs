@@ -1,11 +1,11 @@
-//! Groups of one node, nodes at rest, scroll marks, and the rows and popups for releases, schedules,
-//! domains and jobs.
+//! Groups of one node, nodes at rest, scroll marks, changing nodes, and the tables of releases
+//! and jobs.
 
 use std::sync::Arc;
 
-use driver_protocol::{ChangeKind, Edit, RunState, released::RunView};
+use driver_protocol::{ChangeKind, Edit, PassView, RunState, released::RunView};
 use ratatui::style::{Color, Modifier};
-use reconciler_core::{observed::StageName, time::Timestamp};
+use reconciler_core::{id::PassNumber, observed::StageName, time::Timestamp};
 use serde_json::{Value, json};
 use tui_console::{
     message::{Cmd, Key, Moment, Msg},
@@ -58,10 +58,6 @@ fn with_facts(options: Options, width: u16, height: u16) -> Console {
     for fact in [
         releases(3),
         json!({ "Workloads": { "nodes": nodes, "ranked": ["train"] } }),
-        json!({ "Domains": [
-            { "url": "https://example.com", "valid_until": AT + 61 * 86_400_000 },
-            { "url": "https://old.example.com", "valid_until": ago(1) },
-        ] }),
         json!({ "Schedules": [
             { "backup": "data", "schedule": "manual", "idle": true, "runs": [] },
             { "job": "mail", "schedule": "0 * * * *", "next_at": AT + 900_000, "idle": true, "runs": [failed] },
@@ -90,11 +86,15 @@ fn advance(console: &mut Console, seconds: u64) -> bool {
 }
 
 #[test]
-fn groups_are_shown_beside_their_releases_jobs_schedules_and_domains() {
-    for (name, keys) in [("site", ""), ("releases", "Hj"), ("jobs", "O")] {
+fn groups_releases_and_jobs() {
+    for (name, keys) in [("site", ""), ("releases", "Hj"), ("jobs", "Oj"), ("job_details", "Oj\n")]
+    {
         for (width, height) in [(120, 36), (80, 24), (40, 10)] {
             let mut console = with_facts(options(), width, height);
-            console.type_in(keys);
+            console.type_in(keys.trim_end());
+            if keys.ends_with('\n') {
+                console.key(Key::Enter);
+            }
             snap(name, &console, width, height);
         }
     }
@@ -133,8 +133,8 @@ fn the_ribbon_leaves_soon_after_the_last_step_unless_the_view_is_paused() {
     for (keys, stays) in [("", false), (" ", true)] {
         let mut console = Console::with(options(), 80, 24, view.clone());
         console.type_in(keys);
-        assert!(!advance(&mut console, 4) && text(&console).contains("NLEBH"));
-        assert!(advance(&mut console, 5));
+        assert!(!advance(&mut console, 9) && text(&console).contains("NLEBH"));
+        assert!(advance(&mut console, 10));
         assert_eq!(text(&console).contains("NLEBH"), stays);
     }
 }
@@ -151,8 +151,8 @@ fn quiet_events_leave_the_full_width_to_the_logs() {
 
 #[test]
 fn a_list_is_marked_on_each_side_that_has_more() {
-    let mut console = with_facts(Options { ascii: false, ..options() }, 60, 16);
-    for (keys, expected) in [("", "▼"), ("jjj", "▲▼"), ("G", "▲"), ("1g", "▼"), ("3", "")]
+    let mut console = Console::with(Options { ascii: false, ..options() }, 60, 16, fleet(12));
+    for (keys, expected) in [("", "▼"), ("jjjjjjjj", "▲▼"), ("G", "▲"), ("g", "▼"), ("3", "")]
     {
         console.type_in(keys);
         let screen = console.screen(60, 16).backend().to_string();
@@ -208,7 +208,7 @@ fn the_steps_of_a_successful_job_are_not_red() {
         view.nodes[1].ribbon = "BXdNLdXd".to_owned();
         let coloured = Options { color: tui_console::options::Color::Sixteen, ..options() };
         let screen = Console::with(coloured, 80, 24, view).screen(80, 24);
-        let mut row = (0..80).map(|column| &screen.backend().buffer()[(column, 6)]);
+        let mut row = (0..80).map(|column| &screen.backend().buffer()[(column, 7)]);
         assert_eq!(row.any(|cell| cell.fg == Color::Red), is_red, "{}", screen.backend());
     }
 }
@@ -229,4 +229,56 @@ fn the_age_keeps_counting_through_the_stages_until_a_restart() {
         console.msg(Msg::Snapshot(Arc::new(view)));
         assert!(text(&console).contains(age), "{stage:?}: {}", text(&console));
     }
+}
+
+fn fleet(count: u32) -> RunView {
+    RunView {
+        groups: vec![group("web", count, count, &[])],
+        nodes: (0..count).map(|index| node(&format!("web-{index}"))).collect(),
+        ..site()
+    }
+}
+
+#[test]
+fn a_changing_node_and_the_count_keys_are_in_view_at_every_size() {
+    let mut view = fleet(100);
+    view.nodes[70].stage = StageName::BootstrapRunning;
+    view.nodes[70].ready = false;
+    view.nodes[70].since = ago(0);
+    for (width, height) in [(40, 10), (60, 16), (80, 24), (160, 45)] {
+        let console = Console::with(options(), width, height, view.clone());
+        let screen = console.screen(width, height).backend().to_string();
+        for part in ["web-70 ", "web-0 ", " + - scale  p plan "] {
+            assert!(screen.contains(part), "no {part:?} in {screen}");
+        }
+    }
+}
+
+#[test]
+fn the_whole_track_of_a_fast_start_stays_after_its_passes_have_left_the_snapshot() {
+    let mut console = Console::with(options(), 80, 24, site());
+    let template = run_view().passes[0].clone();
+    let first = site().pass.get();
+    for (passes, ribbon) in [(7, format!("{:.>32}", "NNLBBBH")), (47, "H".repeat(32))] {
+        let mut view = site();
+        view.pass = PassNumber::new(first + passes);
+        let numbers = (first..=first + passes).rev().map(PassNumber::new);
+        view.passes = numbers.map(|pass| PassView { pass, ..template.clone() }).collect();
+        view.nodes[0].stage = StageName::HandedOff;
+        view.nodes[0].since = ago(0);
+        view.nodes[0].ribbon = ribbon;
+        console.msg(Msg::Snapshot(Arc::new(view)));
+        let screen = console.screen(80, 24).backend().to_string();
+        assert!(screen.contains(".NNLBBBH"), "{screen}");
+    }
+}
+
+#[test]
+fn a_node_that_is_removed_in_order_is_not_drawn_as_failed() {
+    let mut view = site();
+    view.nodes[0].deleting = true;
+    view.nodes[0].ribbon = "dddX".to_owned();
+    let screen = Console::with(options(), 80, 24, view).screen(80, 24).backend().to_string();
+    let row = screen.lines().find(|line| line.contains("api-0")).unwrap();
+    assert!(row.contains("dddX") && !row.contains("-x "), "{screen}");
 }

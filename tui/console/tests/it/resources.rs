@@ -1,10 +1,20 @@
-//! The rows of services, volumes and networks, and resources in the plan popup.
+//! The tables of services, hosts, volumes and problems, and resources in the plan popup.
 
-use driver_protocol::{ResourceView, released::PlanView};
+use driver_protocol::{
+    ChangeKind, Edit, HostAction, ResourceView, RunState,
+    released::{PlanView, RunView},
+};
 use serde_json::{Value, json};
-use tui_console::{message::Msg, runtime::connection::Reply};
+use tui_console::{
+    message::{Cmd, Key, Msg},
+    options::Options,
+    runtime::connection::Reply,
+};
 
-use super::fixture::{Console, plan};
+use super::{
+    fixture::{AT, Console, ago, group, node, options, plan, run_view},
+    screens::snap,
+};
 
 fn resource(id: &str, status: &str, reason: &str) -> Value {
     let (kind, _) = id.split_once('.').unwrap();
@@ -15,33 +25,118 @@ fn resource(id: &str, status: &str, reason: &str) -> Value {
     json!({
         "id": id, "status": status, "spec": spec, "declared": true, "location": "127.0.0.1:8080",
         "used_by": [], "reason": reason,
-        "nodes": (kind == "service").then(|| json!({ "ready": 2, "want": 3 })),
+        "nodes": (kind == "service").then(|| json!({ "ready": 2, "want": 2 })),
     })
 }
 
+/// The requests of one release, in the steps `from..to`.
+fn traffic(release: u64, from: u64, to: u64, errors: u64) -> Value {
+    let step = |at: u64| {
+        let share = u64::from((from..to).contains(&at));
+        json!({ "requests": share * (10 + at), "errors": share * errors })
+    };
+    json!({
+        "service": "web", "revision": format!("r{release}"), "release": release,
+        "requests": 120, "errors": errors * 6, "p50_ms": 25, "p95_ms": 1_000,
+        "steps": (0..18).map(step).collect::<Value>(),
+    })
+}
+
+/// A site with a release that fails half of its requests, and a lost host with a volume.
+fn troubled(options: Options, width: u16, height: u16) -> Console {
+    let view = RunView {
+        state: RunState::Converged,
+        groups: vec![group("web", 2, 2, &[])],
+        nodes: vec![node("web-0"), node("web-1")],
+        holds: Vec::new(),
+        outstanding: Vec::new(),
+        ..run_view()
+    };
+    let mut console = Console::with(options, width, height, view);
+    let mut web = resource("service.web", "ready", "2 of 2 nodes of web ready");
+    web["domains"] = json!([{ "url": "https://example.com", "valid_until": AT + 61 * 86_400_000 }]);
+    let mut ledger = resource("volume.ledger", "ready", "its host is \u{1b}[2Junreachable");
+    ledger["unreachable"] = true.into();
+    ledger["location"] = "web2:/srv/ledger".into();
+    ledger["used_by"] = json!(["web"]);
+    let host = |name: &str, slot: &str, unreachable: Value| {
+        json!({
+            "name": name, "provider": "servers", "unreachable": unreachable, "placement": "open",
+            "labels": {}, "nodes": [slot], "old_copies": [],
+        })
+    };
+    let outage = json!({ "since": ago(90), "why": "no route to host" });
+    let report = json!({ "Report": {
+        "resources": [ledger, web],
+        "features": {
+            "traffic": [traffic(5, 13, 18, 10), traffic(4, 0, 15, 0)],
+            "hosts": [host("web1", "web-0", Value::Null), host("web2", "web-1", outage)],
+            "problems": [{ "kind": "host-unreachable", "subject": "host web2", "message": "no route to host" }],
+        },
+    } });
+    console.model.show_fact(serde_json::from_value(report).unwrap());
+    console
+}
+
+fn text(console: &Console) -> String {
+    console.screen(80, 24).backend().to_string()
+}
+
 #[test]
-fn each_kind_has_one_row_with_problems_first() {
-    let volumes = (0..20).map(|at| resource(&format!("volume.data{at}"), "ready", ""));
-    let others = [
-        resource("volume.logs", "failing", "disk \u{1b}[2Jfull"),
-        resource("service.web", "ready", ""),
-        resource("network.default", "pending", ""),
-    ];
-    let all: Vec<ResourceView> = serde_json::from_value(volumes.chain(others).collect()).unwrap();
-    for (width, height) in [(80, 24), (120, 36)] {
-        let mut console = Console::new(width, height);
-        let text = |console: &Console| console.screen(width, height).backend().to_string();
-        let without = text(&console);
-        assert!(console.model.show_resources(&all));
-        let screen = text(&console);
-        let rows: Vec<_> = screen.lines().skip(usize::from(height) - 5).take(3).collect();
-        assert!(rows[0].contains("services  web 127.0.0.1:8080 2/3 ready"), "{screen}");
-        assert!(rows[1].contains("volumes   logs failing: disk"), "{screen}");
-        assert!(rows[1].contains(" more") && !rows[1].contains('\u{1b}'), "{screen}");
-        assert!(rows[2].contains("networks  default pending"), "{screen}");
-        console.model.show_resources(&[]);
-        assert_eq!(text(&console), without);
+fn tables_of_a_site_in_trouble() {
+    for (name, keys) in [("services", "6"), ("hosts", "7j"), ("volumes", "8"), ("problems", "0")] {
+        for (width, height) in [(120, 36), (80, 24), (40, 10)] {
+            let mut console = troubled(options(), width, height);
+            console.type_in(keys);
+            snap(name, &console, width, height);
+        }
     }
+}
+
+#[test]
+fn trouble_shows_without_opening_a_table() {
+    let screen = text(&troubled(options(), 80, 24));
+    for part in ["web: 25% errors", "6 Services!", "7 Hosts!", "8 Volumes!", "0 Problems! 3"] {
+        assert!(screen.contains(part), "no {part:?} in {screen}");
+    }
+}
+
+#[test]
+fn a_driver_without_a_report_still_has_its_resources_listed() {
+    let volumes = (0..20).map(|at| resource(&format!("volume.data{at}"), "ready", ""));
+    let failing = resource("network.default", "failing", "no addresses left");
+    let all: Vec<ResourceView> =
+        serde_json::from_value(volumes.chain([failing]).collect()).unwrap();
+    let mut console = Console::new(80, 24);
+    assert!(console.model.show_resources(&all));
+    console.type_in("8G");
+    assert!(text(&console).contains(">data19 "), "{}", text(&console));
+    console.type_in("0");
+    assert!(text(&console).contains("failing: no addresses left"), "{}", text(&console));
+    assert!(console.type_in("q").is_empty() && text(&console).contains("[2] Fleet"));
+}
+
+#[test]
+fn a_host_is_drained_only_after_its_plan_is_confirmed() {
+    let mut console = troubled(options(), 80, 24);
+    let [Cmd::Plan { id, .. }] = console.type_in("7jd")[..] else { panic!("no plan request") };
+    let shown = plan(&[("web", 2, 2, &[("web-1", ChangeKind::Replace, true)])]);
+    console.msg(Msg::Reply(Reply::Plan(id, Ok(Box::new(shown)))));
+    assert!(console.key(Key::Enter).is_empty());
+    console.type_in("web");
+    let Some(Cmd::Apply(confirmed)) = console.key(Key::Enter).pop() else { panic!("not applied") };
+    let hosts = vec!["web2".to_owned()];
+    let drain = Edit::Hosts { action: HostAction::Drain, hosts, abandon_data: false };
+    assert_eq!(confirmed.into_change().0.edit, drain);
+}
+
+#[test]
+fn a_backup_says_what_it_stops_and_a_read_only_console_acts_on_no_row() {
+    let mut console = troubled(options(), 80, 24);
+    console.type_in("8b");
+    assert!(text(&console).contains("The nodes of web are stopped"), "{}", text(&console));
+    let mut console = troubled(Options { read_only: true, ..options() }, 80, 24);
+    assert!(console.type_in("7du8b6Br").is_empty() && !console.model.has_popup());
 }
 
 #[test]

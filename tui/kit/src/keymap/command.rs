@@ -8,7 +8,7 @@ use super::{
     Intent::{self, Edit, View as Show},
     Log, Verb, View,
 };
-use crate::style::layout::Pane;
+use crate::style::layout::{Pane, Table};
 
 #[derive(Clone, Copy, Debug)]
 pub struct Command {
@@ -53,9 +53,11 @@ const OWN: &[Command] = &[
     with("attach", SUBJECT, Some(Edit(Verb::Attach))),
     plain("attempts", Show(View::Log(Log::Previous))),
     plain("back", Show(View::Backward)),
+    plain("backup", Edit(Verb::BackUp)),
     plain("copy", Show(View::Copy)),
     plain("discard", Edit(Verb::Discard)),
     plain("down", Edit(Verb::Down)),
+    with("drain", "HOST", Some(Edit(Verb::Drain))),
     with("edit", "fresh", Some(Edit(Verb::File))),
     plain("events", Show(View::Pane(Pane::Events))),
     with("explain", SUBJECT, Some(Show(View::Open))),
@@ -68,11 +70,13 @@ const OWN: &[Command] = &[
     with("go", SUBJECT, None),
     plain("groups", Show(View::Pane(Pane::Groups))),
     plain("help", Show(View::Help)),
-    plain("history", Show(View::Releases)),
+    plain("history", Show(View::Table(Table::Releases))),
     plain("holds", Show(View::Pane(Pane::Holds))),
+    plain("hosts", Show(View::Table(Table::Hosts))),
     with("info", "", None),
-    plain("jobs", Show(View::Jobs)),
+    plain("jobs", Show(View::Table(Table::Jobs))),
     plain("json", Show(View::Log(Log::Json))),
+    plain("list-problems", Show(View::Table(Table::Problems))),
     plain("load", Edit(Verb::Load)),
     with("logs", SUBJECT, Some(Show(View::Log(Log::Focus)))),
     plain("match", Show(View::NextMatch)),
@@ -99,6 +103,7 @@ const OWN: &[Command] = &[
     with("run", GROUP, None),
     plain("save", Show(View::Save)),
     with("scale", COUNT, None),
+    plain("services", Show(View::Table(Table::Services))),
     with("shell", SUBJECT, Some(Edit(Verb::Shell))),
     with(
         "sort",
@@ -110,8 +115,10 @@ const OWN: &[Command] = &[
     with("stop", SUBJECT, Some(Edit(Verb::Stop))),
     plain("timestamps", Show(View::Log(Log::Times))),
     with("trace", "OPERATION", None),
+    with("uncordon", "HOST", Some(Edit(Verb::Uncordon))),
     plain("undo", Edit(Verb::Undo)),
     with("update", UPDATE, None),
+    plain("volumes", Show(View::Table(Table::Volumes))),
     plain("wrap", Show(View::Wrap)),
     plain("write", Edit(Verb::WriteBack)),
     plain("zone", Show(View::Zone)),

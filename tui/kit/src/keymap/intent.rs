@@ -1,6 +1,6 @@
 //! The actions that keys can be bound to, and the contexts in which bindings apply.
 
-use crate::style::layout::Pane;
+use crate::style::layout::{Pane, Table};
 
 /// The action that a key is bound to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,10 +74,7 @@ pub enum View {
     Raw,
     /// Toggles frame statistics.
     Perf,
-    /// Lists the releases.
-    Releases,
-    /// Shows the ranks, machines and outputs of jobs.
-    Jobs,
+    Table(Table),
     Log(Log),
     Help,
     Quit,
@@ -136,6 +133,11 @@ pub enum Verb {
     File,
     /// Shows the plan that undoes the last deploy.
     Rollback,
+    /// Shows the plan that moves the nodes off the selected host.
+    Drain,
+    Uncordon,
+    /// Asks whether to back up the selected volume.
+    BackUp,
 }
 
 /// A response to a prompt.
@@ -179,6 +181,10 @@ pub enum Scope {
     Tools,
     /// The panes in which a node or group is selected.
     Nodes,
+    /// The keys that open a table.
+    Tables,
+    /// The actions on a row of a table.
+    Rows,
     /// The log pane.
     Logs,
     /// The panes in which a group can be scaled.
@@ -195,9 +201,9 @@ pub enum Scope {
     Answer,
     /// The help screen and detail popups.
     Reading,
-    /// The lists of open operations and of releases.
+    /// The list of open operations.
     Choice,
-    /// The prompt to write counts to the cluster file.
+    /// The prompts to write counts to the cluster file, and to back up a volume.
     Asked,
     /// The prompt to quit.
     Quit,
@@ -211,9 +217,11 @@ pub enum Scope {
 }
 
 impl Scope {
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 19] = [
         Self::Tools,
         Self::Nodes,
+        Self::Tables,
+        Self::Rows,
         Self::Logs,
         Self::Counts,
         Self::Holds,
@@ -235,7 +243,9 @@ impl Scope {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Tools => "tools",
-            Self::Nodes => "nodes",
+            // Release 0.1.3 has two of the tables there.
+            Self::Nodes | Self::Tables => "nodes",
+            Self::Rows => "rows",
             Self::Logs => "logs",
             Self::Counts => "counts",
             Self::Holds => "holds",
@@ -258,6 +268,7 @@ impl Scope {
     pub const fn title(self) -> &'static str {
         match self {
             Self::Tools | Self::Nodes => "Nodes and the file",
+            Self::Tables | Self::Rows => "Tables",
             Self::Logs => "Logs",
             Self::Counts => "Scaling (panes 1 and 2)",
             Self::Holds => "Holds (pane 5)",
@@ -266,8 +277,8 @@ impl Scope {
             Self::Typed => "Confirming by name",
             Self::Answer => "Plan results",
             Self::Reading => "Help and details",
-            Self::Choice => "Open operations and releases",
-            Self::Asked => "Saving counts to the cluster file",
+            Self::Choice => "Open operations",
+            Self::Asked => "Saving counts, or backing up",
             Self::Quit => "Quitting",
             Self::Entry => "Typing",
             Self::Letters | Self::Scroll => "Navigation",
@@ -280,6 +291,7 @@ impl Scope {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Context {
     Browse(Pane),
+    Table,
     Logs,
     Entry,
     Prompt,
@@ -292,7 +304,8 @@ pub enum Context {
 }
 
 impl Context {
-    pub(crate) const ALL: [Self; 14] = [
+    pub(crate) const ALL: [Self; 15] = [
+        Self::Table,
         Self::Logs,
         Self::Browse(Pane::Groups),
         Self::Browse(Pane::Fleet),
@@ -314,15 +327,18 @@ impl Context {
     pub const fn scopes(self) -> &'static [Scope] {
         use Scope::{
             Always, Answer, Asked, Browse, Choice, Counts, Entry, Holds, Letters, Logs, Nodes,
-            Prompt, Quit, Reading, Scroll, Tools, Typed,
+            Prompt, Quit, Reading, Rows, Scroll, Tables, Tools, Typed,
         };
         match self {
             Self::Browse(Pane::Groups | Pane::Fleet) => {
-                &[Tools, Nodes, Counts, Browse, Letters, Scroll, Always]
+                &[Tools, Nodes, Counts, Browse, Tables, Letters, Scroll, Always]
             }
-            Self::Logs => &[Logs, Tools, Nodes, Browse, Letters, Scroll, Always],
-            Self::Browse(Pane::Passes | Pane::Events) => &[Tools, Browse, Letters, Scroll, Always],
-            Self::Browse(Pane::Holds) => &[Holds, Tools, Browse, Letters, Scroll, Always],
+            Self::Table => &[Rows, Tables, Tools, Nodes, Browse, Letters, Scroll, Always],
+            Self::Logs => &[Logs, Tools, Nodes, Browse, Tables, Letters, Scroll, Always],
+            Self::Browse(Pane::Passes | Pane::Events) => {
+                &[Tools, Browse, Tables, Letters, Scroll, Always]
+            }
+            Self::Browse(Pane::Holds) => &[Holds, Tools, Browse, Tables, Letters, Scroll, Always],
             Self::Entry => &[Entry, Always],
             Self::Prompt => &[Prompt, Letters, Scroll, Always],
             Self::Typed => &[Typed, Scroll, Always],

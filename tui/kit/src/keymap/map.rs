@@ -221,7 +221,10 @@ impl Keymap {
 
 /// The default keys of `binding`. A tool loses those that the user has bound in one of its contexts.
 fn free_keys(binding: &Binding, remaps: &[Remap]) -> Vec<Key> {
-    let is_tool = matches!(binding.scope, Scope::Tools | Scope::Nodes | Scope::Logs);
+    let is_tool = matches!(
+        binding.scope,
+        Scope::Tools | Scope::Nodes | Scope::Tables | Scope::Rows | Scope::Logs
+    );
     let meets = |remap: &Remap| {
         let mut contexts = Context::ALL.into_iter().map(Context::scopes);
         contexts

@@ -2,7 +2,7 @@
 //! same name.
 
 use super::intent::{App, Intent, Log, Move, Response, Typing, Verb, View};
-use crate::style::layout::Pane;
+use crate::style::layout::{Pane, Table};
 
 /// The action's name within its scope.
 pub(crate) const fn of(intent: Intent) -> &'static str {
@@ -71,8 +71,12 @@ const fn of_view(action: View) -> &'static str {
         View::Quit => "quit",
         View::Raw => "raw",
         View::Perf => "perf",
-        View::Releases => "history",
-        View::Jobs => "jobs",
+        View::Table(Table::Services) => "services",
+        View::Table(Table::Hosts) => "hosts",
+        View::Table(Table::Volumes) => "volumes",
+        View::Table(Table::Jobs) => "jobs",
+        View::Table(Table::Releases) => "history",
+        View::Table(Table::Problems) => "list-problems",
         View::Log(Log::All) => "all",
         View::Log(Log::Json) => "json",
         View::Log(Log::Focus) => "logs",
@@ -108,6 +112,9 @@ const fn of_verb(verb: Verb) -> &'static str {
         Verb::Shell => "shell",
         Verb::File => "edit",
         Verb::Rollback => "rollback",
+        Verb::Drain => "drain",
+        Verb::Uncordon => "uncordon",
+        Verb::BackUp => "backup",
     }
 }
 

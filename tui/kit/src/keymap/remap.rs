@@ -86,17 +86,19 @@ pub enum RemapError {
 /// Finds a default binding by scope and action name.
 pub(super) fn named(scope: &str, action: &str) -> Result<(Scope, &'static Binding), RemapError> {
     let listed = |names: Vec<&str>| names.join(", ");
-    let Some(of) = Scope::ALL.into_iter().find(|it| it.name() == scope) else {
-        let known = listed(Scope::ALL.map(Scope::name).to_vec());
+    if Scope::ALL.into_iter().all(|known| known.name() != scope) {
+        let mut names = Scope::ALL.map(Scope::name).to_vec();
+        names.dedup();
+        let known = listed(names);
         return Err(RemapError::Scope { scope: scope.to_owned(), known });
-    };
-    let own = || TABLE.iter().chain(TOOLS).filter(|binding| binding.scope == of);
+    }
+    let own = || TABLE.iter().chain(TOOLS).filter(|binding| binding.scope.name() == scope);
     let Some(binding) = own().find(|binding| names::of(binding.intent) == action) else {
         let known = listed(own().map(|binding| names::of(binding.intent)).collect());
         let (scope, action) = (scope.to_owned(), action.to_owned());
         return Err(RemapError::Action { scope, action, known });
     };
-    Ok((of, binding))
+    Ok((binding.scope, binding))
 }
 
 /// Validates one override on its own.

@@ -281,7 +281,7 @@ pub(super) static TABLE: &[Binding] = &[
         "plan",
     ),
     bind(S::Choice, &[Key::Esc, Char('q')], "Esc", I::Response(Response::Back), "close", "close"),
-    bind(S::Asked, &[Char('y')], "y", I::Response(Response::Yes), "write the file", "write"),
+    bind(S::Asked, &[Char('y')], "y", I::Response(Response::Yes), "go ahead", "yes"),
     bind(
         S::Asked,
         &[Key::Esc, Char('n'), Char('q')],

@@ -1,4 +1,4 @@
-//! The default keys for logs, shells, the editor, and restarting, stopping and starting nodes.
+//! The default keys for logs, tables, shells, the editor, and restarting, stopping and starting nodes.
 //!
 //! Unlike those in the main table, a default here is dropped if the user has bound its key to
 //! another action.
@@ -7,10 +7,14 @@ use super::{
     intent::{Intent, Log, Scope as S, Verb, View},
     table::{Binding, bind},
 };
-use crate::key::Key::Char;
+use crate::{key::Key::Char, style::layout::Table};
 
 const fn log(action: Log) -> Intent {
     Intent::View(View::Log(action))
+}
+
+const fn table(table: Table) -> Intent {
+    Intent::View(View::Table(table))
 }
 
 const fn edit(verb: Verb) -> Intent {
@@ -29,9 +33,23 @@ pub(super) static TOOLS: &[Binding] = &[
     bind(S::Nodes, &[Char('F')], "F", log(Log::FullScreen), "toggle full-screen logs", ""),
     bind(S::Nodes, &[Char('P')], "P", log(Log::Previous), "toggle logs of previous attempts", ""),
     bind(S::Nodes, &[Char('a')], "a", log(Log::All), "toggle logs of all groups", ""),
-    bind(S::Nodes, &[Char('H')], "H", Intent::View(View::Releases), "list the releases", ""),
     bind(S::Nodes, &[Char('B')], "B", edit(Verb::Rollback), "roll back the last deploy", ""),
-    bind(S::Nodes, &[Char('O')], "O", Intent::View(View::Jobs), "show jobs and their outputs", ""),
+    bind(S::Tables, &[Char('6')], "6", table(Table::Services), "services and their traffic", ""),
+    bind(S::Tables, &[Char('7')], "7", table(Table::Hosts), "hosts", ""),
+    bind(S::Tables, &[Char('8')], "8", table(Table::Volumes), "volumes and their backups", ""),
+    bind(S::Tables, &[Char('9'), Char('O')], "9 O", table(Table::Jobs), "jobs; r runs one now", ""),
+    bind(
+        S::Tables,
+        &[Char('H')],
+        "H",
+        table(Table::Releases),
+        "releases; Enter goes back to one",
+        "",
+    ),
+    bind(S::Tables, &[Char('0')], "0", table(Table::Problems), "all problems", ""),
+    bind(S::Rows, &[Char('d')], "d", edit(Verb::Drain), "move the nodes off the host", ""),
+    bind(S::Rows, &[Char('u')], "u", edit(Verb::Uncordon), "place nodes on the host again", ""),
+    bind(S::Rows, &[Char('b')], "b", edit(Verb::BackUp), "back up the volume now", ""),
     bind(S::Logs, &[Char('d')], "d", log(Log::Json), "toggle raw JSON lines", ""),
     bind(S::Logs, &[Char('T')], "T", log(Log::Times), "toggle timestamps", ""),
     bind(S::Logs, &[Char('J')], "J K", log(Log::Below), "next / previous node or group", ""),

@@ -54,6 +54,59 @@ impl Pane {
     }
 }
 
+/// A list of one kind of object, which takes the place of the panes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Table {
+    Services,
+    Hosts,
+    Volumes,
+    Jobs,
+    Releases,
+    Problems,
+}
+
+impl Table {
+    pub const ALL: [Self; 6] =
+        [Self::Services, Self::Hosts, Self::Volumes, Self::Jobs, Self::Releases, Self::Problems];
+
+    pub const fn title(self) -> &'static str {
+        match self {
+            Self::Services => "Services",
+            Self::Hosts => "Hosts",
+            Self::Volumes => "Volumes",
+            Self::Jobs => "Jobs",
+            Self::Releases => "Releases",
+            Self::Problems => "Problems",
+        }
+    }
+
+    /// The default key that opens it.
+    pub const fn key(self) -> &'static str {
+        match self {
+            Self::Services => "6",
+            Self::Hosts => "7",
+            Self::Volumes => "8",
+            Self::Jobs => "9",
+            Self::Releases => "H",
+            Self::Problems => "0",
+        }
+    }
+
+    /// The table `by` positions later, wrapping around.
+    #[must_use]
+    pub fn step(self, by: usize) -> Self {
+        let at = Self::ALL.iter().position(|table| *table == self).unwrap_or(0);
+        Self::ALL.get(at.saturating_add(by) % Self::ALL.len()).copied().unwrap_or(self)
+    }
+}
+
+/// The content of the pane below a table.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Below {
+    Logs,
+    Details,
+}
+
 /// The layout variant for a terminal size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Tier {
@@ -86,28 +139,28 @@ pub struct Layout {
     /// Empty in the tiers that have no tab bar.
     pub tabs: Rect,
     pub body: Rect,
-    /// Empty if the run has no resources.
-    pub resources: Rect,
+    /// The names of the tables. Empty if the console has none, or no room for them.
+    pub table_tabs: Rect,
     pub footer: Rect,
     logs: Logs,
     /// True if the logs take the place of the events too.
     is_quiet: bool,
     /// The height of the fleet, if the compact tier has the logs below it.
     stacked: Option<u16>,
+    /// The pane below the open table, and the height of that table.
+    table: Option<(Below, u16)>,
 }
 
 const GROUPS_WIDTH: u16 = 28;
 const PASSES_WIDTH: u16 = 38;
-/// The strip grows beyond this height only if the panes keep [`BODY_KEPT`] rows.
-const STRIP_ROWS: u16 = 5;
-/// Fits a list of eight.
-const BODY_KEPT: u16 = 11;
 /// The least height of a compact screen that has the logs below the fleet.
 const STACKED_FROM: u16 = 22;
 /// The least height of each of those two panes, with its border.
 const STACKED_PANE: u16 = 5;
 /// The rows of the fleet beside its list: the border, the headings and the legend.
 const FLEET_FRAME: u16 = 4;
+/// The rows of a table beside its list: the border and the headings.
+const TABLE_FRAME: u16 = 3;
 const FULL: (u16, u16) = (110, 30);
 const COMPACT: (u16, u16) = (60, 16);
 /// The smallest screen that shows a pane.
@@ -134,11 +187,12 @@ impl Layout {
             header,
             tabs,
             body,
-            resources: Rect::default(),
+            table_tabs: Rect::default(),
             footer,
             logs: Logs::Absent,
             is_quiet: false,
             stacked: None,
+            table: None,
         }
     }
 
@@ -150,7 +204,7 @@ impl Layout {
         }
         let top = self.header.bottom();
         let body = Rect { y: top, height: self.footer.y.saturating_sub(top), ..self.body };
-        Self { logs, body, tabs: Rect::default(), resources: Rect::default(), ..self }
+        Self { logs, body, tabs: Rect::default(), table_tabs: Rect::default(), ..self }
     }
 
     /// The same layout with the logs below a fleet of `rows`, if a compact screen has room. They get
@@ -176,6 +230,9 @@ impl Layout {
         if self.logs_fill_body() {
             return (self.tier != Tier::TooSmall).then_some(self.body);
         }
+        if let Some((below, _)) = self.table {
+            return self.below_table().filter(|_| below == Below::Logs);
+        }
         if let (Pane::Fleet, Some(height)) = (focus, self.stacked) {
             return Some(split(self.body, height).1);
         }
@@ -193,18 +250,51 @@ impl Layout {
         self.logs != Logs::Absent && matches!(focus, Pane::Groups | Pane::Fleet)
     }
 
-    /// The same layout with `rows` of the body given to resources, if the tier has room for them.
+    /// The same layout with a row for the names of the tables, if the tier has room for it.
     #[must_use]
-    pub fn with_resources(self, rows: u16) -> Self {
-        let rows = if matches!(self.tier, Tier::Full | Tier::Compact) { rows } else { 0 };
-        let rows = rows.min(self.body.height.saturating_sub(BODY_KEPT).max(STRIP_ROWS));
-        let (body, resources) = split(self.body, self.body.height.saturating_sub(rows));
-        Self { body, resources, ..self }
+    pub fn with_table_tabs(self) -> Self {
+        let rows = u16::from(matches!(self.tier, Tier::Full | Tier::Compact));
+        let (table_tabs, body) = split(self.body, rows);
+        Self { body, table_tabs, ..self }
+    }
+
+    /// The same layout with a table in place of the panes. It gets the height that its `rows` need,
+    /// and leaves at least a third for the pane below.
+    #[must_use]
+    pub fn with_table(self, rows: u16, below: Below) -> Self {
+        let most = self.body.height.saturating_sub(self.body.height.div_ceil(3).max(STACKED_PANE));
+        let height = if self.tier == Tier::Minimal {
+            self.body.height
+        } else {
+            rows.saturating_add(TABLE_FRAME).max(STACKED_PANE).min(most)
+        };
+        Self { table: Some((below, height)), ..self }
+    }
+
+    /// The area of the open table, even if the logs cover it.
+    fn table_place(&self) -> Option<Rect> {
+        self.table.map(|(_, height)| split(self.body, height).0)
+    }
+
+    /// The area of the open table, or `None` if it is hidden.
+    pub fn table(&self) -> Option<Rect> {
+        self.table_place().filter(|_| !self.logs_fill_body())
+    }
+
+    /// The number of visible rows in the open table, excluding the column headings.
+    pub fn table_height(&self) -> usize {
+        usize::from(self.inside(self.table_place().unwrap_or_default()).height.saturating_sub(1))
+    }
+
+    /// The area for the logs or the details of a table's selection.
+    pub fn below_table(&self) -> Option<Rect> {
+        let below = split(self.body, self.table()?.height).1;
+        (!below.is_empty()).then_some(below)
     }
 
     /// The area of a pane, or `None` if it is hidden while `focus` has focus.
     pub fn pane(&self, pane: Pane, focus: Pane) -> Option<Rect> {
-        self.place(pane, focus).filter(|_| !self.logs_fill_body())
+        self.place(pane, focus).filter(|_| !self.logs_fill_body() && self.table.is_none())
     }
 
     /// The area of a pane, even if the logs cover it.

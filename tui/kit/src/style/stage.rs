@@ -237,3 +237,40 @@ pub fn checked_ribbon(
     });
     fill.chain(shown).collect()
 }
+
+/// Shortens a ribbon to `width` letters without losing a step, by leaving out repeated letters.
+///
+/// The time before the first step goes first, then the wait after the last, and then the longest waits.
+pub fn condensed(letters: &str, width: usize) -> String {
+    let letters: Vec<char> = letters.chars().collect();
+    let mut runs: Vec<&[char]> = letters.chunk_by(|left, right| left == right).collect();
+    let last = runs.len().saturating_sub(1);
+    for _ in width..letters.len() {
+        let is_long = |at: &usize| runs.get(*at).is_some_and(|run| run.len() > 1);
+        let longest = (0..runs.len()).max_by_key(|at| runs.get(*at).map(|run| run.len()));
+        let chosen = [0, last].into_iter().chain(longest).find(is_long);
+        let Some(run) = chosen.and_then(|at| runs.get_mut(at)) else { break };
+        *run = run.get(1..).unwrap_or_default();
+    }
+    let kept = runs.concat();
+    kept.iter().skip(kept.len().saturating_sub(width)).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::condensed;
+
+    #[test]
+    fn a_condensed_ribbon_keeps_every_step() {
+        for (letters, width, expected) in [
+            ("..NLBH", 8, "..NLBH"),
+            ("......NNLBBBHHHHHHHHHHHH", 8, ".NNLBBBH"),
+            ("..NNLBBBBBBBBBBBBBBBBBHddd", 8, ".NNLBBHd"),
+            ("NLBFNLBFNLBF", 8, "NLBFNLBF"),
+            ("dddddddddddd", 8, "dddddddd"),
+            ("", 8, ""),
+        ] {
+            assert_eq!(condensed(letters, width), expected);
+        }
+    }
+}

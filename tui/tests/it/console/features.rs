@@ -17,7 +17,7 @@ fn a_run_without_them_shows_none() {
     terminal.shows(&["ready 1/1"]);
     terminal.press(&[":"]);
     terminal.enter("info");
-    assert!(!terminal.shows(&["none is in use"]).contains("\n :info"));
+    assert!(!terminal.shows(&["none is in use"]).contains(" :info  "));
     let text = world.expect(0, &["status"]).out + &world.expect(0, &["explain", "web"]).out;
     for word in ["supply", "maintenance", "budget", "retention", "bundle", "trace", "image"] {
         assert!(!text.contains(word), "{word} is in {text}");

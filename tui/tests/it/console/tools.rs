@@ -61,7 +61,7 @@ fn rollback_without_a_group_undoes_the_last_release() {
     world.expect(0, &["up", "--yes"]);
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "");
-    terminal.shows(&["ready 1/1", "B roll back"]);
+    terminal.shows(&["ready 1/1"]);
     terminal.press(&["B"]);
     terminal.shows(&["It goes back to release 1", "Type web:"]);
     terminal.press(&["w", "e", "b"]);
@@ -70,7 +70,9 @@ fn rollback_without_a_group_undoes_the_last_release() {
         terminal.press(&["Enter"]);
         world.status()["groups"][0]["command"][1] == "86401"
     });
-    terminal.shows(&["release   3", "web: back to release 1"]);
+    until_true("the plan is closed", || !terminal.screen().contains("Type web:"));
+    terminal.press(&["H"]);
+    terminal.shows(&["[H] Releases", "web: back to release 1"]);
 }
 
 #[test]

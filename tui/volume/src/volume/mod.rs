@@ -1,6 +1,7 @@
 //! `levelhead volume`, with one file per subcommand.
 
 mod args;
+mod console;
 mod delete;
 mod elsewhere;
 mod known;
@@ -15,5 +16,6 @@ mod unjournaled;
 
 pub use args::VolumeVerb;
 pub use args::run;
+pub use console::{Backup, begin_backup};
 pub use known::note_snapshots;
 pub use save::size;

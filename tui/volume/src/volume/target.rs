@@ -42,6 +42,22 @@ pub(crate) struct TargetArgs {
     pub(super) file: FileFlag,
 }
 
+impl TargetArgs {
+    /// The arguments of a command that names only `volume`, and perhaps `--stop`.
+    pub(super) fn of(volume: ResourceName, stop: bool) -> Self {
+        Self {
+            volume,
+            slot: None,
+            stop,
+            cancel: false,
+            override_maintenance: None,
+            yes: true,
+            typed: None,
+            file: FileFlag::default(),
+        }
+    }
+}
+
 #[derive(Clone)]
 pub(super) struct Target {
     /// The name in the run. An old copy has another one on its host.

@@ -228,8 +228,8 @@ async fn shown(
         Tools::new();
     let mut logs = task::spawn(log_feed::feed(link.clone(), request, delivery));
     let search = Box::pin(edits::feed(context, interest.clone(), messages.clone()));
-    let mut features =
-        task::spawn(fact_feed::feed(link.clone(), interest, resources.clone(), messages.clone()));
+    let mut features = task::spawn(fact_feed::feed(link.clone(), interest, messages.clone()));
+    let results = messages.clone();
     let local = LocalAccess::of(context);
     let mut serve = task::spawn(serve(
         link.clone(),
@@ -246,7 +246,7 @@ async fn shown(
         biased;
         ended = Box::pin(console) => ended,
         // It ends only after the console has.
-        () = Box::pin(programs::serve(context, &link, launches)) => Ok(()),
+        () = Box::pin(programs::serve(context, &link, launches, results)) => Ok(()),
         never = search => match never {},
     };
     features.abort();

@@ -14,7 +14,7 @@ const BYTES_MAX: usize = 4 << 20;
 #[doc(hidden)]
 pub struct Line {
     pub at: Option<Timestamp>,
-    /// The node that wrote the line, or `None` for a note from Levelhead.
+    /// The node that wrote the line, or `None` for a request or a note from Levelhead.
     pub slot: Option<LogicalNodeId>,
     pub content: Styled,
     /// Set if the line is a JSON object with a message.
@@ -29,6 +29,15 @@ impl Line {
             content: Styled::parse(&format!("--- {text} ---")),
             record: None,
         }
+    }
+
+    /// A line of an access log.
+    pub fn request(at: Timestamp, text: &str) -> Self {
+        Self { at: Some(at), slot: None, content: Styled::parse(text), record: None }
+    }
+
+    pub(crate) const fn is_note(&self) -> bool {
+        self.slot.is_none() && self.at.is_none()
     }
 
     pub fn output(at: Option<Timestamp>, slot: LogicalNodeId, text: &str) -> Self {

@@ -110,7 +110,8 @@ impl LogPane {
     }
 
     pub(crate) fn shows_times(&self) -> bool {
-        self.times.unwrap_or_else(|| self.formats_json())
+        let is_access_log = matches!(self.subject, Some(Subject::Access(_)));
+        self.times.unwrap_or_else(|| is_access_log || self.formats_json())
     }
 
     /// Returns whether there is more above, and whether there is more below, the `visible` rows.

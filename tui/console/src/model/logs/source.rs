@@ -1,5 +1,7 @@
 //! Decides whose logs the pane shows, and takes in their lines.
 
+use reconciler_core::id::ResourceName;
+
 use super::buffer::Buffer;
 use crate::{
     model::{Model, RowId},
@@ -17,6 +19,8 @@ const HISTORY_LINES: usize = 5_000;
 pub enum Subject {
     All,
     Row(RowId),
+    /// The access log of a service.
+    Access(ResourceName),
 }
 
 impl Subject {
@@ -25,6 +29,7 @@ impl Subject {
         match self {
             Self::All => Vec::new(),
             Self::Row(row) => vec![row.name()],
+            Self::Access(service) => vec![service.to_string()],
         }
     }
 }
@@ -68,6 +73,9 @@ pub struct Delivery {
 impl Model {
     /// The node or group that the log pane and the node keys apply to.
     pub(crate) fn subject(&self) -> Option<RowId> {
+        if self.table.is_some() {
+            return self.subject_of(self.table_cursor.selected()?);
+        }
         match self.pane {
             Pane::Groups => self.groups.selected().cloned().map(RowId::Group),
             Pane::Fleet => self.fleet.selected().cloned(),
@@ -79,7 +87,7 @@ impl Model {
     pub(crate) fn nodes_in(&self, subject: &Subject) -> usize {
         match subject {
             Subject::All => self.live.as_ref().map_or(0, |view| view.nodes.len()),
-            Subject::Row(RowId::Node(_)) => 1,
+            Subject::Row(RowId::Node(_)) | Subject::Access(_) => 1,
             Subject::Row(RowId::Group(group)) => {
                 self.live_group(group).map_or(0, |it| it.want as usize)
             }
@@ -88,8 +96,13 @@ impl Model {
 
     /// Updates the request. Logs are read only while their pane is visible.
     pub(crate) fn sync_logs(&mut self) {
-        let subject =
-            if self.logs.all { Some(Subject::All) } else { self.subject().map(Subject::Row) };
+        let subject = if self.logs.all {
+            Some(Subject::All)
+        } else if let Some(service) = self.selected_site() {
+            Some(Subject::Access(service.clone()))
+        } else {
+            self.subject().map(Subject::Row)
+        };
         let subject = subject.filter(|_| self.layout().logs(self.pane).is_some());
         if subject != self.logs.subject {
             self.logs.subject.clone_from(&subject);

@@ -4,7 +4,6 @@ mod load;
 pub(crate) mod plan;
 pub(crate) mod recover;
 pub(crate) mod release;
-pub(crate) mod rollback;
 pub(crate) mod save;
 pub(crate) mod tools;
 pub(crate) mod write_back;

@@ -1,12 +1,12 @@
 //! Handles keys while a pane has focus.
 
-use driver_protocol::Edit;
+use driver_protocol::{Edit, HostAction};
 use reconciler_core::{
     id::{GroupId, LogicalNodeId},
     limits::GROUP_COUNT_MAX,
 };
 
-use super::{copy, logs, scroll::moved};
+use super::{copy, logs, scroll::moved, table};
 use crate::{
     keymap::{Intent, Response, Verb, View},
     message::{Cmd, Perf},
@@ -55,6 +55,9 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
             return tools::plan_for_selection(model, |subjects| Edit::Start { subjects });
         }
         Intent::Edit(Verb::Rollback) => return command::request(model, "rollback", ""),
+        Intent::Edit(Verb::Drain) => return table::change_host(model, HostAction::Drain),
+        Intent::Edit(Verb::Uncordon) => return table::change_host(model, HostAction::Uncordon),
+        Intent::Edit(Verb::BackUp) => table::ask_to_back_up(model),
         Intent::Edit(Verb::Shell) => tools::launch_for_selection(model, Program::Shell),
         Intent::Edit(Verb::Attach) => tools::launch_for_selection(model, Program::Attach),
         Intent::Edit(Verb::Load) => tools::launch(model, Program::FindEdits),
@@ -120,8 +123,7 @@ fn change_view(model: &mut Model, action: View) -> Vec<Cmd> {
         View::Raw => {}
         View::Perf => model.perf = if model.perf.is_some() { None } else { Some(Perf::default()) },
         View::Log(action) => logs::perform(model, action),
-        View::Releases => model.popup = Some(Popup::Releases { chosen: None }),
-        View::Jobs => model.popup = Some(Popup::Jobs { top: 0 }),
+        View::Table(which) => table::open(model, which),
         View::Help => model.popup = Some(Popup::Help { top: 0 }),
         View::Quit => return popup::quit(model),
     }
@@ -280,6 +282,9 @@ fn edit(model: &mut Model, verb: Verb) {
         | Verb::Stop
         | Verb::Start
         | Verb::Rollback
+        | Verb::Drain
+        | Verb::Uncordon
+        | Verb::BackUp
         | Verb::Shell
         | Verb::Attach
         | Verb::Load

@@ -2,13 +2,13 @@
 
 use reconciler_core::time::Millis;
 
-use super::{browse, entry, logs};
+use super::{browse, entry, logs, table};
 use crate::{
     keymap::{App, Context, Intent, Response},
     message::{Cmd, Farewell, Key, Moment},
     model::{Model, popup::Popup},
     update::{
-        change::{plan, recover, release, rollback, write_back},
+        change::{plan, recover, release, write_back},
         popup,
     },
 };
@@ -39,15 +39,19 @@ pub(crate) fn press(model: &mut Model, key: Key, at: Moment) -> Vec<Cmd> {
     let releases = matches!(model.popup, Some(Popup::Release { .. }));
     match context {
         Context::Browse(_) => browse::act(model, intent),
+        Context::Table => table::act(model, intent),
         Context::Logs => logs::act(model, intent),
         Context::Entry => entry::act(model, intent),
         Context::Typed if releases => release::prompted(model, intent, at),
         Context::Answer if releases => release::answered(model, intent),
-        Context::Choice if matches!(model.popup, Some(Popup::Releases { .. })) => {
-            rollback::act(model, intent)
-        }
         Context::Choice => recover::act(model, intent),
-        Context::Asked => write_back::act(model, intent),
+        Context::Asked => {
+            let Some(Popup::BackUp(volume)) = &model.popup else {
+                return write_back::act(model, intent);
+            };
+            table::back_up(model, volume.clone(), intent);
+            Vec::new()
+        }
         Context::Prompt | Context::Typed => plan::prompted(model, intent, at),
         Context::Answer => plan::answered(model, intent),
         Context::Reading | Context::Quit => popup::act(model, intent),
@@ -56,7 +60,8 @@ pub(crate) fn press(model: &mut Model, key: Key, at: Moment) -> Vec<Cmd> {
 
 /// True if the action confirms a prompt.
 const fn confirms(context: Context, intent: Intent) -> bool {
-    let typing = matches!(context, Context::Browse(_) | Context::Logs | Context::Entry);
+    let typing =
+        matches!(context, Context::Browse(_) | Context::Table | Context::Logs | Context::Entry);
     !typing
         && matches!(intent, Intent::Response(Response::Apply | Response::Yes | Response::Accept))
 }

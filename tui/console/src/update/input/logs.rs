@@ -6,8 +6,11 @@ use crate::{
     keymap::{Intent, Log, Move, Response, View},
     message::Cmd,
     model::{Model, logs::buffer::Line, popup::Entry},
-    style::layout::Pane,
-    update::{command::go, focus::focus},
+    style::layout::{Below, Pane},
+    update::{
+        command::go,
+        focus::{focus, leave_logs},
+    },
 };
 
 /// Performs the action of a key while the logs have focus.
@@ -19,7 +22,7 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
             model.logs.only_matches = false;
         }
         Intent::Response(Response::Back) | Intent::View(View::NextPane | View::PreviousPane) => {
-            focus(model, model.pane);
+            leave_logs(model);
         }
         Intent::View(View::Open) => perform(model, Log::FullScreen),
         Intent::View(View::Filter) => {
@@ -52,7 +55,7 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
 /// Performs an action that also gives the logs focus.
 pub(crate) fn perform(model: &mut Model, action: Log) {
     if action == Log::Focus && model.logs.focused {
-        return focus(model, model.pane);
+        return leave_logs(model);
     }
     let was_hidden = model.layout().logs(model.pane).is_none();
     // A pane that is on screen needs no focus to change its subject.
@@ -73,29 +76,39 @@ pub(crate) fn perform(model: &mut Model, action: Log) {
         Log::Left => logs.left = logs.left.saturating_sub(step),
         Log::Right if logs.wraps => {}
         Log::Right => logs.left = logs.left.saturating_add(step),
-        Log::Below => model.move_cursor(model.pane, Some(moved(Move::Down, at, 1, len))),
-        Log::Above => model.move_cursor(model.pane, Some(moved(Move::Up, at, 1, len))),
+        Log::Below => model.move_focus(moved(Move::Down, at, 1, len)),
+        Log::Above => model.move_focus(moved(Move::Up, at, 1, len)),
     }
 }
 
-/// Gives the logs focus. From an event or a hold, it first selects the node concerned.
+/// Gives the logs focus. From an event, a hold or a problem, it first selects the node concerned.
 pub(crate) fn open(model: &mut Model) {
-    let events = model.shown.as_deref().map(|view| &view.events);
-    let subject = match model.pane {
-        Pane::Events => events.and_then(|all| all.get(model.events.at())).map(|it| &it.subject),
-        Pane::Holds => model.holds.selected().map(|(subject, _)| subject),
-        Pane::Groups | Pane::Fleet | Pane::Passes => None,
-    };
-    if let Some(subject) = subject.filter(|it| !it.is_empty()).cloned() {
-        go(model, &subject);
-        model.logs.all = false;
-    }
-    if !matches!(model.pane, Pane::Groups | Pane::Fleet) {
-        focus(model, Pane::Fleet);
+    if model.below_table() == Below::Details {
+        if let Some(subject) = concerned(model).filter(|name| !name.is_empty()) {
+            go(model, &subject);
+            model.logs.all = false;
+        }
+        if model.table.is_some() || !matches!(model.pane, Pane::Groups | Pane::Fleet) {
+            focus(model, Pane::Fleet);
+        }
     }
     model.logs.focused = true;
     model.sync_cursors();
     model.sync_logs();
+}
+
+/// The node or group that the selected event, hold or problem is about.
+fn concerned(model: &Model) -> Option<String> {
+    if model.table.is_some() {
+        return model.subject().map(|row| row.name());
+    }
+    match model.pane {
+        Pane::Events => {
+            Some(model.shown.as_deref()?.events.get(model.events.at())?.subject.clone())
+        }
+        Pane::Holds => model.holds.selected().map(|(subject, _)| subject.clone()),
+        Pane::Groups | Pane::Fleet | Pane::Passes => None,
+    }
 }
 
 fn scroll(model: &mut Model, by: Move) {

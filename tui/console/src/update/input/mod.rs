@@ -7,3 +7,4 @@ pub(crate) mod entry;
 pub(crate) mod key;
 pub(crate) mod logs;
 pub(crate) mod scroll;
+pub(crate) mod table;

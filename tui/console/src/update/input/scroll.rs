@@ -25,6 +25,16 @@ pub(crate) fn moved(by: Move, at: usize, page: usize, len: usize) -> usize {
 /// Scrolls the open popup.
 pub(crate) fn scroll(model: &mut Model, intent: Intent) {
     let Intent::Move(by) = intent else { return };
+    // The list of all keys follows the first page of the help.
+    if let Some(Popup::Help { top: top @ 0 }) = &mut model.popup
+        && model.options.keys.has_tools()
+        && !matches!(by, Move::Up | Move::HalfUp | Move::PageUp | Move::First)
+    {
+        *top = 1;
+        if by != Move::Last {
+            return;
+        }
+    }
     let (lines, page) = view::popup_size(model);
     let positions = lines.saturating_sub(page).saturating_add(1);
     if let Some(top) = model.popup.as_mut().and_then(Popup::top_mut) {

@@ -3,6 +3,8 @@
 //!
 //! Only visible rows are read, so the cost of a frame does not depend on the size of the fleet.
 
+use std::net::SocketAddr;
+
 use driver_protocol::{GroupView, NodeView, RunView, SurgeView};
 use ratatui::{buffer::Buffer, layout::Rect};
 use reconciler_core::{observed::StageName, reconcile::WaitCode};
@@ -25,7 +27,7 @@ use crate::{
 
 /// The width of the longest name among desired slots and visible rows. Including all desired slots
 /// keeps the columns still while scrolling.
-fn longest_name(view: &RunView, rows: &[Row]) -> usize {
+fn longest_name(view: &RunView, rows: &[(usize, Row)]) -> usize {
     let of = |group: &str, index: u32| {
         let digits = index.checked_ilog10().unwrap_or(0);
         let digits = usize::try_from(digits).unwrap_or(0).saturating_add(1);
@@ -33,7 +35,7 @@ fn longest_name(view: &RunView, rows: &[Row]) -> usize {
         group.len().saturating_add(digits).saturating_add(2)
     };
     let wanted = view.groups.iter().map(|it| of(it.group.as_str(), it.want.saturating_sub(1)));
-    let seen = rows.iter().filter_map(|row| match row {
+    let seen = rows.iter().filter_map(|(_, row)| match row {
         Row::Node(at) => view.nodes.get(*at).map(|it| of(it.slot.group.as_str(), it.slot.index)),
         Row::Group(_) => None,
     });
@@ -65,15 +67,14 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect, 
         return overview::draw(model, view, buf, area);
     }
     let theme = Theme::of(model);
-    let top = model.fleet.top();
-    let rows = model.rows.window(top, usize::from(area.height.saturating_sub(1)));
+    let rows = model.visible_rows(usize::from(area.height.saturating_sub(1)));
     let columns = Columns::of(
-        longest_name(view, rows),
+        longest_name(view, &rows),
         usize::from(area.width),
         tier,
         model.usage.has_gpus(),
     );
-    let nodes = || model.rows.nodes(view, top, rows.len());
+    let nodes = || rows.iter().flat_map(|(index, _)| model.rows.nodes(view, *index, 1));
     let any = |is_moving| nodes().any(|node| model.is_moving(node) == is_moving);
     if columns.ribbon > 0 && any(true) {
         legend::draw(model, buf, area, rows.len().saturating_add(1));
@@ -81,9 +82,9 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect, 
     if let Some(mut pen) = Pen::new(buf, theme, area, 0) {
         heading(&mut pen, columns, model.past.is_some(), (any(true), any(false)));
     }
-    for (at, row) in rows.iter().enumerate() {
+    for (at, (index, row)) in rows.iter().enumerate() {
         let Some(mut pen) = Pen::new(buf, theme, area, at.saturating_add(1)) else { break };
-        let here = top.saturating_add(at) == model.fleet.at();
+        let here = *index == model.fleet.at();
         pen.put(Role::Plain, if here { ">" } else { " " });
         match row {
             Row::Group(at) => {
@@ -307,18 +308,35 @@ fn progress(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns,
         node.completed || (is_job && node.deleting && node.reached == StageName::Dormant);
     let track = if has_ended && node.hold.is_none() && node.second.is_none() {
         [Place::Done; 5]
+    } else if node.deleting && node.failures == 0 && node.stage != StageName::Failed {
+        // Nor is the removal of a node that is replaced, or no longer wanted.
+        shown.track().map(|place| if place == Place::Broken { Place::Current } else { place })
     } else {
         shown.track()
     };
     pen.cell(role, &model.glyphs().track(track), TRACK);
     if columns.ribbon > 0 {
-        ribbon(pen, node, columns.ribbon, is_job);
+        let letters = if model.past.is_some() { &node.ribbon } else { model.tracks.of(node) };
+        ribbon(pen, &stage::condensed(letters, columns.ribbon), columns.ribbon, is_job);
     }
 }
 
 /// Writes the address, the release and the pid.
 fn at_rest(pen: &mut Pen<'_>, model: &Model, node: &NodeView, columns: Columns) {
-    pen.cell(Role::Plain, &address(model, node, columns.address()), columns.address());
+    // Without a REASON column nothing else names the host, and its loopback address says little.
+    let host = node.location.as_deref().and_then(|location| location.split_once('/'));
+    let is_local =
+        |address: &str| address.parse::<SocketAddr>().is_ok_and(|parsed| parsed.ip().is_loopback());
+    let lacks_address = node.endpoint.as_deref().and_then(first_address).is_none_or(is_local);
+    let place = match host {
+        Some((_, host))
+            if columns.info == 0 && lacks_address && model.facts.rank(&node.slot).is_none() =>
+        {
+            format!("on {host}")
+        }
+        Some(_) | None => address(model, node, columns.address()),
+    };
+    pen.cell(Role::Plain, &place, columns.address());
     let workload = model.facts.workload(node);
     for (number, width) in
         [(workload.release, columns.release), (workload.pid.map(u64::from), columns.pid)]
@@ -357,9 +375,9 @@ fn fit_address(address: &str, width: usize) -> String {
     format!("{}:{port}", text::fit(host, width.saturating_sub(port.len() + 1)))
 }
 
-fn ribbon(pen: &mut Pen<'_>, node: &NodeView, width: usize, is_job: bool) {
+fn ribbon(pen: &mut Pen<'_>, letters: &str, width: usize, is_job: bool) {
     let is_one_step = |from, to| stage::is_one_step(from, to, is_job);
-    for (letter, illegal) in stage::checked_ribbon(&node.ribbon, width, is_one_step) {
+    for (letter, illegal) in stage::checked_ribbon(letters, width, is_one_step) {
         let (role, mut bytes) = (legend::role(letter), [0; 4]);
         let letter: &str = letter.encode_utf8(&mut bytes);
         if illegal {

@@ -6,7 +6,7 @@ use crate::{
     keymap::{self, Context},
     model::{Model, popup::Entry},
     style::{
-        layout::{Layout, Tier},
+        layout::{Layout, Table, Tier},
         palette::Role,
         text,
     },
@@ -16,7 +16,11 @@ use crate::{
 
 /// Draws the footer. If it has only one line, a message replaces the key hints.
 pub(crate) fn draw(model: &Model, buf: &mut Buffer, theme: Theme, layout: &Layout) {
-    let message = message(model);
+    let mut message = message(model);
+    // A lasting remark must not hide the keys.
+    if layout.tier != Tier::Minimal {
+        message = message.or_else(|| pending_edits(model)).or_else(|| differences(model));
+    }
     let keys = keys(model, usize::from(layout.footer.width));
     let shown = match (layout.tier, message) {
         (Tier::Minimal, Some(message)) => vec![message],
@@ -59,7 +63,7 @@ fn message(model: &Model) -> Option<Line> {
         .or_else(|| perf(model))
         .or_else(|| draft(model))
         .or_else(|| kept_edit(model))
-        .or_else(|| file(model))
+        .or_else(|| file_problem(model))
 }
 
 fn kept_edit(model: &Model) -> Option<Line> {
@@ -114,12 +118,30 @@ fn draft(model: &Model) -> Option<Line> {
     Some(Line::of(Role::Draft, text))
 }
 
-fn file(model: &Model) -> Option<Line> {
+fn file_problem(model: &Model) -> Option<Line> {
     let file = model.shown.as_deref()?.file.as_ref()?;
-    if let Some(problem) = &file.problem {
-        let problem = model.options.place.text(problem);
-        return Some(Line::of(Role::Bad, format!(" {}: {problem}", file.path)));
+    let problem = model.options.place.text(file.problem.as_ref()?);
+    Some(Line::of(Role::Bad, format!(" {}: {problem}", file.path)))
+}
+
+fn pending_edits(model: &Model) -> Option<Line> {
+    let pending = &model.facts.edits;
+    let edited = pending.edited.iter().map(|edit| (&edit.group, edit.summary()));
+    let undeployed = pending.undeployed.iter().map(|edit| (&edit.group, edit.summary()));
+    let edits: Vec<_> =
+        edited.chain(undeployed).map(|(group, summary)| format!("{group} ({summary})")).collect();
+    if edits.is_empty() {
+        return None;
     }
+    let mut line = Line::of(Role::Draft, " edits not running yet");
+    if !model.options.read_only {
+        line = line.and(Role::Strong, format!(", {} loads", model.options.keys.label_of_tool("D")));
+    }
+    Some(line.and(Role::Plain, format!(": {}", edits.join(", "))))
+}
+
+fn differences(model: &Model) -> Option<Line> {
+    let file = model.shown.as_deref()?.file.as_ref()?;
     let counts = file
         .differs
         .iter()
@@ -135,7 +157,8 @@ fn file(model: &Model) -> Option<Line> {
         1 => "; 1 more group differs".to_owned(),
         more => format!("; {more} more groups differ"),
     };
-    let text = format!(" {group}: {in_file} in {}, {live} live{more}", file.path);
+    let name = file.path.rsplit('/').next().unwrap_or_default();
+    let text = format!(" {group}: {in_file} in {name}, {live} live{more}");
     Some(Line::of(Role::Faint, text))
 }
 
@@ -166,6 +189,23 @@ const SEARCH_HINTS: &[(&str, &str)] = &[
     ("q", "quit"),
 ];
 
+type Hints = &'static [(&'static str, &'static str)];
+
+/// The hints of a table: those that change something, and those that only show something.
+const fn table_hints(table: Table) -> (Hints, Hints) {
+    match table {
+        Table::Services => (&[("B", "roll back"), ("r", "restart")], &[("Enter", "access log")]),
+        Table::Hosts => (&[("d", "drain"), ("u", "uncordon")], &[("Enter", "details")]),
+        Table::Volumes => (&[("b", "back up")], &[("Enter", "details")]),
+        Table::Jobs => (&[("r", "run now"), ("X", "stop")], &[("Enter", "details"), ("L", "logs")]),
+        Table::Releases => (&[("Enter", "roll back to it")], &[]),
+        Table::Problems => (&[], &[("Enter", "details"), ("L", "logs")]),
+    }
+}
+
+const IN_EVERY_TABLE: Hints =
+    &[("Esc", "back"), ("Tab", "next table"), ("j k", "move"), ("?", "help")];
+
 /// The keys and their hints in the current context, the most useful first.
 fn hints(model: &Model) -> Vec<(String, &'static str)> {
     let (keys, context) = (&model.options.keys, model.key_context());
@@ -174,14 +214,26 @@ fn hints(model: &Model) -> Vec<(String, &'static str)> {
         return hints.iter().map(|(key, hint)| (keys.label(context, key), *hint)).collect();
     }
     let read_only = model.options.read_only || model.past.is_some();
+    if let (Context::Table, Some(table)) = (context, model.table) {
+        let (changes, views) = table_hints(table);
+        let all = changes.iter().filter(|_| !read_only).chain(views).chain(IN_EVERY_TABLE);
+        return all.map(|(key, hint)| (keys.label(context, key), *hint)).collect();
+    }
     let bindings = context.scopes().iter().flat_map(|scope| keys.bindings(*scope, read_only));
     let hinted = bindings.filter(|bound| !bound.of.hint.is_empty());
-    hinted.map(|bound| (bound.shown.clone(), bound.of.hint)).collect()
+    let mut hints: Vec<_> = hinted.map(|bound| (bound.shown.clone(), bound.of.hint)).collect();
+    // Editing a count is the console's first job, so those keys fit at every size.
+    hints.sort_by_key(|(_, hint)| {
+        !matches!(context, Context::Browse(_))
+            || !["scale", "plan", "release", "recover"].contains(hint)
+    });
+    hints
 }
 
 /// The line of key hints. Those that do not fit in `width` are left out, but help and quit stay.
 fn keys(model: &Model, width: usize) -> Line {
-    let is_pane = matches!(model.key_context(), Context::Browse(_) | Context::Logs);
+    let is_pane =
+        matches!(model.key_context(), Context::Browse(_) | Context::Logs | Context::Table);
     let (last, mut first): (Vec<_>, Vec<_>) =
         hints(model).into_iter().partition(|(_, hint)| is_pane && ["help", "quit"].contains(hint));
     let columns = |(key, hint): &(String, &str)| text::columns(key) + hint.len() + 3;

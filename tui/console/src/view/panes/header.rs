@@ -3,6 +3,7 @@
 use driver_protocol::{CostView, RunState, RunView};
 use ratatui::buffer::Buffer;
 use reconciler_core::time::Timestamp;
+use tui_text::report::error_share;
 
 use super::groups;
 use crate::{
@@ -90,10 +91,10 @@ fn run_state(model: &Model, gap: &str) -> Line {
     if model.past.is_some() {
         return line.and(Role::Hold, as_of(model, view));
     }
-    let (role, word) = state(view.state);
+    let (role, word) = state(model, view);
     line =
         line.and(role, word).and(Role::Plain, format!("{gap}ready {}/{}", view.ready, view.want));
-    line = badge(line, view, gap);
+    line = failing_traffic(badge(line, view, gap), model, gap);
     let sum = |of: fn(&driver_protocol::GroupView) -> u32| {
         view.groups.iter().map(of).fold(0, u32::saturating_add)
     };
@@ -134,6 +135,22 @@ fn run_state(model: &Model, gap: &str) -> Line {
         line = line.and(Role::Bad, format!("{gap}{text}"));
     }
     line
+}
+
+/// Adds the share of errors of the first service that has too many, over all of its releases.
+fn failing_traffic(line: Line, model: &Model, gap: &str) -> Line {
+    let features = &model.facts.report.features;
+    if features.is_site_down {
+        return line.and(Role::Plain, gap).and(Role::Bad, "the site is down");
+    }
+    let Some(failing) = features.traffic.iter().find(|traffic| traffic.is_failing()) else {
+        return line;
+    };
+    let all = || model.traffic_of(&failing.service);
+    let errors = all().map(|traffic| traffic.errors).fold(0, u64::saturating_add);
+    let requests = all().map(|traffic| traffic.requests).fold(0, u64::saturating_add);
+    let text = format!("{}: {} errors", failing.service, error_share(errors, requests));
+    line.and(Role::Plain, gap).and(Role::Bad, text)
 }
 
 /// Adds the hourly price, the spend, and the next or last expiry.
@@ -196,15 +213,15 @@ pub(crate) fn brief(model: &Model) -> Line {
         // Past run states are not recorded.
         return badge(Line::of(fresh, word), view, " ");
     }
-    let (role, name) = state(view.state);
+    let (role, name) = state(model, view);
     let line = Line::of(role, name).and(Role::Plain, format!(" {}/{}", view.ready, view.want));
-    let line = badge(line, view, " ").and(Role::Plain, " ");
+    let line = failing_traffic(badge(line, view, " "), model, " ").and(Role::Plain, " ");
     let rights = if model.options.read_only { " [RO]" } else { "" };
     line.and(fresh, word).and(Role::Plain, format!("{rights} {}", view.run))
 }
 
-const fn state(state: RunState) -> (Role, &'static str) {
-    match state {
+fn state(model: &Model, view: &RunView) -> (Role, &'static str) {
+    match model.facts.report.features.run_state(view.state) {
         RunState::Converged => (Role::Good, "CONVERGED"),
         RunState::Converging => (Role::Busy, "CONVERGING"),
         RunState::Held => (Role::Hold, "HELD"),

@@ -49,11 +49,12 @@ pub(crate) fn draw(model: &Model, buf: &mut Buffer, layout: &Layout, area: Rect)
 fn title(model: &Model) -> String {
     let logs = &model.logs;
     let name = match &logs.subject {
-        Some(Subject::All) => "of all groups ".to_owned(),
-        Some(Subject::Row(row)) => row.name() + " ",
-        None => String::new(),
+        Some(Subject::All) => "Logs of all groups".to_owned(),
+        Some(Subject::Row(row)) => format!("Logs {}", row.name()),
+        Some(Subject::Access(service)) => format!("Access log of {service}"),
+        None => "Logs".to_owned(),
     };
-    let mut parts = vec![format!("[{}] Logs {name}", model.options.keys.label_of_tool("L"))];
+    let mut parts = vec![format!("[{}] {name} ", model.options.keys.label_of_tool("L"))];
     let below = logs.lines_below();
     let marks = [
         (logs.previous, "previous".to_owned()),
@@ -89,6 +90,8 @@ fn why_empty(model: &Model) -> String {
         String::new()
     } else if logs.only_matches && logs.pattern().is_some() {
         "no line matches".to_owned()
+    } else if matches!(logs.subject, Some(Subject::Access(_))) {
+        "no request is logged yet".to_owned()
     } else if logs.previous {
         format!("no output from a previous attempt; press {} for the current one", key("P"))
     } else {
@@ -136,7 +139,7 @@ fn content(pen: &mut Pen<'_>, theme: Theme, logs: &LogPane, row: &Row<'_>) {
         while matches.next_if(|found| found.end() <= at).is_some() {}
         let style = if matches.peek().is_some_and(|found| found.start() <= at) {
             highlight.add_modifier(Modifier::REVERSED)
-        } else if row.line.slot.is_none() {
+        } else if row.line.is_note() {
             theme.style(Role::Faint)
         } else {
             theme.palette.of_output(styled.style_at(at))

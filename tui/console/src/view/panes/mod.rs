@@ -10,4 +10,3 @@ mod legend;
 pub(crate) mod logs;
 pub(crate) mod overview;
 pub(crate) mod passes;
-pub(crate) mod strip;

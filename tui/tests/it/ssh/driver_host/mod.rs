@@ -1,6 +1,7 @@
 //! `[driver] host`: the driver on one of the hosts, and checkouts that only talk to it.
 
 mod branches;
+mod console;
 mod deploys;
 mod drill;
 mod etcd_members;
