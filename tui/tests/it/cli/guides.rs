@@ -40,9 +40,8 @@ pub(crate) fn blocks<'a>(page: &'a str, language: &str) -> Vec<&'a str> {
 /// Runs a guide's commands in order, and passes each one and its output to `seen`.
 pub(crate) fn follow(world: &World, guide: &str, mut seen: impl FnMut(&str, &str)) {
     for line in guide.lines().filter_map(|line| line.strip_prefix("$ ")) {
-        let out = shell(world, line).output().unwrap();
-        let text = [out.stdout, out.stderr].concat();
-        let text = String::from_utf8_lossy(&text);
+        let out = shell(world, &format!("exec 2>&1; {line}")).output().unwrap();
+        let text = String::from_utf8_lossy(&out.stdout);
         assert_eq!(code(out.status), 0, "{line}: {text}");
         seen(line, &text);
     }

@@ -15,8 +15,12 @@ use super::{
     support::{POD, alone_in_cluster, world, write},
 };
 use crate::{
+    cli::guides::follow,
     ssh::support::Rig,
-    support::world::{World, until_true},
+    support::{
+        page::Page,
+        world::{World, until_true},
+    },
 };
 
 /// The image has no `postgres`, so the Pods take this machine's.
@@ -217,11 +221,13 @@ fn a_live_site_moves_to_the_cluster() {
 }
 
 fn copy_data(ada: &World) {
-    let archive = ada.dir().join("db.tar").display().to_string();
-    ada.expect(0, &["stop", "db", "pg", "--yes"]);
-    ada.expect(0, &["volume", "backup", "db", &archive]);
-    ada.expect(0, &["volume", "restore", "pg", &archive, "--yes"]);
-    ada.expect(0, &["start", "pg", "--yes"]);
+    let mut page = Page::open("move-to-kubernetes");
+    page.allow_any_order();
+    page.alias(ada.dir().to_str().unwrap(), "/home/me/project");
+    page.alias(&Rig::address(1), "10.0.0.11");
+    let commands: Vec<_> = page.text().lines().map(|line| line.trim_start().to_owned()).collect();
+    follow(ada, &commands.join("\n"), |line, text| page.check(line, text));
+    page.finish();
 }
 
 fn assert_no_write_is_lost(visitors: &Mutex<Visitors>, service: &str) {

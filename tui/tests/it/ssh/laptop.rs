@@ -7,6 +7,7 @@ use crate::{
     cli::guides::{blocks, section, shell},
     console::tmux::Terminal,
     support::{
+        page::Page,
         processes::mentioning,
         world::{World, until_true},
     },
@@ -39,12 +40,14 @@ fn select(terminal: &Terminal, name: &str) {
     terminal.tmux(&["select-window", "-t", name]);
 }
 
-/// Types `line`, and waits until it has succeeded. `step` tells its end from earlier ones.
+/// Types `line`, and waits until it has succeeded. Returns its output.
+///
+/// `step` tells its end from earlier ones.
 fn run(terminal: &Terminal, line: &str, step: usize) -> String {
     terminal.enter(&format!("clear; {line}; echo \"step $(({step}))=$?\""));
     let screen = terminal.shows(&[&format!("step {step}=")]);
-    assert!(screen.contains(&format!("step {step}=0")), "{line}: {screen}");
-    screen
+    let succeeded = screen.split_once(&format!("step {step}=0"));
+    succeeded.unwrap_or_else(|| panic!("{line}: {screen}")).0.to_owned()
 }
 
 fn interrupt(terminal: &Terminal, window: &str) {
@@ -68,17 +71,16 @@ fn tutorial_works_as_printed() {
     assert!(shell(world, moved).status().unwrap().success());
     let main = world.dir().join("main");
     open_window(&terminal, world, "first", &main);
-    let lines: Vec<_> = blocks(TUTORIAL, "console").into_iter().flat_map(str::lines).collect();
+    let mut page = Page::open("laptop");
+    page.alias(main.to_str().unwrap(), "/home/me/notes");
+    let commands = TUTORIAL.lines().filter_map(|line| line.strip_prefix("$ "));
     let mut saves = 0;
-    for (step, line) in lines.iter().enumerate() {
-        let Some(command) = line.strip_prefix("$ ") else {
-            terminal.shows(&[line]);
-            continue;
-        };
+    for (step, command) in commands.enumerate() {
         if command.contains("levelhead dev") {
             terminal.enter(command);
             terminal.shows(&["migrate-0 has completed"]);
-            terminal.shows(&["web-0 is running"]);
+            let screen = terminal.shows(&["web-0 is running"]);
+            page.check(command, screen.split_once(&format!("{command}\n")).unwrap().1);
             open_window(&terminal, world, if saves == 0 { "second" } else { "third" }, &main);
         } else if command.ends_with('&') {
             terminal.enter(command);
@@ -92,7 +94,7 @@ fn tutorial_works_as_printed() {
             terminal.press(&["C-]"]);
             terminal.shows(&["detached=0"]);
         } else {
-            run(&terminal, command, step);
+            page.check(command, &run(&terminal, command, step));
         }
         if command.contains(" notes/") {
             saves += 1;
@@ -108,6 +110,7 @@ fn tutorial_works_as_printed() {
             select(&terminal, "second");
         }
     }
+    page.finish();
     assert!(!mentioning(&world.dir().join("home/levelhead")).is_empty());
     interrupt(&terminal, "second");
     run(&terminal, "levelhead down --volumes --yes", 100);

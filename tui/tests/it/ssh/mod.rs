@@ -7,6 +7,7 @@ mod clouds;
 pub(crate) mod containers;
 mod django;
 mod driver_host;
+mod guides;
 mod hosts;
 mod laptop;
 mod login;

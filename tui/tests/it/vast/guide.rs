@@ -7,19 +7,21 @@ use serde_json::json;
 use super::support::{Vast, machines, shows};
 use crate::{
     cli::guides::{blocks, follow},
-    support::world::{World, until_true},
+    support::{
+        page::Page,
+        world::{World, until_true},
+    },
 };
 
 const GUIDE: &str = include_str!("../../../../docs/guides/training.md");
 
-/// Writes the tutorial's files for two machines of the mock. The script waits for the file `gate`.
+/// Writes the tutorial's files for the mock. The script waits for the file `gate`.
 fn write_project(vast: &Vast, world: &World) {
     let kind = "kind = \"vast\"\n";
     let mut file = blocks(GUIDE, "toml")[0].to_owned();
     for (old, new) in [
         ("YOUR-UUID", world.uuid()),
         (kind, &format!("{kind}{}", vast.options())),
-        ("count = 1", "count = 2"),
         // The mock's machines share this machine's Python.
         ("pip install -r requirements.txt", "cp requirements.txt installed"),
     ] {
@@ -39,41 +41,41 @@ fn guide_works_and_the_provider_conforms() {
     let world = vast.world();
     write_project(&vast, &world);
     vast.order(&json!({"page_size": 1}));
-    follow(&world, &GUIDE.replace("--timeout 12h", "--timeout 1m"), |line, text| match line {
-        "levelhead offers train" => {
-            let rows: Vec<_> = text.lines().map(|row| row.split(' ').next().unwrap()).collect();
-            assert_eq!(rows, ["OFFER", "1000", "1006", "1010"], "{text}");
-            assert!(text.contains("$0.308") && text.contains("1 x RTX 4090"), "{text}");
-        }
+    let mut page = Page::open("training");
+    page.alias(world.state().to_str().unwrap(), "/home/me/.local/state/levelhead/training");
+    page.alias(world.dir().to_str().unwrap(), "/home/me/project");
+    page.alias("cp requirements.txt installed", "pip install -r requirements.txt");
+    follow(&world, &GUIDE.replace("--timeout 12h", "--timeout 1m"), |line, text| {
+        page.check(&line.replace("--timeout 1m", "--timeout 12h"), text);
+        check_step(&vast, &world, line, text);
+    });
+    page.finish();
+}
+
+/// Checks the effects of the tutorial's command `line`, and waits for what the next one needs.
+fn check_step(vast: &Vast, world: &World, line: &str, text: &str) {
+    match line {
         "levelhead doctor --provider vast" => {
             assert!(text.contains("passed the conformance") && !text.contains("skipped"), "{text}");
             assert!(vast.live().is_empty());
         }
-        "levelhead plan" => assert!(text.contains("up to $1.00/h"), "{text}"),
         "levelhead up -d --yes --detach" => {
-            until_true("both nodes run and have logged", || {
-                world.run(&["logs"]).out.matches("step 1").count() == 2
-                    && world.run(&["status"]).out.matches("Running").count() == 2
+            until_true("the node runs and has logged", || {
+                world.run(&["logs"]).out.contains("step 1")
+                    && world.run(&["status"]).out.contains("Running")
             });
-            assert_eq!(machines(&vast.live()), [500, 506]);
+            assert_eq!(machines(&vast.live()), [500]);
             assert_eq!(vast.live()[0]["order"]["disk"], 40);
         }
-        "levelhead logs train-0" => assert!(text.contains("step 1"), "{text}"),
         "levelhead exec train-0 -- ls" => {
             assert!(text.contains("installed") && !text.contains("vast.key"), "{text}");
-            shows(&world, 0, "exec train-0 -- printenv HF_TOKEN", "replace-with-your-own");
+            shows(world, 0, "exec train-0 -- printenv HF_TOKEN", "replace-with-your-own");
             fs::write(world.dir().join("gate"), "").unwrap();
-        }
-        "levelhead wait --timeout 1m" => {
-            assert!(text.contains("results/train-1, fetched"), "{text}");
-        }
-        "cat results/train-0/model.txt" => {
-            assert_eq!(text, "trained\n");
             until_true("nothing is rented", || vast.live().is_empty());
         }
         "levelhead down --yes" => assert!(vast.live().is_empty(), "{text}"),
         _ => {}
-    });
+    }
 }
 
 #[test]

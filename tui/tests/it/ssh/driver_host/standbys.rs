@@ -4,7 +4,10 @@ use super::{
     etcd_members,
     support::{Checkout, WEB, assert_has, home},
 };
-use crate::{ssh::support::Rig, support::world::until_true};
+use crate::{
+    ssh::support::Rig,
+    support::{page::Page, world::until_true},
+};
 
 #[test]
 fn a_standby_with_etcd_takes_over_with_the_code_and_the_secrets() {
@@ -25,8 +28,15 @@ fn a_standby_with_etcd_takes_over_with_the_code_and_the_secrets() {
     ada.expect(0, "levelhead up -d --yes");
     declare(&[2, 3], &etcd_members::store_table());
     ada.write("app/version", "2");
-    ada.expect(0, "levelhead journal move --to etcd && levelhead up -d --yes");
+    let mut guide = Page::open("standbys");
+    guide.allow_any_order();
+    ada.hide_paths(&rig, &mut guide);
+    rig.hosts().for_each(|host| guide.alias(&format!("h{host} pid"), &format!("web{host} pid")));
+    ada.follow(&mut guide, "levelhead journal move --to etcd");
+    ada.follow(&mut guide, "levelhead up -d --yes");
     until_true("both can take over", || ready_standbys() == 2);
+    ada.follow(&mut guide, "levelhead status");
+    guide.finish();
 
     declare(&[2], &etcd_members::store_table());
     ada.expect(0, "levelhead up -d --yes");

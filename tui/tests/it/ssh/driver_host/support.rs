@@ -1,6 +1,7 @@
 //! A person's checkout in the hub, with a state directory of its own.
 
 use std::{
+    fmt::Write as _,
     fs,
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
@@ -12,6 +13,7 @@ use serde_json::Value;
 use crate::{
     ssh::support::Rig,
     support::{
+        page::Page,
         processes::{PidsBySlot, workload_pids},
         world::{Done, code},
     },
@@ -77,6 +79,40 @@ impl Checkout {
     /// The folder that comes first in the `PATH` of commands.
     pub(crate) fn bin(&self) -> PathBuf {
         self.root.join("bin")
+    }
+
+    /// Gives this person an `ssh` that knows the hosts as `web1.example.com` and so on.
+    pub(crate) fn know_host_names(&self, rig: &Rig) {
+        let mut config = fs::read_to_string(rig.dir().join("ssh_config")).unwrap();
+        for host in rig.hosts() {
+            let address = Rig::address(host);
+            writeln!(config, "Host web{host}.example.com\nHostName {address}").unwrap();
+        }
+        let file = self.bin().join("config");
+        fs::create_dir_all(self.bin()).unwrap();
+        fs::write(&file, config).unwrap();
+        let ssh = self.bin().join("ssh");
+        let script = format!("#!/bin/sh\nexec /usr/bin/ssh -F {} \"$@\"\n", file.display());
+        fs::write(&ssh, script).unwrap();
+        fs::set_permissions(ssh, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+
+    /// Lets `page` show the usual paths of a laptop and its servers in place of temporary ones.
+    pub(crate) fn hide_paths(&self, rig: &Rig, page: &mut Page) {
+        page.alias(self.root.join("state").to_str().unwrap(), "/home/me/.local/state");
+        page.alias(self.root.to_str().unwrap(), "/home/me");
+        page.alias(rig.dir().join("login").to_str().unwrap(), "/home/deploy");
+        for host in rig.hosts() {
+            page.alias(rig.home(host).to_str().unwrap(), "/home/deploy");
+            page.alias(&Rig::address(host), &format!("10.0.0.{host}"));
+        }
+    }
+
+    /// Runs a command of `page` that must succeed, compares its output, and returns it.
+    pub(crate) fn follow(&self, page: &mut Page, line: &str) -> String {
+        let printed = self.expect(0, &format!("exec 2>&1; {line}")).out;
+        page.check(line, &printed);
+        printed
     }
 
     pub(crate) fn shell(&self, line: &str) -> Command {

@@ -2,13 +2,14 @@
 //!
 //! The hub is the laptop. The fourth host is the internet, with the authority and the clients.
 
-use std::{fmt::Write as _, fs, os::unix::fs::PermissionsExt as _};
+use std::fs;
 
 use super::support::{APP, Authority, Load, sh};
 use crate::{
     cli::guides::{blocks, section},
     ssh::{driver_host::support::Checkout, support::Rig},
     support::{
+        page::Page,
         processes::workload_pids,
         world::{kill, until_true},
     },
@@ -32,21 +33,7 @@ const DIGEST: &str =
 
 fn commands(heading: &str) -> Vec<String> {
     let lines = section(GUIDE, heading).lines().filter_map(|line| line.strip_prefix("$ "));
-    lines.map(|line| line.replace("notes.example.com", "shop.test")).collect()
-}
-
-/// Gives a person an `ssh` that knows the guide's host names.
-fn give_ssh(rig: &Rig, checkout: &Checkout) {
-    let mut config = fs::read_to_string(rig.dir().join("ssh_config")).unwrap();
-    for host in 1..=3 {
-        writeln!(config, "Host web{host}.example.com\nHostName {}", Rig::address(host)).unwrap();
-    }
-    let (ssh, file) = (checkout.bin().join("ssh"), checkout.bin().join("config"));
-    fs::create_dir_all(checkout.bin()).unwrap();
-    fs::write(&file, config).unwrap();
-    fs::write(&ssh, format!("#!/bin/sh\nexec /usr/bin/ssh -F {} \"$@\"\n", file.display()))
-        .unwrap();
-    fs::set_permissions(ssh, fs::Permissions::from_mode(0o755)).unwrap();
+    lines.map(str::to_owned).collect()
 }
 
 fn edit(checkout: &Checkout, name: &str, change: impl FnOnce(String) -> String) {
@@ -72,12 +59,13 @@ fn digests(rig: &Rig) -> u32 {
 }
 
 /// Follows the guide until the site has its database, and returns the run's UUID.
-fn deploy(rig: &Rig, authority: &Authority, ada: &Checkout) -> String {
+fn deploy(rig: &Rig, authority: &Authority, ada: &Checkout, guide: &mut Page) -> String {
     ada.write("Procfile", blocks(GUIDE, "text")[0]);
     ada.write("app.py", APP);
     ada.expect(0, &commands("Prepare the project")[0]);
     let [init, setup, up] = commands("Deploy").try_into().unwrap();
-    ada.expect(0, &init);
+    let own_domain = init.replace("notes.example.com", "shop.test");
+    guide.check(&init, &ada.expect(0, &format!("{own_domain} 2>&1")).out);
     for line in [&up, "levelhead doctor"] {
         let said = ada.expect(69, line).err;
         assert!(
@@ -93,8 +81,8 @@ fn deploy(rig: &Rig, authority: &Authority, ada: &Checkout) -> String {
     fs::copy(rig.dir().join("ca.pem"), ada.path("ca.pem")).unwrap();
     let acme = authority.key().replace(&format!("{}/", rig.dir().display()), "");
     edit(ada, "cluster.toml", |text| text.replace("[ingress]\n", &format!("[ingress]\n{acme}")));
-    let said = ada.expect(0, &up).err;
-    assert!(said.contains("service web: https://shop.test (certificate until"), "{said}");
+    let said = ada.follow(guide, &up);
+    assert!(said.contains("https://shop.test (certificate until"), "{said}");
     assert!(!said.contains("tunnels"), "{said}");
 
     let more = blocks(GUIDE, "toml")[0].replace("30 2 * * *", "*/3 * * * * *") + COUNTER;
@@ -144,10 +132,16 @@ fn site_stays_up_without_the_laptop_and_a_colleague_deploys_it() {
     authority.point_names_to(&rig, &Rig::address(3));
     (1..=3).for_each(|host| rig.add_user(host));
     let ada = Checkout::new(&rig, "ada");
-    give_ssh(&rig, &ada);
+    ada.know_host_names(&rig);
+    let mut guide = Page::open("site");
+    guide.allow_any_order();
+    guide.alias("shop.test", "notes.example.com");
+    guide.alias("ada@hub", "me@home");
+    guide.alias("bob@hub", "me@home");
+    ada.hide_paths(&rig, &mut guide);
     let report = "ip addr add 10.77.0.1/24 dev br0; levelhead status; levelhead events --limit 60";
     let _witness = Witness(ada.shell(report));
-    let run = deploy(&rig, &authority, &ada);
+    let run = deploy(&rig, &authority, &ada, &mut guide);
 
     let mut load = authority.load(&rig, &[1, 2, 3].map(Rig::address));
     sh(&rig, None, "ip addr del 10.77.0.1/24 dev br0");
@@ -155,15 +149,16 @@ fn site_stays_up_without_the_laptop_and_a_colleague_deploys_it() {
     sh(&rig, None, "ip addr add 10.77.0.1/24 dev br0");
 
     let bob = ada.copy_for("bob");
-    give_ssh(&rig, &bob);
+    bob.know_host_names(&rig);
+    bob.hide_paths(&rig, &mut guide);
     edit(&bob, "app.py", |text| text.replace("hello", "newer"));
     let [up, requests, history, rollback] =
         commands("Ship a change, and take it back").try_into().unwrap();
-    bob.expect(0, &up);
+    bob.follow(&mut guide, &up);
     assert!(page(&rig, 1).contains("newer"));
-    assert_eq!(bob.expect(0, &requests).out.matches("GET shop.test/").count(), 5);
-    assert!(bob.expect(0, &history).out.contains("bob@"));
-    bob.expect(0, &rollback);
+    assert_eq!(bob.follow(&mut guide, &requests).matches("GET shop.test/").count(), 5);
+    assert!(bob.follow(&mut guide, &history).contains("bob@"));
+    bob.follow(&mut guide, &rollback);
     assert!(page(&rig, 1).contains("hello"));
     load.finish();
     let secret = bob.expect(0, "levelhead exec web-1 -- printenv SECRET_KEY");
@@ -174,4 +169,5 @@ fn site_stays_up_without_the_laptop_and_a_colleague_deploys_it() {
     bob.expect(0, "tar -tf ~/data.tar | grep PG_VERSION && test -s ~/journal.db");
     bob.expect(0, &commands("Take it down")[0]);
     assert!(workload_pids(&run).is_empty());
+    guide.finish();
 }

@@ -6,6 +6,7 @@
 use std::{
     fmt::Write as _,
     fs,
+    ops::RangeInclusive,
     os::unix::fs::{PermissionsExt as _, symlink},
     path::{Path, PathBuf},
     process::Command,
@@ -107,6 +108,11 @@ impl Rig {
 
     fn host(&self, host: usize) -> &Namespace {
         &self.hosts[host - 1]
+    }
+
+    /// The numbers of all hosts.
+    pub(crate) fn hosts(&self) -> RangeInclusive<usize> {
+        1..=self.hosts.len()
     }
 
     pub(crate) fn dir(&self) -> &Path {
