@@ -16,7 +16,6 @@ mod autoscale;
 mod client;
 mod compat;
 mod context;
-mod deadline_map;
 mod election;
 pub mod event_loop;
 mod fact_queue;

@@ -5,6 +5,7 @@
 
 pub mod atomic_file;
 pub mod boot_files;
+pub mod deadline_map;
 pub mod disk;
 pub mod documents;
 pub mod duration;

@@ -11,13 +11,12 @@ use std::{
 use checkpoint::store::Ticket;
 use driver_api::mailbox::agent::{AgentCommand, JoinRequest, ListenRequest};
 use driver_config::sections::agent::AgentListenConfig;
+use executor_util::deadline_map::DeadlineMap;
 use reconciler_core::{
     id::{AgentSeal, AttemptId, Generation, LogicalNodeId, SessionId, Uuid},
     redact::Redacted,
 };
 use tokio::{sync::mpsc, time::Instant};
-
-use crate::deadline_map::DeadlineMap;
 
 /// The interval between heartbeats.
 pub(super) const HEARTBEAT: Duration = Duration::from_secs(5);

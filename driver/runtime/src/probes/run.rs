@@ -7,6 +7,7 @@ use std::sync::Arc;
 use driver_api::mailbox::attach::is_attached;
 use driver_controller::operation::rollback::Check;
 use executor_dispatch::Probing;
+use executor_util::deadline_map::DeadlineMap;
 use reconciler_core::{
     desired::{ClusterShape, JoinMode, Probe, ProbeCheck, ProbeKind, ProbeOptions},
     fold::Fact,
@@ -21,7 +22,7 @@ use super::{
     schedule::{ProbeSchedule, ProbeTarget},
     via_agent::AgentProbe,
 };
-use crate::{agents::registry::Agents, context::Context, deadline_map::DeadlineMap};
+use crate::{agents::registry::Agents, context::Context};
 
 /// The shortest delay before the readiness probe of a starting node is repeated.
 const EARLY_RETRY_MIN: Millis = Millis::new(100);

@@ -9,38 +9,44 @@ use tokio::time::Instant;
 
 /// Values by key, each with a deadline.
 #[derive(Debug)]
-pub(crate) struct DeadlineMap<K, V> {
+pub struct DeadlineMap<K, V> {
     values: BTreeMap<K, (Instant, V)>,
     /// The same keys, ordered by deadline.
     times: BTreeSet<(Instant, K)>,
 }
 
+impl<K: Ord + Clone, V> Default for DeadlineMap<K, V> {
+    fn default() -> Self {
+        Self::new()
+    }
+}
+
 impl<K: Ord + Clone, V> DeadlineMap<K, V> {
-    pub(crate) const fn new() -> Self {
+    pub const fn new() -> Self {
         Self { values: BTreeMap::new(), times: BTreeSet::new() }
     }
 
     /// Inserts `value` with the deadline `until`, replacing any entry for `key`.
-    pub(crate) fn insert(&mut self, key: K, until: Instant, value: V) {
+    pub fn insert(&mut self, key: K, until: Instant, value: V) {
         self.remove(&key);
         self.times.insert((until, key.clone()));
         self.values.insert(key, (until, value));
     }
 
-    pub(crate) fn remove(&mut self, key: &K) -> Option<(Instant, V)> {
+    pub fn remove(&mut self, key: &K) -> Option<(Instant, V)> {
         let (until, value) = self.values.remove(key)?;
         self.times.remove(&(until, key.clone()));
         Some((until, value))
     }
 
     /// Removes and returns the entries with keys in `range`.
-    pub(crate) fn take_range(&mut self, range: RangeInclusive<K>) -> Vec<(Instant, V)> {
+    pub fn take_range(&mut self, range: RangeInclusive<K>) -> Vec<(Instant, V)> {
         let keys: Vec<K> = self.values.range(range).map(|(key, _)| key.clone()).collect();
         keys.iter().filter_map(|key| self.remove(key)).collect()
     }
 
     /// Removes and returns the values that have expired by `now`, earliest first.
-    pub(crate) fn take_due(&mut self, now: Instant) -> Vec<V> {
+    pub fn take_due(&mut self, now: Instant) -> Vec<V> {
         let mut due = Vec::new();
         while self.next_at().is_some_and(|at| at <= now) {
             let Some((_, key)) = self.times.pop_first() else { break };
@@ -50,14 +56,14 @@ impl<K: Ord + Clone, V> DeadlineMap<K, V> {
     }
 
     /// Extends every deadline.
-    pub(crate) fn postpone(&mut self, by: std::time::Duration) {
+    pub fn postpone(&mut self, by: std::time::Duration) {
         for (key, (until, value)) in std::mem::replace(self, Self::new()).values {
             self.insert(key, until + by, value);
         }
     }
 
     /// The earliest deadline.
-    pub(crate) fn next_at(&self) -> Option<Instant> {
+    pub fn next_at(&self) -> Option<Instant> {
         self.times.first().map(|(at, _)| *at)
     }
 }
