@@ -33,7 +33,6 @@ mod run;
 pub mod status;
 pub mod support;
 pub mod trace;
-pub mod traffic;
 pub mod usage;
 
 pub use crate::{

@@ -20,7 +20,7 @@ use crate::{
     BundleView, CostView, Drivers, HostView, LimitsView, MaintenanceView, ResourceView, RunState,
     RunView, TraceExportView,
     history::{Deploying, HistoryEntry},
-    traffic::TrafficView,
+    resource::TrafficView,
 };
 
 /// A run with its resources, its cost and its optional features. Empty parts are left out of the

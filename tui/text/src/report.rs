@@ -1,6 +1,6 @@
 //! Words the parts of a status that both the command line and the console show.
 
-use driver_protocol::{HostView, ResourceView, traffic::TrafficView};
+use driver_protocol::{HostView, ResourceView, resource::TrafficView};
 use reconciler_core::resource::ResourceStatus;
 
 /// The status of a resource, unless `ready` would suggest that it can be used.

@@ -2,7 +2,7 @@
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
-use driver_protocol::traffic::{TrafficStep, TrafficView};
+use driver_protocol::resource::{TrafficStep, TrafficView};
 use executor_proxy::gateway_status::{
     GatewayStatus, LATENCY_BOUNDS, PERIOD_SECONDS, PERIODS, Period,
 };

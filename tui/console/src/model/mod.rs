@@ -17,6 +17,7 @@ pub mod logs;
 mod motion;
 pub(crate) mod node_counts;
 pub(crate) mod popup;
+mod problems;
 pub(crate) mod release;
 pub(crate) mod rows;
 pub(crate) mod selection;

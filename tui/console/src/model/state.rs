@@ -21,9 +21,10 @@ use super::{
     logs::pane::LogPane,
     node_counts::NodeCounts,
     popup::{Entry, Pending, PlanStage, Popup},
+    problems::Problem,
     rows::{Criteria, Rows},
     sort::Order,
-    table::{Item, problems::Problem},
+    table::Item,
     tracks::Tracks,
     usage::Usage,
 };

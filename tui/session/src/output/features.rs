@@ -5,8 +5,8 @@ use checkpoint::etcd::Denials;
 use driver_protocol::{
     BundleView, Drivers, MaintenanceView, Member, RestartBudgetView, TraceExportView,
     history::Preparation,
+    resource::TrafficView,
     status::{Features, ProviderTestView, ScheduleView},
-    traffic::TrafficView,
 };
 use reconciler_core::{
     image::ImageLease,

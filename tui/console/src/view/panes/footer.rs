@@ -114,7 +114,12 @@ fn draft(model: &Model) -> Option<Line> {
         });
     }
     let key = model.keys("p");
-    let text = format!(" draft: {}. Press {key} to preview and apply.", parts.join(", "));
+    let advice = if model.popup.is_none() {
+        format!(" Press {key} to preview and apply.")
+    } else {
+        String::new()
+    };
+    let text = format!(" draft: {}.{advice}", parts.join(", "));
     Some(Line::of(Role::Draft, text))
 }
 

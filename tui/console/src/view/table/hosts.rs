@@ -3,7 +3,7 @@
 use driver_protocol::{HostPlacement, HostView};
 use tui_text::{command_hint::quoted, report};
 
-use super::{Column, left, listed, plain};
+use super::columns::{Column, left, listed, plain};
 use crate::{
     model::Model,
     style::{clock, palette::Role},

@@ -7,7 +7,7 @@ use reconciler_core::{
 };
 use tui_text::quotes::brief;
 
-use super::{Column, left, plain};
+use super::columns::{Column, left, plain};
 use crate::{
     model::Model,
     style::{clock, palette::Role},

@@ -3,7 +3,7 @@
 use reconciler_core::redact::LINE_BREAK;
 use tui_text::quotes::brief;
 
-use super::{Column, left, plain};
+use super::columns::{Column, left, plain};
 use crate::{
     model::{Model, table::Item},
     style::palette::Role,
@@ -21,7 +21,6 @@ pub(super) fn details(model: &Model, item: &Item) -> Option<Vec<(Role, String)>>
     let problem = model.problem(item)?;
     let hints = &model.options.place;
     let text = hints.text(&problem.text);
-    // tidy: reads the line breaks in the quoted output of a workload
     let mut details: Vec<_> =
         text.split(LINE_BREAK).map(|line| (Role::Plain, line.to_owned())).collect();
     details.extend(

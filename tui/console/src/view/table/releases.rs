@@ -4,7 +4,7 @@ use driver_protocol::history::{HistoryEntry, Preparation};
 use reconciler_core::release::Outcome;
 use tui_text::{quotes::brief, release_text};
 
-use super::{Column, left, plain, right};
+use super::columns::{Column, left, plain, right};
 use crate::{
     model::Model,
     style::{clock, palette::Role},

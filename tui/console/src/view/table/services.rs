@@ -1,6 +1,6 @@
 //! The services, with the requests that each release has answered.
 
-use driver_protocol::{DomainView, ResourceView, traffic::TrafficView};
+use driver_protocol::{DomainView, ResourceView, resource::TrafficView};
 use reconciler_core::{
     id::{ResourceKind, ResourceName},
     resource::ResourceStatus,
@@ -8,7 +8,7 @@ use reconciler_core::{
 };
 use tui_text::report;
 
-use super::{Column, left, plain, right};
+use super::columns::{Column, left, plain, right};
 use crate::{
     model::Model,
     style::{chart::sparkline, clock, palette::Role},

@@ -6,7 +6,11 @@ use reconciler_core::{
 };
 use tui_text::report;
 
-use super::{Column, jobs, left, listed, plain, services::status};
+use super::{
+    columns::{Column, left, listed, plain},
+    jobs,
+    services::status,
+};
 use crate::{
     model::Model,
     style::{clock, palette::Role},

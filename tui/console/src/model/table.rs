@@ -1,8 +1,6 @@
 //! The rows of the tables, and the objects that they stand for.
 
-pub(crate) mod problems;
-
-use driver_protocol::{GroupView, ResourceView, status::ScheduleView, traffic::TrafficView};
+use driver_protocol::{GroupView, ResourceView, resource::TrafficView, status::ScheduleView};
 use reconciler_core::{
     desired::{Scheduled, ServiceSpec},
     id::{GroupId, ResourceKind, ResourceName},

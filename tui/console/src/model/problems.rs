@@ -11,7 +11,7 @@ use reconciler_core::{
 };
 use tui_text::report;
 
-use super::Item;
+use super::table::Item;
 use crate::{
     model::{Model, RowId, facts::Facts},
     style::layout::Table,
