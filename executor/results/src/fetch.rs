@@ -161,7 +161,7 @@ impl Home {
             .is_none_or(|whole| here.iter().any(|item| !has(&whole, item)));
         if let Some(items) = whole {
             // The end of a workload is the likeliest moment for half a save, so it pushes out no state.
-            states.add(items, round, keep + usize::from(!is_running));
+            states.add(items, index.carrying.is_some(), round, keep + usize::from(!is_running));
             if !is_running && let Some(last) = states.newest_mut() {
                 last.until = Timestamp::MAX;
             }

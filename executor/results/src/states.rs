@@ -15,6 +15,7 @@ const SETTINGS_MAX: u64 = 64 << 10;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct State {
     pub(crate) items: Vec<Item>,
     /// The first and the last round of fetches at which it was the newest.
@@ -28,6 +29,8 @@ pub(crate) struct State {
     is_unproven: bool,
     /// True if the job that wrote it has left it alone for a whole fetch.
     was_seen_again: bool,
+    /// True if it has files that the job has deleted, so that its new files may be part of a save.
+    has_deleted_files: bool,
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -82,7 +85,13 @@ impl States {
         self.newest().map_or(&[], |state| &state.items)
     }
 
-    pub(crate) fn add(&mut self, items: Vec<Item>, at: Timestamp, keep: usize) {
+    pub(crate) fn add(
+        &mut self,
+        items: Vec<Item>,
+        has_deleted_files: bool,
+        at: Timestamp,
+        keep: usize,
+    ) {
         let before = by_path(self.last_whole());
         let has_more_rows = items.iter().any(|new| {
             is_table(new.path())
@@ -102,7 +111,8 @@ impl States {
         let written = own_bytes(&items, self.last_whole());
         let unproven = self.whole.iter().filter(|state| state.is_unproven).count();
         self.is_on_trial &= unproven < UNPROVEN_MAX && !self.is_save(&items, written);
-        self.whole.push(State { written, is_unproven: self.is_on_trial, ..State::new(items, at) });
+        let is_unproven = self.is_on_trial;
+        self.whole.push(State { written, is_unproven, has_deleted_files, ..State::new(items, at) });
         if !self.is_on_trial {
             self.whole.retain(|state| !state.is_unproven);
             while self.whole.len() > keep.max(1) {
@@ -128,14 +138,20 @@ impl States {
         (written > usual / 2 && written > SETTINGS_MAX) || (is_alike && written > usual / 10)
     }
 
-    /// A rejected state, or else the oldest. But changes of small files never push out the last save but one.
+    /// A rejected state, or else the oldest. But changes of small files never push out the last save but one,
+    /// and part of a save never the one that was deleted for it.
     fn least_useful(&self) -> usize {
         let pairs = self.whole.iter().zip(self.whole.iter().skip(1));
         let losses: Vec<u64> =
             pairs.map(|(state, next)| own_bytes(&state.items, &next.items)).collect();
         let most = losses.iter().copied().max().unwrap_or(0);
         let rejected = self.whole.iter().position(|state| state.is_rejected);
-        rejected.or_else(|| losses.iter().position(|loss| *loss < most / 10)).unwrap_or(0)
+        let is_small = |&at: &usize| {
+            let was_deleted =
+                !self.whole[at].has_deleted_files && self.whole[at + 1].has_deleted_files;
+            losses[at] < most / 10 && !was_deleted
+        };
+        rejected.or_else(|| (0..losses.len()).find(is_small)).unwrap_or(0)
     }
 
     /// Forgets the small changes of a job that has failed on the state which it was given.

@@ -209,3 +209,27 @@ fn smaller_save_is_whole_only_if_the_job_still_runs_at_the_next_fetch() {
         assert_eq!(ends.read("to/a-0/model").len(), size);
     }
 }
+
+#[test]
+fn part_of_a_save_after_a_deletion_does_not_push_out_the_deleted_save() {
+    let ends = Ends::new();
+    let path = |save: &str, file: &str| format!("a-0/out/{save}_{file}");
+    let files = ["model", "optimizer", "scheduler"];
+    for save in ["first", "second", "third"] {
+        for file in files {
+            ends.write(&path(save, file), &"w".repeat(10_000));
+        }
+        ends.fetch(RUNNING);
+        for file in files {
+            fs::remove_file(ends.path(&path(save, file))).unwrap();
+        }
+    }
+    ends.write(&path("fourth", "model"), &"w".repeat(10_000));
+    ends.fetch(RUNNING);
+    fs::remove_dir_all(ends.path("a-0")).unwrap();
+    ends.restore_as(("a-0", &run("one")), &[], "a-0");
+    ends.fetch(FAILED);
+    ends.restore_as(("a-0", &run("one")), &[], "a-0");
+    let has = |save| ends.path(&path(save, "model")).exists();
+    assert_eq!(["second", "third", "fourth"].map(has), [false, true, false]);
+}
