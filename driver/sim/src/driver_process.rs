@@ -134,6 +134,7 @@ async fn run_event_loop(
     mut operator: Operator,
 ) {
     let mut wakeups = shared.with(|sim| sim.wakeups.subscribe());
+    shared.with(crate::invariants::truth::note_takeover);
     shared.with(|sim| registry::check(sim, &Event::Began { driver: &driver }));
     shared.with(Simulation::record_activity);
     driver.begin();

@@ -248,6 +248,10 @@ defects! {
     ClusterUndeclared => "gateway-stays",
     /// A cluster does not report that its Ingress lacks an address.
     IngressTroubleUnreported => "gateway-stays",
+    /// A cluster does not report that a claim is being deleted.
+    ClaimDeletionUnreported => "deleted-claim-stays",
+    /// The journal does not store which Pods call a service outside their cluster.
+    CallersUnwritten => "callers-tie-driver",
     /// A new driver does not know which trials have completed.
     FinishedForgotten => "finished-work-stays",
     /// A lease does not say how long its machine may be idle.

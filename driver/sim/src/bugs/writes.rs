@@ -38,6 +38,13 @@ pub(crate) fn corrupt(sim: &mut Simulation, commit: &mut Commit) {
                 }
             }
         }
+        Some(Defect::CallersUnwritten) => {
+            if let Some(row) = &mut commit.shape {
+                let mut origin = row.shape.origin().clone();
+                origin.outside_callers.clear();
+                row.shape = Arc::new(row.shape.with_origin(origin));
+            }
+        }
         Some(Defect::ResourceIntentUnwritten) => {
             overwrite_begun(sim, |record| record.pending = None);
         }

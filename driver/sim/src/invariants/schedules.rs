@@ -70,10 +70,16 @@ pub(crate) fn firing_not_missed(sim: &Simulation, event: &Event<'_>) -> CheckRes
 }
 
 /// Returns true for an attempt of the scheduled job that was started at least `time_limit` ago.
+/// A new driver must first look whether it has succeeded in the meantime.
 pub(crate) fn is_over_its_time_limit(sim: &Simulation, record: &NodeRecord) -> bool {
     let limit = sim.setup().and_then(|setup| setup.schedule?.time_limit);
     let life = sim.truth.lives.get(&record.attempt.uuid);
     let life = life.filter(|life| life.slot.group.as_str() == CRON);
+    if life.is_some_and(|life| {
+        life.ended_before_takeover && !life.was_troubled && !life.was_misreported
+    }) {
+        return false;
+    }
     let started = life.map(|life| life.started_at.unwrap_or(life.requested_at));
     started.zip(limit).is_some_and(|(at, limit)| at + limit * 1_000 <= sim.now())
 }

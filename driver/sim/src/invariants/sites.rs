@@ -3,19 +3,28 @@
 
 use reconciler_core::{
     desired::{ClusterShape, RunNodeGroupSpec},
+    gateways,
     hold::HoldCode,
+    id::ProviderName,
 };
 
 use super::{
     changes::each_replaced,
     registry::{CheckResult, Invariant, invariant, unless},
+    truth::Life,
 };
 use crate::{scenario::event::Event, simulation::Simulation, world::work::Effect};
 
 /// The time that a driver has to act on a reply, in milliseconds.
 const REPLY_MS: u64 = 2_000;
 
-pub(super) const INVARIANTS: [Invariant; 7] = [
+pub(super) const INVARIANTS: [Invariant; 8] = [
+    invariant(
+        "callers-tie-driver",
+        "traffic",
+        "the journal knows of each Pod that still has the address of a service from outside its cluster",
+        callers_tie_driver,
+    ),
     invariant(
         "gateway-stays",
         "traffic",
@@ -59,6 +68,30 @@ pub(super) const INVARIANTS: [Invariant; 7] = [
         revoked_is_ordered,
     ),
 ];
+
+/// Such a Pod reaches the service through the driver's machine, so the driver must not leave that.
+fn callers_tie_driver(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let (Event::Settled { .. }, Some(setup)) = (event, sim.setup()) else { return Ok(()) };
+    let Some(row) = sim.disk.shape() else { return Ok(()) };
+    let is_cluster = |name: &ProviderName| setup.cluster.as_deref() == Some(name.as_str());
+    let pods = sim.truth.lives.values().filter(|life| is_cluster(&life.spec.provider));
+    let mut present =
+        sim.resources.leases.values().filter_map(|lease| sim.truth.lives.get(&lease.attempt));
+    let is_of =
+        |group: &Option<String>, life: &Life| group.as_deref() == Some(life.slot.group.as_str());
+    let moved_at = pods.filter(|pod| is_of(&setup.site, pod)).map(|pod| pod.requested_at).min();
+    let early = present.find(|pod| {
+        is_cluster(&pod.spec.provider)
+            && is_of(&setup.caller, pod)
+            && moved_at.is_none_or(|moved_at| pod.requested_at < moved_at)
+    });
+    let Some(early) = early else { return Ok(()) };
+    sim.coverage.count();
+    let tied = gateways::tied_to_driver(&row.shape, &is_cluster);
+    unless(!tied.contains_key(&early.slot.group), || {
+        format!("{} would lose its service if the driver moved", early.slot)
+    })
+}
 
 fn broken_release_stops(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let (Event::Written(written), Some(proof)) = (event, &sim.site.traffic.proof) else {

@@ -11,7 +11,7 @@ use std::{
 use checkpoint::model::record::{RecordWrite, ShapeSource};
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec, Scheduled},
-    effect::{CommandKind, FailureClass, NodeRequest},
+    effect::{CommandKind, ExitStatus, FailureClass, NodeRequest},
     id::{Generation, GroupId, LogicalNodeId, RevisionDigest, Uuid},
     observed::{NodeRecord, NodeStage, ProbeAnswer},
     run_record::RunRecord,
@@ -51,6 +51,8 @@ pub(crate) struct Life {
     pub(crate) was_troubled: bool,
     /// True once a provider has lied about one of its effects.
     pub(crate) was_misreported: bool,
+    /// True if its workload had succeeded when a driver took over.
+    pub(crate) ended_before_takeover: bool,
     /// True once a driver has seen its workload, running or exited.
     was_seen: bool,
     /// True once the journal had it as failed.
@@ -150,6 +152,15 @@ pub(crate) struct Truth {
     pub(crate) unstored: Option<(Generation, Command)>,
 }
 
+/// Notes the workloads that have succeeded, as a driver takes over.
+pub(crate) fn note_takeover(sim: &mut Simulation) {
+    for lease in sim.resources.leases.values() {
+        if lease.exit == Some(ExitStatus::Code(0)) {
+            sim.truth.update(lease.attempt, |life| life.ended_before_takeover = true);
+        }
+    }
+}
+
 /// A node that gets traffic.
 pub(crate) struct Route {
     pub(crate) attempt: Uuid,
@@ -168,6 +179,7 @@ impl Truth {
             has_passed: false,
             was_troubled: false,
             was_misreported: false,
+            ended_before_takeover: false,
             was_seen: false,
             has_failed: false,
             was_left_behind: false,

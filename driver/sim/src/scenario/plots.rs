@@ -169,6 +169,7 @@ fn troubled_hosts(plot: &mut Plot) {
     plot.wait(10..30).act(Action::CodeMissing(false));
     plot.wait(20..30).remove_driver_for(60);
     plot.wait(1..20).exit("web-0", 1);
+    plot.exit("cron-0", 0);
 }
 
 /// The host of a database is lost while a schedule fires. It returns at any step of its replacement.
@@ -426,8 +427,14 @@ fn moved_site(plot: &mut Plot) {
     plot.setup.site = Some(WEB.to_owned());
     plot.setup.cluster = Some("strict".to_owned());
     plot.setup.atomic = plot.rng.one_in(2);
+    let db = plot.service(DB, "strict");
+    plot.add_group(Group { count: 1, surge: 0, ..db });
+    plot.setup.writer = Some(DB.to_owned());
+    plot.setup.caller = Some(DB.to_owned());
     plot.wait(20..30).command(Command::Migrate(WEB.to_owned(), "strict".to_owned()));
     plot.wait(1..30).remove_driver_for(5);
     plot.wait(40..60).deploy(&[WEB], 1);
     plot.wait(40..60).deploy(&[WEB], crate::world::config::RETIRING);
+    plot.wait(20..30).act(Action::DeleteClaim);
+    plot.wait(1..10).command(Command::Data(DataCommand::Snapshot));
 }

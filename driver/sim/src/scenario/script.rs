@@ -82,6 +82,8 @@ pub struct Setup {
     pub atomic: bool,
     /// The provider that serves domains itself.
     pub cluster: Option<String>,
+    /// A group that calls the service of the site.
+    pub caller: Option<String>,
     /// The seed of further keys, groups and routes, which differ for each revision of the site `web`.
     pub edits: Option<u64>,
     /// Each content of the file comes with other secrets, as if from a checkout.
@@ -162,6 +164,8 @@ pub enum Action {
     LoseServer,
     /// Whether drivers lack the code of all groups from now on.
     CodeMissing(bool),
+    /// Somebody deletes the claim of the volume, which then lasts only while its writer runs.
+    DeleteClaim,
     /// Whether the GPUs of the job `train` are idle from now on. With `None`, they work and give no readings.
     GpusIdle(Option<bool>),
     /// The images of a revision fail their supply check.

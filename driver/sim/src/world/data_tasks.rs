@@ -13,6 +13,7 @@ use reconciler_core::{
     desired::BackupFile,
     id::LogicalNodeId,
     run_record::{DataAction, FilePath, RunRecord, SlotDataSet, VolumeAction, VolumeWork},
+    time::Timestamp,
 };
 
 use super::{
@@ -37,6 +38,7 @@ pub(crate) struct Data {
     pub(crate) restores: BTreeMap<String, u64>,
     /// The last time that a writer was started.
     pub(crate) writer_started: u64,
+    pub(crate) claim_deleted_at: Option<Timestamp>,
 }
 
 /// The record of the run in the journal.
@@ -98,6 +100,9 @@ impl Worker {
     }
 
     async fn run_job(self, permit: Permit, job: Job) -> Result<Done, DataError> {
+        if job.only_checks {
+            return self.check_claim().await;
+        }
         // Like a real store, it refuses to restore beneath a running node.
         if job.action.is_restore() && self.shared.with(|sim| running_writers(sim).next().is_some())
         {
@@ -125,6 +130,18 @@ impl Worker {
             Some(schedule) if work.is_scheduled() => self.add_archive(&permit, schedule).await,
             Some(_) | None => Ok(Done::default()),
         }
+    }
+
+    async fn check_claim(&self) -> Result<Done, DataError> {
+        self.delay("check", 400).await;
+        let is_deleted = self.shared.with(|sim| {
+            sim.attachments.data.claim_deleted_at.is_some()
+                && sim.defect != Some(Defect::ClaimDeletionUnreported)
+        });
+        if is_deleted {
+            return Err(VolumeError::Io(io::Error::other("the claim is being deleted")).into());
+        }
+        Ok(Done::default())
     }
 
     async fn restore(&self, job: &Job, name: &str) -> Result<Done, DataError> {

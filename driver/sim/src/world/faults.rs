@@ -122,6 +122,7 @@ pub(crate) fn act(sim: &mut Simulation, action: &Action) {
         Action::GpusIdle(is_idle) => super::training::set_gpus(sim, *is_idle),
         Action::CopyJournal => super::recovery::copy_journal(sim),
         Action::LoseServer => super::recovery::lose_server(sim),
+        Action::DeleteClaim => sim.attachments.data.claim_deleted_at = Some(sim.wall()),
         Action::CodeMissing(is_missing) => sim.recovery.lacks_code = *is_missing,
         Action::Revoke(revision) => drop(sim.resources.revoked.insert(image(*revision))),
         Action::Approve(revision) => drop(sim.resources.revoked.remove(&image(*revision))),

@@ -131,6 +131,11 @@ fn a_gateway_that_closes_at_a_move_is_found() {
 }
 
 #[test]
+fn defects_of_a_cluster_are_found() {
+    assert_all_found(&["claim-deletion-unreported", "callers-unwritten"], Script::generate(169));
+}
+
+#[test]
 fn a_sweep_that_is_not_held_is_found() {
     assert_found("rent-undeclared", Script::generate(21));
 }

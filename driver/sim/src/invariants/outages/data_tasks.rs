@@ -3,9 +3,19 @@
 use reconciler_core::run_record::{DataAction, VolumeAction};
 
 use crate::invariants::registry::{CheckResult, Invariant, invariant, unless};
-use crate::{scenario::event::Event, simulation::Simulation, world::work::Effect};
+use crate::{
+    scenario::event::Event,
+    simulation::Simulation,
+    world::{data_tasks::stored_record, work::Effect},
+};
 
-pub(crate) const INVARIANTS: [Invariant; 3] = [
+pub(crate) const INVARIANTS: [Invariant; 4] = [
+    invariant(
+        "deleted-claim-stays",
+        "durability",
+        "no backup stops a node whose claim was deleted before the request",
+        deleted_claim_stays,
+    ),
     invariant(
         "good-archive-kept",
         "schedules",
@@ -25,6 +35,20 @@ pub(crate) const INVARIANTS: [Invariant; 3] = [
         slot_data_goes_last,
     ),
 ];
+
+fn deleted_claim_stays(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Written(written) = event else { return Ok(()) };
+    let Some(deleted_at) = sim.attachments.data.claim_deleted_at else { return Ok(()) };
+    let record = stored_record(sim);
+    for queued in written.run_record.open_tasks().filter(|task| task.since > deleted_at) {
+        sim.coverage.count();
+        let stops = record.task(queued.number).is_some_and(|task| !task.stopped().is_empty());
+        unless(stops && queued.stopped().is_empty(), || {
+            format!("the {} stops a node, and its data goes with it", queued.action)
+        })?;
+    }
+    Ok(())
+}
 
 fn good_archive_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Worked { effect: Effect::Prune(path), .. } = event else { return Ok(()) };
