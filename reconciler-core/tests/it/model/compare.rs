@@ -6,6 +6,7 @@ use reconciler_core::{
     desired::{ClusterShape, GateCondition, NodeSpec},
     fold::Transition,
     id::{GroupId, LogicalNodeId},
+    job::JobWait,
     observed::{AttemptSide, ClusterState, DeleteReason, NodeRecord},
     reconcile::{
         Lack, MoneyWait, Parking, Pass, PlaceWait, Reason, ReconcilePlan, Rule, Wait, Waits,
@@ -143,6 +144,7 @@ fn cause(waits: &Waits, slot: &LogicalNodeId, side: AttemptSide) -> Option<Cause
         Wait::Money(MoneyWait::NoPrice(_)) => Cause::NoPrice,
         Wait::Money(MoneyWait::HourlyLimit { .. }) => Cause::HourlyLimit,
         Wait::SupplyCheck => Cause::SupplyCheck,
+        Wait::Job(JobWait::Offer(_)) => Cause::NoOffer,
         other @ (Wait::Port { .. }
         | Wait::Claim { .. }
         | Wait::Resource { .. }

@@ -3,8 +3,8 @@
 //! They read the record's fields directly and use none of the reconciler's own predicates.
 
 use reconciler_core::{
-    desired::{HookPoint, JoinMode, Location, ProbeKind},
-    effect::{ActionKind, CommandKind},
+    desired::{GroupKind, HookPoint, JoinMode, Location, ProbeKind},
+    effect::{ActionKind, CommandKind, FailureClass},
     hold::HoldCode,
     id::SessionId,
     observed::{
@@ -40,6 +40,8 @@ pub(super) enum Cause {
     NoPrice,
     HourlyLimit,
     SupplyCheck,
+    /// A job whose provider had no capacity.
+    NoOffer,
 }
 
 impl Answer {
@@ -260,6 +262,11 @@ pub(super) fn open(record: &NodeRecord, now: Timestamp) -> Option<Answer> {
 
 pub(super) fn backs_off(record: &NodeRecord, now: Timestamp) -> Option<Answer> {
     let until = record.backoff.not_before.filter(|until| now < *until)?;
+    if let NodeStage::Destroyed { failure: Some(failure), .. } = &record.stage
+        && (failure.class, record.policy.kind) == (FailureClass::Capacity, GroupKind::Job)
+    {
+        return Some(awaits(Cause::NoOffer, Some(until)));
+    }
     let (failures, attempts) = (record.backoff.failures, record.policy.restart.attempts);
     Some(wait(Rule::Backoff { failures, attempts }, Some(until)))
 }

@@ -4,13 +4,13 @@ use reconciler_core::{
     backup::{self, ArchiveQuality},
     data_task::{self, Admission, DriverFacts, Step, TaskRefusal, VolumeCheck},
     desired::{BackupFile, ClusterShape, Demand, GuardedAction, Guardrail},
-    id::{Fence, ResourceId},
+    id::Fence,
     plan::judge_actions,
     problem,
     redact::Redacted,
     run_record::{
-        DataAction, DataFailure, DataOutcome, DataTask, FilePath, RunFact, RunRecord, Support,
-        SupportKind, TaskEnd, TaskStage, VolumeAction, VolumeWork,
+        DataAction, DataFailure, DataOutcome, DataTask, FilePath, RunFact, RunRecord, TaskEnd,
+        TaskStage, VolumeAction, VolumeWork,
     },
     time::Millis,
 };

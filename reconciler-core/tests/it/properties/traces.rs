@@ -202,3 +202,19 @@ fn update_without_a_rollback_target_ends_in_a_promotion() {
     let changed = [Input::Shape(1, 1, false, 1), Input::SetRunState(0, RunRequest::On)];
     assert!(run(&[&begun[..], &leased, &changed].concat()).settle().is_some());
 }
+
+#[test]
+fn job_that_was_refused_for_capacity_waits_as_in_the_model() {
+    let pass = || Input::Pass(usize::MAX);
+    let world = run(&[
+        Input::Shape(0, 0, true, 0),
+        pass(),
+        pass(),
+        Input::Deliver(0, Fate::Refuse(FailureClass::Capacity)),
+        Input::SetRunState(0, RunRequest::Off),
+        pass(),
+        pass(),
+        pass(),
+    ]);
+    decide_the_same(&world.state, &journaled(&world.state, world.seen), &world.shape, world.now);
+}
