@@ -75,6 +75,8 @@ pub enum View {
     /// Toggles frame statistics.
     Perf,
     Table(Table),
+    /// Opens the table of jobs, as `keys.nodes.jobs` has been released with one key.
+    Jobs,
     Log(Log),
     Help,
     Quit,

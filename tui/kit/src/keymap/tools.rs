@@ -33,11 +33,12 @@ pub(super) static TOOLS: &[Binding] = &[
     bind(S::Nodes, &[Char('F')], "F", log(Log::FullScreen), "toggle full-screen logs", ""),
     bind(S::Nodes, &[Char('P')], "P", log(Log::Previous), "toggle logs of previous attempts", ""),
     bind(S::Nodes, &[Char('a')], "a", log(Log::All), "toggle logs of all groups", ""),
+    bind(S::Nodes, &[Char('O')], "O", Intent::View(View::Jobs), "show jobs and their outputs", ""),
     bind(S::Nodes, &[Char('B')], "B", edit(Verb::Rollback), "roll back the last deploy", ""),
     bind(S::Tables, &[Char('6')], "6", table(Table::Services), "services and their traffic", ""),
     bind(S::Tables, &[Char('7')], "7", table(Table::Hosts), "hosts", ""),
     bind(S::Tables, &[Char('8')], "8", table(Table::Volumes), "volumes and their backups", ""),
-    bind(S::Tables, &[Char('9'), Char('O')], "9 O", table(Table::Jobs), "jobs; r runs one now", ""),
+    bind(S::Tables, &[Char('9')], "9", table(Table::Jobs), "jobs; r runs one now", ""),
     bind(
         S::Tables,
         &[Char('H')],

@@ -48,7 +48,7 @@ fn each_is_shown_everywhere() {
     assert_eq!(served["bundles"][0]["path"], bundle);
     assert_eq!(served["bundles"], status["support_bundles"]);
 
-    let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
+    let Some(terminal) = Terminal::open(&world, 160, 36) else { return };
     terminal.console(&world, "");
     terminal.shows(&["maintenance open", "restarts 0/4", "1 bundle", "retention set"]);
     for (command, parts) in [

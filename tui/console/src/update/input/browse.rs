@@ -17,7 +17,7 @@ use crate::{
         popup::{Entry, Popup},
         rows::Row,
     },
-    style::layout::Pane,
+    style::layout::{Pane, Table},
     update::{
         change::{
             plan::{self, may_edit},
@@ -124,6 +124,7 @@ fn change_view(model: &mut Model, action: View) -> Vec<Cmd> {
         View::Perf => model.perf = if model.perf.is_some() { None } else { Some(Perf::default()) },
         View::Log(action) => logs::perform(model, action),
         View::Table(which) => table::open(model, which),
+        View::Jobs => table::open(model, Table::Jobs),
         View::Help => model.popup = Some(Popup::Help { top: 0 }),
         View::Quit => return popup::quit(model),
     }
