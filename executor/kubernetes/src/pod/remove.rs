@@ -77,9 +77,12 @@ async fn check_claims(cluster: &Cluster, pod: &Pod) -> Result<(), EffectFailure>
         };
         if found.is_some_and(|claim| claim.metadata.deletion_timestamp.is_some()) {
             return Err(invalid(format!(
-                "claim {} is being deleted, so this Pod is kept; save the files with `levelhead cp`, \
-                 then run `kubectl -n {} delete pod {}`",
-                claim.name, cluster.api.target.namespace, pod.metadata.name
+                "claim {} is being deleted, so this Pod is kept; save the files with \
+                 `levelhead cp {}:PATH DIR`, then run `kubectl -n {} delete pod {}`",
+                claim.name,
+                pod.metadata.labels.slot,
+                cluster.api.target.namespace,
+                pod.metadata.name
             )));
         }
     }

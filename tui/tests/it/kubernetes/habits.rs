@@ -203,7 +203,7 @@ fn restored_files_of_the_pods_user_keep_their_modes() {
     in_cluster(|cluster| {
         cluster.add_disk("pg");
         let world = world(&format!(
-            "lock_images = false\n[volume.pg]\nname = 'pg'\n[volume.db]\n\
+            "lock_images = false\ncopy_image = 'localhost/bb:1'\n[volume.pg]\nname = 'pg'\n[volume.db]\n\
              [group.db]\nboot.volumes = ['db']\n\
              boot.command = ['sh', '-ec', 'mkdir -m 700 {{volume:db}}/base; chown -R 1000:1000 {{volume:db}}; exec sleep 6000']\n\
              [group.pg]\n{POD}\nboot.user = '1000:1000'\nboot.volumes = ['pg:/data']\n\
