@@ -57,7 +57,7 @@ impl<K: Ord + Clone, V> DeadlineMap<K, V> {
 
     /// Extends every deadline.
     pub fn postpone(&mut self, by: std::time::Duration) {
-        for (key, (until, value)) in std::mem::replace(self, Self::new()).values {
+        for (key, (until, value)) in std::mem::take(self).values {
             self.insert(key, until + by, value);
         }
     }

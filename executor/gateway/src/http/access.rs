@@ -102,7 +102,7 @@ impl Counters {
         locked(&self.0).clone()
     }
 
-    fn add(&self, status: u16, latency: Duration, served: Option<Served>) {
+    fn add(&self, status: u16, latency: Duration, served: Option<&Served>) {
         let micros = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX);
         let bucket = LATENCY_BOUNDS.iter().position(|bound| micros <= bound * 1_000);
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
@@ -112,7 +112,7 @@ impl Counters {
         if let Some(bucket) = bucket {
             counts.latencies[bucket] += 1;
         }
-        let Some(Served { revision, is_error }) = served else { return };
+        let Some(&Served { revision, is_error }) = served else { return };
         let period = counts.period(now.as_secs() / PERIOD_SECONDS, revision);
         period.requests += 1;
         period.errors += u64::from(is_error);
@@ -245,7 +245,7 @@ impl Drop for Visit {
                 revision: self.node.as_ref().and_then(|node| service.revisions.revision_of(node)),
                 is_error: status >= 500 || self.outcome == Some(Outcome::Failed),
             });
-            service.counters.add(status, latency, served);
+            service.counters.add(status, latency, served.as_ref());
         }
         self.log(status, latency, self.node.as_ref().map_or(UNKNOWN, |node| &node.route.name), "");
     }

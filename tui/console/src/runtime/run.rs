@@ -355,7 +355,7 @@ impl Console {
         match cmd {
             Cmd::Plan { id, edit } => match &self.model.last_edit {
                 Some(whole @ (Edit::Restore { .. } | Edit::Hosts { .. })) => {
-                    self.tools.plan(id, whole.clone())
+                    self.tools.plan(id, whole.clone());
                 }
                 _ => self.send(Request { id, ask: Ask::Plan(edit) }),
             },

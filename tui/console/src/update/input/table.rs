@@ -44,7 +44,7 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
             model.move_focus(moved(by, at, model.layout().table_height().max(1), len));
         }
         (Intent::Response(Response::Back) | Intent::View(View::Quit), _) => {
-            focus(model, model.pane)
+            focus(model, model.pane);
         }
         (Intent::View(View::NextPane), _) => open(model, table.step(1)),
         (Intent::View(View::PreviousPane), _) => open(model, table.step(Table::ALL.len() - 1)),
