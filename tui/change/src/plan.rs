@@ -203,7 +203,7 @@ pub(crate) fn show(context: &Context, plan: &Plan, next: &str) -> Result<(), Fai
             checkout_notes: visit::notes(),
         });
     }
-    print::line(deploy_text::heading(context));
+    print::note(deploy_text::heading(context));
     applied_from.iter().map(|path| path_note(context, path)).for_each(print::line);
     visit::notes().iter().for_each(print::line);
     for line in plan_text::lines(plan) {

@@ -109,7 +109,7 @@ impl Deletion {
             }
             print::json(&document)?;
         } else {
-            print::line(deploy_text::heading(context));
+            print::note(deploy_text::heading(context));
             self.lines(plan).iter().for_each(print::line);
             if !plan.empty {
                 print::line(format!("next: {next}"));

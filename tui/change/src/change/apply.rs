@@ -91,10 +91,7 @@ pub async fn change(
         if !request.is_step || !yes {
             plan_lines(&edit, &plan, &deletion).iter().for_each(print::note);
         } else if request.asks_only_if_costly {
-            // They warn of files that a new release leaves behind, for example.
-            for (group, notes) in &plan.notes {
-                notes.iter().map(|note| format!("{group}: {note}")).for_each(print::note);
-            }
+            print_notes(&plan);
         }
         let repeated = format!("{words}{}", if request.flags.yes { " --yes" } else { "" });
         other_folder::check(&request, &plan, &deletion, Some(&repeated))?;
@@ -164,6 +161,13 @@ pub async fn change(
                 return Ok(outcome);
             }
         }
+    }
+}
+
+/// They warn of files that a new release leaves behind, for example.
+fn print_notes(plan: &Plan) {
+    for (group, notes) in &plan.notes {
+        notes.iter().map(|note| format!("{group}: {note}")).for_each(print::note);
     }
 }
 

@@ -45,7 +45,10 @@ impl Deploy {
             shape
         } else if matches!(
             edit,
-            Edit::Variables(_) | Edit::Restore { .. } | Edit::RollingRestart { .. }
+            Edit::Variables(_)
+                | Edit::Restore { .. }
+                | Edit::Resume { .. }
+                | Edit::RollingRestart { .. }
         ) {
             &request.context.loaded.shape
         } else {
@@ -56,10 +59,13 @@ impl Deploy {
         }
         let history = link.query(query::History).await.ok()?;
         let began = SystemTime::now();
+        let is_resumed = |release: &&HistoryEntry| {
+            matches!(edit, Edit::Resume { .. }) && release.result == Outcome::Paused
+        };
         Some(Self {
             began,
             earlier: history.last().map_or(0, |release| release.number),
-            number: None,
+            number: history.iter().rfind(is_resumed).map(|release| release.number),
             migrations: migrations(shape),
             output: Some(Output::follow(link, &with_setup(shape), Source::Setup, began)),
             shown: Vec::new(),
@@ -69,8 +75,9 @@ impl Deploy {
     /// Call it once the driver has accepted the change, which ends the setups.
     pub(super) async fn accepted(&mut self, link: &DriverClient) {
         let history = link.query(query::History).await.unwrap_or_default();
-        self.number =
+        let new =
             history.iter().map(|release| release.number).find(|number| *number > self.earlier);
+        self.number = self.number.or(new);
         self.finish_output(link).await;
         self.shown.clear();
         self.output = Some(Output::follow(link, &self.migrations, Source::Job, self.began));

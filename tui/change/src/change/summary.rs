@@ -95,6 +95,8 @@ pub(super) async fn show(
     if let Some(deploy) = deploy {
         ending = deploy.result(&session.link, view, held).await;
     }
+    // A `down` that is held cannot know yet which volumes will be left.
+    let resources = if held && *edit == Edit::Down { &[] } else { resources };
     ending.extend(resource_text::outcome(edit, resources));
     let has_kept = resources.iter().any(|it| it.status == ResourceStatus::Kept);
     if has_kept && matches!(edit, Edit::Down | Edit::File { .. }) {

@@ -1,7 +1,7 @@
 //! Formats the plan that `up` is about to apply. Unlike `plan`, it says each change once.
 //!
 //! ```text
-//! ~ code: 1 file changed  in migrate, web
+//! ~ code: 1 file changed, in migrate, web
 //! -/+ replace migrate-0, web-0, web-1  (code changed)
 //! Plan: 0 to create, 3 to replace, 0 to repair, 0 to destroy, 1 unchanged, 0 held.
 //! ```
@@ -55,7 +55,7 @@ pub fn heading(context: &Context) -> String {
             places.push(format!("provider {name}"));
         }
     }
-    let mut heading = format!("Run {}", shape.run);
+    let mut heading = format!("Run: {}", shape.run);
     if !places.is_empty() {
         heading = format!("{heading} on {}", listed(&places));
     }
@@ -92,7 +92,7 @@ pub fn lines(plan: &Plan, file: &ClusterShape) -> Vec<String> {
         }
     }
     let mut lines: Vec<_> =
-        keys.entries().map(|(key, groups)| format!("{key}  in {groups}")).collect();
+        keys.entries().map(|(key, groups)| format!("{key}, in {groups}")).collect();
     for (((mark, action), why), slots) in nodes.entries() {
         lines.push(format!("{mark} {action} {slots}  ({why})"));
     }

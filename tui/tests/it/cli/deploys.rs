@@ -430,7 +430,7 @@ fn a_deploy_fits_a_screen_and_the_one_step_after_a_failed_migration_works() {
     // A slow machine adds lines of progress.
     let is_progress = |line: &&&str| line.contains(" ready") || line.starts_with("waiting for");
     assert!(lines.iter().filter(|line| !is_progress(line)).count() <= 18, "{deployed}");
-    assert!(lines[0].starts_with("Run it on "), "{deployed}");
+    assert!(lines[0].starts_with("Run: it on "), "{deployed}");
     for once in ["1 file changed", "| setup of 3 speaks", "migrate-0 | migrate of 3 speaks"] {
         assert_eq!(deployed.matches(once).count(), 1, "{once}: {deployed}");
     }

@@ -39,7 +39,8 @@ fn no_request_fails_while_a_container_that_uses_a_service_is_replaced() {
     let load = Load::start(address, &[(GET, false), (GET, false)]);
     load.expect("the start", &["1 web-0:80"]);
     write_v2(world, &file(2));
-    assert!(world.expect(0, UP).err.contains("at least 1 of 1 available"));
+    assert!(world.expect(0, &["plan", "FILE"]).out.contains("at least 1 of 1 available"));
+    world.expect(0, UP);
     load.expect("an update", &["2 web-0:80"]);
     write_v2(world, &file(2).replace("mkdir /www", "exit 1").replacen("'1ms'", "'1m'", 1));
     world.expect(72, UP);

@@ -47,7 +47,11 @@ fn plan_up_and_an_attached_plan_show_the_changed_key() {
     let plan = world.expect(0, &["plan", "FILE"]).out;
     assert!(plan.starts_with(EXPECTED), "{plan}");
     let up = world.expect(0, &["up", "--yes", "FILE"]);
-    assert!(up.err.contains(EXPECTED), "{up:?}");
+    let changed = [
+        "~ count: 2 -> 3, in web",
+        r#"~ boot.env.VERSION: "1" -> "2" (forces replacement), in web"#,
+    ];
+    assert_eq!(keys(&up.err), changed, "{up:?}");
 
     world.drive();
     world.until_state("converged");

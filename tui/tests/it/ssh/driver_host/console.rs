@@ -87,7 +87,7 @@ fn a_failing_release_is_seen_and_rolled_back_and_the_other_tables_act() {
     ada.expect(0, "levelhead up --yes");
     ada.write("app/version", "2");
     let up = ada.expect(0, "levelhead up --yes").err;
-    assert!(up.starts_with("Run shop on 10.77.0.11, 10.77.0.12, with the driver on "), "{up}");
+    assert!(up.starts_with("Run: shop on 10.77.0.11, 10.77.0.12, with the driver on "), "{up}");
     assert!(up.contains("shop: deployed release 2\nservice web: http://shop.test:8080\n"), "{up}");
 
     let world = World::new("");
