@@ -25,9 +25,11 @@ pub(crate) fn draw(model: &Model, buf: &mut Buffer, theme: Theme, layout: &Layou
     lines(buf, theme, layout.header, &[identity(model, gap), run_state(model, gap)]);
 }
 
-/// The end of the header's countdown, which is shown only while the run is converging.
+/// The end of the header's countdown. Unless a node is failing, the next timer is only a deadline,
+/// which would read as a delay.
 pub(crate) fn due(view: &RunView) -> Option<Timestamp> {
-    view.due.filter(|_| view.state == RunState::Converging)
+    let is_failing = view.groups.iter().any(|group| group.failing > 0);
+    if view.state == RunState::Converging && is_failing { view.due } else { None }
 }
 
 fn identity(model: &Model, gap: &str) -> Line {
