@@ -104,14 +104,7 @@ pub async fn change(
             confirmation = ask(&plan, !deletion.is_empty() || plan.deletes_volumes()).await?;
             request.deadline = request.deadline.extended_by_time_since(started);
             if confirmation.is_none() {
-                let failure = Failure::new(Exit::Refused, "not confirmed; nothing was changed");
-                let flags = if request.asks_only_if_costly {
-                    "--yes".to_owned()
-                } else {
-                    plan_text::confirmation(&plan)
-                };
-                let again = format!("levelhead {words} {flags}");
-                return Err(failure.hint(again));
+                return Err(not_confirmed(&request, &plan, words));
             }
             turn.take(&request, &mut edit).await?;
         }
@@ -162,6 +155,16 @@ pub async fn change(
             }
         }
     }
+}
+
+fn not_confirmed(request: &ChangeRequest<'_>, plan: &Plan, words: &str) -> Failure {
+    let flags = if request.asks_only_if_costly {
+        "--yes".to_owned()
+    } else {
+        plan_text::confirmation(plan)
+    };
+    Failure::new(Exit::Refused, "not confirmed; nothing was changed")
+        .hint(format!("levelhead {words} {flags}"))
 }
 
 /// They warn of files that a new release leaves behind, for example.
