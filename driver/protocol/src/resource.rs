@@ -100,7 +100,7 @@ pub struct TrafficView {
     /// The last release that deployed the revision.
     pub release: Option<u64>,
     pub requests: u64,
-    /// Responses with a status from 500, and those that broke off.
+    /// Responses with a status from 500, those that broke off, and those that a visitor gave up on.
     pub errors: u64,
     /// Half of the responses began within this time. `None` without requests, or above ten seconds.
     pub p50_ms: Option<u64>,

@@ -10,7 +10,10 @@ use std::{
     io::{self, BufRead as _, BufReader, Seek as _, SeekFrom, Write as _},
     net::IpAddr,
     path::{Path, PathBuf},
-    sync::{Arc, Mutex},
+    sync::{
+        Arc, Mutex,
+        atomic::{AtomicBool, Ordering},
+    },
     task::Poll,
     time::{Duration, Instant, SystemTime},
 };
@@ -48,6 +51,8 @@ const LINES_MAX: usize = 10_000;
 const PATH_MAX: usize = 512;
 /// The status of a request whose client left before the response, as in nginx.
 const CLIENT_LEFT: u16 = 499;
+/// A visitor who leaves sooner has not waited for a missing node.
+const PATIENCE: Duration = Duration::from_secs(1);
 /// Stands for a service, a host or a node that a request has none of.
 const UNKNOWN: &str = "-";
 const ASSETS: &str =
@@ -91,6 +96,7 @@ pub(super) struct Visit {
     pub(super) outcome: Option<Outcome>,
     /// Set while the visitor waits for more of the body.
     stalled_since: Option<Instant>,
+    was_overdue: AtomicBool,
 }
 
 pub(super) fn millis(time: Duration) -> Millis {
@@ -148,6 +154,7 @@ impl Visit {
             is_pinned: false,
             outcome: None,
             stalled_since: None,
+            was_overdue: AtomicBool::new(false),
         })
     }
 
@@ -177,8 +184,19 @@ impl Visit {
                 is_pinned: self.is_pinned,
                 outcome,
             };
-            service.revisions.count(node, &visit);
+            if service.revisions.count(node, &visit) {
+                self.was_overdue.store(true, Ordering::Relaxed);
+            }
         }
+    }
+
+    /// True if the visitor gave up on a slow node, or while no node could be reached. Somebody who
+    /// cancels an upload may have no node yet either.
+    fn has_given_up(&self, latency: Duration) -> bool {
+        let lacks_node = self.answer.is_none()
+            && latency >= PATIENCE
+            && self.node.as_ref().map_or(self.method.is_safe(), |node| node.is_cut_off());
+        lacks_node || self.was_overdue.load(Ordering::Relaxed)
     }
 
     /// Follows the body of the response. A pause in it counts like the wait for its head.
@@ -243,7 +261,9 @@ impl Drop for Visit {
         if let Some(service) = &self.service {
             let served = (!self.is_own).then(|| Served {
                 revision: self.node.as_ref().and_then(|node| service.revisions.revision_of(node)),
-                is_error: status >= 500 || self.outcome == Some(Outcome::Failed),
+                is_error: status >= 500
+                    || self.outcome == Some(Outcome::Failed)
+                    || self.has_given_up(latency),
             });
             service.counters.add(status, latency, served.as_ref());
         }

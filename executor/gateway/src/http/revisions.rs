@@ -134,10 +134,13 @@ impl Revisions {
         locked(&self.0).revision_of(node)
     }
 
-    pub(super) fn count(&self, node: &Node, visit: &PageVisit<'_>) {
+    /// Returns true if the visitor gave up on an answer that was overdue.
+    pub(super) fn count(&self, node: &Node, visit: &PageVisit<'_>) -> bool {
         let now = Instant::now();
         let state = &mut *locked(&self.0);
-        let Some(revision) = state.revision_of(node) else { return };
+        let Some(revision) = state.revision_of(node) else { return false };
+        let was_overdue = matches!(visit.outcome, Outcome::Abandoned(waited)
+            if state.pages.was_too_slow(revision, visit, waited));
         state.pages.count(revision, visit, timestamp(now));
         for (group, pages) in &mut state.backend_pages {
             if let Some(revision) =
@@ -151,6 +154,7 @@ impl Revisions {
             state.answers.count(revision, failed_path.as_deref());
             state.answered_at.insert(revision, now);
         }
+        was_overdue
     }
 
     pub(crate) fn figures(&self) -> Option<Figures> {

@@ -346,6 +346,21 @@ impl Pages {
         figures.begin_span(serving.contains(&judging.prior), false);
     }
 
+    /// True if a visitor who left after `waited` has waited longer than the page used to take.
+    pub fn was_too_slow(
+        &self,
+        revision: RevisionDigest,
+        visit: &PageVisit<'_>,
+        waited: Millis,
+    ) -> bool {
+        let old = self.judging().map_or(revision, |judging| judging.prior);
+        let page = visit.page();
+        let is_own = self.page(revision, page).is_some_and(|known| !known.is_inherited);
+        let pattern = if is_own { None } else { visit.pattern() };
+        let known = self.page(old, page).or_else(|| self.page(old, pattern?));
+        waited.get() > known.map_or(0, |page| page.slowest).saturating_add(PATIENCE)
+    }
+
     /// Counts a visit to a node of `revision`.
     pub fn count(&mut self, revision: RevisionDigest, visit: &PageVisit<'_>, now: Timestamp) {
         let page = visit.page();
@@ -360,8 +375,7 @@ impl Pages {
             Outcome::Failed => Some(true),
             Outcome::Missing => self.page(old, page).is_some_and(is_own).then_some(true),
             Outcome::Abandoned(waited) => {
-                let usual = self.page(old, id).map_or(0, |page| page.slowest);
-                (waited.get() > usual.saturating_add(PATIENCE)).then_some(true)
+                self.was_too_slow(revision, visit, waited).then_some(true)
             }
         };
         if let Some(is_error) = is_error {

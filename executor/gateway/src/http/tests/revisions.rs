@@ -160,6 +160,9 @@ async fn visitor_who_gives_up_is_counted() {
     sleep(Duration::from_secs(1)).await;
     drop(visitor);
     until("it is an error", || site.share.figures()["web"].paths.values().eq(["/hang"])).await;
+    let errors =
+        || site.share.counts()["web"].recent.iter().map(|period| period.errors).sum::<u64>();
+    until("the traffic has it too", || errors() == 1).await;
 }
 
 #[tokio::test]
