@@ -99,6 +99,8 @@ pub struct PlanJob {
     restores: Vec<(GroupId, String)>,
     /// The notes for the jobs that `up --resume` leaves as they are.
     not_resumed: Vec<(GroupId, String)>,
+    /// The notes for the migrations that run again after a rollback.
+    reruns: Vec<(GroupId, String)>,
     returns_to: Option<u64>,
     after_success: Vec<String>,
     /// The groups whose nodes may have slot data.
@@ -338,7 +340,7 @@ impl PlanJob {
         hosts::note_given_up(&mut view.notes, &self.given_up);
         migrate::add_notes(&mut view.notes, &self.base, &self.target);
         run_notes::add(&mut view, self.decisions.get().map_or(&[], Vec::as_slice));
-        for (group, note) in self.restores.iter().chain(&self.not_resumed) {
+        for (group, note) in self.restores.iter().chain(&self.not_resumed).chain(&self.reruns) {
             run_notes::add_note(&mut view, group, note.clone());
         }
         let goes_back = self.goes_back || !self.restores.is_empty();
@@ -518,6 +520,7 @@ impl Planner {
             ),
             restores: state.rollback_notes(edit, &target),
             not_resumed: resume_notes(state.cluster, state.shape, &target, resumes(edit)),
+            reruns: super::releases::rerun_notes(state.shape, edit),
             returns_to: if let Edit::Restore { groups, to: None } = edit {
                 release::rollback_number(state.cluster, state.shape, groups)
             } else {

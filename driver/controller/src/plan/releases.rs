@@ -10,7 +10,7 @@ use executor_plugin::Preparation;
 use reconciler_core::{
     desired::{ClusterShape, GroupKind, NodeSpec, RunNodeGroupSpec},
     effect::{EffectFailure, FailureClass},
-    id::GroupId,
+    id::{GroupId, LogicalNodeId},
     observed::ClusterState,
     placement::Forecast,
     release::{self, Busy, End, NoRollback, restore},
@@ -104,7 +104,8 @@ pub(super) fn no_rollback(why: &NoRollback) -> Refusal {
         | NoRollback::Unapplied(_)
         | NoRollback::NoEarlier(_) => "`levelhead history` lists the releases".to_owned(),
         NoRollback::RolledBack(_) => {
-            "to go back further, pass --to with a number from `levelhead history`".to_owned()
+            "to go back further, use `rollback --to` with a number from `levelhead history`"
+                .to_owned()
         }
         NoRollback::OtherProvider(group, provider) => {
             format!(
@@ -250,6 +251,37 @@ pub(super) fn rollback_notes(
         .collect_tree::<BTreeMap<_, _>>()
         .into_iter()
         .collect()
+}
+
+/// Warns if `edit` runs a migration whose code a rollback has taken from the groups that wait for it.
+pub(super) fn rerun_notes(live: &ClusterShape, edit: &Edit) -> Vec<(GroupId, String)> {
+    let is_run = |job: &GroupId| {
+        if let Edit::Restart { subjects } = edit {
+            return subjects.iter().any(|name| {
+                name == job.as_str()
+                    || name.parse().is_ok_and(|slot: LogicalNodeId| slot.group == *job)
+            });
+        }
+        matches!(edit, Edit::Run { groups } if groups.contains(job))
+    };
+    let releases = &live.origin().releases;
+    let mut notes = Vec::new();
+    for job in live.groups().filter(|job| is_run(&job.group)) {
+        let has_left = live.groups().any(|group| {
+            group.policy.after.contains_key(&job.group)
+                && releases.went_back_without(&group.group, &job.group)
+        });
+        if has_left
+            && release::runs_at_deploy(live, &job.group)
+            && let Some(number) = releases.number_of(&job.group, job.revision, u64::MAX)
+        {
+            let note = format!(
+                "Warning: this runs the code of release {number}, because a rollback leaves this job alone. To run other code, check it out and run `up`."
+            );
+            notes.push((job.group.clone(), note));
+        }
+    }
+    notes
 }
 
 /// One request for each machine that will run new code of a group, or a first container of it.
