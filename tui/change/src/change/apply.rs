@@ -363,7 +363,13 @@ async fn apply_and_wait(
         // The driver cancels the setup once its request is dropped.
         reason = stops.requested(), if ships => Err(setup_interrupted(reason)),
     };
-    let generation = renewed.finish(context, accepted.flatten()).await?;
+    let accepted = accepted.flatten();
+    if let Some(deploy) = &deploy
+        && accepted.as_ref().is_err_and(|failure| failure.exit == Exit::Refused)
+    {
+        Box::pin(deploy.refused(&session.link)).await;
+    }
+    let generation = renewed.finish(context, accepted).await?;
     turn.release();
     if let Some(deploy) = &mut deploy {
         Box::pin(deploy.accepted(&session.link)).await;

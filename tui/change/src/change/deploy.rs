@@ -1,15 +1,24 @@
 //! Follows one deploy: shows the output that it waits for, and names its release in the end.
 
-use std::{collections::BTreeMap, time::SystemTime};
+use std::{
+    collections::BTreeMap,
+    time::{Duration, SystemTime},
+};
 
 use driver_api::query::console::Workloads;
-use driver_protocol::{Edit, RunView, history::HistoryEntry, query};
+use driver_protocol::{
+    Edit, RunView,
+    history::{HistoryEntry, Preparation},
+    query,
+};
 use driver_runtime::DriverClient;
 use reconciler_core::{
     desired::{ClusterShape, GroupKind},
     id::GroupId,
+    reconcile::ErrorVerdict,
     release::{Kind, Outcome},
 };
+use tokio::time::Instant;
 use tui_session::output::{deploy_text::listed, print, progress::failed_migrations};
 
 use super::{
@@ -19,6 +28,10 @@ use super::{
 
 /// The most nodes that are asked for their release.
 const NODES_MAX: usize = 200;
+/// Fewer failed requests are no reason to wait for a verdict.
+const DOUBTED_FROM: u32 = 2;
+/// The driver gives the probes of dependencies up to a minute before it blames a release.
+const VERDICT_WAIT: Duration = Duration::from_secs(75);
 
 pub(super) struct Deploy {
     began: SystemTime,
@@ -26,6 +39,10 @@ pub(super) struct Deploy {
     earlier: u64,
     /// Its own release. A change of a count makes none.
     number: Option<u64>,
+    /// The groups that its release changes.
+    groups: Vec<GroupId>,
+    /// The end of the wait for a verdict, once it has begun.
+    verdict_due: Option<Instant>,
     /// The jobs that other groups wait for.
     pub(super) migrations: Vec<GroupId>,
     output: Option<Output>,
@@ -66,6 +83,8 @@ impl Deploy {
             began,
             earlier: history.last().map_or(0, |release| release.number),
             number: history.iter().rfind(is_resumed).map(|release| release.number),
+            groups: Vec::new(),
+            verdict_due: None,
             migrations: migrations(shape),
             output: Some(Output::follow(link, &with_setup(shape), Source::Setup, began)),
             shown: Vec::new(),
@@ -78,6 +97,8 @@ impl Deploy {
         let new =
             history.iter().map(|release| release.number).find(|number| *number > self.earlier);
         self.number = self.number.or(new);
+        let own = history.iter().filter(|release| Some(release.number) == self.number);
+        self.groups = own.flat_map(|own| &own.groups).map(|step| step.group.clone()).collect();
         self.finish_output(link).await;
         self.shown.clear();
         self.output = Some(Output::follow(link, &self.migrations, Source::Job, self.began));
@@ -87,6 +108,40 @@ impl Deploy {
         if let Some(output) = self.output.take() {
             self.shown = output.finish(link).await;
         }
+    }
+
+    /// Call it if the driver has refused the change. After a failed setup, it says what is serving.
+    pub(super) async fn refused(&self, link: &DriverClient) {
+        let history = link.query(query::History).await.unwrap_or_default();
+        let own = history.last().filter(|release| {
+            release.number > self.earlier
+                && matches!(release.preparation, Some(Preparation::Failed { .. }))
+        });
+        if let Some(own) = own
+            && let Ok(view) = link.run_view(None).await
+        {
+            let mut lines = vec![format!("{}: {} failed in its setup", view.run, name(own))];
+            lines.extend(serving(link, &view, own, &history).await);
+            print::end_with(lines);
+        }
+    }
+
+    /// True while the finished release fails so many requests that the driver may be about to roll it
+    /// back. It would be false to call it deployed just then.
+    pub(super) async fn awaits_verdict(&mut self, link: &DriverClient, deadline: Instant) -> bool {
+        let features = link.query(query::Features).await.unwrap_or_default();
+        let doubted = features.update_errors.iter().find(|errors| {
+            self.groups.contains(&errors.group)
+                && errors.rolls_back_until.is_some()
+                && errors.verdict != ErrorVerdict::Fine
+                && errors.new.errors >= DOUBTED_FROM
+        });
+        let Some(errors) = doubted else { return false };
+        let due = *self.verdict_due.get_or_insert_with(|| {
+            print::note(format!("waiting for a verdict on {}: {errors}", errors.group));
+            Instant::now() + VERDICT_WAIT
+        });
+        Instant::now() + Duration::from_secs(2) < due.min(deadline)
     }
 
     /// Names the release that has replaced this one.

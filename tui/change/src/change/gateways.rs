@@ -7,6 +7,7 @@ use driver_runtime::DriverClient;
 use reconciler_core::{
     desired::{SecretRef, ServiceSpec},
     problem::ProblemKind,
+    reconcile::ErrorVerdict,
 };
 use tokio::time::{Instant, sleep};
 use tui_session::{
@@ -59,11 +60,16 @@ pub(super) fn check_logins(context: &Context, edit: &Edit) -> Result<(), Failure
 }
 
 /// Prints the comparison of a paused update, or of a finished one that is not judged yet or fails.
-pub(super) async fn show_errors(link: &DriverClient, edit: &Edit) {
+/// After a rollback, only one that has found a fault is news.
+pub(super) async fn show_errors(link: &DriverClient, edit: &Edit, is_rolled_back: bool) {
     if (is_deploy(edit) || matches!(edit, Edit::RollingRestart { .. }))
         && let Ok(features) = link.query(query::Features).await
     {
-        features.update_errors.iter().map(errors_line).for_each(print::note);
+        for errors in &features.update_errors {
+            if !is_rolled_back || errors.verdict == ErrorVerdict::Worse {
+                print::note(errors_line(errors));
+            }
+        }
     }
 }
 

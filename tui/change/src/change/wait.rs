@@ -102,6 +102,14 @@ pub(super) async fn run(
             };
             return Err(superseded(&view, successor));
         }
+        if view.state == RunState::Converged
+            && !rolled_back
+            && let Some(deploy) = &mut deploy
+            && Box::pin(deploy.awaits_verdict(&session.link, deadline.until())).await
+        {
+            seen = Some(view.pass);
+            continue;
+        }
         match view.state {
             RunState::Converged if request.is_step && !rolled_back => return Ok(Exit::Done),
             RunState::Converged | RunState::Held => {
@@ -145,7 +153,7 @@ async fn conclude(
         }
     }
     if has_services {
-        super::gateways::show_errors(&session.link, edit).await;
+        super::gateways::show_errors(&session.link, edit, is_rolled_back(view)).await;
     }
     if *edit == Edit::Down && view.state == RunState::Converged {
         check_provider_tests(context, session).await?;

@@ -135,7 +135,8 @@ fn a_release_that_ends_in_its_setup_is_on_record_and_keeps_its_secret_to_itself(
     project.put(".env", "API_TOKEN=second-value");
     project.declare("front", "", "");
     project.put("fail-setup-2", "");
-    project.up(71, 2);
+    let up = project.up(71, 2);
+    assert!(up.contains("it: release 2 failed in its setup\nserving: release 1 on "), "{up}");
     assert!(world.expect(0, &["logs", "front"]).out.contains("setup of 2"));
     project.declare("web", "", "");
     assert!(project.read("log").contains("setup 2 second-value"));
@@ -252,6 +253,8 @@ fn a_failed_migration_leaves_the_old_release_whole_and_up_retries_it() {
     let plan = project.0.expect(0, &["rollback", "--yes"]).err;
     assert!(plan.contains("keep their current values"), "{plan}");
     assert_eq!(project.served(), "2");
+    let again = project.0.expect(0, &["restart", "migrate", "--yes"]).err;
+    assert!(again.contains("this runs the code of release 4"), "{again}");
     project.down();
 }
 

@@ -188,6 +188,35 @@ fn release_that_fails_later_visitors_is_undone_with_its_route_or_is_a_problem() 
 }
 
 #[test]
+fn deploy_that_is_in_doubt_waits_for_its_verdict() {
+    let Some(rig) = Rig::start(0) else { return };
+    let judged = "max_errors = '5%', judge_for = '1h', canary = 1, progress_deadline = '40s'";
+    let mut world = world(&rig, &shop(1, "", judged));
+    fs::write(world.dir().join("shop.py"), SHOP).unwrap();
+    world.expect(0, &["up", "--yes"]);
+    world.drive();
+    let fails = || {
+        sh(&rig, None, "curl -so page -w '%{http_code}' -H 'Host: a.test' 127.0.0.1/cart") == "500"
+    };
+    assert!(!(0..20).any(|_| fails()));
+
+    write(&world, &shop(2, "yes", judged));
+    world.expect(72, &["up", "--yes"]);
+    for _ in 0..3 {
+        until_true("the canary has failed a visitor", fails);
+    }
+    let mut resume = world.spawn("resume", &["resume", "web", "--yes"]);
+    let output = || fs::read_to_string(world.dir().join("resume.err")).unwrap();
+    until_true("it waits", || output().contains("waiting for a verdict on web"));
+    until_true("it has ended", || {
+        fails();
+        resume.try_wait().unwrap().is_some()
+    });
+    assert_eq!(resume.wait().unwrap().code(), Some(72), "{}", output());
+    assert!(!output().contains("deployed release 2"), "{}", output());
+}
+
+#[test]
 fn failing_release_is_found_after_sleep_a_bad_fix_a_rollback_and_down() {
     let Some(rig) = Rig::start(0) else { return };
     let file = |release, broken, count| {
