@@ -145,6 +145,8 @@ pub trait OpenRun {
 pub enum Control {
     /// Make sure that a driver runs, and returns after a reboot.
     Keep,
+    /// Like `Keep`, after a deploy that has already said what the server lacks.
+    KeepAfterDeploy,
     Stop,
     /// Stop it, and remove whatever would start it again.
     Retire,
@@ -179,6 +181,8 @@ pub struct RunOnServer {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Streams {
     Terminal,
+    /// The terminal, for a command that draws on all of it.
+    Screen,
     InputAndOutput,
     Output,
 }

@@ -136,7 +136,8 @@ impl OpenRun for Opened {
     fn control(&self, control: Control) -> Pending<'_, ()> {
         Box::pin(async move {
             match control {
-                Control::Keep => standing::keep(&self.0).await?,
+                Control::Keep => standing::keep(&self.0, false).await?,
+                Control::KeepAfterDeploy => standing::keep(&self.0, true).await?,
                 Control::Stop => standing::stop(&self.0).await?,
                 Control::Retire => standing::retire(&self.0).await?,
                 Control::ReplaceBinary => standing::replace_binary(&self.0).await?,

@@ -21,6 +21,12 @@ use tracing::debug;
 use tui_session::output::{exit::Exit, print};
 
 const POLL_PERIOD: Duration = Duration::from_millis(5);
+/// The exit code of `ssh` for its own failures.
+const CONNECTION_LOST: u8 = 255;
+/// Undoes what a console that was cut off has left: an open frame, its colours, mouse reports, the
+/// alternate screen and a hidden cursor.
+const LEAVE_SCREEN: &[u8] =
+    b"\x1b[?2026l\x1b[0m\x1b[?1006l\x1b[?1015l\x1b[?1003l\x1b[?1002l\x1b[?1000l\x1b[?1049l\x1b[?25h";
 
 pub(crate) fn is_usable() -> bool {
     // A command in the background of a shell must not touch its terminal.
@@ -36,12 +42,17 @@ pub(crate) fn attach(
 ) -> io::Result<u8> {
     let reads = streams != Streams::Output;
     ssh.stdin(if reads { Stdio::inherit() } else { Stdio::null() });
-    ssh.stdout(if streams == Streams::Terminal { Stdio::inherit() } else { Stdio::piped() });
+    let has_terminal = matches!(streams, Streams::Terminal | Streams::Screen);
+    ssh.stdout(if has_terminal { Stdio::inherit() } else { Stdio::piped() });
     if !(reads && io::stdin().is_terminal()) {
         // Then only this process gets a Ctrl-C, and the command's last lines still arrive.
         ssh.process_group(0);
     }
-    wait(ssh.spawn()?, pass_on)
+    let code = wait(ssh.spawn()?, pass_on)?;
+    if streams == Streams::Screen && code == CONNECTION_LOST {
+        print::raw(LEAVE_SCREEN);
+    }
+    Ok(code)
 }
 
 /// Waits for `ssh`, and passes signals on to the command. Returns its exit code.

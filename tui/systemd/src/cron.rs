@@ -41,7 +41,8 @@ fn mark(context: &Context) -> String {
     format!("# levelhead {}", context.loaded.shape.uuid)
 }
 
-fn edit(mark: &str, line: Option<&str>) -> io::Result<()> {
+/// Reads the user's crontab.
+pub(super) fn table() -> io::Result<Vec<u8>> {
     // tidy: reads the output of crontab
     let listed = Command::new("crontab").arg("-l").env("LC_ALL", "C").output()?;
     let why = String::from_utf8_lossy(&listed.stderr);
@@ -49,7 +50,11 @@ fn edit(mark: &str, line: Option<&str>) -> io::Result<()> {
     if !listed.status.success() && !why.contains("no crontab") && !why.contains("No such file") {
         return Err(io::Error::other(why.trim().to_owned()));
     }
-    let Some(table) = edited(&listed.stdout, mark, line) else { return Ok(()) };
+    Ok(listed.stdout)
+}
+
+fn edit(mark: &str, line: Option<&str>) -> io::Result<()> {
+    let Some(table) = edited(&table()?, mark, line) else { return Ok(()) };
     let mut crontab = Command::new("crontab");
     crontab.arg("-").stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped());
     let mut child = crontab.spawn()?;

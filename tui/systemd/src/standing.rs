@@ -43,7 +43,8 @@ enum Lacking {
     Manager(String),
 }
 
-/// Installs and starts the unit, if the server can run one and no driver runs.
+/// Installs and starts the unit, if the server can run one and no driver runs. If it cannot, this says
+/// so now, since the output of a deploy ends with its result.
 pub async fn start_unit(context: &Context) -> Result<(), Failure> {
     if pod_stop_mark().is_some() && Record::read(context)?.is_none() {
         // If the Pod is lost during this deploy, the next one finishes it.
@@ -54,17 +55,24 @@ pub async fn start_unit(context: &Context) -> Result<(), Failure> {
         service::copy_binary(executable::running(), &service.path(CURRENT))?;
         return service.save();
     }
-    if context.has_driver()? {
+    let installed = Record::read(context)?.map(|record| Manager::of(&record.unit));
+    let has_driver = context.has_driver()?;
+    let has_unit = installed.as_ref().is_some_and(|unit| !unit.is_absent());
+    if has_driver && (has_unit || pod_stop_mark().is_some()) {
         return Ok(());
     }
     match scope(context).await? {
-        Ok(is_system) => with_unit(context, is_system).await,
-        Err(_no_unit) => Ok(()),
+        Ok(_) if has_driver => {}
+        Ok(is_system) => with_unit(context, is_system).await?,
+        Err(_) if pod_stop_mark().is_some() => {}
+        Err(why) => explain(context, &why, cron::table().map(drop), installed.is_none()),
     }
+    Ok(())
 }
 
 /// Makes sure that a driver runs, and that it returns after a reboot if that is possible.
-pub async fn keep(context: &Context) -> Result<(), Failure> {
+/// `is_explained` is true after [`start_unit`].
+pub async fn keep(context: &Context, is_explained: bool) -> Result<(), Failure> {
     let installed = Record::read(context)?.map(|it| Manager::of(&it.unit));
     if installed.as_ref().is_some_and(|unit| !unit.is_absent()) && context.has_driver()? {
         return Ok(());
@@ -85,8 +93,9 @@ pub async fn keep(context: &Context) -> Result<(), Failure> {
         return Ok(());
     }
     let at_boot = cron::add(context);
-    if installed.is_none() || at_boot.is_err() || !matches!(why, Lacking::Systemd) {
-        explain(context, &why, at_boot);
+    // Only now does it show that a crontab can be read but not written.
+    if !is_explained || (at_boot.is_err() && cron::table().is_ok()) {
+        explain(context, &why, at_boot, installed.is_none());
     }
     Ok(())
 }
@@ -154,7 +163,7 @@ pub async fn upgrade(context: &Context, is_new: bool) -> Result<(), Failure> {
             context.command("systemd upgrade")
         ));
         // After a crash, the command would otherwise become the driver itself.
-        return if context.is_driven()? { Ok(()) } else { keep(context).await };
+        return if context.is_driven()? { Ok(()) } else { keep(context, true).await };
     }
     if !is_new || files::are_equal(executable::running(), &current) {
         return Ok(());
@@ -227,7 +236,10 @@ fn user() -> String {
     env::var("USER").unwrap_or_else(|_unset| rustix::process::geteuid().as_raw().to_string())
 }
 
-fn explain(context: &Context, why: &Lacking, at_boot: io::Result<()>) {
+fn explain(context: &Context, why: &Lacking, at_boot: io::Result<()>, is_first: bool) {
+    if !is_first && at_boot.is_ok() && matches!(why, Lacking::Systemd) {
+        return;
+    }
     let (user, up) = (user(), context.command("up"));
     print::note(match why {
         Lacking::Systemd => "warning: the server does not run systemd".to_owned(),

@@ -90,6 +90,7 @@ impl Checkout {
         let failed = cannot(format!("run the command on {}", server.target));
         let ssh = self.block_on(server.link.attach(&argv, has_terminal))?.map_err(&failed)?;
         let streams = match (has_terminal, self.line.reads_input) {
+            (true, _) if matches!(self.line.kind, Kind::Console) => Streams::Screen,
             (true, _) => Streams::Terminal,
             (false, true) => Streams::InputAndOutput,
             (false, false) => Streams::Output,

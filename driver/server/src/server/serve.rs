@@ -413,7 +413,8 @@ impl Server<'_> {
         }
         let _lock = self.home.lock()?;
         if !is_down {
-            self.runtime.block_on(self.context()?.control(Control::Keep))?;
+            let keep = if is_committed { Control::KeepAfterDeploy } else { Control::Keep };
+            self.runtime.block_on(self.context()?.control(keep))?;
             return if builds::known(&self.home)?.is_empty() {
                 builds::note(&self.home, &self.hello.build)
             } else {

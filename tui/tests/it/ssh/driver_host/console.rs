@@ -80,7 +80,7 @@ fn confirm(terminal: &Terminal, name: &str) {
 
 #[test]
 fn a_failing_release_is_seen_and_rolled_back_and_the_other_tables_act() {
-    let Some(rig) = Rig::start(2) else { return };
+    let Some(mut rig) = Rig::start(2) else { return };
     let ada = Checkout::new(&rig, "ada");
     ada.write("app/app.py", APP);
     ada.declare(&rig, Some(1), SITE);
@@ -133,4 +133,8 @@ fn a_failing_release_is_seen_and_rolled_back_and_the_other_tables_act() {
     confirm(&terminal, "web");
     terminal.shows(&["drained"]);
     assert_eq!(ada.json("levelhead status")["hosts"][1]["placement"], "drained");
+
+    rig.power_off(1);
+    let screen = terminal.shows(&["error: "]);
+    assert!(!screen.contains("Hosts"), "{screen}");
 }

@@ -26,7 +26,9 @@ fn a_run_outlives_its_checkout_and_its_servers_reboot_and_obeys_another_checkout
     assert_eq!(accepted(&rig, 2), NOWHERE);
 
     let up = ada.expect(0, "levelhead up --yes").err;
-    assert_has(&up, &["converged:", "does not run systemd", "@reboot"]);
+    let (before, after) = up.split_once("converged:").unwrap();
+    assert_has(before, &["does not run systemd", "@reboot"]);
+    assert!(!after.contains("systemd"), "{up}");
     assert_eq!((ada.driver_host(&rig), accepted(&rig, 2)), (Some(1), vec![vec![1]; 2]));
     let bob = ada.copy_for("bob");
     ada.write("app/version", "2");
