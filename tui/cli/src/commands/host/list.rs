@@ -63,7 +63,15 @@ fn remarks(context: &Context, host: &HostView) -> Vec<String> {
         let old = named(&host.old_copies);
         lines.push(format!("  a driver stops the old copies of {old} when the host returns"));
     }
-    if !host.nodes.is_empty() {
+    let shape = &context.loaded.shape;
+    let mut mounts =
+        shape.groups().filter(|group| group.count > 0).flat_map(|group| group.spec.volume_mounts());
+    let tied = mounts.find(|mount| {
+        shape.volume(&mount.name).is_some_and(|volume| volume.site.as_ref() == Some(name))
+    });
+    if let Some(mount) = tied {
+        lines.push(format!("  it has the volume {}, so its nodes wait for it", mount.name));
+    } else if !host.nodes.is_empty() {
         lines.push(format!("  to replace its nodes now: {}", command("drain")));
     }
     if !(host.nodes.is_empty() && host.old_copies.is_empty()) {
