@@ -253,6 +253,9 @@ pub struct ScheduleView {
     pub runs: Vec<ScheduledRunView>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub newest_backup: Option<NewestBackup>,
+    /// True for a backup that stops the services which write to its volume.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub stops_nodes: bool,
     /// The nodes that are stopped for the open backup.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub stopped: Vec<reconciler_core::id::LogicalNodeId>,

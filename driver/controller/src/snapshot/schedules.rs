@@ -46,6 +46,8 @@ impl Snapshot {
             },
             runs: firings.runs.iter().rev().map(Into::into).collect(),
             newest_backup: firings.newest.clone(),
+            stops_nodes: matches!(&of, Scheduled::Backup(volume)
+                if shape.run_settings().backups.get(volume).is_some_and(|backup| backup.stop)),
             stopped: self
                 .cluster
                 .run_record()

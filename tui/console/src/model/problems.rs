@@ -1,6 +1,6 @@
 //! Lists everything in the snapshot and the report that needs a person.
 
-use driver_protocol::{ResourceView, RunView, WaitsForView};
+use driver_protocol::{ResourceView, RunView, WaitsForView, history::Preparation};
 use reconciler_core::{
     desired::{RunOutcome, Scheduled},
     drift::DriftKind,
@@ -9,7 +9,7 @@ use reconciler_core::{
     reconcile::ErrorVerdict,
     time::Timestamp,
 };
-use tui_text::report;
+use tui_text::{quotes, report};
 
 use super::table::Item;
 use crate::{
@@ -100,6 +100,12 @@ impl List {
             let text = format!("{}: {}", found.kind.predicate(), found.message);
             self.add(found.subject.clone(), text, table).about =
                 found.group.clone().map(RowId::Group);
+        }
+        if let Some(release) = &features.abandoned_release
+            && let Some(Preparation::Failed { error }) = &release.preparation
+        {
+            let text = format!("failed before any node was changed: {}", quotes::brief(error));
+            self.add(format!("release {}", release.number), text, Some(Table::Releases));
         }
         for job in &features.undone_migrations {
             let text = "a restore has undone this migration".to_owned();

@@ -52,7 +52,7 @@ impl Model {
                 let mut names: Vec<_> = self.resource_names(ResourceKind::Service).collect();
                 names.sort_by_key(|name| !self.is_site(name));
                 for name in names {
-                    let rows = self.traffic_of(name).count().max(1);
+                    let rows = self.rows_of(name).len();
                     items
                         .extend((0..rows).map(|older| Item::Service { name: name.clone(), older }));
                 }
@@ -110,6 +110,18 @@ impl Model {
             let has_errors = traffic.steps.iter().any(|step| step.errors > 0);
             traffic.service == *service && (traffic.revision.is_some() || has_errors)
         })
+    }
+
+    /// The rows of a service. The first has the status, so it is that of the revision which the group
+    /// should run, even if that has had no requests.
+    pub(crate) fn rows_of<'a>(&'a self, service: &'a ResourceName) -> Vec<Option<&'a TrafficView>> {
+        let group = self.service(service).and_then(|spec| self.live_group(&spec.group));
+        let is_live = |traffic: &&TrafficView| {
+            group.is_some_and(|group| traffic.revision.as_ref() == Some(&group.revision))
+        };
+        let mut rows = vec![self.traffic_of(service).find(is_live)];
+        rows.extend(self.traffic_of(service).filter(|traffic| !is_live(traffic)).map(Some));
+        rows
     }
 
     fn jobs(&self) -> impl Iterator<Item = &GroupView> {

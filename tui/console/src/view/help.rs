@@ -61,7 +61,7 @@ const CHANGE: &[(&str, &str)] = &[
     ("+ -", "edit the count of the selected group"),
     ("p", "show the plan for that, and apply it"),
     ("r", "restart the selection, after a plan"),
-    ("B", "roll back the last deploy, after a plan"),
+    ("B", "roll back a deploy, after a plan"),
 ];
 
 pub(super) fn first_page(model: &Model) -> Content {

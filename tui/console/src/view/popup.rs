@@ -199,19 +199,19 @@ fn back_up(model: &Model, volume: &ResourceName, width: usize) -> Content {
     let users = model.resource(ResourceKind::Volume, volume).map(|view| view.used_by.as_slice());
     let users: Vec<_> = users.unwrap_or_default().iter().map(ToString::to_string).collect();
     let mut steps = Vec::new();
-    if model.schedule(&Scheduled::Backup(volume.clone())).is_some() {
-        let text = format!(
-            "Runs the backup of [volume.{volume}.backup] now, with its `before`, `stop`, `after` and `keep`."
-        );
+    let schedule = model.schedule(&Scheduled::Backup(volume.clone()));
+    if schedule.is_some() {
+        let text =
+            format!("Runs the backup of [volume.{volume}.backup] now, as its schedule would.");
         steps.push((Role::Plain, text));
     } else {
         let text =
             "The volume has no scheduled backup, so this takes a snapshot on the driver's machine.";
         steps.push((Role::Plain, text.to_owned()));
-        if !users.is_empty() {
-            let text = format!("The nodes of {} are stopped during the copy.", users.join(", "));
-            steps.push((Role::Draft, text));
-        }
+    }
+    if !users.is_empty() && schedule.is_none_or(|schedule| schedule.stops_nodes) {
+        let text = format!("The nodes of {} are stopped during the copy.", users.join(", "));
+        steps.push((Role::Draft, text));
     }
     let body = steps.into_iter().flat_map(|(role, text)| {
         words::wrap(&text, width).into_iter().map(move |line| Line::of(role, line))

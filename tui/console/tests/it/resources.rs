@@ -1,7 +1,7 @@
 //! The tables of services, hosts, volumes and problems, and resources in the plan popup.
 
 use driver_protocol::{
-    ChangeKind, Edit, HostAction, ResourceView, RunState,
+    ChangeKind, Edit, GroupView, HostAction, ResourceView, RunState,
     released::{PlanView, RunView},
 };
 use serde_json::{Value, json};
@@ -46,7 +46,7 @@ fn traffic(release: u64, from: u64, to: u64, errors: u64) -> Value {
 fn troubled(options: Options, width: u16, height: u16) -> Console {
     let view = RunView {
         state: RunState::Converged,
-        groups: vec![group("web", 2, 2, &[])],
+        groups: vec![GroupView { revision: "r5".to_owned(), ..group("web", 2, 2, &[]) }],
         nodes: vec![node("web-0"), node("web-1")],
         holds: Vec::new(),
         outstanding: Vec::new(),
@@ -128,6 +128,45 @@ fn a_host_is_drained_only_after_its_plan_is_confirmed() {
     let hosts = vec!["web2".to_owned()];
     let drain = Edit::Hosts { action: HostAction::Drain, hosts, abandon_data: false };
     assert_eq!(confirmed.into_change().0.edit, drain);
+}
+
+#[test]
+fn a_service_is_rolled_back_by_its_own_group() {
+    let mut console = troubled(options(), 80, 24);
+    let [Cmd::Plan { id, .. }] = console.type_in("6B")[..] else { panic!("no plan request") };
+    let shown = plan(&[("web", 2, 2, &[("web-1", ChangeKind::Replace, true)])]);
+    console.msg(Msg::Reply(Reply::Plan(id, Ok(Box::new(shown)))));
+    console.type_in("web");
+    let Some(Cmd::Apply(confirmed)) = console.key(Key::Enter).pop() else { panic!("not applied") };
+    let restore = Edit::Restore { groups: vec!["web".parse().unwrap()], to: None };
+    assert_eq!(confirmed.into_change().0.edit, restore);
+}
+
+#[test]
+fn the_status_of_a_service_is_not_beside_a_release_that_it_has_left() {
+    let mut console = troubled(options(), 80, 24);
+    let web = resource("service.web", "ready", "");
+    let features = json!({ "traffic": [traffic(6, 13, 18, 10), traffic(5, 0, 18, 0)] });
+    let report = json!({ "Report": { "resources": [web], "features": features } });
+    console.model.show_fact(serde_json::from_value(report).unwrap());
+    console.type_in("6");
+    assert!(text(&console).contains("2/2 ready    5"), "{}", text(&console));
+}
+
+#[test]
+fn a_scheduled_backup_says_whether_it_stops_nodes() {
+    for stops_nodes in [true, false] {
+        let mut console = troubled(options(), 80, 24);
+        let schedule = json!({
+            "backup": "ledger", "schedule": "0 3 * * *", "idle": true, "runs": [],
+            "stops_nodes": stops_nodes,
+        });
+        console
+            .model
+            .show_fact(serde_json::from_value(json!({ "Schedules": [schedule] })).unwrap());
+        console.type_in("8b");
+        assert_eq!(text(&console).contains("The nodes of web are stopped"), stops_nodes);
+    }
 }
 
 #[test]

@@ -7,10 +7,11 @@ use super::{browse, copy, logs, scroll::moved};
 use crate::{
     keymap::{Intent, Response, Verb, View},
     message::Cmd,
-    model::{Model, action, cursor::Cursor, external::Program, popup::Popup, table::Item},
+    model::{Model, RowId, action, cursor::Cursor, external::Program, popup::Popup, table::Item},
     style::layout::Table,
     update::{
         change::plan::{self, may_edit},
+        command,
         focus::focus,
         history,
     },
@@ -53,6 +54,11 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
         }
         (Intent::View(View::Open) | Intent::Edit(Verb::Rollback), Some(Item::Release(number))) => {
             return request(model, Edit::Restore { groups: Vec::new(), to: Some(number) });
+        }
+        (Intent::Edit(Verb::Rollback), Some(item @ Item::Service { .. })) => {
+            if let Some(RowId::Group(group)) = model.subject_of(&item) {
+                return command::request(model, "rollback", group.as_str());
+            }
         }
         (Intent::View(View::Open), Some(item)) => show(model, &item),
         (Intent::View(View::Open), None) => {}

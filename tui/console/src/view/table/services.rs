@@ -32,7 +32,7 @@ pub(super) fn cells(model: &Model, name: &ResourceName, older: usize) -> Option<
     let is_first = older == 0;
     let mut cells =
         vec![plain(name.as_str()), if is_first { status(view) } else { Line::default() }];
-    match model.traffic_of(name).nth(older) {
+    match model.rows_of(name).get(older).copied().flatten() {
         Some(traffic) => cells.extend(figures(model, traffic)),
         None => cells.resize(COLUMNS.len() - 1, Line::default()),
     }
