@@ -8,7 +8,7 @@ use checkpoint::store::{
     Ticket,
 };
 use driver_api::mailbox::message::Responder;
-use driver_controller::log_event::{LogEvent, PendingLogEvents};
+use driver_controller::log_event::LogEvent;
 use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use driver_work::{Basis, Mark};
 use executor_dispatch::FenceReader;
@@ -22,7 +22,10 @@ use reconciler_core::{
 };
 use tokio::time::Instant;
 
-use super::traces::tracer::{Changes, Tracer};
+use super::{
+    pending_log::PendingLogEvents,
+    traces::tracer::{Changes, Tracer},
+};
 
 /// The most commits that may wait for a failing store, well below the length of its queue.
 const BACKLOG_MAX: usize = 256;

@@ -26,6 +26,7 @@ mod log_sweep;
 mod notifications;
 mod one_offs;
 mod pacer;
+mod pending_log;
 mod probes;
 mod problems;
 mod publisher;

@@ -97,10 +97,8 @@ pub struct PlanJob {
     goes_back: bool,
     /// The notes of a rollback to an earlier release.
     restores: Vec<(GroupId, String)>,
-    /// The notes for the jobs that `up --resume` leaves as they are.
-    not_resumed: Vec<(GroupId, String)>,
-    /// The notes for the migrations that run again after a rollback.
-    reruns: Vec<(GroupId, String)>,
+    /// The notes for the jobs that `up --resume` leaves alone, or that run again after a rollback.
+    job_notes: Vec<(GroupId, String)>,
     returns_to: Option<u64>,
     after_success: Vec<String>,
     /// The groups whose nodes may have slot data.
@@ -340,7 +338,7 @@ impl PlanJob {
         hosts::note_given_up(&mut view.notes, &self.given_up);
         migrate::add_notes(&mut view.notes, &self.base, &self.target);
         run_notes::add(&mut view, self.decisions.get().map_or(&[], Vec::as_slice));
-        for (group, note) in self.restores.iter().chain(&self.not_resumed).chain(&self.reruns) {
+        for (group, note) in self.restores.iter().chain(&self.job_notes) {
             run_notes::add_note(&mut view, group, note.clone());
         }
         let goes_back = self.goes_back || !self.restores.is_empty();
@@ -504,6 +502,7 @@ impl Planner {
         });
         // Other edits, and rollbacks in particular, must not be blocked by a port.
         let adds_ports = matches!(edit, Edit::Counts { .. } | Edit::File { .. });
+        let not_resumed = resume_notes(state.cluster, state.shape, &target, resumes(edit));
         let job = PlanJob {
             new_ports: if adds_ports { NewPorts::of(state, &target) } else { NewPorts::default() },
             resources: ResourcePlan::new(&cluster, state.shape, &target, change, face, now)?,
@@ -519,8 +518,7 @@ impl Planner {
                 Edit::Rollback { .. } | Edit::Recover { verb: RecoveryVerb::Rollback, .. }
             ),
             restores: state.rollback_notes(edit, &target),
-            not_resumed: resume_notes(state.cluster, state.shape, &target, resumes(edit)),
-            reruns: super::releases::rerun_notes(state.shape, edit),
+            job_notes: [not_resumed, super::releases::rerun_notes(state.shape, edit)].concat(),
             returns_to: if let Edit::Restore { groups, to: None } = edit {
                 release::rollback_number(state.cluster, state.shape, groups)
             } else {

@@ -256,13 +256,10 @@ pub(super) fn rollback_notes(
 /// Warns if `edit` runs a migration whose code a rollback has taken from the groups that wait for it.
 pub(super) fn rerun_notes(live: &ClusterShape, edit: &Edit) -> Vec<(GroupId, String)> {
     let is_run = |job: &GroupId| {
-        if let Edit::Restart { subjects } = edit {
-            return subjects.iter().any(|name| {
-                name == job.as_str()
-                    || name.parse().is_ok_and(|slot: LogicalNodeId| slot.group == *job)
-            });
-        }
-        matches!(edit, Edit::Run { groups } if groups.contains(job))
+        let is_slot = |name: &str| name.parse().is_ok_and(|slot: LogicalNodeId| slot.group == *job);
+        let is_job = |name: &String| name == job.as_str() || is_slot(name);
+        matches!(edit, Edit::Restart { subjects } if subjects.iter().any(is_job))
+            || matches!(edit, Edit::Run { groups } if groups.contains(job))
     };
     let releases = &live.origin().releases;
     let mut notes = Vec::new();

@@ -117,7 +117,9 @@ pub(in crate::view) fn draw(model: &Model, buf: &mut Buffer, layout: &Layout) {
             (top > 0, top + layout.table_height() < items.len()),
         );
     }
-    if let Some(below) = layout.below_table().filter(|_| model.below_table() == Below::Details) {
+    if model.below_table() == Below::Details
+        && let Some(below) = layout.below_table()
+    {
         draw_details(model, buf, layout, below);
     } else if layout.tier != Tier::Minimal {
         draw_first_detail(model, buf, inside);
