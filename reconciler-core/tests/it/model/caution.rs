@@ -83,10 +83,10 @@ impl<'a> GroupView<'a> {
         let begun = |counts: &dyn Fn(&NodeRecord) -> bool| {
             let has_begun = |index: &u32| {
                 self.records().find(|r| r.slot.index == *index).is_none_or(|record| {
-                    let is_new =
-                        record.attempts().any(|r| r.revision == spec.revision && counts(r));
-                    (is_new || !is_live(record))
-                        && !is_cut_off(record)
+                    let is_new = |r: &NodeRecord| r.revision == spec.revision && counts(r);
+                    let changes = record.attempts().any(is_new) || !is_live(record);
+                    let is_new_in_reach = record.attempts().any(|r| is_new(r) && !is_cut_off(r));
+                    (is_new_in_reach || (changes && !is_cut_off(record)))
                         && self.occupied(record).is_none()
                 })
             };

@@ -4,10 +4,12 @@ use reconciler_core::{
     desired::{ClusterShape, DeclaredGroup, UpdateWatch},
     effect::{ExitStatus, WorkloadState},
     fold::Fact,
-    reconcile::standing,
+    observed::{ClusterState, NodeRecord},
+    reconcile::{reconcile, standing},
     redact::Redacted,
     time::Millis,
 };
+use serde_json::json;
 
 use super::budget::{policy, web};
 use crate::support::{
@@ -122,4 +124,18 @@ fn earlier_restart_of_the_slot_does_not_shorten_the_trial() {
     world.reshape(cautious(&web(2, 3, "v2", &policy), "web", None));
     run(&mut world, 5_000);
     assert_eq!(old_nodes(&world), 2);
+}
+
+#[test]
+fn candidate_is_still_on_trial_when_the_host_of_its_old_node_is_lost() {
+    let mut world = updating((1, 2), None);
+    run(&mut world, 2_000);
+    let records = world.state.group(&group("web")).expect("the group").records();
+    let mut records: Vec<_> = records.map(|record| NodeRecord::clone(record)).collect();
+    let outage = json!({ "since": world.now, "why": "no route" });
+    records[0].outage = serde_json::from_value(outage).expect("an outage");
+    world.state = ClusterState::restore(records, [], world.now);
+    let plan = reconcile(&world.state, &world.shape, world.now);
+    let changed: Vec<_> = plan.transitions.iter().map(|(slot, _)| slot.to_string()).collect();
+    assert!(changed.iter().all(|slot| slot == "web-0"), "{plan:?}");
 }

@@ -202,7 +202,12 @@ fn begun(state: &GroupState, wanted: &RunNodeGroupSpec, with_unplaced: bool) -> 
     };
     let has_begun = |index: &u32| {
         state.record(*index).is_none_or(|record| {
-            !record.is_cut_off() && (!record.is_live() || record.attempts().any(is_new))
+            if record.is_cut_off() {
+                // Its candidate may run on another host.
+                record.attempts().any(|one| is_new(one) && !one.is_cut_off())
+            } else {
+                !record.is_live() || record.attempts().any(is_new)
+            }
         })
     };
     let slots = (0..wanted.count).filter(|at| !wanted.power.is_off(*at) && !occupied.contains(at));
