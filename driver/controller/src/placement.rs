@@ -93,14 +93,14 @@ fn subject(Unplaced { slot, count, is_surge, .. }: &Unplaced) -> String {
     if *count > 1 { format!("{first} and {} more", count - 1) } else { first }
 }
 
-/// Adds to the notes of each group where its new nodes go, and which ones wait or lose their data.
+/// Adds to the notes of each group where its new or moving nodes go, and which ones wait or lose their data.
 pub(super) fn with_notes(
     mut notes: BTreeMap<GroupId, Vec<String>>,
     forecast: Option<&Forecast>,
 ) -> BTreeMap<GroupId, Vec<String>> {
     let Some(forecast) = forecast else { return notes };
     let mut add = |group: &GroupId, note| notes.entry(group.clone()).or_default().push(note);
-    for (group, places) in by_group(&forecast.placed) {
+    for (group, places) in by_group(&forecast.arriving) {
         add(group, format!("Placement: {places}"));
     }
     for (group, places) in by_group(&forecast.left_behind) {

@@ -84,6 +84,7 @@ pub(super) struct Candidates<'a> {
     /// True until the providers have been asked for their GPUs. A node would otherwise overflow to
     /// a rented machine in the meantime.
     awaits_gpus: bool,
+    is_scheduled: bool,
     /// How many of the group's shifts are counted here.
     counted: usize,
     /// The shifts that were made here and are not published yet.
@@ -136,6 +137,7 @@ impl<'a> Candidates<'a> {
         let mut candidates = Self {
             shape,
             awaits_gpus,
+            is_scheduled: shape.schedule(group).is_some(),
             spec,
             all,
             domains,
@@ -268,8 +270,12 @@ impl<'a> Candidates<'a> {
         });
         let load = |n: usize, candidate: &Candidate<'_>| {
             let own = u64::try_from(need.own.iter().filter(|own| **own == n).count()).unwrap_or(0);
-            let all = usage.nodes(candidate.account).saturating_sub(own);
-            (candidate.rank, candidate.nodes.saturating_sub(own), all, own == 0)
+            let all = if self.is_scheduled {
+                usage.nodes(candidate.account)
+            } else {
+                usage.lasting_nodes(candidate.account)
+            };
+            (candidate.rank, candidate.nodes.saturating_sub(own), all.saturating_sub(own), own == 0)
         };
         let best = open.min_by(|(a_delay, a, one), (b_delay, b, other)| {
             a_delay
@@ -319,6 +325,9 @@ impl<'a> Candidates<'a> {
     ) -> Option<Arc<NodeSpec>> {
         if let Some((account, demand)) = need.freed {
             usage.take(account, demand);
+            if self.is_scheduled {
+                usage.take_scheduled(account);
+            }
             self.apply(Shift::Leaves(account));
             self.made.push(Shift::Leaves(account));
         }
@@ -326,6 +335,9 @@ impl<'a> Candidates<'a> {
         let Candidate { location, account, spec, .. } = self.all.get_mut(n)?;
         self.made.push(Shift::Arrives(*account));
         usage.add(*account, Demand::of(&self.spec.shape));
+        if self.is_scheduled {
+            usage.add_scheduled(*account, 1);
+        }
         if let Some(slot) = &need.with_ports {
             if let Some(site) = need.left {
                 usage.release_ports(site, slot);

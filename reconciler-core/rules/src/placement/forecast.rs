@@ -23,6 +23,9 @@ pub struct Forecast {
     pub nodes: BTreeMap<GroupId, BTreeMap<Location, u32>>,
     /// The slots that get a new attempt, with its location.
     pub placed: Vec<(LogicalNodeId, Location)>,
+    /// Those of `placed` that are not at that location yet.
+    #[doc(hidden)]
+    pub arriving: Vec<(LogicalNodeId, Location)>,
     /// The slots that move away from their data, with the location of that data.
     pub left_behind: Vec<(LogicalNodeId, Location)>,
     /// The groups that have nodes without a location after the plan.
@@ -83,6 +86,10 @@ impl Forecast {
         let data = old.filter(|old| stays(old)).and_then(|old| old.spec.location());
         self.left_behind.extend(data.filter(|at| *at != location).map(|at| (slot.clone(), at)));
         if old.is_none_or(|old| old.attempt != record.attempt || old.spec.awaits_place()) {
+            let staying = old.filter(|old| !old.spec.awaits_place());
+            if staying.is_none_or(|old| old.spec.location().as_ref() != Some(&location)) {
+                self.arriving.push((slot.clone(), location.clone()));
+            }
             self.placed.push((slot.clone(), location));
         }
     }

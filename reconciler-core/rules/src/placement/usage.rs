@@ -30,6 +30,8 @@ struct Load {
     used: Demand,
     /// The attempts of slots that are no longer wanted.
     leaving: Demand,
+    /// How many of the attempts that stay belong to scheduled jobs.
+    scheduled: u64,
 }
 
 /// The load of every location, including the attempts that this pass has placed.
@@ -81,6 +83,9 @@ impl<'a> Usage<'a> {
         for (location, used) in state.occupancy.iter() {
             let account = self.account(location);
             self.add(account, *used);
+            if shape.schedule(name).is_some() {
+                self.add_scheduled(account, used.nodes);
+            }
         }
         self.count_ports(name, state, shape);
         let surplus = state.records_from(shape.group(name).map_or(0, |group| group.count));
@@ -155,8 +160,17 @@ impl<'a> Usage<'a> {
         self.change(account, |load| load.used = load.used.and(demand));
     }
 
+    /// Notes that `nodes` of those that were added belong to a scheduled job.
+    pub(super) fn add_scheduled(&mut self, account: Account, nodes: u64) {
+        self.change(account, |load| load.scheduled = load.scheduled.saturating_add(nodes));
+    }
+
     pub(super) fn take(&mut self, account: Account, demand: Demand) {
         self.change(account, |load| load.used = load.used.less(demand));
+    }
+
+    pub(super) fn take_scheduled(&mut self, account: Account) {
+        self.change(account, |load| load.scheduled = load.scheduled.saturating_sub(1));
     }
 
     fn change(&mut self, account: Account, change: impl Fn(&mut Load)) {
@@ -168,6 +182,11 @@ impl<'a> Usage<'a> {
     /// The number of nodes at a location, of all groups.
     pub(super) fn nodes(&self, account: Account) -> u64 {
         self.loads.get(account.own).map_or(0, |load| load.used.nodes)
+    }
+
+    /// Like [`Self::nodes`], without scheduled jobs. Those come and go, and plans leave them out.
+    pub(super) fn lasting_nodes(&self, account: Account) -> u64 {
+        self.loads.get(account.own).map_or(0, |load| load.used.nodes.saturating_sub(load.scheduled))
     }
 
     /// The number of GPUs that the nodes at a location ask for.

@@ -1,12 +1,14 @@
 //! Where new nodes go, and why others wait.
 
 use reconciler_core::{
-    desired::{ResourceSpec, VolumeAccess, VolumeMount, VolumeSpec},
+    desired::{
+        GroupKind, GroupSettings, JobSchedule, ResourceSpec, VolumeAccess, VolumeMount, VolumeSpec,
+    },
     reconcile::standing,
 };
 
 use super::fleet::{Fleet, Group, Host, file, name};
-use crate::support::builders::{T0, group, of};
+use crate::support::builders::{T0, group, node_spec, of};
 
 const HOSTS: &[Host<'_>] = &[("a", "east", 2), ("b", "east", 2), ("c", "west", 2)];
 
@@ -149,4 +151,27 @@ fn ten_thousand_nodes_fill_their_hosts_evenly() {
     let (_, forecast) = fleet.plan(&file(&hosts, &[Group::new("web", 10_000).overflowing()]));
     let counts: Vec<_> = forecast.nodes[&group("web")].values().copied().collect();
     assert_eq!(counts, [[1_000].as_slice(), &[450; 20]].concat());
+}
+
+#[test]
+fn a_scheduled_job_does_not_push_other_nodes_away() {
+    let hosts = [("a", "east", 9), ("b", "east", 9)];
+    let mut settings = GroupSettings::default();
+    settings.schedule = Some(JobSchedule::default());
+    let nightly = Group::new("nightly", 1).with(|it| it.policy.kind = GroupKind::Job);
+    let shape = file(&hosts, &[nightly, Group::new("web", 1)]);
+    let mut fleet = Fleet::empty();
+    fleet.apply(&shape.with_settings(&group("nightly"), settings));
+    assert_eq!(fleet.layout(), "a");
+}
+
+#[test]
+fn a_node_that_is_replaced_in_place_does_not_arrive() {
+    let hosts = [("a", "east", 9), ("b", "east", 9)];
+    let fleet = Fleet::up(&hosts, &[Group::new("web", 2)]);
+    let revised =
+        Group::new("web", 3).with(|it| it.spec = node_spec("v2").placed(name("own"), None));
+    let (_, forecast) = fleet.plan(&fleet.target(&file(&hosts, &[revised])));
+    let arriving: Vec<_> = forecast.arriving.iter().map(|(slot, _)| slot.to_string()).collect();
+    assert_eq!((forecast.placed.len(), arriving), (3, vec!["web-2".to_owned()]));
 }
