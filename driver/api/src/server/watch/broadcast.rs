@@ -221,6 +221,12 @@ impl Feed {
         (ring.latest, ring.of) = (Some(Arc::new(new)), of);
     }
 
+    /// Wakes the watch streams, as a view does that equals the last one.
+    #[cfg(test)]
+    pub(super) fn wake(&self) {
+        self.0.changes.send_replace(());
+    }
+
     /// Drops the view and the deltas. A client that resumes from a cursor gets a gap.
     fn forget(&self) {
         let mut ring = self.lock();
@@ -292,7 +298,7 @@ async fn wait_until_unused(watched: &mut watch::Receiver<usize>) {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::sync::{Arc, Weak};
 
     use axum::body::Bytes;
@@ -312,7 +318,7 @@ mod tests {
     }
 
     /// A subscription that accepts any view as its first.
-    fn client(feed: &Feed) -> Subscription {
+    pub(in crate::server::watch) fn client(feed: &Feed) -> Subscription {
         Subscription { feed: feed.clone(), from: (Weak::new(), Instant::now() - PERIOD_MIN) }
     }
 

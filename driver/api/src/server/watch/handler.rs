@@ -12,7 +12,7 @@ use driver_controller::clock::Clock;
 use driver_protocol::{RefusalKind, WatchLine, refusal::refuse};
 use executor_util::task::{self, spawn_blocking};
 use http_body_util::channel::{Channel, Sender};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 use super::broadcast::{Feed, Next, Subscription, text};
 use crate::{
@@ -94,6 +94,8 @@ impl WatchStream {
             Start::After(view) => seen = Some(view),
             Start::UnknownCursor => self.gap(UNKNOWN_CURSOR).await?,
         }
+        // A new view may equal the last one. That sends nothing, and must not delay the heartbeat.
+        let mut alive_at = Instant::now() + ALIVE_PERIOD;
         loop {
             changes.mark_unchanged();
             match self.feed.next(&self.subscription, seen) {
@@ -116,15 +118,17 @@ impl WatchStream {
                     seen = None;
                 }
                 Next::Wait => {
-                    if timeout(ALIVE_PERIOD, changes.changed()).await.is_err() {
-                        self.line(&WatchLine::Alive { at: (self.clock)() }).await?;
+                    if timeout_at(alive_at, changes.changed()).await.is_ok() {
+                        continue;
                     }
+                    self.line(&WatchLine::Alive { at: (self.clock)() }).await?;
                 }
                 Next::End => {
                     let why = "the driver is shutting down".to_owned();
                     return self.line(&WatchLine::End { why }).await;
                 }
             }
+            alive_at = Instant::now() + ALIVE_PERIOD;
         }
     }
 
@@ -135,5 +139,39 @@ impl WatchStream {
 
     async fn line(&mut self, line: &WatchLine) -> Option<()> {
         self.sender.send_data(text(line, None)?).await.ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use http_body_util::BodyExt as _;
+    use reconciler_core::time::Timestamp;
+    use tokio::time::sleep;
+
+    use super::{super::broadcast::tests::client, *};
+
+    #[tokio::test(start_paused = true)]
+    async fn views_without_a_change_do_not_delay_the_heartbeat() {
+        let feed = Feed::new("1".to_owned());
+        let (sender, mut body) = Channel::<Bytes>::new(1);
+        let watch = WatchStream {
+            sender,
+            feed: feed.clone(),
+            counters: Arc::default(),
+            clock: Arc::new(|| Timestamp::ZERO),
+            subscription: client(&feed),
+        };
+        let unchanged_views = async {
+            for _ in 0..10 {
+                sleep(ALIVE_PERIOD / 2).await;
+                feed.wake();
+            }
+        };
+        let first = tokio::select! {
+            frame = body.frame() => frame.unwrap().unwrap().into_data().unwrap(),
+            () = watch.run(Start::Snapshot) => panic!("the watch has ended"),
+            () = unchanged_views => panic!("no heartbeat was sent"),
+        };
+        assert!(matches!(serde_json::from_slice(&first).unwrap(), WatchLine::Alive { .. }));
     }
 }
