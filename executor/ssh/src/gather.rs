@@ -160,6 +160,12 @@ pub(super) async fn logs(
     if request.previous || (request.attempts.is_empty() && !request.follow) {
         hosts.iter().for_each(|host| ask(&mut readers, host, request.clone(), false));
     } else if request.attempts.is_empty() {
+        // A follower starts with the last output too. With `since`, it has seen that already.
+        for host in hosts.iter().filter(|_| request.since.is_none()) {
+            let saved = LogRequest { follow: false, ..request.clone() };
+            let (provider, sink) = (Arc::clone(&host.provider), sink.clone());
+            readers.spawn_boxed(async move { (provider.logs(&saved, sink).await, false) });
+        }
         drop(sink.send(executor_plugin::LogChunk::caught_up()).await);
     }
     let follows = request.follow && !request.previous;

@@ -63,7 +63,9 @@ pub(super) async fn send(
 ) -> Result<(), AccessError> {
     let mut nodes: Vec<_> = request.attempts.iter().filter_map(|it| machines.of_node(it)).collect();
     nodes.sort_by_key(|(machine, _)| machine.record.attempt.ordinal);
-    if request.previous || (nodes.is_empty() && !request.follow) {
+    // A follower with `since` has seen the saved output already.
+    let is_resumed = request.follow && request.since.is_some();
+    if request.previous || (nodes.is_empty() && !is_resumed) {
         let saved = fs::read(path(machines, &request.slot)).unwrap_or_default();
         for chunk in serde_json::from_slice::<Vec<LogChunk>>(&saved).unwrap_or_default() {
             drop(sink.send(chunk).await);
