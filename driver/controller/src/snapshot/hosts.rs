@@ -21,7 +21,7 @@ impl Snapshot {
         let records = self.cluster.groups().flat_map(|(_, group)| group.records());
         let old: Vec<&NodeRecord> = records.flat_map(|record| record.left_behind()).collect();
         let view = |(provider, host): (&ProviderName, &str)| {
-            let nodes = slots(attempts_on(&self.cluster, provider, host));
+            let attempts = || attempts_on(&self.cluster, provider, host);
             let site = placement.pools.get(provider).and_then(|pool| pool.sites.get(host));
             HostView {
                 name: host.to_owned(),
@@ -32,11 +32,13 @@ impl Snapshot {
                 {
                     None => HostPlacement::Open,
                     Some(SiteMark::Cordoned) => HostPlacement::Cordoned,
-                    Some(_) if nodes.is_empty() => HostPlacement::Drained,
+                    Some(_) if attempts().all(|it| it.stage.is_completed()) => {
+                        HostPlacement::Drained
+                    }
                     Some(_) => HostPlacement::Draining,
                 },
                 labels: site.map(|site| site.labels.clone()).unwrap_or_default(),
-                nodes,
+                nodes: slots(attempts()),
                 old_copies: slots(old.iter().copied().filter(|one| one.is_on(provider, host))),
                 non_exhaustive: (),
             }

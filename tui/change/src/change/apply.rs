@@ -363,11 +363,11 @@ async fn apply_and_wait(
         // The driver cancels the setup once its request is dropped.
         reason = stops.requested(), if ships => Err(setup_interrupted(reason)),
     };
-    let accepted = accepted.flatten();
-    if let Some(deploy) = &deploy
-        && accepted.as_ref().is_err_and(|failure| failure.exit == Exit::Refused)
+    let mut accepted = accepted.flatten();
+    if let (Some(deploy), Err(failure)) = (&mut deploy, &mut accepted)
+        && failure.exit == Exit::Refused
     {
-        Box::pin(deploy.refused(&session.link)).await;
+        Box::pin(deploy.refused(&session.link, failure)).await;
     }
     let generation = renewed.finish(context, accepted).await?;
     turn.release();

@@ -19,7 +19,8 @@ use reconciler_core::{
     release::{Kind, Outcome},
 };
 use tokio::time::Instant;
-use tui_session::output::{deploy_text::listed, print, progress::failed_migrations};
+use tui_session::output::{deploy_text::listed, exit::Failure, print, progress::failed_migrations};
+use tui_text::quotes::brief;
 
 use super::{
     output::{Output, Source},
@@ -110,8 +111,9 @@ impl Deploy {
         }
     }
 
-    /// Call it if the driver has refused the change. After a failed setup, it says what is serving.
-    pub(super) async fn refused(&self, link: &DriverClient) {
+    /// Call it if the driver has refused the change. After a failed setup, it says what is serving,
+    /// and takes the output that was shown out of `failure`.
+    pub(super) async fn refused(&mut self, link: &DriverClient, failure: &mut Failure) {
         let history = link.query(query::History).await.unwrap_or_default();
         let own = history.last().filter(|release| {
             release.number > self.earlier
@@ -120,6 +122,10 @@ impl Deploy {
         if let Some(own) = own
             && let Ok(view) = link.run_view(None).await
         {
+            self.finish_output(link).await;
+            if !self.shown.is_empty() {
+                failure.message = brief(&failure.message);
+            }
             let mut lines = vec![format!("{}: {} failed in its setup", view.run, name(own))];
             lines.extend(serving(link, &view, own, &history).await);
             print::end_with(lines);

@@ -6,7 +6,7 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use driver_protocol::{LogLine, LogQuery};
+use driver_protocol::{LogOrigin, LogQuery};
 use driver_runtime::DriverClient;
 use executor_plugin::Stage;
 use executor_util::{mutex::locked, task::SpawnBoxed as _};
@@ -30,6 +30,8 @@ pub(super) enum Source {
 
 /// The number of lines of each log, which is known by its slot, attempt and stream.
 type Positions = BTreeMap<(LogicalNodeId, u32, String), usize>;
+/// The positions in each place. Every host has a log of the setup, and their lines are shown once.
+type Places = BTreeMap<String, Positions>;
 
 /// Follows the output of some groups until it is dropped.
 pub(super) struct Output {
@@ -89,16 +91,23 @@ impl Reader {
     }
 
     async fn follow(self, link: DriverClient) {
+        // Only the hosts of a group's nodes can be followed, so the setup of a new group is polled.
+        let is_polled = self.source == Source::Setup && !self.has_nodes(&link).await;
         loop {
             // Until then, the log is that of an earlier setup.
             while self.source == Source::Setup && !self.is_setting_up(&link).await {
                 sleep(POLL_PERIOD).await;
             }
             let mut query = self.query();
-            query.follow = true;
+            query.follow = !is_polled;
             self.read(&link, query).await;
             sleep(POLL_PERIOD).await;
         }
+    }
+
+    async fn has_nodes(&self, link: &DriverClient) -> bool {
+        let view = link.run_view(None).await;
+        view.is_ok_and(|view| view.nodes.iter().any(|node| node.slot.group == self.group))
     }
 
     async fn is_setting_up(&self, link: &DriverClient) -> bool {
@@ -113,33 +122,41 @@ impl Reader {
             Ok(stream) => stream,
             Err(error) => return tracing::debug!(%error, "cannot read the output of a deploy"),
         };
-        let mut read = Positions::new();
+        let mut places = Places::new();
         while let Some(Ok(batch)) = stream.next().await {
-            for line in batch.lines() {
-                self.print(&line, &mut read);
+            for run in batch.runs() {
+                let origin = run.origin();
+                // The log of a job is one log, although it moves when the job ends.
+                let place = if self.source == Source::Setup { &origin.place } else { "" };
+                let read = places.entry(place.to_owned()).or_default();
+                for text in run.text().lines() {
+                    self.print(origin, text, read);
+                }
             }
         }
     }
 
-    fn print(&self, line: &LogLine, read: &mut Positions) {
+    fn print(&self, origin: &LogOrigin, text: &str, read: &mut Positions) {
         let mut shown = locked(&self.shown);
         // The output of a setup belongs to no attempt. Each host has the same, so one is shown.
         let is_wanted = match self.source {
-            Source::Setup => line.attempt == 0 && shown.keys().all(|(slot, ..)| *slot == line.slot),
-            Source::Job => line.attempt > 0,
+            Source::Setup => {
+                origin.attempt == 0 && shown.keys().all(|(slot, ..)| *slot == origin.slot)
+            }
+            Source::Job => origin.attempt > 0,
         };
         if !is_wanted {
             return;
         }
-        let log = (line.slot.clone(), line.attempt, line.stream.clone());
+        let log = (origin.slot.clone(), origin.attempt, origin.stream.clone());
         let position = read.entry(log.clone()).or_default();
         *position += 1;
         let printed = shown.entry(log).or_default();
         if *position > *printed {
             *printed = *position;
             match self.source {
-                Source::Setup => print::output(&format!("{} setup", self.group), &line.text),
-                Source::Job => print::output(&line.slot.to_string(), &line.text),
+                Source::Setup => print::output(&format!("{} setup", self.group), text),
+                Source::Job => print::output(&origin.slot.to_string(), text),
             }
         }
     }

@@ -9,6 +9,7 @@ mod keys;
 mod ledger;
 mod migrations;
 mod moves;
+mod output;
 mod projects;
 mod recovery;
 mod results;
