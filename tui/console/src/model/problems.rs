@@ -1,6 +1,6 @@
 //! Lists everything in the snapshot and the report that needs a person.
 
-use driver_protocol::{ResourceView, RunView, WaitsForView, history::Preparation};
+use driver_protocol::{GroupView, ResourceView, RunView, WaitsForView, history::Preparation};
 use reconciler_core::{
     desired::{RunOutcome, Scheduled},
     drift::DriftKind,
@@ -29,6 +29,16 @@ pub(crate) struct Problem {
     /// The other table that shows its subject.
     pub(crate) table: Option<Table>,
     pub(crate) about: Option<RowId>,
+    /// A failed backup is in the table of jobs as well.
+    is_backup: bool,
+}
+
+impl Problem {
+    pub(crate) fn marks(&self, table: Table) -> bool {
+        table == Table::Problems
+            || self.table == Some(table)
+            || (self.is_backup && table == Table::Jobs)
+    }
 }
 
 #[derive(Default)]
@@ -66,7 +76,7 @@ impl List {
         let has_subject = |known: &&Problem| matches!(&known.item, Item::Problem { subject: other, .. } if *other == subject);
         let repeat = self.0.iter().filter(has_subject).count();
         let item = Item::Problem { subject, repeat };
-        self.0.push_mut(Problem { item, text, next: None, table, about: None })
+        self.0.push_mut(Problem { item, text, next: None, table, about: None, is_backup: false })
     }
 
     fn add_traffic(&mut self, facts: &Facts) {
@@ -78,9 +88,15 @@ impl List {
         }
         for errors in features.update_errors.iter().filter(|one| one.verdict == ErrorVerdict::Worse)
         {
-            let problem =
-                self.add(errors.group.to_string(), errors.to_string(), Some(Table::Releases));
-            problem.about = Some(RowId::Group(errors.group.clone()));
+            let is_reported = features.problems.iter().any(|found| {
+                found.kind == ProblemKind::ReleaseFailing
+                    && found.group.as_ref() == Some(&errors.group)
+            });
+            if !is_reported {
+                let problem =
+                    self.add(errors.group.to_string(), errors.to_string(), Some(Table::Releases));
+                problem.about = Some(RowId::Group(errors.group.clone()));
+            }
         }
     }
 
@@ -98,8 +114,9 @@ impl List {
             let table =
                 tables.into_iter().find(|(kind, _)| *kind == found.kind).map(|(_, table)| table);
             let text = format!("{}: {}", found.kind.predicate(), found.message);
-            self.add(found.subject.clone(), text, table).about =
-                found.group.clone().map(RowId::Group);
+            let problem = self.add(found.subject.clone(), text, table);
+            problem.about = found.group.clone().map(RowId::Group);
+            problem.is_backup = found.kind == ProblemKind::BackupFailed;
         }
         if let Some(release) = &features.abandoned_release
             && let Some(Preparation::Failed { error }) = &release.preparation
@@ -119,7 +136,11 @@ impl List {
     fn add_of_nodes(&mut self, view: &RunView) {
         let is_held = |subject: &str| view.holds.iter().any(|hold| hold.subject == subject);
         for hold in view.holds.iter().take(OF_NODES_MAX) {
-            let problem = self.add(hold.subject.clone(), format!("on hold: {}", hold.text), None);
+            let is_job = |group: &GroupView| {
+                group.completed.is_some() && hold.group().as_ref() == Some(&group.group)
+            };
+            let table = view.groups.iter().any(is_job).then_some(Table::Jobs);
+            let problem = self.add(hold.subject.clone(), format!("on hold: {}", hold.text), table);
             problem.about = row_of(&hold.subject);
         }
         let open = view.outstanding.iter().filter(|one| one.waits_for == WaitsForView::Person);

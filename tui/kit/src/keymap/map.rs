@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{
-    intent::{Context, Intent, Scope, Typing},
+    intent::{Context, Intent, Scope, Typing, Verb},
     names,
     remap::{Remap, RemapError, check, named},
     table::{Binding, TABLE},
@@ -34,6 +34,7 @@ pub struct Keymap {
     bound: Arc<[Bound]>,
     remaps: Arc<[Remap]>,
     has_tools: bool,
+    has_file: bool,
 }
 
 impl Default for Keymap {
@@ -82,6 +83,19 @@ impl Keymap {
         self.has_tools
     }
 
+    /// The same keymap for a console that cannot reach the cluster file. Its keys then say why.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_file(self) -> Self {
+        Self { has_file: false, ..self }
+    }
+
+    /// True if the footer should offer `bound`.
+    #[doc(hidden)]
+    pub fn offers(&self, bound: &Bound) -> bool {
+        !bound.of.hint.is_empty() && (self.has_file || bound.of.intent != Intent::Edit(Verb::File))
+    }
+
     fn build(remaps: &[Remap], has_tools: bool) -> Self {
         let change = |binding: &Binding| {
             let named = |remap: &&Remap| {
@@ -112,7 +126,7 @@ impl Keymap {
             bound.extend(tail.iter().copied().map(rest_of));
             rest = next;
         }
-        Self { bound: bound.into(), remaps: remaps.into(), has_tools }
+        Self { bound: bound.into(), remaps: remaps.into(), has_tools, has_file: true }
     }
 
     /// Checks that `action` exists in `scope`.

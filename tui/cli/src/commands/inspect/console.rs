@@ -55,7 +55,10 @@ pub(crate) async fn run(context: &Arc<Context>, flags: &ConsoleFlags) -> Outcome
         let failure = Failure::new(Exit::Usage, "the console needs a terminal");
         return Err(failure.hint("`levelhead watch` prints changes as plain lines"));
     }
-    let keys = settings::read(&flags.settings.origin())?.keys;
+    let mut keys = settings::read(&flags.settings.origin())?.keys;
+    if context.remote.is_some() || tui_session::visit::current().is_some() {
+        keys = keys.without_file();
+    }
     let record = flags.record.as_deref().map(create_recording).transpose()?;
     let _guard = context.log()?;
     let options = |embedded| Options {

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use ratatui::style::{Color, Style};
 use reconciler_core::{id::LogicalNodeId, time::Timestamp};
 
 use super::record::Record;
@@ -31,9 +32,21 @@ impl Line {
         }
     }
 
-    /// A line of an access log.
+    /// A line of an access log. The result comes first, so that a long path cannot hide it, and is
+    /// red for a status from 500.
     pub fn request(at: Timestamp, text: &str) -> Self {
-        Self { at: Some(at), slot: None, content: Styled::parse(text), record: None }
+        let words: Vec<_> = text.splitn(8, ' ').collect();
+        let mut content = Styled::default();
+        if let [client, method, target, protocol, status, size, time, node] = words[..] {
+            let style =
+                if status.starts_with('5') { Style::new().fg(Color::Red) } else { Style::new() };
+            let line =
+                format!("{status} {time:>6} {node} {method} {target} {protocol} {size} {client}");
+            content.append(style, &line);
+        } else {
+            content.append(Style::new(), text);
+        }
+        Self { at: Some(at), slot: None, content, record: None }
     }
 
     pub(crate) const fn is_note(&self) -> bool {
@@ -134,5 +147,27 @@ impl Buffer {
         let start = start.clamp(self.dropped, self.total());
         let end = end.clamp(start, self.total());
         (start..end).zip(self.lines.range(start - self.dropped..end - self.dropped))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Color, Line, Timestamp};
+
+    #[test]
+    fn a_request_starts_with_its_result_and_is_red_if_the_server_failed() {
+        let shown = |text| {
+            let content = Line::request(Timestamp::ZERO, text).content;
+            (content.text().to_owned(), content.style_at(0).fg)
+        };
+        assert_eq!(
+            shown("10.0.0.7 GET shop.test/cart HTTP/1.1 500 0B 2ms web-0"),
+            (
+                "500    2ms web-0 GET shop.test/cart HTTP/1.1 0B 10.0.0.7".to_owned(),
+                Some(Color::Red)
+            )
+        );
+        assert_eq!(shown("10.0.0.7 GET shop.test/500 HTTP/1.1 404 500B 2ms web-0").1, None);
+        assert_eq!(shown("another format"), ("another format".to_owned(), None));
     }
 }

@@ -225,7 +225,7 @@ fn hints(model: &Model) -> Vec<(String, &'static str)> {
         return all.map(|(key, hint)| (keys.label(context, key), *hint)).collect();
     }
     let bindings = context.scopes().iter().flat_map(|scope| keys.bindings(*scope, read_only));
-    let hinted = bindings.filter(|bound| !bound.of.hint.is_empty());
+    let hinted = bindings.filter(|bound| keys.offers(bound));
     let mut hints: Vec<_> = hinted.map(|bound| (bound.shown.clone(), bound.of.hint)).collect();
     // Editing a count is the console's first job, so those keys fit at every size.
     hints.sort_by_key(|(_, hint)| {

@@ -69,8 +69,7 @@ pub(in crate::view) fn tabs(model: &Model, buf: &mut Buffer, area: Rect) {
     let gap = if area.width >= 80 { " " } else { "" };
     for table in Table::ALL {
         let problems = model.problem_list.iter();
-        let count =
-            problems.filter(|one| table == Table::Problems || one.table == Some(table)).count();
+        let count = problems.filter(|one| one.marks(table)).count();
         let mark = match count {
             0 => String::new(),
             _ if table == Table::Problems && !gap.is_empty() => format!("! {count}"),

@@ -23,7 +23,7 @@ pub(super) const COLUMNS: &[Column] = &[
     left("OUTPUTS", 3),
 ];
 
-/// The most runs that the details list.
+/// The most runs or holds that the details list.
 const RUNS_MAX: usize = 5;
 
 fn group<'a>(model: &'a Model, name: &GroupId) -> Option<&'a GroupView> {
@@ -100,6 +100,10 @@ pub(super) fn runs(schedule: &ScheduleView) -> impl Iterator<Item = (Role, Strin
 
 pub(super) fn details(model: &Model, name: &GroupId) -> Option<Vec<(Role, String)>> {
     let mut details = Vec::new();
+    let holds = model.shown.iter().flat_map(|view| &view.holds);
+    for hold in holds.filter(|hold| hold.group().as_ref() == Some(name)).take(RUNS_MAX) {
+        details.push((Role::Bad, format!("{}: {}", hold.subject, brief(&hold.text))));
+    }
     if let Some(totals) = model.facts.totals.get(name) {
         details.extend(
             totals.problem.iter().map(|(slot, text)| (Role::Bad, format!("{slot}: {text}"))),

@@ -6,7 +6,7 @@ use super::support::{Checkout, assert_has};
 use crate::{
     console::tmux::Terminal,
     ssh::support::Rig,
-    support::world::{World, until_true},
+    support::world::{World, until, until_true},
 };
 
 /// Version 2 fails every request for the cart.
@@ -93,15 +93,19 @@ fn a_failing_release_is_seen_and_rolled_back_and_the_other_tables_act() {
     let world = World::new("");
     let Some(terminal) = Terminal::open(&world, 80, 24) else { return };
     open_console(&ada, &terminal);
-    terminal.shows(&["CONVERGED", "+ - scale", "on 10.77.0.12"]);
+    let screen = terminal.shows(&["CONVERGED", "+ - scale", "on 10.77.0.12"]);
+    assert!(!screen.contains("E edit"), "{screen}");
     let visits = "for n in 1 2 3 4 5 6; do for path in cart ''; do \
         curl -s --noproxy '*' -H Host:shop.test http://10.77.0.11:8080/$path; done; done";
     ada.expect(0, visits);
     terminal.shows(&["web: 50% errors", "6 Services!"]);
-    let status = ada.expect(0, "levelhead status").out;
+    // Half of the first few requests have failed too, and the driver may know only those so far.
+    let status = until("every request is counted", || {
+        Some(ada.expect(0, "levelhead status").out).filter(|out| out.contains(": 12 requests"))
+    });
     assert_has(&status, &["warning: traffic of web, release 2: 12 requests", "50% failed"]);
     terminal.press(&["6"]);
-    terminal.shows(&["Access log of web", "GET shop.test/cart HTTP/1.1 500", " 50% "]);
+    terminal.shows(&["Access log of web", " 500 ", "GET shop.test/cart HTTP/1.1", " 50% "]);
 
     terminal.press(&["H", "j", "Enter"]);
     confirm(&terminal, "web");
@@ -127,6 +131,11 @@ fn a_failing_release_is_seen_and_rolled_back_and_the_other_tables_act() {
         !terminal.screen().contains("Apply plan?")
     });
     terminal.shows(&["succeeded"]);
+    // Its node is gone, and its output is read anew.
+    terminal.press(&["8"]);
+    terminal.shows(&["[8 Volumes]"]);
+    terminal.press(&["9"]);
+    terminal.shows(&["report-0 | the report is done"]);
 
     terminal.press(&["7", "j", "d"]);
     terminal.shows(&["drain 10.77.0.12"]);
