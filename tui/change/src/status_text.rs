@@ -21,6 +21,7 @@ use tui_session::{
         cost_text, escape, exit::Failure, features, print, progress, resource_text, style,
         table::table,
     },
+    visit,
 };
 use tui_text::node_status::NodeStatus;
 
@@ -404,22 +405,23 @@ fn remarks(context: &Context, view: &RunView) -> Vec<String> {
         lines.extend(hold_advice(context, view, hold, &hold.way_out));
     }
     if let Some(file) = &view.file {
+        // A server has only a copy of the file.
+        let typed = visit::current().map(|visit| visit.typed.file.display().to_string());
+        let path = typed.as_ref().unwrap_or(&file.path);
         let expired = view.outstanding.iter().filter(|one| one.is_expiry());
         let is_expired = |group: &str| expired.clone().any(|one| one.subject == group);
         for (group, in_file, live) in file.differs.iter().filter(|it| !is_expired(it.0.as_str())) {
-            lines.push(format!("{group}: count {in_file} in {}, {live} live", file.path));
+            lines.push(format!("{group}: count {in_file} in {path}, {live} live"));
         }
         for (group, in_file, live) in &file.off_differs {
-            let path = &file.path;
             lines.push(format!("{group}: {in_file} stopped in {path}, {live} stopped live"));
         }
         for (group, declared, live) in &file.revised {
-            let path = &file.path;
             let revision = || format!("{group}: revision {declared} in {path}, {live} live");
             lines.push(migration(context, group, path).unwrap_or_else(revision));
         }
         if let Some(problem) = &file.problem {
-            lines.push(format!("{}: {problem}", file.path));
+            lines.push(format!("{path}: {problem}"));
         }
     }
     lines

@@ -87,7 +87,7 @@ pub(super) fn add_timing(
             let next =
                 schedule.cron.as_ref().and_then(|it| Some(cron::local(it, cron::next(it, now)?)));
             let when = next.map_or_else(|| "on request".to_owned(), |at| format!("on {at}"));
-            add_note(plan, name, format!("This change does not run the job. It next runs {when}."));
+            add_note(plan, name, format!("It does not run now, but {when}."));
         }
     }
 }

@@ -13,18 +13,19 @@ impl Snapshot {
     pub fn update_errors(&self, now: Timestamp) -> Vec<ErrorComparison> {
         let mut all = Vec::new();
         for group in self.shape.groups().map(|spec| &spec.group) {
+            let has_failed = self.shape.failed_updates().any(|(failed, _)| failed == group);
             if let Some(mut errors) = ErrorComparison::of(&self.cluster, &self.shape, group) {
                 let until = probation::rolls_back_until(&self.cluster, &self.shape, group);
                 errors.rolls_back_until = until.filter(|until| *until > now);
                 let is_counted = self.cluster.gateways().readings(group).next().is_some();
                 let is_open = self.cluster.rollout(group).is_some();
-                let is_unjudged = errors.max_errors.is_some() && !errors.is_judged();
+                let is_unjudged = errors.max_errors.is_some() && !errors.is_judged() && !has_failed;
                 if errors.rolls_back_until.is_some()
                     || (is_counted && (is_open || is_unjudged || errors.is_problem()))
                 {
                     all.push(errors);
                 }
-            } else if self.shape.failed_updates().any(|(failed, _)| failed == group) {
+            } else if has_failed {
                 let errors = ErrorComparison::latest(&self.cluster, &self.shape, group);
                 if errors.verdict == ErrorVerdict::Worse {
                     all.push(errors);

@@ -180,7 +180,11 @@ pub fn outcome(view: &RunView, is_held: bool) -> String {
     if is_held && let Some(jobs) = names(failed_migrations(view).map(ToString::to_string)) {
         return format!("the job {jobs} failed, and the deploy was rolled back");
     }
-    let counts = format!("{} of {} nodes ready", view.ready, view.want);
+    let mut counts = format!("{} of {} nodes ready", view.ready, view.want);
+    let scheduled = view.groups.iter().filter(|job| view.want == 0 && view.awaits_schedule(job));
+    if let Some(jobs) = names(scheduled.map(|job| job.group.to_string())) {
+        counts = format!("{counts}; scheduled: {jobs}");
+    }
     let of_kind = |kind| view.outstanding.iter().filter(move |one| one.kind == kind);
     let groups = |kind| names(of_kind(kind).filter_map(|one| Some(one.group()?.to_string())));
     let held = names(view.holds.iter().map(|hold| hold.subject.clone()));

@@ -30,7 +30,7 @@ fn manual_job_runs_only_on_request_and_reports_its_result() {
     let world = World::new("");
     declare(&world, "schedule = 'manual'", "echo one >> ran; echo first");
     let first = world.expect(0, &["up", "--yes"]);
-    for part in [" 0 unchanged", "converged: 0 of 0", "not supervised"] {
+    for part in [" 0 unchanged", "0 of 0 nodes ready; scheduled: tick", "not supervised"] {
         assert!(first.err.contains(part), "{part}: {first:?}");
     }
     assert_eq!((lines(&world).len(), world.leases().len()), (0, 0));
@@ -39,7 +39,7 @@ fn manual_job_runs_only_on_request_and_reports_its_result() {
 
     declare(&world, "schedule = 'manual'", "echo two >> ran; echo second; exit 3");
     let deployed = world.expect(0, &["up", "--yes"]);
-    assert!(deployed.err.contains("does not run the job"), "{deployed:?}");
+    assert!(deployed.err.contains("It does not run now, but on request."), "{deployed:?}");
     let failed = world.expect(72, &["run", "tick", "--yes"]);
     assert!(failed.err.contains("run 2 failed") && failed.err.contains("status 3"), "{failed:?}");
     assert!(world.paste(failed.next()).out.contains("second"));
