@@ -5,6 +5,7 @@ use std::{
     fs::{self, File},
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
+    sync::atomic::{AtomicBool, Ordering},
     thread,
     time::{Duration, Instant},
 };
@@ -26,9 +27,19 @@ pub(crate) const NAMESPACE: &str = "LEVELHEAD_TEST_NAMESPACE";
 /// The shortest delay between two checks of a condition.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
+/// Is set once a test uses the Docker Engine, which all tests share.
+pub(crate) static USES_ENGINE: AtomicBool = AtomicBool::new(false);
+
 /// The timeout for a wait or a command. In a cluster, each Pod takes seconds even on an idle machine.
+/// A busy engine on a slow machine takes half a minute to replace one container.
 fn patience() -> Duration {
-    if std::env::var_os(NAMESPACE).is_some() { TIMEOUT * 4 } else { TIMEOUT }
+    if std::env::var_os(NAMESPACE).is_some() {
+        TIMEOUT * 4
+    } else if USES_ENGINE.load(Ordering::Relaxed) {
+        TIMEOUT * 3
+    } else {
+        TIMEOUT
+    }
 }
 
 /// The exit code and output of a finished command.

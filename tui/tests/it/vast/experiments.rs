@@ -174,7 +174,7 @@ fn job_that_ends_in_time_without_a_driver_stops_its_machine_and_is_not_repeated(
     let mut world = vast.world();
     let script =
         "echo >>$2/starts; sleep 900 & until [ -e $2/end ]; do sleep 0.1; done; echo >$1/model";
-    vast.write(&world, "stop_after = '3s'", &(job(&world, script) + "time_limit = '30s'"));
+    vast.write(&world, "stop_after = '10s'", &(job(&world, script) + "time_limit = '30s'"));
     world.drive();
     world.expect(0, &["up", "--yes", "--detach"]);
     until_true("it runs", || world.status()["ready"] == 1);

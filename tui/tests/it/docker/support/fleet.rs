@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, HashMap},
     future::Future,
+    sync::atomic::Ordering,
 };
 
 use bollard::{
@@ -16,7 +17,7 @@ use tokio::runtime::Runtime;
 
 use crate::{
     docker::engine::{containers, engine, remove, volumes},
-    support::world::{World, until},
+    support::world::{USES_ENGINE, World, until},
 };
 
 /// A run on the local engine.
@@ -64,6 +65,7 @@ impl Fleet {
     pub(crate) fn new(body: &str) -> Option<Self> {
         let runtime = Runtime::new().unwrap();
         let docker = runtime.block_on(engine())?;
+        USES_ENGINE.store(true, Ordering::Relaxed);
         Some(Self { world: World::new(body), docker, runtime })
     }
 

@@ -35,11 +35,16 @@ fn a_driver_that_was_cut_off_stands_down_and_its_wanted_nodes_stay() {
     ada.declare(&rig, Some(2), &body);
     ada.expect(0, "levelhead driver -d");
     until_true("it is missed", || ada.expect(0, "levelhead status").out.contains("is unreachable"));
-    let running = || ada.nodes().into_values().flatten().count();
-    until_true("its web node is replaced", || running() == 4);
+    // Each driver replaces the web node that it cannot reach, and either may be first.
+    let running_on = |host| {
+        ada.nodes().into_values().flatten().filter(|pid| rig.host_of(*pid) == Some(host)).count()
+    };
+    until_true("its web node is replaced", || running_on(2) == 2);
     rig.reconnect(1);
     until_true("the old driver has stood down", || home(&rig, 1).join("state/moved.json").exists());
-    assert_eq!((running(), &ada.nodes()["kept-0"]), (3, &before["kept-0"]));
+    // The old driver may have read the list of expelled nodes before the replacement was in it.
+    until_true("only the wanted node is left there", || running_on(1) == 1);
+    assert_eq!((running_on(2), &ada.nodes()["kept-0"]), (2, &before["kept-0"]));
     until_true("it is reported", || ada.expect(0, "levelhead status").out.contains("is back"));
     ada.expect(0, "levelhead driver -d");
     until_true("it has joined", || !ada.expect(0, "levelhead status").out.contains("problem"));
