@@ -258,7 +258,9 @@ impl ConfigFile {
         } else if setup.assets.as_ref() == Some(name) {
             add("boot.ports.http = 'auto'");
         }
-        if let Some(site) = setup.site.as_ref().filter(|_| setup.caller.as_ref() == Some(name)) {
+        if let Some(site) = &setup.site
+            && setup.caller.as_ref() == Some(name)
+        {
             add(&format!("boot.env.SITE = '{{service:{site}}}'"));
         }
         if setup.supply {
