@@ -1,4 +1,4 @@
-"""Measures the README's `cargo install`, at HEAD and at release d3b35d42.
+"""Measures the README's `cargo install`, at HEAD and at release b4ef69f0.
 
 Run it from the root of the repository. It installs each commit into target/install/COMMIT.
 """
@@ -25,6 +25,6 @@ def install(commit: str) -> float:
 
 if __name__ == "__main__":
     head = install("HEAD")
-    release = install("d3b35d42")
-    print("| HEAD, CPU minutes | 0.1.2 | Ratio |\n|---|---|---|")
+    release = install("b4ef69f0")
+    print("| HEAD, CPU minutes | 0.1.3 | Ratio |\n|---|---|---|")
     print(f"| {head:.1f} | {release:.1f} | {head / release:.2f} |")
