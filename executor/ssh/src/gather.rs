@@ -161,10 +161,13 @@ pub(super) async fn logs(
         hosts.iter().for_each(|host| ask(&mut readers, host, request.clone(), false));
     } else if request.attempts.is_empty() {
         // A follower starts with the last output too. With `since`, it has seen that already.
-        for host in hosts.iter().filter(|_| request.since.is_none()) {
-            let saved = LogRequest { follow: false, ..request.clone() };
-            let (provider, sink) = (Arc::clone(&host.provider), sink.clone());
-            readers.spawn_boxed(async move { (provider.logs(&saved, sink).await, false) });
+        if request.since.is_none() {
+            for host in hosts.iter() {
+                let saved = LogRequest { follow: false, ..request.clone() };
+                let provider = Arc::clone(&host.provider);
+                let sink = sink.clone();
+                readers.spawn_boxed(async move { (provider.logs(&saved, sink).await, false) });
+            }
         }
         drop(sink.send(executor_plugin::LogChunk::caught_up()).await);
     }

@@ -32,7 +32,7 @@ impl Snapshot {
                 {
                     None => HostPlacement::Open,
                     Some(SiteMark::Cordoned) => HostPlacement::Cordoned,
-                    Some(_) if attempts().all(|it| it.stage.is_completed()) => {
+                    Some(_) if attempts().all(|node| node.stage.is_completed()) => {
                         HostPlacement::Drained
                     }
                     Some(_) => HostPlacement::Draining,

@@ -131,7 +131,7 @@ fn a_failing_release_is_seen_and_rolled_back_and_the_other_tables_act() {
         !terminal.screen().contains("Apply plan?")
     });
     terminal.shows(&["succeeded"]);
-    // Its node is gone, and its output is read anew.
+    // Its node is gone, and its output is read again.
     terminal.press(&["8"]);
     terminal.shows(&["[8 Volumes]"]);
     terminal.press(&["9"]);
