@@ -61,13 +61,23 @@ pub(super) fn check_logins(context: &Context, edit: &Edit) -> Result<(), Failure
 
 /// Prints the comparison of a paused update, or of a finished one that is not judged yet or fails.
 /// After a rollback, only one that has found a fault is news.
-pub(super) async fn show_errors(link: &DriverClient, edit: &Edit, is_rolled_back: bool) {
+pub(super) async fn show_errors(
+    context: &Context,
+    link: &DriverClient,
+    edit: &Edit,
+    is_rolled_back: bool,
+) {
     if (is_deploy(edit) || matches!(edit, Edit::RollingRestart { .. }))
         && let Ok(features) = link.query(query::Features).await
     {
         for errors in &features.update_errors {
-            if !is_rolled_back || errors.verdict == ErrorVerdict::Worse {
+            if !is_rolled_back {
                 print::note(errors_line(errors));
+            } else if errors.verdict == ErrorVerdict::Worse {
+                print::note(errors_line(errors));
+                // Nodes that fail requests have not exited, so their output is not quoted.
+                let logs = context.command(&format!("logs {} --previous", errors.group));
+                print::note(format!("  to see the output of the new nodes: {logs}"));
             }
         }
     }

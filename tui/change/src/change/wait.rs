@@ -153,7 +153,7 @@ async fn conclude(
         }
     }
     if has_services {
-        super::gateways::show_errors(&session.link, edit, is_rolled_back(view)).await;
+        super::gateways::show_errors(context, &session.link, edit, is_rolled_back(view)).await;
     }
     if *edit == Edit::Down && view.state == RunState::Converged {
         check_provider_tests(context, session).await?;

@@ -71,6 +71,9 @@ fn errors_judge_a_release_and_no_page_loses_its_style_sheet() {
         assert!(up.contains(words), "{up}");
     }
     assert_eq!([served(), served()], ["/1.css"; 2]);
+    assert!(up.contains("the output of the new nodes: levelhead logs web --previous"), "{up}");
+    let output = world.expect(0, &["logs", "web", "--previous"]).out;
+    assert!(output.contains("\"GET /cart HTTP/1.1\" 500"), "{output}");
 
     write(&world, &shop(3, "", "max_errors = '5%', canary = 1"));
     let up = world.expect(72, &["up", "--yes"]).err;
