@@ -36,7 +36,9 @@ fn site() -> RunView {
 
 fn releases(count: u64) -> Value {
     let release = |number: u64| {
-        let web = json!({ "group": "web", "from": "a", "to": "b", "keys": ["boot.env"], "current": true });
+        let web = json!({
+            "group": "web", "from": "a", "to": "b", "keys": ["boot.env"], "current": number == count,
+        });
         json!({
             "number": number, "at": ago(600 / number), "author": "op:ci", "commit": "4be1c07",
             "message": "fix \u{1b}[2Jlogin", "kind": "deploy", "result": "deployed", "groups": [web],

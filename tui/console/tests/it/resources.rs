@@ -96,7 +96,7 @@ fn tables_of_a_site_in_trouble() {
 #[test]
 fn trouble_shows_without_opening_a_table() {
     let screen = text(&troubled(options(), 80, 24));
-    for part in ["web: 25% errors", "6 Services!", "7 Hosts!", "8 Volumes!", "0 Problems! 3"] {
+    for part in ["web: 25% errors", "6:Services!", "7:Hosts!", "8:Volumes!", "0:Problems! 3"] {
         assert!(screen.contains(part), "no {part:?} in {screen}");
     }
 }

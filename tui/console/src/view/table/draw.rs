@@ -75,7 +75,8 @@ pub(in crate::view) fn tabs(model: &Model, buf: &mut Buffer, area: Rect) {
             _ if table == Table::Problems && !gap.is_empty() => format!("! {count}"),
             _ => "!".to_owned(),
         };
-        let name = format!("{} {}{mark}", key_of(model, table), table.title());
+        // With a space, `0 Problems` would read as a count.
+        let name = format!("{}:{}{mark}", key_of(model, table), table.title());
         let is_open = model.table == Some(table);
         let role = match (count, is_open) {
             (1.., _) => Role::Bad,

@@ -4,7 +4,7 @@ use driver_protocol::history::{HistoryEntry, Preparation};
 use reconciler_core::release::Outcome;
 use tui_text::{quotes::brief, release_text};
 
-use super::columns::{Column, left, plain, right};
+use super::columns::{Column, left, listed, plain, right};
 use crate::{
     model::Model,
     style::{clock, palette::Role},
@@ -15,6 +15,7 @@ pub(super) const COLUMNS: &[Column] = &[
     left("RELEASE", 0),
     right("AGE", 2),
     left("RESULT", 0),
+    left("CURRENT", 1),
     left("COMMIT", 3),
     left("BY", 4),
     left("CHANGES", 1),
@@ -26,6 +27,11 @@ fn find(model: &Model, number: u64) -> Option<&HistoryEntry> {
 
 fn author(release: &HistoryEntry) -> &str {
     release.author.strip_prefix("op:").unwrap_or(&release.author)
+}
+
+/// The groups that are at `release` now.
+fn current_groups(release: &HistoryEntry) -> String {
+    listed(release.groups.iter().filter(|change| change.current).map(|change| &change.group))
 }
 
 pub(super) fn cells(model: &Model, number: u64) -> Option<Vec<Line>> {
@@ -41,6 +47,7 @@ pub(super) fn cells(model: &Model, number: u64) -> Option<Vec<Line>> {
         plain(number.to_string()),
         plain(clock::length(model.now.wall.since(release.at))),
         Line::of(role, release.result_text()),
+        plain(current_groups(release)),
         plain(release.commit.clone().unwrap_or_default()),
         plain(author(release)),
         plain(release_text::changes(release)),

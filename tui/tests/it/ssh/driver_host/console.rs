@@ -98,7 +98,7 @@ fn a_failing_release_is_seen_and_rolled_back_and_the_other_tables_act() {
     let visits = "for n in 1 2 3 4 5 6; do for path in cart ''; do \
         curl -s --noproxy '*' -H Host:shop.test http://10.77.0.11:8080/$path; done; done";
     ada.expect(0, visits);
-    terminal.shows(&["web: 50% errors", "6 Services!"]);
+    terminal.shows(&["web: 50% errors", "6:Services!"]);
     // Half of the first few requests have failed too, and the driver may know only those so far.
     let status = until("every request is counted", || {
         Some(ada.expect(0, "levelhead status").out).filter(|out| out.contains(": 12 requests"))
@@ -133,7 +133,7 @@ fn a_failing_release_is_seen_and_rolled_back_and_the_other_tables_act() {
     terminal.shows(&["succeeded"]);
     // Its node is gone, and its output is read again.
     terminal.press(&["8"]);
-    terminal.shows(&["[8 Volumes]"]);
+    terminal.shows(&["[8:Volumes]"]);
     terminal.press(&["9"]);
     terminal.shows(&["report-0 | the report is done"]);
 
