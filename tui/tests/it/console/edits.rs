@@ -42,17 +42,14 @@ fn up_and_restart_name_the_command_that_loads_an_edit() {
 fn a_small_console_loads_both_kinds_of_edit_and_attaches() {
     let world = running_old_code();
     let Some(terminal) = Terminal::open(&world, 80, 24) else { return };
-    let confirm = |key| {
-        until_true("the plan is confirmed", || {
-            terminal.press(&[key]);
-            !terminal.screen().contains("Apply plan?")
-        });
-    };
     terminal.console(&world, "--ascii");
     terminal.shows(&["zip-0", "|first", "D loads: web (app/lib.sh)"]);
     terminal.press(&["D"]);
     terminal.shows(&["Apply plan?  restart web"]);
-    confirm("y");
+    until_true("the plan is confirmed", || {
+        terminal.press(&["y"]);
+        !terminal.screen().contains("Apply plan?")
+    });
     terminal.shows(&["|second", "D loads: zip", "ready 3/3"]);
 
     terminal.press(&["i"]);
@@ -64,8 +61,7 @@ fn a_small_console_loads_both_kinds_of_edit_and_attaches() {
 
     terminal.press(&["D"]);
     terminal.shows(&["Apply plan?  up", "Type zip:"]);
-    terminal.press(&["z", "i", "p"]);
-    confirm("Enter");
+    terminal.confirm_by_name("zip");
     until_true("the edit is deployed", || world.run(&["logs", "zip"]).out.contains("second"));
     until_true("no edit is left", || !terminal.screen().contains("D loads"));
 }

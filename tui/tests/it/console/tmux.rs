@@ -13,6 +13,9 @@ use rustix::process::Signal;
 
 use crate::support::world::{POLL_INTERVAL, TIMEOUT, World, node, servers, until, until_true};
 
+/// Longer than the time for which a new plan ignores a confirmation.
+const READ_DELAY: Duration = Duration::from_millis(200);
+
 /// A terminal on a private tmux server.
 pub(crate) struct Terminal {
     socket: String,
@@ -75,6 +78,22 @@ impl Terminal {
     pub(crate) fn enter(&self, line: &str) {
         self.tmux(&["send-keys", "-l", line]);
         self.press(&["Enter"]);
+    }
+
+    /// Types `name` into the open plan, and applies it.
+    ///
+    /// Enter is pressed only once, because another would act on the row behind the plan.
+    pub(crate) fn confirm_by_name(&self, name: &str) {
+        let prompt = format!("Type {name}:");
+        self.shows(&[&prompt]);
+        until_true("the prompt takes keys", || {
+            self.press(&["C-w"]);
+            self.type_in(name);
+            self.screen().contains(&format!("[{name}_"))
+        });
+        thread::sleep(READ_DELAY);
+        self.press(&["Enter"]);
+        until_true("the plan is applied", || !self.screen().contains(&prompt));
     }
 
     pub(crate) fn resize(&self, width: u16, height: u16) {

@@ -64,13 +64,8 @@ fn rollback_without_a_group_undoes_the_last_release() {
     terminal.shows(&["ready 1/1"]);
     terminal.press(&["B"]);
     terminal.shows(&["It goes back to release 1", "Type web:"]);
-    terminal.press(&["w", "e", "b"]);
-    terminal.shows(&["[web_"]);
-    until_true("the first release runs", || {
-        terminal.press(&["Enter"]);
-        world.status()["groups"][0]["command"][1] == "86401"
-    });
-    until_true("the plan is closed", || !terminal.screen().contains("Type web:"));
+    terminal.confirm_by_name("web");
+    until_true("the first release runs", || world.status()["groups"][0]["command"][1] == "86401");
     terminal.press(&["H"]);
     terminal.shows(&["[H] Releases", "web: back to release 1"]);
 }

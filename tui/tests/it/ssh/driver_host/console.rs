@@ -64,20 +64,6 @@ fn open_console(ada: &Checkout, terminal: &Terminal) {
     terminal.enter(&format!("sh {}", ada.path("console.sh").display()));
 }
 
-/// Types `name` into the open plan, and applies it.
-fn confirm(terminal: &Terminal, name: &str) {
-    terminal.shows(&[&format!("Type {name}:")]);
-    until_true("the prompt takes keys", || {
-        terminal.press(&["C-w"]);
-        terminal.type_in(name);
-        terminal.screen().contains(&format!("[{name}_"))
-    });
-    until_true("the plan is applied", || {
-        terminal.press(&["Enter"]);
-        !terminal.screen().contains(&format!("Type {name}:"))
-    });
-}
-
 #[test]
 fn a_failing_release_is_seen_and_rolled_back_and_the_other_tables_act() {
     let Some(mut rig) = Rig::start(2) else { return };
@@ -108,7 +94,7 @@ fn a_failing_release_is_seen_and_rolled_back_and_the_other_tables_act() {
     terminal.shows(&["Access log of web", " 500 ", "GET shop.test/cart HTTP/1.1", " 50% "]);
 
     terminal.press(&["H", "j", "Enter"]);
-    confirm(&terminal, "web");
+    terminal.confirm_by_name("web");
     terminal.shows(&["web: back to release 1"]);
     ada.expect(0, "levelhead wait");
 
@@ -139,7 +125,7 @@ fn a_failing_release_is_seen_and_rolled_back_and_the_other_tables_act() {
 
     terminal.press(&["7", "j", "d"]);
     terminal.shows(&["drain 10.77.0.12"]);
-    confirm(&terminal, "web");
+    terminal.confirm_by_name("web");
     terminal.shows(&["drained"]);
     assert_eq!(ada.json("levelhead status")["hosts"][1]["placement"], "drained");
 
