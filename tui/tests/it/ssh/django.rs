@@ -139,6 +139,10 @@ impl Site {
                 });
             } else if line.contains("showmigrations") {
                 assert!(text.contains("[X] 0002_starred"), "{text}");
+                let check =
+                    "levelhead run web -- .venv/bin/python manage.py makemigrations --check";
+                let checked = shell(world, check).output().unwrap();
+                assert!(checked.status.success(), "{checked:?}");
             } else if line == "levelhead logs digest" {
                 assert!(text.contains("notes, 0 waiting"), "{text}");
             }
