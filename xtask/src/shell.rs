@@ -152,7 +152,7 @@ impl Shell {
     fn command(&self, cmd: &Cmd) -> Result<Command> {
         let (program, args) = cmd.words.split_first().context("empty command")?;
         let mut command = Command::new(program);
-        command.args(args).envs(cmd.env.iter().cloned()).current_dir(&self.root);
+        command.args(args).current_dir(&self.root);
         // `cargo run` describes xtask in these variables. Build scripts that watch them, such as
         // ring's, would rerun whenever a build alternates between xtask and plain cargo.
         for (name, _) in std::env::vars_os() {
@@ -162,13 +162,22 @@ impl Shell {
                 command.env_remove(name);
             }
         }
+        command.envs(cmd.env.iter().cloned());
         Ok(command)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Cmd;
+    use super::{Cmd, Shell};
+
+    #[test]
+    fn a_command_gets_only_its_own_package_variables() {
+        let cmd = Cmd::new("env").env("CARGO_PKG_NAME", "other");
+        let seen = Shell::at(&std::env::temp_dir()).read(&cmd).unwrap();
+        assert!(seen.contains("CARGO_PKG_NAME=other\n"), "{seen}");
+        assert!(!seen.contains("CARGO_MANIFEST_DIR="), "{seen}");
+    }
 
     #[test]
     fn command_displays_as_typed() {

@@ -124,10 +124,13 @@ fn run_each_binary(shell: &Shell, linking: Linking) -> Result<()> {
         if !artifact.profile.test {
             continue;
         }
-        let id = format!("{}::{}", metadata[&artifact.package_id].name, artifact.target.name);
+        let package = &metadata[&artifact.package_id].name;
+        let id = format!("{package}::{}", artifact.target.name);
         let Some(filters) = filters(&id) else { continue };
         let folder = artifact.manifest_path.parent().context("a manifest has no folder")?;
         let tests = env.clone().args([binary.as_str(), "--quiet", THREADS]).args(filters);
+        // Tests may read these, because cargo and nextest set them.
+        let tests = tests.env("CARGO_MANIFEST_DIR", folder).env("CARGO_PKG_NAME", package);
         if let Err(error) = Shell::at(folder.as_std_path()).run(&tests) {
             Shell::log(&format!("error: {error:#}"))?;
             failed.push(id);
