@@ -57,6 +57,11 @@ impl State {
         Self { items, from: at, until: at, ..Self::default() }
     }
 
+    fn lacks_a_file_of(&self, other: &Self) -> bool {
+        let own = by_path(&self.items);
+        other.items.iter().any(|item| !own.contains_key(item.path()))
+    }
+
     /// True if only its logs have grown.
     fn continues_as(&self, items: &[Item]) -> bool {
         self.items.len() == items.len()
@@ -139,19 +144,23 @@ impl States {
     }
 
     /// A rejected state, or else the oldest. But changes of small files never push out the last save but one,
-    /// and part of a save never the one that was deleted for it.
+    /// and part of a save never the one before it, whether that was deleted for it or is still beside it.
     fn least_useful(&self) -> usize {
         let pairs = self.whole.iter().zip(self.whole.iter().skip(1));
         let losses: Vec<u64> =
             pairs.map(|(state, next)| own_bytes(&state.items, &next.items)).collect();
         let most = losses.iter().copied().max().unwrap_or(0);
         let rejected = self.whole.iter().position(|state| state.is_rejected);
-        let is_small = |&at: &usize| {
-            let was_deleted =
-                !self.whole[at].has_deleted_files && self.whole[at + 1].has_deleted_files;
-            losses[at] < most / 10 && !was_deleted
+        let is_small = |at: usize| losses[at] < most / 10;
+        let is_redundant = |&at: &usize| {
+            let state = &self.whole[at];
+            let next = &self.whole[at + 1];
+            let was_deleted = !state.has_deleted_files && next.has_deleted_files;
+            // New files may be the start of a save, so the first of several similar states stays.
+            let is_first = at == 0 || !is_small(at - 1);
+            is_small(at) && !was_deleted && !(is_first && state.lacks_a_file_of(next))
         };
-        rejected.or_else(|| (0..losses.len()).find(is_small)).unwrap_or(0)
+        rejected.or_else(|| (0..losses.len()).find(is_redundant)).unwrap_or(0)
     }
 
     /// Forgets the small changes of a job that has failed on the state which it was given.

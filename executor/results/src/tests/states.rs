@@ -233,3 +233,52 @@ fn part_of_a_save_after_a_deletion_does_not_push_out_the_deleted_save() {
     let has = |save| ends.path(&path(save, "model")).exists();
     assert_eq!(["second", "third", "fourth"].map(has), [false, true, false]);
 }
+
+#[test]
+fn part_of_a_save_does_not_push_out_the_save_beside_it() {
+    let files = ["metrics.csv", "model", "optimizer"];
+    let path = |save: usize, file: &str| format!("a-0/out/run_{save}00_{file}");
+    for written in 1..files.len() {
+        let ends = Ends::new();
+        for save in 1..=3 {
+            for file in files {
+                ends.write(&path(save, file), &"w".repeat(10_000));
+                if save > 1 {
+                    fs::remove_file(ends.path(&path(save - 1, file))).unwrap();
+                }
+            }
+            ends.fetch(RUNNING);
+        }
+        for file in &files[..written] {
+            ends.write(&path(4, file), &"w".repeat(10_000));
+            ends.fetch(RUNNING);
+        }
+        fs::remove_dir_all(ends.path("a-0")).unwrap();
+        ends.restore_as(("a-0", &run("one")), &[], "a-0");
+        ends.fetch(FAILED);
+        assert_eq!(
+            ends.restore_as(("a-0", &run("one")), &[], "a-0"),
+            "run_300_metrics.csv run_300_model run_300_optimizer"
+        );
+    }
+}
+
+#[test]
+fn new_small_files_do_not_push_out_the_last_save_but_one() {
+    let ends = Ends::new();
+    for save in ["1", "22"] {
+        ends.write("a-0/out/model", &save.repeat(100_000));
+        ends.fetch(RUNNING);
+    }
+    for sample in 0..5 {
+        ends.write(&format!("a-0/out/sample{sample}.png"), "small");
+        ends.fetch(RUNNING);
+    }
+    fs::remove_dir_all(ends.path("a-0")).unwrap();
+    for _ in 0..2 {
+        ends.restore_as(("a-0", &run("one")), &[], "a-0");
+        ends.fetch(FAILED);
+    }
+    ends.restore_as(("a-0", &run("one")), &[], "a-0");
+    assert_eq!(ends.read("a-0/out/model"), "1".repeat(100_000));
+}
