@@ -157,7 +157,7 @@ impl States {
             let next = &self.whole[at + 1];
             let was_deleted = !state.has_deleted_files && next.has_deleted_files;
             // New files may be the start of a save, so the first of several similar states stays.
-            let is_first = at == 0 || !is_small(at - 1);
+            let is_first = at == 0 || !is_small(at - 1) || state.written >= most / 10;
             is_small(at) && !was_deleted && !(is_first && state.lacks_a_file_of(next))
         };
         rejected.or_else(|| (0..losses.len()).find(is_redundant)).unwrap_or(0)

@@ -282,3 +282,20 @@ fn new_small_files_do_not_push_out_the_last_save_but_one() {
     ends.restore_as(("a-0", &run("one")), &[], "a-0");
     assert_eq!(ends.read("a-0/out/model"), "1".repeat(100_000));
 }
+
+#[test]
+fn save_that_only_adds_files_is_not_pushed_out_by_part_of_the_next() {
+    let ends = Ends::new();
+    for save in ["1", "22"] {
+        ends.write("a-0/out/first", &save.repeat(10_000));
+        ends.fetch(RUNNING);
+    }
+    for name in ["second", "third"] {
+        ends.write(&format!("a-0/out/{name}"), &"w".repeat(20_000));
+        ends.fetch(RUNNING);
+    }
+    fs::remove_dir_all(ends.path("a-0")).unwrap();
+    ends.restore_as(("a-0", &run("one")), &[], "a-0");
+    ends.fetch(FAILED);
+    assert_eq!(ends.restore_as(("a-0", &run("one")), &[], "a-0"), "first second");
+}
