@@ -4,14 +4,18 @@ use std::collections::BTreeMap;
 
 use syn::Item;
 
-use super::files::File;
+use super::{
+    files::File,
+    size::{lines_of_code, product_crate},
+};
 
+/// Lines of code in a file.
 const LINES_MAX: usize = 700;
 const FILES_PER_FOLDER_MAX: usize = 24;
 /// This `mod.rs` also declares the verb of each module, so that a new verb is listed in one file.
 const VERB_INDEX: &str = "tui/cli/src/commands/inspect/mod.rs";
-/// Source lines of a crate. At the limit, cut the crate along its folders.
-const CRATE_LINES_MAX: usize = 15_500;
+/// Lines of code in a crate. At the limit, cut the crate along its folders.
+const CRATE_LINES_MAX: usize = 13_500;
 
 pub(super) fn check(files: &[File]) -> Vec<String> {
     let mut findings = Vec::new();
@@ -20,9 +24,11 @@ pub(super) fn check(files: &[File]) -> Vec<String> {
         let Some(syntax) = syntax else { continue };
         let (folder, name) = path.rsplit_once('/').unwrap_or((".", path));
         *folders.entry(folder).or_default() += 1;
-        let lines = text.lines().count();
+        let lines = lines_of_code(text);
         if lines > LINES_MAX {
-            findings.push(format!("{path}: {lines} lines, limit {LINES_MAX}; split it by subject"));
+            findings.push(format!(
+                "{path}: {lines} lines of code, limit {LINES_MAX}; split it by subject"
+            ));
         }
         if !text.starts_with("//! ") {
             findings.push(format!("{path}: start with a `//!` comment that says what it does"));
@@ -51,14 +57,14 @@ fn wrappers(files: &[File]) -> impl Iterator<Item = String> {
 
 fn large_crates(files: &[File]) -> impl Iterator<Item = String> {
     let mut lines: BTreeMap<&str, usize> = BTreeMap::new();
-    for file in files.iter().filter(|file| file.syntax.is_some()) {
-        if let Some((name, _)) = file.path.split_once("/src/") {
-            *lines.entry(name).or_default() += file.text.lines().count();
+    for file in files {
+        if let Some(name) = product_crate(&file.path) {
+            *lines.entry(name).or_default() += lines_of_code(&file.text);
         }
     }
     lines.retain(|_, count| *count > CRATE_LINES_MAX);
     lines.into_iter().map(|(name, count)| {
-        format!("{name}: {count} source lines, limit {CRATE_LINES_MAX}; split the crate")
+        format!("{name}: {count} lines of code, limit {CRATE_LINES_MAX}; split the crate")
     })
 }
 
@@ -92,10 +98,15 @@ mod tests {
         check(&[File::new(path, text).unwrap()]).len()
     }
 
+    /// A file with this many lines of code, and twice as many others.
+    fn code(lines: usize) -> String {
+        format!("//! A.\n{}", "\n// B.\nuse a;\n".repeat(lines))
+    }
+
     #[test]
     fn files_are_checked() {
-        assert_eq!(count("a/b.rs", &"//! A.\n".repeat(LINES_MAX)), 0);
-        assert_eq!(count("a/b.rs", &"//! A.\n".repeat(LINES_MAX + 1)), 1);
+        assert_eq!(count("a/b.rs", &code(LINES_MAX)), 0);
+        assert_eq!(count("a/b.rs", &code(LINES_MAX + 1)), 1);
         assert_eq!(count("a/b.rs", "fn f() {}"), 1);
         assert_eq!(count("a/mod.rs", "//! A.\n#[cfg(test)] mod b; pub use b::*;"), 0);
         assert_eq!(count("a/mod.rs", "//! A.\nmod b { fn f() {} }"), 1);
@@ -119,12 +130,11 @@ mod tests {
 
     #[test]
     fn large_crate_is_found() {
-        let count = |name: &str| {
-            let text = "//! A.\n".repeat(LINES_MAX);
-            let file = |n| File::new(&format!("{name}/src/{n}/a.rs"), &text).unwrap();
-            check(&(0..=CRATE_LINES_MAX / LINES_MAX).map(file).collect::<Vec<_>>()).len()
-        };
-        assert_eq!((count("driver/api"), count("reconciler-core/state")), (1, 1));
+        let text = code(LINES_MAX);
+        let file = |n| File::new(&format!("driver/api/src/{n}/a.rs"), &text).unwrap();
+        let files: Vec<File> = (0..=CRATE_LINES_MAX / LINES_MAX).map(file).collect();
+        assert_eq!(check(&files).len(), 1);
+        assert_eq!(check(&files[1..]).len(), 0);
     }
 
     #[test]

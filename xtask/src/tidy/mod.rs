@@ -8,6 +8,7 @@ mod layout;
 mod linux_only;
 mod own_text;
 mod run;
+mod size;
 mod uses;
 
 pub(crate) use run::run;
