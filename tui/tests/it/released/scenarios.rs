@@ -53,7 +53,7 @@ fn files_keep_their_revisions_and_diagnostics() {
 }
 
 #[test]
-fn changes_keep_their_plans_hashes_and_refusals() {
+fn changes_keep_their_plans_and_refusals() {
     assert_as_released("changes", &[]);
 }
 

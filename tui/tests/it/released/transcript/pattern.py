@@ -7,6 +7,9 @@ run to run is replaced by one of these:
     {"$like": TEXT}                a string that equals TEXT once its numbers and hashes are masked
     {"$each": PATTERN}             a list, all of whose elements match
     {"$includes": [VALUE, ...]}    a list with at least these elements
+
+The value of a plan's hash is not promised, so any hash matches another. The scenarios confirm plans by
+the hash that was printed, and that must succeed.
 """
 
 import re
@@ -39,6 +42,9 @@ PROSE = {
     "notes", "problem", "reason", "reasons", "result", "seen", "summary", "text", "trouble", "what",
     "why", "warnings",
 }  # fmt: skip
+# A plan's hash, and the digests and the text from which it is computed.
+PLAN_HASH = re.compile(r"\.(hash|plan|bound\.(capability|observation|spec))$")
+HASHED_TEXT = ".bound.observed"
 
 
 @dataclass(frozen=True)
@@ -55,6 +61,14 @@ def masked(text: str) -> str:
 
 def is_number(value: Json) -> bool:
     return isinstance(value, int | float) and not isinstance(value, bool)
+
+
+def is_other_hash(path: str, released: Json, found: Json) -> bool:
+    """Whether two values are both a plan's hash, or both one of its inputs."""
+    if not (isinstance(released, str) and isinstance(found, str)):
+        return False
+    are_digests = all(re.fullmatch("[0-9a-f]{64}", text) for text in (released, found))
+    return path.endswith(HASHED_TEXT) or (are_digests and bool(PLAN_HASH.search(path)))
 
 
 def operator(pattern: Json) -> str | None:
@@ -132,6 +146,8 @@ def merge(first: Json, second: Json) -> Json:
 
 
 def compare(pattern: Json, found: Json, path: str = "", key: str = "") -> Iterator[Difference]:
+    if is_other_hash(path, pattern, found):
+        return
     word = operator(pattern)
     if word == "$includes" and operator(found) == word:
         missing = [element for element in pattern[word] if element not in found[word]]
