@@ -28,3 +28,9 @@ mod v0_1_3 {
 
     include!("../../tui/tests/released_api/b4ef69f0/reconciler_core.fixture.in");
 }
+
+mod v0_1_4 {
+    use crate::checks::*;
+
+    include!("../../tui/tests/released_api/b57291b0/reconciler_core.fixture.in");
+}

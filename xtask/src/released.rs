@@ -19,7 +19,7 @@ struct Release {
     driven: &'static [&'static str],
 }
 
-const RELEASES: [Release; 4] = [
+const RELEASES: [Release; 5] = [
     Release { version: "0.1.0", commit: "7a3f68c", upgrades: &["tokens"], driven: &[] },
     Release {
         version: "0.1.1",
@@ -37,6 +37,12 @@ const RELEASES: [Release; 4] = [
         version: "0.1.3",
         commit: "b4ef69f0",
         upgrades: &["tokens", "site", "sweep", "host-binary"],
+        driven: &["changes", "deploys", "routes"],
+    },
+    Release {
+        version: "0.1.4",
+        commit: "b57291b0",
+        upgrades: &["tokens", "site", "sweep", "host-binary", "history"],
         driven: &["changes", "deploys", "routes"],
     },
 ];

@@ -59,4 +59,5 @@ mod listed {
     release!(v0_1_1, "0c5449bb");
     release!(v0_1_2, "d3b35d42");
     release!(v0_1_3, "b4ef69f0");
+    release!(v0_1_4, "b57291b0");
 }

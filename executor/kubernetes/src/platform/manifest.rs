@@ -108,3 +108,43 @@ pub(super) fn stateful_set(
         "template": {"metadata": {"labels": labels, "annotations": annotations}, "spec": pod},
     }})
 }
+
+#[cfg(test)]
+mod tests {
+    use executor_plugin::ProviderOptions;
+
+    use super::*;
+    use crate::config::options::read;
+
+    /// An upgrade must find the claim that release 0.1.4 has made, and the journal on it.
+    #[test]
+    fn released_claim_is_found_and_mounted_in_the_same_place() {
+        let run: RunName = "shop".parse().unwrap();
+        let (options, _) = read(&ProviderOptions::new());
+        let mut claim = claim(&run, &options);
+        let spec = r#"{"accessModes":["ReadWriteOnce"],"resources":{"requests":{"storage":"1Gi"}},"storageClassName":null}"#;
+        let metadata = json!({
+            "name": "levelhead-shop",
+            "labels": {"levelhead/driver": "levelhead-shop"},
+            "annotations": {"levelhead/options": spec},
+        });
+        assert_eq!(claim["metadata"], metadata);
+        assert_eq!(home(&run), "/levelhead/.levelhead/drivers/shop");
+
+        claim["metadata"]["uid"] = "uid-of-the-claim".into();
+        let set = stateful_set(&run, &options, &claim, &"levelhead".into());
+        assert_eq!(set["metadata"]["name"], "levelhead-shop");
+        assert_eq!(set["spec"]["selector"]["matchLabels"], metadata["labels"]);
+
+        // The journal is bound to this machine id, and its files belong to this user.
+        let template = &set["spec"]["template"];
+        assert_eq!(template["metadata"]["annotations"]["levelhead/machine-id"], "uid-of-the-claim");
+        let pod = &template["spec"];
+        assert_eq!(pod["securityContext"]["runAsUser"], 65_532);
+        let volume =
+            json!({"name": "home", "persistentVolumeClaim": {"claimName": "levelhead-shop"}});
+        assert_eq!(pod["volumes"][0], volume);
+        let mount = json!({"name": "home", "mountPath": "/levelhead"});
+        assert_eq!(pod["containers"][0]["volumeMounts"][0], mount);
+    }
+}

@@ -1,6 +1,6 @@
-//! Repeats the scenarios of releases 0.1.1 to 0.1.3, and compares exit codes and JSON with what their binaries printed.
+//! Repeats the scenarios of releases 0.1.1 to 0.1.4, and compares exit codes and JSON with what their binaries printed.
 //!
-//! | Folder of `0c5449bb/`, `d3b35d42/` and `b4ef69f0/` | Content |
+//! | Folder of a release, such as `0c5449bb/` | Content |
 //! |---|---|
 //! | `scenarios/` | Shell scripts, in the functions of `transcript/steps.sh` |
 //! | `upgrade/` | Scripts that need the released binary too; `cargo xtask upgrade` runs them |
@@ -146,4 +146,24 @@ fn stored_results_secrets_and_installs_are_used() {
 #[test]
 fn a_run_is_recovered_from_a_stored_journal_copy() {
     assert_as_in("b4ef69f0", "stored-copy", &["openssl", "sshd"]);
+}
+
+#[test]
+fn keys_of_probations_and_matrices_keep_their_revisions() {
+    assert_as_in("b57291b0", "newer-keys", &[]);
+}
+
+#[test]
+fn stored_releases_variables_and_probation_are_used() {
+    assert_as_in("b57291b0", "stored-history", &["openssl", "sshd"]);
+}
+
+#[test]
+fn open_data_tasks_are_finished_and_an_expelled_host_is_told() {
+    assert_as_in("b57291b0", "stored-tasks", &["openssl", "sshd"]);
+}
+
+#[test]
+fn stored_trials_keep_their_slots_and_earlier_states() {
+    assert_as_in("b57291b0", "stored-trials", &[]);
 }

@@ -32,7 +32,7 @@ HERE = Path(__file__).resolve().parent
 TIMEOUT_SECONDS = 900
 # The releases up to 0.1.2 print this version, and all records have it.
 RECORDED_VERSION = "0.1.0"
-LATER_RELEASES = ["0.1.3"]
+LATER_RELEASES = ["0.1.3", "0.1.4"]
 VERSION = re.findall(r'^version = "(.+)"', (HERE.parents[4] / "Cargo.toml").read_text(), re.M)[0]
 Steps = dict[str, tuple[str, Json]]
 
@@ -168,8 +168,9 @@ def upgrade(options: argparse.Namespace, script: Path, _: Path) -> bool:
 
 
 def find_script(folder: Path, name: str) -> Path:
-    """The script in `folder`, or in that folder of another release."""
-    return next(HERE.parent.glob(f"*/{folder.name}/{name}.sh"), folder / f"{name}.sh")
+    """The script in `folder`, or else in that folder of another release."""
+    own = folder / f"{name}.sh"
+    return own if own.exists() else next(HERE.parent.glob(f"*/{folder.name}/{name}.sh"), own)
 
 
 def main() -> int:

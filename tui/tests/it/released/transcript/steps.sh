@@ -27,6 +27,9 @@ pin() { step "$*" levelhead --json "$@"; }
 exits() { step "$*" quietly levelhead "$@"; }
 quietly() { "$@" >/dev/null 2>&1; }
 
+# says NAME COMMAND...: pins a line of text, including its numbers.
+says() { step "$1" jq -R . <<<"$("${@:2}")"; }
+
 # words NAME COMMAND...: pins that the command prints at least the lines that the release did.
 words() { kind=words step "$@"; }
 
@@ -107,8 +110,12 @@ machines() { find cloud -name '*.json' -exec cat {} + | jq -cs 'map([.lease.id, 
 # Copies files of the release's folder `files` into the run's directory.
 use() { for file in "$@"; do cp "/mnt/release/files/$file" "${file/#*.toml/cluster.toml}"; done; }
 
-# Packs paths below /mnt for `run.py store`, and unpacks them again.
-store() { tar -C /mnt --sort=name --sparse --warning=no-file-ignored --exclude=bin --exclude=state/logs -c "$@" | gzip -9n >/mnt/transcript/stored.tar.gz; }
+# Packs paths below /mnt for `run.py store`, and unpacks them again. A kept state knows its files by their times, which
+# only the POSIX format keeps exactly.
+store() {
+    tar -C /mnt --format=posix --pax-option=delete=atime,delete=ctime --sort=name --sparse --warning=no-file-ignored \
+        --exclude=bin --exclude=state/logs -c "$@" | gzip -9n >/mnt/transcript/stored.tar.gz
+}
 unpack() { tar -C /mnt --warning=no-timestamp -xzpf "/mnt/release/stored/$1.tar.gz"; }
 
 start_etcd() {
