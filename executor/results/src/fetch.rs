@@ -98,7 +98,7 @@ impl Home {
         from: &mut dyn BufRead,
         to: &mut dyn Write,
     ) -> io::Result<Vec<Seen>> {
-        let ignored = Given::read(&self.own, &self.run).positions_in(listing);
+        let ignored = Given::read(&self.own, &self.run)?.positions_in(listing);
         let mut items: BTreeMap<usize, &Item> = listing.items.iter().enumerate().collect_tree();
         items.retain(|position, _| !ignored.contains(position));
         let versions = self.versions();

@@ -71,7 +71,8 @@ impl Home {
             ignore(to, slot.split('.').next().unwrap_or(slot)).map(|()| lock)
         };
         let lock = open().map_err(at(to))?;
-        let mut home = Self { dir: to.join(slot), index: Index::read(&own), own, run, _lock: lock };
+        let mut home =
+            Self { dir: to.join(slot), index: Index::read(&own)?, own, run, _lock: lock };
         if !home.index.installing.is_empty() {
             home.install()?;
         }
@@ -133,7 +134,7 @@ impl Home {
             if name.file_stem() == self.dir.file_name()
                 && let Ok(number) = end.to_string_lossy().parse()
             {
-                runs.insert(number, Index::read(&self.own.with_extension(end)).job);
+                runs.insert(number, Index::read(&self.own.with_extension(end))?.job);
             }
         }
         Ok(runs)
@@ -150,7 +151,7 @@ impl Home {
         let own = self.own.with_extension(&number);
         if_found(fs::rename(own.join(VERSIONS), self.own.join(VERSIONS)))?;
         fs::rename(self.dir.with_extension(&number), &self.dir)?;
-        self.index = Index::read(&own);
+        self.index = Index::read(&own)?;
         self.index.write(&self.own)?;
         fs::remove_dir_all(own)
     }
@@ -173,7 +174,10 @@ impl Home {
     /// Renames the results of an earlier run to `SLOT.1`, or the next free number.
     pub(crate) fn set_aside(&mut self) -> io::Result<()> {
         let number = self.free_number()?;
-        if !self.index.job.is_empty() && self.dir.exists() {
+
+        // A damaged index names no run, but the files of its states may be the only good checkpoints.
+        let has_states = !self.index.job.is_empty() || self.own.join(VERSIONS).try_exists()?;
+        if has_states && self.dir.try_exists()? {
             let own = self.own.with_extension(&number);
             fs::create_dir_all(&own)?;
             self.index.write(&own)?;

@@ -7,7 +7,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use executor_util::atomic_file::write_private;
+use executor_util::atomic_file::{if_found, write_private};
 use reconciler_model::{
     time::{Millis, Timestamp},
     tree::CollectTree as _,
@@ -17,7 +17,7 @@ use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use crate::{
     home::Run,
     states::{State, States},
-    wire::{Item, Kind, Listing, Version, by_path, has},
+    wire::{Item, Kind, Listing, Version, at, by_path, has},
 };
 
 const INDEX: &str = "files.json";
@@ -93,9 +93,11 @@ pub(crate) enum NewerOn {
     None,
 }
 
-/// A file that is missing or damaged counts as empty, which only makes a fetch start over.
-fn read<T: DeserializeOwned + Default>(path: &Path) -> T {
-    fs::read(path).ok().and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default()
+/// A file that is missing or damaged counts as empty, which makes a fetch start over. One that cannot be
+/// read is an error, because it may still list states.
+fn read<T: DeserializeOwned + Default>(path: &Path) -> io::Result<T> {
+    let json = if_found(fs::read(path)).map_err(at(path))?;
+    Ok(json.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default())
 }
 
 impl Index {
@@ -103,8 +105,8 @@ impl Index {
         Self { job: run.id.clone(), code: run.code.clone(), ..Self::default() }
     }
 
-    pub(crate) fn read(dir: &Path) -> Self {
-        let mut index: Self = read(&dir.join(INDEX));
+    pub(crate) fn read(dir: &Path) -> io::Result<Self> {
+        let mut index: Self = read(&dir.join(INDEX))?;
         if index.code.is_empty() {
             // Version 0.1.2 has stored it only as the third word of the id.
             index.job.split(' ').nth(2).unwrap_or_default().clone_into(&mut index.code);
@@ -118,7 +120,7 @@ impl Index {
         if index.states.whole.is_empty() && !index.state.is_empty() {
             index.states.whole.push(State::new(index.state.clone(), Timestamp::ZERO));
         }
-        index
+        Ok(index)
     }
 
     pub(crate) fn write(&mut self, dir: &Path) -> io::Result<()> {
@@ -182,9 +184,9 @@ impl Given {
         Self { job: run.id.clone(), items: items.collect() }
     }
 
-    pub(crate) fn read(dir: &Path, run: &Run) -> Self {
-        let given: Self = read(&dir.join(GIVEN));
-        if given.job == run.id { given } else { Self::default() }
+    pub(crate) fn read(dir: &Path, run: &Run) -> io::Result<Self> {
+        let given: Self = read(&dir.join(GIVEN))?;
+        Ok(if given.job == run.id { given } else { Self::default() })
     }
 
     pub(crate) fn write(&self, dir: &Path) -> io::Result<()> {

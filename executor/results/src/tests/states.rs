@@ -3,6 +3,7 @@
 use std::{
     fs::{self, File},
     io::Write as _,
+    os::unix::fs::symlink,
 };
 
 use reconciler_model::time::Timestamp;
@@ -30,6 +31,45 @@ fn failing_job_gets_each_earlier_state_and_new_code_the_newest() {
         ends.fetch(FAILED);
     }
     assert_eq!(steps, "543545");
+}
+
+const INDEX: &str = "to/.levelhead/a-0/files.json";
+
+fn with_two_states() -> Ends {
+    let ends = Ends::new();
+    for model in ["first", "second"] {
+        ends.write("a-0/out/model", model);
+        ends.fetch(MIRROR);
+    }
+    ends
+}
+
+#[test]
+fn index_that_cannot_be_read_fails_the_fetch_and_loses_no_state() {
+    let ends = with_two_states();
+    let versions = ends.list("to/.levelhead/a-0/versions");
+    fs::rename(ends.path(INDEX), ends.path("index")).unwrap();
+    // Even root cannot read a link to itself.
+    symlink(ends.path(INDEX), ends.path(INDEX)).unwrap();
+
+    let error = ends.try_fetch("a-0", "one", MIRROR, u64::MAX).map(drop).unwrap_err();
+    assert!(error.to_string().contains("files.json"), "{error}");
+    assert_eq!(ends.list("to/.levelhead/a-0/versions"), versions);
+
+    fs::rename(ends.path("index"), ends.path(INDEX)).unwrap();
+    ends.replacement();
+    assert_eq!(ends.read("new/out/model"), "second");
+}
+
+#[test]
+fn damaged_index_sets_the_earlier_states_aside() {
+    let ends = with_two_states();
+    let versions = ends.list("to/.levelhead/a-0/versions");
+    ends.write(INDEX, "{");
+
+    ends.fetch(MIRROR);
+    assert_eq!(ends.read("to/a-0.1/model"), "second");
+    assert_eq!(ends.read(&format!("to/.levelhead/a-0.1/versions/{versions}")), "first");
 }
 
 #[test]
