@@ -16,7 +16,12 @@ use checkpoint::{
     },
     store::{Commit, ResourceStore, ResourceWrite, StoreError},
 };
-use reconciler_core::{cost::Ledger, id::Fence, resource::ResourceRecord, time::Timestamp};
+use reconciler_core::{
+    cost::Ledger,
+    id::Fence,
+    resource::{ResourceAction, ResourceFact, ResourceRecord},
+    time::Timestamp,
+};
 use rusqlite::Connection;
 
 use crate::support::builders::{RUN, begun, first_commit, home, open, populate_journal};
@@ -94,6 +99,22 @@ fn resources_are_backed_up_exported_verified_and_restored() {
     let restore = Replacement { dir: &dir, source, run: Some(RUN), seen, now };
     restore.confirm(restore.preview().unwrap().hash, &mut |_step| {}).unwrap();
     assert_eq!(names(&open(&dir).0.recovered_resources()), ["a", "c"]);
+}
+
+#[test]
+fn restored_journal_deletes_no_volume_that_its_backup_was_about_to_delete() {
+    let home = home();
+    let (dir, copy) = (home.path().join("run"), home.path().join("copy.db"));
+    let mut doomed = ResourceRecord::clone(&begun("a"));
+    doomed.apply(ResourceFact::Deletion(Some(ResourceAction::Remove)), Timestamp::ZERO);
+    open(&dir).0.submit_with(Commit::default(), vec![ResourceWrite::Put(Arc::new(doomed.clone()))]);
+    assert_eq!(open(&dir).0.recovered_resources(), [doomed]);
+    backup::make(&dir, &copy, Timestamp::ZERO).unwrap();
+
+    let (source, seen, now) = (Source::Backup(copy), Fence::new(0), Timestamp::ZERO);
+    let restore = Replacement { dir: &dir, source, run: Some(RUN), seen, now };
+    restore.confirm(restore.preview().unwrap().hash, &mut |_step| {}).unwrap();
+    assert_eq!(open(&dir).0.recovered_resources(), [ResourceRecord::clone(&begun("a"))]);
 }
 
 #[test]

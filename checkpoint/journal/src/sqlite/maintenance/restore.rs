@@ -32,7 +32,7 @@ use crate::{
         journal::lock,
         open::Sidecars,
         open_read_only::{open_file, open_reading},
-        rows::{event, ledger},
+        rows::{event, ledger, resource},
         schema,
         schema::SchemaError,
     },
@@ -246,6 +246,7 @@ impl Replacement<'_> {
         schema::migrate(&tx).map_err(|error| OpenError::schema(temp.path(), error))?;
         carry_over::write(&StatePaths::new(self.dir), &tx).map_err(sql)?;
         ledger::distrust(&tx).map_err(sql)?;
+        resource::withdraw_deletions(&tx, self.now).map_err(sql)?;
         self.claim(&tx, preview).map_err(sql)?;
         tx.commit().map_err(sql)?;
         conn.close().map_err(|(_conn, error)| sql(error))?;
