@@ -49,24 +49,30 @@ impl Destination {
     }
 
     /// Deletes those of `archives` that are beyond `keep`. A file that is gone or has been changed
-    /// is forgotten first, and so does not count.
+    /// is forgotten first, and so does not count. One that cannot be inspected stays, and does not count either.
     pub(crate) fn prune(
         &self,
         permit: &Permit,
         archives: &mut Vec<BackupFile>,
         keep: u32,
     ) -> Result<(), DataError> {
-        archives.retain(|archive| match self.find(Path::new(&archive.path)) {
-            Ok(found) => found.is_some_and(|found| found.bytes == archive.bytes),
-            Err(_unknown) => true,
-        });
-        for BackupFile { path, .. } in backup::expired(archives, keep) {
+        let mut intact = Vec::new();
+        let mut result = Ok(());
+        for archive in archives.clone() {
+            match self.find(Path::new(&archive.path)) {
+                Ok(Some(found)) if found.bytes == archive.bytes => intact.push(archive),
+                Ok(_) => archives.retain(|other| other.path != archive.path),
+                Err(source) => result = Err(DataError::Inspect { path: archive.path, source }),
+            }
+        }
+
+        for BackupFile { path, .. } in backup::expired(&intact, keep) {
             permit.check()?;
             self.delete(Path::new(&path))
                 .map_err(|source| DataError::Delete { path: path.clone(), source })?;
             archives.retain(|archive| archive.path != path);
         }
-        Ok(())
+        result
     }
 
     fn delete(&self, path: &Path) -> Result<(), VolumeError> {

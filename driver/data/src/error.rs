@@ -39,6 +39,11 @@ pub enum DataError {
     LacksSlots(String),
     #[error("`after` {source}; the archive is {archive}")]
     After { archive: String, source: AfterError },
+    #[error(
+        "the new archive is written, but `keep` cannot inspect {path}: {source}; make that file \
+         readable, or delete it"
+    )]
+    Inspect { path: String, source: VolumeError },
     #[error("cannot delete {path}: {source}")]
     Delete { path: String, source: VolumeError },
     #[error(transparent)]
@@ -71,6 +76,7 @@ impl DataError {
             | Self::NotStopped(_)
             | Self::LacksSlots(_)
             | Self::After { .. }
+            | Self::Inspect { .. }
             | Self::Delete { .. }
             | Self::Volume(_)
             | Self::Revoked(_)

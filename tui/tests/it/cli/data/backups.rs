@@ -1,8 +1,11 @@
 //! Scheduled backups of a volume.
 
-use std::fs;
+use std::{
+    fs::{self, Permissions},
+    os::unix::fs::PermissionsExt as _,
+};
 
-use rustix::process::Signal;
+use rustix::process::{Signal, geteuid};
 
 use crate::support::world::{World, until, until_true};
 
@@ -48,6 +51,32 @@ fn keep_deletes_only_the_archives_of_its_schedule() {
     let archive = world.dir().join("offsite").join(copied.last().unwrap());
     let unpacked = world.program("tar").arg("-xOf").arg(archive).arg("data/note").output().unwrap();
     assert_eq!(unpacked.stdout, b"kept\n");
+}
+
+#[test]
+fn archive_that_cannot_be_read_takes_the_place_of_no_other() {
+    let mut world = World::new("");
+    if geteuid().is_root() {
+        let without_rights = ["setpriv", "--bounding-set", "-dac_override,-dac_read_search"];
+        world.run_under(without_rights.map(str::to_owned).into());
+    }
+    declare(&world, "schedule = '0 0 29 2 *'\nto = 'archives'\nkeep = 2");
+    world.expect(0, &["up", "--yes"]);
+    let back_up = |code| world.expect(code, &["volume", "backup", "data"]);
+    back_up(0);
+    back_up(0);
+    let earlier = files(&world, "archives");
+    let second = world.dir().join("archives").join(&earlier[1]);
+
+    fs::set_permissions(&second, Permissions::from_mode(0o000)).unwrap();
+    let failed = back_up(69);
+    assert!(failed.err.contains(&earlier[1]), "{failed:?}");
+    assert_eq!(files(&world, "archives")[..2], earlier);
+
+    fs::set_permissions(&second, Permissions::from_mode(0o600)).unwrap();
+    back_up(0);
+    let kept = files(&world, "archives");
+    assert!(kept.len() == 2 && !kept.contains(&earlier[1]), "{kept:?}");
 }
 
 #[test]
