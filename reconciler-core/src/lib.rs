@@ -179,8 +179,8 @@ pub mod observed {
     };
     #[doc(hidden)]
     pub use reconciler_state::observed::{
-        GpuSurvey, GpuSurveys, Handle, LoadReading, NoWayBack, Note, NoteKind, Respite, Second,
-        Side, Trial, answers, conditions, gateways, pages,
+        GpuSurvey, GpuSurveys, Handle, LoadReading, NoWayBack, NodeOptions, NodeOptionsTable, Note,
+        NoteKind, Respite, Second, Side, Trial, answers, conditions, gateways, pages,
     };
 }
 

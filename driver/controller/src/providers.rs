@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use driver_config::ProviderSupport;
+use driver_config::{ProviderSupport, sections::agent::AgentListenConfig};
 use executor_plugin::Capabilities;
 use executor_secret::Secrets;
 use reconciler_core::{
     id::{AttemptId, LogicalNodeId, ProviderName},
     limits,
-    observed::ClusterState,
+    observed::{ClusterState, NodeOptionsTable, NodeRecord},
     time::Millis,
     tree::CollectTree as _,
 };
@@ -27,6 +27,7 @@ pub struct ProviderInfo {
     secrets: Secrets,
     declared: Declared,
     fit: ProviderSupport,
+    agents: Option<AgentListenConfig>,
     /// See [`Options::standby`].
     standby: Option<ProviderName>,
     parallelism: u32,
@@ -41,6 +42,7 @@ impl Default for ProviderInfo {
             secrets: Secrets::default(),
             declared: Declared::new(),
             fit: ProviderSupport::default(),
+            agents: None,
             standby: None,
             parallelism: limits::PARALLELISM_DEFAULT,
             services_dir: None,
@@ -59,6 +61,7 @@ impl ProviderInfo {
             secrets: options.secrets.clone(),
             declared: declared(&options.providers),
             fit: ProviderSupport::new(&options.all_providers(), &options.catalogue).for_driver(),
+            agents: options.agents.clone(),
             standby: options
                 .standby()
                 .map(|(name, _)| name)
@@ -99,6 +102,40 @@ impl ProviderInfo {
     /// Validates groups against their providers.
     pub const fn fit(&self) -> &ProviderSupport {
         &self.fit
+    }
+
+    /// The address on which this driver accepts agents, if it does.
+    pub const fn agents(&self) -> Option<&AgentListenConfig> {
+        self.agents.as_ref()
+    }
+
+    /// Makes sure that `cluster` knows the options of the attempts in `slots`, so that their next
+    /// steps record them.
+    pub(crate) fn cover_node_options<'a>(
+        &self,
+        cluster: &mut ClusterState,
+        slots: impl Iterator<Item = &'a LogicalNodeId>,
+    ) {
+        let is_known = |one: &NodeRecord| {
+            cluster.node_options().contains_key(&(one.spec.provider.clone(), one.revision))
+        };
+        let mut records = slots.filter_map(|slot| cluster.record(slot));
+        if !records.all(|record| record.attempts().all(is_known)) {
+            self.update_node_options(cluster);
+        }
+    }
+
+    /// Tells `cluster` the options that each of its attempts would get now.
+    pub(crate) fn update_node_options(&self, cluster: &mut ClusterState) {
+        let mut table = NodeOptionsTable::new();
+        let records = cluster.groups().flat_map(|(_, group)| group.records());
+        for one in records.flat_map(|record| record.attempts()) {
+            table.entry((one.spec.provider.clone(), one.revision)).or_insert_with_key(|key| {
+                let known = cluster.node_options().get(key).cloned();
+                known.unwrap_or_else(|| self.fit.node_options(&one.spec, self.agents()))
+            });
+        }
+        cluster.set_node_options(table);
     }
 
     /// The maximum number of effects in flight.

@@ -1,4 +1,4 @@
-//! Turns the warnings of providers into drift for `status`, `explain` and `plan`.
+//! Turns the warnings and the changed options of providers into drift for `status`, `explain` and `plan`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -9,7 +9,7 @@ use driver_protocol::DriftView;
 use executor_plugin::Warning;
 use reconciler_core::{
     desired::ClusterShape,
-    drift::{DriftKind, Repair, Severity},
+    drift::{DriftKind, OutdatedOptions, Repair, Severity, outdated_options},
     id::{GroupId, ProviderName},
     observed::{ClusterState, NodeRecord},
 };
@@ -17,7 +17,7 @@ use reconciler_core::{
 /// The latest warnings of each provider.
 pub type Warnings = Arc<BTreeMap<ProviderName, Vec<Warning>>>;
 
-/// Shows the warnings that still apply, given the `wanted` shape.
+/// Shows the warnings that still apply and the outdated options of nodes, given the `wanted` shape.
 ///
 /// A warning about a group is dropped if the node is about to be replaced or removed anyway.
 pub(crate) fn as_drift<'a>(
@@ -58,9 +58,30 @@ pub(crate) fn as_drift<'a>(
             detail: format!("desired={expected};observed={found}"),
             way_out: None,
         })
+        .chain(outdated_options(cluster, wanted).iter().map(options_drift))
         .collect();
     drift.sort_by(|a, b| (&a.subject, a.kind).cmp(&(&b.subject, b.kind)));
     drift
+}
+
+/// Values are not shown, because only their digests are recorded.
+fn options_drift(OutdatedOptions { group, names, nodes }: &OutdatedOptions<'_>) -> DriftView {
+    let names = names.iter().copied().collect::<Vec<_>>().join(", ");
+    let command = format!("levelhead restart --rolling {group}");
+    let subject = if *nodes == 1 { "1 node was".to_owned() } else { format!("{nodes} nodes were") };
+    DriftView {
+        subject: group.to_string(),
+        kind: DriftKind::Revision,
+        severity: Severity::Warning,
+        repair: Repair::Person,
+        expected: "the declared options".to_owned(),
+        found: format!("different {names}"),
+        reason: format!(
+            "{subject} started with other options; run `{command}` to apply the new ones"
+        ),
+        detail: format!("desired=the declared options;observed=other {names}"),
+        way_out: Some(command),
+    }
 }
 
 /// The advice for a moved tag, if `up` would roll it out.

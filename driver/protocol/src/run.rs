@@ -68,7 +68,7 @@ pub struct FileView {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum FileProblemKind {
-    /// It changes providers, which needs an `up`.
+    /// It changes providers or `[agent]`, which needs an `up`.
     ProvidersChanged,
     /// It waits for a maintenance window.
     Deferred,
@@ -223,6 +223,10 @@ pub struct NodeView {
     pub last_error: Option<String>,
     /// The node's address, as `host:port` with named ports.
     pub endpoint: Option<String>,
+    /// The addresses on which a container's host listens for it, if they reach beyond that host and
+    /// are not those of `endpoint`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub published: Option<String>,
     /// The provider's ID for the lease.
     pub lease: Option<String>,
     /// The slot's other attempt during an update.
@@ -236,6 +240,18 @@ impl NodeView {
     /// The start of the reason of a node at `location`.
     pub fn reason_prefix(location: Option<&str>) -> String {
         location.map_or_else(String::new, |location| format!("on {location}: "))
+    }
+
+    /// The node's addresses for display. A port that is open on every address must not look like a
+    /// local one.
+    pub fn addresses(&self) -> Option<String> {
+        let endpoint = self.endpoint.as_ref()?;
+        Some(match (&self.published, &self.location) {
+            (None, _) => endpoint.clone(),
+            (Some(published), None) => published.clone(),
+            // The endpoint of a placed node may be a tunnel, and the only way to it from here.
+            (Some(published), Some(_)) => format!("{endpoint} (published as {published})"),
+        })
     }
 
     /// The reason without the location, for a display that shows that apart.

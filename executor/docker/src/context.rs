@@ -32,7 +32,7 @@ use super::{
         created_cache::{CreatedCache, CreatedContainer},
         fence_file::RecordedFence,
         labels::{self, Identity, Labels},
-        ports::{PortPair, Ports},
+        ports::Ports,
     },
     logs::LogLimit,
     network::{PinnedNames, of_host::HostNetwork},
@@ -184,14 +184,16 @@ impl DockerContext {
         Ok(identity)
     }
 
-    /// The endpoint of a node with these ports.
-    pub(super) fn endpoint(&self, ports: &BTreeMap<String, PortPair>) -> Endpoint {
+    /// The endpoint of a node. Its container keeps the address that it was created with.
+    pub(super) fn endpoint(&self, identity: &Identity) -> Endpoint {
+        let ports = &identity.ports;
+        let publish = identity.publish.unwrap_or(self.options.publish);
         let outside = ports.iter().map(|(name, pair)| (name.clone(), pair.outside));
         // An endpoint has one host, so a port on a single address decides it.
         let addresses = ports.values().filter(|pair| !pair.udp);
-        let addresses = addresses.map(|pair| pair.address.unwrap_or(self.options.publish));
-        let address = addresses.min_by_key(IpAddr::is_unspecified).unwrap_or(self.options.publish);
-        let address = if address == PortSpec::EVERY_ADDRESS && address != self.options.publish {
+        let addresses = addresses.map(|pair| pair.address.unwrap_or(publish));
+        let address = addresses.min_by_key(IpAddr::is_unspecified).unwrap_or(publish);
+        let address = if address == PortSpec::EVERY_ADDRESS && address != publish {
             Ipv4Addr::UNSPECIFIED.into()
         } else {
             address
@@ -228,6 +230,7 @@ pub(super) fn lease(id: &str, identity: &Identity) -> LeaseFacts {
     let facts = [
         (ProviderMetadata::SLOT_DATA, data.map(|_| "true".to_owned())),
         (ProviderMetadata::MOUNTS, identity.mounts.clone()),
+        (ProviderMetadata::PUBLISHED, identity.published()),
         (ProviderMetadata::HEALTH_CHECKED, identity.is_checked.then(|| "true".to_owned())),
     ];
     let facts = facts.into_iter().filter_map(|(key, value)| Some((key.to_owned(), value?)));

@@ -8,11 +8,15 @@ use executor_plugin::{
     OutputRequest, OutputSink, Provider, ProviderEnv, ProviderFactory, ProviderOptions,
 };
 use reconciler_model::{
-    desired::RunNodeGroupSpec, id::Uuid, redact::Redacted, tree::CollectTree as _,
+    desired::{NodeSpec, RunNodeGroupSpec},
+    id::Uuid,
+    observed::NodeOptions,
+    redact::Redacted,
+    tree::CollectTree as _,
 };
 
 use super::{
-    config::{options, validate},
+    config::{node_options, options, validate},
     context::DockerContext,
     data::Store,
     engine::Engine,
@@ -76,6 +80,10 @@ impl ProviderFactory for DockerFactory {
             validate::container(&options, group),
         ];
         problems.into_iter().flatten().collect()
+    }
+
+    fn node_options(&self, options: &ProviderOptions, spec: &NodeSpec) -> NodeOptions {
+        node_options::of(&options::read(options).0, spec)
     }
 
     fn address(&self, options: &ProviderOptions, env: &ProviderEnv) -> Option<String> {

@@ -132,7 +132,7 @@ impl ProviderPlugin for DockerPlugin {
                 let found = self.provider.inspect(id, ctx.deadline).await?;
                 let container = found.ok_or_else(|| Problem::NoLease(id.to_owned()))?;
                 let identity = container.identity_of(ctx.run, &ctx.slot, ctx.attempt.uuid)?;
-                Ok(Some(self.provider.endpoint(&identity.ports)))
+                Ok(Some(self.provider.endpoint(&identity)))
             };
             let lookup: Result<_, Problem> = lookup.await;
             lookup.map_err(|problem| problem.failure())

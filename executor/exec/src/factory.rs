@@ -7,8 +7,12 @@ use executor_plugin::{
     BuildError, Capabilities, CompositeProvider, Fencing, OptionProblem, Provider, ProviderEnv,
     ProviderFactory, ProviderOptions,
 };
-use executor_remote::rented;
-use reconciler_model::{cost::Money, desired::NodeSpec};
+use executor_remote::rented::{self, watchdog::STOP_AFTER};
+use reconciler_model::{
+    cost::Money,
+    desired::{JoinMode, NodeSpec},
+    observed::NodeOptions,
+};
 
 use super::{
     backend::Identity,
@@ -63,6 +67,20 @@ impl ProviderFactory for ExecFactory {
 
     fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem> {
         options::read(options).1
+    }
+
+    fn node_options(&self, options: &ProviderOptions, spec: &NodeSpec) -> NodeOptions {
+        let Options { ssh, stop_after, agent, .. } = options::read(options).0;
+        let mut found = NodeOptions::default();
+        found.at_create("bootstrap", ssh.is_some());
+
+        if let Some(ssh) = ssh {
+            ssh.add_rented_node_options(&mut found);
+            found.at_create("stop_after", stop_after.unwrap_or(STOP_AFTER).as_millis());
+        } else if spec.join == JoinMode::Agent {
+            found.at_start("agent", agent.unwrap_or_default());
+        }
+        found
     }
 
     fn build(

@@ -22,5 +22,5 @@ mod server;
 mod streams;
 mod volumes;
 
-pub use providers::containers;
+pub use providers::{containers, processes};
 pub use server::serve;

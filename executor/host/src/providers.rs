@@ -45,6 +45,11 @@ pub fn containers() -> Option<&'static dyn ProviderFactory> {
     all.first().copied()
 }
 
+/// The factory of the provider that runs a host's processes.
+pub fn processes() -> &'static dyn ProviderFactory {
+    &ProcessFactory
+}
+
 /// The state of one connection.
 pub(super) struct Host {
     pub(super) hello: Hello,

@@ -8,7 +8,10 @@ use executor_plugin::{
     ProviderFactory, ProviderOptions, platform::Platform,
 };
 use executor_volume::VolumeStore;
-use reconciler_model::desired::RunNodeGroupSpec;
+use reconciler_model::{
+    desired::{JoinMode, NodeSpec, RunNodeGroupSpec},
+    observed::NodeOptions,
+};
 
 use super::{
     api::connect::Target,
@@ -36,6 +39,24 @@ impl ProviderFactory for KubernetesFactory {
 
     fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem> {
         options::read(options).1
+    }
+
+    fn node_options(&self, options: &ProviderOptions, spec: &NodeSpec) -> NodeOptions {
+        let options = options::read(options).0;
+        let has_agent = spec.join == JoinMode::Agent;
+
+        // Each start creates a new Pod.
+        let mut found = NodeOptions::default();
+        if has_agent {
+            found.at_start("agent_path", options.agent_path.unwrap_or_default());
+        }
+        if !spec.services_used().is_empty() {
+            found.at_start("driver_address", serde_json::json!(options.driver_address));
+        }
+        if !spec.network_attachments().is_empty() {
+            found.at_start("cluster_domain", options.cluster_domain);
+        }
+        found
     }
 
     fn duration_options(&self) -> &'static [&'static str] {

@@ -13,8 +13,9 @@ use executor_plugin::{
 };
 use executor_volume::VolumeStore;
 use reconciler_model::{
-    desired::RunNodeGroupSpec,
+    desired::{NodeSpec, RunNodeGroupSpec},
     id::{LogicalNodeId, Uuid},
+    observed::NodeOptions,
 };
 
 use super::{
@@ -80,6 +81,15 @@ impl ProviderFactory for ProcessFactory {
             hint: Some(hint.to_owned()),
         };
         unenforced.map(problem).into_iter().collect()
+    }
+
+    fn node_options(&self, options: &ProviderOptions, _spec: &NodeSpec) -> NodeOptions {
+        // The devices are a capacity, like a list of hosts.
+        let Options { log_max_bytes, inherits_env, gpus: _ } = read(options).0;
+        let mut found = NodeOptions::default();
+        found.at_start("inherit_env", inherits_env);
+        found.at_start("log_max_bytes", log_max_bytes);
+        found
     }
 
     fn log_paths(&self, env: &ProviderEnv, slot: &LogicalNodeId) -> Vec<PathBuf> {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use executor_host::containers;
+use executor_host::{containers, processes};
 use executor_kit::{image_locks::Locks, options::reject_invalid};
 use executor_plugin::{
     BuildError, Capabilities, DataStore, OptionProblem, Provider, ProviderEnv, ProviderFactory,
@@ -10,7 +10,11 @@ use executor_plugin::{
 };
 use executor_remote::RemoteProvider;
 use executor_volume::VolumeStore;
-use reconciler_model::{desired::RunNodeGroupSpec, id::Uuid};
+use reconciler_model::{
+    desired::{NodeSpec, RunNodeGroupSpec},
+    id::Uuid,
+    observed::NodeOptions,
+};
 
 use super::{
     hosts::Hosts,
@@ -98,6 +102,18 @@ impl ProviderFactory for SshFactory {
             hint: Some(format!("remove `{key}`, or set `shape.image` to run a container")),
         };
         shape.disk_gib.map(|_| problem("disk")).into_iter().collect()
+    }
+
+    fn node_options(&self, options: &ProviderOptions, spec: &NodeSpec) -> NodeOptions {
+        let Options { ssh, remote, .. } = options::read(options).0;
+        let mut found = if spec.shape.image.is_none() {
+            processes().node_options(&remote.process, spec)
+        } else {
+            let docker = containers().zip(remote.docker);
+            docker.map(|(factory, own)| factory.node_options(&own, spec)).unwrap_or_default()
+        };
+        ssh.add_node_options(&mut found);
+        found
     }
 
     fn address(&self, options: &ProviderOptions, _env: &ProviderEnv) -> Option<String> {

@@ -2,4 +2,5 @@
 #![cfg(all(feature = "docker", feature = "kubernetes", feature = "vast"))]
 #![expect(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
+mod node_options;
 mod support_table;

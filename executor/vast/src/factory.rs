@@ -11,6 +11,7 @@ use executor_remote::rented;
 use reconciler_model::{
     cost::Money,
     desired::{NodeSpec, RunNodeGroupSpec},
+    observed::NodeOptions,
 };
 
 use super::{
@@ -38,6 +39,15 @@ impl ProviderFactory for VastFactory {
 
     fn validate(&self, options: &ProviderOptions) -> Vec<OptionProblem> {
         Options::read(options).1
+    }
+
+    fn node_options(&self, options: &ProviderOptions, _spec: &NodeSpec) -> NodeOptions {
+        let Options { ssh, stop_after, .. } = Options::read(options).0;
+        let mut found = NodeOptions::default();
+        ssh.add_rented_node_options(&mut found);
+        // The machine's own watchdog has this limit, from the script that it was rented with.
+        found.at_create("stop_after", stop_after.as_millis());
+        found
     }
 
     fn duration_options(&self) -> &'static [&'static str] {

@@ -226,7 +226,7 @@ fn print_nodes(view: &RunView, layout: Layout) {
     let is_placed = nodes.iter().any(|node| node.location.as_deref().is_some());
     let row = |node: &&NodeView| {
         let (name, status) = (node.slot.to_string(), NodeStatus::of(node).as_str().to_owned());
-        let mut row = vec![name, status, node.attempt.to_string(), or_dash(&node.endpoint)];
+        let mut row = vec![name, status, node.attempt.to_string(), or_dash(&node.addresses())];
         row.extend(is_placed.then(|| node.location.as_deref().unwrap_or("-").to_owned()));
         if layout.wide {
             let since = style::length(view.at.since(node.since).get());

@@ -1,9 +1,11 @@
 //! Opens the agent listener and accepts connections on it.
 
-use std::{io, sync::Arc};
+use std::{io, path::Path, sync::Arc};
 
+use driver_config::sections::agent::AgentListenConfig;
 use executor_agent::Grants;
 use executor_util::task::{SpawnBoxed as _, spawn_blocking};
+use reconciler_core::id::Uuid;
 use tokio::{
     net::TcpListener,
     sync::{Semaphore, mpsc, watch},
@@ -40,9 +42,8 @@ struct BoundListener {
 /// Binds the listener. This blocks, because it may generate a key and sync a file.
 ///
 /// A port that the system chose earlier is reused, because running agents still connect to it.
-fn open(request: &ListenRequest) -> Result<BoundListener, ListenError> {
-    let ListenRequest { run, config, identity: path } = request;
-    let failed = |source| ListenError::Identity { path: path.clone(), source };
+fn open(run: Uuid, config: &AgentListenConfig, path: &Path) -> Result<BoundListener, ListenError> {
+    let failed = |source| ListenError::Identity { path: path.to_owned(), source };
     let mut identity = Identity::load_or_create(path).map_err(failed)?;
     let mut address = config.listen;
     if let (0, Some(port)) = (address.port(), identity.port) {
@@ -59,7 +60,7 @@ fn open(request: &ListenRequest) -> Result<BoundListener, ListenError> {
         identity.save_port(bound, path).map_err(failed)?;
     }
     let advertised = config.address.clone().unwrap_or_else(|| bound.to_string());
-    let grants = Grants::new(*run, &identity.secret, advertised, &identity.certificate);
+    let grants = Grants::new(run, &identity.secret, advertised, &identity.certificate);
     let tls = ServerConfig::builder_with_provider(provider())
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .with_no_client_auth()
@@ -82,6 +83,7 @@ pub(in super::super) async fn serve(
     loop {
         tokio::select! {
             Some(request) = requests.recv() => {
+                while served.try_join_next().is_some() {}
                 served.spawn_boxed(open_and_serve(request, inbox.clone()));
             }
             () = shutdown_requested(&mut closed) => break,
@@ -90,9 +92,10 @@ pub(in super::super) async fn serve(
     served.shutdown().await;
 }
 
-/// Opens a listener, reports the result to the event loop, and serves it.
+/// Opens a listener, reports the result to the event loop, and serves it while it is wanted.
 async fn open_and_serve(request: ListenRequest, inbox: mpsc::UnboundedSender<Message>) {
-    let opened = spawn_blocking(move || open(&request)).await;
+    let ListenRequest { run, config, identity, is_wanted } = request;
+    let opened = spawn_blocking(move || open(run, &config, &identity)).await;
     let opened = opened.unwrap_or_else(|error| Err(ListenError::Broken(io::Error::other(error))));
     let (result, bound) = match opened {
         Ok(BoundListener { listener, tls, opened }) => {
@@ -104,7 +107,10 @@ async fn open_and_serve(request: ListenRequest, inbox: mpsc::UnboundedSender<Mes
     // Do not serve if the driver has already stopped.
     let wanted = inbox.send(Message::Agent(AgentEvent::Listening(result))).is_ok();
     if let (true, Some((listener, tls, grants))) = (wanted, bound) {
-        accept_loop(listener, tls, grants, inbox).await;
+        tokio::select! {
+            () = accept_loop(listener, tls, grants, inbox) => {}
+            _dropped = is_wanted => {}
+        }
     }
 }
 

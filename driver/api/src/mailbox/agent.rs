@@ -68,6 +68,8 @@ pub enum AgentCommand {
 pub struct ListenRequest {
     pub run: Uuid,
     pub config: AgentListenConfig,
+    /// The listener closes when the sender is dropped.
+    pub is_wanted: oneshot::Receiver<()>,
     /// The file with the listener's key and certificate.
     pub identity: PathBuf,
 }

@@ -5,16 +5,19 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use executor_plugin::OptionProblem;
 use reconciler_core::{
-    desired::{ClusterShape, Location, NodeSpec, RunNodeGroupSpec},
+    desired::{ClusterShape, JoinMode, Location, NodeSpec, RunNodeGroupSpec},
     id::{GroupId, PlanHash, ProviderName},
-    observed::{ClusterState, Prices},
+    observed::{ClusterState, NodeOptions, Prices},
     tree::CollectTree as _,
 };
 
 use crate::{
     parse::version::FileVersion,
     registry::ProviderRegistry,
-    sections::provider::{ProviderDecl, containers},
+    sections::{
+        agent::AgentListenConfig,
+        provider::{ProviderDecl, containers},
+    },
 };
 
 /// The declared providers of a run, with their factories.
@@ -89,6 +92,26 @@ impl ProviderSupport {
             prices.providers.insert(name.clone(), highest.collect_tree());
         }
         prices
+    }
+
+    /// The options that shape a node of `spec`: those of its provider, and the address of `agents`.
+    pub fn node_options(&self, spec: &NodeSpec, agents: Option<&AgentListenConfig>) -> NodeOptions {
+        let Some(decl) = self.providers.get(&spec.provider) else { return NodeOptions::default() };
+        let Some(factory) = self.registry.get(&decl.kind) else { return NodeOptions::default() };
+        let mut found = factory.node_options(&decl.options, spec);
+
+        if let Some(agents) = agents
+            && spec.join == JoinMode::Agent
+        {
+            let address = agents.address.clone().unwrap_or_else(|| agents.listen.to_string());
+            // A container keeps its environment, but a process or a Pod gets a new one at each start.
+            if spec.shape.image.is_some() && factory.runs_containers() && !factory.is_platform() {
+                found.at_create("[agent]", address);
+            } else {
+                found.at_start("[agent]", address);
+            }
+        }
+        found
     }
 
     /// The providers that serve domains themselves.

@@ -54,6 +54,7 @@ impl Controller {
             .with_run_record(ledger.run_record.take().unwrap_or_default())
             .with_rollouts(recovered.rollouts, now)
             .with_targets_of(recovered.shape.as_ref().map(|row| row.shape.as_ref()));
+        providers.update_node_options(&mut cluster);
         note_unreadable(&mut cluster, desired.shape(), &recovered.unreadable, now);
         if take_over {
             drop(cluster.take_dirty());

@@ -214,6 +214,8 @@ impl Controller {
         for (slot, transition) in plan.take_transitions() {
             stats.transitions += usize::from(self.fold(Fact::Decided { slot, transition }, now));
         }
+        let commanded = plan.per_node.iter().chain(&plan.per_second).map(|(slot, _)| slot);
+        self.providers.cover_node_options(&mut self.cluster, commanded);
         self.ensure_operations(&plan, commit);
         let (operations, mut cx) = self.operations_mut();
         for (side, actions) in

@@ -6,7 +6,9 @@ use driver_protocol::{NodeView, SurgeView};
 use reconciler_core::{
     hold::HoldCode,
     id::LogicalNodeId,
-    observed::{AttemptSide, Endpoint, NodeRecord, NodeStage, Remains, StageName},
+    observed::{
+        AttemptSide, Endpoint, NodeRecord, NodeStage, ProviderMetadata, Remains, StageName,
+    },
     reconcile::{Pass, Reason, Rule, Wait},
     tree::CollectTree as _,
 };
@@ -71,6 +73,7 @@ pub(crate) fn absent(snapshot: &Snapshot, slot: &LogicalNodeId, ribbon: String) 
         location: None,
         last_error: None,
         endpoint: None,
+        published: None,
         lease: None,
         second: None,
         ribbon,
@@ -157,6 +160,7 @@ fn node(
         location,
         last_error: last_error(record),
         endpoint: record.stage.endpoint().map(endpoint),
+        published: published(record),
         lease: record.stage.lease().map(|lease| lease.id.to_string()),
         second: None,
         ribbon,
@@ -223,6 +227,11 @@ fn reached(stage: &NodeStage) -> StageName {
         | NodeStage::Dormant { .. }
         | NodeStage::Destroyed { .. } => stage.name(),
     }
+}
+
+fn published(record: &NodeRecord) -> Option<String> {
+    let published = record.stage.lease()?.handle.get(ProviderMetadata::PUBLISHED)?;
+    (published != endpoint(record.stage.endpoint()?)).then(|| published.to_owned())
 }
 
 fn endpoint(endpoint: &Endpoint) -> String {

@@ -79,6 +79,7 @@ impl From<released::NodeView> for crate::NodeView {
             blocked_by: legacy::blocked_by(&view.reason),
             unsupervised: false,
             running_since: None,
+            published: None,
             slot: view.slot,
             stage: view.stage,
             reached: view.reached,
@@ -322,6 +323,7 @@ struct AnyNode {
     blocked_by: Option<HoldCode>,
     #[serde(default)]
     unsupervised: bool,
+    published: Option<String>,
     running_since: Option<Timestamp>,
     location: Option<String>,
     #[serde(flatten)]
@@ -330,12 +332,25 @@ struct AnyNode {
 
 impl<'de> Deserialize<'de> for crate::NodeView {
     fn deserialize<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
-        let AnyNode { wait, blocked_by, unsupervised, running_since, location, released } =
-            AnyNode::deserialize(json)?;
+        let AnyNode {
+            wait,
+            blocked_by,
+            unsupervised,
+            published,
+            running_since,
+            location,
+            released,
+        } = AnyNode::deserialize(json)?;
         Ok(match wait {
-            Some(wait) => {
-                Self { running_since, wait, blocked_by, unsupervised, location, ..released.into() }
-            }
+            Some(wait) => Self {
+                running_since,
+                wait,
+                blocked_by,
+                unsupervised,
+                published,
+                location,
+                ..released.into()
+            },
             None => released.into(),
         })
     }

@@ -1,4 +1,4 @@
-//! Starts the agent listener, and turns the agents' messages into facts.
+//! Opens and closes the agent listener, and turns the agents' messages into facts.
 
 use std::sync::Arc;
 
@@ -27,7 +27,37 @@ pub(crate) enum ProbeEvent {
 }
 
 impl Agents {
-    /// Starts the listener as soon as a group joins through agents.
+    /// True if a group joins through agents, or still has a node that does.
+    fn needs_listener(&mut self, cx: &Context) -> bool {
+        let shape = cx.controller.shape();
+        if let Some((generation, is_needed)) = self.needed_in
+            && generation == shape.generation
+        {
+            return is_needed;
+        }
+
+        let is_declared = shape.groups().any(|group| group.spec.join == JoinMode::Agent);
+        if !is_declared {
+            let records = cx.controller.cluster().groups().flat_map(|(_, group)| group.records());
+            let mut attempts = records.flat_map(|record| record.attempts());
+            // This is not cached, because the last such node goes within the generation.
+            if attempts.any(|one| one.spec.join == JoinMode::Agent) {
+                return true;
+            }
+        }
+        self.needed_in = Some((shape.generation, is_declared));
+        is_declared
+    }
+
+    /// Closes the listener once the last agent has disconnected.
+    fn stop_listener(&mut self, now: Instant) {
+        if matches!(self.listener, ListenerState::Running) && self.connected.is_empty() {
+            tracing::info!("no longer listening for agents");
+            self.keep_open = None;
+            self.listener = ListenerState::Stopped(now);
+        }
+    }
+
     fn start_listener(&mut self, cx: &Context, now: Instant) {
         if !matches!(self.listener, ListenerState::Stopped(until) if until <= now) {
             return;
@@ -35,21 +65,20 @@ impl Agents {
         let (Some(config), Some(listen_requests)) = (&self.config, &self.listen_requests) else {
             return;
         };
-        let shape = cx.controller.shape();
-        if self.unused_in == Some(shape.generation) {
-            return;
-        }
-        if !shape.groups().any(|group| group.spec.join == JoinMode::Agent) {
-            self.unused_in = Some(shape.generation);
-            return;
-        }
-        let (config, identity) = (config.clone(), self.identity.clone());
-        self.listener =
-            match listen_requests.send(ListenRequest { run: shape.uuid, config, identity }) {
-                Ok(()) => ListenerState::Starting(now + LISTEN_WAIT),
-                // The API server has ended because the driver is stopping.
-                Err(_gone) => ListenerState::Stopped(now + LISTEN_RETRY),
-            };
+
+        let (keep_open, is_wanted) = oneshot::channel();
+        let request = ListenRequest {
+            run: cx.controller.shape().uuid,
+            config: config.clone(),
+            identity: self.identity.clone(),
+            is_wanted,
+        };
+        self.keep_open = Some(keep_open);
+        self.listener = match listen_requests.send(request) {
+            Ok(()) => ListenerState::Starting(now + LISTEN_WAIT),
+            // The API server has ended because the driver is stopping.
+            Err(_gone) => ListenerState::Stopped(now + LISTEN_RETRY),
+        };
     }
 
     fn handle_listening(&mut self, cx: &Context, result: Result<Listening, ListenError>) {
@@ -97,9 +126,13 @@ impl Agents {
         None
     }
 
-    /// Starts the listener if it is needed, and times out join requests.
+    /// Opens or closes the listener as needed, and times out join requests.
     pub(crate) fn poll(&mut self, cx: &mut Context, now: Instant) {
-        self.start_listener(cx, now);
+        if self.needs_listener(cx) {
+            self.start_listener(cx, now);
+        } else {
+            self.stop_listener(now);
+        }
         self.expire_waiting(cx, now);
     }
 

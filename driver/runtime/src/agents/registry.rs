@@ -16,7 +16,10 @@ use reconciler_core::{
     id::{AgentSeal, AttemptId, Generation, LogicalNodeId, SessionId, Uuid},
     redact::Redacted,
 };
-use tokio::{sync::mpsc, time::Instant};
+use tokio::{
+    sync::{mpsc, oneshot},
+    time::Instant,
+};
 
 /// The interval between heartbeats.
 pub(super) const HEARTBEAT: Duration = Duration::from_secs(5);
@@ -78,8 +81,10 @@ pub(crate) struct Agents {
     /// Asks the API server to start the listener.
     pub(super) listen_requests: Option<mpsc::UnboundedSender<ListenRequest>>,
     pub(super) listener: ListenerState,
-    /// A generation in which no group uses agents, cached to avoid scanning the shape in each step.
-    pub(super) unused_in: Option<Generation>,
+    /// Dropping this closes the listener.
+    pub(super) keep_open: Option<oneshot::Sender<()>>,
+    /// Whether a generation needs the listener, cached to avoid scanning the run in each step.
+    pub(super) needed_in: Option<(Generation, bool)>,
     /// Connected agents, by attempt.
     pub(super) connected: BTreeMap<Uuid, AgentConnection>,
     /// Attempts whose agent reported an exit that is not journaled yet.
@@ -124,7 +129,8 @@ impl Agents {
             identity,
             listen_requests: None,
             listener: ListenerState::Stopped(Instant::now()),
-            unused_in: None,
+            keep_open: None,
+            needed_in: None,
             connected: BTreeMap::new(),
             exiting: BTreeSet::new(),
             waiting: DeadlineMap::new(),

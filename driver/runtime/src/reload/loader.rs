@@ -3,8 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use checkpoint::etcd::Location;
-use driver_config::{ConfigError, Confirm, Inputs, Loaded, ProblemView, ProviderRegistry};
+use driver_config::{
+    ConfigError, Confirm, Inputs, Loaded, ProblemView, ProviderRegistry,
+    sections::agent::AgentListenConfig,
+};
 use driver_controller::options::{Content, Load};
+use reconciler_core::desired::JoinMode;
 
 /// The way in which a watched file is read.
 pub(crate) enum Loader {
@@ -15,11 +19,21 @@ pub(crate) enum Loader {
     Inputs(Inputs, ProviderRegistry, Location),
 }
 
+/// One reading of a watched file.
+pub(super) struct Reading {
+    pub(super) content: Content,
+    /// The other files that it depends on.
+    pub(super) others: Vec<PathBuf>,
+    /// The file's `[agent]`, if one of its groups joins through agents.
+    pub(super) agents: Option<AgentListenConfig>,
+}
+
 impl Loader {
-    /// Returns the content of `path`, and the other files that it depends on.
-    pub(super) fn load(&self, path: &Path) -> Result<(Content, Vec<PathBuf>), String> {
+    pub(super) fn load(&self, path: &Path) -> Result<Reading, String> {
         let (inputs, registry, location) = match self {
-            Self::Custom(load) => return Ok((load()?, Vec::new())),
+            Self::Custom(load) => {
+                return Ok(Reading { content: load()?, others: Vec::new(), agents: None });
+            }
             Self::Inputs(inputs, registry, location) => (inputs, registry, location),
         };
         let source =
@@ -34,8 +48,10 @@ impl Loader {
         }
         let shape = driver_config::keeping_release(&resolved.shape_to_apply(inputs));
         let others = resolved.files.into_iter().filter(|file| file != path).collect();
-        let Loaded { providers, digest, confirm, .. } = resolved.loaded;
-        Ok((Content { shape, providers, digest, auto: confirm == Confirm::Auto }, others))
+        let Loaded { providers, digest, confirm, agents, .. } = resolved.loaded;
+        let has_agents = shape.groups().any(|group| group.spec.join == JoinMode::Agent);
+        let content = Content { shape, providers, digest, auto: confirm == Confirm::Auto };
+        Ok(Reading { content, others, agents: has_agents.then_some(agents) })
     }
 
     /// Switches to the inputs of a confirmed `up`. Returns true if they differ.

@@ -20,7 +20,7 @@ use reconciler_core::{
 };
 use tokio::{sync::watch, time::Instant};
 
-use super::loader::Loader;
+use super::loader::{Loader, Reading};
 
 /// How long content that removes or replaces nodes must stay unchanged: a half-written file can be
 /// valid.
@@ -100,23 +100,30 @@ impl WatchedConfig {
         self.digest.is_none() && self.problem.is_some() && matches!(self.loader, Loader::Inputs(..))
     }
 
-    /// Reads the file. Fails if it is invalid, or if its providers differ from the driver's.
+    /// Reads the file. Fails if it is invalid, or if its providers or its `[agent]` differ from the
+    /// driver's.
     /// `cause` explains that difference, if it is not an edit.
     pub(super) fn load(
         &self,
         controller: &Controller,
         cause: Option<&str>,
     ) -> Result<Content, Problem> {
-        let (content, mut files) = self.loader.load(&self.path)?;
+        let Reading { content, others: mut files, agents } = self.loader.load(&self.path)?;
         files.push(self.path.clone());
         if *self.files.borrow() != files {
             self.files.send_replace(files);
         }
-        if controller.providers().fit().serves(&content.providers) {
+        let has_same_providers = controller.providers().fit().serves(&content.providers);
+        let listeners = agents.as_ref().zip(controller.providers().agents());
+        if has_same_providers && listeners.is_none_or(|(declared, own)| declared == own) {
             return Ok(content);
         }
         if let Some(cause) = cause {
             return Err(cause.to_owned().into());
+        }
+        if has_same_providers {
+            let text = "its `[agent]` changed; run `levelhead up` to apply it".to_owned();
+            return Err(Problem { kind: FileProblemKind::ProvidersChanged, text });
         }
         let changed =
             content.providers.iter().filter(|(name, new)| self.providers.get(*name) != Some(new));

@@ -296,6 +296,11 @@ impl ContainerSpec<'_> {
             let of_port = bindings.entry(pair.key()).or_default().get_or_insert_default();
             of_port.push(pair.binding(self.provider.options.publish));
         }
+        // The endpoint of a remote engine is its name, whatever it publishes on.
+        if !bindings.is_empty() && self.provider.engine.host.is_here() {
+            let publish = self.provider.options.publish.to_string();
+            body.labels.get_or_insert_default().insert(labels::PUBLISH.to_owned(), publish);
+        }
         body.exposed_ports = Some(bindings.keys().cloned().collect());
         if let Some(host) = &mut body.host_config {
             host.port_bindings = Some(bindings);

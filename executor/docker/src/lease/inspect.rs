@@ -66,7 +66,7 @@ pub(crate) async fn inspect(
         let identity = container.identity_of(run, slot, attempt.uuid)?;
         let workload = workload(provider, &container).await;
         let hook = hook::last_hook(provider, &all, limit).await?;
-        let endpoint = Some(provider.endpoint(&identity.ports));
+        let endpoint = Some(provider.endpoint(&identity));
         Ok(Inspection::Present { lease: lease(&container.id, &identity), endpoint, workload, hook })
     };
     let inspection: Result<Inspection, Problem> = inspection.await;
@@ -134,7 +134,7 @@ pub(crate) async fn list(provider: &DockerContext, run: Uuid) -> Listing {
         match Identity::read(&one.labels) {
             Ok(identity) => owned.push(OwnedLease {
                 lease: listed_lease(one, &identity),
-                endpoint: Some(provider.endpoint(&identity.ports)),
+                endpoint: Some(provider.endpoint(&identity)),
                 // Only an inspection gives the start time or the exit status.
                 workload: if one.runs {
                     WorkloadState::Running { workload: ProviderMetadata::default() }

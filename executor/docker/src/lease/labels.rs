@@ -4,7 +4,10 @@
 //! unrelated containers. Ownership is therefore proven only by the journaled id or the derived
 //! name.
 
-use std::collections::{BTreeMap, HashMap};
+use std::{
+    collections::{BTreeMap, HashMap},
+    net::IpAddr,
+};
 
 use reconciler_model::{
     effect::{LeaseRevision, NodeRequest},
@@ -31,6 +34,8 @@ pub(crate) const REVISION: &str = "levelhead.revision";
 /// The image name, as configured.
 pub(crate) const IMAGE: &str = "levelhead.image";
 pub(crate) const PORTS: &str = "levelhead.ports";
+/// The provider's `publish` at creation, on a node that publishes ports on the engine's machine.
+pub(crate) const PUBLISH: &str = "levelhead.publish";
 /// The mounts that were declared at creation, one per line.
 pub(crate) const MOUNTS: &str = "levelhead.mounts";
 /// Set on a node with volumes that are removed with it.
@@ -79,6 +84,8 @@ pub(crate) struct Identity {
     pub(crate) key: Option<IdempotencyKey>,
     pub(crate) revision: Option<LeaseRevision>,
     pub(crate) ports: BTreeMap<String, PortPair>,
+    /// The address of the ports that name none. `None` before release 0.1.5.
+    pub(crate) publish: Option<IpAddr>,
     pub(crate) mounts: Option<String>,
     /// True if the engine runs a health check that the group uses.
     pub(crate) is_checked: bool,
@@ -101,6 +108,8 @@ impl Identity {
         let key = labels.get(KEY).map(|text| text.parse().map_err(|_invalid| invalid(KEY)));
         let revision =
             labels.get(REVISION).map(|text| text.parse().map_err(|_invalid| invalid(REVISION)));
+        let publish =
+            labels.get(PUBLISH).map(|text| text.parse().map_err(|_invalid| invalid(PUBLISH)));
         let data = labels
             .get(DATA)
             .map(|text| serde_json::from_str(text).map_err(|_invalid| invalid(DATA)));
@@ -120,10 +129,25 @@ impl Identity {
             key: key.transpose()?,
             revision: revision.transpose()?,
             ports,
+            publish: publish.transpose()?,
             mounts: labels.get(MOUNTS).cloned(),
             is_checked: labels.get(HEALTH).is_some_and(|value| value == "true"),
             data: data.transpose()?,
         })
+    }
+
+    /// The address of each port on the engine's machine, unless all are loopback addresses.
+    pub(crate) fn published(&self) -> Option<String> {
+        let publish = self.publish?;
+        let addresses: Vec<_> =
+            self.ports.iter().map(|(name, pair)| (name, pair.on_host(publish))).collect();
+        if addresses.iter().all(|(_, address)| address.ip().is_loopback()) {
+            return None;
+        }
+
+        let texts: Vec<_> =
+            addresses.iter().map(|(name, address)| format!("{name}={address}")).collect();
+        Some(texts.join(" "))
     }
 
     /// True if `name` is a name that this provider would give the container.

@@ -70,7 +70,7 @@ pub(crate) async fn create(
             if request.spec.boot.verify.is_empty() {
                 provider.created.note(&created.id, name, own);
             }
-            let endpoint = Some(provider.endpoint(&ports));
+            let endpoint = Some(provider.endpoint(&identity));
             Ok(Leased { lease: lease(&created.id, &identity), endpoint })
         }
         Err(error) if error.is_name_in_use() => {
@@ -195,7 +195,7 @@ async fn adopt(
     }
     connect_networks(provider, ctx, container_spec, &container.id, &container.networks).await?;
     provider.ports.note(identity.ports.values().map(|pair| pair.outside));
-    let endpoint = Some(provider.endpoint(&identity.ports));
+    let endpoint = Some(provider.endpoint(&identity));
     Ok(Leased { lease: lease(&container.id, &identity), endpoint })
 }
 

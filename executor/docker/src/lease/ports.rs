@@ -6,7 +6,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::IpAddr,
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
@@ -41,6 +41,14 @@ impl PortPair {
     /// The container port as the engine names it: `80/tcp`.
     pub(crate) fn key(&self) -> String {
         format!("{}/{}", self.inside, if self.udp { "udp" } else { "tcp" })
+    }
+
+    /// The address on which the host listens. Every address is shown as `0.0.0.0`.
+    pub(crate) fn on_host(&self, publish: IpAddr) -> SocketAddr {
+        if self.address == Some(PortSpec::EVERY_ADDRESS) {
+            return (Ipv4Addr::UNSPECIFIED, self.outside).into();
+        }
+        (self.address.unwrap_or(publish), self.outside).into()
     }
 
     /// The engine's binding on the host. An empty address is every address.

@@ -7,6 +7,7 @@ use reconciler_model::{
     cost::Money,
     desired::{NodeSpec, RunNodeGroupSpec},
     id::{LogicalNodeId, Uuid},
+    observed::NodeOptions,
     redact::Redacted,
 };
 
@@ -201,6 +202,14 @@ pub trait ProviderFactory: Send + Sync {
         _loopback: bool,
     ) -> Vec<OptionProblem> {
         Vec::new()
+    }
+
+    /// The options that shape a node of `spec`, each with its effective value. A node that has
+    /// other values is reported as drift. An option that `spec` overrides or does not use is left
+    /// out, and so is one that only affects the driver, such as a timeout or a credential.
+    #[doc(hidden)]
+    fn node_options(&self, _options: &ProviderOptions, _spec: &NodeSpec) -> NodeOptions {
+        NodeOptions::default()
     }
 
     /// The resources that a node of `group` needs exclusively, such as a fixed port. The same

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use executor_kit::options::OptionReader;
+use reconciler_model::observed::NodeOptions;
 use serde_json::Value;
 
 /// Settings of `ssh` that Levelhead makes itself, and the option to use instead.
@@ -103,6 +104,17 @@ impl SshOptions {
             value.as_str().filter(|it| !it.trim().is_empty()).map(str::to_owned)
         });
         Self { shutdown_command, restarts_in_place: restarts.unwrap_or(3), ..Self::read(reader) }
+    }
+
+    /// Adds the options that a node keeps from the time when its lease was created.
+    pub fn add_node_options(&self, found: &mut NodeOptions) {
+        found.at_create("addresses", self.direct);
+    }
+
+    /// Like [`Self::add_node_options`], for a node on a rented machine.
+    pub fn add_rented_node_options(&self, found: &mut NodeOptions) {
+        self.add_node_options(found);
+        found.at_create("restarts_in_place", self.restarts_in_place);
     }
 
     /// Uses the private key `path` unless the options name one.

@@ -91,6 +91,9 @@ impl Drift {
             (_, DriftSubject::Group(_) | DriftSubject::Slot(_)) if self.is_held => {
                 Some(Hold::way_out(&format!("{subject}")))
             }
+            (_, DriftSubject::Slot(slot)) if self.kind == DriftKind::Mounts => {
+                Some(format!("levelhead restart --rolling {}", slot.group))
+            }
             (_, DriftSubject::Group(_) | DriftSubject::Slot(_)) => {
                 Some(String::from("levelhead status"))
             }

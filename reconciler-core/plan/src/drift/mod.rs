@@ -7,9 +7,12 @@
 mod classify;
 mod detail;
 mod kind;
+mod options;
 mod policy;
 mod slot;
 mod spec;
 
 pub use classify::{classify, refusals};
 pub use kind::{Drift, DriftKind, DriftSubject, Repair, Severity};
+#[doc(hidden)]
+pub use options::{OutdatedOptions, outdated_options};

@@ -92,6 +92,10 @@ impl ProviderMetadata {
     /// The time at which the owner of a rented machine takes it back, in milliseconds since 1970.
     #[doc(hidden)]
     pub const ENDS_AT: &str = "machine-ends-at";
+    /// The address of each port on its host, as in `http=0.0.0.0:8080`. It is left out if all of
+    /// them are loopback addresses.
+    #[doc(hidden)]
+    pub const PUBLISHED: &str = "published";
     /// The name of the site that the lease is on, for a provider that has sites.
     pub const SITE: &str = "site";
 

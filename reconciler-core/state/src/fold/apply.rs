@@ -1,6 +1,6 @@
 //! The entry point of the fold: finds the record and dispatches on the kind of fact.
 
-use alloc::boxed::Box;
+use alloc::{boxed::Box, sync::Arc};
 
 use super::{
     EventKind, Fact, StepEnd, Verdict, agent, exit,
@@ -31,7 +31,14 @@ impl ClusterState {
         match fact {
             Fact::Decided { slot, transition } => self.fold_decided(&slot, transition, now),
             Fact::Dispatched { slot, attempt, ref pending } => {
-                self.with(&slot, attempt, now, |f| fold_dispatched(f, pending))
+                let options = Arc::clone(&self.node_options);
+                self.with(&slot, attempt, now, |f| {
+                    let verdict = fold_dispatched(f, pending);
+                    if verdict == Verdict::Applied {
+                        f.record.note_options(pending.command, &options);
+                    }
+                    verdict
+                })
             }
             Fact::Reported(report) => self.fold_report(report, now),
             Fact::Session { slot, attempt, session, seq, stage } => {

@@ -67,6 +67,7 @@ pub struct ClusterState {
     /// The providers on which crash loops are retried, each with whether it allows unlimited retries.
     pub(super) retry_providers: Arc<RetryProviders>,
     pub(super) prices: Arc<super::Prices>,
+    pub(crate) node_options: Arc<super::NodeOptionsTable>,
     /// The times of the restarts that count towards the restart budget, oldest first.
     pub(crate) restarts: Arc<Vec<Timestamp>>,
     pub(crate) outages: Arc<super::Outages>,
@@ -186,6 +187,7 @@ impl ClusterState {
             mounts: Arc::clone(&self.mounts),
             retry_providers: Arc::clone(&self.retry_providers),
             prices: Arc::clone(&self.prices),
+            node_options: Arc::clone(&self.node_options),
             restarts: Arc::clone(&self.restarts),
             outages: Arc::clone(&self.outages),
             refunds: Vec::new(),

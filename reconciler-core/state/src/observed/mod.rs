@@ -39,6 +39,8 @@ pub use group::GroupState;
 pub use index::{node_map::Fleet, shared::Shared, slot_set::Slots};
 #[doc(hidden)]
 pub use load::LoadReading;
+#[doc(hidden)]
+pub use node::options::{NodeOptions, NodeOptionsTable};
 pub use node::{
     agent::{AgentFacts, AgentNews},
     agent_admission::Admission,

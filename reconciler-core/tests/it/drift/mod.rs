@@ -3,4 +3,5 @@
 mod isolated;
 mod kinds;
 mod mounts;
+mod options;
 mod policy;

@@ -4,7 +4,7 @@ use driver_protocol::{
     Edit, FileProblemKind, OutstandingKind, OutstandingView, ResourceView, RunState, RunView,
     UpdateView, status::Status,
 };
-use reconciler_core::{id::GroupId, resource::ResourceStatus};
+use reconciler_core::{drift::DriftKind, id::GroupId, resource::ResourceStatus};
 use tui_session::{
     attach::Session,
     context::Context,
@@ -66,6 +66,17 @@ fn warn_of_unused_file(context: &Context, edit: &Edit, view: &RunView) {
     }
 }
 
+/// A warning for each group whose nodes lack an edit of their provider's options. The plan has said
+/// so too, but it may have scrolled away, and `apply --confirm` prints none.
+fn outdated_options(context: &Context, view: &RunView) -> Vec<String> {
+    let is_group = |subject: &str| view.groups.iter().any(|group| group.group.as_str() == subject);
+    view.drift
+        .iter()
+        .filter(|drift| drift.kind == DriftKind::Revision && is_group(&drift.subject))
+        .map(|drift| context.hints.text(&format!("warning: {}: {}", drift.subject, drift.reason)))
+        .collect()
+}
+
 pub(super) async fn show(
     context: &Context,
     session: &Session,
@@ -94,6 +105,9 @@ pub(super) async fn show(
     let mut ending = Vec::new();
     if let Some(deploy) = deploy {
         ending = deploy.result(&session.link, view, held).await;
+    }
+    if matches!(edit, Edit::File { .. }) {
+        ending.extend(outdated_options(context, view));
     }
     // A `down` that is held cannot know yet which volumes will be left.
     let resources = if held && *edit == Edit::Down { &[] } else { resources };

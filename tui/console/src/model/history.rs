@@ -101,6 +101,7 @@ fn node_as_of(node: &NodeView, age: usize) -> Option<NodeView> {
         location: None,
         last_error: None,
         endpoint: None,
+        published: None,
         lease: None,
         second: None,
         ribbon: node.ribbon.chars().take(kept).collect(),

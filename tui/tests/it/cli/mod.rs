@@ -8,6 +8,8 @@ pub(crate) mod daemon;
 pub(crate) mod data;
 mod deploys;
 pub(crate) mod dev;
+#[cfg(feature = "docker")]
+mod edits;
 pub(crate) mod exec;
 pub(crate) mod guides;
 pub(crate) mod import;

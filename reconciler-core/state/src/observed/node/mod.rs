@@ -9,6 +9,7 @@ pub(crate) mod facts;
 pub(crate) mod health;
 pub(crate) mod hooks;
 pub mod job;
+pub(crate) mod options;
 pub(crate) mod placing;
 pub(crate) mod readiness;
 pub(crate) mod record;

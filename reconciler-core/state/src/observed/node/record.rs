@@ -10,6 +10,7 @@ use super::{
     effects::{Ambiguity, Backoff, Pending, Retry},
     health::Health,
     hooks::{HookFacts, HookMark},
+    options::NodeOptions,
     placing::Placing,
     stage::NodeStage,
 };
@@ -168,6 +169,9 @@ pub struct NodeRecord {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[doc(hidden)]
     pub job: Option<Box<super::job::JobFacts>>,
+    /// The options of its provider that this attempt was created and last started with.
+    #[serde(default, skip_serializing_if = "compact_serde::is_default")]
+    pub(crate) options: NodeOptions,
 }
 
 impl NodeRecord {
@@ -207,6 +211,7 @@ impl NodeRecord {
             left_behind: Vec::new(),
             restarts: 0,
             job: None,
+            options: NodeOptions::default(),
             due: None,
             settled: false,
             counted: 0,

@@ -149,7 +149,7 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
         ("failures", node.failures.to_string()),
         ("due", due.unwrap_or_else(nothing)),
         ("last error", node.last_error.clone().unwrap_or_else(nothing)),
-        ("endpoint", node.endpoint.clone().unwrap_or_else(nothing)),
+        ("endpoint", node.addresses().unwrap_or_else(nothing)),
         ("lease", node.lease.clone().unwrap_or_else(nothing)),
     ];
     if let Some(restarts) = model.usage.restarts(&node.slot) {
