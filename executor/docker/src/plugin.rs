@@ -52,7 +52,7 @@ pub(super) fn capabilities(options: &Options) -> Capabilities {
         probes: true,
         agents: true,
         secrets: true,
-        mounts: Vec::new(),
+        mounts: mounts::describe(options),
     }
 }
 
@@ -95,10 +95,7 @@ impl ProviderPlugin for DockerPlugin {
     }
 
     fn capabilities(&self) -> Capabilities {
-        Capabilities {
-            mounts: mounts::describe(&self.provider.options),
-            ..capabilities(&self.provider.options)
-        }
+        capabilities(&self.provider.options)
     }
 
     fn backend(&self) -> Option<&dyn executor_plugin::Backend> {

@@ -33,7 +33,10 @@ pub struct SshFactory;
 fn capabilities(options: &Options) -> Capabilities {
     let capabilities = RemoteProvider::capabilities_of("ssh", containers().is_some());
     let listing_period = options.list_interval.unwrap_or(capabilities.listing_period);
-    Capabilities { listing_period, ..capabilities }
+    // Containers report their mounts, which are drift unless the provider declares the same.
+    let docker = containers().zip(options.remote.docker.as_ref());
+    let mounts = docker.map(|(factory, own)| factory.capabilities(own).mounts).unwrap_or_default();
+    Capabilities { listing_period, mounts, ..capabilities }
 }
 
 fn hosts(options: &ProviderOptions, env: &ProviderEnv) -> Result<Hosts, BuildError> {

@@ -14,7 +14,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use driver_protocol::{ChangeKind, ChangeView, Plan, PlanGroupView, ResourceChangeView};
-use reconciler_core::{effect::ActionKind, plan::ResourceChangeKind, tree::CollectTree as _};
+use reconciler_core::{
+    drift::DriftKind, effect::ActionKind, plan::ResourceChangeKind, tree::CollectTree as _,
+};
 
 /// The lines of a plan, without the final `next:` line.
 pub fn lines(plan: &Plan) -> Vec<String> {
@@ -206,7 +208,14 @@ pub(crate) fn summary(plan: &Plan) -> String {
 /// The summary of an empty plan. Waiting and held nodes are not up to date, so they are listed.
 fn no_changes(plan: &Plan) -> String {
     let nodes = if plan.unchanged == 1 { "node is" } else { "nodes are" };
-    let mut parts = vec![format!("{} {nodes} up to date", plan.unchanged)];
+    // Nodes with outdated options stay, but they are not up to date.
+    let is_group = |subject: &str| plan.groups.iter().any(|group| group.group.as_str() == subject);
+    let has_drift = plan
+        .drift
+        .iter()
+        .any(|drift| drift.kind == DriftKind::Revision && is_group(&drift.subject));
+    let state = if has_drift { "kept with the drift above" } else { "up to date" };
+    let mut parts = vec![format!("{} {nodes} {state}", plan.unchanged)];
     for (count, label) in [(plan.waits, "waiting"), (plan.held, "held")] {
         parts.extend((count > 0).then(|| format!("{count} {label}")));
     }

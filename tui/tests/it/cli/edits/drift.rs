@@ -26,7 +26,7 @@ fn changed_options_are_reported_until_they_are_reverted_or_applied() {
 
     world.write(&file("inherit_env = false"));
     let up = world.expect(0, &["up", "--yes"]).err;
-    assert!(up.contains("No changes") && up.contains(ADVICE), "{up}");
+    assert!(up.contains("No changes") && !up.contains("up to date") && up.contains(ADVICE), "{up}");
     assert!(world.expect(0, &["status"]).out.contains(ADVICE));
 
     // The driver of that `up` is gone, so this one has only the journal.
