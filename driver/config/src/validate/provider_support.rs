@@ -100,8 +100,10 @@ impl ProviderSupport {
         let Some(factory) = self.registry.get(&decl.kind) else { return NodeOptions::default() };
         let mut found = factory.node_options(&decl.options, spec);
 
+        // On an SSH host, an agent connects to a tunnel, which follows the listener.
         if let Some(agents) = agents
             && spec.join == JoinMode::Agent
+            && !factory.runs_on_hosts(&decl.options)
         {
             let address = agents.address.clone().unwrap_or_else(|| agents.listen.to_string());
             // A container keeps its environment, but a process or a Pod gets a new one at each start.
