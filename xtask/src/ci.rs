@@ -37,7 +37,7 @@ const TESTS: [(&str, Step); 3] = [
 ];
 
 /// The steps that `--full` adds.
-const FULL: [(&str, Step); 3] = [
+const FULL: [(&str, Step); 4] = [
     ("docs", |shell| {
         // Naming an example turns on the features that dev-dependencies ask for. The libraries that
         // clippy has checked are then reused instead of being checked again.
@@ -45,6 +45,7 @@ const FULL: [(&str, Step); 3] = [
         let doc = Cmd::new("cargo doc --workspace --all-features --no-deps").args(targets);
         shell.run(&doc.env("RUSTDOCFLAGS", "-D warnings"))
     }),
+    ("an edit of every key", test::long::edits),
     ("portable back end", test::posix::run_short),
     ("all fixed seeds", |shell| test::long::sim(shell, "--fixed", "256")),
 ];

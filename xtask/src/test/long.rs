@@ -4,7 +4,10 @@ use std::{path::PathBuf, time::SystemTime};
 
 use anyhow::Result;
 
-use super::{seed, suite::runner};
+use super::{
+    seed,
+    suite::{Linking, cargo, runner},
+};
 use crate::{
     cross::STATIC_FLAGS,
     shell::{Cmd, Shell},
@@ -39,6 +42,12 @@ pub(crate) fn sim(shell: &Shell, flag: &str, value: &str) -> Result<()> {
 /// Runs the end-to-end tests that match `filter`, which read a repeat count from `variable`.
 pub(crate) fn repeat(shell: &Shell, filter: &str, variable: &str, count: u32) -> Result<()> {
     shell.run(&Cmd::new(&format!("cargo {} -p tui {filter}", runner(shell))).env(variable, count))
+}
+
+/// Compares an edit of every key with a fresh run, on the static build that `ci` has tested.
+pub(crate) fn edits(shell: &Shell) -> Result<()> {
+    let tests = cargo(shell, "test", Linking::Static, None)?;
+    shell.run(&tests.args(["--test", "it", "cli::edits::compare::"]).env("LEVELHEAD_EDITS", "all"))
 }
 
 /// Runs the fault sweep of the etcd store, and shows its counts.
