@@ -136,7 +136,7 @@ impl Attempt {
             cost: price.zip(time).map(|(price, time)| price.over(time).into()),
             completed: record.is_completed(),
             gpu: lease.and_then(|lease| lease.handle.get(ProviderMetadata::GPU)).map(str::to_owned),
-            values,
+            values: executor_secret::written::shown_values(&values),
         }
     }
 

@@ -1,14 +1,16 @@
 //! Finds the credentials that a file writes out in its commands, which may repeat them in output.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use executor_util::placeholder;
 use reconciler_model::{
     desired::{ClusterShape, NodeSpec, ProbeCheck, SecretRef},
     redact::{MARK, arguments},
 };
 
-use super::credential::{has_token, is_in_header, values};
+use super::credential::{has_token, is_credential_variable, is_in_header, values};
 
-/// The credentials in every command and probe header of `shape`.
+/// The credentials in every command, probe header and `matrix` of `shape`.
 pub fn in_shape(shape: &ClusterShape) -> Vec<String> {
     let mut found = Vec::new();
     for group in shape.groups() {
@@ -20,6 +22,12 @@ pub fn in_shape(shape: &ClusterShape) -> Vec<String> {
             }
         }
         let Some(settings) = shape.settings(&group.group) else { continue };
+        let mut of_trials = BTreeSet::new();
+        for (name, value) in settings.trials.iter().flat_map(|trial| &trial.values) {
+            of_trials.extend(in_variable(name, value));
+        }
+        found.extend(of_trials.into_iter().map(str::to_owned));
+
         if let Some(autoscale) = &settings.autoscale {
             found.extend(in_command(autoscale.command.as_deref().unwrap_or_default()));
         }
@@ -57,6 +65,29 @@ pub fn in_command(argv: &[impl AsRef<str>]) -> Vec<String> {
     argv.iter().flat_map(|word| values(word.as_ref(), &mut before)).map(str::to_owned).collect()
 }
 
+fn in_variable<'a>(name: &str, value: &'a str) -> Vec<&'a str> {
+    if is_credential_variable(name, value) || has_token(value) {
+        vec![value]
+    } else {
+        values(value, &mut ["", ""])
+    }
+}
+
+/// The value of a variable of a `matrix`, for display.
+pub fn shown_value(name: &str, value: &str) -> String {
+    let found = in_variable(name, value);
+    found.into_iter().fold(value.to_owned(), |shown, credential| shown.replace(credential, MARK))
+}
+
+/// The values of a trial, for display.
+pub fn shown_values(trial: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let mut shown = trial.clone();
+    for (name, value) in &mut shown {
+        *value = shown_value(name, value);
+    }
+    shown
+}
+
 fn in_reference(reference: &SecretRef) -> Vec<String> {
     in_command(reference.command().as_slice())
 }
@@ -91,6 +122,20 @@ mod tests {
         let redacted = spec.with_stored_commands_redacted();
         let (_, json) = redacted.provider_settings("kubernetes").next().unwrap();
         assert_eq!(json, pod.replace("made-up", MARK));
+    }
+
+    #[test]
+    fn value_of_a_trial_is_shown_without_its_credential() {
+        for (name, value, shown) in [
+            ("API_TOKEN", "made-up", MARK),
+            ("HUB", "hf_madeupmadeupmadeupmadeupmadeup", MARK),
+            ("DB", "postgres://app:made-up@db/a", "postgres://app:[redacted]@db/a"),
+            ("MAX_TOKENS", "512", "512"),
+            ("TOKENIZER", "bpe", "bpe"),
+            ("LR", "1e-3", "1e-3"),
+        ] {
+            assert_eq!(shown_value(name, value), shown, "{name}");
+        }
     }
 
     #[test]

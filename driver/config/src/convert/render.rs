@@ -86,9 +86,9 @@ fn is_named_credential(path: &[&str], text: &str) -> bool {
     let is_reference = text.contains("{secret:");
     match path {
         [.., "headers", name] => !is_reference && is_in_header(name, text),
-        ["group", _, _, "env" | "labels", name] | ["provider", _, .., name] => {
-            !is_reference && is_credential_variable(name, text)
-        }
+        ["group", _, _, "env" | "labels", name]
+        | ["group", _, "matrix", name]
+        | ["provider", _, .., name] => !is_reference && is_credential_variable(name, text),
         _ => false,
     }
 }

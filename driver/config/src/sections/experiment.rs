@@ -7,16 +7,17 @@ use reconciler_core::job::{Input, Trial, Values};
 use toml::{Spanned, de::DeValue};
 
 use super::{
+    boot::check_value,
     job::{TRIALS_MAX, one_attempt_at_a_time, refuse},
     parsed_group::ParsedGroup,
 };
 use crate::{
     diagnostics::diagnostic::{Diagnostic, Report},
-    parse::reader::wrong_type,
+    parse::reader::{At, wrong_type},
 };
 
 /// The values of one variable. A number stays as it was written.
-fn values(list: &Spanned<DeValue<'_>>, out: &mut Report) -> Vec<String> {
+fn values(name: &At<&str>, list: &Spanned<DeValue<'_>>, out: &mut Report) -> Vec<String> {
     let entries = list.get_ref().as_array().map_or(std::slice::from_ref(list), |array| array);
     if entries.is_empty() {
         out.push(
@@ -35,6 +36,7 @@ fn values(list: &Spanned<DeValue<'_>>, out: &mut Report) -> Vec<String> {
                 continue;
             }
         };
+        warn_of_credential(name, &At { value: &text, span: entry.span() }, out);
         if all.contains(&text) {
             let hint = "remove it; to repeat trials, add a variable such as `SEED = [1, 2]`";
             out.push(Diagnostic::new(entry.span(), "this value is listed twice").hint(hint));
@@ -42,6 +44,14 @@ fn values(list: &Spanned<DeValue<'_>>, out: &mut Report) -> Vec<String> {
         all.push(text);
     }
     all
+}
+
+/// This is never an error, because release 0.1.4 accepted such a file under every rule.
+fn warn_of_credential(name: &At<&str>, value: &At<&str>, out: &mut Report) {
+    let rules = out.rules;
+    out.rules.warn_credentials = true;
+    check_value(name, value, out);
+    out.rules = rules;
 }
 
 /// Gives the group one node for each combination. Only the names are part of its revision.
@@ -56,14 +66,16 @@ pub(super) fn matrix(parsed: &mut ParsedGroup<'_>, out: &mut Report) {
             && name.value.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
         if !is_name {
             let hint = "use letters, digits and underscores";
-            out.push(Diagnostic::new(name.span, "this is not the name of a variable").hint(hint));
+            out.push(
+                Diagnostic::new(name.span.clone(), "this is not the name of a variable").hint(hint),
+            );
         } else if boot.secret_env.contains_key(name.value) {
             out.push(
-                Diagnostic::new(name.span, "a secret of the group has this name")
+                Diagnostic::new(name.span.clone(), "a secret of the group has this name")
                     .hint("rename one of them"),
             );
         }
-        let values = values(list, out);
+        let values = values(&name, list, out);
         if trials.len() * values.len() > TRIALS_MAX as usize {
             return refuse(
                 &group,

@@ -1,6 +1,7 @@
 //! The view of outputs and of rented machines.
 
 use driver_protocol::status::{JobView, MachineState};
+use executor_secret::written;
 use reconciler_core::{
     job,
     observed::{NodeRecord, ProviderMetadata},
@@ -56,7 +57,11 @@ impl Snapshot {
             price_per_hour: lease
                 .filter(|_| !record.is_released())
                 .and_then(|it| Some(it.price()?.into())),
-            values: self.shape.trial(&slot).map(|trial| trial.values.clone()).unwrap_or_default(),
+            values: self
+                .shape
+                .trial(&slot)
+                .map(|trial| written::shown_values(&trial.values))
+                .unwrap_or_default(),
             gpu: record
                 .stage
                 .lease()

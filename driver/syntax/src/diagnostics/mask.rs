@@ -20,6 +20,8 @@ pub(crate) fn mask(text: &str, known: impl IntoIterator<Item = Range<usize>>) ->
         // In `key=value`, mask only the value and keep the key readable.
         let mut words = credential::find(line, &mut before);
         words.retain(|word| !by_key.iter().any(|span| word.contains(&span.start)));
+        spans.extend(by_key.iter().filter_map(|span| array_at(text, offset + span.start)));
+
         let found = by_key.into_iter().chain(words);
         spans.extend(found.map(|span| offset + span.start..offset + span.end));
         offset += line.len();
@@ -81,6 +83,24 @@ fn secrets(line: &str) -> Vec<Range<usize>> {
     spans
 }
 
+/// Returns the span of the array that begins at `start`, such as the values of a variable in a
+/// `matrix`. It may have several lines. Without its end, it is the rest of the text.
+fn array_at(text: &str, start: usize) -> Option<Range<usize>> {
+    let items = text.get(start..)?.strip_prefix('[')?;
+    let mut at = start + 1;
+    for (index, character) in items.char_indices() {
+        let position = start + 1 + index;
+        match character {
+            // It is a part of the last string.
+            _ if position < at => {}
+            '"' | '\'' => at = value_after(text, position).end,
+            ']' => return Some(start..position + 1),
+            _ => {}
+        }
+    }
+    Some(start..text.len())
+}
+
 /// Returns the span of the value at `from`: a quoted string, or everything up to a separator.
 fn value_after(line: &str, from: usize) -> Range<usize> {
     let rest = line.get(from..).unwrap_or_default();
@@ -112,6 +132,7 @@ mod tests {
             ("TOKEN = \"open end", "TOKEN = \"********"),
             ("h = \"Authorization: Bearer abc\"", "h = \"Authorization: **********\""),
             ("SECRET = \"é\"", "SECRET = \"**\""),
+            ("TOKEN = ['a]',\n'b']\nx = 'y'", "TOKEN = *'**'*\n'*'*\nx = 'y'"),
             ("keys = \"cosign.pub\"", "keys = \"cosign.pub\""),
             ("keys = \"abc\"", "keys = \"***\""),
             ("greeting = \"hello\"", "greeting = \"hello\""),

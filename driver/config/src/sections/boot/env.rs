@@ -90,7 +90,8 @@ fn check_name(name: &At<&str>, out: &mut Report) {
     }
 }
 
-fn check_value(name: &At<&str>, value: &At<&str>, out: &mut Report) {
+/// Reports a variable whose value is a literal credential.
+pub(crate) fn check_value(name: &At<&str>, value: &At<&str>, out: &mut Report) {
     // A warning is repeated by every `up`, so it is limited to the likelier names.
     let is_plain = !is_secret_key(name.value)
         || credential::is_setting(name.value, value.value)

@@ -8,5 +8,6 @@ pub(crate) mod sync;
 mod table;
 pub(crate) mod watch;
 
+pub(crate) use env::check_value;
 pub(crate) use table::{Boot, command, command_at, owned, read};
 pub(crate) mod source;

@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use driver_config::parse::quantity;
+use executor_secret::written::shown_value;
 use reconciler_core::{
     desired::{
         Amount, Autoscale, BootSpec, Cron, DesiredNodeShape, GroupSettings, Hook, Hooks, JoinMode,
@@ -266,7 +267,10 @@ impl Keys {
                 trials.filter_map(|trial| trial.values.get(name).cloned()).collect();
             values.sort();
             values.dedup();
-            self.set(&format!("matrix.{name}"), text(&values.join(", ")));
+
+            let shown: Vec<_> = values.iter().map(|value| shown_value(name, value)).collect();
+            let shown = Box::new(text(&shown.join(", ")));
+            self.set(&format!("matrix.{name}"), Value::Masked { raw: values.join(", "), shown });
         }
         self.set("release_after", settings.job.release_after.map(duration));
         if let Some(outputs) = &settings.job.outputs {

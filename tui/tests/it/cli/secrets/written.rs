@@ -93,3 +93,36 @@ fn no_output_has_the_credential_of_any_command() {
     world.write_raw(&first.replace("echo made-up-value", "echo said $1 >&2; exit 1"));
     assert!(shown("plan", 71).contains("said [redacted]"));
 }
+
+#[test]
+fn a_credential_in_a_matrix_gets_a_warning_and_is_not_shown() {
+    let job = |token: &str| {
+        format!(
+            "[group.fit]\nkind = 'job'\noutputs = 'out'\nmatrix.MAX_TOKENS = [512]\n\
+             matrix.API_TOKEN = ['canary-first', '{token}']\n\
+             boot.command = ['sh', '-c', 'mkdir {{data}}/out; touch {{data}}/out/a; echo got $API_TOKEN']\n"
+        )
+    };
+    let world = World::new(&job("canary-second"));
+    let shown = |line: &str| {
+        let done = world.run(&line.split(' ').collect::<Vec<_>>());
+        let text = done.out + &done.err;
+        assert!(!text.contains("canary-"), "{line}: {text}");
+        text
+    };
+
+    assert!(shown("up --yes").contains("`API_TOKEN` looks like a plaintext credential"));
+    assert!(shown("status").contains("fit-1: API_TOKEN=[redacted] MAX_TOKENS=512"));
+    assert!(shown("logs fit").contains("got [redacted]"));
+    for line in ["status --json", "explain fit", "events --json", "history --json", "file render"] {
+        shown(line);
+    }
+    let record = fs::read_to_string(world.dir().join("results/fit-0/.levelhead/run.json")).unwrap();
+    assert!(!record.contains("canary-"), "{record}");
+
+    world.write(&job("canary-third"));
+    assert!(shown("plan").contains("matrix.API_TOKEN"));
+    shown("plan --json");
+    world.write(&job("canary-first"));
+    assert!(shown("validate").contains("listed twice"));
+}
