@@ -9,6 +9,7 @@ mod list;
 mod relocate;
 mod request;
 mod restore;
+mod restore_plan;
 mod save;
 mod source;
 mod target;

@@ -5,32 +5,41 @@ use std::{
     time::Duration,
 };
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 use driver_controller::{StartMode, plan::guardrails};
 use driver_data::{not_kept, path_of};
 use driver_protocol::{Edit, Refusal, RefusalCode};
-use executor_volume::{Manifest, NotKept, SavedCopy, VolumeError};
-use reconciler_core::{id::LogicalNodeId, resource::ResourceState, run_record::DataAction};
+use executor_volume::{Manifest, NotKept, SavedCopy};
+use reconciler_core::{
+    id::LogicalNodeId,
+    resource::ResourceState,
+    run_record::{DataAction, VolumeAction},
+};
 use serde::Serialize;
 use tui_session::{
+    args::flags::ConfirmFlags,
     context::Context,
     output::{
         exit::{Exit, Failure, Outcome},
         print, style,
     },
+    visit,
 };
+use tui_text::command_hint::quoted;
 
 use super::{
     elsewhere,
     known::{self, blocking},
     request::{self, Succeeded},
-    save::{describe, note_losses, size},
+    restore_plan::RestorePlan,
+    save::{describe, note_losses},
     source::{self, Source},
     target::{Target, TargetArgs},
 };
-use crate::{change::prompt, data_task::failure_of};
+use crate::change::prompt;
 
 #[derive(Debug, Args)]
+#[command(group = ArgGroup::new("step").args(["cancel", "dry_run", "confirm"]))]
 pub struct RestoreArgs {
     #[command(flatten)]
     pub(super) of: TargetArgs,
@@ -43,6 +52,27 @@ pub struct RestoreArgs {
     /// Restore a lost volume on this host, and start its nodes there.
     #[arg(long, value_name = "HOST", conflicts_with = "slot")]
     host: Option<String>,
+    #[command(flatten)]
+    how: ConfirmFlags,
+}
+
+impl RestoreArgs {
+    /// The command without its confirmation, for hints.
+    fn words(&self) -> String {
+        let quote = |text: &str| quoted(Path::new(text));
+        let mut words = vec![format!("volume restore {}", self.of.volume)];
+        words.push(match &self.source {
+            Some(path) => quote(&visit::shown(&path.to_string_lossy())),
+            None => "--latest".to_owned(),
+        });
+
+        words.extend(self.of.slot.iter().map(|slot| format!("--slot {slot}")));
+        words.extend(self.host.iter().map(|host| format!("--host {}", quote(host))));
+        words.extend(self.of.stop.then(|| "--stop".to_owned()));
+        let reason = self.of.override_maintenance.iter();
+        words.extend(reason.map(|reason| format!("--override-maintenance={}", quote(reason))));
+        words.join(" ")
+    }
 }
 
 /// The output of `--json`.
@@ -67,8 +97,40 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
         target.reader.volume.spec = target.reader.volume.spec.on_host(&request.to);
     }
     check_leader(context, &target)?;
-    let source = Source::find(context, &target, args.source).await?;
-    let (restored, mut exit) = Box::pin(restore(context, &mut target, source)).await?;
+
+    // No node should stop, and nobody be asked, for an archive that cannot be restored.
+    let source = Source::find(context, &target, args.source.clone()).await?;
+    let Target { reader, slot, .. } = target.clone();
+    let path = source.readable();
+    let manifest = blocking(move || reader.verify(slot.as_ref(), &path)).await?;
+    if !manifest.per_slot {
+        check_slot(context, &target)?;
+    }
+
+    let restoring = source.action(&manifest.sha256, check_release(context, &target, &manifest)?);
+    let action = target.action(context, restoring.clone());
+    let asks = !args.of.yes && args.how.confirm.is_none() && visit::terminals() == (true, true);
+    let demand = demand(context, &target, &action, asks || args.how.dry_run)?;
+
+    // Scripts of earlier releases restore without a terminal and without a flag.
+    if asks || args.how.dry_run || args.how.confirm.is_some() {
+        let plan = RestorePlan::of(context, &target, &source.shown, &manifest).await?;
+        if args.how.dry_run {
+            return show(context, &args, &plan, demand.or(target.flags.typed).as_deref());
+        }
+        match args.how.confirm {
+            Some(prefix) if prefix.matches(plan.hash) => {}
+            Some(_) => return Err(stale(context, &args)),
+            None => {
+                let word = demand.unwrap_or_else(|| "yes".to_owned());
+                ask(&plan, &word).await?;
+                target.flags.typed.get_or_insert(word);
+            }
+        }
+    }
+
+    let (restored, mut exit) =
+        Box::pin(restore(context, &target, source, manifest, restoring)).await?;
     if let Some(request) = &relocation {
         exit = elsewhere::switch(context, &target, request).await?;
     } else if let Ok(Some(driver)) = context.attached().await {
@@ -104,24 +166,49 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
     Ok(exit)
 }
 
+/// Prints the plan, and the command that applies it. `typed` is the word for a guardrail.
+fn show(context: &Context, args: &RestoreArgs, plan: &RestorePlan, typed: Option<&str>) -> Outcome {
+    if context.global.json {
+        print::json(plan)?;
+        return Ok(Exit::Done);
+    }
+
+    plan.lines().iter().for_each(print::line);
+    let typed = typed.map(|word| format!(" --typed {word}")).unwrap_or_default();
+    let words = format!("{} --confirm {}{typed}", args.words(), plan.hash.short());
+    print::line(format!("next: {}", context.command(&words)));
+    Ok(Exit::Done)
+}
+
+fn stale(context: &Context, args: &RestoreArgs) -> Failure {
+    let text = format!(
+        "that plan no longer applies: volume `{}` was restored since, or the archive, the volume's \
+         place or the nodes that use it have changed; nothing was changed",
+        args.of.volume
+    );
+    Failure::new(Exit::Stale, text).hint(context.command(&format!("{} --dry-run", args.words())))
+}
+
+/// Shows the plan, and fails unless the user types `word`.
+async fn ask(plan: &RestorePlan, word: &str) -> Result<(), Failure> {
+    plan.lines().iter().for_each(print::note);
+    let question = format!("This replaces the volume's data. Continue? Type {word}: ");
+    if prompt::ask_for(&question, word).await? {
+        return Ok(());
+    }
+
+    let failure = Failure::new(Exit::Refused, "not confirmed; nothing was changed");
+    Err(failure.hint(format!("answer {word}, or add --yes")))
+}
+
 async fn restore(
     context: &Context,
-    target: &mut Target,
+    target: &Target,
     source: Source,
+    manifest: Manifest,
+    restoring: VolumeAction,
 ) -> Result<(Restored, Exit), Failure> {
-    // No node should stop, and nobody be asked, for an archive that cannot be restored.
-    let Target { reader, slot, .. } = target.clone();
-    let path = source.readable();
-    let manifest = blocking(move || reader.verify(slot.as_ref(), &path)).await?;
-    if !manifest.per_slot {
-        check_slot(context, target)?;
-    }
-    let restoring = source.action(&manifest.sha256, check_release(context, target, &manifest)?);
     let action = target.action(context, restoring.clone());
-    if let Some(word) = word_to_ask_for(context, target, &action)? {
-        confirm(target, &source.shown, &manifest, &word).await?;
-        target.flags.typed.get_or_insert(word);
-    }
     let mut from = SavedCopy::read(source.shown.clone());
     from.manifest = Some(manifest);
     let staged = blocking(move || source.stage()).await?;
@@ -188,20 +275,21 @@ fn check_slot(context: &Context, target: &Target) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The word that the user must type, if anybody is asked. Fails where the driver's guardrails would.
-fn word_to_ask_for(
+/// The word that a guardrail still requires. Fails where the driver's guardrails would, unless the
+/// user can give that word later.
+fn demand(
     context: &Context,
     target: &Target,
     action: &DataAction,
+    may_follow: bool,
 ) -> Result<Option<String>, Failure> {
-    let asks = !target.flags.yes && tui_session::visit::terminals() == (true, true);
     let live = known::live(context)?;
     let typed = target.flags.confirmation();
     match guardrails::check_data(live.cluster(), live.shape(), action, typed.as_deref()) {
-        Ok(()) => Ok(asks.then(|| "yes".to_owned())),
+        Ok(()) => Ok(None),
         Err(Refusal {
             code: RefusalCode::ConfirmationRequired { typed: word }, message, ..
-        }) if asks && typed.is_none() => {
+        }) if may_follow && typed.is_none() => {
             print::note(message);
             Ok(Some(word))
         }
@@ -222,49 +310,4 @@ fn check_leader(context: &Context, target: &Target) -> Result<(), Failure> {
         }
         failure.hint("run the restore on the leader's machine")
     })
-}
-
-/// Shows what the restore will do, and fails unless the user agrees.
-async fn confirm(
-    target: &Target,
-    source: &Path,
-    manifest: &Manifest,
-    word: &str,
-) -> Result<(), Failure> {
-    let Target { reader, slot, .. } = target.clone();
-    let (report, mut users) =
-        blocking(move || Ok((reader.report()?, reader.users(slot.as_ref())?))).await?;
-    users.retain(|user| user.running);
-    let names = users.iter().map(|user| user.name.as_str()).collect::<Vec<_>>().join(", ");
-    let name = &target.name;
-    let made = style::time(manifest.created);
-    if users.iter().any(|user| !target.stop || !user.is_node) {
-        let in_use = VolumeError::InUse(format!("volume `{name}` is in use by {names}"));
-        return Err(failure_of(in_use));
-    }
-    let slot = target.slot.as_ref().map(|slot| format!(" of {slot}")).unwrap_or_default();
-    print::note(format!("Plan: restore volume `{name}`{slot} from {}", source.display()));
-    print::note(format!(
-        "  the archive: volume `{}` at {made}, {}",
-        manifest.volume,
-        describe(Some(manifest))
-    ));
-    if !users.is_empty() {
-        print::note(format!("  stop {names} first, and start again afterwards"));
-    }
-    if report.exists {
-        let bytes = report.size.filter(|_| target.slot.is_none());
-        let bytes = bytes.map(|bytes| format!(" ({})", size(bytes))).unwrap_or_default();
-        print::note(format!("  save the present content{bytes} as a snapshot `before-restore-N`"));
-        print::note(format!("  replace the content of {}", report.location));
-    } else {
-        print::note(format!("  create {}", report.location));
-    }
-    if prompt::ask_for(&format!("This replaces the volume's data. Continue? Type {word}: "), word)
-        .await?
-    {
-        return Ok(());
-    }
-    let failure = Failure::new(Exit::Refused, "not confirmed; nothing was changed");
-    Err(failure.hint(format!("answer {word}, or add --yes")))
 }

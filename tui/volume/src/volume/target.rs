@@ -31,7 +31,7 @@ pub(crate) struct TargetArgs {
     pub(super) cancel: bool,
     /// Stop the nodes outside the maintenance windows. The reason is journaled.
     #[arg(long, value_name = "REASON", value_parser = reason)]
-    override_maintenance: Option<String>,
+    pub(super) override_maintenance: Option<String>,
     /// Do not ask for confirmation. Only `restore` asks, and only on a terminal.
     #[arg(long, short)]
     pub(super) yes: bool,

@@ -125,3 +125,37 @@ fn latest_backup_is_found_after_the_journal_was_restored() {
         assert_eq!(fs::read_to_string(&row).unwrap(), "new");
     }
 }
+
+#[test]
+fn the_hash_of_a_dry_run_restores_that_archive_once() {
+    let guardrail = "guardrail = [{ group = 'db', confirm = 'name', reason = 'it has data' }]";
+    let world = World::new(&format!("{guardrail}\n[volume.data]\n{}", idlers(1)));
+    run(&world, 0, "up --yes --typed db");
+    let row = directory(&world, "data").join("row");
+    for name in ["good", "other"] {
+        fs::write(&row, name).unwrap();
+        run(&world, 0, &format!("volume snapshot data {name} --stop --typed db"));
+    }
+    fs::write(&row, "present").unwrap();
+    let pids = world.pids();
+
+    run(&world, 71, "volume restore data good --dry-run");
+    let shown = run(&world, 0, "volume restore data good --stop --dry-run").out;
+    let plan = world.json(&[RESTORE.as_slice(), &["--dry-run"]].concat());
+    let hash = plan["hash"].as_str().unwrap();
+    assert!(
+        shown.contains("stop db-0 first") && shown.contains(&format!("plan {hash}")),
+        "{shown}"
+    );
+    run(&world, 70, &format!("volume restore data other --stop --typed db --confirm {hash}"));
+    run(&world, 71, &format!("volume restore data good --stop --confirm {hash}"));
+    assert_eq!((fs::read_to_string(&row).unwrap().as_str(), world.pids()), ("present", pids));
+
+    let next = shown.lines().find_map(|line| line.strip_prefix("next: ")).unwrap();
+    let restored = world.paste(next);
+    assert_eq!(fs::read_to_string(&row).unwrap(), "good", "{restored:?}");
+
+    fs::write(&row, "newer").unwrap();
+    run(&world, 70, &format!("volume restore data good --stop --typed db --confirm {hash}"));
+    assert_eq!(fs::read_to_string(&row).unwrap(), "newer");
+}
