@@ -161,6 +161,15 @@ impl Driver {
         self
     }
 
+    /// Makes every change of the config file wait for a confirmation, as `confirm = "manual"` does.
+    /// With [`StartMode::Driving`], a run that has never existed still starts.
+    #[must_use]
+    #[doc(hidden)]
+    pub const fn asking_before_reloads(mut self) -> Self {
+        self.event_loop.ask_before_reloads();
+        self
+    }
+
     /// The event loop and its mailbox, for the simulator.
     #[cfg(feature = "sim")]
     #[doc(hidden)]

@@ -99,7 +99,8 @@ pub fn main(
     ended(outcome, as_json)
 }
 
-/// Converts a project that has no cluster file. Only a verb that applies the file follows its edits.
+/// Converts a project that has no cluster file. Only a verb that plans or applies the file follows
+/// its edits, and only one that applies it stores them.
 fn convert_project(verb: &Verb, target: &Target<'_>) -> Result<(), Failure> {
     let Target { global, file, .. } = *target;
     let is_dev = matches!(verb, Verb::Run(RunVerb::Change(ChangeVerb::Dev(_))));
@@ -107,12 +108,21 @@ fn convert_project(verb: &Verb, target: &Target<'_>) -> Result<(), Failure> {
     {
         return Ok(());
     }
+
+    let previews = match verb {
+        Verb::Run(RunVerb::Change(ChangeVerb::Up { how, .. })) => how.dry_run,
+        Verb::Standalone(verb) => matches!(verb, StandaloneVerb::Validate { .. }),
+        Verb::Run(verb) => matches!(verb, RunVerb::Change(ChangeVerb::Plan { .. })),
+        Verb::InDriverPod(_) | Verb::Agent { .. } => false,
+    };
+    if previews && stand_in::is_used(file) {
+        lookup::announce(file);
+        return lookup::preview(file);
+    }
+
     let applies = matches!(
         verb,
-        Verb::Standalone(StandaloneVerb::Validate { .. })
-            | Verb::Run(RunVerb::Change(
-                ChangeVerb::Plan { .. } | ChangeVerb::Apply { .. } | ChangeVerb::Up { .. }
-            ))
+        Verb::Run(RunVerb::Change(ChangeVerb::Apply { .. } | ChangeVerb::Up { .. }))
     );
     if (applies && stand_in::is_used(file)) || lookup::is_fresh(file, global.state_dir.as_deref()) {
         lookup::announce(file);

@@ -116,6 +116,28 @@ pub fn announce(file: &Path) {
 
 /// Stores the stand-in for a missing `cluster.toml`, and returns the files that it comes from.
 pub fn convert(file: &Path) -> Result<Vec<PathBuf>, Failure> {
+    convert_with(file, store)
+}
+
+/// Like [`convert`], for a command that only looks. No other process sees the result.
+pub fn preview(file: &Path) -> Result<(), Failure> {
+    let remember = |path: &Path, text: &str| {
+        stand_in::set_preview(path, text);
+        Ok(())
+    };
+    convert_with(file, remember).map(drop)
+}
+
+/// Stores the result of [`preview`], if there is one.
+pub fn keep_preview() -> Result<(), Failure> {
+    stand_in::preview().map_or(Ok(()), |preview| store(&preview.path, &preview.text))
+}
+
+/// Converts the project, and calls `save` with the stand-in's path and text if that has changed.
+fn convert_with(
+    file: &Path,
+    save: fn(&Path, &str) -> Result<(), Failure>,
+) -> Result<Vec<PathBuf>, Failure> {
     if file.exists() || !file.ends_with(CLUSTER_FILE) {
         return Ok(Vec::new());
     }
@@ -138,12 +160,15 @@ pub fn convert(file: &Path) -> Result<Vec<PathBuf>, Failure> {
     for build in &imported.builds {
         print::note(format!("first run: {build}"));
     }
+    save(&path, &imported.text)?;
+    Ok(sources)
+}
+
+fn store(path: &Path, text: &str) -> Result<(), Failure> {
     let unwritable = |why: String| {
         Failure::new(Exit::Journal, format!("cannot write {}: {why}", path.display()))
             .hint(DISK_HINT)
     };
-    make_dir(folder_of(&path)).map_err(|error| unwritable(error.to_string()))?;
-    atomic_file::write_private(&path, imported.text.as_bytes())
-        .map_err(|error| unwritable(error.to_string()))?;
-    Ok(sources)
+    make_dir(folder_of(path)).map_err(|error| unwritable(error.to_string()))?;
+    atomic_file::write_private(path, text.as_bytes()).map_err(|error| unwritable(error.to_string()))
 }

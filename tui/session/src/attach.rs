@@ -6,7 +6,7 @@ use checkpoint::store::StoreError;
 use driver_api::{Handle, StopReason};
 use driver_controller::StartMode;
 use driver_protocol::{DriftView, Refusal, RefusalKind};
-use driver_runtime::{DriveError, DriverClient, Ended};
+use driver_runtime::{DriveError, Driver, DriverClient, Ended};
 use executor_util::task;
 use tokio::task::{JoinError, JoinHandle};
 
@@ -45,12 +45,21 @@ impl Session {
         if let Some(link) = context.attached().await? {
             return Ok(Self { link, own: OwnDriver(None) });
         }
-        let driver = context.take(begin, pace)?;
+        Ok(Self::embed(context, context.take(begin, pace)?))
+    }
+
+    /// Starts the embedded driver of a console. It reports edits of the file, and applies none.
+    pub fn of_viewer(context: &Context, begin: StartMode, pace: Duration) -> Result<Self, Failure> {
+        let driver = context.watching(context.take(begin, pace)?);
+        Ok(Self::embed(context, driver.asking_before_reloads()))
+    }
+
+    fn embed(context: &Context, driver: Driver) -> Self {
         let handle = driver.handle();
         let task = task::spawn(driver.run());
         let link = DriverClient::Embedded(handle.clone());
         let running = Running { handle, is_in_etcd: context.is_in_etcd(), task };
-        Ok(Self { link, own: OwnDriver(Some(running)) })
+        Self { link, own: OwnDriver(Some(running)) }
     }
 
     /// True if the driver is embedded, and so exits with this verb.

@@ -275,11 +275,6 @@ impl Context {
         }
     }
 
-    /// Locks the run and creates a driver that supervises it and reloads its file.
-    pub fn supervisor(&self, pace: Duration) -> Result<Driver, Failure> {
-        Ok(self.watching(self.take(StartMode::Driving, pace)?))
-    }
-
     /// Makes `driver` reload the run's file.
     pub fn watching(&self, driver: Driver) -> Driver {
         let ignored = self.config.ignored_variables(&self.catalogue).join(", ");
@@ -438,7 +433,7 @@ impl Context {
     }
 
     /// Refuses a driver for a run that has left this machine, or that is to begin on a server.
-    fn check_driver_belongs_here(&self) -> Result<(), Failure> {
+    pub fn check_driver_belongs_here(&self) -> Result<(), Failure> {
         let host = self.config.resolved.as_ref().and_then(|it| it.driver.host.as_ref());
         let why = match host.filter(|_| !self.paths.journal().exists()) {
             Some(host) => format!("the run has not been started on {host}, its `[driver] host`"),

@@ -9,6 +9,7 @@ use checkpoint::local::paths::StatePaths;
 use driver_config::{ProviderRegistry, Startup};
 use driver_controller::{Options, private_file};
 use driver_runtime::Offline;
+use reconciler_core::id::ProviderName;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -94,6 +95,18 @@ impl Context {
     /// The settings of the file, if it is valid.
     pub(crate) fn startup(&self) -> Option<Startup> {
         Some(Startup::of(self.config.resolved.as_ref()?, &self.config.inputs))
+    }
+
+    /// True unless the file would give a driver another listener than the last one had, or other
+    /// options for a provider in `used`. Starting that driver would apply a part of the file.
+    pub fn has_same_startup(&self, used: &[ProviderName]) -> bool {
+        // The drivers of earlier releases saved nothing.
+        let Some(Saved { startup, .. }) = Saved::read(self.paths.dir()) else { return true };
+
+        let providers = self.providers();
+        let is_same = |name| startup.providers.get(name) == providers.get(name);
+        self.config.is_unchanged()
+            || (startup.agents == self.loaded.agents && used.iter().all(is_same))
     }
 
     /// Saves the settings of the driver that has just started with `options`.

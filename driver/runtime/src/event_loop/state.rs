@@ -141,6 +141,11 @@ impl EventLoop {
         self.reload.watch(path, inputs);
     }
 
+    /// See [`Driver::asking_before_reloads`](crate::Driver::asking_before_reloads).
+    pub(crate) const fn ask_before_reloads(&mut self) {
+        self.reload.ask_first();
+    }
+
     /// See [`Driver::planning_under`](crate::Driver::planning_under).
     pub(crate) const fn plan_under(&mut self, fence: reconciler_core::id::Fence) {
         self.cx.controller.plan_under(fence);

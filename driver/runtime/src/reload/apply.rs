@@ -29,6 +29,15 @@ use crate::{
     context::Context, requests::handlers::check_prerequisite, work::preparations::Preparations,
 };
 
+/// The contents of the file that a driver may apply without a confirmation.
+#[derive(Clone, Copy)]
+enum Unasked {
+    Any,
+    /// Only the one that starts a new run.
+    First,
+    None,
+}
+
 /// Reloads the config file. Does nothing if the driver watches none.
 #[expect(clippy::struct_excessive_bools, reason = "the conditions are independent")]
 pub(crate) struct Reload {
@@ -49,6 +58,7 @@ pub(crate) struct Reload {
     open_checks: usize,
     /// True until a waiting driver gets its first confirmation.
     is_waiting: bool,
+    unasked: Unasked,
     /// When a maintenance window opens for the content that was deferred.
     window_at: Option<Timestamp>,
     state_dir: PathBuf,
@@ -69,6 +79,7 @@ impl Reload {
             open_checks: 0,
             obstacle: None,
             window_at: None,
+            unasked: Unasked::Any,
             state_dir: options.paths.dir().to_owned(),
             is_waiting: options.begin == driver_controller::options::StartMode::Waiting
                 && options.follow.is_none(),
@@ -81,6 +92,11 @@ impl Reload {
         let location = etcd::location(&self.state_dir).unwrap_or(Location::Nowhere);
         let loader = Loader::Inputs(inputs, registry, location);
         self.file = Some(WatchedConfig::new(path, loader, declared));
+    }
+
+    /// See [`Driver::asking_before_reloads`](crate::Driver::asking_before_reloads).
+    pub(crate) const fn ask_first(&mut self) {
+        self.unasked = if self.is_waiting { Unasked::None } else { Unasked::First };
     }
 
     /// The paths to watch, which change with the file's content.
@@ -213,7 +229,13 @@ impl Reload {
         self.report_problem(cx, applied.err().map(Problem::from).as_ref());
     }
 
-    fn handle_content(&mut self, cx: &mut Context, content: Content) -> Result<(), String> {
+    fn handle_content(&mut self, cx: &mut Context, mut content: Content) -> Result<(), String> {
+        content.auto &= match self.unasked {
+            Unasked::Any => true,
+            Unasked::First => cx.controller.shape().is_blank(),
+            Unasked::None => false,
+        };
+
         let change = cx.controller.compare_file(&content.shape, &content.digest, cx.now());
         let is_new = matches!(change, FileChange::Changed);
         if let FileChange::Reformatted(commit) = change {

@@ -3,9 +3,8 @@
 //! Output is only ever appended, so it works with screen readers and logs. Changes are planned and
 //! confirmed as in the full-screen console.
 
-use driver_api::CallError;
-use driver_protocol::{Change, Consent, Edit, Frontend, Requester, RunView};
-use driver_runtime::DriverClient;
+use driver_api::RequestError;
+use driver_protocol::{Change, Consent, Edit, Frontend, Requester, RunView, query};
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines, Stdin};
 use tui_console::Confirmation;
 use tui_session::{
@@ -17,7 +16,9 @@ use tui_session::{
 };
 use tui_text::node_status::NodeStatus;
 
-const MENU: [&str; 7] = [
+use super::{link::Link, opening::Offer};
+
+const MENU: [&str; 8] = [
     "status of the run",
     "problems",
     "scale a group",
@@ -25,19 +26,32 @@ const MENU: [&str; 7] = [
     "release a hold",
     "explain a node",
     "quit",
+    "supervise the run",
 ];
 const POWER_VERBS: [&str; 3] = ["stop", "start", "restart"];
 /// The maximum number of choices listed. The others can be typed by name.
 const LISTED_MAX: usize = 40;
 
 /// Runs the menu on standard input until the user quits. Never returns if the input is closed.
-pub(crate) async fn talk(context: &Context, link: &DriverClient, read_only: bool) -> Outcome {
-    print::note("Press Enter for the menu, or Ctrl-C to quit.");
+pub(crate) async fn talk(
+    context: &Context,
+    link: &Link,
+    read_only: bool,
+    offer: Option<Offer>,
+) -> Outcome {
     let lines = BufReader::new(tokio::io::stdin()).lines();
     let mut menu = Menu { context, link, read_only, lines };
+    if let Err(error) = menu.open(offer).await {
+        report(context, error);
+    }
+
+    print::note("Press Enter for the menu, or Ctrl-C to quit.");
     loop {
         menu.line().await;
-        match menu.choice("Choose an action.", &MENU).await {
+
+        // The last entry is only for a run without a driver.
+        let offered = MENU.len() - usize::from(read_only || link.driver().is_some());
+        match menu.choice("Choose an action.", &MENU[..offered]).await {
             Some(6) => return Ok(Exit::Done),
             Some(at) => {
                 if let Err(error) = menu.act(at).await {
@@ -51,12 +65,27 @@ pub(crate) async fn talk(context: &Context, link: &DriverClient, read_only: bool
 
 struct Menu<'c> {
     context: &'c Context,
-    link: &'c DriverClient,
+    link: &'c Link,
     read_only: bool,
     lines: Lines<BufReader<Stdin>>,
 }
 
 impl Menu<'_> {
+    /// Describes a run without a driver, and shows the plan that the console opens on.
+    async fn open(&mut self, offer: Option<Offer>) -> Result<(), RequestError> {
+        if self.link.driver().is_none() {
+            let view = self.link.query(query::Run).await?;
+            print::note(format!("the run is not supervised; {}", summary(&view)));
+        }
+
+        let Some(offer) = offer else { return Ok(()) };
+        if !offer.has_news(self.link).await {
+            return Ok(());
+        }
+        let view = self.link.query(query::Run).await?;
+        self.change(&view, offer.edit).await
+    }
+
     /// Reads a line. At the end of input, waits forever so that the run can still be watched.
     async fn line(&mut self) -> String {
         match self.lines.next_line().await {
@@ -86,8 +115,8 @@ impl Menu<'_> {
         chosen
     }
 
-    async fn act(&mut self, at: usize) -> Result<(), CallError> {
-        let view = self.link.run_view(None).await?;
+    async fn act(&mut self, at: usize) -> Result<(), RequestError> {
+        let view = self.link.query(query::Run).await?;
         match at {
             0 => {
                 print::note(summary(&view));
@@ -97,7 +126,8 @@ impl Menu<'_> {
             2 => return self.count(&view).await,
             3 => return self.power(&view).await,
             4 => return self.release(&view).await,
-            _ => return self.explain(&view).await,
+            5 => return self.explain(&view).await,
+            _ => return self.change(&view, Edit::None).await,
         }
         Ok(())
     }
@@ -120,7 +150,7 @@ impl Menu<'_> {
         }
     }
 
-    async fn count(&mut self, view: &RunView) -> Result<(), CallError> {
+    async fn count(&mut self, view: &RunView) -> Result<(), RequestError> {
         let names: Vec<String> =
             view.groups.iter().map(|it| format!("{} (count {})", it.group, it.want)).collect();
         let Some(group) = self.choice("Which group?", &names).await else { return Ok(()) };
@@ -133,7 +163,7 @@ impl Menu<'_> {
         self.change(view, Edit::Counts { counts: [(group.group.clone(), count)].into() }).await
     }
 
-    async fn power(&mut self, view: &RunView) -> Result<(), CallError> {
+    async fn power(&mut self, view: &RunView) -> Result<(), RequestError> {
         let Some(verb) = self.choice("Which action?", &POWER_VERBS).await else { return Ok(()) };
         let groups = view.groups.iter().map(|it| it.group.to_string());
         let names: Vec<String> = groups.chain(slots(view)).collect();
@@ -152,7 +182,7 @@ impl Menu<'_> {
     }
 
     /// Shows the plan for an edit, and applies it once confirmed.
-    async fn change(&mut self, view: &RunView, edit: Edit) -> Result<(), CallError> {
+    async fn change(&mut self, view: &RunView, edit: Edit) -> Result<(), RequestError> {
         if self.read_only {
             print::note("this console is read-only");
             return Ok(());
@@ -169,11 +199,16 @@ impl Menu<'_> {
             change.override_maintenance = Some(reason);
         }
         let confirmation = Confirmation::of(&plan, &view.run);
+        let starts_driver = self.link.driver().is_none();
+        if starts_driver {
+            print::note("Once this is applied, the console supervises the run until you quit.");
+        }
         let response = match &confirmation {
-            Confirmation::Nothing => return Ok(()),
-            Confirmation::Press => (self.choice("Apply this plan?", &["apply", "cancel"]).await
-                == Some(0))
-            .then(|| "yes".to_owned()),
+            Confirmation::Nothing if !starts_driver => return Ok(()),
+            Confirmation::Nothing | Confirmation::Press => {
+                (self.choice("Apply this plan?", &["apply", "cancel"]).await == Some(0))
+                    .then(|| "yes".to_owned())
+            }
             Confirmation::Yes => self.typed("yes").await,
             Confirmation::Name(name) => self.typed(name).await,
         };
@@ -196,7 +231,7 @@ impl Menu<'_> {
         (answer == word).then_some(answer)
     }
 
-    async fn release(&mut self, view: &RunView) -> Result<(), CallError> {
+    async fn release(&mut self, view: &RunView) -> Result<(), RequestError> {
         if view.holds.is_empty() {
             print::note("there are no holds");
             return Ok(());
@@ -204,7 +239,8 @@ impl Menu<'_> {
         let names: Vec<&str> = view.holds.iter().map(|hold| hold.subject.as_str()).collect();
         let Some(at) = self.choice("Which hold?", &names).await else { return Ok(()) };
         let Some(subject) = names.get(at).map(ToString::to_string) else { return Ok(()) };
-        let shown = self.link.release(subject.clone(), None).await?;
+        let driver = self.link.require_driver()?;
+        let shown = driver.release(subject.clone(), None).await?;
         shown.holds.iter().for_each(|hold| print::note(format!("hold {hold}")));
         shown.seen.iter().for_each(|seen| print::note(format!("found {seen}")));
         if self.read_only {
@@ -215,20 +251,18 @@ impl Menu<'_> {
             print::note("nothing was changed");
             return Ok(());
         }
-        self.link.release(subject.clone(), Some(shown.hash)).await?;
+        driver.release(subject.clone(), Some(shown.hash)).await?;
         print::note(format!("released {subject}"));
         Ok(())
     }
 
-    async fn explain(&mut self, view: &RunView) -> Result<(), CallError> {
+    async fn explain(&mut self, view: &RunView) -> Result<(), RequestError> {
         let names: Vec<String> = slots(view).collect();
         let Some(name) = self.choice("Which node?", &names).await.and_then(|at| names.get(at))
         else {
             return Ok(());
         };
-        for one in
-            self.link.query(driver_protocol::query::Explain { subject: name.to_owned() }).await?
-        {
+        for one in self.link.query(query::Explain { subject: name.to_owned() }).await? {
             let one = self.context.hints.explanation(one);
             print::note(format!(
                 "{}: {}: {}",
@@ -267,7 +301,7 @@ fn summary(view: &RunView) -> String {
 }
 
 /// Prints an error without leaving the menu.
-fn report(context: &Context, error: CallError) {
+fn report(context: &Context, error: RequestError) {
     print::failure(&Failure::from(error).with_run_flags(&context.hints), false);
 }
 

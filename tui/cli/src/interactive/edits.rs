@@ -83,7 +83,8 @@ pub(super) async fn wait_for_enter() {
     drop(spawn_blocking(|| io::stdin().read_line(&mut String::new())).await);
 }
 
-fn is_here(context: &Context) -> bool {
+/// True if the console runs beside the working copy.
+pub(super) fn is_here(context: &Context) -> bool {
     context.remote.is_none() && visit::current().is_none()
 }
 

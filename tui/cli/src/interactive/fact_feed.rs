@@ -6,7 +6,6 @@ use std::{mem::discriminant, time::Duration};
 
 use driver_api::query::console::{WorkloadView, Workloads, WorkloadsView};
 use driver_protocol::{RunState, query};
-use driver_runtime::DriverClient;
 use reconciler_core::tree::CollectTree as _;
 use tokio::{
     sync::{mpsc::UnboundedSender, watch::Receiver},
@@ -18,13 +17,15 @@ use tui_console::model::{
 };
 use tui_session::output::features;
 
+use super::link::Link;
+
 const INTERVAL: Duration = Duration::from_secs(2);
 /// The least time between two queries of one kind.
 const GAP: Duration = Duration::from_millis(100);
 
 /// Runs until the task is aborted.
 pub(crate) async fn feed(
-    link: DriverClient,
+    link: Link,
     interest: Receiver<Option<Interest>>,
     messages: UnboundedSender<Finished>,
 ) {
@@ -46,7 +47,7 @@ fn sender(messages: UnboundedSender<Finished>) -> impl FnMut(Fact) {
 }
 
 async fn of_nodes(
-    link: &DriverClient,
+    link: &Link,
     mut interest: Receiver<Option<Interest>>,
     mut send: impl FnMut(Fact),
 ) {
@@ -65,11 +66,7 @@ async fn of_nodes(
     }
 }
 
-async fn of_run(
-    link: &DriverClient,
-    mut interest: Receiver<Option<Interest>>,
-    mut send: impl FnMut(Fact),
-) {
+async fn of_run(link: &Link, mut interest: Receiver<Option<Interest>>, mut send: impl FnMut(Fact)) {
     let phase_of = |interest: &Option<Interest>| interest.as_ref().map(|interest| interest.phase);
     let mut settled = None;
     let mut known = (false, None);

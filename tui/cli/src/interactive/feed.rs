@@ -1,10 +1,10 @@
-//! Sends the driver's latest view, and the state of the connection, to the console.
+//! Sends the run's latest view, and the state of the connection, to the console.
 
 use std::{sync::Arc, time::Duration};
 
 use driver_api::{CallError, Update};
 use driver_controller::{Clock, system_clock};
-use driver_protocol::{RefusalKind, ResourceView, RunView, VIEW_SCHEMA};
+use driver_protocol::{RefusalKind, ResourceView, RunView, VIEW_SCHEMA, query};
 use driver_runtime::{DriverClient, Watcher};
 use reconciler_core::time::Timestamp;
 use tokio::{
@@ -17,18 +17,66 @@ use tui_console::{
 };
 use tui_session::output::exit::chain;
 
+use super::link::Link;
+
 /// Minimum time between two snapshots, about one frame.
 const SNAPSHOT_PERIOD: Duration = Duration::from_millis(33);
 /// An attached driver sends a heartbeat every five seconds. After two missed ones it may be stuck.
 const LAG: Duration = Duration::from_secs(12);
+/// How often the nodes of a run without a driver are inspected.
+const INSPECTION_PERIOD: Duration = Duration::from_secs(5);
 
-/// Feeds the console until it closes. Notifying `reconnect_now` forces a reconnect.
-pub(crate) async fn feed(
-    link: DriverClient,
-    shown: watch::Sender<Connection>,
-    resources: watch::Sender<Vec<ResourceView>>,
-    reconnect_now: Arc<Notify>,
-) {
+/// The console's ends of the feed. Notifying `reconnect_now` forces a reconnect.
+#[derive(Clone)]
+pub(crate) struct Outlets {
+    pub(crate) shown: watch::Sender<Connection>,
+    pub(crate) resources: watch::Sender<Vec<ResourceView>>,
+    pub(crate) reconnect_now: Arc<Notify>,
+}
+
+/// Feeds the console until it closes.
+pub(crate) async fn feed(link: Link, outlets: Outlets) {
+    let mut drivers = link.changes();
+    loop {
+        let feeding = async {
+            match link.driver() {
+                Some(driver) => of_driver(driver, outlets.clone()).await,
+                None => of_journal(&link, &outlets).await,
+            }
+        };
+        tokio::select! {
+            biased;
+            Ok(()) = drivers.changed() => {}
+            () = Box::pin(feeding) => return,
+        }
+    }
+}
+
+/// Shows what `status` does for a run without a driver.
+async fn of_journal(link: &Link, outlets: &Outlets) {
+    let mut last_read = system_clock()();
+    loop {
+        let status = match link.check_unsupervised() {
+            Ok(()) => link.query(query::Status).await,
+            Err(refusal) => Err(refusal.into()),
+        };
+        let connection = match status {
+            Ok(status) => {
+                last_read = system_clock()();
+                outlets.resources.send_replace(status.resources);
+                Connection::Live(Arc::new(status.view))
+            }
+            Err(error) => Connection::Lost(Lost::new(last_read, chain(&error))),
+        };
+        if outlets.shown.send(connection).is_err() {
+            return;
+        }
+
+        drop(timeout(INSPECTION_PERIOD, outlets.reconnect_now.notified()).await);
+    }
+}
+
+async fn of_driver(link: DriverClient, Outlets { shown, resources, reconnect_now }: Outlets) {
     let watcher = link.watch();
     let backoff = Backoff::new(u64::from(std::process::id()));
     let (clock, last_contact) = (system_clock(), system_clock()());

@@ -8,7 +8,7 @@ use driver_runtime::Offline;
 use reconciler_core::id::GroupId;
 use tui_session::{
     context::Context,
-    output::exit::{Failure, chain},
+    output::exit::{Exit, Failure, chain},
 };
 
 use super::file_copy::FileCopy;
@@ -53,7 +53,7 @@ impl LocalAccess {
     /// Reads the open operations from the journal.
     pub(crate) fn operations(&self) -> Result<Vec<RecoveryOperationView>, Refusal> {
         let (_, paths) = self.here()?;
-        let offline = Offline::open(paths).map_err(|error| refused(error.into()))?;
+        let offline = Offline::open(paths).map_err(refused)?;
         Ok(offline.recovery(true).operations)
     }
 
@@ -78,9 +78,13 @@ impl LocalAccess {
     }
 }
 
-fn refused(failure: Failure) -> Refusal {
+/// A failure of the command line, in the form that the console shows.
+pub(crate) fn refused(error: impl Into<Failure>) -> Refusal {
+    let failure = error.into();
+    let kind =
+        if failure.exit == Exit::Journal { RefusalKind::Journal } else { RefusalKind::Invalid };
     Refusal {
-        kind: RefusalKind::Journal,
+        kind,
         message: failure.message,
         moved: failure.details,
         hint: failure.hint,

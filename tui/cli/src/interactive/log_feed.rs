@@ -4,7 +4,6 @@ use std::{collections::BTreeMap, time::Duration};
 
 use driver_api::RequestError;
 use driver_protocol::{LogBatch, LogNoticeKind, LogQuery, RefusalKind, query::AccessLog};
-use driver_runtime::DriverClient;
 use reconciler_core::{
     id::{LogicalNodeId, ResourceName},
     time::Timestamp,
@@ -19,6 +18,8 @@ use tui_console::{
 };
 use tui_session::output::exit::chain;
 
+use super::link::Link;
+
 /// How long a selection must last before its logs are read, so that moving through a list is free.
 const SETTLE: Duration = Duration::from_millis(60);
 /// How often the gateways are asked for new requests.
@@ -28,10 +29,11 @@ const ACCESS_LINES: usize = 2_000;
 
 /// Serves the latest request until the console closes.
 pub(crate) async fn feed(
-    link: DriverClient,
+    link: Link,
     mut requests: watch::Receiver<Option<Request>>,
     delivery: watch::Sender<Delivery>,
 ) {
+    let mut drivers = link.changes();
     loop {
         let request = requests.borrow_and_update().clone();
         let work = async {
@@ -42,6 +44,7 @@ pub(crate) async fn feed(
         };
         let changed = tokio::select! {
             changed = requests.changed() => changed,
+            changed = drivers.changed() => changed,
             never = work => never,
         };
         if changed.is_err() {
@@ -51,7 +54,7 @@ pub(crate) async fn feed(
 }
 
 /// Reads the logs, and retries after an error that may pass.
-async fn serve(link: &DriverClient, request: &Request, delivery: &watch::Sender<Delivery>) {
+async fn serve(link: &Link, request: &Request, delivery: &watch::Sender<Delivery>) {
     sleep(SETTLE).await;
     let mut backoff = Backoff::new(request.id);
     loop {
@@ -79,7 +82,7 @@ async fn serve(link: &DriverClient, request: &Request, delivery: &watch::Sender<
 }
 
 async fn read(
-    link: &DriverClient,
+    link: &Link,
     request: &Request,
     delivery: &watch::Sender<Delivery>,
 ) -> Result<(), RequestError> {
@@ -120,7 +123,7 @@ async fn read(
 
 /// Ends only with an error.
 async fn read_access_log(
-    link: &DriverClient,
+    link: &Link,
     service: &ResourceName,
     request: &Request,
     delivery: &watch::Sender<Delivery>,

@@ -4,7 +4,6 @@ use std::{io, path::Path, process::ExitStatus, sync::Arc};
 
 use driver_config::Source;
 use driver_protocol::Edit;
-use driver_runtime::DriverClient;
 use executor_util::task::SpawnBoxed as _;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
@@ -23,13 +22,15 @@ use tui_session::{
     output::{exit::Failure, print},
 };
 
-use super::{edits, file_copy::FileCopy, line_diff, local_access::LocalAccess, reports};
+use super::{
+    edits, file_copy::FileCopy, line_diff, link::Link, local_access::LocalAccess, reports,
+};
 use crate::commands::{exec, inspect::trace, volume};
 
 /// Runs the console's programs one at a time. Dropping the future ends the current one.
 pub(crate) async fn serve(
     context: &Arc<Context>,
-    link: &DriverClient,
+    link: &Link,
     mut launches: mpsc::UnboundedReceiver<Launch>,
     messages: mpsc::UnboundedSender<Finished>,
 ) {
@@ -53,13 +54,16 @@ pub(crate) async fn serve(
                 .await
                 .unwrap_or_else(|failure| Finished::Message(failure.message)),
             Program::BackUp(volume) => {
-                match Box::pin(volume::begin_backup(context, link, &volume)).await {
-                    Ok(backup) => {
+                let begin = async {
+                    let driver = link.require_driver()?;
+                    Ok((volume::begin_backup(context, &driver, &volume).await?, driver))
+                };
+                match Box::pin(begin).await {
+                    Ok((backup, driver)) => {
                         let messages = messages.clone();
-                        let link = link.clone();
                         backups.spawn_boxed(async move {
                             // The console may have exited.
-                            drop(messages.send(backup_result(backup.finish(&link).await)));
+                            drop(messages.send(backup_result(backup.finish(&driver).await)));
                         });
                         Finished::Message(format!("the backup of {volume} has started"))
                     }
@@ -86,9 +90,9 @@ fn backup_result(result: Result<String, Failure>) -> Finished {
     }
 }
 
-async fn shell(context: &Context, link: &DriverClient, name: &str) -> String {
+async fn shell(context: &Context, link: &Link, name: &str) -> String {
     print::note(format!("Shell in {name}. Exit it to return to the console."));
-    match exec::shell(link, name).await {
+    match async { exec::shell(&link.require_driver()?, name).await }.await {
         Ok(0) => format!("left the shell in {name}"),
         Ok(code) => format!("the shell in {name} exited with {code}"),
         Err(Failure { message, hint: None, .. }) => message,

@@ -1,25 +1,27 @@
 //! Supplies the console with the text of its reports.
 
 use driver_protocol::{query, status::Features};
-use driver_runtime::DriverClient;
 use tui_console::model::external::{Finished, Report};
 use tui_session::{
     context::Context,
     output::{exit::Failure, features, print, resource_text},
 };
 
+use super::link::Link;
 use crate::commands::{image, maintenance, supply, support};
 
 pub(super) async fn read(
     context: &Context,
-    link: &DriverClient,
+    link: &Link,
     report: Report,
 ) -> Result<Finished, Failure> {
     let (title, lines) = match report {
         Report::Info => ("Optional features", info(link).await?),
         Report::Images => ("Images", images(context, link).await?),
         Report::Maintenance => ("Maintenance windows", windows(context, link).await?),
-        Report::Metrics => ("Metrics", link.metrics().await?.lines().map(str::to_owned).collect()),
+        Report::Metrics => {
+            ("Metrics", link.query(query::Metrics).await?.lines().map(str::to_owned).collect())
+        }
         Report::Supply => {
             ("Supply chain: the driver's last checks", verdicts(context, link).await?)
         }
@@ -28,7 +30,7 @@ pub(super) async fn read(
     Ok(Finished::Report { title: title.to_owned(), lines })
 }
 
-async fn info(link: &DriverClient) -> Result<Vec<String>, Failure> {
+async fn info(link: &Link) -> Result<Vec<String>, Failure> {
     let status = link.query(query::Status).await?;
     let lines = features::lines(&status.features).chain(resource_text::remarks(&status.resources));
     let mut lines = or(lines.collect(), "none is in use");
@@ -38,8 +40,8 @@ async fn info(link: &DriverClient) -> Result<Vec<String>, Failure> {
     Ok(lines)
 }
 
-async fn images(context: &Context, link: &DriverClient) -> Result<Vec<String>, Failure> {
-    let view = link.images().await?;
+async fn images(context: &Context, link: &Link) -> Result<Vec<String>, Failure> {
+    let view = link.query(query::Images).await?;
     let table = if view.images.is_empty() { Vec::new() } else { image::lines(&view) };
     let gaps = view.unlisted.iter().map(|why| format!("the list is incomplete: {why}"));
     let lines = or(table.into_iter().chain(gaps).collect(), "the run has no images");
@@ -47,23 +49,25 @@ async fn images(context: &Context, link: &DriverClient) -> Result<Vec<String>, F
     Ok(with_command(context, lines, prune))
 }
 
-async fn windows(context: &Context, link: &DriverClient) -> Result<Vec<String>, Failure> {
-    let view = link.maintenance().await?;
+async fn windows(context: &Context, link: &Link) -> Result<Vec<String>, Failure> {
+    let view = link.query(query::Maintenance).await?;
     let lines = maintenance::lines(view.as_ref());
     let deferred = view.and_then(|it| it.deferred).filter(|it| !it.cancelled);
     Ok(with_command(context, lines, deferred.map(|_| ("To cancel it", "maintenance cancel"))))
 }
 
-async fn verdicts(context: &Context, link: &DriverClient) -> Result<Vec<String>, Failure> {
-    let lines = link.supply().await?.iter().flat_map(|it| supply::lines(it, "")).collect();
+async fn verdicts(context: &Context, link: &Link) -> Result<Vec<String>, Failure> {
+    let lines =
+        link.query(query::Supply).await?.iter().flat_map(|it| supply::lines(it, "")).collect();
     let lines = or(lines, "the driver has checked no image");
     let verify =
         context.remote.is_none().then_some(("For a separate, current check", "supply verify"));
     Ok(with_command(context, lines, verify))
 }
 
-async fn bundle(context: &Context, link: &DriverClient) -> Result<Vec<String>, Failure> {
-    let made = Features { support_bundles: link.bundles().await?, ..Features::default() };
+async fn bundle(context: &Context, link: &Link) -> Result<Vec<String>, Failure> {
+    let made =
+        Features { support_bundles: link.query(query::Bundles).await?, ..Features::default() };
     let mut lines: Vec<_> = features::lines(&made).collect();
     lines.extend((!lines.is_empty()).then(String::new));
     if context.remote.is_some() {

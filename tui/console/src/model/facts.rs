@@ -41,6 +41,8 @@ pub enum Fact {
         /// The groups with `together`.
         ranked: Vec<GroupId>,
     },
+    /// A confirmed plan has started a driver, which exits with the console.
+    OwnDriver,
 }
 
 /// The release and the process of one attempt.
@@ -146,10 +148,21 @@ impl Model {
             Fact::Features(features) => facts.features = features,
             Fact::Workloads { nodes, ranked } => (facts.workloads, facts.ranked) = (nodes, ranked),
             Fact::Jobs(jobs) => facts.set_jobs(jobs),
+            Fact::OwnDriver => self.options.embedded = true,
         }
         self.dirty = true;
         self.list_problems();
         self.sync_cursors();
+    }
+
+    /// True if the run has no driver.
+    pub(crate) fn is_unsupervised(&self) -> bool {
+        self.live.as_ref().is_some_and(|view| view.state == RunState::Unattended)
+    }
+
+    /// True if the run has or wants a node. It has none before the first `up` and after `down`.
+    pub(crate) fn has_nodes(&self) -> bool {
+        self.live.as_ref().is_some_and(|view| view.want > 0 || !view.nodes.is_empty())
     }
 
     /// `None` unless the screen shows the present.

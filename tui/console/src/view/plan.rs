@@ -26,6 +26,10 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
     let cost = plan.cost.map(|cost| text::wrap(&cost.to_string(), width)).unwrap_or_default();
     body.extend(cost.into_iter().map(|line| Line::of(Role::Strong, line)));
     body.extend(identity(model, plan, width));
+    if model.is_unsupervised() && prompt.confirmation != Confirmation::Nothing {
+        let note = text::wrap("This console then supervises the run until you quit.", width);
+        body.extend(note.into_iter().map(|line| Line::of(Role::Plain, line)));
+    }
     body.extend(guardrails(theme, plan, width));
     body.extend(maintenance(theme, prompt, width));
     let history = plan.history_note().into_iter().flat_map(|note| text::wrap(note, width));
@@ -61,7 +65,7 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
         }
         room = room.saturating_sub(group.changes.len());
     }
-    Content { title: title(prompt), body, foot: foot(model, prompt, width) }
+    Content { title: title(model, prompt), body, foot: foot(model, prompt, width) }
 }
 
 /// Says that no maintenance window allows the plan, and whether that is overridden.
@@ -93,7 +97,10 @@ fn file_diff(model: &Model, width: usize) -> Vec<Line> {
     std::iter::once(Line::default()).chain(rows).collect()
 }
 
-fn title(prompt: &Prompt) -> String {
+fn title(model: &Model, prompt: &Prompt) -> String {
+    if model.is_unsupervised() && *prompt.edit() == Edit::None {
+        return "Apply plan?  supervise the run".to_owned();
+    }
     if let Some(command) = action::describe(prompt.edit()) {
         return format!("Apply plan?  {command}");
     }
@@ -250,6 +257,9 @@ fn demand(model: &Model, prompt: &Prompt) -> String {
     match &prompt.confirmation {
         Confirmation::Nothing => {
             "No changes. The run already matches the desired state.".to_owned()
+        }
+        Confirmation::Press if plan.empty && model.is_unsupervised() => {
+            format!("Changes no node. Press {apply} to supervise the run.")
         }
         Confirmation::Press if plan.empty => {
             format!("Changes no node. Press {apply} to save the file.")

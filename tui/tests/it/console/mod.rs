@@ -8,6 +8,7 @@ mod features;
 #[expect(dead_code, reason = "the console's own tests use the rest")]
 #[path = "../../../console/tests/it/fixture.rs"]
 mod fixture;
+mod opening;
 pub(crate) mod session;
 pub(crate) mod tmux;
 pub(crate) mod tools;

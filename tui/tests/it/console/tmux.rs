@@ -218,11 +218,13 @@ fn terminated_console_cleans_up() {
 #[test]
 fn read_only_console_edits_nothing() {
     let world = World::new(&servers("web", 1));
+    world.expect(0, &["up", "--yes"]);
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     terminal.console(&world, "--read-only");
-    terminal.shows(&["CONVERGED", "ready 1/1", "[RO]"]);
+    terminal.shows(&["UNSUPERVISED", "ready 1/1", "[RO]"]);
     terminal.press(&["+", "p"]);
-    terminal.shows(&["read-only"]);
-    terminal.leave();
+    terminal.shows(&["is read-only"]);
+    terminal.press(&["q"]);
+    terminal.shows(&["ended=0"]);
     assert_eq!(world.status()["generation"], 1);
 }

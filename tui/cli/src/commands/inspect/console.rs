@@ -1,4 +1,4 @@
-//! `levelhead console`: opens the dashboard on the running driver, or on an embedded one.
+//! `levelhead console`: opens the dashboard on a run, with or without a driver.
 
 use std::{
     fs::File,
@@ -10,10 +10,9 @@ use std::{
 
 use driver_api::{RequestError, StopReason};
 use driver_protocol::{
-    Change, Consent, Edit, Frontend, Refusal, RefusalKind, Requester, refusal::refuse,
+    Change, Consent, Edit, Frontend, Refusal, RefusalKind, Requester, query, refusal::refuse,
     released::ExplainView,
 };
-use driver_runtime::{Driver, DriverClient};
 use executor_util::task;
 use reconciler_core::id::{Generation, LogicalNodeId};
 use rustix::process::Signal;
@@ -21,7 +20,10 @@ use tokio::sync::{Notify, mpsc, watch};
 use tui_console::{
     Confirmed, ConsoleError,
     keymap::Keymap,
-    model::external::{Finished, is_deploy},
+    model::{
+        external::{Finished, is_deploy},
+        facts::Fact,
+    },
     options::{Color, Options, ascii_from_locale},
     runtime::{
         connection::{Ask, Connection, DriverLink, Reply, Request},
@@ -36,68 +38,97 @@ use tui_session::{
         values::{ConsoleFlags, Palette},
     },
     context::{Context, who},
-    output::exit::{Exit, Failure, Outcome, chain},
+    output::{
+        exit::{Exit, Failure, Outcome, chain},
+        print,
+    },
     settings,
+    signals::{StopSignals, exit_of},
 };
 use tui_text::command_hint::CommandHints;
 
 use super::watch as watch_lines;
 use crate::interactive::{
-    accessible, edits, fact_feed, feed, local_access::LocalAccess, log_feed, programs,
+    accessible, edits, fact_feed,
+    feed::{self, Outlets},
+    link::Link,
+    local_access::LocalAccess,
+    log_feed,
+    opening::{self, Offer, Opening},
+    programs,
 };
 
 pub(crate) async fn run(context: &Arc<Context>, flags: &ConsoleFlags) -> Outcome {
     let read_only = flags.read_only || (context.remote.is_some() && !flags.write);
     if flags.accessible || is_set(std::env::var_os("ACCESSIBLE")) {
-        return run_accessible(context, flags, read_only).await;
+        let talk = async |link: &Link, offer| lines(context, link, read_only, offer).await;
+        return Box::pin(with_link(context, flags, talk)).await;
     }
     if !std::io::stdout().is_terminal() || std::env::var_os("TERM").is_none_or(|t| t == "dumb") {
         let failure = Failure::new(Exit::Usage, "the console needs a terminal");
         return Err(failure.hint("`levelhead watch` prints changes as plain lines"));
     }
+
     let mut keys = settings::read(&flags.settings.origin())?.keys;
     if context.remote.is_some() || tui_session::visit::current().is_some() {
         keys = keys.without_file();
     }
     let record = flags.record.as_deref().map(create_recording).transpose()?;
-    let _guard = context.log()?;
-    let options = |embedded| Options {
-        ascii: ascii(flags),
-        color: color(&context.global, flags),
-        read_only,
-        embedded,
-        offset: offset(),
-        who: who(),
-        place: context.hints.clone(),
-        keys: keys.clone(),
-        sync: !flags.no_sync,
+
+    let show = async |link: &Link, offer| {
+        let options = Options {
+            ascii: ascii(flags),
+            color: color(&context.global, flags),
+            read_only,
+            embedded: link.has_own_driver(),
+            offset: offset(),
+            who: who(),
+            place: context.hints.clone(),
+            keys,
+            sync: !flags.no_sync,
+        };
+        shown(context, link, options, (record, offer)).await
     };
-    if let Some(link) = context.attached().await? {
-        return shown(context, link, options(false), record).await;
-    }
-    crate::commands::repair::provider::check(context).await?;
-    let driver = own_driver(context, flags, read_only)?;
-    let handle = driver.handle();
-    let link = DriverClient::Embedded(handle.clone());
-    let mut task = task::spawn(driver.run());
-    let outcome = tokio::select! {
-        outcome = shown(context, link, options(true), record) => outcome,
-        ended = &mut task => {
-            let ended = ended.map_err(|error| Failure::internal("the driver crashed", &error))?;
-            ended?;
-            return Err(Failure::new(Exit::Unavailable, "the driver has stopped"));
-        }
-    };
-    handle.stop(StopReason::Done);
-    task.await.map_err(|error| Failure::internal("the driver crashed", &error))??;
-    outcome
+    Box::pin(with_link(context, flags, show)).await
 }
 
-/// Starts the console's own driver. After `down` it applies the file again, unless the console is
-/// read-only.
-fn own_driver(context: &Context, flags: &ConsoleFlags, read_only: bool) -> Result<Driver, Failure> {
-    let driver = context.supervisor(flags.pace)?;
-    Ok(if read_only { driver } else { driver.reapplying_after_down() })
+/// Runs `front_end`, and then stops the console's own driver if it has started one.
+async fn with_link(
+    context: &Arc<Context>,
+    flags: &ConsoleFlags,
+    front_end: impl AsyncFnOnce(&Link, Option<Offer>) -> Outcome,
+) -> Outcome {
+    let _guard = context.log()?;
+    context.check_may_lead()?;
+    let attached = context.attached().await?;
+    let Opening { mut session, offer } = if attached.is_some() || flags.read_only {
+        Opening::default()
+    } else {
+        opening::open(context, flags.pace).await?
+    };
+
+    let driver = session.as_ref().map(|own| own.link.clone()).or(attached);
+    let (started, mut late) = mpsc::unbounded_channel();
+    let link = Link::new(context, driver, flags.pace, started);
+    let driver_failed = async {
+        if session.is_none() {
+            session = late.recv().await;
+        }
+        match &mut session {
+            Some(session) => session.own.failed().await,
+            None => std::future::pending().await,
+        }
+    };
+    let outcome = tokio::select! {
+        outcome = Box::pin(front_end(&link, offer)) => outcome,
+        failure = driver_failed => Err(failure),
+        never = link.search() => match never {},
+    };
+
+    if let Some(session) = session.or_else(|| late.try_recv().ok()) {
+        session.close(StopReason::Done).await?;
+    }
+    outcome
 }
 
 /// True if an environment variable is set to anything but the empty string or `0`.
@@ -105,34 +136,35 @@ fn is_set(value: Option<std::ffi::OsString>) -> bool {
     value.is_some_and(|value| !value.is_empty() && value != "0")
 }
 
-/// The accessible console: one line per change, and numbered menus.
-async fn run_accessible(context: &Context, flags: &ConsoleFlags, read_only: bool) -> Outcome {
-    let _guard = context.log()?;
-    if let Some(link) = context.attached().await? {
-        return lines(context, &link, read_only).await;
+/// The accessible console: one line per change, and numbered menus on stdin.
+async fn lines(context: &Context, link: &Link, read_only: bool, offer: Option<Offer>) -> Outcome {
+    tokio::select! {
+        outcome = changes(context, link) => outcome,
+        outcome = accessible::talk(context, link, read_only, offer) => outcome,
     }
-    crate::commands::repair::provider::check(context).await?;
-    let driver = own_driver(context, flags, read_only)?;
-    let handle = driver.handle();
-    let link = DriverClient::Embedded(handle.clone());
-    let mut task = task::spawn(driver.run());
-    let outcome = tokio::select! {
-        outcome = lines(context, &link, read_only) => outcome,
-        ended = &mut task => {
-            ended.map_err(|error| Failure::internal("the driver crashed", &error))??;
-            return Err(Failure::new(Exit::Unavailable, "the driver has stopped"));
-        }
-    };
-    handle.stop(StopReason::Done);
-    task.await.map_err(|error| Failure::internal("the driver crashed", &error))??;
-    outcome
 }
 
-/// Prints changes while serving the menu on stdin.
-async fn lines(context: &Context, link: &DriverClient, read_only: bool) -> Outcome {
-    tokio::select! {
-        outcome = watch_lines::follow(context, link) => outcome,
-        outcome = accessible::talk(context, link, read_only) => outcome,
+/// Prints the changes of the run whenever it has a driver.
+async fn changes(context: &Context, link: &Link) -> Outcome {
+    if let Some(driver) = link.driver() {
+        return watch_lines::follow(context, &driver).await;
+    }
+
+    let mut stops = StopSignals::listen()?;
+    let mut drivers = link.changes();
+    loop {
+        let driver = drivers.borrow_and_update().clone();
+        if let Some(driver) = driver {
+            match watch_lines::follow(context, &driver).await {
+                Ok(exit) => return Ok(exit),
+                // The run is unsupervised again, as it was at the start.
+                Err(failure) => print::note(failure.message),
+            }
+        }
+        tokio::select! {
+            _ = drivers.changed() => {}
+            reason = stops.requested() => return Ok(exit_of(reason)),
+        }
     }
 }
 
@@ -214,9 +246,9 @@ fn when(global: &Global) -> Color {
 
 async fn shown(
     context: &Arc<Context>,
-    link: DriverClient,
+    link: &Link,
     options: Options,
-    record: Option<File>,
+    (record, offer): (Option<File>, Option<Offer>),
 ) -> Outcome {
     let (shown, snapshots) = watch::channel(Connection::Connecting);
     let (requests, requests_rx) = mpsc::unbounded_channel();
@@ -224,14 +256,17 @@ async fn shown(
     let source = Requester { face: Frontend::Console, who: options.who.clone(), typed: None };
     let reconnect_now = Arc::new(Notify::new());
     let (shown_resources, resources) = watch::channel(Vec::new());
-    let mut feed =
-        task::spawn(feed::feed(link.clone(), shown, shown_resources, Arc::clone(&reconnect_now)));
+    let outlets =
+        Outlets { shown, resources: shown_resources, reconnect_now: Arc::clone(&reconnect_now) };
+    let mut feed = task::spawn(feed::feed(link.clone(), outlets));
     let usage = UsageFeed::new(Some(Arc::new(link.clone())));
     let (tools, ToolServer { request, delivery, launches, messages, confirmed, edits, interest }) =
         Tools::new();
     let mut logs = task::spawn(log_feed::feed(link.clone(), request, delivery));
     let search = Box::pin(edits::feed(context, interest.clone(), messages.clone()));
     let mut features = task::spawn(fact_feed::feed(link.clone(), interest, messages.clone()));
+    let mut offering =
+        task::spawn(show_offer(link.clone(), offer, snapshots.clone(), messages.clone()));
     let results = messages.clone();
     let local = LocalAccess::of(context);
     let mut serve = task::spawn(serve(
@@ -249,16 +284,34 @@ async fn shown(
         biased;
         ended = Box::pin(console) => ended,
         // It ends only after the console has.
-        () = Box::pin(programs::serve(context, &link, launches, results)) => Ok(()),
+        () = Box::pin(programs::serve(context, link, launches, results)) => Ok(()),
         never = search => match never {},
     };
+    offering.abort();
     features.abort();
     logs.abort();
     feed.abort();
     serve.abort();
     // The tasks were aborted, so their results do not matter.
     drop(((&mut feed).await, (&mut serve).await, (&mut logs).await, (&mut features).await));
+    drop((&mut offering).await);
     self::ended(ended)
+}
+
+/// Opens the plan of `offer` once the console shows the run.
+async fn show_offer(
+    link: Link,
+    offer: Option<Offer>,
+    mut snapshots: watch::Receiver<Connection>,
+    messages: mpsc::UnboundedSender<Finished>,
+) {
+    let Some(offer) = offer else { return };
+    let is_shown = snapshots.wait_for(|state| matches!(state, Connection::Live(_))).await.is_ok();
+    if is_shown && offer.has_news(&link).await {
+        let Offer { edit, remarks } = offer;
+        // The console may have exited.
+        drop(messages.send(Finished::Shipped { edit: Some(Box::new(edit)), remarks }));
+    }
 }
 
 fn ended(ended: Result<(), ConsoleError>) -> Outcome {
@@ -284,7 +337,7 @@ struct Inbox {
 /// Serves the console's requests in order. A confirmation goes first, so that no later plan
 /// overtakes it.
 async fn serve(
-    link: DriverClient,
+    link: Link,
     local: LocalAccess,
     source: Requester,
     mut inbox: Inbox,
@@ -297,6 +350,9 @@ async fn serve(
             Some(confirmed) = inbox.confirmed.recv() => {
                 let id = confirmed.id();
                 let applied = apply(&link, &local, confirmed, &source, &messages).await;
+                if link.has_own_driver() {
+                    drop(messages.send(Finished::Fact(Fact::OwnDriver)));
+                }
                 Reply::Applied(id, applied.map_err(Into::into))
             }
             Some((id, edit)) = inbox.edits.recv() => planned(&link, id, edit).await,
@@ -309,12 +365,12 @@ async fn serve(
     }
 }
 
-async fn planned(link: &DriverClient, id: u64, edit: Edit) -> Reply {
+async fn planned(link: &Link, id: u64, edit: Edit) -> Reply {
     let plan = link.propose(edit.into()).await.map_err(refusal);
     Reply::Plan(id, plan.map(|plan| Box::new(plan.into())).map_err(Into::into))
 }
 
-async fn answer(link: &DriverClient, local: &LocalAccess, Request { id, ask }: Request) -> Reply {
+async fn answer(link: &Link, local: &LocalAccess, Request { id, ask }: Request) -> Reply {
     match ask {
         Ask::Plan(edit) => planned(link, id, edit.into()).await,
         // A console with tools sends its confirmations through those.
@@ -323,7 +379,10 @@ async fn answer(link: &DriverClient, local: &LocalAccess, Request { id, ask }: R
             Err(refuse(RefusalKind::Invalid, "the plan was not confirmed").into()),
         ),
         Ask::Release { subject, confirm } => {
-            let released = link.release(subject, confirm).await.map_err(refusal);
+            let released = match link.require_driver() {
+                Ok(driver) => driver.release(subject, confirm).await.map_err(refusal),
+                Err(refusal) => Err(refusal),
+            };
             Reply::Release(id, released.map(Box::new).map_err(Into::into))
         }
         Ask::Operations => Reply::Operations(id, local.operations().map_err(Into::into)),
@@ -335,7 +394,7 @@ async fn answer(link: &DriverClient, local: &LocalAccess, Request { id, ask }: R
 /// Applies a confirmed plan. An edited file is written afterwards, when the driver's reload has
 /// nothing left to do.
 async fn apply(
-    link: &DriverClient,
+    link: &Link,
     local: &LocalAccess,
     confirmed: Confirmed,
     source: &Requester,
@@ -364,11 +423,11 @@ async fn apply(
     Ok(generation)
 }
 
-async fn explain(link: &DriverClient, slot: &LogicalNodeId) -> Result<Box<ExplainView>, Refusal> {
-    let views = link.explain(&slot.to_string()).await.map_err(refusal)?;
+async fn explain(link: &Link, slot: &LogicalNodeId) -> Result<Box<ExplainView>, Refusal> {
+    let views = link.query(query::Explain { subject: slot.to_string() }).await.map_err(refusal)?;
     let missing =
         || refuse(RefusalKind::Invalid, format!("the driver has no information about {slot}"));
-    views.into_iter().next().map(Box::new).ok_or_else(missing)
+    views.into_iter().next().map(|view| Box::new(view.into())).ok_or_else(missing)
 }
 
 fn refusal(error: impl Into<RequestError>) -> Refusal {

@@ -138,6 +138,9 @@ impl InspectVerb {
             Self::Logs(args) => logs::command::run(&target.lenient()?, &args).await,
             Self::Console { how, .. } => match &how.replay {
                 Some(record) => console::replay(target.global, target.file, &how, record).await,
+                None if how.read_only => {
+                    Box::pin(console::run(&target.lenient()?.into(), &how)).await
+                }
                 None => Box::pin(console::run(&target.for_console()?.into(), &how)).await,
             },
             Self::Names { what, .. } => names::run(&target.lenient()?, what).await,

@@ -19,7 +19,9 @@ enum Load {
 pub(super) fn found(model: &mut Model, edits: PendingEdits) -> Vec<Cmd> {
     let is_unapplied = |file: &FileView| file.problem.is_some() || !file.revised.is_empty();
     let file = model.live.as_ref().and_then(|view| view.file.as_ref());
-    let load = choose(&edits, model.selected_group(), file.is_some_and(is_unapplied));
+    // Without a driver, only a plan compares the file with the run.
+    let may_differ = model.is_unsupervised() || file.is_some_and(is_unapplied);
+    let load = choose(&edits, model.selected_group(), may_differ);
     model.show_fact(Fact::Edits(edits));
     // The user may have moved on during the search.
     if model.popup.is_some() || model.entry.is_some() || !may_edit(model) {

@@ -50,7 +50,12 @@ pub(crate) fn planned(model: &mut Model, id: u64, answer: Result<Box<Plan>, Refu
             if action::describe(&edit).is_none() {
                 model.draft.seen(&plan);
             }
+            let plan_is_empty = plan.empty;
             let mut prompt = Prompt::new(plan, edit, &run);
+            // Even an empty plan starts a driver.
+            if plan_is_empty && model.is_unsupervised() && model.has_nodes() {
+                prompt.confirmation = Confirmation::Press;
+            }
             prompt.override_reason.clone_from(&model.override_reason);
             show(model, PlanStage::Prompt(Box::new(prompt)));
         }

@@ -63,6 +63,8 @@ pub(crate) fn finished(model: &mut Model, result: Finished) -> Vec<Cmd> {
         Finished::Fact(fact) => model.show_fact(fact),
         Finished::Features(features) => model.show_fact(Fact::Features(features)),
         Finished::Found(edits) => return load::found(model, edits),
+        // The plan that the console opens on may take a while, and the user may have moved on.
+        Finished::Shipped { .. } if model.popup.is_some() || model.entry.is_some() => {}
         Finished::Shipped { edit, remarks } => {
             model.deploy_remarks = remarks;
             return plan::request_for(model, edit.map_or(Edit::None, |edit| *edit));

@@ -19,7 +19,10 @@ pub(crate) fn draw(model: &Model, buf: &mut Buffer, theme: Theme, layout: &Layou
     let mut message = message(model);
     // A lasting remark must not hide the keys.
     if layout.tier != Tier::Minimal {
-        message = message.or_else(|| pending_edits(model)).or_else(|| differences(model));
+        message = message
+            .or_else(|| unsupervised(model))
+            .or_else(|| pending_edits(model))
+            .or_else(|| differences(model));
     }
     let keys = keys(model, usize::from(layout.footer.width));
     let shown = match (layout.tier, message) {
@@ -127,6 +130,29 @@ fn file_problem(model: &Model) -> Option<Line> {
     let file = model.shown.as_deref()?.file.as_ref()?;
     let problem = model.options.place.text(file.problem.as_ref()?);
     Some(Line::of(Role::Bad, format!(" {}: {problem}", file.path)))
+}
+
+/// Says how to start a driver, if the run has none.
+fn unsupervised(model: &Model) -> Option<Line> {
+    if !model.is_unsupervised() || model.popup.is_some() {
+        return None;
+    }
+
+    let plan = model.keys("p");
+    let load = model.options.keys.label_of_tool("D");
+    let text = match (model.has_nodes(), model.options.read_only) {
+        (true, true) => " No driver runs, so a node that fails is not replaced.".to_owned(),
+        (true, false) => {
+            format!(
+                " No driver runs. {plan} shows the plan to supervise the run, {load} that of the file."
+            )
+        }
+        (false, true) => " Nothing is running.".to_owned(),
+        (false, false) => {
+            format!(" Nothing is running. {load} or `levelhead up` shows the plan to start it.")
+        }
+    };
+    Some(Line::of(Role::Draft, text))
 }
 
 fn pending_edits(model: &Model) -> Option<Line> {

@@ -227,6 +227,6 @@ fn state(model: &Model, view: &RunView) -> (Role, &'static str) {
         RunState::Converged => (Role::Good, "CONVERGED"),
         RunState::Converging => (Role::Busy, "CONVERGING"),
         RunState::Held => (Role::Hold, "HELD"),
-        RunState::Unattended => (Role::Draft, "UNATTENDED"),
+        RunState::Unattended => (Role::Draft, "UNSUPERVISED"),
     }
 }

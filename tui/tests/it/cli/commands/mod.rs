@@ -6,6 +6,7 @@ pub(crate) mod habits;
 pub(crate) mod help;
 pub(crate) mod invalid_input;
 pub(crate) mod lifecycle;
+pub(crate) mod looking;
 pub(crate) mod settings;
 pub(crate) mod start_stop;
 pub(crate) mod waiting;

@@ -129,3 +129,15 @@ fn thousand_folders_are_watched_with_few_open_files() {
     dev.says("1000/a.txt changed");
     dev.interrupt();
 }
+
+#[test]
+fn a_preview_of_an_edited_procfile_reaches_no_driver() {
+    let laptop = with_procfile("worker: sleep 600\n");
+    laptop.expect(0, "levelhead up --yes");
+    laptop.write("Procfile", "worker: sleep 600\nother: sleep 600\n");
+    laptop.expect(0, "levelhead validate; levelhead up --dry-run; levelhead plan | grep other-0");
+
+    laptop.expect(0, "levelhead driver -d; levelhead wait");
+    assert_eq!(laptop.ready(), "worker-0");
+    laptop.expect(0, "$(levelhead plan | sed -n 's/^next: //p'); levelhead status | grep other-0");
+}

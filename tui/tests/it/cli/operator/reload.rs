@@ -1,6 +1,6 @@
 //! Reloading the config file: half-written content, comments, links and other paths.
 
-use std::{fs, os::unix::fs::symlink, path::Path, process::Stdio};
+use std::{fs, io::Write as _, os::unix::fs::symlink, path::Path, process::Stdio};
 
 use rustix::process::Signal;
 use serde_json::Value;
@@ -139,7 +139,7 @@ fn plan_says_when_the_run_was_applied_from_another_path() {
 }
 
 #[test]
-fn after_down_the_console_brings_the_file_up_and_a_driver_does_not() {
+fn after_down_only_a_confirmed_plan_brings_the_file_up() {
     let mut world = World::new(&sleepers("web", 2));
     world.expect(0, &["up", "FILE", "--yes"]);
     world.expect(0, &["down", "FILE", "--yes"]);
@@ -149,7 +149,13 @@ fn after_down_the_console_brings_the_file_up_and_a_driver_does_not() {
     world.end_driver(Signal::TERM);
 
     let mut console = world.command(&["console", "FILE", "--accessible"]);
-    let mut console = console.stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
+    let asked = world.dir().join("asked.err");
+    console.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(fs::File::create(&asked).unwrap());
+    let mut console = console.spawn().unwrap();
+    until_true("it asks", || fs::read_to_string(&asked).unwrap().contains("Apply this plan?"));
+    assert!(world.status()["driver"].is_null() && world.alive().is_empty());
+
+    console.stdin.as_mut().unwrap().write_all(b"apply\n").unwrap();
     until_ready(&world, 2);
     console.kill().unwrap();
     console.wait().unwrap();
