@@ -66,7 +66,7 @@ pub use journal::recovery::{
 };
 pub use plan::model::{Accepted, Plan};
 pub use plan::{
-    inputs::Basis,
+    inputs::{Basis, Covered},
     model::{BoundView, ChangeKind, ChangeView, DemandView, ImpactView, PlanGroupView, StepView},
     resource_change::ResourceChangeView,
 };

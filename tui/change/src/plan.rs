@@ -133,22 +133,14 @@ pub(crate) async fn check_current(
     if present.hash == hash {
         return Ok(present);
     }
-    let used = Offline::was_used(&context.paths, hash)?;
-
-    let mut moved = vec![
-        format!("the live generation is {}", present.base),
-        format!("plans confirmed so far: {}", present.serial),
-        format!("the plan would now be {}", present.hash),
-    ];
-    if !used {
-        // The old plan's inputs were not stored, so list likely causes: the file's age and recent
-        // events.
-        moved.extend(file_age(context, &change.edit));
-        moved.extend(Offline::open(&context.paths)?.recent_events());
+    if Offline::was_used(&context.paths, hash)? {
+        return Err(Refusal::plan_used().into());
     }
-    let refusal =
-        if used { Refusal { moved, ..Refusal::plan_used() } } else { Refusal::plan_stale(moved) };
-    Err(refusal.into())
+
+    // A dry run stores nothing, so only the likely causes are known.
+    let mut moved = Vec::from_iter(file_age(context, &change.edit));
+    moved.extend(Offline::open(&context.paths)?.likely_causes(&present));
+    Err(Refusal::plan_stale(moved).into())
 }
 
 /// Says when the file was last modified, if the plan is made from it.

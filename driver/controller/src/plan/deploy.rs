@@ -48,7 +48,7 @@ impl StateRef<'_> {
             shape = release::with_migrations_repeated(self.cluster, live, &shape);
         }
         shape.check().map_err(|error| invalid(&error))?;
-        Ok(shape.redeployed(file.origin().options.moved_images.keys()))
+        Ok(shape.redeployed_after(live, file.origin().options.moved_images.keys()))
     }
 
     /// The next generation, in which an update replaces the nodes of the groups `names`.
@@ -101,8 +101,14 @@ fn refuse_lost_inputs(live: &Origin, file: &Origin) -> Result<(), Refusal> {
 
 /// True if `target` begins a rolling restart of a service that neither surges nor has an image or a
 /// snapshot, so that a rollback would run the new code too.
-pub(super) fn restarts_unprotected(target: &ClusterShape, name: &GroupId) -> bool {
-    let mark = target.generation.to_string();
+pub(super) fn restarts_unprotected(
+    base: &ClusterShape,
+    target: &ClusterShape,
+    name: &GroupId,
+) -> bool {
+    let requested = base.requested_generation();
+    let mark = if base.generation == target.generation { requested } else { requested.next() };
+    let mark = mark.to_string();
     target.group(name).is_some_and(|group| {
         group.spec.stored_settings().any(|setting| setting == (NodeSpec::REDEPLOY, &mark))
             && group.policy.kind == GroupKind::Service

@@ -2,6 +2,7 @@
 
 mod application;
 pub(crate) mod budget;
+mod coverage;
 pub mod deploy;
 pub(crate) mod diff;
 pub(crate) mod edit;

@@ -22,8 +22,8 @@ use reconciler_core::{
     observed::ClusterState,
     orphan::Claim,
     plan::{
-        Demanded, LifecyclePlan, PlanInput, ProjectError, Projection, Scope, image_needs,
-        observation_text, project, project_run,
+        Coverage, Demanded, LifecyclePlan, OtherEffects, PlanInput, ProjectError, Projection,
+        Scope, image_needs, project, project_run,
     },
     release,
     run::RunDecision,
@@ -34,6 +34,7 @@ use reconciler_core::{
 
 use super::{
     budget::cost,
+    coverage::{self, NewSecrets},
     diff::compare::config_changes,
     edit::resumes,
     fixed_ports::NewPorts,
@@ -90,8 +91,12 @@ pub struct PlanJob {
     forgotten: Vec<LogicalNodeId>,
     /// The facts that end the holds of the failures which the plan retries.
     retries: Vec<Fact>,
-    /// The id of the set of secrets that the file brings, if they differ. The hash covers it.
-    new_secrets: Option<String>,
+    /// The secrets that the edit brings, if they differ. The hash covers the id of their set.
+    new_secrets: Option<NewSecrets>,
+    /// The groups that the edit names.
+    named: BTreeSet<GroupId>,
+    /// The groups that the hash covers, once the plan is made.
+    coverage: OnceLock<Coverage>,
     sets_variables: bool,
     /// True for a rollback.
     goes_back: bool,
@@ -232,9 +237,9 @@ impl PlanJob {
             deletions: self.resources.bindings(&self.cluster),
         };
         let mut capabilities = self.capabilities.clone();
-        if let (Some(id), Some(text)) = (&self.new_secrets, capabilities.values_mut().next()) {
+        if let (Some(new), Some(text)) = (&self.new_secrets, capabilities.values_mut().next()) {
             text.push_str(" new-values=");
-            text.push_str(id);
+            text.push_str(&new.set);
         }
         let capabilities = bindings.hashed_with(&capabilities);
         let input = PlanInput {
@@ -254,6 +259,8 @@ impl PlanJob {
         })?;
         let Projection { mut plan, cost: forecast, placed, decisions, .. } = projection;
         self.decisions.get_or_init(|| decisions);
+        let coverage = || Coverage::of(&plan, &self.cluster, &input, self.other_effects());
+        self.coverage.get_or_init(coverage).bind(&mut plan, &self.cluster, &self.target);
         Claim::describe(&self.claims.taken, &mut plan, &self.target);
         self.new_ports.check()?;
         placement::check(&placed)?;
@@ -271,6 +278,16 @@ impl PlanJob {
         }
         plan.hash = self.recovers.as_ref().map_or(plan.hash, |recovers| recovers.hash(plan.hash));
         Ok(plan)
+    }
+
+    fn other_effects(&self) -> OtherEffects {
+        let claimed = self.claims.taken.iter().map(|claim| &claim.orphan().slot);
+        let slots = claimed.chain(&self.forgotten).chain(&self.given_up);
+        let mut groups = self.named.clone();
+        groups.extend(slots.map(|slot| slot.group.clone()));
+        let is_beyond_groups =
+            self.new_secrets.is_some() || self.sets_variables || !self.resources.is_empty();
+        OtherEffects { groups, is_beyond_groups }
     }
 
     /// Adopts the images that were resolved. Returns false if this plan needs different ones.
@@ -318,8 +335,12 @@ impl PlanJob {
         let drift = drift.iter().map(DriftView::from).chain(warnings).collect();
         let mut view = Plan { drift, images: self.images.view(), ..plan_view(plan) };
         note_surge_data(&mut view, plan, &self.with_data, self.goes_back);
-        view.bound.observed = observation_text(&self.cluster);
-        let mut notes = downtime_notes(plan, &self.target);
+        if let Some(covered) = self.coverage.get() {
+            view.bound.observed = covered.observation_text(&self.cluster);
+            view.covers =
+                Some(coverage::view(covered, &self.capabilities, self.new_secrets.as_ref()));
+        }
+        let mut notes = downtime_notes(plan, &self.base, &self.target);
         note_lease_data(&mut notes, plan, &self.cluster, &self.target, &self.losing_data);
         driver_jobs::plan::add_notes(&mut notes, plan, &self.cluster, &self.base, &self.target);
         cost::note_ttls(&mut notes, [&self.base, &self.target]);
@@ -363,6 +384,10 @@ impl PlanJob {
                     "A restore has brought back data from before this migration, so it runs again.";
                 run_notes::add_note(&mut view, job, note.to_owned());
             }
+        }
+        // `up` names its secrets before the plan.
+        if let Some(secrets) = self.new_secrets.as_ref().filter(|_| self.sets_variables) {
+            secrets.add_notes(&mut view, &self.target);
         }
         release_notes::add_retries(&mut view, &self.retries);
         release_notes::add_emptied_secrets(&mut view, &self.base, &self.target);
@@ -533,7 +558,9 @@ impl Planner {
             given_up,
             forgotten,
             retries,
-            new_secrets: edit.release_note().and_then(|note| note.values.secrets.clone()),
+            new_secrets: NewSecrets::of(edit, state.shape, &target),
+            named: coverage::named_groups(state, edit),
+            coverage: OnceLock::new(),
             sets_variables: matches!(edit, Edit::Variables(_)),
             images: Images::new(needs, SupplyCheck::new(state.shape, &target)),
             warnings: Vec::new(),

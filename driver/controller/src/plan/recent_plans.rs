@@ -9,7 +9,7 @@ use checkpoint::model::event::Subject;
 use driver_protocol::{Basis, EventView, Plan};
 use reconciler_core::id::PlanHash;
 
-/// The number of plans to keep. People compare one or two, and each entry describes the whole
+/// The number of plans to keep. People compare one or two, and an entry can describe the whole
 /// fleet.
 const PLANS_MAX: usize = 4;
 /// The number of recent events to show for a plan that is not in the cache.
@@ -31,27 +31,29 @@ impl RecentPlans {
     }
 
     /// Describes, one per line, what changed between the plan with `hash` and the `present` one. If
-    /// that plan is not cached, lists the newest `events` instead.
+    /// that plan is not cached, lists the likely causes instead. `events` must be newest first.
     pub(crate) fn moved(
         &self,
         hash: PlanHash,
         present: &Plan,
         events: impl Iterator<Item = EventView>,
     ) -> Vec<String> {
-        let mut lines = vec![
-            format!("the live generation is {}", present.base),
-            format!("plans confirmed so far: {}", present.serial),
-            format!("the fence is {}", present.bound.fence),
-            format!("the plan would now be {}", present.hash),
-        ];
         let plans = self.plans.lock().unwrap_or_else(PoisonError::into_inner);
         // A client that was given an abbreviated hash of a stale plan knows only its first digits.
-        match plans.iter().find(|(known, _)| known.short() == hash.short()) {
-            Some((_, basis)) => lines.extend(basis.moved(&present.basis())),
-            None => lines.extend(recent_events(events)),
-        }
-        lines
+        let known = plans.iter().find(|(known, _)| known.short() == hash.short());
+        let lines = known.map(|(_, basis)| basis.moved(&present.basis())).unwrap_or_default();
+        if lines.is_empty() { likely_causes(present, events) } else { lines }
     }
+}
+
+/// Lists what may have made an unknown plan differ from the `present` one. `events` must be newest first.
+pub fn likely_causes(present: &Plan, events: impl Iterator<Item = EventView>) -> Vec<String> {
+    let is_covered = |event: &EventView| match event.subject.parse() {
+        Ok(Subject::Group(group)) => present.covers_group(&group),
+        Ok(Subject::Slot(slot)) => present.covers_group(&slot.group),
+        Ok(Subject::Run | Subject::Provider(_)) | Err(_) => true,
+    };
+    [present.likely_changes(), recent_events(events.filter(is_covered))].concat()
 }
 
 /// The latest event of the run and of a few other subjects. `events` must be newest first.

@@ -34,6 +34,7 @@ pub(crate) fn plan_view(plan: &LifecyclePlan) -> Plan {
         not_checked: Vec::new(),
         after_success: Vec::new(),
         returns_to: None,
+        covers: None,
         steps: step_views(plan),
         create: 0,
         replace: 0,
@@ -122,6 +123,7 @@ pub(crate) fn note_surge_data(
 /// warns about rolling restarts without one.
 pub(crate) fn downtime_notes(
     plan: &LifecyclePlan,
+    base: &ClusterShape,
     target: &ClusterShape,
 ) -> BTreeMap<GroupId, Vec<String>> {
     let note = |impact: &Impact| {
@@ -141,8 +143,10 @@ pub(crate) fn downtime_notes(
     };
     let mut notes: BTreeMap<GroupId, Vec<String>> =
         plan.impacts.iter().filter(|impact| impact.downtime).filter_map(note).collect_tree();
-    for impact in
-        plan.impacts.iter().filter(|it| super::deploy::restarts_unprotected(target, &it.group))
+    for impact in plan
+        .impacts
+        .iter()
+        .filter(|it| super::deploy::restarts_unprotected(base, target, &it.group))
     {
         let note =
             "without a surge, an old node stops first and cannot return if the new code fails";

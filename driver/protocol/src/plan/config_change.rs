@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ConfigChange {
     /// The full key, such as `group.web.boot.env.VERSION`.
-    key: String,
+    pub(crate) key: String,
     pub(crate) old: Option<String>,
     pub(crate) new: Option<String>,
     forces_replacement: bool,

@@ -16,9 +16,10 @@ use reconciler_core::{
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 
-use super::config_change::ConfigChange;
+use super::{config_change::ConfigChange, inputs::Covered};
 use crate::{
     DriftView, OutsideWindow, PlanCostView, Refusal, RefusalCode, RefusalKind, ResourceChangeView,
+    RunView,
     legacy::{plan_header, plan_wording},
     refusal::refuse,
 };
@@ -141,7 +142,7 @@ pub struct BoundView {
     /// The digest of the observed state.
     pub observation: PlanHash,
     /// The text behind that digest: one JSON line per attempt, per group with a hold or orphans,
-    /// and per paused update. In a `PlanView`, but not in JSON, a first line that starts with `#`
+    /// and per paused update, for the groups that the hash covers. In a `PlanView`, but not in JSON, a first line that starts with `#`
     /// holds newer fields, such as its resources. The digest does not cover that line.
     #[serde(default)]
     pub observed: String,
@@ -193,7 +194,7 @@ impl DemandView {
 pub struct Plan {
     /// The version of this format.
     pub schema: u32,
-    /// The hash that confirms the plan. It covers the plan's inputs and steps.
+    /// The hash that confirms the plan. It covers the inputs and steps of the groups in `covers`.
     pub hash: PlanHash,
     /// The number of plans confirmed so far.
     pub serial: PlanSerial,
@@ -233,6 +234,9 @@ pub struct Plan {
     /// For a rollback without a number, the release that it goes back to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub returns_to: Option<u64>,
+    /// The part of the run that the hash covers. `None` from an earlier release, for all of it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub covers: Option<Covered>,
     /// The steps in a stable topological order.
     pub steps: Vec<StepView>,
     /// Nodes to create.
@@ -331,6 +335,14 @@ impl Plan {
         self.resources.iter().any(ResourceChangeView::is_deletion)
     }
 
+    /// True if `run` has had another change than this plan knows of. A decision of `autoscale` is none.
+    pub fn is_superseded_in(&self, run: &RunView) -> bool {
+        match &self.covers {
+            Some(covers) => covers.requested != run.requested.unwrap_or(run.generation),
+            None => self.base != run.generation,
+        }
+    }
+
     /// Checks that a saved plan still matches its hash and that its steps form an acyclic graph.
     ///
     /// The hash does not cover the changes listed per slot. Use [`Self::is_shown_as`] to
@@ -361,7 +373,14 @@ impl Plan {
             steps: steps.collect::<Result<_, _>>()?,
             impacts: impacts.collect::<Result<_, _>>()?,
         };
-        let read = StoredPlan::read(&plan.canonical(), self.hash)?;
+        let text = plan.canonical();
+        let whole = PlanHash::of(text.as_bytes());
+        let found = self.covers.as_ref().map_or(whole, |covers| covers.coverage().hash(&plan));
+        if found != self.hash {
+            return Err(StoredPlanError::Edited { expected: self.hash, found });
+        }
+
+        let read = StoredPlan::read(&text, whole)?;
         let waves = read.waves().map_err(StoredPlanError::Graph)?;
         if !self.steps.iter().map(|step| step.wave).eq(waves) {
             return Err(StoredPlanError::Member("wave"));
@@ -405,8 +424,41 @@ impl Plan {
         // A plan that a read-only caller saved is applied by another, who makes every check.
         saved.not_checked.clone_from(&made.not_checked);
         saved.after_success.clone_from(&made.after_success);
+        if saved.covers.is_none() {
+            saved.covers.clone_from(&made.covers);
+        }
+        saved = saved.with_other_groups_of(made);
         plan_wording::update(&mut saved, made);
         saved == *made
+    }
+
+    /// This plan with everything that follows from the groups outside its hash taken from `made`,
+    /// if they have changed in between.
+    fn with_other_groups_of(self, made: &Self) -> Self {
+        let is_other = |group: &&PlanGroupView| !made.covers_group(&group.group);
+        let are_same = self.groups.iter().filter(is_other).eq(made.groups.iter().filter(is_other));
+        if are_same && self.base == made.base && self.steps == made.steps {
+            return self;
+        }
+
+        // The hash vouches for the covered steps, and `check` for the totals.
+        let mut groups = self.groups;
+        groups.retain(|group| made.covers_group(&group.group));
+        groups.extend(made.groups.iter().filter(is_other).cloned());
+        groups.sort_by(|one, other| one.group.cmp(&other.group));
+        let mut notes = made.notes.clone();
+        notes.retain(|group, _| !made.covers_group(group));
+        notes.extend(self.notes.into_iter().filter(|(group, _)| made.covers_group(group)));
+        Self {
+            groups,
+            notes,
+            covers: self.covers,
+            config_changes: self.config_changes,
+            resources: self.resources,
+            deletes_history: self.deletes_history,
+            images: self.images,
+            ..made.clone()
+        }
     }
 }
 

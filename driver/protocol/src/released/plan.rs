@@ -12,7 +12,7 @@ use reconciler_core::{
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::{
-    Accepted, Basis, BoundView, DemandView, DriftView, OutsideWindow, Plan, PlanCostView,
+    Accepted, Basis, BoundView, Covered, DemandView, DriftView, OutsideWindow, Plan, PlanCostView,
     PlanGroupView, ResourceChangeView, StepView,
     legacy::plan_header,
     plan::{awaited::count_awaited, config_change::ConfigChange, model::deserialize_bound},
@@ -210,6 +210,7 @@ impl PlanView {
             not_checked: extras.not_checked,
             after_success: extras.after_success,
             returns_to: extras.returns_to,
+            covers: extras.covers,
         }
     }
 }
@@ -235,6 +236,7 @@ impl From<Plan> for PlanView {
             not_checked: plan.not_checked,
             after_success: plan.after_success,
             returns_to: plan.returns_to,
+            covers: plan.covers,
         };
         extras.store_in(&mut plan.bound);
         Self {
@@ -287,6 +289,8 @@ struct Extras {
     after_success: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     returns_to: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    covers: Option<Covered>,
 }
 
 impl Extras {

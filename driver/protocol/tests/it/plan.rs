@@ -101,3 +101,19 @@ fn bindings_are_hashed_as_in_the_last_release() {
     );
     assert_eq!(texts, [(provider, expected)].into());
 }
+
+#[test]
+fn a_stale_plan_names_the_secret_that_has_another_value() {
+    let with_secrets = |names: &[&str], set: Option<&str>| {
+        let covers = json!({
+            "groups": [], "requested": 1, "providers": {}, "secrets": names, "secret_set": set
+        });
+        Plan { covers: serde_json::from_value(covers).unwrap(), ..saved() }
+    };
+    let now = with_secrets(&["DB_PASSWORD"], Some("second"));
+    for reviewed in [with_secrets(&[], None), with_secrets(&["DB_PASSWORD"], Some("first"))] {
+        let moved = reviewed.basis().moved(&now.basis());
+        assert!(moved.len() == 1 && moved[0].contains("secret DB_PASSWORD"), "{moved:?}");
+    }
+    assert!(now.likely_changes()[0].contains("secret DB_PASSWORD"));
+}

@@ -136,6 +136,12 @@ impl Offline {
         recent_plans::recent_events(self.recovered.events.iter().rev().map(event_view))
     }
 
+    /// Lists what may have made an earlier plan differ from the `present` one.
+    #[doc(hidden)]
+    pub fn likely_causes(&self, present: &driver_protocol::Plan) -> Vec<String> {
+        recent_plans::likely_causes(present, self.recovered.events.iter().rev().map(event_view))
+    }
+
     /// Returns the journaled state as a snapshot of an unattended run.
     pub fn published(&self, run: &RunName, uuid: Uuid, now: Timestamp) -> Snapshot {
         self.publish(self.state(self.setup(run, uuid), false, now), now)

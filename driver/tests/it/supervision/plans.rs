@@ -15,6 +15,7 @@ use driver::{
 };
 
 use crate::support::test_env::{TestEnv, counts, eventually, source};
+use crate::support::updates::{update_env, with_command};
 
 /// Plans without a driver and without the lock.
 fn dry_run(env: &TestEnv, edit: &Edit) -> PlanView {
@@ -215,4 +216,44 @@ fn plan_requests_do_not_delay_reconciliation() {
     }
     run.stop();
     env.world.assert_invariants();
+}
+
+#[test]
+fn a_crash_in_another_group_keeps_a_plan_valid() {
+    let env = TestEnv::new(4);
+    env.up(&[("mailer", 1), ("web", 2)]).stop();
+    let edit = counts(&[("web", 3)]);
+    let saved = dry_run(&env, &edit);
+
+    env.world.exit("mailer-0", 1);
+    let present = dry_run(&env, &edit);
+    assert_eq!((present.repair, present.hash), (1, saved.hash));
+    present.check().unwrap();
+    assert!(saved.is_shown_as(&present));
+    let mut edited = saved.clone();
+    edited.groups[1].changes[0].why = "nothing happens".to_owned();
+    assert!(!edited.is_shown_as(&present));
+
+    let run = env.drive(StartMode::Waiting);
+    run.apply(&edit, saved.hash).unwrap();
+    run.converged();
+    assert!(run.apply(&edit, saved.hash).unwrap_err().message.contains("confirmed before"));
+    run.stop();
+    env.world.assert_invariants();
+}
+
+#[test]
+fn a_refusal_names_the_node_or_the_key_that_has_changed() {
+    let env = update_env();
+    let run = env.up(&[("web", 2)]);
+    let hash = run.plan(&with_command(&env, "second")).unwrap().hash;
+    let moved = run.apply(&with_command(&env, "third"), hash).unwrap_err().moved;
+    assert_eq!(moved, [r#"group.web.boot.command is now ["third"], not ["second"]"#]);
+
+    let edit = counts(&[("web", 1)]);
+    let hash = run.plan(&edit).unwrap().hash;
+    env.world.exit("web-0", 1);
+    run.until("a node is replaced", |view| view.nodes[0].attempt == 2 && view.ready == 2);
+    assert_eq!(run.apply(&edit, hash).unwrap_err().moved, ["web-0 was replaced"]);
+    run.stop();
 }

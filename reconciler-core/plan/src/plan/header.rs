@@ -97,7 +97,7 @@ impl PlanHeader {
             fence: input.fence,
             serial: input.serial,
             parallelism: input.parallelism,
-            spec_digest: spec_digest(input.target),
+            spec_digest: spec_digest(input.target, &|_| true),
             observation_digest: match scope {
                 Scope::All => observation_digest(observed),
                 Scope::Slots(slots) => digest_of_slots(observed, slots),
@@ -122,8 +122,10 @@ impl PlanHeader {
     }
 }
 
-fn spec_digest(shape: &ClusterShape) -> PlanHash {
-    let groups = shape.groups().map(|group| {
+/// The digest of `shape`, with only those of its groups that `covers` accepts.
+pub(super) fn spec_digest(shape: &ClusterShape, covers: &dyn Fn(&GroupId) -> bool) -> PlanHash {
+    let covered = || shape.groups().filter(|group| covers(&group.group));
+    let groups = covered().map(|group| {
         let canon = Canon::object([
             ("count", Canon::num(group.count.into())),
             ("revision", Canon::show(group.revision)),
@@ -137,7 +139,7 @@ fn spec_digest(shape: &ClusterShape) -> PlanHash {
     if !shape.guardrails().is_empty() {
         text.push_str(&Canon::list(shape.guardrails().iter().map(Guardrail::canon)).write());
     }
-    for group in shape.groups() {
+    for group in covered() {
         if let Some(settings) = shape.settings(&group.group) {
             text.push_str(&Canon::object([(group.group.as_str(), settings.canon())]).write());
         }
@@ -166,11 +168,20 @@ fn observation_digest(observed: &ClusterState) -> PlanHash {
 /// The observed state as it is hashed: one canonical line per attempt, per group with a hold or
 /// orphans, and per paused update.
 ///
-/// It covers slot, attempt, stage, lease, revision and certainty. It never includes sequence
-/// numbers, process ids or times.
+/// It covers slot, attempt, stage, lease, revision, certainty, readiness and restarts. It never
+/// includes sequence numbers, process ids or times.
 pub fn observation_text(observed: &ClusterState) -> String {
+    observation_text_of(observed, &|_| true)
+}
+
+/// The lines of [`observation_text`] for the groups that `covers` accepts.
+pub(super) fn observation_text_of(
+    observed: &ClusterState,
+    covers: &dyn Fn(&GroupId) -> bool,
+) -> String {
     let mut text = String::new();
-    let records = observed.groups().flat_map(|(_, group)| group.records());
+    let covered = || observed.groups().filter(|(name, _)| covers(name));
+    let records = covered().flat_map(|(_, group)| group.records());
     for record in records.flat_map(|record| record.attempts()) {
         observation(&mut text, record);
         text.push('\n');
@@ -179,7 +190,7 @@ pub fn observation_text(observed: &ClusterState) -> String {
     let has_hold_or_orphans = |(_, group): &(&GroupId, &Shared<GroupState>)| {
         group.hold().is_some() || group.orphans().next().is_some()
     };
-    for (name, group) in observed.groups().filter(has_hold_or_orphans) {
+    for (name, group) in covered().filter(has_hold_or_orphans) {
         let holds = group.hold().map(|hold| Canon::text(hold.code.as_str()));
         let orphans = group.orphans().map(|(_, o)| Canon::text(o.lease.id.as_str()));
         let canon = Canon::object([
@@ -190,7 +201,7 @@ pub fn observation_text(observed: &ClusterState) -> String {
         text.push_str(&canon.write());
         text.push('\n');
     }
-    for (name, _) in observed.rollouts().filter(|(_, rollout)| rollout.paused) {
+    for (name, _) in observed.rollouts().filter(|(name, rollout)| rollout.paused && covers(name)) {
         text.push_str(&Canon::object([("paused", Canon::text(name.as_str()))]).write());
         text.push('\n');
     }
@@ -221,7 +232,15 @@ fn observation(out: &mut String, record: &NodeRecord) {
             with_hex(record.revision.as_bytes(), |text| out.push_str(text));
         });
         members.num("round", record.round.into());
+        // A workload that has crashed and started again in place differs in nothing else.
+        let starts = record.next_session.get().saturating_sub(1);
+        if starts > 1 {
+            members.num("session", starts);
+        }
         members.plain("slot", |out| record.slot.push(out));
         members.plain("stage", |out| out.push_str(record.stage.name().as_planned().as_str()));
+        if record.is_unready() {
+            members.flag("unready", true);
+        }
     });
 }

@@ -5,6 +5,7 @@
 
 mod blocked;
 mod change;
+mod coverage;
 mod disruption;
 mod graph;
 mod guardrails;
@@ -39,5 +40,7 @@ pub use step::{Condition, PlanStep};
 pub use stored::{Specs, StoredPlan, StoredPlanError};
 
 pub use crate::effect::kind::inverse;
+#[doc(hidden)]
+pub use coverage::{Coverage, OtherEffects};
 #[doc(hidden)]
 pub use guardrails::{Guarded, judge_actions};

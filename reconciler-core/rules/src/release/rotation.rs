@@ -156,7 +156,7 @@ pub fn with_setups_repeated(
 pub fn restarted(live: &ClusterShape, groups: &[GroupId]) -> ClusterShape {
     let releases = &live.origin().releases;
     let is_on_server = releases.values.current.secrets.is_some();
-    let mark = live.generation.to_string();
+    let mark = live.requested_generation().to_string();
     live.restarted_rolling(groups).with_code(|group| {
         let spec = NodeSpec::clone(&group.spec);
         let repeats =

@@ -1,16 +1,21 @@
 //! The plan hash is deterministic and covers every input.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use proptest::prelude::*;
 use reconciler_core::{
-    desired::{ClusterShape, Guardrail, Policy},
+    desired::{
+        Autoscale, ClusterShape, GateCondition, GroupSettings, Guardrail, Policy, RunNodeGroupSpec,
+    },
     effect::{CommandKind, Listing, OwnedLease},
     fold::Fact,
     hold::{Hold, HoldCode},
-    id::{Fence, Generation, PlanHash, PlanSerial, ProviderName, Uuid},
+    id::{Fence, Generation, PlanHash, PlanSerial, ProviderName, SessionId, Uuid},
     observed::{ClusterState, LeaseId, NodeRecord, NodeStage, StageName},
-    plan::{LifecyclePlan, PlanInput, Scope, observation_text, project},
+    plan::{Coverage, LifecyclePlan, OtherEffects, PlanInput, Scope, observation_text, project},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -19,7 +24,8 @@ use crate::{
     properties::invariants::journaled,
     support::{
         builders::{
-            FENCE, T0, ambiguity, at, group, in_stage, owned, provider, shape_with, stage, state,
+            FENCE, T0, ambiguity, at, group, in_stage, owned, provider, shape, shape_with, stage,
+            state,
         },
         trace::{apply, begin, input},
         world::GRACE,
@@ -216,4 +222,93 @@ fn group_hold_and_orphans_affect_the_hash() {
     let expected = r#"{"group":"web","hold":"observation.implausible","orphans":[]}"#;
     assert_eq!(lines(&braked), expected);
     assert_eq!(lines(&strayed), r#"{"group":"web","hold":null,"orphans":["l-9"]}"#);
+}
+
+/// The hash that a driver gives the plan from `base` to `target`.
+fn covered_hash(base: &ClusterShape, target: &ClusterShape, observed: &ClusterState) -> PlanHash {
+    let all = inputs();
+    let input = PlanInput {
+        base,
+        target,
+        capabilities: &all.capabilities,
+        fence: all.fence,
+        serial: all.serial,
+        parallelism: all.parallelism,
+    };
+    let mut plan = project(observed, &input, Scope::All, T0).expect("a plan that settles");
+    Coverage::of(&plan, observed, &input, OtherEffects::default())
+        .bind(&mut plan, observed, target);
+    plan.hash
+}
+
+/// `api` starts after `db`. `mailer` has nothing to do with either.
+fn three_groups() -> ClusterShape {
+    let plain = shape(&[("api", 2), ("db", 1), ("mailer", 1)]);
+    let mut api = RunNodeGroupSpec::clone(plain.group(&group("api")).expect("declared"));
+    Arc::make_mut(&mut api.policy).after = [(group("db"), GateCondition::Ready)].into();
+    plain.with_group(api).expect("a valid shape")
+}
+
+/// The nodes of [`three_groups`], all ready until `change` is applied to `changed`.
+fn nodes(live: &ClusterShape, changed: &str, change: fn(&mut NodeRecord)) -> ClusterState {
+    state(["api-0", "api-1", "db-0", "mailer-0"].map(|name| {
+        let mut record = in_stage(live, name, stage(StageName::Dormant));
+        if name == changed {
+            change(&mut record);
+        }
+        record
+    }))
+}
+
+fn with_api(live: &ClusterShape, count: u32) -> ClusterShape {
+    live.with_counts(&[(group("api"), count)].into()).expect("a valid shape")
+}
+
+#[test]
+fn only_nodes_that_a_plan_stops_or_relies_on_change_its_hash() {
+    let live = three_groups();
+    let fails: fn(&mut NodeRecord) = |record| record.stage = stage(StageName::Failed);
+    let restarts: fn(&mut NodeRecord) = |record| record.next_session = SessionId::new(7);
+    for count in [1, 3] {
+        let hash = |changed, change| {
+            covered_hash(&live, &with_api(&live, count), &nodes(&live, changed, change))
+        };
+        for change in [fails, restarts] {
+            let reviewed = hash("", change);
+            assert_eq!(hash("mailer-0", change), reviewed);
+            for slot in ["api-0", "api-1", "db-0"] {
+                assert_ne!(hash(slot, change), reviewed, "{slot} with a count of {count}");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_plan_of_repairs_covers_the_groups_that_it_repairs() {
+    let live = three_groups();
+    let fails: fn(&mut NodeRecord) = |record| record.stage = stage(StageName::Failed);
+    let hash = |changed| covered_hash(&live, &live, &nodes(&live, changed, fails));
+    assert_ne!(hash("mailer-0"), hash(""));
+}
+
+#[test]
+fn autoscale_in_another_group_keeps_the_hash() {
+    let mut settings = GroupSettings::default();
+    let down_after = Millis::from_secs(20);
+    settings.autoscale = Some(Autoscale { min: 0, max: 5, target: 1, command: None, down_after });
+    let live = three_groups().with_settings(&group("mailer"), settings);
+    let observed = nodes(&live, "", |_| {});
+
+    let edits: [fn(&ClusterShape) -> ClusterShape; 3] = [
+        |live| with_api(live, 3),
+        |live| live.restarted_rolling(&[group("api")]),
+        ClusterShape::clone,
+    ];
+    for edit in edits {
+        let reviewed = covered_hash(&live, &edit(&live), &observed);
+        for count in [0, 3] {
+            let scaled = live.next_aside().with_count(&group("mailer"), count);
+            assert_eq!(covered_hash(&scaled, &edit(&scaled), &observed), reviewed, "{count}");
+        }
+    }
 }

@@ -1,10 +1,10 @@
 //! Plan confirmation. The more destructive a plan is, the more the user must type to apply it.
 
 use driver_protocol::{
-    Change, ChangeKind, Edit, Plan, PlanGroupView, ResourceChangeView, released,
+    Change, ChangeKind, Edit, Plan, PlanGroupView, ResourceChangeView, RunView, released,
 };
 use reconciler_core::{
-    id::{Generation, PlanHash, RunName},
+    id::{PlanHash, RunName},
     plan::ResourceChangeKind,
     time::Millis,
 };
@@ -186,13 +186,13 @@ impl Prompt {
         Some(if named { self.typed.clone() } else { "yes".to_owned() })
     }
 
-    /// Confirms the plan if `press` is sufficient and the plan is based on the `live` generation.
+    /// Confirms the plan if `press` is sufficient and no other change has superseded it in the `live` run.
     pub(crate) fn confirm(
         &self,
         press: Press,
         id: u64,
         at: Moment,
-        live: Option<Generation>,
+        live: Option<&RunView>,
     ) -> Result<Confirmed, Rejection> {
         if !self
             .painted
@@ -200,7 +200,7 @@ impl Prompt {
         {
             return Err(Rejection::Early);
         }
-        if live != Some(self.plan.base) {
+        if live.is_none_or(|run| self.plan.is_superseded_in(run)) {
             return Err(Rejection::Stale);
         }
         let on_button = press == Press::Enter && self.button == Button::Apply;

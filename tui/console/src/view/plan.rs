@@ -225,7 +225,11 @@ fn change(theme: Theme, change: &ChangeView, width: usize) -> Line {
 /// The confirmation prompt and buttons. Kept short, because it is always visible.
 fn foot(model: &Model, prompt: &Prompt, width: usize) -> Vec<Line> {
     let base = prompt.plan.base;
-    let live = model.live.as_ref().map(|view| view.generation).filter(|live| *live != base);
+    let live = model
+        .live
+        .as_ref()
+        .filter(|run| prompt.plan.is_superseded_in(run))
+        .map(|run| run.generation);
     let mut out = if model.layout().tier == Tier::Minimal { vec![] } else { vec![Line::default()] };
     if let Some(live) = live {
         let key = key_of(model, if prompt.wants_name() { "Ctrl-R" } else { "r" });

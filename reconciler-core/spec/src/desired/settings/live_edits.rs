@@ -45,6 +45,19 @@ impl ClusterShape {
         self.with_each(names, |group| group.mark_redeploy(&mark))
     }
 
+    /// Like [`Self::redeployed`], for the successor of `live`.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn redeployed_after<'a>(
+        &self,
+        live: &Self,
+        names: impl IntoIterator<Item = &'a GroupId>,
+    ) -> Self {
+        // The mark is part of the revision, so it must not follow the generations of `autoscale`.
+        let marked = self.at_generation(live.requested_generation().next()).redeployed(names);
+        marked.at_generation(self.generation)
+    }
+
     /// The next generation, in which the nodes of `names` are replaced by identical ones.
     ///
     /// A group gets a surge where its file allows it. The new nodes may run other code than the old
@@ -52,7 +65,7 @@ impl ClusterShape {
     #[must_use]
     pub fn restarted_rolling(&self, names: &[GroupId]) -> Self {
         let surging = names.iter().filter(|name| self.origin().may_surge(name));
-        let next = self.at_generation(self.generation.next()).redeployed(names);
+        let next = self.at_generation(self.generation.next()).redeployed_after(self, names);
         // A migration leaves its surge behind, which cannot work on one provider with a fixed port.
         let next = next.with_each(names, |group| {
             if group.spec.provider_generation().is_some() && !self.claims_of(&group.spec).is_empty()

@@ -51,9 +51,9 @@ pub(crate) async fn run(context: &Context, confirm: Confirm, flags: &ApplyFlags)
         if failure.exit != Exit::Stale || present.hash == hash {
             return failure;
         }
-        let mut moved = saved.basis().moved(&present.basis());
-        moved.retain(|line| !failure.details.contains(line));
-        Failure { details: failure.details.into_iter().chain(moved).collect(), ..failure }
+        // The saved plan shows exactly what has changed, where a hash alone leaves a guess.
+        let moved = saved.basis().moved(&present.basis());
+        if moved.is_empty() { failure } else { Failure { details: moved, ..failure } }
     })
 }
 

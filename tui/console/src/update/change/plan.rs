@@ -155,10 +155,10 @@ fn confirm(model: &mut Model, press: Press, at: Moment) -> Vec<Cmd> {
         return Vec::new();
     }
     let id = model.take_id();
-    let live = model.live.as_ref().map(|view| view.generation);
+    let live = model.live.clone();
     let Some(PlanStage::Prompt(prompt)) = model.plan_stage() else { return Vec::new() };
     let confirmation = prompt.confirmation.clone();
-    match prompt.confirm(press, id, at, live) {
+    match prompt.confirm(press, id, at, live.as_deref()) {
         Ok(confirmed) => send(model, confirmed),
         Err(Rejection::Early) => Vec::new(),
         Err(Rejection::Stale) => {

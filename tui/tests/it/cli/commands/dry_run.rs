@@ -157,7 +157,7 @@ fn stale_up_and_down_plans_are_refused() {
     let before = observable_state(&world);
     for words in [["down", "--confirm", &down, "FILE"], ["up", "--confirm", &up, "FILE"]] {
         let refused = world.expect(70, &words);
-        assert!(refused.err.contains("the live generation is 3"), "{refused:?}");
+        assert!(refused.err.contains("another change was applied"), "{refused:?}");
     }
     assert_eq!(observable_state(&world), before);
     world.expect(64, &["down", "--dry-run", "--confirm", &down, "FILE"]);

@@ -90,7 +90,6 @@ fn superseded_plan_is_refused() {
     world.expect(0, &["scale", "web=2", "--yes", "--file", "FILE"]);
     let (pids, written) = (world.pids(), counters(&world));
     let refused = world.expect(70, &["scale", "web=4", "--confirm", &stale, "--file", "FILE"]);
-    assert!(refused.err.contains("the live generation is 2"), "{refused:?}");
     assert!(refused.err.contains("recent event: run: shape: generation 1 -> 2"), "{refused:?}");
     assert_eq!(world.pids(), pids);
     assert_eq!(counters(&world), written);
@@ -102,6 +101,7 @@ fn stale_plan_lists_what_changed() {
     let mut world = World::new(&servers("web", 2));
     world.drive();
     world.until_state("converged");
+    world.expect(0, &["scale", "web=4", "--yes", "--file", "FILE"]);
     let kept = world.expect(0, &["plan", "FILE", "--json"]).out;
     let path = world.dir().join("plan.json");
     std::fs::write(&path, kept).unwrap();
@@ -113,14 +113,15 @@ fn stale_plan_lists_what_changed() {
     let of_kept = world.expect(70, &["apply", "FILE", "--plan", file]);
     let of_shown = world.expect(70, &[&edit[..], &["--confirm", &shown]].concat());
     for refused in [of_kept, of_shown] {
-        for line in ["live generation: 1 -> 2", "web-1: round 0 -> 1"] {
+        assert!(!refused.err.contains("fence"), "{refused:?}");
+        for line in ["another change was applied", "web-1 was restarted"] {
             assert!(refused.err.contains(line), "{line}: {refused:?}");
         }
-        assert!(!refused.err.contains("web-0:"), "unchanged nodes are not listed: {refused:?}");
+        assert!(!refused.err.contains("web-0"), "unchanged nodes are not listed: {refused:?}");
     }
     let done = world.expect(70, &["apply", "FILE", "--plan", file, "--json"]);
     let error: Value = serde_json::from_str(done.err.lines().last().unwrap()).unwrap();
-    assert!(error["error"]["details"].to_string().contains("round 0 -> 1"), "{error}");
+    assert!(error["error"]["details"].to_string().contains("web-1 was restarted"), "{error}");
 }
 
 /// Acts as a driver that sends `answers` in order, and drops the connection for each `None`.

@@ -81,3 +81,23 @@ fn up_after_down_is_a_change_even_without_nodes() {
     until_explained(&world, "idle", "off while");
     assert!(world.expect(0, UP).err.contains("scales it between 0 and 2 nodes"));
 }
+
+#[test]
+fn a_decision_neither_voids_the_plan_of_another_group_nor_is_undone_by_it() {
+    let world = World::new("");
+    let file = "[group.worker]\nboot.command = 'sleep 600'\nboot.settle = '50ms'\n\
+        autoscale = { max = 4, command = 'cat queue', target = 10 }\n\
+        [group.web]\nboot.command = 'sleep 601'\nboot.settle = '50ms'\n";
+    write_v2(&world, file);
+    let queue = world.dir().join("queue");
+    fs::write(&queue, "5\n").unwrap();
+    world.expect(0, &["up", "-d", "--yes"]);
+
+    let plan = world.json(&["scale", "web=2", "--dry-run"]);
+    fs::write(&queue, "25\n").unwrap();
+    until_nodes(&world, 4);
+    world.expect(0, &["scale", "web=2", "--confirm", plan["hash"].as_str().unwrap()]);
+    until_nodes(&world, 5);
+    assert_eq!(world.json(&["scale", "web=2", "--dry-run"])["groups"][1]["from"], 3);
+    world.expect(0, DOWN);
+}
