@@ -6,7 +6,7 @@ use driver_config::{ProviderSupport, sections::agent::AgentListenConfig};
 use executor_plugin::Capabilities;
 use executor_secret::Secrets;
 use reconciler_core::{
-    id::{AttemptId, LogicalNodeId, ProviderName},
+    id::{AttemptId, LogicalNodeId, PlanHash, ProviderName},
     limits,
     observed::{ClusterState, NodeOptionsTable, NodeRecord},
     time::Millis,
@@ -23,6 +23,7 @@ use crate::{
 /// The providers as the controller sees them. It never calls one.
 pub struct ProviderInfo {
     capabilities: BTreeMap<ProviderName, Capabilities>,
+    digests: BTreeMap<ProviderName, PlanHash>,
     backends: ProviderGuards,
     secrets: Secrets,
     declared: Declared,
@@ -38,6 +39,7 @@ impl Default for ProviderInfo {
     fn default() -> Self {
         Self {
             capabilities: BTreeMap::new(),
+            digests: BTreeMap::new(),
             backends: ProviderGuards::default(),
             secrets: Secrets::default(),
             declared: Declared::new(),
@@ -52,7 +54,13 @@ impl Default for ProviderInfo {
 
 impl ProviderInfo {
     pub fn new(options: &Options, providers: &Providers, backends: ProviderGuards) -> Self {
+        let fit = ProviderSupport::new(&options.all_providers(), &options.catalogue).for_driver();
+        let digests = providers.iter().map(|(name, provider)| {
+            let text = declared_text(name, provider.capabilities(), &fit);
+            (name.clone(), PlanHash::of(text.as_bytes()))
+        });
         Self {
+            digests: digests.collect_tree(),
             capabilities: providers
                 .iter()
                 .map(|(name, provider)| (name.clone(), provider.capabilities().clone()))
@@ -60,8 +68,8 @@ impl ProviderInfo {
             backends,
             secrets: options.secrets.clone(),
             declared: declared(&options.providers),
-            fit: ProviderSupport::new(&options.all_providers(), &options.catalogue).for_driver(),
             agents: options.agents.clone(),
+            fit,
             standby: options
                 .standby()
                 .map(|(name, _)| name)
@@ -73,6 +81,11 @@ impl ProviderInfo {
 
     pub const fn capabilities(&self) -> &BTreeMap<ProviderName, Capabilities> {
         &self.capabilities
+    }
+
+    /// The digest of each provider's capabilities and options.
+    pub(crate) const fn digests(&self) -> &BTreeMap<ProviderName, PlanHash> {
+        &self.digests
     }
 
     /// The built-in provider that is not declared, and so is called only once the run uses it.
@@ -159,8 +172,7 @@ impl ProviderInfo {
     /// include it.
     pub(crate) fn provider_texts(&self) -> BTreeMap<ProviderName, String> {
         let text = |(name, capabilities): (&ProviderName, &Capabilities)| {
-            let mut text = capabilities.digest_text();
-            text.extend(self.fit.options_digest(name).map(|digest| format!(" options={digest}")));
+            let mut text = declared_text(name, capabilities, &self.fit);
             text.push_str(&self.backends.digest_text(name));
             (name.clone(), text)
         };
@@ -187,4 +199,15 @@ impl ProviderInfo {
             .filter(|(name, can)| (can.images || has_code(name)) && responds(*name));
         all.map(|(name, _)| name.clone()).collect()
     }
+}
+
+/// A text that covers the capabilities and the options of the provider `name`.
+fn declared_text(
+    name: &ProviderName,
+    capabilities: &Capabilities,
+    fit: &ProviderSupport,
+) -> String {
+    let mut text = capabilities.digest_text();
+    text.extend(fit.options_digest(name).map(|digest| format!(" options={digest}")));
+    text
 }

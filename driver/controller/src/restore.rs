@@ -12,13 +12,14 @@ use checkpoint::model::{
 use driver_protocol::EventView;
 use executor_plugin::Capabilities;
 use reconciler_core::{
+    checkpoint::OperationCheckpoint,
     desired::ClusterShape,
     fold::{Fact, Transition},
     hold::{Hold, HoldCode},
     id::{AttemptOrdinal, GroupId, LogicalNodeId, ProviderName},
     observed::ClusterState,
     redact::Redacted,
-    saga::audit,
+    saga::{audit, hold_of},
     time::Timestamp,
     tree::CollectTree as _,
 };
@@ -28,8 +29,8 @@ use super::{
     state::fold,
 };
 
-/// The group holds at startup. Later entries take precedence: a stored hold replaces a handoff's,
-/// and one for an unreadable row or an unknown state replaces both.
+/// The group holds at startup. Later entries take precedence: a stored hold replaces a handoff's
+/// or a checkpoint's, and one for an unreadable row or an unknown state replaces all of those.
 pub(crate) fn group_holds(recovered: &Recovered, now: Timestamp) -> Vec<(GroupId, Hold)> {
     let handed = handed_over(recovered);
     let open = || recovered.open_operations.iter();
@@ -37,7 +38,25 @@ pub(crate) fn group_holds(recovered: &Recovered, now: Timestamp) -> Vec<(GroupId
     let waiting = waiting.map(|open| handoff_hold(&open.row, now));
     let lost = recovered.unreadable.iter().filter_map(|bad| unreadable_row_hold(bad, now));
     let unknown = open().filter_map(|open| unknown_progress_hold(open, now));
+    let waiting = waiting.chain(open().filter_map(|open| checkpoint_hold(open, now)));
     waiting.chain(recovered.group_holds.iter().cloned()).chain(lost).chain(unknown).collect()
+}
+
+/// Holds a group whose operation has stopped at a checkpoint that no inspection can settle.
+fn checkpoint_hold(open: &OpenOperation, now: Timestamp) -> Option<(GroupId, Hold)> {
+    let of_steps = open.steps.iter().flat_map(|step| &step.checkpoint);
+    let own = if let Ok(OperationCheckpoint::Step(step)) = &open.row.checkpoint {
+        Some(step)
+    } else {
+        None
+    };
+    let (checkpoint, code) =
+        own.into_iter().chain(of_steps).find_map(|step| Some((step, hold_of(step.mark)?)))?;
+
+    let id = open.row.id;
+    let text =
+        format!("operation {id} stopped at {checkpoint}; see `levelhead recovery show {id}`");
+    Some((open.row.group.clone(), Hold { code, text: Redacted::new(&text), since: now }))
 }
 
 /// Holds a group with an unreadable hold, operation or step, because the problem may persist.

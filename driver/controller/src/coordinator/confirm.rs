@@ -199,6 +199,12 @@ impl Controller {
         for fact in self.state().recovery_facts(edit) {
             self.fold(fact, now);
         }
+        // A person who recovers an operation takes the place of the inspection that it waits for.
+        if let Edit::Recover { operation, .. } = edit
+            && source.face != Frontend::Driver
+        {
+            self.cluster.retain_resumptions(|_, resumed| resumed != *operation);
+        }
         let mut touched = hosts::keep_results(&mut self.cluster, &target, change, now);
         touched.extend(hosts::forget(&mut self.cluster, &target, change, now));
         touched.extend(hosts::give_up(&mut self.cluster, change, now));

@@ -14,7 +14,7 @@ use reconciler_core::{
 use super::{budget::Spend, resources::ResourceWork, state::Controller};
 use crate::{
     desired::Desired,
-    operation::table::Operations,
+    operation::{resume::resume_all, table::Operations},
     plan::planner::Planner,
     providers::ProviderInfo,
     recorder::Recorder,
@@ -45,7 +45,7 @@ impl Controller {
         let Setup { run, uuid, providers, plan_fence, mode } = setup;
         let holds = group_holds(&recovered, now);
         let mut desired = Desired::restore(&recovered, run, uuid);
-        let operations = Operations::restore(&recovered);
+        let mut operations = Operations::restore(&recovered);
         let mut recorder = Recorder::restore(&recovered, &holds);
         let mut cluster = ClusterState::restore(recovered.records, holds, now)
             .with_mounts(mounts(providers.capabilities()))
@@ -60,6 +60,8 @@ impl Controller {
             drop(cluster.take_dirty());
             fold(&mut cluster, Fact::Resumed, now);
             recorder.mark_unwritten(cluster.take_dirty().iter());
+            operations.resume_events =
+                resume_all(&mut cluster, &recovered.open_operations, &providers);
         }
         let plan_fence = match cluster.run_record().plan_fence {
             Some(kept) if kept.driver == plan_fence => kept.plans,

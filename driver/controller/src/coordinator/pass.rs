@@ -102,6 +102,7 @@ impl Controller {
         if !self.is_driving() {
             return;
         }
+        self.follow_resumptions(&mut pass.commit);
         self.follow_schedules(&mut pass.commit);
         self.follow_jobs(&mut pass.commit);
         self.worklist.collect_dirty(&mut self.cluster, &mut pass.output.changed);
@@ -124,6 +125,7 @@ impl Controller {
         {
             self.apply_decisions(plan, admissions, pass);
         }
+        self.bind_capabilities();
         let changed = self.worklist.collect_dirty(&mut self.cluster, &mut pass.output.changed);
         // A permit that one slot did not use can go to the next one.
         pass.output.again = self.worklist.can_advance(&permits) || changed;

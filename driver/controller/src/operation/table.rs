@@ -8,6 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use checkpoint::model::{
+    event::Subject,
     operation::OpenOperation,
     recovered::Recovered,
     unreadable::{RowKind, Unreadable},
@@ -124,6 +125,8 @@ pub struct Operations {
     pub(super) reporting: BTreeSet<ProviderName>,
     /// True if a rollback has ended or an operation was abandoned since this was last read.
     pub(super) unblocked: bool,
+    /// The events about resumed operations, until this driver begins to drive.
+    pub(crate) resume_events: Vec<(Subject, String)>,
 }
 
 impl Operations {
@@ -145,6 +148,7 @@ impl Operations {
             checks: Vec::new(),
             reporting: BTreeSet::new(),
             unblocked: false,
+            resume_events: Vec::new(),
         }
     }
 

@@ -242,6 +242,7 @@ impl Inventory {
                 self.inspect(cx, &slot, attempt);
             }
         }
+        self.inspect_resumed(cx, &provider);
         let Some(asked_at) = self.listings.end(&provider) else { return false };
         self.inspect_unconfirmed(cx, &provider, &listing);
 
@@ -251,6 +252,18 @@ impl Inventory {
         cx.facts.set_trigger("listing");
         cx.facts.push(Fact::Listed { provider, listing, asked_at, grace, fence });
         true
+    }
+
+    /// Inspects the attempts at `provider` that resumed operations wait for. Each listing repeats that
+    /// until an inspection answers.
+    fn inspect_resumed(&mut self, cx: &Context, provider: &ProviderName) {
+        let awaited = cx.controller.cluster().awaited_at_resume();
+        for record in awaited.filter(|record| record.spec.provider == *provider) {
+            if !self.listings.first_round_over() {
+                self.listings.await_inspection(record.attempt);
+            }
+            self.inspect(cx, &record.slot, record.attempt);
+        }
     }
 
     /// Inspects the workloads whose state `listing` leaves open.

@@ -180,6 +180,8 @@ defects! {
     ParallelismIgnored => "parallelism",
     /// A provider repeats an effect whose response was lost.
     RetriedBlindly => "doubt-looked-at",
+    /// A new driver resumes each operation as if its checkpoint needed no inspection.
+    LanesIgnored => "safe-hold-inspected",
     /// A new driver does not wait for the end of a backoff.
     BackoffSkipped => "waits-out" by BackoffForgotten,
     /// A new driver repeats the first step of the run.
@@ -317,6 +319,9 @@ pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
         for record in &mut recovered.records {
             Arc::make_mut(&mut record.policy).restart.attempts += 1;
         }
+    }
+    if defect == Some(Defect::LanesIgnored) {
+        crate::invariants::lanes::forget_lanes(recovered);
     }
     if defect == Some(Defect::AttemptsForgotten) {
         recovered.records.iter_mut().for_each(|record| record.backoff.failures = 0);

@@ -60,6 +60,8 @@ pub(crate) struct History {
     pub(crate) ambiguous_since: BTreeMap<Uuid, u64>,
     /// Attempts that have ever had one.
     pub(crate) doubted: BTreeSet<Uuid>,
+    /// The steps that had their operations in the `safe-hold` lane at the last takeover.
+    pub(crate) held_steps: Vec<super::lanes::HeldStep>,
     /// How many inspections of each attempt gave no answer.
     pub(crate) unanswered: BTreeMap<Uuid, u32>,
     /// When each attempt was last observed.

@@ -10,6 +10,7 @@ pub(crate) mod effects;
 mod handovers;
 pub(crate) mod history;
 mod jobs;
+pub(crate) mod lanes;
 pub(crate) mod limits;
 pub(crate) mod liveness;
 pub(crate) mod machines;

@@ -482,6 +482,7 @@ const OF_ANY_SCRIPT: &[&[Invariant]] = &[
     &super::deploys::application::INVARIANTS,
     &super::sites::INVARIANTS,
     &super::jobs::INVARIANTS,
+    &super::lanes::INVARIANTS,
     &super::handovers::INVARIANTS,
     &super::outages::standing_orders::INVARIANTS,
 ];

@@ -66,6 +66,7 @@ impl SimStore {
     pub(crate) fn take(shared: &SharedSim, process: usize, wake: StoreWake) -> (Self, Recovered) {
         let (fence, bug, recovered) = shared.with(|sim| {
             let (disk, mut recovered) = sim.disk.restart();
+            sim.history.held_steps = crate::invariants::lanes::held_steps(&recovered);
             defects::corrupt(sim.defect, &mut recovered);
             if sim.defect == Some(Defect::RecordsRevived) {
                 recovered.records = sim.recovery.copy.restart().1.records;

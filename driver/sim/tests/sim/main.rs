@@ -5,6 +5,7 @@ mod data_tasks;
 mod defects;
 mod deploys;
 mod handover;
+mod lanes;
 mod outages;
 mod recovery;
 mod relocation;

@@ -2,5 +2,6 @@
 
 mod crashes;
 mod handoff;
+mod lanes;
 mod operations;
 mod shutdown;

@@ -8,7 +8,7 @@ use super::{
     explain::reason::{self, Reason, Rule},
     node::{
         decision::{self, Decision, GroupContext},
-        rules, withheld,
+        resumed, rules, withheld,
     },
     rollout::{caution, deadline, moves, progress, surge},
     wait::{Obstacle, Wait, Waits},
@@ -299,6 +299,9 @@ impl Pass {
             {
                 surge_decision = traffic.guard(Some(record), surge_decision);
             }
+            if group.observed.is_resuming() {
+                surge_decision = resumed::guard(surge_decision, index, Some(&second.record), group);
+            }
             if matches!(surge_decision, Decision::Move(Transition::Promote)) {
                 return self.plan.add(slot(), surge_decision, shape, now);
             }
@@ -312,6 +315,9 @@ impl Pass {
         };
         if let Some(traffic) = &group.traffic {
             decision = traffic.guard(record, decision);
+        }
+        if group.observed.is_resuming() {
+            decision = resumed::guard(decision, index, record, group);
         }
         if !matches!(decision, Decision::Steady) {
             self.note_wait(slot, AttemptSide::Present, &decision);

@@ -18,7 +18,7 @@ use crate::{
     desired::{Claim, Disruption, Disruptions, Location, PortSpec},
     id::{LogicalNodeId, ResourceId},
     maintenance::Schedule,
-    observed::AttemptSide,
+    observed::{AttemptSide, Unsettled},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
@@ -64,6 +64,9 @@ pub enum Wait {
     /// The node is not stopped, because the driver lacks the code of its successor.
     #[doc(hidden)]
     Code,
+    /// The operation was resumed at a checkpoint that requires an inspection first.
+    #[doc(hidden)]
+    Inspection(Unsettled),
     /// The cost budget has no room for the node's lease.
     Money(MoneyWait),
     /// The run has used up its restart budget.
@@ -149,6 +152,8 @@ pub enum WaitCode {
     Traffic,
     /// A wait for code that the driver lacks.
     Code,
+    /// A wait for the inspection that a resumed operation begins with.
+    Inspection,
     /// A code from a later version.
     #[serde(other)]
     Unknown,
@@ -167,6 +172,7 @@ impl Wait {
             Self::Job(_) => WaitCode::Job,
             Self::Traffic(_) => WaitCode::Traffic,
             Self::Code => WaitCode::Code,
+            Self::Inspection(_) => WaitCode::Inspection,
             Self::RestartBudget { .. } => WaitCode::RestartBudget,
             Self::SupplyCheck => WaitCode::SupplyCheck,
             Self::MaintenanceWindow { .. } => WaitCode::MaintenanceWindow,
@@ -177,6 +183,7 @@ impl Wait {
     pub const fn ends_by_itself(&self) -> bool {
         match self {
             Self::Host(wait) => matches!(wait.because, HostNeed::ReplaceAfter),
+            Self::Inspection(unsettled) => !unsettled.needs_person,
             Self::Job(wait) => wait.ends_by_itself(),
             Self::Traffic(wait) => matches!(wait, TrafficWait::Table(_)),
             Self::RestartBudget { .. } | Self::SupplyCheck | Self::MaintenanceWindow { .. } => true,
@@ -230,6 +237,14 @@ impl fmt::Display for Wait {
             Self::RestartBudget { attempts, window } => {
                 write!(f, "the restart budget of {attempts} per {window}")
             }
+            Self::Inspection(Unsettled { slot, needs_person: false, .. }) => {
+                write!(f, "an inspection of {slot}, before its operation is resumed")
+            }
+            Self::Inspection(Unsettled { slot, operation, needs_person: true }) => write!(
+                f,
+                "an inspection of {slot}, which keeps failing; \
+                 `levelhead recovery resume {operation}` goes on without it"
+            ),
             Self::SupplyCheck => f.write_str("the supply check of its image"),
             Self::MaintenanceWindow { kinds } => {
                 write!(f, "a maintenance window that allows {}", Disruption::list(kinds))
@@ -264,6 +279,7 @@ impl WaitCode {
             Self::Job => "job",
             Self::Traffic => "traffic",
             Self::Code => "code",
+            Self::Inspection => "inspection",
             Self::RestartBudget => "restart-budget",
             Self::SupplyCheck => "supply-check",
             Self::MaintenanceWindow => "maintenance-window",

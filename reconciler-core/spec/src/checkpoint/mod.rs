@@ -2,7 +2,7 @@
 //!
 //! Each checkpoint has a [class](CheckpointClass), which says what it means, and a
 //! [lane](RecoveryLane), which says how recovery continues from it. The `checkpoint` crate stores
-//! checkpoints, and the `driver` crate acts on their lanes.
+//! checkpoints, and a new driver resumes each operation by their lanes.
 
 mod class;
 mod mark;

@@ -18,7 +18,7 @@ use crate::{
     limits,
     observed::{
         AttemptSide, ClusterState, FailureFacts, NodeStage, Pending, Remains, SessionStage,
-        node::job::Release,
+        node::job::Release, node::resumption::Answer,
     },
     redact::Redacted,
     time::Timestamp,
@@ -68,9 +68,11 @@ impl ClusterState {
                 let (runs, gone) =
                     (shows_running(&inspection), matches!(inspection, Inspection::Absent));
                 let answers = self.recovered_provider(&slot, attempt, &inspection);
+                let answer = Answer::of(&inspection);
                 let verdict = self.with(&slot, attempt, now, |f| {
                     fold_requested_inspection(f, inspection, visibility, idle)
                 });
+                self.settle_resumption(&(slot.clone(), attempt), answer);
                 if let Some(provider) = answers {
                     self.inspect_now(&provider, now);
                 }

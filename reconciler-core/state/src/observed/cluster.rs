@@ -21,7 +21,7 @@ use super::{
         slot_set::{Marks, Slots},
         timer_queue::TimerQueue,
     },
-    node::{due::next_due, record::NodeRecord, redigest::Redigest},
+    node::{due::next_due, record::NodeRecord, redigest::Redigest, resumption::Resumption},
     resources::ResourceTable,
     retries::RetryProviders,
     rollout::Rollout,
@@ -79,6 +79,8 @@ pub struct ClusterState {
     pub(crate) image_checks: Arc<ImageChecks>,
     /// When the driver took over the run.
     pub(crate) resumed_at: Timestamp,
+    /// The inspections that the operations of an earlier driver wait for.
+    pub(super) resumptions: Arc<BTreeMap<GroupId, Resumption>>,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
     pub(super) resources: ResourceTable,
     pub(super) gateways: Arc<super::gateways::Gateways>,
@@ -195,6 +197,7 @@ impl ClusterState {
             gpus: Arc::clone(&self.gpus),
             image_checks: Arc::clone(&self.image_checks),
             resumed_at: self.resumed_at,
+            resumptions: Arc::clone(&self.resumptions),
             rollouts: self.rollouts.clone(),
             resources: self.resources.snapshot(),
             gateways: Arc::clone(&self.gateways),
@@ -236,6 +239,7 @@ impl ClusterState {
     #[must_use]
     pub fn predicted(&self, slots: &Slots) -> Self {
         let mut state = Self { quiet: true, image_checks: Arc::default(), ..self.snapshot() };
+        state.resumptions = Arc::default();
         for provider in state.providers.values_mut() {
             provider.paused_until = None;
         }

@@ -64,3 +64,5 @@ pub(crate) use sighting::Sighting;
 #[doc(hidden)]
 pub use crate::compat::observed::*;
 pub use crate::effect::lease::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata};
+#[doc(hidden)]
+pub use node::resumption::Unsettled;

@@ -15,7 +15,7 @@ use crate::{
     desired::{
         Firings, Scheduled, Timetable, VolumeMove, problem::Problem, settings::releases::Outcome,
     },
-    id::{Fence, GroupId, LogicalNodeId, ResourceName, RevisionDigest},
+    id::{Fence, GroupId, LogicalNodeId, PlanHash, ProviderName, ResourceName, RevisionDigest},
     redact::Redacted,
     time::Timestamp,
 };
@@ -51,6 +51,9 @@ pub struct RunRecord {
     /// The last runs of each job, oldest first.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub jobs: BTreeMap<GroupId, Vec<JobHistory>>,
+    /// The digest of each provider's capabilities and options, which the open operations run under.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub capabilities: BTreeMap<ProviderName, PlanHash>,
 }
 
 /// Identifies one update. A second try of a revision is not judged by the errors of the first.
@@ -115,6 +118,7 @@ pub enum RunFact {
     Probation(GroupId, Option<Probation>),
     Expelled(Expulsions),
     Supports(Vec<Support>),
+    Capabilities(BTreeMap<ProviderName, PlanHash>),
     Jobs(GroupId, Vec<JobHistory>),
 }
 
@@ -123,6 +127,7 @@ impl RunRecord {
         match fact {
             RunFact::Problems(problems) => self.problems = problems,
             RunFact::Expelled(expelled) => self.expelled = expelled,
+            RunFact::Capabilities(digests) => self.capabilities = digests,
             RunFact::Supports(supports) => self.supports = supports,
             RunFact::Jobs(group, runs) if runs.is_empty() => drop(self.jobs.remove(&group)),
             RunFact::Jobs(group, runs) => drop(self.jobs.insert(group, runs)),

@@ -54,3 +54,14 @@ pub fn hold_mark(code: HoldCode, on_failure: Option<OnFailure>) -> Option<StepMa
         | HoldCode::HandedOver => None,
     }
 }
+
+/// The hold of a group whose operation has stopped at `mark`, if no inspection can settle that.
+pub fn hold_of(mark: StepMark) -> Option<HoldCode> {
+    [
+        (StepMark::IrreversibleEffect, HoldCode::IrreversibleHook),
+        (StepMark::CompensationMismatch, HoldCode::PlanningIncomplete),
+        (StepMark::CompensationUnavailable, HoldCode::UpdateStalled),
+    ]
+    .into_iter()
+    .find_map(|(known, code)| (known == mark).then_some(code))
+}

@@ -17,6 +17,8 @@ mod needs_operation;
 pub use compensation::{BrokenRecord, Compensation, WrittenStep, audit};
 pub use decide::{Answer, Decision, EffectEvidence, HoldMark, decide, of_wave};
 pub use handover::{ManualRecoveryReason, doubtful, manual_recovery_reason};
+#[doc(hidden)]
+pub use marks::hold_of;
 pub use marks::{failed_inverse, hold_mark};
 pub use needs_operation::{Cover, Touched};
 

@@ -64,6 +64,11 @@ impl Rule {
 
     /// The command that unblocks a slot under this rule, if there is one.
     pub(crate) fn way_out(&self, slot: &LogicalNodeId, wait: Option<&Wait>) -> Option<String> {
+        if let Some(Wait::Inspection(unsettled)) = wait
+            && unsettled.needs_person
+        {
+            return Some(format!("levelhead recovery resume {}", unsettled.operation));
+        }
         match self {
             Self::GroupHeld(_) => Some(Hold::way_out(slot.group.as_str())),
             Self::Held(..) => Some(Hold::way_out(&slot.to_string())),

@@ -328,8 +328,12 @@ impl Group<'_> {
 
     /// The party that a slot under `rule` waits for, or `None` if it has converged.
     fn waits_for(&self, slot: &LogicalNodeId, rule: &Rule) -> Option<WaitsFor> {
-        if self.waits.behind(slot, rule).is_some_and(Wait::ends_by_itself) {
+        let wait = self.waits.behind(slot, rule);
+        if wait.is_some_and(Wait::ends_by_itself) {
             return Some(WaitsFor::Itself);
+        }
+        if matches!(wait, Some(Wait::Inspection(_))) {
+            return Some(WaitsFor::Person);
         }
         match rule {
             Rule::Steady | Rule::Stabilising | Rule::Off | Rule::Completed => None,

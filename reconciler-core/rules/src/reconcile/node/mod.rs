@@ -9,6 +9,7 @@ pub(crate) mod next_step;
 pub(crate) mod place;
 pub(crate) mod probes;
 pub(crate) mod reappeared;
+pub(crate) mod resumed;
 pub(crate) mod rules;
 pub(crate) mod run_state;
 mod scheduled;

@@ -14,6 +14,7 @@ pub(crate) mod placing;
 pub(crate) mod readiness;
 pub(crate) mod record;
 pub(crate) mod redigest;
+pub(crate) mod resumption;
 pub(crate) mod skip;
 pub(crate) mod stage;
 pub(crate) mod unconfirmed;
