@@ -26,6 +26,9 @@ pub struct RunDelta {
     pub pass: PassNumber,
     /// The generation of the live shape.
     pub generation: Generation,
+    /// The generation of the last change, if only one-off commands and `autoscale` made those after it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub requested: Option<Generation>,
     /// The source of the last change to the shape.
     #[serde(default)]
     pub changed_by: Option<String>,
@@ -94,6 +97,7 @@ impl RunDelta {
         view.at = self.at;
         view.pass = self.pass;
         view.generation = self.generation;
+        view.requested = self.requested;
         view.changed_by = self.changed_by;
         view.changed_who = self.changed_who;
         view.state = self.state;

@@ -53,6 +53,7 @@ pub fn delta(old: RunView, new: &RunView) -> RunDelta {
         at: new.at,
         pass: new.pass,
         generation: new.generation,
+        requested: new.requested,
         changed_by: new.changed_by.clone(),
         changed_who: new.changed_who.clone(),
         state: new.state,

@@ -286,6 +286,7 @@ impl From<released::RunDelta> for crate::RunDelta {
             at: view.at,
             pass: view.pass,
             generation: view.generation,
+            requested: None,
             changed_by: view.changed_by,
             changed_who: view.changed_who,
             state: view.state,

@@ -54,6 +54,7 @@ fn a_rotation_needs_no_code_and_outlasts_stale_checkouts_and_rollbacks() {
     ada.expect(0, "echo 2 >app/version; levelhead up -d --yes");
     let bob = ada.copy_for("bob");
     let set = bob.expect(0, "rm -r app .env; echo second-9b2e | levelhead env set API_TOKEN --yes");
+    assert_has(&set.err, &["The secret API_TOKEN gets a new value."]);
     assert_eq!(value(&ada, "API_TOKEN").unwrap(), "second-9b2e");
     assert_eq!(bob.expect(0, "levelhead exec web -- cat built").out, "second-9b2e\n");
     let shown = bob.expect(
