@@ -3,7 +3,6 @@
 use checkpoint::model::recovered::Recovered;
 use reconciler_core::{
     checkpoint::{OperationCheckpoint, RecoveryLane, StepMark},
-    effect::CommandKind,
     id::{AttemptId, LogicalNodeId, OperationId},
     observed::NodeStage,
 };
@@ -58,11 +57,18 @@ fn safe_hold_inspected(sim: &Simulation, event: &Event<'_>) -> CheckResult {
 
     let stored = |slot, attempt| sim.disk.record(slot)?.of_attempt(attempt);
     let Some(record) = stored(&held.slot, held.attempt) else { return Ok(()) };
-    // The host of a node may be down, and a lease that is being removed must not wait for ever.
-    let cleans_up = matches!(call.kind, CommandKind::CancelBootstrap | CommandKind::DestroyLease);
+    // The host of a node may be down, and a node that is being removed may never answer.
     let is_removed =
         record.deletion.is_some() || matches!(record.stage, NodeStage::Destroyed { .. });
-    if record.spec.site().is_some() || cleans_up || is_removed {
+    if record.spec.site().is_some() || is_removed {
+        return Ok(());
+    }
+
+    // A whole group may be removed, and a cleanup that has failed is retried.
+    let is_emptied = sim.history.bounds.get(&call.step) == Some(&0);
+    let is_retried = stored(&call.slot, call.attempt)
+        .is_some_and(|own| own.deletion.is_some() && own.retry.is_some());
+    if is_emptied || is_retried {
         return Ok(());
     }
 

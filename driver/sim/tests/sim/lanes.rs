@@ -15,6 +15,7 @@ fn ignored_lane_is_found() {
         json!([20, {"scale": ["web", 2]}]),
         json!([21, crash()]),
         json!([21, {"exit": ["web-0", 1]}]),
+        json!([60, {"scale": ["web", 2]}]),
     ];
     steps.splice(0..0, std::iter::repeat_n(json!([19, "blind-look"]), 8));
     assert_found("lanes-ignored", script(&json!({}), &json!({}), &json!(steps)));
