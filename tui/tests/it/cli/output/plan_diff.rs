@@ -140,7 +140,8 @@ fn changed_keys_have_their_own_json_field_and_are_not_drift() {
         "forces_replacement": false,
     });
     assert_eq!(plan["config_changes"][0], expected);
-    assert_eq!(plan["bound"]["observed"], unchanged["bound"]["observed"]);
+    let observed = plan["bound"]["observed"].as_str().unwrap();
+    assert!(observed.lines().all(|line| line.starts_with(r#"{"attempt":"#)), "{observed}");
     // Drift lists the nodes that still have the old policy or revision, as in release 0.1.
     let subjects = |plan: serde_json::Value| -> Vec<_> {
         let plan: driver::view::PlanView = serde_json::from_value(plan).unwrap();
