@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use executor_dispatch::AvailablePermits;
 use reconciler_core::{
-    desired::ClusterShape,
-    id::{GroupId, LogicalNodeId},
+    desired::{ClusterShape, ProbeKind},
+    id::{AttemptId, GroupId, LogicalNodeId},
     observed::{ClusterState, Slots},
     ownership::Shortage,
-    reconcile::{Parked, ReconcilePlan, Shutdown, reconcile_some},
+    reconcile::{Parked, ReconcilePlan, Shutdown, decide_some},
     time::Timestamp,
     tree::CollectTree as _,
 };
@@ -32,6 +32,8 @@ pub struct Worklist {
     shortages: BTreeMap<LogicalNodeId, Shortage>,
     /// When to retry the slots that wait for a provider.
     requeue_at: Option<Timestamp>,
+    /// The probes that the last decision asked for.
+    pub(crate) probes: Vec<(LogicalNodeId, AttemptId, ProbeKind)>,
     /// Set while the machine shuts down. It then decides every slot.
     pub(crate) shutdown: Option<Shutdown>,
 }
@@ -99,7 +101,11 @@ impl Worklist {
         }
         let mut plan = match &self.shutdown {
             Some(shutdown) => shutdown.decide(cluster, shape, now, &slots),
-            None => reconcile_some(cluster, shape, now, &slots),
+            None => {
+                let pass = decide_some(cluster, shape, now, &slots);
+                self.probes = pass.probes;
+                pass.plan
+            }
         };
         let already_waiting = plan.waiting.len();
         let mut gate = CapacityGate::new(providers.declared(), cluster, &plan, now);

@@ -14,6 +14,7 @@ use checkpoint::{
 };
 use executor_dispatch::{AvailablePermits, supply::Subject};
 use reconciler_core::{
+    desired::ProbeKind,
     fold::Fact,
     id::{AttemptId, GroupId, LogicalNodeId, ResourceId},
     observed::{AttemptSide, ClusterState, Shared},
@@ -49,6 +50,8 @@ pub struct PassOutput {
     pub commit: Option<Commit>,
     /// Attempts to inspect.
     pub inspections: Vec<(LogicalNodeId, AttemptId)>,
+    /// Probes to run at once, because the proof of a new node waits for them.
+    pub probes: Vec<(LogicalNodeId, AttemptId, ProbeKind)>,
     /// Resources to inspect.
     pub resource_inspections: Vec<ResourceId>,
     /// Supply checks to start, each with its images.
@@ -123,6 +126,7 @@ impl Controller {
         if let Some((plan, admissions)) =
             self.worklist.reconcile(state, &mut permits, pass.commit.at)
         {
+            pass.output.probes = std::mem::take(&mut self.worklist.probes);
             self.apply_decisions(plan, admissions, pass);
         }
         self.bind_capabilities();

@@ -165,6 +165,9 @@ impl EventLoop {
             self.supervise(slot, output.now);
             self.agents.retry_waiting(&mut self.cx, slot);
         }
+        for (slot, attempt, kind) in output.probes {
+            self.probes.run_for_proof(&ProbeTarget { slot, attempt, kind });
+        }
         self.cx.facts.set_pass_requested(output.again || has_rolled_back);
         if output.again {
             self.cx.facts.set_trigger("next step");

@@ -214,11 +214,14 @@ impl EventLoop {
 
     /// Starts to supervise the workloads that an earlier driver left running.
     fn adopt_workloads(&mut self) {
+        let now = self.cx.now();
+        self.cx.controller.cluster.watch_from(now);
+
         let groups = self.cx.controller.cluster().groups();
         let records: Vec<_> = groups.flat_map(|(_, group)| group.records().cloned()).collect();
         for record in records {
             self.agents.await_reconnect(&record);
-            self.supervise(&record.slot, self.cx.now());
+            self.supervise(&record.slot, now);
         }
         self.inventory.inspect_missing(&self.cx);
     }

@@ -74,6 +74,11 @@ impl Probes {
         self.fetch_log_tails(cx);
     }
 
+    /// Runs a probe as soon as possible, and folds its result even if that is the same as the last.
+    pub(crate) fn run_for_proof(&mut self, target: &ProbeTarget) {
+        self.schedule.await_result(target);
+    }
+
     /// Runs one probe now.
     pub(crate) fn run_probe(&mut self, cx: &mut Context, agents: &Agents, target: ProbeTarget) {
         let record = cx.controller.cluster().record(&target.slot);
@@ -106,7 +111,7 @@ impl Probes {
         }
     }
 
-    /// Handles a probe result, and queues it as a fact if it changes anything.
+    /// Handles a probe result, and queues it as a fact if it changes anything or is awaited.
     pub(crate) fn handle_result(
         &mut self,
         cx: &mut Context,
@@ -120,6 +125,11 @@ impl Probes {
         let target = ProbeTarget { slot, attempt, kind };
         let answer = unless_attached(cx, &target, answer);
         let trusted = self.schedule.handle_answer(&target, session, &probe);
+        let is_awaited = self.schedule.take_awaited(&target);
+        if is_awaited && !trusted {
+            // The result may be from before the pause, so it proves nothing.
+            return self.schedule.await_result(&target);
+        }
         if kind == ProbeKind::Readiness && answer != ProbeAnswer::Passed {
             self.retry_early(cx, &target);
         }
@@ -132,7 +142,7 @@ impl Probes {
         let is_new = record.is_some_and(|record| {
             !record.probe_status(kind).is_some_and(|trial| trial.is_unchanged_by(&answer))
         });
-        if is_new && (trusted || answer == ProbeAnswer::Passed) {
+        if (is_new || is_awaited) && (trusted || answer == ProbeAnswer::Passed) {
             cx.facts.set_trigger("probe");
             cx.facts.push(Fact::Probed { slot: check.slot, attempt, session, kind, probe, answer });
         }

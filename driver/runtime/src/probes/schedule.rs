@@ -33,6 +33,8 @@ struct Entry {
     running: bool,
     /// True if the driver was paused while the probe ran, so that a failure may be a false timeout.
     interrupted: bool,
+    /// True if the reconciler waits for the next result.
+    awaited: bool,
 }
 
 type Entries = BTreeMap<(AttemptId, ProbeKind), Entry>;
@@ -80,6 +82,7 @@ impl ProbeSchedule {
                         at,
                         running: false,
                         interrupted: false,
+                        awaited: false,
                     }
                 });
                 // Inserting an entry that is already there changes nothing.
@@ -138,6 +141,19 @@ impl ProbeSchedule {
         let before = std::mem::replace(&mut entry.at, at);
         self.due.remove(&(before, target.clone()));
         self.due.insert((at, target.clone()));
+    }
+
+    /// Notes that the next result of a probe is awaited, and makes it due unless it is running.
+    pub(super) fn await_result(&mut self, target: &ProbeTarget) {
+        if let Some(entry) = self.entry(target) {
+            entry.awaited = true;
+        }
+        self.hasten(target, Millis::ZERO);
+    }
+
+    /// True once after [`Self::await_result`].
+    pub(super) fn take_awaited(&mut self, target: &ProbeTarget) -> bool {
+        self.entry(target).is_some_and(|entry| std::mem::take(&mut entry.awaited))
     }
 
     /// Marks the probes in progress as interrupted by a pause of the driver.

@@ -14,10 +14,10 @@ use super::{
     wait::{Obstacle, Wait, Waits},
 };
 use crate::{
-    desired::{ClusterShape, LogicalNodeSpec, RunNodeGroupSpec},
+    desired::{ClusterShape, LogicalNodeSpec, ProbeKind, RunNodeGroupSpec},
     effect::{Action, ActionKind},
     fold::{RolloutChange, Transition},
-    id::{AttemptOrdinal, Generation, GroupId, LogicalNodeId, Uuid},
+    id::{AttemptId, AttemptOrdinal, Generation, GroupId, LogicalNodeId, Uuid},
     observed::{
         AttemptSide, ClusterState, DeleteReason, Fleet, GroupState, NodeRecord, Shared, Slots,
         StageName, image_checks::Withheld,
@@ -161,7 +161,7 @@ impl ReconcilePlan {
         self.reasons.reserve(moving.chain(missing).sum());
     }
 
-    fn requeue(&mut self, until: Option<Timestamp>, now: Timestamp) {
+    pub(crate) fn requeue(&mut self, until: Option<Timestamp>, now: Timestamp) {
         if let Some(until) = until.filter(|until| *until > now) {
             self.requeue_at = Some(self.requeue_at.map_or(until, |at| at.min(until)));
         }
@@ -270,6 +270,9 @@ pub struct Pass {
     pub plan: ReconcilePlan,
     /// The attempts that wait for something outside themselves.
     pub waits: Waits,
+    /// The probes to run now instead of at their interval, because a new node's proof waits for them.
+    #[doc(hidden)]
+    pub probes: Vec<(LogicalNodeId, AttemptId, ProbeKind)>,
 }
 
 impl Pass {
@@ -304,6 +307,9 @@ impl Pass {
             }
             if matches!(surge_decision, Decision::Move(Transition::Promote)) {
                 return self.plan.add(slot(), surge_decision, shape, now);
+            }
+            if second.record.is_ready() && matches!(surge_decision, Decision::Wait(..)) {
+                self.prove(group.observed, &second.record, AttemptSide::Second, now);
             }
             self.note_wait(slot, AttemptSide::Second, &surge_decision);
             self.plan.add_second(&slot(), surge_decision, now);
@@ -381,6 +387,7 @@ pub fn decide(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -
         }
         let mut context = GroupContext::of(&placer, group, now);
         pass.plan.add_rollout(&context, now);
+        pass.prove_new_nodes(&context, now);
         if !whole {
             if !core::mem::replace(&mut reserved, true) {
                 pass.plan.reserve(observed, desired);
@@ -403,6 +410,7 @@ pub fn decide_some(
     while let Some(&(name, _)) = rows.peek() {
         let mut group = GroupContext::of(&placer, name, now);
         pass.plan.add_rollout(&group, now);
+        pass.prove_new_nodes(&group, now);
         let mut turns = group.extra_slots(true).into_iter().peekable();
         let state = observed.group(name);
         let mut decide = |index: u32| {

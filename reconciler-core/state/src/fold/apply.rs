@@ -61,7 +61,11 @@ impl ClusterState {
                 let verdict = self
                     .with(&slot, attempt, now, |f| probe::answered(f, probe_id, &probe, answer));
                 self.reset_breaker(&slot.group, now);
-                verdict
+                if verdict == Verdict::Stale {
+                    return verdict;
+                }
+                let proof = self.record_probe(&slot, attempt, kind, now);
+                if proof == Verdict::Applied { proof } else { verdict }
             }
             Fact::Looked { slot, attempt, look: inspection, visibility, idle } => {
                 let inspection = self.own_inspection(&slot, attempt, inspection);
@@ -81,7 +85,8 @@ impl ClusterState {
                     self.release_if_plausible(&slot.group);
                 }
                 let surge = self.record_surge_inspection(&slot, attempt, runs, now);
-                if surge == Verdict::Applied { surge } else { verdict }
+                let proof = self.record_inspection(&slot, attempt, runs, now);
+                if [surge, proof].contains(&Verdict::Applied) { Verdict::Applied } else { verdict }
             }
             Fact::Listed { provider, listing, asked_at, grace, fence } => {
                 let round = ListingContext { provider, asked_at, grace, fence };
@@ -96,6 +101,7 @@ impl ClusterState {
     }
 
     fn fold_resumed(&mut self, now: Timestamp) -> Verdict {
+        self.watch_from(now);
         let attempts = self.groups().flat_map(|(_, group)| group.records());
         let attempts = attempts.flat_map(|record| record.attempts());
         let in_flight = attempts.filter(|attempt| attempt.pending.is_some());

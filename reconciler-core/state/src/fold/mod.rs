@@ -13,6 +13,7 @@ pub mod job;
 mod node_update;
 pub(crate) mod observation;
 mod probe;
+mod proof;
 mod rollout;
 pub mod run;
 mod saga;

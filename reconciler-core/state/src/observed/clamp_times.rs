@@ -3,7 +3,7 @@
 
 use alloc::sync::Arc;
 
-use super::node::{record::NodeRecord, stage::NodeStage};
+use super::node::{proof::Checks, record::NodeRecord, stage::NodeStage};
 use crate::{
     limits,
     time::{Millis, Timestamp},
@@ -31,6 +31,14 @@ pub(super) fn clamp_times(record: &mut NodeRecord, now: Timestamp) {
             past(&mut status.since);
         }
     }
+    if let Some(checks) = &mut record.checks {
+        // A time in the future would prove the node for whichever driver is running then.
+        for at in [&mut checks.liveness, &mut checks.readiness, &mut checks.running] {
+            at.take_if(|at| *at > now);
+        }
+        checks.inspect_at.iter_mut().for_each(|at| within(at, limits::ENDPOINT_PROBE));
+    }
+    record.checks.take_if(|checks| **checks == Checks::default());
     record.agent.iter_mut().filter_map(|agent| agent.lost_since.as_mut()).for_each(past);
     match &mut record.stage {
         NodeStage::LeaseCreated { probe_at: Some(at), .. } => within(at, limits::ENDPOINT_PROBE),

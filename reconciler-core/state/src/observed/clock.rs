@@ -35,6 +35,7 @@ impl ClusterState {
 
     fn clock_went_back(&mut self, before: Timestamp, now: Timestamp) {
         self.clamp_rollout_times(now);
+        self.watched_since = self.watched_since.min(now);
         for provider in self.providers.values_mut() {
             provider.paused_until = provider.paused_until.map(|at| now.after(at.since(before)));
         }

@@ -81,6 +81,8 @@ pub struct ClusterState {
     pub(crate) resumed_at: Timestamp,
     /// The inspections that the operations of an earlier driver wait for.
     pub(super) resumptions: Arc<BTreeMap<GroupId, Resumption>>,
+    /// When the driver began to probe and watch the nodes. It may have waited for a confirmation first.
+    pub(crate) watched_since: Timestamp,
     pub(crate) rollouts: BTreeMap<GroupId, Rollout>,
     pub(super) resources: ResourceTable,
     pub(super) gateways: Arc<super::gateways::Gateways>,
@@ -198,6 +200,7 @@ impl ClusterState {
             image_checks: Arc::clone(&self.image_checks),
             resumed_at: self.resumed_at,
             resumptions: Arc::clone(&self.resumptions),
+            watched_since: self.watched_since,
             rollouts: self.rollouts.clone(),
             resources: self.resources.snapshot(),
             gateways: Arc::clone(&self.gateways),
@@ -244,6 +247,7 @@ impl ClusterState {
             provider.paused_until = None;
         }
         state.forget_deadlines();
+        state.watched_since = Timestamp::ZERO;
         for record in self.records_of(slots) {
             if let Some(at) = record.due {
                 state.due.insert(at, &record.slot);

@@ -41,6 +41,8 @@ pub use index::{node_map::Fleet, shared::Shared, slot_set::Slots};
 pub use load::LoadReading;
 #[doc(hidden)]
 pub use node::options::{NodeOptions, NodeOptionsTable};
+#[doc(hidden)]
+pub use node::proof::{Checks, MissingProof};
 pub use node::{
     agent::{AgentFacts, AgentNews},
     agent_admission::Admission,

@@ -19,6 +19,7 @@ use super::{
     group::{GroupView, records},
     hosts::Hosts,
     node::{Answer, Cause, act, outside},
+    proof,
     supply::Checks,
 };
 
@@ -183,7 +184,19 @@ fn check_plan(
     check_transitions(plan, &present, &beside);
     let hosts = Hosts::new(state, shape);
     let trials = shape.groups().filter_map(|it| GroupView::of(&hosts, &it.group, now).trial());
-    check_waits(plan, (&present, &beside), trials.flatten().collect(), now);
+    let mut timed: Vec<_> = trials.flatten().collect();
+    let mut inspected = Vec::new();
+    for group in shape.groups() {
+        let (slots, waiting) = GroupView::of(&hosts, &group.group, now).proofs();
+        inspected.extend(slots);
+        timed.extend(waiting);
+    }
+    for (slot, _) in beside.iter().filter(|(_, answer)| !answer.acts) {
+        let candidate = state.record(slot).and_then(|record| record.side(AttemptSide::Second));
+        let end = candidate.and_then(|candidate| proof::restarted_end(state, candidate, now));
+        timed.extend(end.map(|end| (slot.clone(), end)));
+    }
+    check_waits(plan, (&present, &beside), timed, inspected, now);
 }
 
 type Reasons = [(LogicalNodeId, Reason)];
@@ -271,6 +284,7 @@ fn check_waits(
     plan: &ReconcilePlan,
     (present, beside): (&Answers, &Answers),
     on_trial: Vec<(LogicalNodeId, Timestamp)>,
+    mut inspected: Vec<LogicalNodeId>,
     now: Timestamp,
 ) {
     let ahead = |(_, answer): &(LogicalNodeId, Answer)| answer.why.until.filter(|at| now < *at);
@@ -289,7 +303,11 @@ fn check_waits(
         };
         expected.iter().filter(|(_, answer)| due(answer)).map(|(slot, _)| slot.clone()).collect()
     };
-    assert_eq!(plan.looks, looks(present));
+    inspected.extend(looks(present));
+    inspected.sort();
+    let mut found = plan.looks.clone();
+    found.sort();
+    assert_eq!(found, inspected);
     assert_eq!(plan.second_looks, looks(beside));
     let all = || present.iter().chain(beside);
     // The end of a supply check wakes its slots, so they need no requeue.

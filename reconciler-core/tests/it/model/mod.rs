@@ -17,6 +17,7 @@ mod missing_nodes;
 mod moves;
 mod node;
 mod outages;
+mod proof;
 mod reappeared;
 mod rules;
 mod runs;

@@ -37,7 +37,8 @@ impl GroupView<'_> {
         let Some(spec) = self.spec.filter(is_free) else { return moves };
         let (surge, limit) = (update::surge(spec), update::unavailable(spec).max(1));
         let mut added = count(self.records(), |r| second(r).is_some());
-        let mut missing = self.unavailable(spec, limit);
+        let mut missing =
+            self.unavailable(spec, limit) + count(self.unproven_of_moves().into_iter(), |_| true);
         for record in records(self.state, self.name).filter(|r| r.slot.index < spec.count) {
             let is_idle = record.hold.is_none() && second(record).is_none() && !is_open(record);
             let is_there = is_live(record) && has_lease(record) && record.outage().is_none();

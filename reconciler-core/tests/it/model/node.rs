@@ -140,7 +140,7 @@ pub(super) fn is_live(record: &NodeRecord) -> bool {
     !is_deleting(record) && !is_in(record, &[StageName::Failed, StageName::Destroyed])
 }
 
-fn probe_status(record: &NodeRecord, kind: ProbeKind) -> ProbeStatus {
+pub(super) fn probe_status(record: &NodeRecord, kind: ProbeKind) -> ProbeStatus {
     let health = record.health.as_deref().filter(|h| session(record) == Some(h.session));
     health.map_or_else(ProbeStatus::default, |health| match kind {
         ProbeKind::Startup => health.startup.clone(),
@@ -149,7 +149,7 @@ fn probe_status(record: &NodeRecord, kind: ProbeKind) -> ProbeStatus {
     })
 }
 
-fn is_probed(record: &NodeRecord, kind: ProbeKind) -> bool {
+pub(super) fn is_probed(record: &NodeRecord, kind: ProbeKind) -> bool {
     let probes = &record.policy.probes;
     match kind {
         ProbeKind::Startup => probes.startup.is_some(),
@@ -218,8 +218,11 @@ pub(super) fn unproven(record: &NodeRecord) -> Option<Answer> {
     has_joined(record).then(|| wait(probe_rule(record, kind), None))
 }
 
-fn probe_rule(record: &NodeRecord, kind: ProbeKind) -> Rule {
-    let status = probe_status(record, kind);
+pub(super) fn probe_rule(record: &NodeRecord, kind: ProbeKind) -> Rule {
+    let mut status = probe_status(record, kind);
+    if status.verdict == ProbeVerdict::Passing && status.failures == 0 {
+        status.said = reconciler_core::redact::Redacted::default();
+    }
     Rule::AwaitProbe(kind, status.verdict, status.trouble.unwrap_or(status.said))
 }
 

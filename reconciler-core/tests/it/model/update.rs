@@ -13,9 +13,10 @@ use super::{
     group::{GroupView, count, is_off, second},
     node::{
         Answer, act, backs_off, forbidden, has_ended_well, is_deleting, is_destroyed, is_held,
-        is_in, is_live, is_on_trial, is_untouchable, may_own, may_run, open, ready_since, serves,
-        unproven, wait,
+        is_in, is_live, is_on_trial, is_untouchable, may_own, may_run, open, probe_rule,
+        ready_since, serves, unproven, wait,
     },
+    proof,
 };
 
 /// How an outdated node is replaced.
@@ -78,10 +79,14 @@ impl Update {
         let missing = view.unavailable(spec, unavailable(spec));
         let beside = count(view.records(), |r| second(r).is_some());
         let (surge_max, unavailable_max) = (surge(spec), unavailable(spec));
+        let unchecked = view.unproven_of_update();
         let young = |r: &NodeRecord| {
             let proven =
                 |at: reconciler_core::time::Timestamp| at.after(spec.policy.update.observation);
-            serves(r) && !other(r) && ready_since(r).is_some_and(|at| proven(at) > view.now)
+            let is_observed = ready_since(r).is_some_and(|at| proven(at) > view.now);
+            serves(r)
+                && !other(r)
+                && (is_observed || unchecked.iter().any(|one| one.slot == r.slot))
         };
         let may_add = surge_max.saturating_sub(beside) as usize;
         let on_trial = count(view.records(), |r| !other(r) && is_on_trial(r));
@@ -233,13 +238,16 @@ impl GroupView<'_> {
         if let Some(unproven) = unproven(record) {
             return Some(unproven);
         }
-        let proven = ready_since(record)?.after(record.policy.update.observation);
+        let proven = proof::observation_end(self.state, record)?;
         if let Some(closed) = self.closed_to(record) {
             return Some(closed);
         }
         let until = self.trial_ends().map_or(proven, |ends| ends.max(proven));
         if self.now < until {
             return Some(wait(Rule::Observing, Some(until)));
+        }
+        if let Some(kind) = proof::awaited_probe(self.state, record) {
+            return Some(wait(probe_rule(record, kind), None));
         }
         let fresh = beside.seen.filter(|at| proven <= *at);
         if fresh.is_some_and(|at| self.now.since(at) <= limits::FRESH_LOOK) {

@@ -12,6 +12,7 @@ mod observation;
 mod order;
 pub(crate) mod outcomes;
 mod paused;
+mod proof;
 mod rollback_target;
 mod run_state;
 mod start;

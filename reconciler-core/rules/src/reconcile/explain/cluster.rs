@@ -393,7 +393,7 @@ impl Group<'_> {
     fn observes(&self) -> bool {
         self.seen
             .zip(self.wanted)
-            .is_some_and(|(seen, wanted)| unproven(seen, wanted, self.now) > 0)
+            .is_some_and(|(seen, wanted)| unproven(self.observed, seen, wanted, self.now) > 0)
     }
 }
 

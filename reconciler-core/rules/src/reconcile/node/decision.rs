@@ -88,6 +88,8 @@ pub(crate) struct GroupContext<'a> {
     pub(crate) gpus: &'a Placer<'a>,
     /// The decisions for nodes that must leave their location, by slot index.
     pub(crate) moves: BTreeMap<u32, Decision>,
+    /// The nodes whose proof the next move waits for.
+    pub(crate) unproven_moves: Vec<&'a NodeRecord>,
     /// The nodes that must go on serving, if any.
     pub(crate) traffic: Option<Box<Traffic>>,
     /// The turns that are left, for a job with `at_once`.
@@ -157,6 +159,7 @@ impl<'a> GroupContext<'a> {
             placer: None,
             gpus: placer,
             moves: BTreeMap::new(),
+            unproven_moves: Vec::new(),
             traffic: Traffic::of(observed, desired, group),
             trials: Trials::of(observed, desired, group).map(Box::new),
         };
@@ -183,7 +186,8 @@ impl<'a> GroupContext<'a> {
         let successor_blocked = self.successor_blocked().is_some();
         let has_gpus = assigns_gpus(self.observed, self.shape, spec);
         let limits = (self.shape.settings(&self.name), self.caution, has_gpus);
-        Budget::of(state, spec, limits, self.freeze, self.dependency_status, successor_blocked, now)
+        let nodes = (self.observed, state);
+        Budget::of(nodes, spec, limits, self.freeze, self.dependency_status, successor_blocked, now)
     }
 
     /// The sorted slots to decide whenever their group is: those that move or have a reappeared

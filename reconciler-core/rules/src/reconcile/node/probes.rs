@@ -7,7 +7,7 @@ use crate::{
     desired::{LogicalNodeSpec, ProbeKind},
     fold::{Transition, is_confirmed},
     hold::HoldCode,
-    observed::{Freeze, NodeRecord},
+    observed::{Freeze, NodeRecord, ProbeAnswer},
     reconcile::explain::reason::Rule,
     redact::Redacted,
     time::Timestamp,
@@ -15,9 +15,12 @@ use crate::{
 
 /// The rule for a node that waits for a probe to pass.
 pub(crate) fn awaited(record: &NodeRecord, kind: ProbeKind) -> Rule {
-    let message = record.probe_status(kind).map_or_else(Redacted::default, |trial| {
-        trial.trouble.as_ref().unwrap_or(&trial.said).clone()
-    });
+    let message = match record.probe_status(kind) {
+        // The probe has passed since its last failure.
+        Some(status) if status.knows(&ProbeAnswer::Passed) => Redacted::default(),
+        Some(status) => status.trouble.as_ref().unwrap_or(&status.said).clone(),
+        None => Redacted::default(),
+    };
     Rule::AwaitProbe(kind, record.verdict(kind), message)
 }
 

@@ -4,13 +4,13 @@
 //! budget has room, so an update costs one walk per replaced node. A node that is not ready costs
 //! no availability, and is replaced at once.
 
-use alloc::vec::Vec;
+use alloc::{collections::BTreeSet, vec::Vec};
 
-use super::caution::Caution;
+use super::{caution::Caution, proof};
 use crate::{
     desired::{GroupKind, GroupSettings, RunNodeGroupSpec, UpdateMode},
     hold::forbids_everything,
-    observed::{Freeze, GroupState, NodeRecord, ProviderMetadata},
+    observed::{ClusterState, Freeze, GroupState, NodeRecord, ProviderMetadata},
     reconcile::{dependencies::DependencyStatus, explain::reason::Rule},
     time::Timestamp,
 };
@@ -52,7 +52,7 @@ pub(crate) enum Turn {
 impl Budget {
     /// The budget of a group that has outdated nodes.
     pub(crate) fn of(
-        state: &GroupState,
+        (observed, state): (&ClusterState, &GroupState),
         wanted: &RunNodeGroupSpec,
         (settings, caution, has_gpus): (Option<&GroupSettings>, Caution, bool),
         freeze: Option<Freeze>,
@@ -86,7 +86,7 @@ impl Budget {
         if freeze.is_none() && state.hold().is_none() {
             match update.mode {
                 UpdateMode::Rolling if !dependency_status.is_behind() => {
-                    budget.grant(state, wanted, caution, now);
+                    budget.grant(observed, state, wanted, caution, now);
                 }
                 UpdateMode::Recreate if left == 0 => budget.recreate_all(state, wanted),
                 UpdateMode::Rolling | UpdateMode::Recreate => {}
@@ -98,6 +98,7 @@ impl Budget {
     /// Picks the next nodes to replace, lowest index first.
     fn grant(
         &mut self,
+        observed: &ClusterState,
         state: &GroupState,
         wanted: &RunNodeGroupSpec,
         caution: Caution,
@@ -111,8 +112,8 @@ impl Budget {
         } else if may_add == 0 && may_take == 0 {
             return;
         } else {
-            may_take =
-                may_take.saturating_sub(unproven(state, wanted, caution.observed_until(now)));
+            let unproven = unproven(observed, state, wanted, caution.observed_until(now));
+            may_take = may_take.saturating_sub(unproven);
         }
         if self.successor_blocked {
             may_take = 0;
@@ -234,16 +235,27 @@ fn is_replaceable(record: &NodeRecord) -> bool {
         && record.hold.as_ref().is_none_or(|hold| !forbids_everything(hold.code))
 }
 
-/// The number of ready nodes at the desired revision that are still under observation. They count
-/// as unavailable.
-pub(crate) fn unproven(state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) -> u32 {
+/// The number of ready nodes at the desired revision that are still under observation at `now`, or
+/// have not been checked since. They count as unavailable.
+pub(crate) fn unproven(
+    observed: &ClusterState,
+    state: &GroupState,
+    wanted: &RunNodeGroupSpec,
+    now: Timestamp,
+) -> u32 {
     let observation = wanted.policy.update.observation;
-    let on_trial = state.liveness_pending_at(wanted.revision);
-    if observation.get() == 0 {
-        return on_trial;
+    let mut nodes: BTreeSet<u32> = proof::of_update(observed, state, wanted)
+        .filter(|node| !node.is_liveness_pending())
+        .map(|node| node.slot.index)
+        .collect();
+
+    if observation.get() > 0 {
+        let new = state.newly_ready(observation, now);
+        let new =
+            new.filter(|node| node.revision == wanted.revision && !node.is_liveness_pending());
+        nodes.extend(new.map(|node| node.slot.index).take_while(|index| *index < wanted.count));
     }
-    let new = state.newly_ready(observation, now).take_while(|it| it.slot.index < wanted.count);
-    let observed =
-        new.filter(|it| it.revision == wanted.revision && !it.is_liveness_pending()).count();
-    on_trial.saturating_add(u32::try_from(observed).unwrap_or(u32::MAX))
+
+    let on_trial = state.liveness_pending_at(wanted.revision);
+    on_trial.saturating_add(u32::try_from(nodes.len()).unwrap_or(u32::MAX))
 }

@@ -7,7 +7,7 @@
 
 use alloc::{format, string::String, vec::Vec};
 
-use super::{errors::Judgement, neighbours};
+use super::{errors::Judgement, neighbours, proof};
 use crate::{
     desired::{ClusterShape, GroupKind, ProbeKind, RunNodeGroupSpec, UpdateWatch},
     effect::FailureClass,
@@ -253,11 +253,12 @@ pub(super) fn early_crash(
 }
 
 /// True if the group's update can still fail although its nodes are ready: a liveness probe, the
-/// observation time or the trial of its first node is pending.
+/// observation time, the checks after it, or the trial of its first node is pending.
 pub fn is_unproven(observed: &ClusterState, desired: &ClusterShape, group: &GroupId) -> bool {
     let awaits_trial = || {
         updating(observed, desired, group).is_some_and(|(state, wanted)| {
-            has_trial(observed, desired, wanted) && state.ready_at(wanted.revision) > 0
+            (has_trial(observed, desired, wanted) && state.ready_at(wanted.revision) > 0)
+                || proof::of_update(observed, state, wanted).next().is_some()
         })
     };
     observed.rollout(group).is_some() && (observed.is_on_trial(group) || awaits_trial())

@@ -11,5 +11,6 @@ pub(crate) mod moves;
 pub(crate) mod neighbours;
 pub mod probation;
 pub(crate) mod progress;
+pub(crate) mod proof;
 pub(crate) mod replace;
 pub(crate) mod surge;

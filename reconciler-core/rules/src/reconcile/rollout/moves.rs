@@ -5,7 +5,7 @@
 
 use alloc::{boxed::Box, collections::BTreeMap};
 
-use super::budget::excused;
+use super::{budget::excused, proof};
 use crate::{
     desired::LogicalNodeSpec,
     fold::Transition,
@@ -34,6 +34,14 @@ pub(crate) fn decide(group: &mut GroupContext<'_>) -> BTreeMap<u32, Decision> {
     let may_surge = update.surge(count) > 0;
     let mut may_add = update.surge(count).saturating_sub(state.seconds());
     let mut may_take = update.unavailable(count).max(1).saturating_sub(unavailable);
+
+    // A successor that is not proven yet counts as unavailable.
+    if misplaced(shape, wanted, state).any(NodeRecord::is_ready) {
+        group.unproven_moves = proof::of_moves(group.observed, shape, state, wanted);
+        let unproven = u32::try_from(group.unproven_moves.len()).unwrap_or(u32::MAX);
+        may_take = may_take.saturating_sub(unproven);
+    }
+
     for record in misplaced(shape, wanted, state).filter(|record| is_idle(record)) {
         let (slot, serves) = (&record.slot, record.is_ready());
         let surges = serves && may_surge && !has_data(shape, record);

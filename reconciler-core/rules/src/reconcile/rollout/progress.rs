@@ -6,7 +6,7 @@ use alloc::{
     string::{String, ToString as _},
 };
 
-use super::{budget::unproven, caution::early_crash, errors::ErrorComparison};
+use super::{budget::unproven, caution::early_crash, errors::ErrorComparison, proof};
 use crate::{
     desired::{ClusterShape, GroupKind, OnFailure, RunNodeGroupSpec},
     fold::RolloutChange,
@@ -59,7 +59,7 @@ pub(crate) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<Rollout
     if group.caution.has_too_many_errors()
         && let Some(errors) = ErrorComparison::of(group.observed, group.shape, &group.name)
     {
-        return failed(known, state, wanted, Some(errors.to_string()), now);
+        return failed(group.observed, known, state, wanted, Some(errors.to_string()), now);
     }
     let ready = state.proven_at(target);
     // A slot whose name an orphan has waits for an operator, and does not delay the update.
@@ -67,8 +67,10 @@ pub(crate) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<Rollout
     // The update marks the revision as new, so it must last while dependencies block that revision.
     let through = reached >= serving(wanted) && !group.dependency_status.blocks_new_revision();
     let observed_until = group.caution.observed_until(now);
-    let is_proven =
-        || !group.caution.is_in_trial() && is_proven(known, state, wanted, observed_until);
+    let is_proven = || {
+        !group.caution.is_in_trial()
+            && is_proven(group.observed, known, state, wanted, observed_until)
+    };
     if outdated == 0 && state.seconds() == 0 && through && is_proven() {
         return Some(RolloutChange::End);
     }
@@ -78,7 +80,7 @@ pub(crate) fn decide(group: &GroupContext<'_>, now: Timestamp) -> Option<Rollout
     // A canary is paused so that it can be watched.
     let has_canary = group.shape.settings(&group.name).is_some_and(|it| it.canary.is_some());
     let crash = early_crash(group.observed, group.shape, &group.name, group.caution);
-    failed(known, state, wanted, crash.filter(|_| !known.paused || has_canary), now)
+    failed(group.observed, known, state, wanted, crash.filter(|_| !known.paused || has_canary), now)
 }
 
 /// The revision that served before `known`. For a rollback, that is its own target.
@@ -107,6 +109,7 @@ fn new_rollback_target(known: &Rollout, state: &GroupState) -> Option<Prior> {
 /// True if the rollback target is no longer needed: the last nodes passed observation and, in a
 /// stopped group, at least one node was ready. A rollback needs no such proof.
 fn is_proven(
+    observed: &ClusterState,
     known: &Rollout,
     state: &GroupState,
     wanted: &RunNodeGroupSpec,
@@ -116,7 +119,7 @@ fn is_proven(
         wanted.count_on() == 0 && known.done == 0 && known.rollback_target(known.target).is_ok();
     wanted.policy.kind == GroupKind::Job
         || known.reverts
-        || (!untried && unproven(state, wanted, now) == 0)
+        || (!untried && unproven(observed, state, wanted, now) == 0)
 }
 
 /// The number of nodes that should be ready, which excludes jobs and stopped nodes.
@@ -129,6 +132,7 @@ fn serving(wanted: &RunNodeGroupSpec) -> u32 {
 
 /// `symptom` describes a crash of a new node, or its errors.
 fn failed(
+    observed: &ClusterState,
     known: &Rollout,
     state: &GroupState,
     wanted: &RunNodeGroupSpec,
@@ -153,6 +157,8 @@ fn failed(
         String::from("a node of the new revision is held")
     } else if late && state.liveness_pending_at(known.target) > 0 {
         String::from("a node of the new revision did not pass its liveness probe in time")
+    } else if late && let Some(node) = proof::of_update(observed, state, wanted).next() {
+        format!("{} was not seen healthy at the end of its observation", node.slot)
     } else if late {
         String::from("no further node of the new revision became ready in time")
     } else {

@@ -7,7 +7,9 @@ use crate::{
     desired::RunNodeGroupSpec,
     fold::Transition,
     limits,
-    observed::{AttemptSide, DeleteReason, Freeze, NodeRecord, NodeStage, SurgeAttempt},
+    observed::{
+        AttemptSide, DeleteReason, Freeze, MissingProof, NodeRecord, NodeStage, SurgeAttempt,
+    },
     placement::is_misplaced,
     reconcile::{
         explain::reason::Rule,
@@ -128,7 +130,7 @@ fn begins_delete(
 }
 
 /// The checks before a promotion, in order: joined, all probes passed, dependencies met, observed
-/// for long enough, and seen running by a fresh inspection.
+/// for long enough, probed after that, and seen running by a fresh inspection.
 fn promotes(
     second: &SurgeAttempt,
     group: &mut GroupContext<'_>,
@@ -148,17 +150,24 @@ fn promotes(
     if let Some(kind) = record.unproven_probe().filter(|_| record.stage.is_ready()) {
         return Some(wait(probes::awaited(record, kind), None));
     }
-    let proven = record.ready_since()?.after(record.policy.update.observation);
+    let end = group.observed.observation_end(record)?;
     if let Some(closed) = group.unmet_dependencies(record) {
         return Some(wait(closed, None));
     }
-    if let Some(until) = group.caution.trial_ends().max(Some(proven)).filter(|at| *at > now) {
+    if let Some(until) = group.caution.trial_ends().max(Some(end)).filter(|at| *at > now) {
         return Some(wait(Rule::Observing, Some(until)));
     }
-    if proven > group.caution.observed_until(now) {
+    // The gateways count errors also while no driver runs.
+    let judged_until = record.ready_since()?.after(record.policy.update.observation);
+    if judged_until > group.caution.observed_until(now) {
         return Some(wait(Rule::Observing, group.caution.wakes_at()));
     }
-    let fresh = |at: &Timestamp| *at >= proven && now.since(*at) <= limits::FRESH_LOOK;
+    if let Some(MissingProof::Probe(kind) | MissingProof::Pass(kind)) =
+        group.observed.missing_proof(record)
+    {
+        return Some(wait(probes::awaited(record, kind), None));
+    }
+    let fresh = |at: &Timestamp| *at >= end && now.since(*at) <= limits::FRESH_LOOK;
     if second.seen.as_ref().is_some_and(fresh) {
         return Some(Decision::Move(Transition::Promote));
     }

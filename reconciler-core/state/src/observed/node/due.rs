@@ -66,6 +66,7 @@ fn own_times(record: &NodeRecord, due: &mut Earliest) {
     due.or(record.ambiguity.as_ref().map(|open| open.look_at));
     due.or(record.retry.as_ref().map(|retry| retry.at));
     due.or(record.backoff.not_before);
+    due.or(record.inspect_at());
     due.or(record.job().and_then(|job| job.kept_until));
     if record.retries.is_some() {
         due.or(record.retry_at());

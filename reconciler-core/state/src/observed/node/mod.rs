@@ -11,6 +11,7 @@ pub(crate) mod hooks;
 pub mod job;
 pub(crate) mod options;
 pub(crate) mod placing;
+pub(crate) mod proof;
 pub(crate) mod readiness;
 pub(crate) mod record;
 pub(crate) mod redigest;

@@ -172,6 +172,9 @@ pub struct NodeRecord {
     /// The options of its provider that this attempt was created and last started with.
     #[serde(default, skip_serializing_if = "compact_serde::is_default")]
     pub(crate) options: NodeOptions,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub checks: Option<Box<super::proof::Checks>>,
 }
 
 impl NodeRecord {
@@ -212,6 +215,7 @@ impl NodeRecord {
             restarts: 0,
             job: None,
             options: NodeOptions::default(),
+            checks: None,
             due: None,
             settled: false,
             counted: 0,

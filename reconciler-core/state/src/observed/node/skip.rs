@@ -26,13 +26,15 @@ impl ClusterState {
         }
         let records = self.groups().flat_map(|(_, group)| group.records());
         let changed = records.filter_map(|record| {
-            let updating = self.rollouts.contains_key(&record.slot.group);
+            // The successor of a node that moves is observed too, without an update.
+            let is_successor = record.next_ordinal().get() > 2;
+            let may_be_new = is_successor || self.rollouts.contains_key(&record.slot.group);
             let doubted = record.missing_since.or(record.suspect_since).is_some();
-            if record.settled && !updating && !doubted {
+            if record.settled && !may_be_new && !doubted {
                 return None;
             }
             let mut moved = NodeRecord::clone(record);
-            postpone(&mut moved, gap, updating, now);
+            postpone(&mut moved, gap, may_be_new, now);
             (moved != **record).then_some(moved)
         });
         let changed: Vec<_> = changed.collect();
@@ -44,9 +46,9 @@ impl ClusterState {
     }
 }
 
-fn postpone(record: &mut NodeRecord, gap: Millis, updating: bool, now: Timestamp) {
+fn postpone(record: &mut NodeRecord, gap: Millis, may_be_new: bool, now: Timestamp) {
     if let Some(second) = &mut record.second {
-        postpone(&mut second.record, gap, updating, now);
+        postpone(&mut second.record, gap, may_be_new, now);
     }
     // A stall during an outage of the journal is skipped twice.
     let end = |at: &mut Timestamp, length| *at = at.after(gap).min(now.after(length)).max(*at);
@@ -55,7 +57,7 @@ fn postpone(record: &mut NodeRecord, gap: Millis, updating: bool, now: Timestamp
     // gap stays over.
     let observation = record.policy.update.observation;
     let observed = record.ready_since().is_some_and(|since| {
-        updating && observation > Millis::ZERO && since.after(observation).after(gap) > now
+        may_be_new && observation > Millis::ZERO && since.after(observation).after(gap) > now
     });
     match &mut record.stage {
         NodeStage::LeaseCreated { endpoint: None, probe_at, .. } => {
