@@ -180,7 +180,7 @@ pub mod observed {
     #[doc(hidden)]
     pub use reconciler_state::observed::{
         GpuSurvey, GpuSurveys, Handle, LoadReading, NoWayBack, NodeOptions, NodeOptionsTable, Note,
-        NoteKind, Respite, Second, Side, Trial, answers, conditions, gateways, pages,
+        NoteKind, Respite, Second, Side, Trial, Unconfirmed, answers, conditions, gateways, pages,
     };
 }
 

@@ -15,7 +15,7 @@ mod doctor;
 mod exec;
 mod log_wire;
 pub mod mailbox;
-mod pulls;
+mod patience;
 pub mod query;
 mod security;
 mod server;

@@ -24,6 +24,7 @@ pub mod desired;
 mod event_data;
 mod history;
 pub mod hosts;
+mod listings;
 pub mod log_event;
 pub mod metrics;
 mod moves;

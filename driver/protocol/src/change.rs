@@ -132,6 +132,28 @@ impl Edit {
         }
     }
 
+    /// True if it only removes or stops nodes, and at most whole groups of them lose their leases.
+    pub fn is_removal(&self) -> bool {
+        if let Self::Counts { counts } = self {
+            return counts.values().all(|count| *count == 0);
+        }
+        matches!(self, Self::Down | Self::Remove { .. } | Self::Stop { .. })
+    }
+
+    /// True if an operator may need it in an emergency. It then waits for no listing.
+    pub fn is_urgent(&self) -> bool {
+        self.is_removal()
+            || matches!(
+                self,
+                Self::Rollback { .. }
+                    | Self::Restore { .. }
+                    | Self::Pause { .. }
+                    | Self::CancelDeferred
+                    | Self::Hosts { action: HostAction::Forget, .. }
+                    | Self::Recover { verb: RecoveryVerb::Rollback | RecoveryVerb::Release, .. }
+            )
+    }
+
     /// True if it claims orphans or migrates a group.
     pub const fn is_move(&self) -> bool {
         matches!(self, Self::Orphans { .. } | Self::Migrate { .. })

@@ -51,6 +51,8 @@ pub enum RefusalCode {
     Drift,
     /// `provider` has leases on a backend that it no longer points to.
     BackendMoved { provider: ProviderName },
+    /// The plan creates or destroys nodes on `provider`, which cannot be listed.
+    NotListed { provider: ProviderName },
     /// The provider cannot get the image of `group`.
     ImageUnavailable { group: GroupId },
     /// An image fails the `[supply]` policy.

@@ -1,10 +1,10 @@
 //! Sends a request to the leader, and decides whether it may be repeated after a failover.
 
 use axum::body::{Body, Bytes};
-use driver_protocol::{RefusalCode, RefusalKind, query, refusal::refuse};
+use driver_protocol::{RefusalCode, RefusalKind, refusal::refuse};
 use hyper::Method;
 use serde::{Serialize, de::DeserializeOwned};
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 
 use super::{
     error::{CallError, RequestError},
@@ -12,7 +12,7 @@ use super::{
     leader::{RETRY_PAUSE, is_standby},
     transport::timed_out,
 };
-use crate::pulls::timeout_unless_pulling;
+use crate::patience::timeout_unless_busy;
 
 /// How many times a leader may be lost during one request.
 pub(super) const FAILOVERS_MAX: u32 = 5;
@@ -38,19 +38,24 @@ impl Client {
         loop {
             let leader = Box::pin(self.leader()).await?;
             let request = Box::pin(leader.fetch(method.clone(), path, body.clone().into()));
-            let reply = leader
-                .while_leading(timeout(REQUEST_TIMEOUT, request))
-                .await
-                .map_err(RequestError::from);
-            match reply.and_then(|reply| {
-                reply.unwrap_or_else(|_late| Err(timed_out(leader.target()).into()))
-            }) {
+            // A plan may wait for a slow listing.
+            let is_busy = || async { method == Method::POST && leader.is_responsive().await };
+            let request = Box::pin(timeout_unless_busy(REQUEST_TIMEOUT, request, is_busy));
+            let reply = leader.while_leading(request).await.map_err(RequestError::from);
+            match reply
+                .and_then(|reply| reply.unwrap_or_else(|| Err(timed_out(leader.target()).into())))
+            {
                 Err(error) if leader.lost_leader(&error) && failovers < FAILOVERS_MAX => {}
                 reply => return reply,
             }
             failovers += 1;
             sleep(RETRY_PAUSE * failovers).await;
         }
+    }
+
+    /// True if the driver responds. It then times out a request that makes no progress itself.
+    async fn is_responsive(&self) -> bool {
+        Box::pin(self.standby()).await.is_ok()
     }
 
     /// Posts a change. It is sent again only if a standby refused it.
@@ -65,9 +70,8 @@ impl Client {
         loop {
             let leader = Box::pin(self.find_leader()).await?;
             let request = Box::pin(leader.exchange(Method::POST, path, Body::from(body.clone())));
-            let is_pulling =
-                || async { leader.query(query::Pulls).await.is_ok_and(|all| !all.is_empty()) };
-            let request = Box::pin(timeout_unless_pulling(REQUEST_TIMEOUT, request, is_pulling));
+            let request =
+                Box::pin(timeout_unless_busy(REQUEST_TIMEOUT, request, || leader.is_responsive()));
             let reply = leader.while_leading(request).await.map_err(RequestError::from);
             match reply
                 .and_then(|reply| reply.unwrap_or_else(|| Err(timed_out(leader.target()).into())))

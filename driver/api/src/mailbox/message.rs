@@ -141,9 +141,14 @@ pub enum Request {
 
 impl Request {
     /// The edit, if this is a request to plan or apply.
-    pub const fn edit(&self) -> Option<&Edit> {
+    pub fn edit(&self) -> Option<&Edit> {
+        self.change().map(|change| &change.edit)
+    }
+
+    /// The change, if this is a request to plan or apply.
+    pub const fn change(&self) -> Option<&Change> {
         match self {
-            Self::Plan(change, _) | Self::Apply { change, .. } => Some(&change.edit),
+            Self::Plan(change, _) | Self::Apply { change, .. } => Some(change),
             Self::Output(..)
             | Self::Data(..)
             | Self::Doctor(..)

@@ -32,7 +32,7 @@ use super::{
 };
 use crate::{
     mailbox::{handle::Handle, message},
-    pulls::timeout_unless_pulling,
+    patience::timeout_unless_busy,
     query::{answer::blocking, answers},
     security::{
         auth::{Caller, Credential, Guard},
@@ -126,9 +126,14 @@ async fn handle_request(
         refused.into_response()
     } else {
         let is_apply = request.uri().path() == "/v1/apply";
-        let handle = layer.handle.as_ref().filter(|_| is_apply);
-        let is_pulling = || std::future::ready(handle.is_some_and(|it| !it.pulls().is_empty()));
-        timeout_unless_pulling(REQUEST_TIME, until_revoked(request, next), is_pulling)
+        let is_plan = is_apply || request.uri().path() == "/v1/plan";
+        let is_busy = || {
+            std::future::ready(layer.handle.as_ref().is_some_and(|handle| {
+                (is_apply && !handle.pulls().is_empty())
+                    || (is_plan && handle.published().borrow().has_waiting_plans)
+            }))
+        };
+        timeout_unless_busy(REQUEST_TIME, until_revoked(request, next), is_busy)
             .await
             .unwrap_or_else(|| {
                 let text =

@@ -179,6 +179,9 @@ impl Controller {
         self.desired.note_options(change, &old, &mut commit);
         self.record_release((edit, source), &old, (is_prepared, Some(&stage)), &mut commit);
         self.begin_probations_without_update(&old, now);
+        if source.face != Frontend::Driver {
+            self.await_listings(edit, &old, now);
+        }
         let (from, to) = (old.generation, target.generation);
         let has_new_values = old.origin().releases.values != self.shape().origin().releases.values;
         let had_failed_moves = self.forget_failed_moves(edit);

@@ -87,6 +87,7 @@ impl Controller {
             mode,
         };
         if take_over {
+            controller.forget_undeclared_removals();
             controller.fold_all_resources(&ResourceFact::Interrupted, now);
             controller.fold_all_resources(&ResourceFact::Retry, now);
         }

@@ -23,7 +23,7 @@ use reconciler_core::{
     orphan::Claim,
     plan::{
         Coverage, Demanded, LifecyclePlan, OtherEffects, PlanInput, ProjectError, Projection,
-        Scope, image_needs, project, project_run,
+        Scope, image_needs, project, project_run, unlisted_provider,
     },
     release,
     run::RunDecision,
@@ -79,6 +79,8 @@ pub struct PlanJob {
     recovers: Option<RecoveryBinding>,
     /// True if guardrails apply.
     is_judged: bool,
+    /// True if a failed listing refuses the plan.
+    needs_listings: bool,
     /// True if `max_per_hour` applies.
     is_budgeted: bool,
     /// The spend so far, and the clocks of the `ttl` limits.
@@ -258,6 +260,12 @@ impl PlanJob {
             Refusal { hint, code: RefusalCode::Drift, ..refusal }
         })?;
         let Projection { mut plan, cost: forecast, placed, decisions, .. } = projection;
+        if self.needs_listings
+            && let Some((provider, cause)) =
+                unlisted_provider(&self.cluster, &self.target, &plan, &placed)
+        {
+            return Err(crate::listings::not_listed(provider, cause));
+        }
         self.decisions.get_or_init(|| decisions);
         let coverage = || Coverage::of(&plan, &self.cluster, &input, self.other_effects());
         self.coverage.get_or_init(coverage).bind(&mut plan, &self.cluster, &self.target);
@@ -576,6 +584,7 @@ impl Planner {
             parallelism: state.providers.parallelism(),
             now,
             recovers: state.recovers(edit),
+            needs_listings: face != Frontend::Driver && !edit.is_urgent(),
             is_budgeted: cost::is_budgeted(edit, face),
             ledger: state.ledger.clone(),
             decisions: OnceLock::new(),

@@ -12,7 +12,7 @@ use reconciler_core::{
     cost::Ledger,
     desired::{ClusterShape, RunNodeGroupSpec},
     id::{Fence, LogicalNodeId, PassNumber, ProviderName},
-    observed::{ClusterState, NodeRecord, Shared},
+    observed::{ClusterState, NodeRecord, Shared, Unconfirmed},
     reconcile::{
         ConvergenceStatus, Outlook, OutstandingResource, Pass, WaitsFor, Why, resource_outlook,
         standing,
@@ -76,6 +76,9 @@ pub struct Snapshot {
     /// True while a rollback is being verified, or a changed config file is about to be applied.
     #[doc(hidden)]
     pub verifying: bool,
+    /// True while a request waits for a listing or an inspection.
+    #[doc(hidden)]
+    pub has_waiting_plans: bool,
     /// True once every provider has been observed.
     #[doc(hidden)]
     pub observed: bool,
@@ -123,6 +126,7 @@ impl Snapshot {
             gateways: None,
             in_progress: false,
             verifying: false,
+            has_waiting_plans: false,
             observed: false,
             driving: false,
             totals: recorder.totals().clone(),
@@ -215,18 +219,24 @@ impl Snapshot {
 
     pub(crate) fn state_by(&self, outlook: &Outlook) -> RunState {
         let resources = self.outstanding_resources();
-        let is_stuck = if resources.is_empty() {
-            outlook.is_stuck()
-        } else {
-            let nodes =
-                outlook.outstanding.iter().filter(|it| !matches!(it.why, Why::Unobserved(_)));
-            let mut parties =
-                nodes.map(|it| it.waits_for).chain(resources.iter().map(|it| it.waits_for));
-            parties.all(|party| party != WaitsFor::Itself)
-        };
+        let has_removals = !self.cluster.run_record().removals.is_empty();
+        let is_done = outlook.outstanding.is_empty() && resources.is_empty() && !has_removals;
+
+        // A listing that fails neither holds the run nor hides a hold: the next one may succeed.
+        let nodes = outlook.outstanding.iter().filter(|one| !matches!(one.why, Why::Unobserved(_)));
+        let removals = self.cluster.unconfirmed_removals().filter_map(|(_, reason)| match reason {
+            Unconfirmed::Pending => Some(WaitsFor::Itself),
+            Unconfirmed::Unreachable(_) => Some(WaitsFor::Person),
+            Unconfirmed::Failed(_) => None,
+        });
+        let parties =
+            nodes.map(|one| one.waits_for).chain(resources.iter().map(|one| one.waits_for));
+        let parties: Vec<WaitsFor> = parties.chain(removals).collect();
+        let is_stuck = !parties.is_empty() && !parties.contains(&WaitsFor::Itself);
+
         if self.driver.is_none() {
             RunState::Unattended
-        } else if outlook.outstanding.is_empty() && resources.is_empty() && self.is_settled() {
+        } else if is_done && self.is_settled() {
             if self.is_overruled() { RunState::Held } else { RunState::Converged }
         } else if is_stuck && !self.in_progress && !self.verifying {
             RunState::Held

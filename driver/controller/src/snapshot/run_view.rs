@@ -75,6 +75,7 @@ fn run_view(snapshot: &Snapshot) -> RunView {
     let outlook = snapshot.outlook(&pass);
     let items = outlook.outstanding.iter().map(|one| outstanding(snapshot, &pass.waits, one));
     let items = snapshot.outstanding_resources().into_iter().map(outstanding_resource).chain(items);
+    let items = items.chain(crate::listings::outstanding(cluster));
     RunView {
         schema: VIEW_SCHEMA,
         run: shape.run.clone(),

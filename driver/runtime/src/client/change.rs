@@ -69,8 +69,10 @@ impl Offline {
     pub async fn propose(&self, options: &Options, mut change: Change) -> Result<Plan, PlanError> {
         let edit = &change.edit;
         let (providers, mut state) = self.checked_controller(options, true)?;
-        observe(&mut state, options, &providers, |state| state.state().recovery_inspections(edit))
-            .await;
+        observe(&mut state, options, &providers, Some(&change), |state| {
+            state.state().recovery_inspections(edit)
+        })
+        .await;
         state.providers().backends().check(state.cluster())?;
         crate::inventory::gpus::observe(&mut state, options, &providers, edit).await;
         let tags = FollowedTags::of(edit, state.shape());

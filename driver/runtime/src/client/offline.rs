@@ -252,7 +252,7 @@ impl Offline {
     ) -> Result<Option<ReleaseView>, OfflineError> {
         let (providers, mut state) = self.checked_controller(options, true)?;
         let subject = state.state().release_subject(subject)?;
-        observe(&mut state, options, &providers, |state| {
+        observe(&mut state, options, &providers, None, |state| {
             state.state().release_inspections(&subject)
         })
         .await;

@@ -6,11 +6,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use driver_controller::{Controller, backend::Providers, clock::millis, options::Options};
+use driver_protocol::Change;
 use executor_plugin::{ImageRequest, ImageResponse, Provider, ResourceDirectory};
 use futures_util::{
     StreamExt as _,
     future::join_all,
-    stream::{self, select_all},
+    stream::{self, FuturesUnordered, select_all},
 };
 use reconciler_core::{
     effect::Listing,
@@ -21,9 +22,12 @@ use reconciler_core::{
     resource::ResourceFact,
     time::Millis,
 };
+use tokio::time::{Instant, timeout_at};
 
 use crate::{
-    inventory::{FIRST_ROUND_TIMEOUT, collect::unconfirmed_workloads},
+    inventory::{
+        FIRST_ROUND_TIMEOUT, UNNEEDED_WAIT, collect::unconfirmed_workloads, is_remote_service,
+    },
     resources::{handlers::Handlers, runner::needs_inspections},
 };
 
@@ -31,14 +35,15 @@ use crate::{
 const INSPECTIONS_MAX: usize = 8;
 
 /// Lists every provider, then inspects the resources, the attempts that the listings leave open,
-/// and those that `more` names.
+/// and those that `more` names. With a `change`, it waits only briefly for services that this does not need.
 pub(crate) async fn observe(
     state: &mut Controller,
     options: &Options,
     providers: &Providers,
+    change: Option<&Change>,
     more: impl FnOnce(&Controller) -> Vec<(LogicalNodeId, AttemptId)>,
 ) {
-    let (mut open, _) = list(state, options, providers).await;
+    let (mut open, _) = list_for(state, options, providers, change).await;
     inspect_resources(state, options, providers).await;
     // A driver inspects these before it acts. Otherwise the plan could differ from its steps.
     open.extend(state.cluster().missing());
@@ -86,10 +91,33 @@ pub(crate) async fn list(
     options: &Options,
     providers: &Providers,
 ) -> (BTreeSet<(LogicalNodeId, AttemptId)>, Vec<LogicalNodeId>) {
+    list_for(state, options, providers, None).await
+}
+
+async fn list_for(
+    state: &mut Controller,
+    options: &Options,
+    providers: &Providers,
+    change: Option<&Change>,
+) -> (BTreeSet<(LogicalNodeId, AttemptId)>, Vec<LogicalNodeId>) {
     let asked_at = (options.clock)();
-    let listings = join_all(providers.values().map(|provider| provider.list_owned(options.uuid)));
+    let unneeded_until = Instant::now() + UNNEEDED_WAIT;
+    let mut listings = FuturesUnordered::new();
+    for (name, provider) in providers {
+        listings.push(async move { (name, provider, provider.list_owned(options.uuid).await) });
+    }
+
+    let mut pending = providers.clone();
     let (mut open, mut listed) = (BTreeSet::new(), Vec::new());
-    for ((name, provider), listing) in providers.iter().zip(listings.await) {
+    loop {
+        let next = if change.is_none_or(|change| needs_any(state, change, &pending)) {
+            listings.next().await
+        } else {
+            timeout_at(unneeded_until, listings.next()).await.unwrap_or_default()
+        };
+        let Some((name, provider, listing)) = next else { break };
+        pending.remove(name);
+
         let listing = options.secrets.listing(listing);
         if let Some(sites) = provider.sites() {
             let _not_journaled = state.fold_sites(name, sites.states(), (options.clock)());
@@ -106,6 +134,14 @@ pub(crate) async fn list(
     (open, listed)
 }
 
+/// True if the plan for `change` must wait for the listing of one of `providers`.
+fn needs_any(state: &Controller, change: &Change, providers: &Providers) -> bool {
+    if !providers.values().all(|provider| is_remote_service(provider.as_ref())) {
+        return true;
+    }
+    state.state().providers_to_list(change).iter().any(|name| providers.contains_key(name))
+}
+
 /// Inspects the attempt of `record`.
 pub(crate) async fn inspect(
     provider: &dyn Provider,
@@ -119,7 +155,7 @@ pub(crate) async fn inspect(
     {
         sites.locate(attempt, site);
     }
-    let asked_at = tokio::time::Instant::now();
+    let asked_at = Instant::now();
     let look = provider.inspect(options.uuid, &slot, attempt, record.stage.lease()).await;
     let look = options.secrets.redact_inspection(&slot.group, look);
     crate::fact_queue::with_age(

@@ -10,10 +10,11 @@ use driver_protocol::{
 };
 use executor_dispatch::Report;
 use reconciler_core::{fold::Fact, id::GroupId, observed::LoadReading, tree::CollectTree as _};
+use tokio::time::Instant;
 
 use super::state::EventLoop;
 use crate::{
-    requests::{handlers, refresh::Refresh},
+    requests::{handlers, queue::Waiter, refresh::Refresh},
     work::preparations::Preparations,
 };
 
@@ -41,7 +42,7 @@ impl EventLoop {
                 self.handle_request(request);
             }
             Message::Request(request) => self.requests.postpone(request),
-            Message::Refreshed(request) => self.observe_for(request),
+            Message::Refreshed(request) => self.observe_for(Waiter::Client(request)),
             Message::Surveyed(found, request) => {
                 self.gpus.handle_result(&mut self.cx, found);
                 if let Some(request) = request {
@@ -129,9 +130,7 @@ impl EventLoop {
                 cx.facts.push_batched(Fact::Session { slot, attempt, session, seq, stage });
             }
             Report::Listed { provider, listing, visibility } => {
-                if self.inventory.handle_listing(cx, provider.clone(), listing, millis(visibility))
-                {
-                    self.requests.note_listing(&provider);
+                if self.inventory.handle_listing(cx, provider, listing, millis(visibility)) {
                     self.reload.note_listing(cx.controller.providers().backends());
                 }
             }
@@ -174,40 +173,59 @@ impl EventLoop {
 
     fn refresh_for(&mut self, request: Request) {
         if let Some(request) = handlers::refresh_backends(&self.cx, request) {
-            self.observe_for(request);
+            self.observe_for(Waiter::Client(request));
         }
     }
 
-    /// Starts the inspections and listings that `request` needs, and answers it if there are none.
-    fn observe_for(&mut self, request: Request) {
-        let Some(edit) = request.edit() else { return self.answer(request) };
-        let attempts = self.cx.controller.state().recovery_inspections(edit);
+    /// Starts the inspections and listings that a change needs, and answers it if there are none.
+    pub(super) fn observe_for(&mut self, waiter: Waiter) {
+        let Some(change) = waiter.change() else { return self.resume(waiter) };
+        let is_driving = self.cx.controller.is_driving();
+        let is_confirmation = !matches!(waiter, Waiter::Client(Request::Plan(..)));
+        self.catch_up();
+
+        let attempts = self.cx.controller.state().recovery_inspections(&change.edit);
         for (slot, attempt) in &attempts {
             self.inventory.inspect(&self.cx, slot, *attempt);
         }
         let mut inspections: BTreeSet<_> = attempts.into_iter().collect_tree();
-        let (mut listings, mut fresh) = (BTreeSet::new(), BTreeSet::new());
-        if !self.cx.controller.is_driving() {
+        if !is_driving {
             // A plan that was made without a driver includes the inspections that follow the
             // listings. Its hash matches only if this plan does too.
-            self.catch_up();
             inspections.extend(self.inventory.inspecting().cloned());
-        } else if let Request::Plan(change, _) = &request {
-            listings = self.inventory.list_for_plan(&self.cx, change);
-            fresh = self.inventory.list_again(&self.cx, Duration::ZERO);
-        } else {
-            fresh = self.inventory.list_again(&self.cx, RECENT);
         }
-        let (resources, refresh) =
-            (self.resources.inspect_lost_data(&self.cx), Refresh::new(fresh));
-        if let Some(request) =
-            self.requests.push_plan(request, inspections, listings, resources, refresh)
-        {
-            self.answer(request);
+
+        // A mere plan is no reason to begin contacting a provider.
+        if is_confirmation {
+            let needed = self.cx.controller.state().providers_to_list(change);
+            self.inventory.list_standby_if(&self.cx.controller, |name| needed.contains(name));
+        }
+
+        let now = Instant::now();
+        let age = if is_confirmation || !is_driving { RECENT } else { Duration::ZERO };
+        let since = now.checked_sub(age).unwrap_or(now);
+        let refresh = Refresh::begin(&self.cx, &mut self.inventory, change, since);
+
+        let resources = self.resources.inspect_lost_data(&self.cx);
+        match self.requests.push_plan(waiter, inspections, resources, refresh) {
+            Some(waiter) => self.resume(waiter),
+            None => self.publisher.mark_stale(),
         }
     }
 
-    pub(super) fn answer(&mut self, request: Request) {
+    /// Continues with a change that has its observations.
+    pub(super) fn resume(&mut self, waiter: Waiter) {
+        match waiter {
+            Waiter::Client(request) => self.answer(request),
+            Waiter::File(change) => {
+                self.catch_up();
+                self.reload.handle_observed(&mut self.cx, &change.edit);
+                self.publish();
+            }
+        }
+    }
+
+    fn answer(&mut self, request: Request) {
         match request {
             Request::Plan(change, responder) => {
                 self.catch_up();

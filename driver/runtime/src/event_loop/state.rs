@@ -6,6 +6,7 @@ use driver_api::mailbox::{
     handle::{Handle, Reach},
     message::{Message, StopReason},
 };
+use driver_config::sections::provider;
 use driver_controller::{options::Options, snapshot::published::Snapshot};
 use driver_work::Runner;
 use tokio::sync::mpsc;
@@ -75,7 +76,7 @@ impl EventLoop {
     ) -> Self {
         let now = cx.now();
         Self {
-            inventory: Inventory::new(&cx.controller),
+            inventory: Inventory::new(&cx),
             gpus: Surveyor::new(options, &mut cx),
             resources,
             work: crate::work::driver::runner(&cx),
@@ -255,11 +256,13 @@ impl EventLoop {
     pub(super) fn publish(&mut self) {
         self.update_services();
         self.start_work();
-        self.inventory.list_standby_if_used(&self.cx.controller);
-        self.inventory.retain_images(&self.cx);
         let controller = &self.cx.controller;
+        self.inventory
+            .list_standby_if(controller, |name| provider::is_used(name, controller.shape()));
+        self.inventory.retain_images(&self.cx);
         let mut snapshot = Snapshot::live(controller, self.publisher.driver(), self.cx.now());
         snapshot.file = self.reload.view(controller.desired()).map(Arc::new);
+        snapshot.has_waiting_plans = self.requests.has_plans();
         snapshot.warnings = Arc::clone(self.inventory.warnings());
         let outage = self.pause.outage().map(Outage::warning);
         snapshot.store_warning = outage.or_else(|| self.store.warning()).map(Arc::new);

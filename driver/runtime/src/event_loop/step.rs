@@ -9,7 +9,9 @@ use tokio::time::Instant;
 
 use super::{run::DriveError, state::EventLoop};
 use crate::work::{expulsions, journal_copies};
-use crate::{journal_pause, work::data_tasks, work::preparations::Preparations};
+use crate::{
+    journal_pause, requests::queue::Waiter, work::data_tasks, work::preparations::Preparations,
+};
 
 /// The longest sleep. A jump of the clock is noticed within this time.
 const MAX_SLEEP: Duration = Duration::from_secs(5);
@@ -78,6 +80,7 @@ impl EventLoop {
             self.run_due_work();
         }
         if may_observe {
+            self.inventory.list_after_removals(&self.cx);
             self.resources.poll(&self.cx);
         }
         self.poll_problems();
@@ -149,6 +152,9 @@ impl EventLoop {
 
     fn run_due_work(&mut self) {
         if self.reload.poll(&mut self.cx) {
+            if let Some(edit) = self.reload.take_unobserved() {
+                self.observe_for(Waiter::File(edit.into()));
+            }
             self.publish();
         }
         for request in self.requests.take_postponed() {
@@ -201,13 +207,16 @@ impl EventLoop {
     }
 
     fn answer_ready_plans(&mut self) {
-        if !self.cx.journal.has_barrier() && self.requests.has_listed_plans() {
+        if !self.cx.journal.has_barrier() && self.requests.has_listed_plans(&self.inventory) {
             self.catch_up();
-            self.requests.await_inspections(&self.inventory);
+            self.requests.advance_plans(&self.cx, &mut self.inventory);
         }
-        if !self.cx.journal.has_barrier() {
-            for request in self.requests.take_ready_plans() {
-                self.answer(request);
+        if !self.cx.journal.has_barrier() && self.requests.has_plans() {
+            for waiter in self.requests.take_ready_plans() {
+                self.resume(waiter);
+            }
+            if !self.requests.has_plans() {
+                self.publisher.mark_stale();
             }
         }
     }
@@ -282,7 +291,7 @@ impl EventLoop {
             at,
             &[self.reload.reread_at(), self.agents.next_at(), self.probes.next_timeout()],
         );
-        let at = first(at, &[self.reload.window_opens(self.cx.now()), self.requests.next_at()]);
+        let at = first(at, &[self.reload.window_opens(self.cx.now())]);
         if let Some(until) = self.agents.listener_starting_until() {
             return at.min(until);
         }

@@ -8,7 +8,6 @@ use std::{
 
 use driver_config::sections::provider;
 use driver_controller::{Controller, warnings::Warnings};
-use driver_protocol::Change;
 use executor_plugin::Warning;
 use reconciler_core::{
     effect::{Inspection, Listing, OwnedLease},
@@ -22,7 +21,10 @@ use reconciler_core::{
 };
 use tokio::time::Instant;
 
-use super::{schedule::Listings, sites::SiteWatch};
+use super::{
+    schedule::{FIRST_ROUND_TIMEOUT, Listings, UNNEEDED_WAIT, is_remote_service},
+    sites::SiteWatch,
+};
 use crate::context::Context;
 
 /// The longest time between listings of a provider that has orphans. An operator who removes one by
@@ -46,18 +48,28 @@ pub(crate) struct Inventory {
 }
 
 impl Inventory {
-    pub(crate) fn new(controller: &Controller) -> Self {
+    pub(crate) fn new(cx: &Context) -> Self {
+        let controller = &cx.controller;
         let (providers, cluster) = (controller.providers(), controller.cluster());
         let is_used = |name: &ProviderName| {
             let records = cluster.groups().flat_map(|(_, group)| group.records());
             provider::is_used(name, controller.shape())
+                || cluster.run_record().removals.contains_key(name)
                 || records.flat_map(|it| it.attempts()).any(|one| one.spec.provider == *name)
         };
         let unused = providers.standby().filter(|name| !is_used(name)).cloned();
         let mut listings = Listings::new();
+        let built = cx.dispatcher.access().providers();
         for (name, can) in providers.capabilities() {
+            // A driver that waits for a confirmation lists again what that needs.
+            let is_brief = !controller.is_driving()
+                && built.get(name).is_some_and(|provider| is_remote_service(provider.as_ref()));
             if unused.as_ref() != Some(name) {
-                listings.add(name.clone(), can, true);
+                listings.add(
+                    name.clone(),
+                    can,
+                    if is_brief { UNNEEDED_WAIT } else { FIRST_ROUND_TIMEOUT },
+                );
             }
         }
         Self {
@@ -101,12 +113,16 @@ impl Inventory {
         Arc::make_mut(&mut self.warnings).insert(provider, warnings);
     }
 
-    /// Starts to list the standby provider once the desired state uses it.
-    pub(crate) fn list_standby_if_used(&mut self, controller: &Controller) {
-        if let Some(name) = self.unused.take_if(|name| provider::is_used(name, controller.shape()))
+    /// Starts to list the standby provider once it `is_needed`.
+    pub(crate) fn list_standby_if(
+        &mut self,
+        controller: &Controller,
+        is_needed: impl FnOnce(&ProviderName) -> bool,
+    ) {
+        if let Some(name) = self.unused.take_if(|name| is_needed(name))
             && let Some(can) = controller.providers().capabilities().get(&name)
         {
-            self.listings.add(name, can, false);
+            self.listings.add(name, can, Duration::ZERO);
         }
     }
 
@@ -168,34 +184,63 @@ impl Inventory {
         }
     }
 
-    /// Lists the providers that have orphans, and returns their names. Only a listing shows that an
-    /// operator has removed an orphan. A migration or a claim of orphans lists every provider.
-    pub(crate) fn list_for_plan(
+    /// Lists those of `providers` that have no listing from `since` or later, and await none.
+    pub(crate) fn list_since(
         &mut self,
         cx: &Context,
-        change: &Change,
-    ) -> BTreeSet<ProviderName> {
-        let mut holders = providers_with_orphans(cx);
-        if change.edit.is_move() {
-            holders.extend(self.listings.providers());
-        }
-        for name in &holders {
-            self.listings.bring_forward(name, Duration::ZERO);
+        providers: &BTreeSet<ProviderName>,
+        since: Instant,
+    ) {
+        for name in providers {
+            self.listings.require(name, since);
         }
         self.list_due(cx);
-        holders
     }
 
-    /// Lists the providers that respond, and returns their names. Those that were asked less than
-    /// `recent` ago are left out.
-    pub(crate) fn list_again(&mut self, cx: &Context, recent: Duration) -> BTreeSet<ProviderName> {
-        let mut names = self.listings.not_asked_within(recent);
-        names.retain(|name| responds(cx, name));
-        for name in &names {
-            self.listings.bring_forward(name, Duration::ZERO);
+    /// True if a listing from `since` or later has arrived, even if it has failed.
+    pub(crate) fn is_listed_since(&self, provider: &ProviderName, since: Instant) -> bool {
+        self.listings.has_answered(provider, since)
+    }
+
+    /// True if a listing has arrived since the last pass.
+    pub(crate) const fn has_unfolded_listing(&self) -> bool {
+        self.listed
+    }
+
+    /// The attempts at `providers` that are being inspected, apart from those on unreachable hosts.
+    pub(crate) fn inspecting_at(
+        &self,
+        cx: &Context,
+        providers: &BTreeSet<ProviderName>,
+    ) -> BTreeSet<(LogicalNodeId, AttemptId)> {
+        let is_awaited = |(slot, attempt): &&(LogicalNodeId, AttemptId)| {
+            let node =
+                cx.controller.cluster().record(slot).and_then(|record| record.of_attempt(*attempt));
+            node.is_some_and(|node| {
+                providers.contains(&node.spec.provider) && node.outage().is_none()
+            })
+        };
+        self.inspecting().filter(is_awaited).cloned().collect_tree()
+    }
+
+    /// Schedules the listings that show what the removal of a group has left.
+    pub(crate) fn list_after_removals(&mut self, cx: &Context) {
+        // A listing that is not folded yet may be the one.
+        if self.listed {
+            return;
         }
-        self.list_due(cx);
-        names
+
+        let cluster = cx.controller.cluster();
+        for (name, removal) in &cluster.run_record().removals {
+            let Some(asked_at) = self.listings.idle_since(name) else { continue };
+
+            // Repeating a listing at once helps only if it was overtaken by the last deletions.
+            let has_trouble =
+                cluster.providers().get(name).is_some_and(|state| state.trouble.is_some());
+            let is_deleting = cluster.groups().any(|(_, group)| group.deleting() > 0);
+            let waits = asked_at >= removal.since && (has_trouble || is_deleting);
+            self.listings.bring_forward(name, if waits { ORPHAN_PERIOD } else { Duration::ZERO });
+        }
     }
 
     fn list(&mut self, cx: &Context, name: &ProviderName) {

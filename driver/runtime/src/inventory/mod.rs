@@ -5,4 +5,4 @@ pub(crate) mod gpus;
 mod schedule;
 mod sites;
 
-pub(crate) use schedule::FIRST_ROUND_TIMEOUT;
+pub(crate) use schedule::{FIRST_ROUND_TIMEOUT, UNNEEDED_WAIT, is_remote_service};

@@ -13,7 +13,7 @@ use driver_controller::{
     plan::prerequisites::Checks,
 };
 use driver_protocol::{
-    Edit, FileView, Refusal,
+    Edit, FileView, Refusal, RefusalCode,
     requester::{Frontend, Requester},
 };
 use reconciler_core::{id::ProviderName, time::Timestamp};
@@ -50,11 +50,13 @@ pub(crate) struct Reload {
     has_new_inputs: bool,
     /// The providers that the driver was started with, and their factories.
     providers: (BTreeMap<ProviderName, ProviderDecl>, ProviderRegistry),
-    /// True if the content lacked an image or a secret. It is retried after the next listing.
+    /// New content, until the event loop begins the listings that it needs.
+    unobserved: Option<Edit>,
+    /// True if the content lacked an image, a secret or a listing. It is retried after the next listing.
     lacks_prerequisite: bool,
     /// The content is tried again when this has ended.
     obstacle: Option<Obstacle>,
-    /// The number of contents that wait for their images or secrets.
+    /// The number of contents that wait for their listings, images or secrets.
     open_checks: usize,
     /// True until a waiting driver gets its first confirmation.
     is_waiting: bool,
@@ -75,6 +77,7 @@ impl Reload {
             requested: false,
             has_new_inputs: false,
             providers: (options.providers.clone(), options.catalogue.clone()),
+            unobserved: None,
             lacks_prerequisite: false,
             open_checks: 0,
             obstacle: None,
@@ -266,7 +269,20 @@ impl Reload {
             return Ok(());
         }
         let Content { shape, digest, .. } = content;
-        self.apply(cx, &Edit::File { shape: Box::new(shape), digest }, Checks::default())
+        self.unobserved = Some(Edit::File { shape: Box::new(shape), digest });
+        self.open_checks += 1;
+        Ok(())
+    }
+
+    /// Takes the content that [`Self::poll`] has found. Pass it to [`Self::handle_observed`] once its
+    /// providers are listed.
+    pub(crate) const fn take_unobserved(&mut self) -> Option<Edit> {
+        self.unobserved.take()
+    }
+
+    /// Continues with content that waited for its listings, unless the file has changed.
+    pub(crate) fn handle_observed(&mut self, cx: &mut Context, edit: &Edit) {
+        self.handle_checked(cx, edit, Ok(Checks::default()), None);
     }
 
     /// Plans the file's content and confirms that plan.
@@ -278,6 +294,7 @@ impl Reload {
         let confirming =
             cx.controller.confirm_file(edit, &source, checks, now).map_err(|refusal| {
                 self.obstacle = Obstacle::of(&refusal, cx);
+                self.lacks_prerequisite |= matches!(refusal.code, RefusalCode::NotListed { .. });
                 Preparations::end(cx, release, Some(&refusal.message));
                 refusal.message
             });

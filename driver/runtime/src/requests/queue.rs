@@ -4,31 +4,51 @@ use std::collections::BTreeSet;
 
 use driver_api::mailbox::message::{Request, Responder};
 use driver_controller::operation::release_hold::ReleaseTarget;
-use driver_protocol::{Refusal, ReleaseView};
+use driver_protocol::{Change, Refusal, ReleaseView};
 use reconciler_core::{
-    id::{AttemptId, LogicalNodeId, PlanHash, ProviderName, ResourceId},
+    id::{AttemptId, LogicalNodeId, PlanHash, ResourceId},
     tree::CollectTree as _,
 };
-use tokio::time::Instant;
 
 use super::refresh::Refresh;
 use crate::{context::Context, inventory::collect::Inventory};
 
-/// A request to plan or apply that waits for inspections or listings.
+/// The origin of a change that waits for observations.
+pub(crate) enum Waiter {
+    /// A request to plan or apply.
+    Client(Request),
+    /// New content of the watched file.
+    File(Change),
+}
+
+impl Waiter {
+    pub(crate) const fn change(&self) -> Option<&Change> {
+        match self {
+            Self::Client(request) => request.change(),
+            Self::File(change) => Some(change),
+        }
+    }
+
+    /// True if the client has timed out or was interrupted, and so no longer expects the change.
+    fn has_left(&self) -> bool {
+        if let Self::Client(Request::Plan(_, answer)) = self {
+            return answer.is_closed();
+        }
+        matches!(self, Self::Client(Request::Apply { answer, .. }) if answer.is_closed())
+    }
+}
+
+/// A change that waits for inspections or listings.
 struct PendingPlan {
     inspections: BTreeSet<(LogicalNodeId, AttemptId)>,
-    listings: BTreeSet<ProviderName>,
     resources: BTreeSet<ResourceId>,
     refresh: Refresh,
-    request: Request,
+    waiter: Waiter,
 }
 
 impl PendingPlan {
     fn is_ready(&self) -> bool {
-        self.inspections.is_empty()
-            && self.listings.is_empty()
-            && self.resources.is_empty()
-            && self.refresh.deadline().is_none()
+        self.inspections.is_empty() && self.resources.is_empty() && self.refresh.is_complete()
     }
 }
 
@@ -58,23 +78,25 @@ impl RequestQueue {
         std::mem::take(&mut self.postponed)
     }
 
-    /// Queues a request to plan or apply until `inspections`, `listings` and the inspections of
-    /// `resources` have arrived, and `refresh` is over. Returns the request if there is nothing to
-    /// wait for.
+    /// Queues a change until `inspections` and the inspections of `resources` have arrived, and
+    /// `refresh` is complete. Returns it if there is nothing to wait for.
     pub(crate) fn push_plan(
         &mut self,
-        request: Request,
+        waiter: Waiter,
         inspections: BTreeSet<(LogicalNodeId, AttemptId)>,
-        listings: BTreeSet<ProviderName>,
         resources: BTreeSet<ResourceId>,
         refresh: Refresh,
-    ) -> Option<Request> {
-        let pending = PendingPlan { inspections, listings, resources, refresh, request };
+    ) -> Option<Waiter> {
+        let pending = PendingPlan { inspections, resources, refresh, waiter };
         if pending.is_ready() {
-            return Some(pending.request);
+            return Some(pending.waiter);
         }
         self.plans.push(pending);
         None
+    }
+
+    pub(crate) const fn has_plans(&self) -> bool {
+        !self.plans.is_empty()
     }
 
     /// Inspects the nodes of the slot or group `name`, and queues the release of its holds.
@@ -109,40 +131,31 @@ impl RequestQueue {
         }
     }
 
-    pub(crate) fn note_listing(&mut self, provider: &ProviderName) {
-        for plan in &mut self.plans {
-            plan.listings.remove(provider);
-            plan.refresh.note_listing(provider);
-        }
-    }
-
     pub(crate) fn note_resource(&mut self, id: &ResourceId) {
         for plan in &mut self.plans {
             plan.resources.remove(id);
         }
     }
 
-    /// True if a request has its listings. Fold them, and then call [`Self::await_inspections`].
-    pub(crate) fn has_listed_plans(&self) -> bool {
-        self.plans.iter().any(|plan| plan.refresh.is_listed())
+    /// True if a change has its listings. Fold them, and then call [`Self::advance_plans`].
+    pub(crate) fn has_listed_plans(&self, inventory: &Inventory) -> bool {
+        self.plans.iter().any(|plan| plan.refresh.is_listed(inventory))
     }
 
-    /// Makes the requests that have their listings wait for the inspections in progress.
-    pub(crate) fn await_inspections(&mut self, inventory: &Inventory) {
-        for plan in self.plans.iter_mut().filter(|plan| plan.refresh.is_listed()) {
-            plan.refresh.await_inspections(inventory.inspecting().cloned());
+    /// Moves the changes that have their listings on to their next wait.
+    pub(crate) fn advance_plans(&mut self, cx: &Context, inventory: &mut Inventory) {
+        for plan in &mut self.plans {
+            if plan.refresh.is_listed(inventory)
+                && let Some(change) = plan.waiter.change()
+            {
+                plan.refresh.advance(cx, inventory, change);
+            }
         }
     }
 
-    /// When a request stops waiting for a slow provider.
-    pub(crate) fn next_at(&self) -> Option<Instant> {
-        let at =
-            |plan: &PendingPlan| plan.is_ready().then(Instant::now).or(plan.refresh.deadline());
-        self.plans.iter().filter_map(at).min()
-    }
-
-    pub(crate) fn take_ready_plans(&mut self) -> Vec<Request> {
-        self.plans.extract_if(.., |plan| plan.is_ready()).map(|plan| plan.request).collect()
+    pub(crate) fn take_ready_plans(&mut self) -> Vec<Waiter> {
+        self.plans.retain(|plan| !plan.waiter.has_left());
+        self.plans.extract_if(.., |plan| plan.is_ready()).map(|plan| plan.waiter).collect()
     }
 
     pub(crate) fn has_ready_releases(&self) -> bool {
@@ -167,8 +180,11 @@ impl RequestQueue {
 
     /// Answers every queued request with `refusal`.
     pub(crate) fn refuse_all(&mut self, refusal: &Refusal) {
-        for plan in self.plans.drain(..) {
-            plan.request.refuse(refusal);
+        // The file has nobody to answer to, and goes on waiting.
+        for plan in self.plans.extract_if(.., |plan| matches!(plan.waiter, Waiter::Client(_))) {
+            if let Waiter::Client(request) = plan.waiter {
+                request.refuse(refusal);
+            }
         }
         for release in self.releases.drain(..) {
             drop(release.responder.send(Err(refusal.clone())));

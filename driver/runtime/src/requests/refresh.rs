@@ -1,46 +1,55 @@
 //! The fresh observation that a plan or a confirmation waits for.
 //!
-//! The providers are listed, and then the nodes that the listings leave in doubt are inspected.
+//! The providers on which it creates or destroys are listed, and then the nodes that those listings
+//! leave in doubt are inspected. The wait has no limit of its own: each call has a timeout, and a plan
+//! on a listing that failed is refused.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::collections::BTreeSet;
 
-use reconciler_core::{
-    id::{AttemptId, LogicalNodeId, ProviderName},
-    tree::CollectTree as _,
-};
+use driver_protocol::Change;
+use reconciler_core::id::{AttemptId, LogicalNodeId, ProviderName};
 use tokio::time::Instant;
 
-/// The longest wait. A slow provider must not block changes to the groups of another, and its last
-/// state is safe to plan on, because every step is inspected.
-const TIMEOUT: Duration = Duration::from_secs(3);
+use crate::{context::Context, inventory::collect::Inventory};
 
 type Target = (LogicalNodeId, AttemptId);
 
 pub(crate) struct Refresh {
-    listings: BTreeSet<ProviderName>,
+    /// Only listings that were requested at or after this time count.
+    since: Instant,
+    providers: BTreeSet<ProviderName>,
     /// `None` until the listings have been folded.
     inspections: Option<BTreeSet<Target>>,
-    until: Instant,
 }
 
 impl Refresh {
-    /// Waits for the listings of these providers, which have been requested.
-    pub(crate) fn new(listings: BTreeSet<ProviderName>) -> Self {
-        let inspections = listings.is_empty().then(BTreeSet::new);
-        Self { listings, inspections, until: Instant::now() + TIMEOUT }
+    /// Requests the listings that `change` needs.
+    pub(crate) fn begin(
+        cx: &Context,
+        inventory: &mut Inventory,
+        change: &Change,
+        since: Instant,
+    ) -> Self {
+        let mut refresh = Self { since, providers: BTreeSet::new(), inspections: None };
+        refresh.advance(cx, inventory, change);
+        refresh
     }
 
-    pub(super) fn note_listing(&mut self, provider: &ProviderName) {
-        self.listings.remove(provider);
+    /// True if the listings have arrived. Fold them, and then call [`Self::advance`].
+    pub(super) fn is_listed(&self, inventory: &Inventory) -> bool {
+        self.inspections.is_none()
+            && self.providers.iter().all(|name| inventory.is_listed_since(name, self.since))
     }
 
-    /// True if the listings have arrived, and the inspections that follow them are not known yet.
-    pub(super) fn is_listed(&self) -> bool {
-        self.listings.is_empty() && self.inspections.is_none()
-    }
+    /// Requests further listings if the last ones have shown a need for them. Otherwise begins to wait
+    /// for the inspections.
+    pub(super) fn advance(&mut self, cx: &Context, inventory: &mut Inventory, change: &Change) {
+        self.providers.extend(cx.controller.state().providers_to_list(change));
+        inventory.list_since(cx, &self.providers, self.since);
 
-    pub(super) fn await_inspections(&mut self, targets: impl Iterator<Item = Target>) {
-        self.inspections = Some(targets.collect_tree());
+        if self.is_listed(inventory) && !inventory.has_unfolded_listing() {
+            self.inspections = Some(inventory.inspecting_at(cx, &self.providers));
+        }
     }
 
     pub(super) fn note_inspection(&mut self, target: &Target) {
@@ -49,9 +58,7 @@ impl Refresh {
         }
     }
 
-    /// The end of the wait, unless that is over.
-    pub(super) fn deadline(&self) -> Option<Instant> {
-        let is_complete = self.inspections.as_ref().is_some_and(BTreeSet::is_empty);
-        (!is_complete && Instant::now() < self.until).then_some(self.until)
+    pub(super) fn is_complete(&self) -> bool {
+        self.inspections.as_ref().is_some_and(BTreeSet::is_empty)
     }
 }

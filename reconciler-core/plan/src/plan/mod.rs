@@ -14,6 +14,7 @@ mod images;
 mod impact;
 mod key;
 mod lifecycle;
+mod listings;
 mod placed;
 pub(crate) mod predict;
 mod resources;
@@ -44,3 +45,5 @@ pub use crate::effect::kind::inverse;
 pub use coverage::{Coverage, OtherEffects};
 #[doc(hidden)]
 pub use guardrails::{Guarded, judge_actions};
+#[doc(hidden)]
+pub use listings::{ended_groups, providers_of_group, providers_to_list, unlisted_provider};

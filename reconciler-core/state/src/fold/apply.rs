@@ -69,6 +69,7 @@ impl ClusterState {
             }
             Fact::Looked { slot, attempt, look: inspection, visibility, idle } => {
                 let inspection = self.own_inspection(&slot, attempt, inspection);
+                self.note_inspection(&slot, attempt, &inspection);
                 let (runs, gone) =
                     (shows_running(&inspection), matches!(inspection, Inspection::Absent));
                 let answers = self.recovered_provider(&slot, attempt, &inspection);

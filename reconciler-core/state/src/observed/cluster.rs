@@ -29,7 +29,7 @@ use super::{
 use crate::{
     desired::GroupSummary,
     hold::Hold,
-    id::{GroupId, LogicalNodeId, ProviderName, RevisionDigest},
+    id::{AttemptId, GroupId, LogicalNodeId, ProviderName, RevisionDigest},
     observed::image_checks::ImageChecks,
     redact::Redacted,
     run_record::{RunFact, RunRecord},
@@ -62,6 +62,8 @@ impl ProviderState {
 pub struct ClusterState {
     pub(super) groups: Groups,
     pub(crate) providers: BTreeMap<ProviderName, ProviderState>,
+    /// The attempts whose last inspection failed, and that no listing has shown since.
+    pub(crate) failed_inspections: Arc<BTreeMap<(LogicalNodeId, AttemptId), Redacted>>,
     /// The mounts that each provider gives to new nodes.
     pub(crate) mounts: Arc<BTreeMap<ProviderName, Vec<String>>>,
     /// The providers on which crash loops are retried, each with whether it allows unlimited retries.
@@ -188,6 +190,7 @@ impl ClusterState {
         Self {
             groups: self.groups.clone(),
             providers: self.providers.clone(),
+            failed_inspections: Arc::clone(&self.failed_inspections),
             mounts: Arc::clone(&self.mounts),
             retry_providers: Arc::clone(&self.retry_providers),
             prices: Arc::clone(&self.prices),

@@ -16,11 +16,11 @@ use super::{
         occupancy::Occupancy,
         shared::Shared,
     },
+    listings::Sighting,
     node::{
         record::{AttemptSide, NodeRecord},
         stage::{NodeStage, StageName},
     },
-    sighting::Sighting,
 };
 use crate::{
     desired::{DesiredRunState, GroupSummary, RunNodeGroupSpec},

@@ -18,6 +18,7 @@ mod group;
 mod history;
 pub mod image_checks;
 pub(crate) mod index;
+mod listings;
 pub mod load;
 pub mod node;
 mod outage;
@@ -29,7 +30,6 @@ mod retries;
 mod rollout;
 mod rollouts;
 mod scheduled;
-mod sighting;
 
 pub use cluster::{ClusterState, ProviderState};
 pub use event::{About, Event, EventKind, Settlement, StepEnd};
@@ -37,6 +37,9 @@ pub use event::{About, Event, EventKind, Settlement, StepEnd};
 pub use gpus::{GpuSurvey, GpuSurveys};
 pub use group::GroupState;
 pub use index::{node_map::Fleet, shared::Shared, slot_set::Slots};
+pub(crate) use listings::Sighting;
+#[doc(hidden)]
+pub use listings::Unconfirmed;
 #[doc(hidden)]
 pub use load::LoadReading;
 #[doc(hidden)]
@@ -61,7 +64,6 @@ pub use prices::Prices;
 pub use retries::delay;
 pub(crate) use retries::{Retries, RetryProviders, is_outage};
 pub use rollout::{DeadlinePause, Failing, Freeze, Hooked, Prior, RollbackUnavailable, Rollout};
-pub(crate) use sighting::Sighting;
 
 #[doc(hidden)]
 pub use crate::compat::observed::*;

@@ -54,6 +54,18 @@ pub struct RunRecord {
     /// The digest of each provider's capabilities and options, which the open operations run under.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub capabilities: BTreeMap<ProviderName, PlanHash>,
+    /// The providers on which a group was removed or stopped, until a listing shows what is left.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub removals: BTreeMap<ProviderName, Removal>,
+}
+
+/// A removal that no listing has confirmed. The journal may not know every node, for example after it
+/// was restored from a backup.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Removal {
+    pub since: Timestamp,
+    /// False if the listing may leave out unreachable hosts, because a deploy must not wait for them.
+    pub needs_every_host: bool,
 }
 
 /// Identifies one update. A second try of a revision is not judged by the errors of the first.
@@ -120,6 +132,8 @@ pub enum RunFact {
     Supports(Vec<Support>),
     Capabilities(BTreeMap<ProviderName, PlanHash>),
     Jobs(GroupId, Vec<JobHistory>),
+    /// With `None`, a listing has confirmed it.
+    Removal(ProviderName, Option<Removal>),
 }
 
 impl RunRecord {
@@ -131,6 +145,8 @@ impl RunRecord {
             RunFact::Supports(supports) => self.supports = supports,
             RunFact::Jobs(group, runs) if runs.is_empty() => drop(self.jobs.remove(&group)),
             RunFact::Jobs(group, runs) => drop(self.jobs.insert(group, runs)),
+            RunFact::Removal(name, Some(removal)) => self.removals.extend([(name, removal)]),
+            RunFact::Removal(name, None) => self.removals.retain(|known, _| *known != name),
             RunFact::Task(task) => self.put_task(*task),
             RunFact::Arrival(arrival) => self.arrival = arrival,
             RunFact::PlanFence(fence) => self.plan_fence = Some(fence),

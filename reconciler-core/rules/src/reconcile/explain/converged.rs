@@ -26,7 +26,7 @@ pub struct ConvergenceStatus {
     /// The number of slots that have failed since they were last stable.
     pub failing: u32,
     /// True if every desired node is ready at the desired revision, no other node exists, every
-    /// provider in use can be listed, and every volume, network and service is steady.
+    /// provider in use can be listed, a listing has followed each removal of a group, and every volume, network and service is steady.
     pub converged: bool,
 }
 
@@ -137,5 +137,6 @@ pub fn standing(observed: &ClusterState, desired: &ClusterShape) -> ConvergenceS
     status.converged = status.converged
         && (observed.is_dry_run() || resource_steps(observed, desired, Timestamp::ZERO).is_empty());
     status.converged &= observed.is_dry_run() || busy_volumes(observed).is_empty();
+    status.converged &= observed.is_dry_run() || observed.run_record().removals.is_empty();
     status
 }

@@ -4,11 +4,12 @@
 use alloc::{
     collections::{BTreeMap, BTreeSet},
     format,
+    sync::Arc,
     vec::Vec,
 };
 
 use crate::{
-    effect::Listing,
+    effect::{Inspection, Listing},
     fold::{
         EventKind, Verdict,
         failure::{
@@ -21,6 +22,7 @@ use crate::{
     id::{AttemptId, Fence, GroupId, LogicalNodeId, ProviderName, Uuid},
     observed::{ClusterState, NodeRecord, Remains},
     redact::Redacted,
+    run_record::RunFact,
     time::{Millis, Timestamp},
 };
 
@@ -58,7 +60,11 @@ impl ClusterState {
             owned.iter().filter(|o| self.shows_attempt(o)).map(|o| o.attempt).collect();
         self.find_left_behind(round, &owned, now);
         self.fold_machines(round, &owned, complete, now);
-        self.fold_present_leases(round, owned, complete, now);
+        let has_skipped = self.fold_present_leases(round, owned, complete, now);
+        self.forget_failed_inspections(&seen);
+        if !has_skipped {
+            self.confirm_removal(round, complete, now);
+        }
         if complete {
             self.fold_absent(round, &seen, now);
         }
@@ -73,6 +79,46 @@ impl ClusterState {
             self.inspect_now(&round.provider, now);
         }
         Verdict::Applied
+    }
+
+    /// Ends the wait for a listing after a removal. Anything that it has found is an orphan by now.
+    fn confirm_removal(&mut self, round: &ListingContext, complete: bool, now: Timestamp) {
+        let Some(&removal) = self.run_record().removals.get(&round.provider) else { return };
+
+        // The second case is a clock that went back.
+        let is_later = round.asked_at >= removal.since || now < removal.since;
+        if is_later && (complete || self.is_partial_listing_enough(&round.provider, removal)) {
+            self.fold_run_record(RunFact::Removal(round.provider.clone(), None));
+        }
+    }
+
+    /// Remembers whether the last inspection of an attempt has failed.
+    pub(crate) fn note_inspection(
+        &mut self,
+        slot: &LogicalNodeId,
+        attempt: AttemptId,
+        inspection: &Inspection,
+    ) {
+        let key = (slot.clone(), attempt);
+        if let Inspection::Unknown { why } = inspection {
+            Arc::make_mut(&mut self.failed_inspections).insert(key, why.clone());
+        } else if self.failed_inspections.contains_key(&key) {
+            Arc::make_mut(&mut self.failed_inspections).remove(&key);
+        }
+    }
+
+    /// Drops the failed inspections of attempts that are `listed`, or that have no record any more.
+    fn forget_failed_inspections(&mut self, listed: &BTreeSet<Uuid>) {
+        if self.failed_inspections.is_empty() {
+            return;
+        }
+
+        let mut failed = BTreeMap::clone(&self.failed_inspections);
+        failed.retain(|(slot, attempt), _| {
+            let node = self.record(slot).and_then(|record| record.of_attempt(*attempt));
+            node.is_some_and(NodeRecord::may_own) && !listed.contains(&attempt.uuid)
+        });
+        self.failed_inspections = Arc::new(failed);
     }
 
     /// Records a failed or partial listing. Nodes that it does not show are left unchanged.

@@ -29,13 +29,15 @@ use crate::{
 type Duplicate = (LogicalNodeId, AttemptId, Option<Redacted>);
 
 impl ClusterState {
+    /// Returns true if a lease was skipped, because the listing is too old to tell whether it is an orphan.
     pub(crate) fn fold_present_leases(
         &mut self,
         round: &ListingContext,
         owned: Vec<OwnedLease>,
         complete: bool,
         now: Timestamp,
-    ) {
+    ) -> bool {
+        let mut has_skipped = false;
         let needs_check = self.groups_with_mass_exit(round, &owned, now);
         let mut orphans: BTreeMap<GroupId, Vec<OwnedLease>> = BTreeMap::new();
         for lease in owned {
@@ -63,7 +65,10 @@ impl ClusterState {
                 // stay.
                 None if !self.is_known_orphan(&round.provider, &lease)
                     && (attempts().any(|one| one.since >= round.asked_at)
-                        || self.reaped_since(&lease.slot.group, round.asked_at)) => {}
+                        || self.reaped_since(&lease.slot.group, round.asked_at)) =>
+                {
+                    has_skipped = true;
+                }
                 None => {
                     orphans.entry(lease.slot.group.clone()).or_default().push(lease);
                 }
@@ -72,6 +77,7 @@ impl ClusterState {
         self.record_orphans(&round.provider, orphans, complete);
         self.note_sightings(round, complete);
         self.hold_duplicates(&round.provider, now);
+        has_skipped
     }
 
     /// True if `lease` proves that its attempt exists. A copy of a lease does not.

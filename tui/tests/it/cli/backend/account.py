@@ -2,11 +2,13 @@
 
 Optional files in the account change its behaviour: `id` is reported as `backend_id`, `prefix` starts each lease id,
 `price` is the hourly price of new leases, `refuse` names a call that fails, and the JSON list in `extra` is added to
-listings. Each request is appended to `requests`.
+listings. `stall` names a call that waits until that file is gone, and `partial` marks no listing as complete.
+Each request is appended to `requests`.
 """
 import json
 import pathlib
 import sys
+import time
 
 request = json.load(sys.stdin)
 account = pathlib.Path(sys.argv[1]).resolve()
@@ -15,7 +17,10 @@ with open(account / "requests", "a") as log:
 
 
 def setting(name):
-    return (account / name).read_text() if (account / name).exists() else None
+    try:
+        return (account / name).read_text()
+    except FileNotFoundError:
+        return None
 
 
 def machines():
@@ -37,7 +42,7 @@ def save(machine):
 
 def answer(call):
     if call == "list-owned":
-        return {"complete": True, "owned": machines() + json.loads(setting("extra") or "[]")}
+        return {"complete": setting("partial") is None, "owned": machines() + json.loads(setting("extra") or "[]")}
     machine = next((m for m in machines() if m["attempt"] == request["attempt"]), None)
     if call == "create-lease":
         name = f"{setting('prefix') or ''}{request['slot']}-{request['attempt'][:8]}"
@@ -65,6 +70,8 @@ def answer(call):
     return {}
 
 
+while setting("stall") == request["call"]:
+    time.sleep(0.05)
 if setting("refuse") == request["call"]:
     print(json.dumps({"error": {"class": "auth", "definite": True}}))
     sys.exit()

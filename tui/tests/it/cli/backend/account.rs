@@ -34,6 +34,10 @@ impl Account {
         fs::rename(self.0.join("setting.new"), self.0.join(name)).unwrap();
     }
 
+    pub(crate) fn unset(&self, name: &str) {
+        fs::remove_file(self.0.join(name)).unwrap();
+    }
+
     /// Makes the link `current` point to this account, as switching credentials would.
     pub(crate) fn select(&self) {
         let new = self.0.with_file_name("current.new");

@@ -2,6 +2,7 @@
 
 pub(crate) mod account;
 pub(crate) mod exec;
+mod listings;
 mod moved;
 pub(crate) mod options;
 mod protocol;
