@@ -40,6 +40,8 @@ pub(crate) struct DriverProcess {
 pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
     let number = shared.with(|sim| {
         sim.processes.push(ProcessState::default());
+        let now = sim.now();
+        sim.history.answers.began.push(now);
         sim.processes.len() - 1
     });
     let driver = start_on(options(shared), |_, wake| Ok::<_, ()>(backends(shared, number, wake)));

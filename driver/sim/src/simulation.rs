@@ -326,6 +326,7 @@ impl Simulation {
         edit(config);
         let shape = config.load().map_err(|why| self.log(&format!("the file is invalid: {why}")));
         self.file = (self.file.0 + 1, shape.ok().map(Arc::new));
+        self.history.answers.saved_at = self.now();
     }
 
     /// Queues an operator request, unless it is already queued.

@@ -210,4 +210,5 @@ fn file(sim: &mut Simulation, input: &Input) {
     };
     let keeps = |shape: ClusterShape| Some(Arc::new(shape));
     sim.file = (number + 1, next.and_then(keeps));
+    sim.history.answers.saved_at = sim.now();
 }

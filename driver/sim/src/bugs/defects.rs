@@ -140,6 +140,12 @@ defects! {
     RunForgotten => "firing-runs-once",
     /// A group without probes is read as if it had `observation = "0s"`.
     TrialSkipped => "first-node-survives",
+    /// `observation` is not read.
+    ObservationIgnored => "successor-is-proven",
+    /// A provider reports a listing that failed as a partial one.
+    FailedListingHidden => "plan-is-listed",
+    /// A new driver loses the removals that wait for a listing.
+    RemovalForgotten => "removal-is-listed",
     /// `canary` is not read.
     CanaryIgnored => "canary-pauses",
     /// The gateways count no errors.
@@ -376,6 +382,8 @@ fn forget(record: &mut RunRecord, defect: Defect) {
         record.arrival = None;
     } else if defect == Defect::ResultsForgotten {
         record.results.clear();
+    } else if defect == Defect::RemovalForgotten {
+        record.removals.clear();
     } else if defect == Defect::FinishedForgotten {
         record.jobs.clear();
     }

@@ -99,6 +99,7 @@ pub(crate) struct History {
     /// How often the clock was read since the last step ended.
     pub(crate) clock_reads: u32,
     pub(crate) compared: RefCell<Compared>,
+    pub(crate) answers: super::deploys::proof::Answers,
 }
 
 impl History {

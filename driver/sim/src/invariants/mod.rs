@@ -5,7 +5,7 @@ mod attempts;
 pub(crate) mod autoscale;
 pub(crate) mod changes;
 pub(crate) mod commits;
-mod deploys;
+pub(crate) mod deploys;
 pub(crate) mod effects;
 mod handovers;
 pub(crate) mod history;

@@ -483,6 +483,7 @@ const OF_ANY_SCRIPT: &[&[Invariant]] = &[
     &super::sites::INVARIANTS,
     &super::jobs::INVARIANTS,
     &super::lanes::INVARIANTS,
+    &super::deploys::proof::INVARIANTS,
     &super::handovers::INVARIANTS,
     &super::outages::standing_orders::INVARIANTS,
 ];

@@ -346,6 +346,7 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
         return;
     }
     super::handovers::wrote(sim, written);
+    super::deploys::proof::wrote(sim, written);
     super::jobs::note_finished(sim);
     super::outages::problems::count_reports(sim, written);
     fired(sim, written);

@@ -4,7 +4,7 @@ use reconciler_core::desired::GroupKind;
 
 use super::{
     generate::{LENGTH_MS, generate, small},
-    model::{CrashPoint, Group, Input, Timed},
+    model::{CrashPoint, Group, Input, ListingFault, Timed},
     rng::Rng,
     script::{Action, Command, MachineCall, Schedule, Script, Setup},
 };
@@ -58,10 +58,67 @@ impl Script {
         );
         super::site::add(&mut setup, groups, &mut script.actions, &mut Rng::new(seed, "site"));
         move_volume(&setup, groups, inputs, &mut script.actions, &mut Rng::new(seed, "moves"));
+        interrupt_observation(&mut setup, groups, inputs, &mut Rng::new(seed, "observation"));
+        spoil_listings(groups, inputs, &mut Rng::new(seed, "listings"));
         inputs.sort_by_key(|timed| timed.at);
         script.actions.sort_by_key(|(at, _)| *at);
         Self { setup: Some(setup), ..script }
     }
+}
+
+/// Gives some scripts an `observation`, and an update during which the driver dies or a node falls ill.
+fn interrupt_observation(
+    setup: &mut Setup,
+    groups: &[Group],
+    inputs: &mut Vec<Timed>,
+    rng: &mut Rng,
+) {
+    // A site with visitors has the observation that `max_errors` implies.
+    if setup.visitors.is_some() || !rng.one_in(3) {
+        return;
+    }
+    let seconds = rng.between(6, 15);
+    setup.observation = Some(seconds);
+
+    let group = &rng.pick(groups).name;
+    let updated_at = rng.between(20_000, LENGTH_MS / 2);
+    inputs.push(Timed {
+        at: updated_at,
+        input: Input::Revise(group.clone(), small(rng.between(1, 2))),
+    });
+
+    let at = updated_at + rng.below(3 * seconds * 1_000);
+    if !rng.one_in(3) {
+        inputs.push(Timed { at, input: Input::Crash(CrashPoint::Now, rng.between(1, 30_000)) });
+    }
+    if rng.one_in(2) {
+        let input = Input::Ill(format!("{group}-0"), rng.between(1_000, 40_000));
+        inputs.push(Timed { at: at + rng.below(2_000), input });
+    }
+}
+
+/// Changes a count in some scripts while the listings of its provider fail or are slow. A slow one
+/// shows the world as it was when it was requested.
+fn spoil_listings(groups: &[Group], inputs: &mut Vec<Timed>, rng: &mut Rng) {
+    if !rng.one_in(3) {
+        return;
+    }
+
+    let group = rng.pick(groups);
+    let at = rng.between(20_000, LENGTH_MS / 2);
+    for _ in 0..rng.between(1, 3) {
+        let fault = if rng.one_in(2) {
+            ListingFault::Failed
+        } else {
+            ListingFault::Slow(rng.between(4, 20))
+        };
+        inputs.push(Timed { at, input: Input::Listing(group.provider.clone(), fault) });
+    }
+    if rng.one_in(2) {
+        inputs.push(Timed { at, input: Input::Vanish(format!("{}-0", group.name)) });
+    }
+    let input = Input::Scale(group.name.clone(), small(rng.below(u64::from(group.count) + 1)));
+    inputs.push(Timed { at: at + rng.below(3_000), input });
 }
 
 /// Gives each group its providers. The initial fleet always fits.

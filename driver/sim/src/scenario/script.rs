@@ -92,6 +92,8 @@ pub struct Setup {
     pub schedule: Option<Schedule>,
     /// A service, and the number of new nodes after which its updates pause.
     pub canary: Option<(String, u32)>,
+    /// The `observation` of every group, in seconds.
+    pub observation: Option<u64>,
     /// A group that surges only by default, as behind a service. Its odd slots have files.
     pub keeps_files: Option<String>,
     /// Makes each lease of `rented` a machine that ends itself at its deadline, and stops after this

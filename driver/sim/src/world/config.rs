@@ -237,6 +237,11 @@ impl ConfigFile {
         } else if self.defect == Some(Defect::TrialSkipped) {
             add("policy.update.observation = '0s'");
         }
+        if let Some(seconds) = setup.observation
+            && self.defect != Some(Defect::ObservationIgnored)
+        {
+            add(&format!("policy.update.observation = '{seconds}s'"));
+        }
         if setup.overflow.contains(name) {
             add("providers = ['own', 'rented']");
         } else {

@@ -159,6 +159,9 @@ pub(crate) fn answer(
             ProbeAnswer::Failed(why())
         }
     };
+    if answer == ProbeAnswer::Passed {
+        sim.history.answers.passed.insert((process, attempt, call.kind), now);
+    }
     if call.kind == ProbeKind::Readiness {
         // A driver ignores the failure of a probe that spans a suspend, as it may be a false timeout.
         let is_ignored = sim.skew > skew && matches!(answer, ProbeAnswer::Failed(_));

@@ -271,6 +271,7 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
         change.override_maintenance = Some("it cannot wait".to_owned());
     }
     truth::sent(sim, command);
+    sim.history.answers.requested_at = sim.now();
     Some(change)
 }
 

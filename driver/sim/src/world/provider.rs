@@ -17,7 +17,7 @@ use reconciler_core::{
     cost::Money,
     effect::{
         CommandKind, EffectFailure, ExitStatus, FailureClass, Inspection, LeaseRevision, Listing,
-        NodeRequest,
+        NodeRequest, WorkloadState,
     },
     id::{AttemptId, LogicalNodeId, ResourceKind, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProbeAnswer, ProviderMetadata, SessionStage},
@@ -39,6 +39,7 @@ use super::{
 };
 use crate::{
     bugs::defects::Defect,
+    invariants::deploys::proof::Listed,
     scenario::{
         fleet::PROVIDER_NAMES,
         model::{EffectFault, ListingFault},
@@ -140,6 +141,17 @@ impl SimProvider {
         });
         let handle = ProviderMetadata::new(facts);
         if has_files { handle.with_files() } else { handle }
+    }
+
+    async fn list(&self) -> Listing {
+        let listing_fault = self.shared.with(|sim| sim.resources.listing_fault(self.name));
+        if let Some(ListingFault::Slow(seconds)) = listing_fault {
+            let listing = self.shared.with(|sim| listing(sim, self.name, listing_fault));
+            tokio::time::sleep(Duration::from_secs(seconds)).await;
+            return listing;
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+        self.shared.with(|sim| listing(sim, self.name, listing_fault))
     }
 
     /// Runs one effect, from request to response.
@@ -324,14 +336,25 @@ impl Provider for SimProvider {
 
     fn list_owned(&self, _run: Uuid) -> BoxFuture<'_, Listing> {
         Box::pin(async move {
-            let listing_fault = self.shared.with(|sim| sim.resources.listing_fault(self.name));
-            if let Some(ListingFault::Slow(seconds)) = listing_fault {
-                let listing = self.shared.with(|sim| listing(sim, self.name, listing_fault));
-                tokio::time::sleep(Duration::from_secs(seconds)).await;
-                return listing;
+            let asked_at = self.shared.with(|sim| sim.now());
+            let found = self.list().await;
+            let has_failed = matches!(found, Listing::Unknown(_));
+            self.shared.with(|sim| {
+                let arrived_at = sim.now();
+                let (process, provider) = (self.process, self.name);
+                sim.history.answers.listings.push(Listed {
+                    process,
+                    provider,
+                    asked_at,
+                    arrived_at,
+                    has_failed,
+                });
+            });
+
+            if has_failed && self.defect == Some(Defect::FailedListingHidden) {
+                return Listing::Partial(Vec::new(), Redacted::default());
             }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-            self.shared.with(|sim| listing(sim, self.name, listing_fault))
+            found
         })
     }
 
@@ -346,7 +369,14 @@ impl Provider for SimProvider {
             tokio::time::sleep(Duration::from_millis(30)).await;
             let is_hidden = self.defect != Some(Defect::OutageIsAbsence)
                 && self.hosts.as_ref().is_some_and(|hosts| hosts.hide(attempt, lease));
-            self.shared.with(|sim| inspect_attempt(sim, attempt, is_hidden))
+            self.shared.with(|sim| {
+                let found = inspect_attempt(sim, attempt, is_hidden);
+                if let Inspection::Present { workload: WorkloadState::Running { .. }, .. } = found {
+                    let now = sim.now();
+                    sim.history.answers.running.insert((self.process, attempt.uuid), now);
+                }
+                found
+            })
         })
     }
 

@@ -7,6 +7,7 @@ mod deploys;
 mod handover;
 mod lanes;
 mod outages;
+mod proof;
 mod recovery;
 mod relocation;
 mod scripts;

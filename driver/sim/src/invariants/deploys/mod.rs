@@ -2,3 +2,4 @@
 
 pub(super) mod application;
 pub(super) mod course;
+pub(crate) mod proof;
