@@ -34,6 +34,7 @@ pub(super) struct Update {
     occupied: BTreeMap<u32, Rule>,
     keeps: bool,
     recreates: bool,
+    hold: Option<reconciler_core::hold::HoldCode>,
     /// The number of outdated nodes that still exist.
     left: u32,
     /// The ready nodes that may be replaced, lowest index first.
@@ -113,6 +114,7 @@ impl Update {
                 .collect(),
             keeps: view.keeps(),
             recreates: spec.policy.update.mode == UpdateMode::Recreate,
+            hold: view.hold().map(|hold| hold.code),
             left: count(view.records(), |r| other(r) && !is_destroyed(r)),
             replace: replace.into_iter().take(may_take).collect(),
             beside: next,
@@ -138,7 +140,7 @@ impl Update {
             self.successor_blocker.is_some() || self.occupied.contains_key(&index);
         let stays =
             successor_blocker && !beside && if off { may_run(record) } else { may_own(record) };
-        if self.keeps || stays {
+        if self.keeps || stays || (self.recreates && self.hold.is_some() && serves(record)) {
             Turn::Waits
         } else if self.recreates || (beside && off) {
             Turn::Goes

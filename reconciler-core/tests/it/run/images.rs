@@ -4,6 +4,7 @@ use proptest::prelude::*;
 use reconciler_core::{
     cost::Ledger,
     desired::{ClusterShape, DesiredRunState, Policy},
+    effect::FailureClass,
     fold::{Fact, RolloutChange},
     hold::HoldCode,
     observed::{ClusterState, StageName},
@@ -19,7 +20,7 @@ use crate::{
     support::{
         builders::{FENCE, T0, at, group, in_stage, powered, slot, stage, state},
         checks::{checked, verdict},
-        trace::{apply, begin, input},
+        trace::{Input, RunRequest, apply, begin, input},
         world::Fate,
     },
 };
@@ -194,6 +195,33 @@ fn a_refused_restart_keeps_waiting_and_is_checked_every_ten_seconds() {
             format!("supply check: the restart waits, and is checked again every 10s: {why}");
         assert_eq!(explained(&state, &shape, "web-0"), [fact]);
     }
+}
+
+/// The hold of a failed rollback lets repairs go on, and keeps the check of the next update from starting.
+#[test]
+fn recreate_after_a_failed_rollback_waits_for_its_check() {
+    let mut world = begin();
+    world.settle().expect("the first nodes start");
+    world.checks.is_on = true;
+    let inputs = [
+        (Input::Shape(1, 0, true, 1), 0, None),
+        (Input::SetRunState(0, RunRequest::On), 1, Some(true)),
+        (Input::Tick(1), 1, None),
+        (Input::Deliver(0, Fate::Refuse(FailureClass::Capacity)), 3, Some(true)),
+        (Input::Shape(2, 3, false, 0), 3, Some(true)),
+        (Input::Tick(334_246), 1, Some(false)),
+        (Input::Shape(4, 2, true, 3), 2, None),
+    ];
+    for (input, seconds, is_allowed) in inputs {
+        apply(&mut world, &input);
+        run(&mut world, seconds, |_, _| Fate::Succeed);
+        if let Some(is_allowed) = is_allowed {
+            world.end_checks(is_allowed);
+        }
+    }
+
+    let waits = decide(&world.state, &world.shape, world.now).waits;
+    assert!(waits.iter().any(|(.., wait)| *wait == Wait::SupplyCheck));
 }
 
 proptest! {

@@ -32,6 +32,9 @@ pub(crate) struct Budget {
     freeze: Option<Freeze>,
     /// True if every node keeps its revision, even if it is lost.
     keeps: bool,
+    /// True if the group has a hold. That of a failed rollback lets repairs go on, and ends only when
+    /// the next update has begun.
+    is_held: bool,
     /// True if a node deleted now would get no successor.
     successor_blocked: bool,
     /// Sorted indices of slots that would get no successor because an orphan has their name.
@@ -74,6 +77,7 @@ impl Budget {
             surge_max: update.surge(count),
             freeze,
             keeps: freeze.is_some() || dependency_status.keeps_old(wanted),
+            is_held: state.hold().is_some(),
             successor_blocked,
             occupied: state.occupied_slots().collect(),
             ..Self::default()
@@ -83,7 +87,7 @@ impl Budget {
         {
             (budget.surge_max, budget.unavailable_max) = (0, budget.unavailable_max.max(1));
         }
-        if freeze.is_none() && state.hold().is_none() {
+        if freeze.is_none() && !budget.is_held {
             match update.mode {
                 UpdateMode::Rolling if !dependency_status.is_behind() => {
                     budget.grant(observed, state, wanted, caution, now);
@@ -173,7 +177,8 @@ impl Budget {
             return Turn::Wait;
         }
         if self.mode == UpdateMode::Recreate {
-            return Turn::Delete;
+            // The images of a held group have not been checked.
+            return if self.is_held && record.is_ready() { Turn::Wait } else { Turn::Delete };
         }
         if surging {
             return if off { Turn::Delete } else { Turn::Surge };
