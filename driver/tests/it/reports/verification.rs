@@ -2,7 +2,7 @@
 
 use driver::{StartMode, view::Edit};
 use reconciler_core::{
-    checkpoint::StepMark, effect::CommandKind, observed::StageName, time::Millis,
+    checkpoint::StepMark, desired::NodeSpec, effect::CommandKind, observed::StageName, time::Millis,
 };
 
 use crate::support::{
@@ -36,10 +36,16 @@ fn success_without_effect_is_not_verified() {
 #[test]
 fn unconfirmed_lease_is_kept_and_verified_later() {
     let env = TestEnv::new(1);
-    // A listing would confirm the lease too.
-    env.world.with(|state| (state.inspect_fails, state.listing) = (true, ListingMode::Failing));
+    env.world.block(CommandKind::CreateLease);
     let run = env.drive(StartMode::Driving);
     run.edit(&env.declare(&[("web", 1)]));
+
+    // A listing would confirm the lease too. The plan needed one, so they fail only from here on.
+    env.world.with(|state| (state.inspect_fails, state.listing) = (true, ListingMode::Failing));
+    run.until("a listing has failed", |view| {
+        view.providers.iter().any(|one| one.trouble.is_some())
+    });
+    env.world.open();
     run.until("the lease is known", |view| view.nodes.iter().any(|node| node.lease.is_some()));
     assert!(!marks(&env, CommandKind::CreateLease).contains(&StepMark::Verified));
     env.world.with(|state| (state.inspect_fails, state.listing) = (false, ListingMode::Accurate));
@@ -75,6 +81,24 @@ fn provider_that_never_reports_workloads_still_converges() {
     let run = env.up(&[("web", 1)]);
     run.edit(&Edit::Down);
     run.until("the node is gone", |view| view.nodes.is_empty());
+    run.stop();
+    env.world.assert_invariants();
+}
+
+#[test]
+fn provider_that_never_reports_workloads_still_updates() {
+    let mut env = TestEnv::new(1);
+    env.policy.update.observation = Millis::new(50);
+    env.world.with(|state| state.hides_workloads = true);
+    let run = env.up(&[("web", 2)]);
+
+    let shape = env.shape(&[("web", 2)]);
+    let group = shape.groups().next().unwrap();
+    let mut spec = NodeSpec::clone(&group.spec);
+    spec.boot.command.push("--new".to_owned());
+    let shape = Box::new(shape.with_specs([(group.group.clone(), spec.into())]));
+    run.edit(&Edit::File { shape, digest: "new".to_owned() });
+    run.converged();
     run.stop();
     env.world.assert_invariants();
 }

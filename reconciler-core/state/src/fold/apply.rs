@@ -12,7 +12,7 @@ use super::{
     probe,
 };
 use crate::{
-    effect::{CommandKind, Inspection, WorkloadState},
+    effect::{CommandKind, Inspection},
     hold::HoldCode,
     id::{AttemptId, LogicalNodeId, SessionId},
     limits,
@@ -70,8 +70,8 @@ impl ClusterState {
             Fact::Looked { slot, attempt, look: inspection, visibility, idle } => {
                 let inspection = self.own_inspection(&slot, attempt, inspection);
                 self.note_inspection(&slot, attempt, &inspection);
-                let (runs, gone) =
-                    (shows_running(&inspection), matches!(inspection, Inspection::Absent));
+                let runs = self.shows_running(&slot, attempt, &inspection);
+                let gone = matches!(inspection, Inspection::Absent);
                 let answers = self.recovered_provider(&slot, attempt, &inspection);
                 let answer = Answer::of(&inspection);
                 let verdict = self.with(&slot, attempt, now, |f| {
@@ -194,13 +194,6 @@ fn release(f: &mut NodeUpdate<'_>) -> Verdict {
     }
     f.emit(EventKind::Released(hold.code));
     Verdict::Applied
-}
-
-const fn shows_running(inspection: &Inspection) -> bool {
-    match inspection {
-        Inspection::Present { workload: WorkloadState::Running { .. }, .. } => true,
-        Inspection::Present { .. } | Inspection::Absent | Inspection::Unknown { .. } => false,
-    }
 }
 
 fn fold_session(

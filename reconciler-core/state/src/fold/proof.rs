@@ -3,6 +3,7 @@
 use super::Verdict;
 use crate::{
     desired::ProbeKind,
+    effect::{Inspection, WorkloadState},
     id::{AttemptId, LogicalNodeId},
     limits,
     observed::{ClusterState, MissingProof, NodeRecord},
@@ -35,6 +36,25 @@ impl ClusterState {
             }
             Verdict::Applied
         })
+    }
+
+    /// True if `inspection` shows the workload of `attempt` running, as far as its provider can tell.
+    pub(super) fn shows_running(
+        &self,
+        slot: &LogicalNodeId,
+        attempt: AttemptId,
+        inspection: &Inspection,
+    ) -> bool {
+        let Inspection::Present { workload, .. } = inspection else { return false };
+        match workload {
+            WorkloadState::Running { .. } => true,
+            WorkloadState::Absent | WorkloadState::Exited { .. } => false,
+            WorkloadState::Unknown => {
+                let node = self.record(slot).and_then(|record| record.of_attempt(attempt));
+                node.and_then(|node| node.checks.as_deref())
+                    .is_some_and(|checks| checks.hides_workload)
+            }
+        }
     }
 
     /// Records an inspection, if the node's proof waits for one.

@@ -43,6 +43,10 @@ pub(crate) fn accepted(f: &mut NodeUpdate<'_>, outcome: EffectOutcome, inspectio
             f.preempt("the workload exited before the step finished");
             fold_present(f, inspection);
         }
+        (Closed, Inspection::Present { workload: WorkloadState::Unknown, .. }) => {
+            f.record.checks.get_or_insert_default().hides_workload = true;
+            verified(f, outcome);
+        }
         (Cancelled, Inspection::Present { workload: Running { .. }, .. }) => stop_had_no_effect(f),
         (Started { .. }, _) => {
             verified(f, outcome);

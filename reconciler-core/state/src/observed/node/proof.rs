@@ -28,6 +28,10 @@ pub struct Checks {
     /// When to inspect again, if the last inspection was inconclusive.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub inspect_at: Option<Timestamp>,
+    /// True if the provider did not report on the workload even as it joined. Such a provider can show
+    /// only that the lease exists.
+    #[serde(skip_serializing_if = "core::ops::Not::not")]
+    pub hides_workload: bool,
 }
 
 /// The next thing that a ready node needs in order to be proven.
