@@ -6,7 +6,7 @@ use checkpoint::model::record::{RecordWrite, ShapeSource};
 use reconciler_core::{
     desired::{ClusterShape, GroupKind, ProbeKind, RunNodeGroupSpec},
     effect::CommandKind,
-    id::Uuid,
+    id::{Generation, Uuid},
     observed::{DeleteReason, NodeRecord},
 };
 
@@ -14,6 +14,7 @@ use crate::{
     invariants::registry::{CheckResult, Invariant, invariant, unless},
     scenario::{
         event::{Event, Written},
+        fleet::RUN_SUBJECT,
         model::Input,
         script::Command,
     },
@@ -59,8 +60,8 @@ pub(crate) struct Answers {
     pub(crate) requested_at: u64,
     /// When the file was last saved.
     pub(crate) saved_at: u64,
-    /// When the operator asked for the `down` that is in force.
-    down_at: Option<u64>,
+    /// The generation of the last `down`, and when the operator asked for it.
+    down: Option<(Generation, u64)>,
 }
 
 pub(crate) struct Listed {
@@ -72,12 +73,16 @@ pub(crate) struct Listed {
 }
 
 pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
+    // tidy: reads the format of a scenario
     let Some(row) = &written.commit.shape else { return };
-    let answers = &mut sim.history.answers;
-    if !row.shape.origin().down {
-        answers.down_at = None;
-    } else if written.shape.is_some_and(|before| !before.origin().down) {
-        answers.down_at = Some(answers.requested_at);
+    let is_down = matches!(
+        sim.requests.front(),
+        Some(Command::Plain(Input::Stop(subject))) if subject.starts_with(RUN_SUBJECT)
+    );
+    let is_new = written.shape.is_some_and(|before| before.generation < row.shape.generation);
+    if is_down && is_new && row.source == ShapeSource::Cli {
+        let answers = &mut sim.history.answers;
+        answers.down = Some((row.shape.generation, answers.requested_at));
     }
 }
 
@@ -246,10 +251,11 @@ fn removal_is_listed(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Stepped { driver, .. } = event else { return Ok(()) };
     let answers = &sim.history.answers;
     let controller = driver.controller();
-    let Some(down_at) = answers.down_at.filter(|_| controller.shape().origin().down) else {
-        return Ok(());
-    };
-    if controller.state().converged().is_none() || sim.history.jumped {
+    let Some((generation, down_at)) = answers.down else { return Ok(()) };
+    if controller.shape().generation != generation
+        || controller.state().converged().is_none()
+        || sim.history.jumped
+    {
         return Ok(());
     }
 
