@@ -55,6 +55,7 @@ use super::{
 use crate::{
     capacity::{self, Declared},
     hosts,
+    listings::not_listed,
     moves::{migrate, orphans::Claims},
     placement,
     state::StateRef,
@@ -260,12 +261,8 @@ impl PlanJob {
             Refusal { hint, code: RefusalCode::Drift, ..refusal }
         })?;
         let Projection { mut plan, cost: forecast, placed, decisions, .. } = projection;
-        if self.needs_listings
-            && let Some((provider, cause)) =
-                unlisted_provider(&self.cluster, &self.target, &plan, &placed)
-        {
-            return Err(crate::listings::not_listed(provider, cause));
-        }
+        let unlisted = unlisted_provider(&self.cluster, &self.target, &plan, &placed);
+        let unlisted = unlisted.map(|(provider, cause)| not_listed(provider, cause));
         self.decisions.get_or_init(|| decisions);
         let coverage = || Coverage::of(&plan, &self.cluster, &input, self.other_effects());
         self.coverage.get_or_init(coverage).bind(&mut plan, &self.cluster, &self.target);
@@ -283,6 +280,13 @@ impl PlanJob {
             let unchanged = || Some(run(&PlanInput { target: &self.base, ..input }).ok()?.cost);
             let fits = forecast.check((&self.base, &self.target), unchanged);
             fits.map_err(|over| cost::refusal(&over))?;
+        }
+
+        // The refusals above would remain when the provider answers again.
+        if self.needs_listings
+            && let Some(refusal) = unlisted
+        {
+            return Err(refusal);
         }
         plan.hash = self.recovers.as_ref().map_or(plan.hash, |recovers| recovers.hash(plan.hash));
         Ok(plan)

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use driver::view::{Edit, RefusalKind};
+use driver::view::{Edit, RefusalKind, RunState};
 
 use crate::support::{
     test_env::{TestEnv, counts, eventually},
@@ -48,13 +48,15 @@ fn a_confirmation_is_stale_after_an_exit_that_no_listing_has_shown() {
 }
 
 #[test]
-fn a_provider_that_hangs_does_not_block_a_change() {
+fn a_listing_that_hangs_does_not_delay_a_removal_but_its_success() {
     let env = quiet_env();
     let run = env.up(&[("web", 2)]);
     env.world.with(|state| state.listing = ListingMode::Delayed);
-    run.edit(&counts(&[("web", 3)]));
+    run.edit(&Edit::Down);
+    run.until("the nodes are gone", |view| view.nodes.is_empty());
+    assert_eq!(run.view().state, RunState::Converging);
+
     env.world.open();
     run.converged();
-    assert_eq!(run.view().ready, 3);
     run.stop();
 }

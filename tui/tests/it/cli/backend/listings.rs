@@ -50,7 +50,7 @@ fn a_slow_listing_delays_only_the_plans_for_its_provider() {
     account.unset("stall");
     world.drive();
     world.until_state("converged");
-    let plan = world.json(&["scale", "gpu=1", "--file", "FILE", "--dry-run", "--json"]);
+    let plan = world.json(&["scale", "gpu=1", "--file", "FILE", "--dry-run"]);
 
     // The node that should stay is lost, which only a listing shows.
     let is_first = |path: &_| fs::read_to_string(path).unwrap().contains("\"gpu-0\"");

@@ -52,10 +52,11 @@ fn engine_with_an_untrusted_certificate_is_not_used() {
         far["trouble"].as_str().map(str::to_owned)
     });
     assert!(trouble.contains("certificate"), "{trouble}");
-    until("the other engine has its nodes", || {
-        (fleet.nodes().len() == 2 && fleet.world.status()["ready"] == 2).then_some(())
+    until("the file is refused, because it creates nodes on that engine", || {
+        let problem = fleet.world.status()["file"].to_string();
+        problem.contains("provider `far`, which cannot be listed").then_some(())
     });
-    assert_eq!(fleet.ids().into_keys().collect::<Vec<_>>(), ["web-0", "web-1"]);
+    assert_eq!(fleet.nodes().len(), 0);
     // Restore the connection, so that the run can be taken down.
     fleet.world.write(&two_engines(&proxies[0].options()));
     fleet.world.end_driver(rustix::process::Signal::TERM);
