@@ -99,13 +99,12 @@ impl Worklist {
         if slots.is_empty() {
             return None;
         }
-        let mut plan = match &self.shutdown {
-            Some(shutdown) => shutdown.decide(cluster, shape, now, &slots),
-            None => {
-                let pass = decide_some(cluster, shape, now, &slots);
-                self.probes = pass.probes;
-                pass.plan
-            }
+        let mut plan = if let Some(shutdown) = &self.shutdown {
+            shutdown.decide(cluster, shape, now, &slots)
+        } else {
+            let pass = decide_some(cluster, shape, now, &slots);
+            self.probes = pass.probes;
+            pass.plan
         };
         let already_waiting = plan.waiting.len();
         let mut gate = CapacityGate::new(providers.declared(), cluster, &plan, now);

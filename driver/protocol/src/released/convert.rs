@@ -348,8 +348,8 @@ impl<'de> Deserialize<'de> for crate::NodeView {
                 wait,
                 blocked_by,
                 unsupervised,
-                published,
                 location,
+                published,
                 ..released.into()
             },
             None => released.into(),

@@ -16,7 +16,7 @@ use super::{
     stored::{Specs, StoredPlan, hash_plan},
 };
 use crate::{
-    desired::ClusterShape,
+    desired::{ClusterShape, GroupSettings},
     id::{AttemptId, Generation, GroupId, PlanHash},
     observed::ClusterState,
     util::tree::CollectTree as _,
@@ -145,7 +145,7 @@ fn edited(observed: &ClusterState, base: &ClusterShape, target: &ClusterShape) -
     let goes_down = target.origin().down && !base.origin().down;
     let mut groups = Vec::new();
     for name in base.groups().chain(target.groups()).map(|group| &group.group) {
-        let [old, new] = [base, target].map(|shape| shape.settings(name).map(|own| own.canon()));
+        let [old, new] = [base, target].map(|shape| shape.settings(name).map(GroupSettings::canon));
         if goes_down || base.group(name) != target.group(name) || old != new {
             groups.push(name.clone());
         }

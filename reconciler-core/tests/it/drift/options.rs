@@ -1,5 +1,7 @@
 //! A node that was created or started with other options than its provider now has is drift.
 
+#![cfg(test)]
+
 use reconciler_core::{
     desired::{ClusterShape, Policy},
     drift::outdated_options,

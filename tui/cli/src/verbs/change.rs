@@ -147,7 +147,7 @@ impl ChangeVerb {
     pub(crate) async fn run(self, target: &Target<'_>) -> Outcome {
         let act =
             async |action, how| Box::pin(start_stop::run(&target.open()?, action, &how)).await;
-        let update = async |what, args| update::run(&target.open()?, what, args).await;
+        let update = async |what, args| Box::pin(update::run(&target.open()?, what, args)).await;
         match self {
             Self::Plan { without: Some(host), .. } => crate::commands::inspect::without::run(
                 &target.local("plan --without")?.lenient()?,

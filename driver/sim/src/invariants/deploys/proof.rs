@@ -19,6 +19,7 @@ use crate::{
         script::Command,
     },
     simulation::Simulation,
+    world::resources::Resource,
 };
 
 pub(crate) const INVARIANTS: [Invariant; 3] = [
@@ -126,7 +127,7 @@ fn is_serving(
         && is_well
         && wanted.policy.kind == GroupKind::Service
         && !wanted.power.is_off(old.slot.index)
-        && sim.resources.of_attempt(old.attempt.uuid).is_some_and(|resource| resource.runs())
+        && sim.resources.of_attempt(old.attempt.uuid).is_some_and(Resource::runs)
 }
 
 /// Without surge, `old` may go only if the nodes that were replaced before it are proven.
