@@ -87,7 +87,7 @@ fn provider_that_never_reports_workloads_still_converges() {
 
 #[test]
 fn provider_that_never_reports_workloads_still_updates() {
-    let mut env = TestEnv::new(1);
+    let mut env = TestEnv::new(2);
     env.policy.update.observation = Millis::new(50);
     env.world.with(|state| state.hides_workloads = true);
     let run = env.up(&[("web", 2)]);
