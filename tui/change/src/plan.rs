@@ -86,8 +86,11 @@ async fn plan_by_driver(context: &Context, change: &Change) -> Result<Option<Pla
         return Ok(None);
     }
     let answer = context.query_driver(async |link| link.propose(change.clone()).await).await?;
-    let lacks_secret =
-        |it: &Failure| it.refusal.as_deref() == Some(&RefusalCode::SecretUnavailable);
+    // A listing fails if the driver still has a key that was revoked.
+    let lacks_secret = |failure: &Failure| {
+        let code = failure.refusal.as_deref();
+        matches!(code, Some(RefusalCode::SecretUnavailable | RefusalCode::NotListed { .. }))
+    };
     match answer.transpose().map_err(Failure::from) {
         Err(failure) if outdated.is_some() && lacks_secret(&failure) => Ok(None),
         answer => answer,
