@@ -150,6 +150,10 @@ pub(crate) fn first_node_survives(sim: &Simulation, event: &Event<'_>) -> CheckR
             .is_some_and(|row| row.shape.origin().groups.contains_key(&wanted.group));
         let applies = is_declared && wanted.policy.probes.is_empty() && !sim.history.jumped;
         let first = new_nodes(sim, wanted).iter().filter_map(|life| life.started_at).min();
+
+        // Time without this driver does not count.
+        let Event::Written(written) = event else { return Ok(()) };
+        let first = first.map(|at| at.max(sim.history.answers.began[written.process]));
         sim.coverage.count_if(applies && first.is_some());
         unless(applies && first.is_some_and(|at| sim.now() < at + TRIAL_MS), || {
             format!("{} is removed, although no new node has run for five seconds", old.slot)

@@ -82,6 +82,21 @@ fn only_the_first_node_is_waited_for() {
 }
 
 #[test]
+fn time_without_a_driver_is_no_trial() {
+    for (budget, spared) in [((0, 1), 2), ((1, 0), 3)] {
+        let mut world = updating(budget, None);
+        run(&mut world, 2_000);
+        world.advance(Millis::from_secs(20));
+        let _resumed = world.state.fold(Fact::Resumed, world.now);
+
+        run(&mut world, 4_500);
+        assert_eq!(old_nodes(&world), spared, "{budget:?}");
+        run(&mut world, 4_000);
+        assert!(standing(&world.state, &world.shape).converged, "{budget:?}");
+    }
+}
+
+#[test]
 fn crash_of_a_ready_node_rolls_back_until_it_is_stable() {
     for (budget, spared) in [((0, 1), 2), ((1, 0), 3)] {
         let mut world = updating(budget, None);

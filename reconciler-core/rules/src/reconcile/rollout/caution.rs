@@ -53,7 +53,8 @@ impl Caution {
         let known = observed.rollout(name).filter(|known| known.target == wanted.revision);
         let goes_back = || desired.origin().releases.goes_back(name);
         let canary = desired.settings(name).and_then(|it| it.canary).filter(|_| !goes_back());
-        let trial = has_trial(observed, desired, wanted).then(|| trial(state, wanted, now));
+        let trial =
+            has_trial(observed, desired, wanted).then(|| trial(observed, state, wanted, now));
         let mut errors = Judgement::of(observed, desired, wanted, now);
         if !matches!(errors, Some(Judgement::Fail))
             && neighbours::keeps_old_nodes(observed, desired, wanted, now)
@@ -182,11 +183,17 @@ fn is_tried(record: &NodeRecord) -> bool {
     record.is_ready() && (!record.is_stopping() || is_probed(record))
 }
 
-/// The trial, unless a node has passed it.
-fn trial(state: &GroupState, wanted: &RunNodeGroupSpec, now: Timestamp) -> Option<Trial> {
+/// The trial, unless a node has passed it. It starts over under a new driver.
+fn trial(
+    observed: &ClusterState,
+    state: &GroupState,
+    wanted: &RunNodeGroupSpec,
+    now: Timestamp,
+) -> Option<Trial> {
     let mut first: Option<Timestamp> = None;
     for one in new_attempts(state, wanted).filter(|one| is_tried(one)) {
-        let ends = one.running_since().map(|since| since.after(TRIAL));
+        let ends =
+            one.running_since().map(|since| since.max(observed.watched_since()).after(TRIAL));
         let ends = ends.filter(|at| *at > now && !is_probed(one))?;
         first = Some(first.map_or(ends, |first| first.min(ends)));
     }
