@@ -10,7 +10,7 @@ use reconciler_core::{
     observed::{
         Backoff, ClusterState, NodeRecord, ProbeAnswer, ProviderMetadata, StageName, SurgeAttempt,
     },
-    reconcile::{Pass, decide, standing},
+    reconcile::{Pass, Rule, Why, decide, standing},
     redact::Redacted,
     time::Millis,
 };
@@ -165,6 +165,11 @@ fn a_probe_that_did_not_pass_proves_nothing_and_keeps_its_interval() {
         assert!(!update.moves_on_if_running(END));
         assert!(!standing(&update.state, &update.shape).converged);
         assert_eq!(update.pass(END).probes, []);
+
+        let open = update.pass(END).outlook(&update.state, &update.shape, at(END)).outstanding;
+        let names_probe =
+            |why: &Why| matches!(why, Why::Rung(Rule::AwaitProbe(ProbeKind::Readiness, ..)));
+        assert!(open.iter().any(|item| names_probe(&item.why)), "{open:?}");
 
         update.probe(ProbeKind::Readiness, ProbeAnswer::Passed, END + 1);
         assert!(update.moves_on_if_running(END + 1));

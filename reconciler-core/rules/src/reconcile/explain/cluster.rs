@@ -17,7 +17,7 @@ use crate::{
     hold::Hold,
     id::{GroupId, LogicalNodeId, ProviderName},
     limits,
-    observed::{ClusterState, Freeze, GroupState, NodeRecord},
+    observed::{ClusterState, Freeze, GroupState, MissingProof, NodeRecord},
     placement::misplaced,
     reconcile::rollout::neighbours,
     reconcile::{
@@ -246,15 +246,21 @@ impl Group<'_> {
         })
     }
 
-    /// Adds otherwise idle nodes whose liveness probe the update is waiting for.
+    /// Adds otherwise idle nodes with a probe that the update is waiting for.
     fn add_awaited_probes(&self, rows: &mut Vec<Outstanding>) {
         let target = self.observed.rollout(self.name).map(|rollout| rollout.target);
         let records = self.seen.into_iter().flat_map(GroupState::records);
-        for record in
-            records.filter(|one| Some(one.revision) == target && one.is_liveness_pending())
-        {
-            if record.hold.is_none() && !record.is_working() {
+        for record in records.filter(|one| Some(one.revision) == target) {
+            if record.hold.is_some() || record.is_working() {
+                continue;
+            }
+
+            if record.is_liveness_pending() {
                 self.add(rows, &record.slot, &probes::awaited(record, ProbeKind::Liveness));
+            } else if record.is_ready()
+                && let Some(MissingProof::Pass(kind)) = self.observed.missing_proof(record)
+            {
+                self.add(rows, &record.slot, &probes::awaited(record, kind));
             }
         }
     }
