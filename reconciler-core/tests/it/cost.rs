@@ -20,8 +20,8 @@ use reconciler_core::{
 
 use crate::support::{
     builders::{
-        FENCE, T0, ambiguity, at, gated, group, in_stage, kinds, owned, provider, record, shape,
-        shape_with, slot, stage, state, with,
+        FENCE, T0, ambiguity, at, gated, group, in_stage, kinds, of, owned, provider, record,
+        shape, shape_with, slot, stage, state, with,
     },
     world::GRACE,
 };
@@ -203,6 +203,9 @@ fn groups_expire_on_time_and_stay_expired() {
     let refused = state([with(ready(&live, "b-0", "1"), |record| record.hold = Some(hold.into()))]);
     assert_eq!(refused_cleanups(&refused, &second), [(slot("b-0"), at(30_000))]);
     assert_eq!(refused_cleanups(&refused, &live), []);
+
+    let rented = renting(&[&live], [NodeRecord::clone(&of(&refused, "b-0"))]);
+    assert_eq!(refused_cleanups(&rented, &live.emptied()), [(slot("b-0"), at(30_000))]);
 }
 
 #[test]

@@ -14,7 +14,7 @@ use crate::{
     time::{Millis, Timestamp},
 };
 
-/// The time after which a destroy that the provider refused is tried again in an expired group.
+/// The time after which a destroy that the provider refused is tried again.
 const CLEANUP_RETRY: Millis = Millis::from_secs(30);
 
 impl Ledger {
@@ -77,18 +77,21 @@ fn rents(group: &RunNodeGroupSpec, shape: &ClusterShape, state: &ClusterState) -
         || attempts.any(|attempt| attempt.may_own() && price::of_attempt(attempt, prices) != free)
 }
 
-/// The slots of expired groups whose provider refused to destroy them, each with the time at which
-/// its hold is to be released. Nobody may be there to release it, and the lease still costs money.
+/// The slots that are rented or have expired, and whose provider refused to destroy them, each with the
+/// time at which its hold is to be released. Nobody may be there to release it, and the lease
+/// still costs money.
 pub fn refused_cleanups(
     state: &ClusterState,
     shape: &ClusterShape,
 ) -> Vec<(LogicalNodeId, Timestamp)> {
-    let groups = shape.budget().expiry.groups.keys().filter_map(|name| state.group(name));
-    let records = groups.filter(|group| group.held() > 0).flat_map(|group| group.records());
+    let groups = state.groups().filter(|(_, group)| group.held() > 0);
+    let records = groups.flat_map(|(_, group)| group.records());
     let refused = |attempt: &NodeRecord| {
         let hold = attempt.hold.as_ref().filter(|hold| hold.code == HoldCode::CleanupRefused)?;
         let is_idle = attempt.retry.is_none() && !attempt.is_open();
-        is_idle.then(|| (attempt.slot.clone(), hold.since.after(CLEANUP_RETRY)))
+        let is_urgent = state.prices().providers.contains_key(&attempt.spec.provider)
+            || shape.budget().expiry.groups.contains_key(&attempt.slot.group);
+        (is_idle && is_urgent).then(|| (attempt.slot.clone(), hold.since.after(CLEANUP_RETRY)))
     };
     records.filter_map(|record| record.attempts().find_map(refused)).collect()
 }

@@ -71,7 +71,7 @@ fn rents(state: &ClusterState, shape: &ClusterShape, spec: &RunNodeGroupSpec) ->
         || own.any(|one| may_own(one) && price(state, one) != Some(0))
 }
 
-/// The slots of expired groups whose destroy was refused at least 30 seconds ago.
+/// The rented or expired slots whose destroy was refused at least 30 seconds ago.
 pub(super) fn cleanups(
     state: &ClusterState,
     shape: &ClusterShape,
@@ -80,8 +80,12 @@ pub(super) fn cleanups(
     let is_due = |one: &NodeRecord| {
         let hold = one.hold.as_ref().filter(|hold| hold.code == HoldCode::CleanupRefused);
         let is_idle = one.retry.is_none() && !is_open(one);
-        is_idle && hold.is_some_and(|hold| now.since(hold.since) >= Millis::from_secs(30))
+        let is_urgent = shape.budget().expiry.groups.contains_key(&one.slot.group)
+            || state.prices().providers.contains_key(&one.spec.provider);
+        is_idle
+            && is_urgent
+            && hold.is_some_and(|hold| now.since(hold.since) >= Millis::from_secs(30))
     };
-    let slots = shape.budget().expiry.groups.keys().flat_map(|name| records(state, name));
+    let slots = state.groups().flat_map(|(name, _)| records(state, name));
     slots.filter(|it| it.attempts().any(is_due)).map(|it| it.slot.clone()).collect()
 }
