@@ -63,6 +63,12 @@ impl StateRef<'_> {
 impl Controller {
     /// Makes the run wait for a listing of each provider on which `edit` has ended a group of `old`.
     pub(crate) fn await_listings(&mut self, edit: &Edit, old: &ClusterShape, now: Timestamp) {
+        self.update_prices();
+        let listed: Vec<_> = self.cluster.newly_listed_in_full().cloned().collect();
+        for provider in listed {
+            self.cluster.fold_run_record(RunFact::FullyListed(provider));
+        }
+
         let mut groups: BTreeSet<_> = ended_groups(old, self.shape()).cloned().collect_tree();
         if let Edit::Counts { counts } = edit {
             // The count may have been zero already, in a journal that has missed some nodes.
@@ -80,12 +86,12 @@ impl Controller {
         // Once the operator has moved on, an unreachable host must not hold back later deploys.
         if !edit.is_removal() && !matches!(edit, Edit::Hosts { action: HostAction::Forget, .. }) {
             for (provider, removal) in self.cluster.run_record().removals.clone() {
-                let removal = Removal { needs_every_host: false, ..removal };
+                let removal = Removal { is_strict: false, ..removal };
                 self.cluster.fold_run_record(RunFact::Removal(provider, Some(removal)));
             }
         }
 
-        let removal = Removal { since: now, needs_every_host: edit.is_removal() };
+        let removal = Removal { since: now, is_strict: edit.is_removal() };
         for provider in providers {
             self.cluster.fold_run_record(RunFact::Removal(provider, Some(removal)));
         }

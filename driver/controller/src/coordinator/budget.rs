@@ -45,7 +45,7 @@ impl Controller {
     }
 
     /// Asks the providers for the highest prices of a new generation.
-    pub(super) fn update_prices(&mut self) {
+    pub(crate) fn update_prices(&mut self) {
         let generation = self.shape().generation;
         if self.spend.priced.replace(generation) != Some(generation) {
             self.cluster

@@ -339,6 +339,7 @@ impl Provider for SimProvider {
             let asked_at = self.shared.with(|sim| sim.now());
             let found = self.list().await;
             let has_failed = matches!(found, Listing::Unknown(_));
+            let is_complete = matches!(found, Listing::Complete(_));
             self.shared.with(|sim| {
                 let arrived_at = sim.now();
                 let (process, provider) = (self.process, self.name);
@@ -348,6 +349,7 @@ impl Provider for SimProvider {
                     asked_at,
                     arrived_at,
                     has_failed,
+                    is_complete,
                 });
             });
 

@@ -27,7 +27,7 @@ pub struct Sighting {
 pub enum Unconfirmed {
     /// The listing has not arrived yet.
     Pending,
-    /// The last listing failed.
+    /// The last listing failed, or was partial for once.
     Failed(Redacted),
     /// This host is neither reachable nor forgotten.
     Unreachable(String),
@@ -54,8 +54,10 @@ impl ClusterState {
     /// The providers that have yet to show what a removal has left, each with the reason.
     pub fn unconfirmed_removals(&self) -> impl Iterator<Item = (&ProviderName, Unconfirmed)> {
         self.run_record().removals.iter().map(|(provider, removal)| {
-            let blind = self.providers.get(provider).filter(|state| state.is_blind());
-            let reason = if let Some(why) = blind.and_then(|state| state.trouble.clone()) {
+            let needs_complete = self.needs_complete_listing(provider, *removal);
+            let failed =
+                self.providers.get(provider).filter(|state| state.is_blind() || needs_complete);
+            let reason = if let Some(why) = failed.and_then(|state| state.trouble.clone()) {
                 Unconfirmed::Failed(why)
             } else if let Some(host) = self.missing_host(provider, *removal) {
                 Unconfirmed::Unreachable(host.into())
@@ -72,8 +74,12 @@ impl ClusterState {
         provider: &ProviderName,
         removal: Removal,
     ) -> bool {
+        if self.needs_complete_listing(provider, removal) {
+            return false;
+        }
+
         let Some(unreachable) = self.outages.get(provider) else { return true };
-        if !removal.needs_every_host {
+        if !removal.is_strict {
             return true;
         }
 
@@ -81,9 +87,23 @@ impl ClusterState {
         !unreachable.is_empty() && self.missing_host(provider, removal).is_none()
     }
 
+    /// A partial listing may lack a machine that is billed. It has to do only if there is never a
+    /// better one.
+    fn needs_complete_listing(&self, provider: &ProviderName, removal: Removal) -> bool {
+        removal.is_strict && self.run_record().fully_listed.contains(provider)
+    }
+
+    /// The providers that rent machines, and have made their first complete listing.
+    pub fn newly_listed_in_full(&self) -> impl Iterator<Item = &ProviderName> {
+        self.prices().providers.keys().filter(|name| {
+            self.providers.get(*name).is_some_and(|state| state.listed_at.is_some())
+                && !self.run_record().fully_listed.contains(*name)
+        })
+    }
+
     /// An unreachable host that `removal` waits for. A forgotten host counts as empty.
     fn missing_host(&self, provider: &ProviderName, removal: Removal) -> Option<&str> {
-        if !removal.needs_every_host {
+        if !removal.is_strict {
             return None;
         }
 

@@ -1,6 +1,10 @@
 //! The record of a run, and the facts that change it.
 
-use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
+use alloc::{
+    boxed::Box,
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
+};
 
 use serde::{Deserialize, Serialize};
 
@@ -57,6 +61,9 @@ pub struct RunRecord {
     /// The providers on which a group was removed or stopped, until a listing shows what is left.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub removals: BTreeMap<ProviderName, Removal>,
+    /// The providers that rent machines, and are known to be able to list all of them.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub fully_listed: BTreeSet<ProviderName>,
 }
 
 /// A removal that no listing has confirmed. The journal may not know every node, for example after it
@@ -64,8 +71,8 @@ pub struct RunRecord {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Removal {
     pub since: Timestamp,
-    /// False if the listing may leave out unreachable hosts, because a deploy must not wait for them.
-    pub needs_every_host: bool,
+    /// False if any partial listing is enough, because a deploy must not wait for an unreachable host.
+    pub is_strict: bool,
 }
 
 /// Identifies one update. A second try of a revision is not judged by the errors of the first.
@@ -134,6 +141,7 @@ pub enum RunFact {
     Jobs(GroupId, Vec<JobHistory>),
     /// With `None`, a listing has confirmed it.
     Removal(ProviderName, Option<Removal>),
+    FullyListed(ProviderName),
 }
 
 impl RunRecord {
@@ -147,6 +155,7 @@ impl RunRecord {
             RunFact::Jobs(group, runs) => drop(self.jobs.insert(group, runs)),
             RunFact::Removal(name, Some(removal)) => self.removals.extend([(name, removal)]),
             RunFact::Removal(name, None) => self.removals.retain(|known, _| *known != name),
+            RunFact::FullyListed(name) => self.fully_listed.extend([name]),
             RunFact::Task(task) => self.put_task(*task),
             RunFact::Arrival(arrival) => self.arrival = arrival,
             RunFact::PlanFence(fence) => self.plan_fence = Some(fence),

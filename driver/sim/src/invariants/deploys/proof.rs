@@ -71,6 +71,7 @@ pub(crate) struct Listed {
     pub(crate) asked_at: u64,
     pub(crate) arrived_at: u64,
     pub(crate) has_failed: bool,
+    pub(crate) is_complete: bool,
 }
 
 pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
@@ -263,7 +264,12 @@ fn removal_is_listed(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     sim.coverage.count();
     for provider in controller.providers().capabilities().keys() {
         let mut own = answers.listings.iter().filter(|one| one.provider == provider.as_str());
-        if !own.any(|one| one.asked_at >= down_at && !one.has_failed) {
+
+        // A later request shows that the operator has moved on.
+        let needs_complete = answers.requested_at == down_at
+            && controller.cluster().run_record().fully_listed.contains(provider);
+        let counts = |one: &Listed| if needs_complete { one.is_complete } else { !one.has_failed };
+        if !own.any(|one| one.asked_at >= down_at && counts(one)) {
             return Err(format!("{provider} was not listed since `down` at {down_at} ms"));
         }
     }
