@@ -73,7 +73,14 @@ fn run_view(snapshot: &Snapshot) -> RunView {
     let (ribbons, mut outages) = (history.ribbons(), snapshot.unreachable_hosts());
     let pass = snapshot.decided();
     let outlook = snapshot.outlook(&pass);
-    let items = outlook.outstanding.iter().map(|one| outstanding(snapshot, &pass.waits, one));
+    // While a rollback is checked, a command must not think that only a listing is missing.
+    let is_shown =
+        |one: &&Outstanding| !(snapshot.verifying && matches!(one.why, Why::Unobserved(_)));
+    let items = outlook
+        .outstanding
+        .iter()
+        .filter(is_shown)
+        .map(|one| outstanding(snapshot, &pass.waits, one));
     let items = snapshot.outstanding_resources().into_iter().map(outstanding_resource).chain(items);
     let items = items.chain(crate::listings::outstanding(cluster));
     RunView {

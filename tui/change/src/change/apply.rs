@@ -37,8 +37,8 @@ use crate::{
     volumes::{Deletion, report_kept},
 };
 
-/// The plan that the user confirmed. With `since` (set by `--yes`), a newer plan for the same edit
-/// is confirmed too, as long as the run is still at that generation.
+/// The plan that the user confirmed. With `since` (set by `--yes`, and for a removal), a newer plan for
+/// the same edit is confirmed too, as long as the run is still at that generation.
 #[derive(Clone, Copy)]
 struct ConfirmedPlan {
     hash: PlanHash,
@@ -49,6 +49,8 @@ struct ConfirmedPlan {
     may_upgrade: bool,
     /// The fence that the plan was made under, unless only its hash was given.
     fence: Option<Fence>,
+    /// True if it changes nothing, so that the command only checks the whole run.
+    is_empty: bool,
 }
 
 /// Plans `edit`, asks for confirmation and applies it. `words` is the verb with its arguments, for
@@ -110,7 +112,9 @@ pub async fn change(
         }
         let flags = &ApplyFlags { yes, typed: confirmation, ..request.flags.clone() };
         let confirmed_request = ChangeRequest { flags, ..request };
-        let since = flags.yes.then_some(plan.base);
+        // A node that crashes while the question is open must not keep its group from being removed.
+        let is_for_any_state = flags.yes || (edit.is_removal() && !plan.empty);
+        let since = is_for_any_state.then_some(plan.base);
         if since.is_some()
             && let Some(demand) = &plan.demand
         {
@@ -124,6 +128,7 @@ pub async fn change(
             base: plan.base,
             may_upgrade,
             fence: Some(plan.bound.fence),
+            is_empty: plan.empty,
         };
         let outcome =
             execute(&confirmed_request, edit.clone(), shown, &deletion, (&mut log, &mut turn))
@@ -248,6 +253,7 @@ pub(crate) async fn confirmed_deleting(
         base: Generation::new(0),
         may_upgrade: false,
         fence: None,
+        is_empty: false,
     };
     let outcome = execute(request, edit.clone(), shown, deletion, (&mut None, &mut turn)).await?;
     report_kept(request.context, &edit, outcome).await;
@@ -398,11 +404,12 @@ async fn apply_and_wait(
     {
         return Ok(exit);
     }
+    let goal = wait::Goal { generation, needs_all_listed: shown.is_empty };
     if deletion.is_empty() {
-        return wait::run(request, session, &edit, generation, stops, kills, deploy).await;
+        return wait::run(request, session, &edit, goal, stops, kills, deploy).await;
     }
     let task = Box::pin(deletion.begin(session, flags.confirmation())).await;
-    let outcome = wait::run(request, session, &edit, generation, stops, kills, None).await;
+    let outcome = wait::run(request, session, &edit, goal, stops, kills, None).await;
     let deleted = match task {
         Ok(task) => Box::pin(deletion.finish(context, session, task, &outcome, stops)).await,
         Err(failure) => Err(failure),

@@ -39,12 +39,21 @@ const LONG_WAIT: Duration = Duration::from_secs(45);
 /// The longest wait for certificates. A driver goes on ordering them.
 const DOMAINS_WAIT: Duration = Duration::from_mins(3);
 
+/// The end of a wait.
+#[derive(Clone, Copy)]
+pub(super) struct Goal {
+    /// The generation that the change has made.
+    pub(super) generation: Generation,
+    /// False if groups that have no work left may be on providers that cannot be listed.
+    pub(super) needs_all_listed: bool,
+}
+
 /// Shows progress until the run converges, is held, or the deadline passes.
 pub(super) async fn run(
     request: &ChangeRequest<'_>,
     session: &mut Session,
     edit: &Edit,
-    mut generation: Generation,
+    Goal { mut generation, needs_all_listed }: Goal,
     stops: &mut StopSignals,
     mut kills: Kills,
     mut deploy: Option<Deploy>,
@@ -102,7 +111,9 @@ pub(super) async fn run(
             };
             return Err(superseded(&view, successor));
         }
-        if view.state == RunState::Converged
+        let is_only_unlisted = !needs_all_listed && waits_only_for_listings(&view);
+        let state = if is_only_unlisted { RunState::Converged } else { view.state };
+        if state == RunState::Converged
             && !rolled_back
             && let Some(deploy) = &mut deploy
             && Box::pin(deploy.awaits_verdict(&session.link, deadline.until())).await
@@ -110,9 +121,10 @@ pub(super) async fn run(
             seen = Some(view.pass);
             continue;
         }
-        match view.state {
+        match state {
             RunState::Converged if request.is_step && !rolled_back => return Ok(Exit::Done),
             RunState::Converged | RunState::Held => {
+                let view = if is_only_unlisted { without_unlisted(view) } else { view };
                 let view = if rolled_back { as_held(view) } else { view };
                 if let Some(deploy) = &mut deploy {
                     Box::pin(deploy.finish_output(&session.link)).await;
@@ -302,6 +314,27 @@ fn has_switched(view: &RunView, edit: &Edit) -> bool {
                     && crate::status_text::is_healthy(node)
             })
         })
+}
+
+/// True if all work is done, and some group is on a provider that cannot be listed. The listing that
+/// follows a removal is about a provider and not a group, and so is still waited for.
+fn waits_only_for_listings(view: &RunView) -> bool {
+    let is_unlisted_group = |item: &OutstandingView| {
+        item.kind == OutstandingKind::Unobserved
+            && view.groups.iter().any(|group| group.group.as_str() == item.subject)
+    };
+    view.state == RunState::Converging
+        && !view.outstanding.is_empty()
+        && view.outstanding.iter().all(is_unlisted_group)
+}
+
+/// The run as seen by a command that does not wait for those groups. Warns about each.
+fn without_unlisted(view: Arc<RunView>) -> Arc<RunView> {
+    let mut view = Arc::unwrap_or_clone(view);
+    for OutstandingView { subject, why, .. } in view.outstanding.drain(..) {
+        print::note(format!("warning: the state of {subject} is unknown: {why}"));
+    }
+    Arc::new(RunView { state: RunState::Converged, ..view })
 }
 
 /// True if all outstanding work waits for other nodes or for an operator.

@@ -3,9 +3,10 @@
 Optional files in the account change its behaviour: `id` is reported as `backend_id`, `prefix` starts each lease id,
 `price` is the hourly price of new leases, `refuse` names a call that fails, and the JSON list in `extra` is added to
 listings. `stall` names a call that waits until that file is gone, and `partial` marks no listing as complete.
-Each request is appended to `requests`.
+With `key`, each call fails unless the variable `KEY` has that value. Each request is appended to `requests`.
 """
 import json
+import os
 import pathlib
 import sys
 import time
@@ -72,7 +73,7 @@ def answer(call):
 
 while setting("stall") == request["call"]:
     time.sleep(0.05)
-if setting("refuse") == request["call"]:
+if setting("refuse") == request["call"] or setting("key") not in (None, os.environ.get("KEY")):
     print(json.dumps({"error": {"class": "auth", "definite": True}}))
     sys.exit()
 result = answer(request["call"])
