@@ -1,15 +1,19 @@
 //! A deferred change, when another machine takes over.
 
 use rustix::process::Signal;
+use tempfile::TempDir;
 
-use super::rig::{Machine, Rig};
-use crate::{
-    cli::policy::maintenance::closed,
-    support::world::{servers, until_true},
+use super::{
+    rig::{Machine, Rig},
+    shared::cloud,
 };
+use crate::{cli::policy::maintenance::closed, support::world::until_true};
 
-fn file(value: u32) -> String {
-    format!("{}{}[group.web.boot.env]\nVALUE = '{value}'\n", closed(), servers("web", 1))
+/// The nodes are in a cloud in `dir`, because a successor plans only what it can list.
+fn file(dir: &TempDir, value: u32) -> String {
+    let nodes =
+        cloud(dir.path(), 1, "").replace("[\"serve\"]", &format!("[\"serve\", \"{value}\"]"));
+    closed() + &nodes
 }
 
 fn deferred(machine: &Machine) -> serde_json::Value {
@@ -17,23 +21,24 @@ fn deferred(machine: &Machine) -> serde_json::Value {
 }
 
 /// A leader that has deferred an edit of its file, and a standby whose file has the value 1.
-fn deferring(rig: &Rig) -> [Machine; 2] {
-    let mut machines = [rig.machine(&file(1)), rig.machine(&file(1))];
+fn deferring(rig: &Rig, dir: &TempDir) -> [Machine; 2] {
+    let mut machines = [rig.machine(&file(dir, 1)), rig.machine(&file(dir, 1))];
     machines[0].start(&[]);
     rig.until_leader(&machines[0]);
     machines[0].until_state("converged");
     machines[1].start(&[]);
     rig.until_standby(&machines[1]);
-    rig.write(&machines[0], &file(2));
+    rig.write(&machines[0], &file(dir, 2));
     until_true("the standby sees the deferral", || !deferred(&machines[1]).is_null());
     machines
 }
 
 #[test]
 fn a_cancellation_holds_although_the_copies_differ_by_a_comment() {
+    let dir = TempDir::new().unwrap();
     let rig = Rig::new(1);
-    let [first, second] = deferring(&rig);
-    for words in [&["maintenance", "status"][..], &["explain", "web"]] {
+    let [first, second] = deferring(&rig, &dir);
+    for words in [&["maintenance", "status"][..], &["explain", "vm"]] {
         let done = second.expect(0, words);
         let text = format!("{done:?}");
         assert!(
@@ -41,7 +46,7 @@ fn a_cancellation_holds_although_the_copies_differ_by_a_comment() {
             "{text}"
         );
     }
-    rig.write(&second, &(file(2) + "# A comment.\n"));
+    rig.write(&second, &(file(&dir, 2) + "# A comment.\n"));
     first.expect(0, &["maintenance", "cancel"]);
     first.signal(Signal::TERM);
     rig.until_leader(&second);
@@ -49,14 +54,15 @@ fn a_cancellation_holds_although_the_copies_differ_by_a_comment() {
         second.status()["file"]["revised"][0].is_array()
     });
     assert_eq!(deferred(&second)["cancelled"], true);
-    rig.write(&second, &file(3));
+    rig.write(&second, &file(&dir, 3));
     until_true("an edit is deferred again", || deferred(&second)["cancelled"] == false);
 }
 
 #[test]
 fn a_successor_without_the_edit_drops_it_and_says_so() {
+    let dir = TempDir::new().unwrap();
     let rig = Rig::new(1);
-    let [first, second] = deferring(&rig);
+    let [first, second] = deferring(&rig, &dir);
     first.signal(Signal::TERM);
     rig.until_leader(&second);
     until_true("the deferral is dropped", || deferred(&second).is_null());

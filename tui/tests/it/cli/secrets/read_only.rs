@@ -1,6 +1,11 @@
 //! The driver runs, reads and contacts nothing that only the file of a read-only caller names.
 
-use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt as _, process::Child};
+use std::{
+    fs,
+    net::TcpListener,
+    os::unix::{fs::PermissionsExt as _, net::UnixStream},
+    process::Child,
+};
 
 use rustix::process::Signal;
 
@@ -9,7 +14,7 @@ use crate::{
     support::world::{Done, World, ended, send, until_true},
 };
 
-/// The engine's socket does not exist, so each lookup of an image fails.
+/// The engine fails each lookup of an image.
 const LIVE: &str = r#"
 version = 2
 run = "review"
@@ -31,6 +36,7 @@ boot.secret_env.KNOWN = "file:known"
 struct Review {
     world: World,
     driver: Child,
+    engine: Child,
     attach: String,
     live: String,
 }
@@ -40,6 +46,12 @@ impl Review {
         let world = World::new("");
         let live = LIVE.replace("UUID", world.uuid()).replace("DIR", world.dir().to_str().unwrap());
         world.write_raw(&live);
+        let socket = world.dir().join("engine.sock");
+        let mut engine = world.program("python3");
+        let engine =
+            engine.args(["-ISc", include_str!("empty_engine.py")]).arg(&socket).spawn().unwrap();
+        until_true("the engine listens", || UnixStream::connect(&socket).is_ok());
+
         write_certificates(&world);
         let known = world.dir().join("known");
         fs::write(&known, "made-up-value").unwrap();
@@ -53,7 +65,7 @@ impl Review {
         let serve = format!("driver --listen {address} --tls-cert server.pem --tls-key server.key");
         let driver = world.spawn("driver", &serve.split(' ').collect::<Vec<_>>());
         let attach = format!("--attach https://{address} --ca ca.pem");
-        let review = Self { world, driver, attach, live };
+        let review = Self { world, driver, engine, attach, live };
         until_true("the driver listens", || review.run("reader", "status").code == 0);
         review
     }
@@ -72,6 +84,8 @@ impl Drop for Review {
     fn drop(&mut self) {
         send(&self.driver, Signal::TERM);
         ended(&mut self.driver);
+        send(&self.engine, Signal::KILL);
+        ended(&mut self.engine);
     }
 }
 

@@ -307,6 +307,11 @@ fn down_names_a_forgotten_host_and_stops_its_nodes_once_it_is_back() {
     assert!(!ada.nodes().is_empty());
     rig.start_sshd(2);
     // The file still lists the host, so its lease shows as an orphan.
-    assert_has(&ada.expect(72, "levelhead down --yes").err, &["given up there are stopped now"]);
-    assert!(ada.nodes().is_empty());
+    let down = ada.expect(72, "levelhead down --yes").err;
+    assert!(ada.nodes().is_empty(), "{down}");
+
+    // The command stops them only if its driver has not done so while it waited for the listing.
+    if !down.contains("given up there are stopped now") {
+        assert_has(&ada.expect(0, "levelhead events").out, &["runs no node that was given up"]);
+    }
 }
