@@ -20,14 +20,15 @@ fn is_probed(record: &NodeRecord) -> bool {
 }
 
 /// When a ready node passes the trial. `None` if it needs no more time for that.
-fn passes_at(record: &NodeRecord) -> Option<Timestamp> {
+fn passes_at(record: &NodeRecord, watched_since: Timestamp) -> Option<Timestamp> {
     let (NodeStage::HandedOff { member, .. } | NodeStage::Dormant { member, completed: None, .. }) =
         &record.stage
     else {
         return None;
     };
     let settle = if record.spec.join == JoinMode::Probe { 0 } else { record.policy.settle.get() };
-    let started = member.joined_at.as_millis().saturating_sub(settle);
+    let started =
+        member.joined_at.as_millis().saturating_sub(settle).max(watched_since.as_millis());
     (!is_probed(record)).then(|| Timestamp::from_millis(started + TRIAL_MS))
 }
 
@@ -56,6 +57,7 @@ impl<'a> GroupView<'a> {
         }
         let attempts = self.records().flat_map(NodeRecord::attempts);
         let new = attempts.filter(|r| r.slot.index < spec.count && r.revision == spec.revision);
+        let passes_at = |record: &NodeRecord| passes_at(record, self.state.watched_since());
         let open =
             |r: &NodeRecord| Some((r.slot.clone(), passes_at(r).filter(|at| *at > self.now)?));
         let restarts = |record: &NodeRecord| record.is_stopping() && !is_probed(record);
