@@ -167,12 +167,11 @@ fn check_proof(sim: &Simulation, process: usize, node: &NodeRecord) -> CheckResu
 
     let answers = &sim.history.answers;
     let attempt = node.attempt.uuid;
-    let checked_at = if node.policy.probes.readiness.is_some() {
-        let passed = |kind| answers.passed.get(&(process, attempt, kind));
-        passed(ProbeKind::Liveness).min(passed(ProbeKind::Readiness))
-    } else {
-        answers.running.get(&(process, attempt))
-    };
+    let kinds = [ProbeKind::Liveness, ProbeKind::Readiness].into_iter();
+    let passes = kinds
+        .filter(|kind| node.has_probe(*kind))
+        .map(|kind| answers.passed.get(&(process, attempt, kind)));
+    let checked_at = passes.min().unwrap_or_else(|| answers.running.get(&(process, attempt)));
     let checked_at = *checked_at.ok_or("has passed no check of this driver")?;
 
     let joined = sim.history.calls.iter().rfind(|call| {
