@@ -40,7 +40,7 @@ use crate::{
 /// The plan that the user confirmed. With `since` (set by `--yes`, and for a removal), a newer plan for
 /// the same edit is confirmed too, as long as the run is still at that generation.
 #[derive(Clone, Copy)]
-struct ConfirmedPlan {
+struct ConfirmedPlan<'a> {
     hash: PlanHash,
     since: Option<Generation>,
     /// The generation that the plan starts from.
@@ -49,8 +49,8 @@ struct ConfirmedPlan {
     may_upgrade: bool,
     /// The fence that the plan was made under, unless only its hash was given.
     fence: Option<Fence>,
-    /// True if it changes nothing, so that the command only checks the whole run.
-    is_empty: bool,
+    /// `None` if only its hash was given.
+    plan: Option<&'a Plan>,
 }
 
 /// Plans `edit`, asks for confirmation and applies it. `words` is the verb with its arguments, for
@@ -128,7 +128,7 @@ pub async fn change(
             base: plan.base,
             may_upgrade,
             fence: Some(plan.bound.fence),
-            is_empty: plan.empty,
+            plan: Some(&plan),
         };
         let outcome =
             execute(&confirmed_request, edit.clone(), shown, &deletion, (&mut log, &mut turn))
@@ -253,7 +253,7 @@ pub(crate) async fn confirmed_deleting(
         base: Generation::new(0),
         may_upgrade: false,
         fence: None,
-        is_empty: false,
+        plan: None,
     };
     let outcome = execute(request, edit.clone(), shown, deletion, (&mut None, &mut turn)).await?;
     report_kept(request.context, &edit, outcome).await;
@@ -265,7 +265,7 @@ pub(crate) async fn confirmed_deleting(
 async fn execute(
     request: &ChangeRequest<'_>,
     edit: Edit,
-    mut shown: ConfirmedPlan,
+    mut shown: ConfirmedPlan<'_>,
     deletion: &Deletion,
     (log, turn): (&mut Option<logging::Guard>, &mut Turn),
 ) -> Outcome {
@@ -324,7 +324,7 @@ async fn apply_and_wait(
     request: &ChangeRequest<'_>,
     session: &mut Session,
     edit: Edit,
-    shown: ConfirmedPlan,
+    shown: ConfirmedPlan<'_>,
     deletion: &Deletion,
     (renewed, turn): (Renewed, &mut Turn),
     stops: &mut StopSignals,
@@ -404,7 +404,7 @@ async fn apply_and_wait(
     {
         return Ok(exit);
     }
-    let goal = wait::Goal { generation, needs_all_listed: shown.is_empty };
+    let goal = wait::Goal { generation, plan: shown.plan };
     if deletion.is_empty() {
         return wait::run(request, session, &edit, goal, stops, kills, deploy).await;
     }
@@ -426,7 +426,7 @@ async fn apply(
     request: &ChangeRequest<'_>,
     session: &mut Session,
     edit: &Edit,
-    shown: ConfirmedPlan,
+    shown: ConfirmedPlan<'_>,
 ) -> Result<Generation, Failure> {
     let mut was_cut = false;
     let accepted = Box::pin(submit(request, session, edit, shown, &mut was_cut)).await;
@@ -448,7 +448,7 @@ async fn submit(
     request: &ChangeRequest<'_>,
     session: &mut Session,
     edit: &Edit,
-    shown: ConfirmedPlan,
+    shown: ConfirmedPlan<'_>,
     was_cut: &mut bool,
 ) -> Result<Generation, Failure> {
     let ChangeRequest { context, flags, .. } = request;

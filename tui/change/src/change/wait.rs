@@ -4,7 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use driver_controller::{StartMode, clock::millis};
 use driver_protocol::{
-    Edit, OutstandingKind, OutstandingView, ResourceView, RunState, RunView, WaitsForView,
+    Edit, OutstandingKind, OutstandingView, Plan, ResourceView, RunState, RunView, WaitsForView,
 };
 use reconciler_core::id::Generation;
 use tokio::time::Instant;
@@ -41,11 +41,11 @@ const DOMAINS_WAIT: Duration = Duration::from_mins(3);
 
 /// The end of a wait.
 #[derive(Clone, Copy)]
-pub(super) struct Goal {
+pub(super) struct Goal<'a> {
     /// The generation that the change has made.
     pub(super) generation: Generation,
-    /// False if groups that have no work left may be on providers that cannot be listed.
-    pub(super) needs_all_listed: bool,
+    /// Without it, every group counts as one that the change relies on.
+    pub(super) plan: Option<&'a Plan>,
 }
 
 /// Shows progress until the run converges, is held, or the deadline passes.
@@ -53,7 +53,7 @@ pub(super) async fn run(
     request: &ChangeRequest<'_>,
     session: &mut Session,
     edit: &Edit,
-    Goal { mut generation, needs_all_listed }: Goal,
+    Goal { mut generation, plan }: Goal<'_>,
     stops: &mut StopSignals,
     mut kills: Kills,
     mut deploy: Option<Deploy>,
@@ -111,7 +111,7 @@ pub(super) async fn run(
             };
             return Err(superseded(&view, successor));
         }
-        let is_only_unlisted = !needs_all_listed && waits_only_for_listings(&view);
+        let is_only_unlisted = plan.is_some_and(|plan| waits_only_for_others(&view, edit, plan));
         let state = if is_only_unlisted { RunState::Converged } else { view.state };
         if state == RunState::Converged
             && !rolled_back
@@ -316,16 +316,19 @@ fn has_switched(view: &RunView, edit: &Edit) -> bool {
         })
 }
 
-/// True if all work is done, and some group is on a provider that cannot be listed. The listing that
-/// follows a removal is about a provider and not a group, and so is still waited for.
-fn waits_only_for_listings(view: &RunView) -> bool {
-    let is_unlisted_group = |item: &OutstandingView| {
+/// True if all that is left are groups that `plan` neither changes nor relies on, and whose provider
+/// cannot be listed. A file declares every group, so it relies on all of them.
+fn waits_only_for_others(view: &RunView, edit: &Edit, plan: &Plan) -> bool {
+    let is_unlisted_other = |item: &OutstandingView| {
+        let mut groups = view.groups.iter().map(|group| &group.group);
         item.kind == OutstandingKind::Unobserved
-            && view.groups.iter().any(|group| group.group.as_str() == item.subject)
+            && groups.any(|name| name.as_str() == item.subject && !plan.covers_group(name))
     };
     view.state == RunState::Converging
+        && !matches!(edit, Edit::File { .. } | Edit::None)
+        && !plan.empty
         && !view.outstanding.is_empty()
-        && view.outstanding.iter().all(is_unlisted_group)
+        && view.outstanding.iter().all(is_unlisted_other)
 }
 
 /// The run as seen by a command that does not wait for those groups. Warns about each.

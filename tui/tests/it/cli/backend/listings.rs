@@ -155,3 +155,13 @@ fn down_goes_ahead_if_a_node_fails_while_it_asks() {
     assert_eq!(code(ended(&mut down)), 0, "{}", screen());
     assert_eq!(account.machines().len(), 0);
 }
+
+#[test]
+fn up_does_not_succeed_while_a_group_cannot_be_listed() {
+    let (world, account) = running();
+    account.set("refuse", "list-owned");
+    world.write_raw(&fs::read_to_string(world.file()).unwrap().replace("86391", "86392"));
+
+    let done = world.expect(75, &["up", "FILE", "--yes", "--timeout", "5s"]);
+    assert!(!done.err.contains("converged: "), "{done:?}");
+}
