@@ -270,6 +270,11 @@ fn change(sim: &mut Simulation, command: &Command, state: &Controller) -> Option
     if sim.overrides_maintenance() {
         change.override_maintenance = Some("it cannot wait".to_owned());
     }
+    // The archive is unpacked before the driver is asked to continue there.
+    if let Command::RestoreOn(host) = command {
+        let now = sim.now();
+        sim.attachments.whole.0.insert(host.clone(), now);
+    }
     truth::sent(sim, command);
     sim.history.answers.requested_at = sim.now();
     Some(change)

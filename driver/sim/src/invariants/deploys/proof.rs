@@ -194,6 +194,12 @@ fn plan_is_listed(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Some((row, before)) = written.commit.shape.as_ref().zip(written.shape) else {
         return Ok(());
     };
+
+    // A generation that `autoscale` has made keeps the source of the last one, but had no plan.
+    if row.shape.requested_generation() != row.shape.generation {
+        return Ok(());
+    }
+
     let answers = &sim.history.answers;
     let asked_at = match (row.source, sim.requests.front()) {
         (ShapeSource::File, _) => answers.saved_at,
