@@ -39,9 +39,8 @@ pub(crate) struct DriverProcess {
 #[expect(clippy::disallowed_methods, reason = "each simulated driver is a task")]
 pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
     let number = shared.with(|sim| {
-        sim.processes.push(ProcessState::default());
-        let now = sim.now();
-        sim.history.answers.began.push(now);
+        let began_at = sim.now();
+        sim.processes.push(ProcessState { began_at, ..ProcessState::default() });
         sim.processes.len() - 1
     });
     let driver = start_on(options(shared), |_, wake| Ok::<_, ()>(backends(shared, number, wake)));

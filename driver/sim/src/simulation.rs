@@ -53,6 +53,7 @@ const CLOCK_READS_MAX: u32 = 20_000;
 /// The state of a driver process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ProcessState {
+    pub(crate) began_at: u64,
     pub(crate) dead: bool,
     /// True once it has listed every provider. It does nothing before that.
     pub(crate) has_listed: bool,

@@ -153,7 +153,7 @@ pub(crate) fn first_node_survives(sim: &Simulation, event: &Event<'_>) -> CheckR
 
         // Time without this driver does not count.
         let Event::Written(written) = event else { return Ok(()) };
-        let first = first.map(|at| at.max(sim.history.answers.began[written.process]));
+        let first = first.map(|at| at.max(sim.processes[written.process].began_at));
         sim.coverage.count_if(applies && first.is_some());
         unless(applies && first.is_some_and(|at| sim.now() < at + TRIAL_MS), || {
             format!("{} is removed, although no new node has run for five seconds", old.slot)

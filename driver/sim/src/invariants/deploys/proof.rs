@@ -49,8 +49,6 @@ const RECENT_MS: u64 = 1_000;
 /// The answers that the world has given. Times are in simulated milliseconds.
 #[derive(Default)]
 pub(crate) struct Answers {
-    /// When each driver process began.
-    pub(crate) began: Vec<u64>,
     /// When each probe last passed, by process and attempt.
     pub(crate) passed: BTreeMap<(usize, Uuid, ProbeKind), u64>,
     /// When an inspection last showed the workload running, by process and attempt.
@@ -177,7 +175,7 @@ fn check_proof(sim: &Simulation, process: usize, node: &NodeRecord) -> CheckResu
     let joined = sim.history.calls.iter().rfind(|call| {
         call.attempt.uuid == attempt && call.kind == CommandKind::BootstrapConvergenceObserved
     });
-    let start = joined.map_or(0, |call| call.at).max(answers.began[process]);
+    let start = joined.map_or(0, |call| call.at).max(sim.processes[process].began_at);
     let seconds = sim.setup().and_then(|setup| setup.observation).unwrap_or(0);
     let end = start + seconds * 1_000;
 

@@ -4,7 +4,11 @@ use crate::invariants::{
     placement::is_writer,
     registry::{CheckResult, Invariant, invariant, unless},
 };
-use crate::{scenario::event::Event, simulation::Simulation, world::work::Effect};
+use crate::{
+    scenario::event::Event,
+    simulation::Simulation,
+    world::{resources::Resource, work::Effect},
+};
 
 pub(crate) const INVARIANTS: [Invariant; 2] = [
     invariant(
@@ -51,7 +55,12 @@ fn moves_keep_data(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     } else if !matches!(event, Event::Applied { .. }) {
         return Ok(());
     }
-    for lease in writers {
+
+    // A writer on a host that the operator has given up runs until that host is back.
+    let is_given_up = |lease: &&Resource| {
+        sim.truth.lives.get(&lease.attempt).is_some_and(|life| life.was_left_behind)
+    };
+    for lease in writers.filter(|lease| !is_given_up(lease)) {
         let Some(host) = lease.host() else { continue };
         let Some(made) = sim.attachments.whole.0.get(host) else {
             return Err(format!("{} runs on {host}, which has no whole copy", lease.slot));
