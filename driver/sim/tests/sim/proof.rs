@@ -74,7 +74,7 @@ fn down_needs_no_listing_but_converges_only_after_one() {
     let mut steps = vec![json!([20, failed_listing()]); 4];
     steps.push(json!([21, {"stop": "the run"}]));
     steps.extend([json!([24, crash()]), end()]);
-    let script = Script { setup: None, ..script(&json!({}), &json!({}), &json!(steps)) };
+    let script = script(&json!({}), &json!({}), &json!(steps));
     let trace = trace_of(&script);
     assert!(trace.contains("confirmed: Stop"), "{trace}");
     assert_found("removal-forgotten", script);
