@@ -73,8 +73,9 @@ impl<'a> Room<'a> {
                 room.rented += u64::from(lease.provider == RENTED);
             }
         }
-        // A node that waits for a dependency keeps its place, also if a closed host makes that scarce.
-        if !sim.truth.closed.is_empty() {
+        // A node that waits for a dependency keeps its place, also if a closed host or a group that is
+        // bound to one zone makes that scarce.
+        if !sim.truth.closed.is_empty() || !setup.east.is_empty() {
             for record in sim.disk.records() {
                 let is_gated =
                     shape.wanted(&record.slot).is_some_and(|group| !group.policy.after.is_empty());
