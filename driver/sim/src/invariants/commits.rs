@@ -36,6 +36,16 @@ fn attempts(record: Option<&NodeRecord>) -> impl Iterator<Item = &NodeRecord> {
     record.into_iter().flat_map(NodeRecord::attempts)
 }
 
+/// True if an operator has forgotten the host of `record`, and the list of expelled hosts keeps track of it.
+fn is_expelled(sim: &Simulation, record: &NodeRecord) -> bool {
+    let attempt = record.attempt.uuid;
+    if !sim.truth.lives.get(&attempt).is_some_and(|life| life.was_forgotten) {
+        return false;
+    }
+
+    stored_record(sim).expelled.hosts.iter().any(|host| host.given_up.contains(&attempt))
+}
+
 pub(crate) fn lease_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     each(event, |slot, before, after| {
         let kept = |id: &str| {
@@ -54,14 +64,8 @@ pub(crate) fn lease_kept(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             let is_passed_on =
                 record.is_released() && sim.resources.id_of(record.attempt.uuid) != lease;
             sim.coverage.count_if(there && !is_passed_on && !proven);
-            // After `host forget`, the list of expelled hosts keeps track of it.
-            let is_expelled =
-                || {
-                    stored_record(sim).expelled.hosts.iter().any(|host| {
-                        host.is_forgotten && host.given_up.contains(&record.attempt.uuid)
-                    })
-                };
-            (there && !is_passed_on && !proven && !kept(lease) && !is_expelled()).then_some(lease)
+            (there && !is_passed_on && !proven && !kept(lease) && !is_expelled(sim, record))
+                .then_some(lease)
         });
         lost.map_or(Ok(()), |lease| {
             Err(format!("{slot} lost track of {lease}, which still exists"))

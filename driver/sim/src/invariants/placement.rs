@@ -14,7 +14,6 @@ use crate::{
     scenario::event::Event,
     simulation::Simulation,
     world::{
-        data_tasks::stored_record,
         hosts::{HOSTS, OWN},
         resources::{Origin, Resource},
     },
@@ -138,11 +137,11 @@ pub(crate) fn drained_host_empty(sim: &Simulation, event: &Event<'_>) -> CheckRe
 pub(crate) fn single_writer(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Event::Applied { .. } = event else { return Ok(()) };
     // Nobody can stop a forgotten host, or write to it, before it returns.
-    let is_lost = |host: &str| {
-        sim.resources.down.contains(host)
-            && stored_record(sim).expelled.of(host).is_some_and(|own| own.is_forgotten)
+    let is_lost = |lease: &Resource| {
+        sim.resources.is_down(lease.host())
+            && sim.truth.lives.get(&lease.attempt).is_some_and(|life| life.was_forgotten)
     };
-    let leases = sim.resources.leases.values().filter(|lease| !lease.host().is_some_and(is_lost));
+    let leases = sim.resources.leases.values().filter(|lease| !is_lost(lease));
     let writers = leases.filter(|it| it.runs() && is_writer(sim, &it.slot.group)).count();
     sim.coverage.count_if(writers > 0);
     unless(writers > 1, || format!("the volume has {writers} writers"))

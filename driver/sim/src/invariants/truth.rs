@@ -59,6 +59,8 @@ pub(crate) struct Life {
     has_failed: bool,
     /// True once the journal had it as left behind on its host.
     pub(crate) was_left_behind: bool,
+    /// True once an operator has forgotten its host.
+    pub(crate) was_forgotten: bool,
     /// The driver that probes it, and the readiness probes that have failed in a row.
     failures: (usize, u32),
     /// The driver that has learned that it is not ready, and when.
@@ -183,6 +185,7 @@ impl Truth {
             was_seen: false,
             has_failed: false,
             was_left_behind: false,
+            was_forgotten: false,
             failures: (0, 0),
             unready: None,
             cut_off_at: None,
@@ -340,6 +343,18 @@ pub(crate) fn confirmed(sim: &mut Simulation) {
     }
 }
 
+/// `host forget` leaves attempts behind and drops their records in one commit. Only the operator's
+/// command says which, so that a driver cannot excuse a lost lease by listing it as given up.
+fn note_forgotten(sim: &mut Simulation, written: &Written<'_>) {
+    for command in commands_of(sim, written).cloned().collect::<Vec<_>>() {
+        let Command::Forget(host) = command else { continue };
+        for life in sim.truth.lives.values_mut().filter(|life| life.spec.site() == Some(&host)) {
+            life.was_left_behind = true;
+            life.was_forgotten = true;
+        }
+    }
+}
+
 /// Records a commit.
 pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
     if sim.config.is_none() {
@@ -365,11 +380,7 @@ pub(crate) fn wrote(sim: &mut Simulation, written: &Written<'_>) {
         }
     }
     if written.commit.shape.is_some() {
-        // `host forget` leaves attempts behind and drops their records in one commit.
-        let record = crate::world::data_tasks::stored_record(sim);
-        for attempt in record.expelled.hosts.iter().flat_map(|host| &host.given_up) {
-            sim.truth.update(*attempt, |life| life.was_left_behind = true);
-        }
+        note_forgotten(sim, written);
     }
     for write in &written.commit.records {
         let RecordWrite::Put(record) = write else { continue };
