@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use reconciler_core::{
-    desired::ClusterShape,
+    desired::{ClusterShape, ResourceSpec, SecretRef, ServiceSpec},
+    id::ResourceId,
     release::{Kind, Outcome},
 };
 
@@ -29,9 +30,12 @@ pub(crate) const INVARIANTS: [Invariant; 2] = [
     ),
 ];
 
+/// The text of each part of a shape, by its name.
+type Parts = BTreeMap<String, String>;
+
 /// Each part is compared whole, so that a new key is covered without a change here. Other invariants
 /// check that the nodes and the gateways then follow the shape.
-fn observable(shape: &ClusterShape) -> BTreeMap<String, String> {
+fn observable(shape: &ClusterShape) -> Parts {
     let mut parts = BTreeMap::new();
     for group in shape.groups().filter(|group| group.count > 0) {
         let name = &group.group;
@@ -68,14 +72,17 @@ fn atomic_restores_all(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     }
     let Some(earlier) = sim.truth.replaced.get(&failed.number) else { return Ok(()) };
     sim.coverage.count();
+
+    if result_of(sim, failed) != Some(Outcome::Deployed) {
+        return compare(&observable(earlier), &observable(&row.shape));
+    }
+
     // A login that was reported as deployed stays, as in a manual rollback.
-    let before = if result_of(sim, failed) == Some(Outcome::Deployed) {
-        let Some(deployed) = sim.truth.replaced.get(&rollback.number) else { return Ok(()) };
-        observable(&reconciler_core::release::with_logins_of(earlier, deployed))
-    } else {
-        observable(earlier)
-    };
-    let after = observable(&row.shape);
+    let Some(deployed) = sim.truth.replaced.get(&rollback.number) else { return Ok(()) };
+    only_logins_differ(earlier, deployed, &row.shape)
+}
+
+fn compare(before: &Parts, after: &Parts) -> CheckResult {
     for part in before.keys().chain(after.keys()) {
         unless(before.get(part) != after.get(part), || {
             format!("{part} was {:?}, and is {:?}", before.get(part), after.get(part))
@@ -84,13 +91,65 @@ fn atomic_restores_all(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     Ok(())
 }
 
-/// True if a request for `path` needs a login.
+/// Checks that `restored` is `earlier`, except that each path that had a login in `deployed` has one.
+fn only_logins_differ(
+    earlier: &ClusterShape,
+    deployed: &ClusterShape,
+    restored: &ClusterShape,
+) -> CheckResult {
+    let mut after = observable(&without_logins(restored));
+
+    // A path with a login of its own may remain, if the earlier nodes answer it.
+    for (name, service) in deployed.services() {
+        let Some(route) = &service.http else { continue };
+        if route.options.basic_auth.is_none() || earlier.services().any(|(old, _)| old == name) {
+            continue;
+        }
+        after.remove(&ResourceId::service(name.clone()).to_string());
+
+        let path = &route.path;
+        let group = |shape| service_of(shape, path).map(|service| &service.group);
+        unless(group(restored) != group(earlier), || format!("`{path}/` goes to another group"))?;
+        unless(!asks_login(restored, path), || format!("`{path}/` has lost its login"))?;
+    }
+    compare(&observable(&without_logins(earlier)), &after)?;
+
+    for route in earlier.services().filter_map(|(_, service)| service.http.as_ref()) {
+        let path = &route.path;
+        let expected = login(deployed, path).or(login(earlier, path));
+        let found = login(restored, path);
+        unless(found != expected, || format!("`{path}/` asks for {found:?}, not {expected:?}"))?;
+    }
+    Ok(())
+}
+
+fn without_logins(shape: &ClusterShape) -> ClusterShape {
+    let mut open = shape.clone();
+    for (name, service) in shape.services() {
+        let mut service = service.clone();
+        if let Some(route) = &mut service.http {
+            route.options.basic_auth = None;
+        }
+        open = open.with_resource(name.clone(), ResourceSpec::Service(service));
+    }
+    open
+}
+
+/// The service that gets a request for `path`.
+fn service_of<'a>(shape: &'a ClusterShape, path: &str) -> Option<&'a ServiceSpec> {
+    let routes =
+        shape.services().filter_map(|(_, service)| Some((service, service.http.as_ref()?)));
+    let matching = routes.filter(|(_, route)| path.starts_with(&route.path));
+    matching.max_by_key(|(_, route)| route.path.len()).map(|(service, _)| service)
+}
+
+fn login<'a>(shape: &'a ClusterShape, path: &str) -> Option<&'a SecretRef> {
+    service_of(shape, path)?.http.as_ref()?.options.basic_auth.as_ref()
+}
+
+/// True if a request for `path` gets nothing without a login.
 fn asks_login(shape: &ClusterShape, path: &str) -> bool {
-    let routes = shape.services().filter_map(|(_, service)| service.http.as_ref());
-    let matching = routes.filter(|route| path.starts_with(&route.path));
-    matching
-        .max_by_key(|route| route.path.len())
-        .is_none_or(|route| route.options.basic_auth.is_some())
+    service_of(shape, path).is_none() || login(shape, path).is_some()
 }
 
 fn logins_stay(sim: &Simulation, event: &Event<'_>) -> CheckResult {
