@@ -1,7 +1,11 @@
 //! Runs fixed seeds, so that regressions reproduce everywhere, and fresh seeds, so that each run
 //! explores new scenarios.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::{
+    num::NonZero,
+    thread,
+    time::{SystemTime, UNIX_EPOCH},
+};
 
 use driver_sim::{
     Counts, Group, Input, Scenario, Script, Timed, all_invariants, generate, play, play_counted,
@@ -53,9 +57,24 @@ fn assert_invariants(seed: u64) -> (String, Counts) {
     (outcome.trace, counts)
 }
 
+/// Shares the seeds among the cores. They stay one test, because only all together reach everything.
+fn play_fixed_seeds() -> Vec<(String, Counts)> {
+    let cores = thread::available_parallelism().map_or(1, NonZero::get);
+
+    thread::scope(|scope| {
+        let mut shards = Vec::new();
+        for seeds in FIXED.chunks(FIXED.len().div_ceil(cores)) {
+            shards.push(
+                scope.spawn(|| seeds.iter().copied().map(assert_invariants).collect::<Vec<_>>()),
+            );
+        }
+        shards.into_iter().flat_map(|shard| shard.join().expect("a seed has failed")).collect()
+    })
+}
+
 #[test]
 fn fixed_seeds_hold_and_reach_the_precondition_of_every_invariant() {
-    let played = FIXED.map(assert_invariants);
+    let played = play_fixed_seeds();
     let mut unreached = SITUATIONS.to_vec();
     unreached.retain(|text| !played.iter().any(|(trace, _)| trace.contains(text)));
     for name in all_invariants().map(|invariant| invariant.name) {
