@@ -94,6 +94,8 @@ defects! {
     CopyFaked => "moves-keep-data",
     /// A host adds each list of standing orders to those that it has.
     OrdersNotWithdrawn => "standing-orders-current",
+    /// The orders that limit jobs never reach a host.
+    JobOrdersOmitted => "time-limit-ordered",
     /// A host does not stop a job at its `time_limit`.
     TimeLimitLeftToDriver => "time-limit-holds",
     /// A new driver does not know which problems were reported.

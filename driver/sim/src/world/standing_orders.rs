@@ -62,6 +62,9 @@ impl Worker {
             }
             let mut orders: Vec<_> =
                 orders.into_iter().map(|order| (order, Streak::default())).collect();
+            if sim.defect == Some(Defect::JobOrdersOmitted) {
+                orders.retain(|(order, _)| order.time_limit.is_none());
+            }
             if sim.defect == Some(Defect::OrdersNotWithdrawn) {
                 orders.extend(sim.keepers.remove(host).into_iter().flat_map(|old| old.orders));
             }

@@ -68,6 +68,8 @@ fn a_host_stops_a_job_at_its_time_limit_without_a_driver() {
     });
     let steps = json!([[30, {"crash": ["now", 90_000]}], [150, {"scale": ["web", 2]}]]);
     assert_found("time-limit-left-to-driver", script(&json!({"provider": "own"}), &setup, &steps));
+    let steps = json!([[150, {"scale": ["web", 2]}]]);
+    assert_found("job-orders-omitted", script(&json!({"provider": "own"}), &setup, &steps));
 }
 
 #[test]

@@ -7,15 +7,25 @@ use reconciler_core::{
     standing_order::{Order, SILENCE},
 };
 
-use crate::invariants::registry::{CheckResult, Invariant, invariant, unless};
 use crate::{
-    scenario::event::Event, simulation::Simulation, world::standing_orders::highest_fence,
+    invariants::registry::{CheckResult, Invariant, invariant, unless},
+    scenario::event::Event,
+    simulation::Simulation,
+    world::{config::CRON, resources::Resource, standing_orders::highest_fence},
 };
 
 /// The time that a host has to stop a job, in milliseconds. A driver learns of a start with a delay.
 const STOP_MS: u64 = 15_000;
+/// The time that an unhindered driver has to give an order.
+const ORDER_MS: u64 = 12_000;
 
-pub(crate) const INVARIANTS: [Invariant; 3] = [
+pub(crate) const INVARIANTS: [Invariant; 4] = [
+    invariant(
+        "time-limit-ordered",
+        "schedules",
+        "a driver gives the host of each running job an order with its `time_limit`",
+        time_limit_is_ordered,
+    ),
     invariant(
         "time-limit-holds",
         "schedules",
@@ -47,6 +57,52 @@ pub(crate) fn follow_journal(sim: &Simulation, orders: &[Order]) -> CheckResult 
         });
         unless(!is_started, || format!("{slot} has an order, but is no started {kind:?}"))
     })
+}
+
+/// Starts from the leases, because an order that was never given is in no list.
+fn time_limit_is_ordered(sim: &Simulation, event: &Event<'_>) -> CheckResult {
+    let Event::Stepped { process, .. } = event else { return Ok(()) };
+    let has_limit = sim.setup().and_then(|setup| setup.schedule?.time_limit).is_some();
+    if !has_limit || sim.history.jumped || process + 1 != sim.processes.len() {
+        return Ok(());
+    }
+
+    let driver = &sim.processes[*process];
+    let able_since = driver.began_at.max(driver.stalled_until).max(sim.truth.hindered_at);
+    if sim.now() <= able_since + ORDER_MS {
+        return Ok(());
+    }
+
+    for (id, lease) in &sim.resources.leases {
+        let Some(host) = lease.host().filter(|_| needs_order(sim, lease)) else { continue };
+        sim.coverage.count();
+
+        let mut orders = sim.keepers.get(host).into_iter().flat_map(|keeper| &keeper.orders);
+        let is_ordered =
+            orders.any(|(order, _)| order.lease.id.as_str() == id && order.time_limit.is_some());
+        unless(!is_ordered, || format!("{host} has no order to limit {}", lease.slot))?;
+    }
+    Ok(())
+}
+
+/// True for a run of the scheduled job that the journal has known for a while, on a host that answers.
+fn needs_order(sim: &Simulation, lease: &Resource) -> bool {
+    if lease.slot.group.as_str() != CRON || !lease.runs() || sim.resources.is_down(lease.host()) {
+        return false;
+    }
+
+    let Some(life) = sim.truth.lives.get(&lease.attempt) else { return false };
+    if life.was_troubled || life.was_misreported {
+        return false;
+    }
+
+    // A held node is left to its operator.
+    let Some(record) = sim.disk.record(&lease.slot) else { return false };
+    if record.attempt.uuid != lease.attempt || record.hold.is_some() {
+        return false;
+    }
+
+    record.running_since().is_some_and(|since| sim.wall().since(since).get() > ORDER_MS)
 }
 
 fn time_limit_holds(sim: &Simulation, _event: &Event<'_>) -> CheckResult {
