@@ -4,7 +4,6 @@
 use std::{
     collections::BTreeMap,
     fs::{self, Permissions},
-    net::TcpListener,
     os::unix::fs::PermissionsExt as _,
     process::Command,
 };
@@ -12,7 +11,10 @@ use std::{
 use serde_json::{Value, json};
 
 use super::support::fleet::{Fleet, IMAGE};
-use crate::cli::import::support::{import, write_files};
+use crate::{
+    cli::import::support::{import, write_files},
+    support::world::free_port,
+};
 
 /// The fields of `docker inspect` that must be equal.
 const CONFIG: &str =
@@ -143,7 +145,7 @@ fn imported_containers_match_those_of_docker_compose() {
         }
     }
     let (world, name) = (&fleet.world, format!("lh{}", &fleet.world.uuid()[..8]));
-    let port = TcpListener::bind("0.0.0.0:0").unwrap().local_addr().unwrap().port();
+    let port = free_port();
     let env = format!(
         "IMAGE={IMAGE}\nPROJECT={name}\nPORT={port}\nNET=10.213.{}\nPASSED=yes\nPASSWORD=hunter-two\n",
         port % 256

@@ -1,9 +1,12 @@
 //! Image locks, with a real registry.
 
-use std::{net::TcpListener, process::Command};
+use std::process::Command;
 
 use super::support::{in_cluster, world, write};
-use crate::support::{registry, world::kill};
+use crate::support::{
+    registry,
+    world::{free_port, kill},
+};
 
 struct Server(i32);
 
@@ -20,7 +23,7 @@ fn the_pods_of_a_revision_run_one_digest_although_the_tag_moves_and_the_machine_
     }
     in_cluster(|cluster| {
         let world = world("");
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = free_port();
         let run = |words: String| registry::run(Command::new("sh"), &words);
         let pid = run(format!("serve {} {port}", world.dir().display()));
         let _server = Server(pid.parse().unwrap());
@@ -66,7 +69,7 @@ fn a_built_image_is_pushed_and_can_be_rolled_back() {
     in_cluster(|cluster| {
         let mut world = world("");
         let Some(_builder) = Builder::start(&mut world) else { return };
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = free_port();
         let serve = format!("serve {} {port}", world.dir().display());
         let _server = Server(registry::run(Command::new("sh"), &serve).parse().unwrap());
         let group = "[group.web]\nprovider = 'k8s'\nboot = { init = true, settle = '50ms' }\n\

@@ -88,6 +88,12 @@ pub(crate) fn until_true(what: &str, mut holds: impl FnMut() -> bool) {
     until(what, || holds().then_some(()));
 }
 
+/// A port for a server that a test starts next. The kernel could give a port from `bind(0)` to any
+/// connection as soon as it is released.
+pub(crate) fn free_port() -> u16 {
+    executor_os::ports::free_ports().next().expect("no port is free")
+}
+
 /// A group of HTTP servers that become ready quickly, but not stable within a test.
 pub(crate) fn servers(name: &str, count: u32) -> String {
     group(name, count, r#"["{levelhead}", "node", "--port", "{port}"]"#)

@@ -1,11 +1,11 @@
 //! Logs and exec over the network need grants.
 
-use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt as _};
+use std::{fs, os::unix::fs::PermissionsExt as _};
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 use rustix::process::Signal;
 
-use crate::support::world::{World, ended, group, send, until_true};
+use crate::support::world::{World, ended, free_port, group, send, until_true};
 
 pub(crate) fn write_certificates(world: &World) {
     let mut params = CertificateParams::default();
@@ -35,7 +35,7 @@ fn tokens_and_certificates_get_only_their_own_grants() {
     add("ada", " --allow exec");
     add("reader", " --read-only --allow logs");
     assert_eq!(run("up --yes").code, 0);
-    let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    let address = format!("127.0.0.1:{}", free_port());
     let tls = "--tls-cert server.pem --tls-key server.key --client-ca ca.pem";
     let line = format!("driver --listen {address} {tls}");
     let mut driver = world.spawn("driver", &line.split(' ').collect::<Vec<_>>());

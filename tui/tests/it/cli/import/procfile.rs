@@ -3,12 +3,12 @@
 use std::{
     fs,
     io::{Read as _, Write as _},
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     process::Command,
 };
 
 use super::support::{assert_has, import, write_files};
-use crate::support::world::{World, until};
+use crate::support::world::{World, free_port, until};
 
 #[test]
 fn procfile_application_runs_behind_its_service() {
@@ -16,7 +16,7 @@ fn procfile_application_runs_behind_its_service() {
         return crate::skip::missing("python3");
     }
     let world = World::new("");
-    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let port = free_port();
     let procfile = "# The application\r\n\
         web: python3 -m http.server --bind 127.0.0.1 --directory public $PORT\r\n\r\n\
         mail.worker: cp public/index.html seen && echo \"$PS {port} ${NOT_SET-unset}\" > told; exec sleep 600\r\n\

@@ -2,7 +2,7 @@
 
 use std::{fs, net::TcpListener, os::unix::fs::PermissionsExt as _};
 
-use crate::support::world::{World, node, until_true};
+use crate::support::world::{World, free_port, node, until_true};
 
 const TOKEN: &str = "a-token-that-stays-secret";
 const PRIVATE: &str = r#"http = "/private", host = "shop.example", headers = { Authorization = "Bearer {secret:API_TOKEN}", X-Probe = "1" }"#;
@@ -54,7 +54,7 @@ fn ordinary_responses_pass() {
 }
 
 fn options_work(more: &str) {
-    let port = TcpListener::bind("127.0.0.3:0").unwrap().local_addr().unwrap().port();
+    let port = free_port();
     let fixed = format!("127.0.0.3 {port}");
     let by_number = format!("http = \"/\", host = \"127.0.0.3\", port = {port}");
     let mut groups = vec![

@@ -11,7 +11,7 @@ use rustix::process::Signal;
 
 use crate::{
     cli::exec::grants::write_certificates,
-    support::world::{Done, World, ended, send, until_true},
+    support::world::{Done, World, ended, free_port, send, until_true},
 };
 
 /// The engine fails each lookup of an image.
@@ -61,7 +61,7 @@ impl Review {
             fs::write(world.dir().join(words[2]), world.expect(0, &words).out).unwrap();
         }
         world.expect(0, &["up", "--yes"]);
-        let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+        let address = format!("127.0.0.1:{}", free_port());
         let serve = format!("driver --listen {address} --tls-cert server.pem --tls-key server.key");
         let driver = world.spawn("driver", &serve.split(' ').collect::<Vec<_>>());
         let attach = format!("--attach https://{address} --ca ca.pem");

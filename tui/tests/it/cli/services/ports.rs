@@ -1,9 +1,7 @@
 //! A port moves between a node and a service in one change.
 
-use std::net::TcpListener;
-
 use super::support::{DOWN, GET, UP, connect, exchange, python_world, write_v2};
-use crate::support::world::until;
+use crate::support::world::{free_port, until};
 
 fn web(version: u32, more: &str) -> String {
     format!(
@@ -14,7 +12,7 @@ fn web(version: u32, more: &str) -> String {
 
 #[test]
 fn a_port_moves_from_a_node_to_a_service_to_another_and_back() {
-    let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+    let port = free_port();
     let fixed = format!("boot.ports = {{ http = {port} }}");
     // The new node needs the address of the service while the old one still has the port.
     let served = format!("boot.env.OWN = '{{service:web}}'\n[service.web]\nlisten = {port}");

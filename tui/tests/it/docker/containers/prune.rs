@@ -1,7 +1,5 @@
 //! Image leases and pruning, with a real registry.
 
-use std::net::TcpListener;
-
 use bollard::{
     models::ContainerCreateBody,
     query_parameters::{CreateContainerOptions, RemoveImageOptions, TagImageOptions},
@@ -11,7 +9,10 @@ use serde_json::{Value, json};
 use super::support::{sleeper, write};
 use crate::{
     docker::{engine::remove, support::fleet::Fleet},
-    support::{registry, world::kill},
+    support::{
+        registry,
+        world::{free_port, kill},
+    },
 };
 
 const PAGE: &str = include_str!("../../../../../docs/concepts/images.md");
@@ -35,7 +36,7 @@ impl Rig {
             return None;
         }
         let fleet = Fleet::new("").filter(|_| registry::is_installed())?;
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = free_port();
         let serve = format!("serve {} {port}", fleet.world.dir().display());
         let server = registry::run(fleet.world.program("sh"), &serve).parse().unwrap();
         Some(Self { fleet, port, server, names: vec![format!("127.0.0.1:{port}/app:1")] })

@@ -2,7 +2,7 @@
 
 use std::{
     fs,
-    net::{TcpListener, TcpStream},
+    net::TcpStream,
     os::unix::fs::PermissionsExt as _,
     path::Path,
     process::{Child, Command, Stdio},
@@ -13,7 +13,10 @@ use futures_util::TryStreamExt as _;
 use serde_json::json;
 
 use super::support::{derive_image, down, sleeper, write};
-use crate::{docker::support::fleet::Fleet, support::world::until_true};
+use crate::{
+    docker::support::fleet::Fleet,
+    support::world::{free_port, until_true},
+};
 
 const PROGRAM: &str = "/usr/bin/docker-registry";
 /// The engine gets a login in Base64, and this one differs between its two alphabets.
@@ -33,7 +36,7 @@ impl Drop for Registry {
 
 /// Starts a registry in `dir`, and returns its address.
 fn serve(dir: &Path) -> (Registry, String) {
-    let address = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().to_string();
+    let address = format!("127.0.0.1:{}", free_port());
     let config = json!({
         "version": "0.1",
         "storage": { "inmemory": {} },

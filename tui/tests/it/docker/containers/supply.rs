@@ -1,6 +1,6 @@
 //! Supply-chain checks, with a real registry and real cosign.
 
-use std::{fs, net::TcpListener};
+use std::fs;
 
 use serde_json::{Value, json};
 
@@ -10,7 +10,7 @@ use crate::{
     etcd::cluster::tool,
     support::{
         registry,
-        world::{kill, until, until_true},
+        world::{free_port, kill, until, until_true},
     },
 };
 
@@ -35,7 +35,7 @@ impl Rig {
             return None;
         }
         let mut fleet = Fleet::new("").filter(|_| registry::is_installed())?;
-        let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        let port = free_port();
         let (dir, cosign) = (fleet.world.dir().display().to_string(), tool("cosign"));
         let path = std::env::var("PATH").unwrap();
         // With the registry as its proxy, cosign can reach nothing beyond loopback.
