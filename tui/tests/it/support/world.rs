@@ -3,6 +3,8 @@
 use std::{
     collections::BTreeMap,
     fs::{self, File},
+    io::{BufRead as _, BufReader, Write as _},
+    os::unix::net::UnixStream,
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
     sync::atomic::{AtomicBool, Ordering},
@@ -26,6 +28,8 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(90);
 pub(crate) const NAMESPACE: &str = "LEVELHEAD_TEST_NAMESPACE";
 /// The shortest delay between two checks of a condition.
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(10);
+/// How long a watch may go on before `status` is asked anyway.
+const WATCH_MAX: Duration = Duration::from_secs(2);
 
 /// Is set once a test uses the Docker Engine, which all tests share.
 pub(crate) static USES_ENGINE: AtomicBool = AtomicBool::new(false);
@@ -332,9 +336,28 @@ impl World {
     /// Waits until the run has a config applied and its state is `word`.
     pub(crate) fn until_state(&self, word: &str) -> Value {
         until(&format!("the run is {word}"), || {
+            self.watch_for(word);
             let view = self.status();
             (view["state"] == word && view["generation"] != 0).then_some(view)
         })
+    }
+
+    /// Waits a short while for the driver's watch to mention `word`, which is cheaper than to start
+    /// `status` again and again. Returns at once if no driver listens.
+    fn watch_for(&self, word: &str) {
+        let Ok(mut socket) = UnixStream::connect(self.state.join("control.sock")) else { return };
+        let request = b"GET /v1/watch HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+        if socket.set_read_timeout(Some(WATCH_MAX)).and(socket.write_all(request)).is_err() {
+            return;
+        }
+
+        let begun = Instant::now();
+        let quoted = format!("\"{word}\"");
+        for line in BufReader::new(socket).lines().map_while(Result::ok) {
+            if line.contains(&quoted) || begun.elapsed() > WATCH_MAX {
+                return;
+            }
+        }
     }
 
     /// Waits until the current pass is in the journal. A driver publishes a pass before it is on
