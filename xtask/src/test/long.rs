@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use super::{
     seed,
-    suite::{Linking, cargo, runner},
+    suite::{Linking, cargo, packages, runner},
 };
 use crate::{
     cross::STATIC_FLAGS,
@@ -24,10 +24,11 @@ pub(crate) fn fuzz(shell: &Shell, cases: u32, names: &[String]) -> Result<()> {
 pub(crate) fn mutants(shell: &Shell, files: &[String]) -> Result<()> {
     shell.require_cargo("mutants")?;
     // The code is in the nested crates, and most of its tests are in the facade.
-    let packages = ["core", "fixture", "plan", "rules", "spec", "state"];
-    let cmd = Cmd::new("cargo mutants --all-features --output target")
-        .args(packages.map(|name| format!("--package=reconciler-{name}")))
-        .args(packages.map(|name| format!("--test-package=reconciler-{name}")));
+    let mut cmd = Cmd::new("cargo mutants --all-features --output target");
+    for name in packages(shell)?.iter().filter(|name| name.starts_with("reconciler-")) {
+        cmd = cmd.args([format!("--package={name}"), format!("--test-package={name}")]);
+    }
+
     shell.run(&cmd.args(files.iter().map(|file| format!("--file={file}"))))
 }
 

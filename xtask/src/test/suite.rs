@@ -128,7 +128,7 @@ pub(super) fn cargo(
     })
 }
 
-fn packages(shell: &Shell) -> Result<Vec<String>> {
+pub(super) fn packages(shell: &Shell) -> Result<Vec<String>> {
     let metadata = MetadataCommand::new().current_dir(shell.root()).no_deps().exec()?;
     Ok(metadata.packages.iter().map(|package| package.name.to_string()).collect())
 }
