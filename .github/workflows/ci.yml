@@ -18,11 +18,13 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  ci:
+  # Before a release, one machine runs everything.
+  full:
+    if: ${{ inputs.full }}
     runs-on: ubuntu-24.04
     timeout-minutes: 150
     # The tests need Debian's packages, root, namespaces and a Docker Engine that sees their files.
-    container:
+    container: &container
       image: rust:1.95-bookworm
       options: --privileged --init --cgroupns=host --volume /var/lib/docker
     steps:
@@ -37,7 +39,79 @@ jobs:
         with:
           tool: cargo-nextest
       - run: xtask/runner.sh ci
-      - run: .ci/run ${{ inputs.full && '--full' || '' }}
+      - run: .ci/run --full
+
+  lint:
+    if: ${{ !inputs.full }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container: *container
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-nextest
+      - run: xtask/runner.sh ci
+      - run: .ci/run --part lint
+
+  build:
+    if: ${{ !inputs.full }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container: *container
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-nextest
+      - run: xtask/runner.sh ci
+      - run: .ci/run --part build
+      - uses: actions/upload-artifact@v7
+        with:
+          name: tests
+          path: target/tests.tar.zst
+          compression-level: 0
+          if-no-files-found: error
+          retention-days: 1
+
+  tests:
+    needs: build
+    strategy:
+      fail-fast: false
+      matrix:
+        partition: [1, 2, 3, 4]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    container: *container
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - uses: taiki-e/install-action@v2
+        with:
+          tool: cargo-nextest
+      - run: xtask/runner.sh ci
+      - uses: actions/download-artifact@v8
+        with:
+          name: tests
+          path: target
+      - run: .ci/run --part ${{ matrix.partition }}/4
 
   mac:
     if: ${{ !inputs.full }}

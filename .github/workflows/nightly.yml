@@ -21,7 +21,6 @@ jobs:
       matrix:
         task:
           - sim --seeds 2000
-          - test driver/sim same_seed_gives_the_same_trace
           - fuzz
           - walk --seeds 20
           - walk --seeds 10 --hosts

@@ -1,43 +1,56 @@
-//! `cargo xtask ci`: runs the checks, cheapest first, and stops at the first failure.
+//! `cargo xtask ci`: runs the checks, and stops at the first failure.
 
-use std::{
-    path::Path,
-    thread,
-    time::{Duration, Instant},
-};
+use std::{fs, path::Path, str::FromStr, thread, time::Instant};
 
-use anyhow::Result;
+use anyhow::{Context as _, Result, ensure};
 use cargo_metadata::MetadataCommand;
 
 use crate::{
     deps, mac,
     shell::{Cmd, Shell},
-    test::{self, Linking},
+    test::{self, Linking, Retried},
     tidy, walk,
 };
 
 type Step = fn(&Shell) -> Result<()>;
 
-type Times = Vec<(&'static str, Duration)>;
+/// The share of the checks that one of several machines runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Part {
+    /// All that needs no binary.
+    Lint,
+    /// Writes the archive of the tests, and runs the checks that are not in it.
+    Build,
+    /// One partition of that archive.
+    Tests { number: u32, of: u32 },
+}
 
-const LINTS: [(&str, Step); 5] = [
+impl FromStr for Part {
+    type Err = anyhow::Error;
+
+    fn from_str(text: &str) -> Result<Self> {
+        match text {
+            "lint" => return Ok(Self::Lint),
+            "build" => return Ok(Self::Build),
+            _ => {}
+        }
+
+        let (number, of) = text.split_once('/').context("use lint, build, or K/N such as 1/4")?;
+        let (number, of) = (number.parse()?, of.parse()?);
+        ensure!((1..=of).contains(&number), "the partition must be from 1 to {of}");
+        Ok(Self::Tests { number, of })
+    }
+}
+
+const QUICK_LINTS: [(&str, Step); 4] = [
     ("tidy", tidy::run),
     ("deps", deps::run),
     ("format", |shell| shell.run(&Cmd::new("cargo fmt --all --check"))),
-    ("clippy", |shell| {
-        shell.run(&Cmd::new("cargo clippy --workspace --all-targets --all-features -- -D warnings"))
-    }),
     ("core without std", core_without_std),
 ];
 
-const TESTS: [(&str, Step); 3] = [
-    ("build tests", |shell| test::build(shell, Linking::Static)),
-    ("walks, doctests and simulator", walk_and_simulate),
-    ("other tests", |shell| test::run_timed(shell, &format!("not {SIMULATOR}"))),
-];
-
 /// The steps that `--full` adds.
-const FULL: [(&str, Step); 4] = [
+const FULL: [(&str, Step); 5] = [
     ("docs", |shell| {
         // Naming an example turns on the features that dev-dependencies ask for. The libraries that
         // clippy has checked are then reused instead of being checked again.
@@ -45,59 +58,136 @@ const FULL: [(&str, Step); 4] = [
         let doc = Cmd::new("cargo doc --workspace --all-features --no-deps").args(targets);
         shell.run(&doc.env("RUSTDOCFLAGS", "-D warnings"))
     }),
+    ("determinism", test::long::determinism),
     ("an edit of every key", test::long::edits),
     ("portable back end", test::posix::run_short),
     ("all fixed seeds", |shell| test::long::sim(shell, "--fixed", "256")),
 ];
 
-const SIMULATOR: &str = "package(driver-sim)";
+pub(crate) fn run(shell: &Shell, is_full: bool, part: Option<Part>) -> Result<()> {
+    let mut steps = Steps { shell, report: vec!["  wall     CPU".to_owned()] };
+    let stopwatch = Stopwatch::start();
 
-pub(crate) fn run(shell: &Shell, is_full: bool) -> Result<()> {
-    let mut times = Vec::new();
-    let begun = Instant::now();
-    let further: &[_] = if is_full { &FULL } else { &[] };
-    let result = run_steps(shell, &LINTS, &mut times)
-        .and_then(|()| test_and_check_macos(shell, &mut times))
-        .and_then(|()| run_steps(shell, further, &mut times));
-    times.push(("total", begun.elapsed()));
-    for (name, time) in times {
-        Shell::log(&format!("{:>6} s  {name}", time.as_secs()))?;
-    }
+    let result = match part {
+        None => run_all(&mut steps, is_full),
+        Some(part) => run_part(&mut steps, part),
+    };
+
+    steps.report.push(stopwatch.line("total"));
+    Shell::log(&steps.report.join("\n"))?;
     result
 }
 
-fn run_steps(shell: &Shell, steps: &[(&'static str, Step)], times: &mut Times) -> Result<()> {
-    steps.iter().try_for_each(|(name, step)| {
-        Shell::log(&format!("# {name}"))?;
-        let started = Instant::now();
-        let result = step(shell);
-        times.push((*name, started.elapsed()));
-        result
-    })
-}
+fn run_all(steps: &mut Steps<'_>, is_full: bool) -> Result<()> {
+    let shell = steps.shell;
+    let retried = if is_full { Retried::Fails } else { Retried::Passes };
+    steps.run_each(&QUICK_LINTS)?;
 
-/// The check for macOS has a build folder of its own, so it can use the time in which the tests wait.
-fn test_and_check_macos(shell: &Shell, times: &mut Times) -> Result<()> {
+    steps.run("build tests", |shell| test::build(shell, Linking::Static))?;
+    steps.run("walks, clippy and doctests", |shell| {
+        beside_walks(shell, || clippy(shell).and_then(|()| doctests(shell)))
+    })?;
+
+    // The check for macOS has a build folder of its own, so it can use the time in which the tests wait.
     thread::scope(|scope| {
         let macos = scope.spawn(|| mac::check(shell));
-        let tested = run_steps(shell, &TESTS, times);
-        Shell::log("# the rest of macOS")?;
-        let started = Instant::now();
-        let checked = macos.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        times.push(("the rest of macOS", started.elapsed()));
+        let tested = steps.run("tests", |shell| test::run_timed(shell, retried));
+        let checked = steps.run("the rest of macOS", |_| join(macos));
         tested.and(checked)
+    })?;
+
+    if is_full { steps.run_each(&FULL) } else { Ok(()) }
+}
+
+fn run_part(steps: &mut Steps<'_>, part: Part) -> Result<()> {
+    match part {
+        Part::Lint => {
+            steps.run_each(&QUICK_LINTS)?;
+            steps.run("clippy", clippy)?;
+            steps.run("macOS", mac::check)
+        }
+        Part::Build => {
+            steps.run("build tests", test::archive)?;
+            steps.run("walks and doctests", |shell| beside_walks(shell, || doctests(shell)))
+        }
+        Part::Tests { number, of } => {
+            steps.run("tests", |shell| test::run_partition(shell, number, of))
+        }
+    }
+}
+
+/// Runs steps, and keeps a line with the times of each.
+struct Steps<'a> {
+    shell: &'a Shell,
+    report: Vec<String>,
+}
+
+impl Steps<'_> {
+    fn run(&mut self, name: &str, step: impl FnOnce(&Shell) -> Result<()>) -> Result<()> {
+        Shell::log(&format!("# {name}"))?;
+
+        let stopwatch = Stopwatch::start();
+        let result = step(self.shell);
+        self.report.push(stopwatch.line(name));
+        result
+    }
+
+    fn run_each(&mut self, steps: &[(&str, Step)]) -> Result<()> {
+        steps.iter().try_for_each(|(name, step)| self.run(name, step))
+    }
+}
+
+struct Stopwatch {
+    started: Instant,
+    busy: Option<u64>,
+}
+
+impl Stopwatch {
+    fn start() -> Self {
+        Self { started: Instant::now(), busy: busy_seconds() }
+    }
+
+    fn line(&self, name: &str) -> String {
+        let wall = self.started.elapsed().as_secs();
+        match (self.busy, busy_seconds()) {
+            (Some(before), Some(now)) => format!("{wall:>4} s {:>5} s  {name}", now - before),
+            _ => format!("{wall:>4} s {:>7}  {name}", "?"),
+        }
+    }
+}
+
+/// The CPU time of the whole machine. That of our children would leave out the engine and every daemon.
+fn busy_seconds() -> Option<u64> {
+    busy_ticks(&fs::read_to_string("/proc/stat").ok()?).map(|ticks| ticks / 100)
+}
+
+fn busy_ticks(stat: &str) -> Option<u64> {
+    let fields = stat.split_whitespace().skip(1).map_while(|field| field.parse().ok());
+    let ticks: Vec<u64> = fields.collect();
+    let [user, nice, system, _idle, _disk, irq, softirq, ..] = ticks[..] else {
+        return None;
+    };
+    Some(user + nice + system + irq + softirq)
+}
+
+fn clippy(shell: &Shell) -> Result<()> {
+    shell.run(&Cmd::new("cargo clippy --workspace --all-targets --all-features -- -D warnings"))
+}
+
+fn doctests(shell: &Shell) -> Result<()> {
+    test::run_doctests(shell, Linking::Static, None)
+}
+
+/// The walks mostly wait, so they leave the cores to `computation`.
+fn beside_walks(shell: &Shell, computation: impl FnOnce() -> Result<()>) -> Result<()> {
+    thread::scope(|scope| {
+        let walks = scope.spawn(|| walk_on_tested_binary(shell));
+        computation().and(join(walks))
     })
 }
 
-/// The walks mostly wait, and the doctests and the simulator only compute.
-fn walk_and_simulate(shell: &Shell) -> Result<()> {
-    thread::scope(|scope| {
-        let walks = scope.spawn(|| walk_on_tested_binary(shell));
-        let tested = test::run_doctests(shell, Linking::Static, None)
-            .and_then(|()| test::run_timed(shell, SIMULATOR));
-        let walked = walks.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        tested.and(walked)
-    })
+fn join(thread: thread::ScopedJoinHandle<'_, Result<()>>) -> Result<()> {
+    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
 /// Uses the static binary that was built with the tests.
@@ -115,4 +205,25 @@ fn core_without_std(shell: &Shell) -> Result<()> {
     let sysroot = shell.read(&Cmd::new("rustc --print sysroot"))?;
     let is_installed = Path::new(sysroot.trim()).join("lib/rustlib").join(BARE).exists();
     shell.run(&if is_installed { check.args(["--target", BARE]) } else { check })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Part, busy_ticks};
+
+    #[test]
+    fn part_is_a_name_or_a_partition() {
+        assert_eq!("lint".parse::<Part>().unwrap(), Part::Lint);
+        assert_eq!("4/4".parse::<Part>().unwrap(), Part::Tests { number: 4, of: 4 });
+
+        for wrong in ["tests", "0/4", "5/4", "1/"] {
+            assert!(wrong.parse::<Part>().is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn idle_time_is_not_busy() {
+        assert_eq!(busy_ticks("cpu  1 2 4 1000 500 8 16 0 0 0\ncpu0 9 9"), Some(31));
+        assert_eq!(busy_ticks(""), None);
+    }
 }

@@ -14,9 +14,13 @@ pub(crate) struct Cli {
 pub(crate) enum Verb {
     /// Run the checks and tests, and print the time of each step and the slowest tests
     Ci {
-        /// Also run rustdoc, the tests of the portable back end, and all 256 fixed seeds of the simulator
+        /// Fail on a retry, and also run rustdoc, the test of determinism, an edit of every key, the
+        /// tests of the portable back end, and all 256 fixed seeds of the simulator
         #[arg(long)]
         full: bool,
+        /// Run one machine's share: `lint`, `build`, or a partition such as `1/4` of what `build` wrote
+        #[arg(long, conflicts_with = "full")]
+        part: Option<crate::ci::Part>,
     },
     /// Run all tests, including the simulator's, and list the skipped ones
     Test {

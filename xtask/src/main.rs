@@ -42,7 +42,7 @@ fn main() -> ExitCode {
 fn dispatch(verb: Verb) -> Result<()> {
     let shell = Shell::at_root()?;
     match verb {
-        Verb::Ci { full } => ci::run(&shell, full),
+        Verb::Ci { full, part } => ci::run(&shell, full, part),
         Verb::Test { link_static, quick, args } => {
             let linking = if link_static { Linking::Static } else { Linking::Dynamic };
             if quick {

@@ -51,6 +51,12 @@ pub(crate) fn edits(shell: &Shell) -> Result<()> {
     shell.run(&tests.args(["--test", "it", "cli::edits::compare::"]).env("LEVELHEAD_EDITS", "all"))
 }
 
+/// Plays some seeds twice, on the static build that `ci` has tested.
+pub(crate) fn determinism(shell: &Shell) -> Result<()> {
+    let tests = cargo(shell, "nextest run --ignore-default-filter", Linking::Static, None)?;
+    shell.run(&tests.args(["-E", "package(driver-sim) and test(same_seed_gives_the_same_trace)"]))
+}
+
 /// Runs the fault sweep of the etcd store, and shows its counts.
 pub(crate) fn failovers(shell: &Shell, faults: u32, seed: Option<u64>) -> Result<()> {
     let seed = seed.unwrap_or(SystemTime::UNIX_EPOCH.elapsed()?.as_secs());

@@ -8,4 +8,6 @@ pub(crate) mod skipped;
 mod suite;
 mod times;
 
-pub(crate) use suite::{Linking, build, run, run_doctests, run_timed};
+pub(crate) use suite::{
+    Linking, Retried, archive, build, run, run_doctests, run_partition, run_timed,
+};

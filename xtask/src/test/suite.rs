@@ -27,6 +27,15 @@ const NEED_TOOLS: [&str; 8] = [
 /// unoptimized build first applies 600,000 relocations.
 const FIXED_ADDRESS: &str = "-C relocation-model=static";
 
+const ARCHIVE: &str = "target/tests.tar.zst";
+
+/// The result of a test that passes only on a retry.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Retried {
+    Passes,
+    Fails,
+}
+
 /// How the binaries under test are linked.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Linking {
@@ -61,19 +70,44 @@ pub(crate) fn run_doctests(shell: &Shell, linking: Linking, package: Option<&str
     shell.run(&cargo(shell, "test --doc", linking, package)?)
 }
 
-/// Runs the static tests that match a filterset of nextest, and prints where the time went.
-pub(crate) fn run_timed(shell: &Shell, filterset: &str) -> Result<()> {
+/// Runs the static tests, and prints where the time went.
+pub(crate) fn run_timed(shell: &Shell, retried: Retried) -> Result<()> {
+    let tests = cargo(shell, "nextest run", Linking::Static, None)?;
+    match retried {
+        Retried::Passes => time(shell, tests),
+        Retried::Fails => time(shell, tests.args(["--flaky-result", "fail"])),
+    }
+}
+
+/// Builds the static tests into one file, which other machines run from a clone at the same path.
+pub(crate) fn archive(shell: &Shell) -> Result<()> {
+    shell.require_cargo("nextest")?;
+    shell.run(
+        &cargo(shell, "nextest archive", Linking::Static, None)?.args(["--archive-file", ARCHIVE]),
+    )
+}
+
+/// Runs one of `count` shares of the tests in the archive, and prints where the time went.
+pub(crate) fn run_partition(shell: &Shell, number: u32, count: u32) -> Result<()> {
+    // Cargo would make this folder, and the tests have its path compiled in.
+    fs::create_dir_all(shell.root().join("target").join(shell.host()?).join("tmp"))?;
+
+    let tests = Cmd::new("cargo nextest run --extract-to . --extract-overwrite --archive-file");
+    time(shell, tests.args([ARCHIVE, "--partition", &format!("slice:{number}/{count}")]))
+}
+
+fn time(shell: &Shell, mut tests: Cmd) -> Result<()> {
     shell.require_cargo("nextest")?;
     let profile = std::env::var("NEXTEST_PROFILE").unwrap_or_else(|_| "default".to_owned());
     let report = shell.root().join("target/nextest").join(profile).join("junit.xml");
     if report.exists() {
         fs::remove_file(&report)?;
     }
-    let mut tests = cargo(shell, "nextest run --no-fail-fast", Linking::Static, None)?;
+
     if let Ok(dir) = std::env::var("TEST_TMPDIR") {
         tests = tests.env("TMPDIR", dir);
     }
-    let result = run_and_list_skipped(shell, tests.args(["-E", filterset]), lacks_tools(shell));
+    let result = run_and_list_skipped(shell, tests.args(["--no-fail-fast"]), lacks_tools(shell));
     match fs::read_to_string(&report) {
         Ok(junit) => Shell::log(&times::summary(&junit))?,
         Err(error) => Shell::log(&format!("No test times in {}: {error}", report.display()))?,
