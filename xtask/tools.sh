@@ -5,7 +5,7 @@
 #   tools.sh cross       downloads what builds for ARM and macOS need where rustup cannot add a target,
 #                        unless it is there, and prints the directories to put first on the PATH
 #   tools.sh path NAME   prints the path of etcd, etcd-current, etcdctl, pebble-current, promtool,
-#                        actionlint, cosign, uv, a python that has opentelemetry-proto, python-schemas, which has
+#                        actionlint, cargo-deny, cosign, uv, a python that has opentelemetry-proto, python-schemas, which has
 #                        validators for JSON Schema and OpenAPI, or python-clouds, which has mypy, moto
 #                        and the clients of examples/providers, or docker-current, a root directory with
 #                        that engine; it waits for an installation that is in progress
@@ -35,6 +35,10 @@ install() {
     if [ ! -x bin/actionlint ]; then
         micromamba create -q -y -p "$tools/actionlint" -c conda-forge --no-deps actionlint=1.7.12
         ln -sf "$tools/actionlint/bin/actionlint" bin/
+    fi
+    if [ ! -x bin/cargo-deny ]; then
+        micromamba create -q -y -p "$tools/deny" -c conda-forge --no-deps cargo-deny=0.19.0
+        ln -sf "$tools/deny/bin/cargo-deny" bin/
     fi
     if [ ! -x bin/python ]; then
         python3 -m pip install -q --disable-pip-version-check --target packages opentelemetry-proto

@@ -38,7 +38,7 @@ pub(crate) enum Verb {
     Walk(crate::walk::Args),
     /// Check file sizes, layout and the architecture rules that the compiler cannot check
     Tidy,
-    /// Check the dependencies between crates, and the licenses of libraries
+    /// Check the dependencies between crates, and on libraries
     Deps,
     /// Build the packages, the install script and their checksums in target/packages, and try them
     Dist(crate::dist::Args),

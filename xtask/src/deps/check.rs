@@ -7,9 +7,8 @@ use std::{
 
 use anyhow::{Context as _, Result};
 use cargo_metadata::{DependencyKind, MetadataCommand, Package};
-use spdx::{Expression, ParseMode};
 
-use super::policy::{BARRIERS, INTERNAL_PREFIX, LICENSES, LIST_PREFIX, Libraries, libraries};
+use super::policy::{BARRIERS, INTERNAL_PREFIX, LIST_PREFIX, Libraries, libraries};
 use crate::{finding, shell::Shell};
 
 /// The workspace crates that each one depends on, apart from dev-dependencies.
@@ -41,12 +40,6 @@ pub(crate) fn run(shell: &Shell) -> Result<()> {
         findings.extend(problems.iter().map(|problem| format!("{name}: {problem}")));
     }
     findings.extend(crossed_barriers(&graph));
-    for package in &metadata.packages {
-        let license = package.license.as_deref().unwrap_or("none");
-        if !is_permissive(license) {
-            findings.push(format!("{}: the license `{license}` is not allowed", package.name));
-        }
-    }
     finding::report("deps", findings)
 }
 
@@ -106,15 +99,9 @@ fn allows_library(package: &str, dep: &str, has_std: bool) -> bool {
     }
 }
 
-fn is_permissive(license: &str) -> bool {
-    Expression::parse_mode(license, ParseMode::LAX).is_ok_and(|expression| {
-        expression.evaluate(|required| LICENSES.contains(&required.to_string().as_str()))
-    })
-}
-
 #[cfg(test)]
 mod tests {
-    use super::{Graph, allows_library, check_header, crossed_barriers, is_permissive};
+    use super::{Graph, allows_library, check_header, crossed_barriers};
 
     #[test]
     fn libraries_follow_the_policy() {
@@ -150,15 +137,5 @@ mod tests {
         assert_eq!(crossed_barriers(&graph).len(), 0);
         graph.insert("executor-kit", ["executor-docker"].into());
         assert_eq!(crossed_barriers(&graph).len(), 1);
-    }
-
-    #[test]
-    fn license_expressions_are_evaluated() {
-        for license in ["MIT/Apache-2.0", "GPL-3.0-only OR MIT", "Apache-2.0 WITH LLVM-exception"] {
-            assert!(is_permissive(license), "{license}");
-        }
-        for license in ["none", "MPL-2.0", "MIT AND GPL-3.0-only", "MIT OR"] {
-            assert!(!is_permissive(license), "{license}");
-        }
     }
 }

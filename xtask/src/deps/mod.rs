@@ -1,4 +1,4 @@
-//! `cargo xtask deps`: checks the dependency graph and licenses against `policy.rs`.
+//! `cargo xtask deps`: checks the dependency graph against `policy.rs`.
 
 mod check;
 mod policy;

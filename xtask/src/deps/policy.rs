@@ -1,4 +1,4 @@
-//! The dependencies and licenses that the workspace allows.
+//! The dependencies that the workspace allows.
 //!
 //! Each crate's first doc comment lists the workspace crates that it may depend on. The rules here
 //! hold whatever those lists say.
@@ -90,19 +90,3 @@ pub(super) fn libraries(package: &str) -> Libraries {
         _ => Libraries::Except(&["anyhow", "clap", "crossterm", "ratatui", "rusqlite"]),
     }
 }
-
-/// Permissive licenses only.
-pub(super) const LICENSES: [&str; 12] = [
-    "0BSD",
-    "Apache-2.0",
-    "Apache-2.0 WITH LLVM-exception",
-    "BSD-2-Clause",
-    "BSD-3-Clause",
-    "BSL-1.0",
-    "CC0-1.0",
-    "ISC",
-    "MIT",
-    "Unicode-3.0",
-    "Unlicense",
-    "Zlib",
-];
