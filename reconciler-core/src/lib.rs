@@ -27,8 +27,8 @@
 //!
 //! This crate is a facade over the internal crates in its folder.
 //!
-//! May depend on: `reconciler-data`, `reconciler-fixture`, `reconciler-model`, `reconciler-plan`,
-//! `reconciler-rules`, `reconciler-spec`, `reconciler-state`.
+//! May depend on: `reconciler-data`, `reconciler-effect`, `reconciler-fixture`, `reconciler-model`,
+//! `reconciler-plan`, `reconciler-rules`, `reconciler-spec`, `reconciler-state`, `reconciler-value`.
 //!
 //! ```
 //! # use reconciler_core::{desired::*, observed::ClusterState, reconcile::*, time::Timestamp};
@@ -61,6 +61,8 @@
 
 #[doc(hidden)]
 pub use reconciler_data::{backup, data_task, volume_move};
+#[doc(inline)]
+pub use reconciler_effect::{checkpoint, durable, resource};
 #[cfg(feature = "fixture")]
 #[doc(inline)]
 pub use reconciler_fixture::fixture;
@@ -75,15 +77,15 @@ pub use reconciler_rules::{cost, node_manager};
 #[doc(hidden)]
 pub use reconciler_rules::{expulsion, job, problem, release, standing_order};
 #[doc(hidden)]
-pub use reconciler_spec::util::tree;
-#[doc(inline)]
-pub use reconciler_spec::{canonical, checkpoint, durable, limits, resource, time};
-#[doc(hidden)]
 pub use reconciler_state::certificate;
 #[doc(hidden)]
 pub use reconciler_state::run_record;
 #[doc(inline)]
 pub use reconciler_state::saga;
+#[doc(hidden)]
+pub use reconciler_value::util::tree;
+#[doc(inline)]
+pub use reconciler_value::{canonical, limits, time};
 
 // These modules list their items, because the internal crates share further ones with each other.
 
@@ -124,14 +126,14 @@ pub mod desired {
 pub mod effect {
     //! Commands sent to a provider, and their results.
 
-    pub use reconciler_spec::effect::{
+    pub use reconciler_effect::effect::{
         Action, ActionKind, Certainty, CommandKind, EffectFailure, EffectOutcome, EffectReport,
         EffectResult, ExitStatus, FailureClass, FailureKind, HandleFacts, HookRun, HookSight,
         HookState, Inspection, Intent, LeaseRevision, Listing, NoRevision, NodeManagerCommand,
         NodeRequest, OwnedLease, Site, UnknownFailure, WorkloadState, idempotency_key,
     };
     #[doc(hidden)]
-    pub use reconciler_spec::effect::{Look, MadeOf};
+    pub use reconciler_effect::effect::{Look, MadeOf};
 }
 
 pub mod fold {
@@ -152,13 +154,13 @@ pub mod fold {
 pub mod hold {
     //! Holds: a hold stops a slot or group until an operator or an observation resolves its cause.
 
-    pub use reconciler_spec::hold::{Hold, HoldCode};
+    pub use reconciler_value::hold::{Hold, HoldCode};
 }
 
 pub mod id {
     //! Identifiers.
 
-    pub use reconciler_spec::id::{
+    pub use reconciler_value::id::{
         AgentSeal, AttemptId, AttemptOrdinal, Fence, Generation, GroupId, IdError, IdempotencyKey,
         LogicalNodeId, OperationId, PassNumber, PlanHash, PlanSerial, ProviderName, ResourceId,
         ResourceKind, ResourceName, RevisionDigest, RunName, SessionId, StepId, Uuid,
@@ -241,8 +243,8 @@ pub mod redact {
     //! Known secret values must be removed earlier, by the caller that resolved them.
 
     #[doc(hidden)]
-    pub use reconciler_spec::redact::LINE_BREAK;
-    pub use reconciler_spec::redact::{
+    pub use reconciler_value::redact::LINE_BREAK;
+    pub use reconciler_value::redact::{
         MARK, Redacted, arguments, ends_as_secret, excerpt, is_secret_key, output_line, shows,
         without_brackets,
     };

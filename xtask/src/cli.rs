@@ -58,7 +58,7 @@ pub(crate) enum Verb {
     },
     /// Run cargo-mutants on the core, to find code that no test checks
     Mutants {
-        /// Files to mutate, such as reconciler-core/spec/src/time.rs [default: the whole core]
+        /// Files to mutate, such as reconciler-core/value/src/time.rs [default: the whole core]
         files: Vec<String>,
     },
     /// Run the core's property tests with many new random cases

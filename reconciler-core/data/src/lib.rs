@@ -1,6 +1,7 @@
 //! Internal: the rules for backups, restores, moves and deletions of data.
 //!
-//! May depend on: `reconciler-plan`, `reconciler-rules`, `reconciler-spec`, `reconciler-state`.
+//! May depend on: `reconciler-effect`, `reconciler-plan`, `reconciler-rules`, `reconciler-spec`,
+//! `reconciler-state`, `reconciler-value`.
 #![no_std]
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 #![allow(missing_docs, reason = "internal")]
@@ -11,7 +12,9 @@ pub mod backup;
 pub mod data_task;
 pub mod volume_move;
 
+use reconciler_effect::resource;
 use reconciler_plan::plan;
 use reconciler_rules::{placement, reconcile, release};
-use reconciler_spec::{desired, id, redact, resource, time};
+use reconciler_spec::desired;
 use reconciler_state::{observed, run_record};
+use reconciler_value::{id, redact, time};

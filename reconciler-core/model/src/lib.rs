@@ -3,7 +3,7 @@
 //! They depend on this crate instead of the facade, so an edit to a rule or a plan does not rebuild
 //! them. It adds what they store or carry out to the modules of the two layers below.
 //!
-//! May depend on: `reconciler-spec`, `reconciler-state`.
+//! May depend on: `reconciler-effect`, `reconciler-spec`, `reconciler-state`, `reconciler-value`.
 #![no_std]
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -21,12 +21,12 @@ pub mod ownership;
 pub mod routing;
 pub mod standing_order;
 
-use reconciler_spec::money;
-pub use reconciler_spec::{
-    canonical, checkpoint, desired, durable, effect, hold, id, limits, redact, resource, supply,
-    time, util::tree,
-};
+pub use reconciler_effect::{checkpoint, durable, effect, resource};
+pub use reconciler_spec::desired;
+pub use reconciler_spec::supply;
 pub use reconciler_state::{certificate, fold, observed, run_record, saga};
+use reconciler_value::money;
+pub use reconciler_value::{canonical, hold, id, limits, redact, time, util::tree};
 
 pub mod release {
     //! The code and the values of a release.

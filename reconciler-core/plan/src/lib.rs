@@ -1,6 +1,7 @@
 //! Internal: plans, drift, and the decisions about a whole run and its orphans.
 //!
-//! May depend on: `reconciler-model`, `reconciler-rules`, `reconciler-spec`, `reconciler-state`.
+//! May depend on: `reconciler-effect`, `reconciler-model`, `reconciler-rules`, `reconciler-spec`,
+//! `reconciler-state`, `reconciler-value`.
 #![no_std]
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -12,6 +13,8 @@ pub mod orphan;
 pub mod plan;
 pub mod run;
 
+use reconciler_effect::{effect, resource};
 use reconciler_rules::{cost, job, placement, reconcile, supply};
-use reconciler_spec::{canonical, desired, effect, hold, id, limits, redact, resource, time, util};
+use reconciler_spec::desired;
 use reconciler_state::{fold, observed};
+use reconciler_value::{canonical, hold, id, limits, redact, time, util};

@@ -1,6 +1,7 @@
 //! Internal: the rules that decide the next step of each node, and its placement and cost.
 //!
-//! May depend on: `reconciler-model`, `reconciler-spec`, `reconciler-state`.
+//! May depend on: `reconciler-effect`, `reconciler-model`, `reconciler-spec`, `reconciler-state`,
+//! `reconciler-value`.
 #![no_std]
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -24,6 +25,8 @@ pub mod release;
 pub mod standing_order;
 pub mod supply;
 
+use reconciler_effect::{effect, resource};
 use reconciler_model::ownership;
-use reconciler_spec::{desired, effect, hold, id, limits, money, redact, resource, time, util};
+use reconciler_spec::desired;
 use reconciler_state::{fold, observed, run_record, saga};
+use reconciler_value::{hold, id, limits, money, redact, time, util};

@@ -1,6 +1,6 @@
-//! Internal: the desired state, effects, and the values that the whole core shares.
+//! Internal: the desired state of a run.
 //!
-//! May depend on: no other crate of the workspace.
+//! May depend on: `reconciler-value`.
 #![no_std]
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -8,18 +8,8 @@ extern crate alloc;
 #[cfg(test)]
 extern crate std;
 
-pub mod canonical;
-pub mod checkpoint;
 mod compat;
 pub mod desired;
-pub mod durable;
-pub mod effect;
-pub mod hold;
-pub mod id;
-pub mod limits;
-pub mod money;
-pub mod redact;
-pub mod resource;
 pub mod supply;
-pub mod time;
-pub mod util;
+
+use reconciler_value::{canonical, id, limits, money, redact, time, util};

@@ -3,7 +3,7 @@
 //! The fields of the state are private to this crate, and no method lends a record or a group
 //! mutably. The crates above it can therefore change the state only by folding.
 //!
-//! May depend on: `reconciler-spec`.
+//! May depend on: `reconciler-effect`, `reconciler-spec`, `reconciler-value`.
 #![no_std]
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -21,6 +21,7 @@ pub mod observed;
 pub mod run_record;
 pub mod saga;
 
-use reconciler_spec::{
-    checkpoint, desired, effect, hold, id, limits, money, redact, resource, supply, time, util,
-};
+use reconciler_effect::{checkpoint, effect, resource};
+use reconciler_spec::desired;
+use reconciler_spec::supply;
+use reconciler_value::{hold, id, limits, money, redact, time, util};

@@ -5,7 +5,7 @@ use alloc::{
     string::{String, ToString},
 };
 
-use reconciler_spec::util::tree::CollectTree as _;
+use reconciler_value::util::tree::CollectTree as _;
 
 use super::progress::{attempts_with, mounts_any, undone};
 use crate::{

@@ -2,7 +2,7 @@
 
 use alloc::{collections::BTreeMap, vec::Vec};
 
-use reconciler_spec::util::tree::CollectTree as _;
+use reconciler_value::util::tree::CollectTree as _;
 use serde::{Deserialize, Serialize};
 
 use super::Rate;

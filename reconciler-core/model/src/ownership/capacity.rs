@@ -3,7 +3,7 @@
 use alloc::{collections::BTreeMap, format, vec::Vec};
 use core::fmt;
 
-use reconciler_spec::util::tree::CollectTree as _;
+use reconciler_value::util::tree::CollectTree as _;
 
 use crate::{
     desired::placement::capacity::{Capacity, Demand, Resource},

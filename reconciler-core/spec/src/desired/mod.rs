@@ -13,7 +13,7 @@ mod policy;
 mod probe;
 #[doc(hidden)]
 pub mod problem;
-pub(crate) mod resources;
+pub mod resources;
 pub mod revision;
 mod run_state;
 mod schedule;

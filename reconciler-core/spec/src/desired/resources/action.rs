@@ -14,3 +14,15 @@ pub enum ResourceAction {
     /// Makes a verified backup, and only then removes the resource.
     BackUpAndRemove,
 }
+
+impl ResourceAction {
+    /// A word for this action on a resource that exists, such as `removing`.
+    #[doc(hidden)]
+    pub const fn doing(self) -> &'static str {
+        match self {
+            Self::Ensure => "updating",
+            Self::Remove => "removing",
+            Self::BackUpAndRemove => "backing up and removing",
+        }
+    }
+}

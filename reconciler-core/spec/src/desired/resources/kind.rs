@@ -3,7 +3,7 @@
 use crate::desired::ResourceSpec;
 
 /// How one kind of resource is reconciled.
-pub(super) trait Kind {
+pub trait Kind {
     /// True if it holds data. It is then removed only after a confirmed deletion, and is not
     /// created again when it is lost, because its nodes would start with empty data.
     fn holds_data(&self) -> bool {
@@ -50,7 +50,7 @@ impl Kind for crate::desired::VolumeSpec {
 }
 
 /// The rules for `spec`.
-pub(super) fn of(spec: &ResourceSpec) -> &dyn Kind {
+pub fn of(spec: &ResourceSpec) -> &dyn Kind {
     match spec {
         ResourceSpec::Network(network) => network,
         ResourceSpec::Volume(volume) => volume,

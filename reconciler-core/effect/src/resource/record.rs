@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 pub use crate::desired::resources::action::ResourceAction;
 use crate::{
-    desired::{ResourceSpec, compact_serde::is_default},
+    desired::{ResourceSpec, compact_serde::is_default, resources::kind},
     effect::lease::ProviderMetadata,
     id::{Fence, ResourceId},
     redact::Redacted,
@@ -169,7 +169,7 @@ impl ResourceRecord {
     /// then, or a changed setting would keep failed nodes from being repaired.
     #[doc(hidden)]
     pub fn serves_until_replaced_by(&self, wanted: &ResourceSpec) -> bool {
-        let rules = super::kind::of(&self.spec);
+        let rules = kind::of(&self.spec);
         let is_replaced = !rules.holds_data() && !rules.can_update_to(wanted);
         let site = |spec: &ResourceSpec| spec.as_volume().and_then(|volume| volume.site.clone());
         is_replaced
@@ -184,7 +184,7 @@ impl ResourceRecord {
 
     /// True if it is removed only after a confirmed deletion.
     pub fn holds_data(&self) -> bool {
-        super::kind::of(&self.spec).holds_data()
+        kind::of(&self.spec).holds_data()
     }
 
     /// The status to show. `wanted` is `None` if it is undeclared or the run is down.

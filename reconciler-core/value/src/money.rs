@@ -1,6 +1,10 @@
 //! An amount of money.
 
-use alloc::format;
+use alloc::{
+    collections::BTreeMap,
+    format,
+    string::{String, ToString as _},
+};
 use core::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -17,6 +21,15 @@ pub struct Money(u64);
 impl Money {
     /// Nothing.
     pub const ZERO: Self = Self(0);
+
+    /// The entry of a lease's metadata that holds its hourly price.
+    #[doc(hidden)]
+    pub const PRICE_ENTRY: &str = "price-per-hour";
+
+    /// Stores this amount as the hourly price in the metadata of a new lease.
+    pub fn store_as_price(self, facts: &mut BTreeMap<String, String>) {
+        facts.insert(Self::PRICE_ENTRY.to_string(), self.micros().to_string());
+    }
 
     /// An amount from millionths of a dollar.
     pub const fn from_micros(micros: u64) -> Self {

@@ -61,11 +61,6 @@ impl ResourceRecord {
     /// A word for `action` on this resource, such as `creating`.
     #[doc(hidden)]
     pub fn doing(&self, action: ResourceAction) -> &'static str {
-        match action {
-            ResourceAction::Ensure if self.is_gone() => "creating",
-            ResourceAction::Ensure => "updating",
-            ResourceAction::Remove => "removing",
-            ResourceAction::BackUpAndRemove => "backing up and removing",
-        }
+        if action == ResourceAction::Ensure && self.is_gone() { "creating" } else { action.doing() }
     }
 }

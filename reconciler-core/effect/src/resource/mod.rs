@@ -8,7 +8,6 @@
 mod decide;
 mod event;
 mod fold;
-mod kind;
 mod record;
 
 pub use decide::{ResourceDemand, ResourceStep, decide};

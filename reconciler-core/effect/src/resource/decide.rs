@@ -4,10 +4,12 @@ use alloc::sync::Arc;
 
 use super::{
     fold::RETRY_MAX,
-    kind,
     record::{ResourceAction, ResourceRecord, ResourceState},
 };
-use crate::{desired::ResourceSpec, time::Timestamp};
+use crate::{
+    desired::{ResourceSpec, resources::kind},
+    time::Timestamp,
+};
 
 /// What the run needs of a resource.
 #[derive(Clone, Copy, Debug)]

@@ -15,7 +15,7 @@ pub fn with_hex<T>(bytes: &[u8; 32], write: impl FnOnce(&str) -> T) -> T {
 }
 
 /// Encodes a UUID in the hyphenated 8-4-4-4-12 form.
-pub(crate) fn uuid_digits(bytes: &[u8; 16]) -> [u8; 36] {
+pub fn uuid_digits(bytes: &[u8; 16]) -> [u8; 36] {
     let (digits, mut text) = (digits::<32>(bytes), [b'-'; 36]);
     text[..8].copy_from_slice(&digits[..8]);
     text[9..13].copy_from_slice(&digits[8..12]);
