@@ -7,7 +7,7 @@ use std::{
     time::SystemTime,
 };
 
-use reconciler_model::{observed::node::job::Fallback, time::Timestamp};
+use reconciler_model::{observed::job::Fallback, time::Timestamp};
 
 use crate::{
     home::{Home, Run, has_real_parents},

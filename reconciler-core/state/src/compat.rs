@@ -4,18 +4,12 @@
 //! that programs written against the release still compile. New code uses the new names.
 //! Renamed methods forward to their new names.
 
-use alloc::{string::String, vec::Vec};
-
 use crate::{
-    desired::ProbeKind,
-    effect::{Listing, WorkloadState},
-    id::{AttemptId, LogicalNodeId, ProviderName, RevisionDigest, SessionId},
-    observed::{
-        ClusterState, EventKind, NodeRecord, Prior, ProbeStatus, ProviderMetadata,
-        RollbackUnavailable, Rollout,
-    },
-    time::Timestamp,
+    effect::Listing,
+    id::{AttemptId, LogicalNodeId, ProviderName, RevisionDigest},
+    observed::{ClusterState, Prior, RollbackUnavailable, Rollout},
 };
+use alloc::vec::Vec;
 
 pub(crate) mod fold {
     pub use crate::fold::{Event as Note, EventKind as NoteKind};
@@ -44,51 +38,6 @@ impl ClusterState {
         listing: &Listing,
     ) -> Vec<(LogicalNodeId, AttemptId)> {
         self.unconfirmed_by_listing(provider, listing)
-    }
-}
-
-impl EventKind {
-    /// Parses the message of an orphan event, as releases up to 0c5449bb wrote it. A journal now
-    /// stores the fields of such an event.
-    pub fn read_orphan(text: &str) -> Option<Self> {
-        let forms = [
-            [
-                " lease ",
-                " is an orphan that no node record tracks; leaving it alone",
-                " is no longer an orphan",
-            ],
-            [" holds ", ", which no record accounts for; left alone", " as an orphan no more"],
-        ];
-        forms.into_iter().find_map(|[infix, found, gone]| {
-            let read = |suffix| {
-                let (provider, lease) = text.strip_suffix(suffix)?.split_once(infix)?;
-                Some((provider.parse().ok()?, String::from(lease)))
-            };
-            let found = read(found).map(|(provider, lease)| Self::Orphan(provider, lease));
-            found.or_else(|| read(gone).map(|(provider, lease)| Self::OrphanGone(provider, lease)))
-        })
-    }
-}
-
-impl NodeRecord {
-    #[doc(hidden)]
-    pub fn asks_look(&self, listed: &WorkloadState) -> bool {
-        self.needs_inspection(listed)
-    }
-
-    #[doc(hidden)]
-    pub fn end_told_in(&self, session: SessionId) -> Option<&ProviderMetadata> {
-        self.exited_workload(session)
-    }
-
-    #[doc(hidden)]
-    pub fn is_unquoted(&self) -> Option<(SessionId, Timestamp)> {
-        self.awaits_log_tail()
-    }
-
-    #[doc(hidden)]
-    pub fn trial(&self, kind: ProbeKind) -> Option<&ProbeStatus> {
-        self.probe_status(kind)
     }
 }
 

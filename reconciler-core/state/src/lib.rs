@@ -3,7 +3,7 @@
 //! The fields of the state are private to this crate, and no method lends a record or a group
 //! mutably. The crates above it can therefore change the state only by folding.
 //!
-//! May depend on: `reconciler-effect`, `reconciler-spec`, `reconciler-value`.
+//! May depend on: `reconciler-effect`, `reconciler-node`, `reconciler-spec`, `reconciler-value`.
 #![no_std]
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -14,7 +14,6 @@ extern crate std;
 #[doc(hidden)]
 pub mod certificate;
 mod compat;
-mod exit_text;
 pub mod fold;
 pub mod observed;
 #[doc(hidden)]

@@ -13,17 +13,7 @@ struct Ban {
     reason: &'static str,
 }
 
-const CORE_SOURCES: &[&str] = &[
-    "reconciler-core/data/",
-    "reconciler-core/fixture/",
-    "reconciler-core/model/",
-    "reconciler-core/plan/",
-    "reconciler-core/rules/",
-    "reconciler-core/spec/",
-    "reconciler-core/src/",
-    "reconciler-core/state/",
-    "driver/relocation/src/steps/",
-];
+const CORE_SOURCES: &[&str] = &["reconciler-core/", "driver/relocation/src/steps/"];
 
 const BANS: [Ban; 14] = [
     Ban {

@@ -6,9 +6,9 @@ use crate::{
     cost::Ledger,
     desired::{ClusterShape, GroupKind},
     effect::Inspection,
-    fold::job::JobChange,
+    fold::JobChange,
     id::SessionId,
-    observed::{DeleteReason, NodeRecord, ProviderMetadata, node::job::Commands},
+    observed::{DeleteReason, NodeRecord, ProviderMetadata, job::Commands},
     redact::Redacted,
     time::{Millis, Timestamp},
 };

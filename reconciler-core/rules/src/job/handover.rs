@@ -13,9 +13,7 @@ use crate::{
     effect::NodeManagerCommand,
     hold::{HoldCode, forbids_everything},
     id::LogicalNodeId,
-    observed::{
-        ClusterState, DeleteReason, NodeRecord, NodeStage, ProviderMetadata, node::job::Release,
-    },
+    observed::{ClusterState, DeleteReason, NodeRecord, NodeStage, ProviderMetadata, job::Release},
     reconcile::{
         dependencies,
         node::{decision::Decision, next_step::by_stage, run_state::is_behind},

@@ -26,7 +26,7 @@ pub use self::{
 };
 pub use crate::{
     desired::settings::job::{Input, JobRun, JobTerms, Outputs, Trial, Values},
-    fold::job::JobChange,
-    observed::node::job::{Fallback, FetchWarning, Fetched, JobFacts, Roster, Setback, Upload},
+    fold::JobChange,
+    observed::job::{Fallback, FetchWarning, Fetched, JobFacts, Roster, Setback, Upload},
     reconcile::node::{job::JobWait, trials::keeps_result},
 };

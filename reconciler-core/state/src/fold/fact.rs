@@ -1,67 +1,15 @@
 //! The inputs and the result of the fold: facts, transitions and verdicts.
 
-use alloc::{boxed::Box, sync::Arc};
-
-use super::RolloutChange;
 use crate::{
-    desired::{LogicalNodeSpec, Probe, ProbeKind},
-    effect::{EffectReport, ExitStatus, Inspection, Listing, lease::LeaseFacts},
-    hold::Hold,
+    desired::{Probe, ProbeKind},
+    effect::{EffectReport, ExitStatus, Inspection, Listing},
+    fold::{RolloutChange, Transition},
     id::{AttemptId, Fence, GroupId, LogicalNodeId, ProviderName, SessionId},
-    observed::{AgentNews, DeleteReason, Pending, ProbeAnswer, ProviderMetadata, SessionStage},
+    observed::{AgentNews, Pending, ProbeAnswer, ProviderMetadata, SessionStage},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
-
-/// A record change that a pass decided. It involves no provider.
-#[derive(Clone, Debug, PartialEq, Eq)]
-// A word-sized tag keeps the payload aligned, which makes moves cheaper.
-#[repr(u64)]
-pub enum Transition {
-    /// Creates the record of a desired slot.
-    Insert(Box<LogicalNodeSpec>),
-    /// Marks the attempt for deletion.
-    BeginDelete(DeleteReason),
-    /// The attempt has no resources left.
-    MarkDestroyed,
-    /// Starts a new attempt.
-    Restart(Box<LogicalNodeSpec>),
-    /// The workload ran for its settle time and has joined.
-    Settle,
-    /// The node was ready for the stable interval.
-    Rest,
-    /// An effect timed out, so its outcome is unknown.
-    Expire,
-    /// A stage timed out, so the attempt failed.
-    TimeOut,
-    /// The startup or liveness probe fails. The attempt fails, unless its restart budget or the
-    /// group's circuit breaker holds it instead.
-    GiveUp(ProbeKind),
-    /// The node takes on a changed policy.
-    Retune(Box<LogicalNodeSpec>),
-    /// Holds an inconsistent record.
-    Hold(Hold),
-    /// Removes the record of a slot that is no longer desired.
-    Reap,
-    /// Starts a candidate of another revision next to the current attempt.
-    Candidate(Box<LogicalNodeSpec>),
-    /// The candidate replaces the current attempt, which is marked for deletion.
-    Promote,
-    /// A resource of an earlier attempt has reappeared and is marked for deletion.
-    ComeBack(Box<Returned>),
-    /// Applies the inner transition to the surge attempt.
-    Beside(Box<Transition>),
-}
-
-/// A reappeared resource of a superseded attempt.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Returned {
-    /// The attempt that it was created for. The original spec is not kept, so this is based on the
-    /// current one.
-    pub spec: LogicalNodeSpec,
-    /// The resource.
-    pub lease: LeaseFacts,
-}
+use alloc::sync::Arc;
 
 /// An input to [`ClusterState::fold`](crate::observed::ClusterState::fold).
 #[derive(Clone, Debug)]
@@ -189,18 +137,4 @@ pub enum Fact {
     ReleasedSlot(LogicalNodeId),
     /// An operator released a group's hold, accepting the latest observations as true.
     ReleasedGroup(GroupId),
-}
-
-/// The result of folding a fact.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[must_use = "a stale or illegal fact is worth counting"]
-pub enum Verdict {
-    /// The observed state changed.
-    Applied,
-    /// The fact contained nothing new.
-    Unchanged,
-    /// The fact is about an attempt, step or session that has ended.
-    Stale,
-    /// The fact contradicts the record, and was ignored.
-    Illegal,
 }

@@ -3,17 +3,18 @@
 //! Both records change in one fold, and so in one commit. The provider learns of it afterwards, through
 //! a chore. Until then it lists the machine under the earlier attempt.
 
-use alloc::{collections::BTreeMap, vec::Vec};
-
-use super::{Transition, Verdict, advance::advance, node_update::NodeUpdate, stages};
 use crate::{
     desired::LogicalNodeSpec,
     effect::{OwnedLease, WorkloadState},
+    fold::{Transition, Verdict},
     id::{AttemptId, LogicalNodeId, ProviderName},
-    observed::{
-        ClusterState, LeaseFacts, NodeRecord, NodeStage, ProviderMetadata, node::job::Release,
-    },
+    observed::{ClusterState, LeaseFacts, NodeRecord, NodeStage, ProviderMetadata},
     time::Timestamp,
+};
+use alloc::{collections::BTreeMap, vec::Vec};
+use reconciler_node::{
+    fold::{advance::advance, node_update::NodeUpdate, stages},
+    record::job::Release,
 };
 
 /// A machine between two attempts.

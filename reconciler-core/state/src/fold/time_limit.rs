@@ -1,15 +1,15 @@
 //! Fails the attempt of a job that has run for too long.
 
-use alloc::format;
-
-use super::{Verdict, failure::classify, probe::remains};
 use crate::{
     effect::FailureClass,
+    fold::Verdict,
     id::{AttemptId, LogicalNodeId},
     observed::{ClusterState, FailureFacts},
     redact::Redacted,
     time::{Millis, Timestamp},
 };
+use alloc::format;
+use reconciler_node::fold::{failure::classify, probe::remains};
 
 impl ClusterState {
     pub(crate) fn fold_time_limit(

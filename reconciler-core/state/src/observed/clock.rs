@@ -1,14 +1,11 @@
 //! Advances time: marks the slots whose timers have expired, and detects a clock that went back.
 
-use alloc::vec::Vec;
-
-use super::{
-    clamp_times::clamp_times,
-    cluster::ClusterState,
-    index::timer_queue::TimerQueue,
-    node::{due::next_due, record::NodeRecord},
+use crate::{
+    observed::{cluster::ClusterState, index::timer_queue::TimerQueue},
+    time::Timestamp,
 };
-use crate::time::Timestamp;
+use alloc::vec::Vec;
+use reconciler_node::record::{clamp_times::clamp_times, due::next_due, node::NodeRecord};
 
 impl ClusterState {
     /// Marks the slots whose timers have expired as changed, so that the next pass decides them.

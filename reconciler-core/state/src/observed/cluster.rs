@@ -2,40 +2,43 @@
 //!
 //! Callers change it by folding facts into it; see [`fold`](crate::fold).
 
+use crate::{
+    desired::GroupSummary,
+    hold::Hold,
+    id::{AttemptId, GroupId, LogicalNodeId, ProviderName, RevisionDigest},
+    observed::{
+        group::GroupState,
+        image_checks::ImageChecks,
+        index::{
+            group_map::Groups,
+            shared::Shared,
+            slot_set::{Marks, Slots},
+            timer_queue::TimerQueue,
+        },
+        node::resumption::Resumption,
+        resources::ResourceTable,
+        rollout::Rollout,
+    },
+    redact::Redacted,
+    run_record::{RunFact, RunRecord},
+    time::Timestamp,
+    util::list::emplace,
+};
 use alloc::{
     collections::{BTreeMap, BTreeSet},
     string::String,
     sync::Arc,
     vec::Vec,
 };
-
-use triomphe::UniqueArc;
-
-use super::{
+use reconciler_node::record::{
     clamp_times::clamp_times,
+    due::next_due,
     event::{About, Event, EventKind, Settlement},
-    group::GroupState,
-    index::{
-        group_map::Groups,
-        shared::Shared,
-        slot_set::{Marks, Slots},
-        timer_queue::TimerQueue,
-    },
-    node::{due::next_due, record::NodeRecord, redigest::Redigest, resumption::Resumption},
-    resources::ResourceTable,
+    node::NodeRecord,
+    redigest::Redigest,
     retries::RetryProviders,
-    rollout::Rollout,
 };
-use crate::{
-    desired::GroupSummary,
-    hold::Hold,
-    id::{AttemptId, GroupId, LogicalNodeId, ProviderName, RevisionDigest},
-    observed::image_checks::ImageChecks,
-    redact::Redacted,
-    run_record::{RunFact, RunRecord},
-    time::Timestamp,
-    util::list::emplace,
-};
+use triomphe::UniqueArc;
 
 /// The observed state of one provider.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

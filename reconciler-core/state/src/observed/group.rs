@@ -3,25 +3,6 @@
 //! Every change goes through [`ClusterState`](super::ClusterState), which keeps the counters
 //! current.
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    vec::Vec,
-};
-
-use super::{
-    index::{
-        counts::{Count, Counters, RevisionCounters},
-        node_block::NodeBlock,
-        node_map::Fleet,
-        occupancy::Occupancy,
-        shared::Shared,
-    },
-    listings::Sighting,
-    node::{
-        record::{AttemptSide, NodeRecord},
-        stage::{NodeStage, StageName},
-    },
-};
 use crate::{
     desired::{DesiredRunState, GroupSummary, RunNodeGroupSpec},
     effect::{
@@ -31,7 +12,25 @@ use crate::{
     hold::{Hold, HoldCode},
     id::{ProviderName, RevisionDigest, Uuid},
     limits,
+    observed::{
+        index::{
+            counts::{Count, Counters, RevisionCounters},
+            node_block::NodeBlock,
+            node_map::Fleet,
+            occupancy::Occupancy,
+            shared::Shared,
+        },
+        listings::Sighting,
+    },
     time::{Millis, Timestamp},
+};
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    vec::Vec,
+};
+use reconciler_node::record::{
+    node::{AttemptSide, NodeRecord},
+    stage::{NodeStage, StageName},
 };
 
 /// The observed state of one group.

@@ -3,14 +3,12 @@
 mod access;
 #[doc(hidden)]
 pub mod answers;
-mod clamp_times;
 mod clock;
 mod cluster;
 #[doc(hidden)]
 pub mod conditions;
 #[cfg(feature = "fixture")]
 pub mod draft;
-mod event;
 #[doc(hidden)]
 pub mod gateways;
 mod gpus;
@@ -32,7 +30,6 @@ mod rollouts;
 mod scheduled;
 
 pub use cluster::{ClusterState, ProviderState};
-pub use event::{About, Event, EventKind, Settlement, StepEnd};
 #[doc(hidden)]
 pub use gpus::{GpuSurvey, GpuSurveys};
 pub use group::GroupState;
@@ -43,26 +40,17 @@ pub use listings::Unconfirmed;
 #[doc(hidden)]
 pub use load::LoadReading;
 #[doc(hidden)]
-pub use node::options::{NodeOptions, NodeOptionsTable};
-#[doc(hidden)]
-pub use node::proof::{Checks, MissingProof};
-pub use node::{
-    agent::{AgentFacts, AgentNews},
-    agent_admission::Admission,
-    deletion::{DeleteReason, Deletion},
-    due::next_due,
-    effects::{Ambiguity, Backoff, Pending, Retry},
-    facts::{MemberFacts, SessionFacts, SessionStage},
-    health::{Health, ProbeAnswer, ProbeStatus, ProbeVerdict},
-    hooks::{HookFacts, HookMark},
-    record::{AttemptSide, NodeRecord, SurgeAttempt},
-    stage::{FailureFacts, NodeStage, Remains, StageName},
-};
-pub use outage::Outage;
+pub use node::proof::MissingProof;
 pub(crate) use outage::Outages;
 pub use prices::Prices;
-pub use retries::delay;
-pub(crate) use retries::{Retries, RetryProviders, is_outage};
+pub use reconciler_node::record::{
+    About, Admission, AgentFacts, AgentNews, Ambiguity, AttemptSide, Backoff, DeleteReason,
+    Deletion, Event, EventKind, FailureFacts, Health, HookFacts, HookMark, MemberFacts, NodeRecord,
+    NodeStage, Outage, Pending, ProbeAnswer, ProbeStatus, ProbeVerdict, Remains, Retry,
+    SessionFacts, SessionStage, Settlement, StageName, StepEnd, SurgeAttempt, delay, next_due,
+};
+#[doc(hidden)]
+pub use reconciler_node::record::{Checks, NodeOptions, NodeOptionsTable, job};
 pub use rollout::{DeadlinePause, Failing, Freeze, Hooked, Prior, RollbackUnavailable, Rollout};
 
 #[doc(hidden)]

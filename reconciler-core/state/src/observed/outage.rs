@@ -4,48 +4,12 @@
 //! An attempt that is given up stays in its slot's record until it has been destroyed. It counts
 //! for nothing in the meantime.
 
+use crate::{desired::Location, id::ProviderName, observed::ClusterState};
 use alloc::{collections::BTreeMap, string::String};
-
-use serde::{Deserialize, Serialize};
-
-use super::{ClusterState, NodeRecord};
-use crate::{desired::Location, id::ProviderName, redact::Redacted, time::Timestamp};
+use reconciler_node::record::outage::Outage;
 
 /// The unreachable sites of each provider that has reported on its sites.
 pub(crate) type Outages = BTreeMap<ProviderName, BTreeMap<String, Outage>>;
-
-/// A period in which a site, such as an SSH host, cannot be reached.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Outage {
-    /// When it was first noticed.
-    pub since: Timestamp,
-    /// The last error.
-    pub why: Redacted,
-}
-
-impl NodeRecord {
-    /// The outage of the attempt's site. While it lasts, the state of the attempt is unknown.
-    pub fn outage(&self) -> Option<&Outage> {
-        self.outage.as_deref()
-    }
-
-    /// The slot's earlier attempts that were given up on an unreachable site, and may still run.
-    pub fn left_behind(&self) -> &[Self] {
-        &self.left_behind
-    }
-
-    /// Whether the attempt was placed on `site` of `provider`.
-    pub fn is_on(&self, provider: &ProviderName, site: &str) -> bool {
-        self.spec.provider == *provider && self.spec.site() == Some(site)
-    }
-
-    /// Whether the attempt's site is unreachable. A completed job does not need its site.
-    #[doc(hidden)]
-    pub const fn is_cut_off(&self) -> bool {
-        (self.outage.is_some() || self.is_machine_stopped()) && !self.stage.is_completed()
-    }
-}
 
 impl ClusterState {
     /// Whether `provider` has reported on its sites since this state was restored.

@@ -1,18 +1,18 @@
 //! Looks up, restores and times the updates in progress.
 
-use super::{
-    answers::Update,
-    cluster::ClusterState,
-    group::GroupState,
-    index::shared::Shared,
-    node::{record::NodeRecord, stage::NodeStage},
-    rollout::{Freeze, Prior, Rollout},
-};
 use crate::{
     desired::ClusterShape,
     id::{GroupId, RevisionDigest},
+    observed::{
+        answers::Update,
+        cluster::ClusterState,
+        group::GroupState,
+        index::shared::Shared,
+        rollout::{Freeze, Prior, Rollout},
+    },
     time::{Millis, Timestamp},
 };
+use reconciler_node::record::{node::NodeRecord, stage::NodeStage};
 
 impl ClusterState {
     /// The update of a group, if one is in progress.

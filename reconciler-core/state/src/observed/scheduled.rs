@@ -1,22 +1,11 @@
 //! Relates the records of scheduled jobs to their runs.
 
-use alloc::vec::Vec;
-
-use super::{ClusterState, NodeRecord};
 use crate::{
     desired::{ClusterShape, Firings, Scheduled},
-    hold::{Hold, HoldCode},
     id::GroupId,
+    observed::{ClusterState, NodeRecord},
 };
-
-impl NodeRecord {
-    /// The hold that says that the attempt's job has failed. Any other needs an operator.
-    #[doc(hidden)]
-    pub fn failure_hold(&self) -> Option<&Hold> {
-        let codes = [HoldCode::CrashLoop, HoldCode::Refused, HoldCode::ExitUnknown];
-        self.hold.as_deref().filter(|hold| codes.contains(&hold.code))
-    }
-}
+use alloc::vec::Vec;
 
 impl ClusterState {
     /// True for a scheduled job that only follows its schedule. It counts as converged, whether or

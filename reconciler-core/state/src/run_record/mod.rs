@@ -3,14 +3,13 @@
 
 mod action;
 mod expulsion;
-mod job_history;
 mod record;
 mod support;
 mod task;
 
 pub use action::{DataAction, FilePath, SlotDataSet, VolumeAction, VolumeWork};
 pub use expulsion::{Expulsion, Expulsions, LOST_STARTS_MAX, Presence, Recovery};
-pub use job_history::{Fetched, Finished, JobHistory};
+pub use reconciler_node::record::{Fetched, Finished, JobHistory};
 pub use record::{Arrival, PlanFence, Probation, Removal, Restored, RunFact, RunRecord, Update};
 pub use support::{Support, SupportKind};
 pub use task::{CopyReport, DataFailure, DataOutcome, DataTask, LostProperty, TaskEnd, TaskStage};

@@ -7,7 +7,7 @@ use crate::{
     cost::Gate,
     desired::{HookPoint, RunNodeGroupSpec},
     id::LogicalNodeId,
-    observed::{ClusterState, NodeRecord, NodeStage, node::job::Roster},
+    observed::{ClusterState, NodeRecord, NodeStage, job::Roster},
     reconcile::wait::Wait,
 };
 

@@ -6,12 +6,9 @@
 //! result are proof, and never count here. A suspected node keeps its stage until an inspection
 //! confirms or clears the suspicion.
 
-use alloc::{format, vec::Vec};
-use core::fmt::Display;
-
 use crate::{
     effect::{ExitStatus, OwnedLease, WorkloadState},
-    fold::{EventKind, Verdict, exit, node_update::NodeUpdate},
+    fold::{EventKind, Verdict},
     hold::{Hold, HoldCode},
     id::{AttemptId, GroupId, LogicalNodeId},
     limits,
@@ -19,6 +16,9 @@ use crate::{
     redact::Redacted,
     time::Timestamp,
 };
+use alloc::{format, vec::Vec};
+use core::fmt::Display;
+use reconciler_node::fold::{exit, node_update::NodeUpdate};
 
 /// Unproven signals that `count` of the `known` nodes of a group are broken.
 pub(crate) struct Signals {

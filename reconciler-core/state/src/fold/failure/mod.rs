@@ -1,9 +1,4 @@
-//! Applies failures: retries, backoff and holds.
+//! Judges the failures of many nodes together.
 
 pub(crate) mod circuit_breaker;
-pub(crate) mod classify;
-pub(crate) mod crash_loop;
-pub(crate) mod in_place;
-pub(super) mod mistake;
 pub(crate) mod provider_recovered;
-pub(crate) mod stalled;

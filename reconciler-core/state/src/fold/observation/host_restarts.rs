@@ -3,15 +3,15 @@
 //! A listed lease has the number of all such restarts. The record's lease keeps the number that is
 //! already counted, so each restart counts once, however many listings and drivers see it.
 
-use alloc::format;
-
 use crate::{
     effect::{OwnedLease, WorkloadState},
-    fold::{EventKind, Verdict, node_update::NodeUpdate},
+    fold::{EventKind, Verdict},
     observed::{ClusterState, NodeRecord, NodeStage, ProviderMetadata},
     redact::Redacted,
     time::Timestamp,
 };
+use alloc::format;
+use reconciler_node::fold::node_update::NodeUpdate;
 
 impl ClusterState {
     /// `listed` is the lease of `record` in a listing that was requested at `asked_at`.

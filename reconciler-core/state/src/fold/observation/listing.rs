@@ -1,22 +1,11 @@
 //! Folds a provider's listing. Presence is accepted at once, absence needs proof, and too many
 //! absences at once put the group on hold.
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    format,
-    sync::Arc,
-    vec::Vec,
-};
-
 use crate::{
     effect::{Inspection, Listing},
     fold::{
         EventKind, Verdict,
-        failure::{
-            circuit_breaker::{Signals, attempts_where},
-            classify,
-        },
-        node_update::NodeUpdate,
+        failure::circuit_breaker::{Signals, attempts_where},
     },
     hold::{Hold, HoldCode},
     id::{AttemptId, Fence, GroupId, LogicalNodeId, ProviderName, Uuid},
@@ -25,6 +14,13 @@ use crate::{
     run_record::RunFact,
     time::{Millis, Timestamp},
 };
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    format,
+    sync::Arc,
+    vec::Vec,
+};
+use reconciler_node::fold::{failure::classify, node_update::NodeUpdate};
 
 /// The context of one listing.
 pub(crate) struct ListingContext {

@@ -2,27 +2,27 @@
 //!
 //! `listing` handles missing leases, and `circuit_breaker` handles too many failures at once.
 
+use crate::{
+    effect::{ActionKind, HookSight, Inspection, OwnedLease, WorkloadState},
+    fold::{
+        EventKind, Verdict,
+        failure::circuit_breaker::{Signals, shows_exit, suspect},
+        observation::listing::ListingContext,
+    },
+    hold::{HoldCode, forbids_everything},
+    id::{AttemptId, GroupId, LogicalNodeId, ProviderName},
+    observed::{ClusterState, GroupState, NodeRecord, NodeStage},
+    redact::{Redacted, identifier},
+    time::{Millis, Timestamp},
+};
 use alloc::{
     collections::{BTreeMap, BTreeSet},
     format,
     vec::Vec,
 };
-
-use super::{inspection::fold_inspection, listing::ListingContext};
-use crate::{
-    effect::{ActionKind, HookSight, Inspection, OwnedLease, WorkloadState},
-    fold::{
-        EventKind, Verdict,
-        failure::{
-            circuit_breaker::{Signals, shows_exit, suspect},
-            classify,
-        },
-    },
-    hold::{HoldCode, forbids_everything},
-    id::{AttemptId, GroupId, LogicalNodeId, ProviderName},
-    observed::{ClusterState, GroupState, NodeRecord, NodeStage, node::job::Release},
-    redact::{Redacted, identifier},
-    time::{Millis, Timestamp},
+use reconciler_node::{
+    fold::{failure::classify, observation::inspection::fold_inspection},
+    record::job::Release,
 };
 
 /// An attempt to hold as a duplicate, with the hold's text, or to release (`None`).

@@ -1,12 +1,8 @@
-//! Applies inspections and provider listings.
+//! Applies the listings of providers.
 
-pub(crate) mod adopt_workload;
-pub(crate) mod common;
 mod host_restarts;
-pub(crate) mod inspection;
 pub(crate) mod listing;
 pub(crate) mod listing_present;
 mod orphans;
 mod sites;
 mod successors;
-pub(crate) mod verify;

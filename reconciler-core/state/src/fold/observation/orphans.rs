@@ -1,12 +1,9 @@
 //! Tracks how long each orphan has been listed, and gives records to those that are claimed.
 
-use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
-
-use super::{common, listing::ListingContext};
 use crate::{
     desired::LogicalNodeSpec,
     effect::{OwnedLease, WorkloadState},
-    fold::{Verdict, stages},
+    fold::{Verdict, observation::listing::ListingContext},
     id::{GroupId, ProviderName},
     observed::{
         AttemptSide, Backoff, ClusterState, DeleteReason, Deletion, GroupState, NodeRecord,
@@ -14,6 +11,8 @@ use crate::{
     },
     time::{Millis, Timestamp},
 };
+use alloc::{boxed::Box, collections::BTreeMap, vec::Vec};
+use reconciler_node::fold::{observation::common, stages};
 
 impl GroupState {
     /// When a listing first showed the orphan `owned`.

@@ -1,21 +1,23 @@
 //! Folds the reachability of sites, and leaves attempts behind on unreachable ones.
 
-use alloc::{boxed::Box, collections::BTreeMap, format, string::String, sync::Arc, vec::Vec};
-
-use super::listing::ListingContext;
 use crate::{
     desired::{ClusterShape, GroupKind, VolumeSpec},
     effect::OwnedLease,
-    fold::{EventKind, StepEnd, Verdict, failure::classify, node_update::NodeUpdate},
+    fold::{EventKind, StepEnd, Verdict, observation::listing::ListingContext},
     hold::HoldCode,
     id::{LogicalNodeId, ProviderName},
     observed::{
         AttemptSide, ClusterState, DeleteReason, Deletion, NodeRecord, NodeStage, Outage, Outages,
-        SurgeAttempt, node::job::Release,
+        SurgeAttempt,
     },
     redact::Redacted,
     resource::ResourceFact,
     time::Timestamp,
+};
+use alloc::{boxed::Box, collections::BTreeMap, format, string::String, sync::Arc, vec::Vec};
+use reconciler_node::{
+    fold::{failure::classify, node_update::NodeUpdate},
+    record::job::Release,
 };
 
 impl ClusterState {
@@ -30,7 +32,7 @@ impl ClusterState {
         let known = self.outages();
         let outage = |(site, why): (String, Redacted)| {
             let since = known.get(&(provider, site.as_str())).map_or(now, |it| it.since.min(now));
-            (site, Outage { since, why })
+            (site, Outage::new(since, why))
         };
         let sites: BTreeMap<_, _> = unreachable.into_iter().map(outage).collect();
         Arc::make_mut(&mut self.outages).insert(provider.clone(), sites);

@@ -1,14 +1,10 @@
 //! Counters over a group's records, updated on every change.
 
+use crate::{desired::ProbeKind, id::RevisionDigest};
 use alloc::vec::Vec;
-
-use crate::{
-    desired::ProbeKind,
-    id::RevisionDigest,
-    observed::node::{
-        record::{AttemptSide, NodeRecord},
-        stage::StageName,
-    },
+use reconciler_node::record::{
+    node::{AttemptSide, NodeRecord},
+    stage::StageName,
 };
 
 /// A property of a record that is counted in addition to its stage.

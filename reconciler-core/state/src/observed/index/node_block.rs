@@ -1,14 +1,13 @@
 //! A block of 64 records with a bitmap of the settled ones, so that a pass can skip whole blocks.
 
-use alloc::sync::Arc;
-
-use super::shared::{Shared, own};
 use crate::{
     desired::{GroupSummary, Policy, RunNodeGroupSpec},
     id::RevisionDigest,
-    observed::node::record::NodeRecord,
+    observed::index::shared::{Shared, own},
     time::Timestamp,
 };
+use alloc::sync::Arc;
+use reconciler_node::record::node::NodeRecord;
 
 /// The revision and policy that a set of records share.
 #[derive(Clone, Debug)]

@@ -2,16 +2,15 @@
 //!
 //! A snapshot costs a few reference counts, and a change copies one path of the tree.
 
-use alloc::vec::Vec;
-
-use super::{
-    node_block::{Kind, NodeBlock},
-    shared::{Shared, own},
-};
 use crate::{
     desired::{GroupSummary, RunNodeGroupSpec},
-    observed::node::record::NodeRecord,
+    observed::index::{
+        node_block::{Kind, NodeBlock},
+        shared::{Shared, own},
+    },
 };
+use alloc::vec::Vec;
+use reconciler_node::record::node::NodeRecord;
 
 /// The number of blocks per branch.
 const WIDTH: usize = NodeBlock::WIDTH;

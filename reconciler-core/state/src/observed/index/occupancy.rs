@@ -3,12 +3,9 @@
 //! An attempt occupies its location for as long as it has a record, even if it is destroyed. A node
 //! that waits for its restart therefore keeps its room.
 
+use crate::desired::{Location, NodeSpec, placement::capacity::Demand};
 use alloc::{collections::BTreeMap, sync::Arc};
-
-use crate::{
-    desired::{Location, NodeSpec, placement::capacity::Demand},
-    observed::node::record::NodeRecord,
-};
+use reconciler_node::record::node::NodeRecord;
 
 /// The placed attempts of one group. It is empty, and costs nothing, for a group without any.
 #[derive(Clone, Debug, Default)]

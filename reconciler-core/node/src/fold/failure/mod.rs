@@ -1,0 +1,7 @@
+//! Applies failures: retries, backoff and holds.
+
+pub mod classify;
+pub mod crash_loop;
+pub mod in_place;
+pub mod mistake;
+pub mod stalled;
