@@ -27,8 +27,9 @@
 //!
 //! This crate is a facade over the internal crates in its folder.
 //!
-//! May depend on: `reconciler-data`, `reconciler-effect`, `reconciler-fixture`, `reconciler-model`,
-//! `reconciler-plan`, `reconciler-rules`, `reconciler-spec`, `reconciler-state`, `reconciler-value`.
+//! May depend on: `reconciler-data`, `reconciler-effect`, `reconciler-fixture`, `reconciler-job`,
+//! `reconciler-model`, `reconciler-placement`, `reconciler-plan`, `reconciler-problem`,
+//! `reconciler-release`, `reconciler-rules`, `reconciler-spec`, `reconciler-state`, `reconciler-value`.
 //!
 //! ```
 //! # use reconciler_core::{desired::*, observed::ClusterState, reconcile::*, time::Timestamp};
@@ -67,15 +68,23 @@ pub use reconciler_effect::{checkpoint, durable, resource};
 #[doc(inline)]
 pub use reconciler_fixture::fixture;
 #[doc(hidden)]
+pub use reconciler_job as job;
+#[doc(hidden)]
 pub use reconciler_model::leadership;
 #[doc(inline)]
 pub use reconciler_model::{image, ownership};
+#[doc(hidden)]
+pub use reconciler_placement::expulsion;
 #[doc(inline)]
 pub use reconciler_plan::{drift, orphan, plan, run};
+#[doc(hidden)]
+pub use reconciler_problem as problem;
+#[doc(hidden)]
+pub use reconciler_release as release;
+#[doc(hidden)]
+pub use reconciler_rules::standing_order;
 #[doc(inline)]
 pub use reconciler_rules::{cost, node_manager};
-#[doc(hidden)]
-pub use reconciler_rules::{expulsion, job, problem, release, standing_order};
 #[doc(hidden)]
 pub use reconciler_state::certificate;
 #[doc(hidden)]
@@ -200,8 +209,8 @@ pub mod placement {
     //! have to wait for them.
 
     #[doc(hidden)]
-    pub use reconciler_rules::placement::loss;
-    pub use reconciler_rules::placement::{
+    pub use reconciler_placement::loss;
+    pub use reconciler_placement::{
         Forecast, Unplaced, has_data, has_slot_data, misplaced, remember_data,
     };
 }
@@ -227,7 +236,7 @@ pub mod reconcile {
     #[doc(hidden)]
     pub use reconciler_rules::reconcile::{
         ErrorComparison, ErrorVerdict, awaits_assets, backends, judging, only_with_assets,
-        probation, serving_without_ssh,
+        serving_without_ssh,
     };
     #[doc(hidden)]
     pub use reconciler_rules::reconcile::{Rung, Standing, held_dependency};

@@ -1,7 +1,7 @@
 //! Internal: plans, drift, and the decisions about a whole run and its orphans.
 //!
-//! May depend on: `reconciler-effect`, `reconciler-model`, `reconciler-rules`, `reconciler-spec`,
-//! `reconciler-state`, `reconciler-value`.
+//! May depend on: `reconciler-effect`, `reconciler-job`, `reconciler-model`, `reconciler-placement`,
+//! `reconciler-rules`, `reconciler-spec`, `reconciler-state`, `reconciler-value`.
 #![no_std]
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
@@ -14,7 +14,9 @@ pub mod plan;
 pub mod run;
 
 use reconciler_effect::{effect, resource};
-use reconciler_rules::{cost, job, placement, reconcile, supply};
+use reconciler_job as job;
+use reconciler_placement as placement;
+use reconciler_rules::{cost, reconcile, supply};
 use reconciler_spec::desired;
 use reconciler_state::{fold, observed};
 use reconciler_value::{canonical, hold, id, limits, redact, time, util};

@@ -11,7 +11,7 @@ pub use reconciler_model::standing_order::{Order, RENEWAL_PERIOD, SILENCE, Strea
 use crate::{
     desired::{ClusterShape, GroupKind, JoinMode},
     observed::{ClusterState, NodeRecord, gateways::Machine},
-    problem::watched_machines,
+    placement::watched_machines,
     time::Timestamp,
     util::tree::CollectTree as _,
 };

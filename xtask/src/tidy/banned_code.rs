@@ -26,7 +26,7 @@ const BANS: [Ban; 14] = [
     Ban {
         within: CORE_SOURCES,
         // The groups of one pass share its reservations, which end with the pass.
-        except: &["reconciler-core/rules/src/placement/placer.rs"],
+        except: &["reconciler-core/placement/src/placer.rs"],
         tests_too: false,
         patterns: &["core::cell"],
         reason: "decisions in the core depend only on their arguments",

@@ -6,11 +6,9 @@ use reconciler_core::{
     desired::ClusterShape,
     id::GroupId,
     observed::{answers::Reading, gateways::Machine},
-    reconcile::{
-        ErrorComparison, ErrorVerdict,
-        probation::{self, Step},
-    },
+    reconcile::{ErrorComparison, ErrorVerdict},
     redact::Redacted,
+    release::probation::{self, Step},
     run_record::{Probation, RunFact},
     time::Timestamp,
 };

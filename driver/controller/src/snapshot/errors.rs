@@ -1,7 +1,8 @@
 //! Lists the comparisons between the errors of new and old nodes.
 
 use reconciler_core::{
-    reconcile::{ErrorComparison, ErrorVerdict, probation},
+    reconcile::{ErrorComparison, ErrorVerdict},
+    release::probation,
     time::Timestamp,
 };
 

@@ -47,7 +47,7 @@ impl fmt::Display for MoneyWait {
 }
 
 /// Admits the leases of one pass.
-pub(crate) struct Gate<'a> {
+pub struct Gate<'a> {
     state: &'a ClusterState,
     budget: &'a Budget,
     /// The hourly price with the leases admitted so far. Computed at the first one that has a price.
@@ -56,7 +56,7 @@ pub(crate) struct Gate<'a> {
 
 impl<'a> Gate<'a> {
     /// `None` if nothing limits leases. A dry run has no gate, because it measures the need.
-    pub(crate) fn of(state: &'a ClusterState, shape: &'a ClusterShape) -> Option<Self> {
+    pub fn of(state: &'a ClusterState, shape: &'a ClusterShape) -> Option<Self> {
         let budget = shape.budget();
         let limits = budget.max_per_hour.is_some() || budget.expiry.exhausted_at.is_some();
         (limits && !state.is_dry_run()).then_some(Self { state, budget, taken: None })

@@ -9,6 +9,7 @@ mod forecast;
 pub(crate) mod gate;
 
 pub use forecast::{Forecast, OverBudget};
-pub(crate) use gate::Gate;
+#[doc(hidden)]
+pub use gate::Gate;
 use reconciler_model::cost::price;
 pub use reconciler_model::cost::{Ledger, Meter, Money, Rate, keeping_expiry, refused_cleanups};

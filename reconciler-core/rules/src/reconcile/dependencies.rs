@@ -17,7 +17,7 @@ use crate::{
     desired::{ClusterShape, Dependents, GateCondition, Gates, GroupKind, RunNodeGroupSpec},
     id::{GroupId, RevisionDigest},
     observed::{ClusterState, GroupState, NodeRecord},
-    release::stand_in,
+    reconcile::deploy_jobs::stand_in,
 };
 
 /// An unmet dependency.
@@ -125,7 +125,7 @@ pub fn lacks(
 }
 
 /// Iterates over the unmet dependencies. Unless `desired_only`, nodes of any revision count.
-pub(crate) fn unmet(
+pub fn unmet(
     observed: &ClusterState,
     desired: &ClusterShape,
     spec: &RunNodeGroupSpec,

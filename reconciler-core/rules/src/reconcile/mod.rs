@@ -2,9 +2,13 @@
 
 mod blocked;
 mod budget;
-pub(crate) mod dependencies;
+#[doc(hidden)]
+pub mod dependencies;
+#[doc(hidden)]
+pub mod deploy_jobs;
 mod explain;
-pub(crate) mod node;
+#[doc(hidden)]
+pub mod node;
 mod pass;
 mod resources;
 mod restart_budget;
@@ -31,11 +35,10 @@ pub use resources::{
 };
 #[doc(hidden)]
 pub use rollout::{
-    backends::backends,
+    backends::{backends, has_visitors},
     errors::{ErrorComparison, judging},
     evidence::ErrorVerdict,
     neighbours::{awaits_assets, only_with_assets},
-    probation,
 };
 pub use rollout::{
     caution::{completes_canary, is_unproven},

@@ -275,7 +275,7 @@ impl<'a> DryRun<'a> {
         if self.state.run_record().jobs.is_empty() {
             return false;
         }
-        let recalls = reconciler_rules::job::recalls(&self.state, self.input.target);
+        let recalls = crate::job::recalls(&self.state, self.input.target);
         for recall in &recalls {
             let _applied = self.state.fold_job(&recall.slot, recall.attempt, &recall.change, now);
         }

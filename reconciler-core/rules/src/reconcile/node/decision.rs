@@ -23,7 +23,7 @@ use crate::{
 
 /// The decision for a slot in one pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Decision {
+pub enum Decision {
     /// The slot needs nothing.
     Steady,
     /// The slot waits, possibly for something outside itself.

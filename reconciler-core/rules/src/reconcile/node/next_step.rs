@@ -19,7 +19,7 @@ use crate::{
 
 /// The next step for the attempt's stage.
 #[inline]
-pub(crate) fn by_stage(record: &NodeRecord, run: Uuid, now: Timestamp) -> Decision {
+pub fn by_stage(record: &NodeRecord, run: Uuid, now: Timestamp) -> Decision {
     if record.deletion.is_some() {
         return cleanup(record, run);
     }

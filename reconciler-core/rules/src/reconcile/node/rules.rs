@@ -22,9 +22,8 @@ use crate::{
     hold::{Hold, HoldCode, forbids_everything},
     id::Uuid,
     observed::{AttemptSide, DeleteReason, NodeRecord, NodeStage},
-    reconcile::{explain::reason::Rule, rollout::replace},
+    reconcile::{deploy_jobs::stand_in, explain::reason::Rule, rollout::replace},
     redact::Redacted,
-    release::stand_in,
     time::Timestamp,
 };
 

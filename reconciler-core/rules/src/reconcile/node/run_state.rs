@@ -22,7 +22,7 @@ use crate::{
 };
 
 /// True if the workload was started before the slot's latest restart request.
-pub(crate) fn is_behind(record: &NodeRecord, spec: &RunNodeGroupSpec) -> bool {
+pub fn is_behind(record: &NodeRecord, spec: &RunNodeGroupSpec) -> bool {
     record.round < spec.power.round(record.slot.index)
 }
 

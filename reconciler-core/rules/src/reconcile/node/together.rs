@@ -11,7 +11,7 @@ use crate::{
     reconcile::wait::Wait,
 };
 
-pub(crate) struct Unit<'a> {
+pub struct Unit<'a> {
     wanted: &'a RunNodeGroupSpec,
     /// The current attempt of each desired slot.
     slots: Vec<Option<&'a NodeRecord>>,
@@ -20,7 +20,7 @@ pub(crate) struct Unit<'a> {
 }
 
 impl<'a> Unit<'a> {
-    pub(crate) fn of(observed: &'a ClusterState, wanted: &'a RunNodeGroupSpec) -> Self {
+    pub fn of(observed: &'a ClusterState, wanted: &'a RunNodeGroupSpec) -> Self {
         let state = observed.group(&wanted.group);
         let record = |index| state?.record(index).map(AsRef::as_ref);
         let mut all = state.into_iter().flat_map(|group| group.records());
@@ -33,17 +33,17 @@ impl<'a> Unit<'a> {
         }
     }
 
-    pub(crate) fn members(&self) -> impl Iterator<Item = &'a NodeRecord> {
+    pub fn members(&self) -> impl Iterator<Item = &'a NodeRecord> {
         self.slots.iter().flatten().copied().filter(|record| record.spec.is_together())
     }
 
-    pub(crate) fn roster(&self) -> Roster {
+    pub fn roster(&self) -> Roster {
         let first = self.slots.first().and_then(|record| (*record)?.spec.location());
         Roster { size: self.wanted.count, first }
     }
 
     /// The first slot without a live attempt that has the revision of the others and `is_fine`.
-    pub(crate) fn first_not(&self, is_fine: impl Fn(&NodeRecord) -> bool) -> Option<LogicalNodeId> {
+    pub fn first_not(&self, is_fine: impl Fn(&NodeRecord) -> bool) -> Option<LogicalNodeId> {
         let revision = self.members().next().map(|record| record.revision);
         let counts = |it: &NodeRecord| it.is_live() && Some(it.revision) == revision && is_fine(it);
         let (index, _) = (0..).zip(&self.slots).find(|(_, record)| !record.is_some_and(counts))?;
@@ -51,7 +51,7 @@ impl<'a> Unit<'a> {
     }
 
     /// The reason why no node may get a lease. If there is none, `gate` has reserved them all.
-    pub(crate) fn refusal(&self, gate: Option<&mut Gate<'_>>) -> Option<Wait> {
+    pub fn refusal(&self, gate: Option<&mut Gate<'_>>) -> Option<Wait> {
         let has_place = |record: &NodeRecord| {
             // A new attempt keeps the hold of a crash loop until its retry is sent.
             let is_retried =
@@ -67,7 +67,7 @@ impl<'a> Unit<'a> {
     }
 
     /// The first node that has more to do than to start.
-    pub(crate) fn laggard(&self) -> Option<LogicalNodeId> {
+    pub fn laggard(&self) -> Option<LogicalNodeId> {
         self.first_not(|record| {
             let is_idle = matches!(
                 record.stage,

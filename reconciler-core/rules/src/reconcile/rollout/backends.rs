@@ -28,7 +28,7 @@ fn fronts<'a>(desired: &'a ClusterShape, group: &GroupId) -> Vec<&'a GroupId> {
 }
 
 /// True if gateways count answers for `group`.
-pub(super) fn has_visitors(desired: &ClusterShape, group: &GroupId) -> bool {
+pub fn has_visitors(desired: &ClusterShape, group: &GroupId) -> bool {
     has_domains(desired, group) || !fronts(desired, group).is_empty()
 }
 

@@ -9,7 +9,6 @@ pub(crate) mod evidence;
 pub(crate) mod migration;
 pub(crate) mod moves;
 pub(crate) mod neighbours;
-pub mod probation;
 pub(crate) mod progress;
 pub(crate) mod proof;
 pub(crate) mod replace;

@@ -50,7 +50,7 @@ pub(super) fn of_volumes(
 }
 
 /// A volume of `spec` that `shape` declares on another host than `site`.
-pub(crate) fn volume_elsewhere(
+pub fn volume_elsewhere(
     shape: &ClusterShape,
     spec: &NodeSpec,
     site: Option<&str>,

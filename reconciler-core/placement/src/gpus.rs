@@ -57,7 +57,7 @@ impl<'a> Devices<'a> {
 }
 
 /// True if new nodes of `group` are assigned GPUs at any of its locations.
-pub(crate) fn assigns_gpus(
+pub fn assigns_gpus(
     observed: &ClusterState,
     shape: &ClusterShape,
     group: &RunNodeGroupSpec,

@@ -1,11 +1,16 @@
-//! The rules for groups that start together, for outputs, and for rented machines that are done.
+//! Internal: the rules for jobs as a whole, such as the ranks that start together.
 //!
 //! [`decide`] runs before each pass and marks records, and the rules for nodes act on those marks.
 //! [`chore`] names the work that is no step of a node, such as a transfer. A chore follows from the
 //! journaled record and can be repeated, so a new driver simply does it again.
 //!
-//! This module is not part of the public API.
+//! May depend on: `reconciler-effect`, `reconciler-model`, `reconciler-rules`, `reconciler-spec`,
+//! `reconciler-state`, `reconciler-value`.
+#![no_std]
+#![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 #![allow(missing_docs, reason = "internal")]
+
+extern crate alloc;
 
 mod handover;
 mod idle;
@@ -30,3 +35,9 @@ pub use crate::{
     observed::job::{Fallback, FetchWarning, Fetched, JobFacts, Roster, Setback, Upload},
     reconcile::node::{job::JobWait, trials::keeps_result},
 };
+
+use reconciler_effect::effect;
+use reconciler_rules::{cost, reconcile};
+use reconciler_spec::desired;
+use reconciler_state::{fold, observed, run_record};
+use reconciler_value::{hold, id, redact, time};

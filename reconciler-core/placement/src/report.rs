@@ -25,11 +25,11 @@ const NAMED: usize = 3;
 
 /// The answer for a node that fits nowhere.
 #[derive(Clone, Debug)]
-pub(crate) struct NoPlace {
+pub struct NoPlace {
     /// The spec of an attempt that waits.
-    pub(crate) spec: Arc<NodeSpec>,
+    pub spec: Arc<NodeSpec>,
     /// What it waits for, as a phrase that starts with "a place".
-    pub(crate) what: Redacted,
+    pub what: Redacted,
     /// True if it waits for a host that is unreachable.
     pub(super) is_temporary: bool,
 }
@@ -60,7 +60,7 @@ pub(super) fn no_place(
 }
 
 /// The location of a placed slot, and how every other candidate would be judged for it now.
-pub(crate) fn facts(
+pub fn facts(
     observed: &ClusterState,
     shape: &ClusterShape,
     slot: &LogicalNodeId,

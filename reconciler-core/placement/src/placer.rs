@@ -20,13 +20,17 @@ use crate::{
 
 /// A new attempt that needs a location.
 #[derive(Clone, Copy)]
-pub(crate) struct Request<'r> {
-    pub(crate) slot: &'r LogicalNodeId,
+pub struct Request<'r> {
+    #[doc(hidden)]
+    pub slot: &'r LogicalNodeId,
     /// The spec as its group declares it.
-    pub(crate) spec: &'r Arc<NodeSpec>,
-    pub(crate) revision: RevisionDigest,
+    #[doc(hidden)]
+    pub spec: &'r Arc<NodeSpec>,
+    #[doc(hidden)]
+    pub revision: RevisionDigest,
     /// The attempt without a lease whose room the new one takes over.
-    pub(crate) follows: Option<&'r NodeRecord>,
+    #[doc(hidden)]
+    pub follows: Option<&'r NodeRecord>,
 }
 
 /// The placements of one pass. It computes nothing until the first attempt needs a location.
@@ -66,7 +70,8 @@ impl<'a> Placer<'a> {
     }
 
     /// True if `group` has or needs placed nodes.
-    pub(crate) fn concerns(&self, group: &GroupId) -> bool {
+    #[doc(hidden)]
+    pub fn concerns(&self, group: &GroupId) -> bool {
         let placement = self.shape.placement();
         self.observed.group(group).is_some_and(|state| !state.occupancy.is_empty())
             || self.shape.group(group).is_some_and(|it| placement.places(group, &it.spec))
@@ -95,7 +100,8 @@ impl<'a> Placer<'a> {
     }
 
     /// Chooses and reserves a location, and returns the spec of the attempt there.
-    pub(crate) fn place(&self, request: Request<'_>) -> Result<Arc<NodeSpec>, NoPlace> {
+    #[doc(hidden)]
+    pub fn place(&self, request: Request<'_>) -> Result<Arc<NodeSpec>, NoPlace> {
         self.place_at(request, None)
     }
 
@@ -117,11 +123,8 @@ impl<'a> Placer<'a> {
 
     /// True if the attempt `record`, which waits for GPUs, can have them at another location. They are
     /// then reserved for the rest of the pass.
-    pub(crate) fn reserve_gpus_elsewhere(
-        &self,
-        record: &NodeRecord,
-        declared: &Arc<NodeSpec>,
-    ) -> bool {
+    #[doc(hidden)]
+    pub fn reserve_gpus_elsewhere(&self, record: &NodeRecord, declared: &Arc<NodeSpec>) -> bool {
         let slot = &record.slot;
         self.with_candidates((&slot.group, record.revision, declared), |candidates, _, usage| {
             let need = candidates.need(slot, Some(record), Some(record), usage);
@@ -227,7 +230,8 @@ impl<'a> Placer<'a> {
     }
 
     /// True if the site at `location` has room only after the nodes that leave it are gone.
-    pub(crate) fn is_crowded(&self, location: &Location) -> bool {
+    #[doc(hidden)]
+    pub fn is_crowded(&self, location: &Location) -> bool {
         // A slot whose room was given away may be wanted again before its node is gone.
         let is_being_left = || {
             let groups = self.observed.groups().filter(|(_, it)| it.deleting() > 0);

@@ -1,15 +1,15 @@
 //! Decides what a rollback to an earlier release restores.
 
-use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
-
+use super::runs_at_deploy;
 use crate::{
     desired::{
-        ClusterShape, GroupKind, ShapeError,
+        ClusterShape, ShapeError,
         settings::releases::{End, KEPT, Kept, Kind, Outcome, Release, Releases},
     },
     id::{GroupId, ProviderName, ResourceId, RevisionDigest},
     observed::ClusterState,
 };
+use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
 /// The effect of a rollback.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -133,35 +133,6 @@ pub fn jobs_released_with<'a>(live: &'a ClusterShape, group: &GroupId) -> Vec<&'
             && kept.spec.resources().iter().all(|id| live.resources().contains_key(id))
     };
     live.restorable().filter(goes_back).collect()
-}
-
-/// The last revision of `group` that was rolled out whole, if it is another one and can still run.
-pub(super) fn last_restorable<'a>(
-    observed: &ClusterState,
-    live: &'a ClusterShape,
-    group: &GroupId,
-) -> Option<&'a Kept> {
-    let revision = live.origin().releases.last_whole(group)?;
-    let kept = live.restorable().find(|kept| kept.group == *group && kept.revision == revision)?;
-    let has_resources = kept
-        .spec
-        .resources()
-        .iter()
-        .all(|id| live.resources().contains_key(id) || is_kept_volume(observed, id));
-    (has_resources && live.group(group)?.revision != revision).then_some(kept)
-}
-
-/// A volume that a release has undeclared still has the data that the earlier one served.
-pub(super) fn is_kept_volume(observed: &ClusterState, id: &ResourceId) -> bool {
-    observed
-        .resource(id)
-        .is_some_and(|record| record.holds_data() && !record.is_gone() && record.deletion.is_none())
-}
-
-/// True for a job that runs whenever it gets another revision, such as a migration.
-pub fn runs_at_deploy(live: &ClusterShape, name: &GroupId) -> bool {
-    live.group(name).is_some_and(|group| group.policy.kind == GroupKind::Job && group.count > 0)
-        && live.schedule(name).is_none()
 }
 
 /// The revision that each group had in release `number`, if a later one changed it.

@@ -1,26 +1,27 @@
-//! Migrations: the jobs that run at a deploy, and that a service or a scheduled job waits for.
+//! The jobs that run at a deploy, such as migrations.
+//!
+//! A service or a scheduled job waits for them. Until then, the latter runs its earlier revision.
 
 use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
-use super::runs_at_deploy;
 use crate::{
-    desired::{ClusterShape, GateCondition, GroupKind, RunNodeGroupSpec},
-    id::GroupId,
+    desired::{
+        ClusterShape, GateCondition, GroupKind, RunNodeGroupSpec,
+        settings::releases::{Kept, Outcome},
+    },
+    id::{GroupId, ResourceId},
     observed::ClusterState,
 };
 
 /// The migrations that have not completed at their declared revision.
-pub(super) fn pending<'a>(
-    observed: &ClusterState,
-    live: &'a ClusterShape,
-) -> BTreeSet<&'a GroupId> {
+pub fn pending<'a>(observed: &ClusterState, live: &'a ClusterShape) -> BTreeSet<&'a GroupId> {
     matching(live, |job| {
         observed.group(&job.group).map_or(0, |seen| seen.completed_at(job.revision)) < job.count
     })
 }
 
 /// The migrations that `matches` accepts. The search does not go on behind any other.
-pub(super) fn matching(
+pub fn matching(
     live: &ClusterShape,
     matches: impl Fn(&RunNodeGroupSpec) -> bool,
 ) -> BTreeSet<&GroupId> {
@@ -56,16 +57,45 @@ pub fn stand_in(
     let releases = &live.origin().releases;
     let (release, step) = releases.last_of(job)?;
     let is_new =
-        release.is_plain_deploy() && observed.result_of(release) != Some(super::Outcome::Deployed);
+        release.is_plain_deploy() && observed.result_of(release) != Some(Outcome::Deployed);
     let declared = live.group(job)?;
     if !is_new || step.to != declared.revision || pending(observed, live).is_empty() {
         return None;
     }
-    let kept = super::restore::last_restorable(observed, live, job)?;
+    let kept = last_restorable(observed, live, job)?;
     Some(RunNodeGroupSpec {
         spec: Arc::clone(&kept.spec),
         revision: kept.revision,
         policy: declared.policy.with_own(&kept.probes, &kept.hooks),
         ..RunNodeGroupSpec::clone(declared)
     })
+}
+
+/// The last revision of `group` that was rolled out whole, if it is another one and can still run.
+pub fn last_restorable<'a>(
+    observed: &ClusterState,
+    live: &'a ClusterShape,
+    group: &GroupId,
+) -> Option<&'a Kept> {
+    let revision = live.origin().releases.last_whole(group)?;
+    let kept = live.restorable().find(|kept| kept.group == *group && kept.revision == revision)?;
+    let has_resources = kept
+        .spec
+        .resources()
+        .iter()
+        .all(|id| live.resources().contains_key(id) || is_kept_volume(observed, id));
+    (has_resources && live.group(group)?.revision != revision).then_some(kept)
+}
+
+/// A volume that a release has undeclared still has the data that the earlier one served.
+pub fn is_kept_volume(observed: &ClusterState, id: &ResourceId) -> bool {
+    observed
+        .resource(id)
+        .is_some_and(|record| record.holds_data() && !record.is_gone() && record.deletion.is_none())
+}
+
+/// True for a job that runs whenever it gets another revision, such as a migration.
+pub fn runs_at_deploy(live: &ClusterShape, name: &GroupId) -> bool {
+    live.group(name).is_some_and(|group| group.policy.kind == GroupKind::Job && group.count > 0)
+        && live.schedule(name).is_none()
 }

@@ -3,8 +3,7 @@
 use alloc::{sync::Arc, vec::Vec};
 
 use super::{
-    Course, Earlier, Kind, NoRollback,
-    restore::{is_kept_volume, last_in_effect},
+    Course, Earlier, Kind, NoRollback, deploy_jobs::is_kept_volume, restore::last_in_effect,
     routes, runs_at_deploy,
 };
 use crate::{

@@ -2,7 +2,7 @@
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
-use super::{End, Outcome, Release, Releases, migration, rename, values};
+use super::{End, Outcome, Release, Releases, deploy_jobs, rename, values};
 use crate::{desired::ClusterShape, id::GroupId, observed::ClusterState};
 
 /// The stored result of `release`, or else the most remarkable outcome among its groups.
@@ -50,7 +50,7 @@ pub(super) struct Progress<'a> {
 
 impl<'a> Progress<'a> {
     pub(super) fn of(observed: &'a ClusterState, live: &'a ClusterShape) -> Self {
-        Self { observed, live, migrations: migration::pending(observed, live) }
+        Self { observed, live, migrations: deploy_jobs::pending(observed, live) }
     }
 
     pub(super) fn of_release(&self, release: &Release) -> Outcome {

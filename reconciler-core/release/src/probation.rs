@@ -5,16 +5,12 @@
 
 use alloc::vec::Vec;
 
-use super::{
-    backends::has_visitors,
-    errors::{ErrorComparison, judging},
-    evidence::ErrorVerdict,
-};
+use super::{Kind, loosened_login};
 use crate::{
     desired::{ClusterShape, OnFailure, problem::ProblemKind},
     id::{GroupId, RevisionDigest},
     observed::ClusterState,
-    release::{Kind, loosened_login},
+    reconcile::{ErrorComparison, ErrorVerdict, has_visitors, judging},
     run_record::{Probation, Update},
     time::{Millis, Timestamp},
 };

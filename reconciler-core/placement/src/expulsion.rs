@@ -9,16 +9,16 @@ use alloc::vec::Vec;
 
 use crate::{
     desired::{ClusterShape, Location, SiteMark},
+    has_data,
     id::{Fence, ProviderName},
     observed::{ClusterState, NodeRecord, gateways::Health},
-    placement::has_data,
     resource::ResourceRecord,
     run_record::{Expulsion, Expulsions, Presence, Recovery},
     time::{Millis, Timestamp},
 };
 
 /// How long the return of a host that does not join again is reported.
-pub(crate) const REPORTED_FOR: Millis = Millis::from_secs(24 * 3_600);
+pub const REPORTED_FOR: Millis = Millis::from_secs(24 * 3_600);
 /// A recovered driver has tried every host within this time.
 const FIRST_CONTACT_MAX: Millis = Millis::from_secs(120);
 
@@ -158,7 +158,7 @@ pub fn has_left(all: &Expulsions, desired: &ClusterShape, address: &str) -> bool
 }
 
 /// True if the file has the host, and it was not given up as a whole.
-pub(crate) fn is_in_use(desired: &ClusterShape, expulsion: &Expulsion) -> bool {
+pub fn is_in_use(desired: &ClusterShape, expulsion: &Expulsion) -> bool {
     let at = Location::new(expulsion.provider.clone(), Some(expulsion.host.clone()));
     desired.placement().declares(&at) && desired.placement().mark(&at) != Some(SiteMark::Abandoned)
 }

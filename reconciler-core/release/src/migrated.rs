@@ -2,7 +2,7 @@
 
 use alloc::{collections::BTreeSet, string::String, vec::Vec};
 
-use super::migration;
+use super::deploy_jobs;
 use crate::{
     desired::{ClusterShape, RunNodeGroupSpec},
     id::{GroupId, LogicalNodeId, ResourceName},
@@ -29,7 +29,7 @@ pub fn jobs_done_on(
 /// The last release whose migrations the data has had. An archive records it.
 pub fn migrated_release(observed: &ClusterState, live: &ClusterShape) -> u64 {
     let lacking =
-        migration::pending(observed, live).into_iter().chain(undone_migrations(observed, live));
+        deploy_jobs::pending(observed, live).into_iter().chain(undone_migrations(observed, live));
     let before = lacking.map(|job| release_of(live, job).saturating_sub(1)).min();
     before.unwrap_or_else(|| live.origin().releases.list.last().map_or(0, |last| last.number))
 }
@@ -51,7 +51,8 @@ pub fn undone_by<'a>(
     restore: Restored,
 ) -> Vec<&'a GroupId> {
     let mut undone = Vec::new();
-    for job in migration::matching(live, |_| true).into_iter().filter_map(|name| live.group(name)) {
+    for job in deploy_jobs::matching(live, |_| true).into_iter().filter_map(|name| live.group(name))
+    {
         let mut nodes = observed.group(&job.group).into_iter().flat_map(|seen| seen.records());
         let volumes = volumes_behind(live, job);
         // A job that names no database may reach any.

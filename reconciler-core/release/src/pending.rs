@@ -5,7 +5,7 @@
 
 use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
-use super::{Outcome, Pending, migration, outcome::Progress, rename, routes};
+use super::{Outcome, Pending, deploy_jobs, outcome::Progress, rename, routes};
 use crate::{
     desired::{Claim, ClusterShape, Cron, GroupKind, RunNodeGroupSpec, ShapeError},
     id::GroupId,
@@ -20,7 +20,7 @@ pub(super) fn awaited(
     live: &ClusterShape,
     target: &ClusterShape,
 ) -> BTreeSet<GroupId> {
-    let migrations = migration::pending(observed, target);
+    let migrations = deploy_jobs::pending(observed, target);
     let mut awaited = BTreeSet::new();
     for group in target.groups().filter(|group| group.count_on() > 0 && !group.spec.is_one_off()) {
         let name = &group.group;

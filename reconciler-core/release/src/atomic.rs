@@ -3,7 +3,7 @@
 use alloc::{collections::BTreeSet, vec::Vec};
 
 use super::{
-    Kept, Kind, Outcome, Refresh, outcome::of_caller, restore::last_restorable, runs_at_deploy,
+    Kept, Kind, Outcome, Refresh, deploy_jobs::last_restorable, outcome::of_caller, runs_at_deploy,
 };
 use crate::{
     desired::{ClusterShape, OnFailure},

@@ -1,13 +1,21 @@
-//! Releases: which code a group runs, what each deploy changed, and what a rollback restores.
+//! Internal: the rules for releases.
 //!
-//! This module is not part of the public API.
+//! They say which code a group runs, what each deploy changed, and what a rollback restores. Their
+//! result is a shape, which the rules for nodes then reach like any other.
+//!
+//! May depend on: `reconciler-effect`, `reconciler-placement`, `reconciler-rules`, `reconciler-spec`,
+//! `reconciler-state`, `reconciler-value`.
+#![no_std]
+#![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 #![allow(missing_docs, reason = "internal")]
+
+extern crate alloc;
 
 mod atomic;
 mod migrated;
-mod migration;
 mod outcome;
 mod pending;
+pub mod probation;
 mod record;
 mod rename;
 mod restore;
@@ -24,11 +32,10 @@ pub use self::{
     migrated::{
         jobs_done_on, migrated_release, undone_by, undone_migrations, with_migrations_repeated,
     },
-    migration::stand_in,
     outcome::{outcome, results, settled},
     pending::{Conclusion, conclusion, without_pending},
     record::{Deploy, abandoned, after_deploy, after_file, preparing},
-    restore::{NoRollback, Restore, jobs_released_with, restore, rollback_number, runs_at_deploy},
+    restore::{NoRollback, Restore, jobs_released_with, restore, rollback_number},
     retry::retries,
     rotation::{
         VariablesEdit, newer_secrets, restarted, restored_revision, with_later_variables,
@@ -46,3 +53,10 @@ pub use crate::desired::settings::{
         Outcome, Pending, Refresh, Release, ReleaseNote, Releases, Step, Values, ValuesInUse,
     },
 };
+
+use reconciler_placement as placement;
+pub use reconciler_rules::reconcile::deploy_jobs::{runs_at_deploy, stand_in};
+use reconciler_rules::reconcile::{self, deploy_jobs};
+use reconciler_spec::desired;
+use reconciler_state::{fold, observed, run_record, saga};
+use reconciler_value::{hold, id, redact, time, util};

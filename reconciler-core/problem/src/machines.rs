@@ -1,14 +1,6 @@
 //! The problems of hosts, gateways and disks.
 
-use alloc::{
-    collections::{BTreeMap, BTreeSet},
-    format,
-    string::{String, ToString},
-    vec,
-    vec::Vec,
-};
-
-use super::{ProblemKind, survey::Survey};
+use super::{ProblemKind, survey::Survey, watched_machines};
 use crate::{
     desired::{ClusterShape, Location, SiteMark},
     observed::{
@@ -19,25 +11,24 @@ use crate::{
     time::Millis,
     util::tree::CollectTree as _,
 };
+use alloc::{
+    collections::{BTreeMap, BTreeSet},
+    format,
+    string::{String, ToString},
+    vec::Vec,
+};
 
 /// A disk is nearly full if less than this share of its bytes or files is free.
 const FREE_PERCENT: u64 = 10;
+
 /// A reported disk must get this share, so that one at the limit is not reported again and again.
 const RECOVERED_PERCENT: u64 = 12;
+
 /// A larger disk counts as this large, because a tenth of it is plenty.
 const BYTES_COUNTED: u64 = 50 << 30;
+
 /// `up` starts the standbys within this time after its deploy has ended.
 const STANDBY_START_MAX: Millis = Millis::from_secs(30);
-
-/// The driver's machine and the declared hosts.
-pub fn watched_machines(desired: &ClusterShape) -> Vec<Machine> {
-    let mut machines = vec![Machine::Driver];
-    for (provider, pool) in &desired.placement().pools {
-        machines
-            .extend(pool.sites.keys().map(|host| Machine::Host(provider.clone(), host.clone())));
-    }
-    machines
-}
 
 /// True if the run has domains, and no gateway serves them.
 pub fn is_site_down(observed: &ClusterState) -> bool {

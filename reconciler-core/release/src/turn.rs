@@ -1,6 +1,6 @@
 //! One deploy at a time, and in the order of their commits.
 
-use super::{End, Kind, Release, Step, migration, runs_at_deploy};
+use super::{End, Kind, Release, Step, deploy_jobs, runs_at_deploy};
 use crate::{
     desired::ClusterShape,
     id::GroupId,
@@ -23,7 +23,8 @@ pub fn busy<'a>(observed: &'a ClusterState, live: &'a ClusterShape) -> Option<Bu
     if let Some(release) = &releases.preparing {
         return Some(Busy { release, migration: None, unreachable_host: None });
     }
-    let jobs = migration::pending(observed, live).into_iter().filter_map(|job| observed.group(job));
+    let jobs =
+        deploy_jobs::pending(observed, live).into_iter().filter_map(|job| observed.group(job));
     let mut nodes = jobs.flat_map(|job| job.records()).flat_map(|record| record.attempts());
     let node = nodes.find(|node| must_finish(live, node))?;
     Some(Busy {
