@@ -1,4 +1,4 @@
-//! Internal: the rules for backups, restores, moves and deletions of data.
+//! Internal: the rules for tasks on data, such as a backup, a restore or a move.
 //!
 //! May depend on: `reconciler-effect`, `reconciler-placement`, `reconciler-plan`, `reconciler-release`,
 //! `reconciler-rules`, `reconciler-spec`, `reconciler-state`, `reconciler-value`.

@@ -1,7 +1,7 @@
-//! Internal: the part of the core that the journal and the providers use.
+//! Internal: the part of the core that lies below its rules.
 //!
-//! They depend on this crate instead of the facade, so an edit to a rule or a plan does not rebuild
-//! them. It adds what they store or carry out to the modules of the two layers below.
+//! The journal and the providers depend on this crate instead of the facade, so an edit to a rule or a plan does not rebuild
+//! them. It adds what they store or carry out to the modules of the layers below.
 //!
 //! May depend on: `reconciler-effect`, `reconciler-spec`, `reconciler-state`, `reconciler-value`.
 #![no_std]

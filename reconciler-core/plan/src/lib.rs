@@ -1,4 +1,7 @@
-//! Internal: plans, drift, and the decisions about a whole run and its orphans.
+//! Internal: the decisions that look at a whole run.
+//!
+//! `plan` predicts a change, and `drift` lists the differences from the shape. `run` has the rules that
+//! no single node could follow, such as an expiry, and `orphan` those for leases without a record.
 //!
 //! May depend on: `reconciler-effect`, `reconciler-job`, `reconciler-model`, `reconciler-placement`,
 //! `reconciler-rules`, `reconciler-spec`, `reconciler-state`, `reconciler-value`.

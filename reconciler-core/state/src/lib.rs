@@ -1,4 +1,4 @@
-//! Internal: the observed state, and the fold that changes it.
+//! Internal: the observed state of a run, which only the fold changes.
 //!
 //! The fields of the state are private to this crate, and no method lends a record or a group
 //! mutably. The crates above it can therefore change the state only by folding.

@@ -28,7 +28,7 @@ const PROVIDERS: &[&str] = &[
 pub(super) const BARRIERS: [Barrier; 7] = [
     Barrier {
         from: &["checkpoint", "executor"],
-        to: &["reconciler-rules"],
+        to: &["reconciler-placement"],
         reason: "an edit to a rule must not rebuild the journal or the providers",
     },
     Barrier {
