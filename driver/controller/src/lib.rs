@@ -13,7 +13,7 @@
 //! | `recorder::Recorder` | Events, history and metrics |
 //!
 //! May depend on: `checkpoint`, `driver-backend`, `driver-config`, `driver-jobs`, `driver-protocol`,
-//! `executor-dispatch`, `executor-os`, `executor-plugin`, `executor-proxy`, `executor-secret`,
+//! `driver-syntax`, `executor-dispatch`, `executor-os`, `executor-plugin`, `executor-proxy`, `executor-secret`,
 //! `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 

@@ -1,9 +1,6 @@
 //! Warns of the keys that a provider accepts and does not carry out.
 
-use driver_syntax::keys::{
-    self, TableSchema, Type,
-    support::{Level, Rule},
-};
+use driver_syntax::keys::{self, TableSchema, Type, support::Level};
 use reconciler_core::{
     desired::{ClusterShape, MountSource, RunNodeGroupSpec},
     id::GroupId,
@@ -67,16 +64,15 @@ pub(crate) fn check(
 
 fn check_table(written: &DeValue<'_>, schema: &TableSchema, kinds: &[&str], out: &mut Report) {
     for (name, value) in written.as_table().into_iter().flatten() {
-        let Some(key) = schema.keys.iter().find(|key| key.name == name.get_ref()) else { continue };
-        let Some(rule) = Rule::of(schema.id, key.name) else { continue };
+        let Some(key) = schema.key(name.get_ref()) else { continue };
+        let Some(rule) = key.support else { continue };
         if value.get_ref().as_bool() == Some(false)
             || value.get_ref().as_array().is_some_and(|list| list.is_empty())
         {
             continue;
         }
-        let Some(kind) = kinds
-            .iter()
-            .find(|kind| matches!(rule.level(kind), Some(Level::Warned | Level::Refused)))
+        let Some(kind) =
+            kinds.iter().find(|kind| matches!(rule.level(kind), Some(Level::Warned | Level::No)))
         else {
             check_value(value.get_ref(), &key.value, kinds, out);
             continue;

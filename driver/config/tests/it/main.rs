@@ -9,6 +9,7 @@ mod hints;
 mod ingress;
 mod invalid;
 mod jobs;
+mod keys;
 mod node_settings;
 mod notify;
 mod placement;

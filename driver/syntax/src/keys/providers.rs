@@ -24,334 +24,335 @@ pub const KINDS: [(&str, &[&super::TableSchema]); 6] = [
 tables! {
     PROVIDER("[provider.NAME]") {
         /// The kind of backend. The providers named `process` and `docker` need none.
-        kind: Text,
+        kind("0.1.0", Startup, Operation): Text,
         /// The most that the run may use there. A resource that is left out is not available.
-        capacity: Table(&CAPACITY),
+        capacity("0.1.0", Plain, Operation): Table(&CAPACITY),
         /// How long a host must be unreachable before its nodes move. Default: never.
-        replace_after: Period,
+        replace_after("0.1.1", Plain, Operation): Period,
         /// The limit on concurrent calls to this provider.
-        parallelism: Whole(1, 1_024),
+        parallelism("0.1.0", Plain, Operation): Whole(1, 1_024),
     }
 
     CAPACITY("`capacity`", "[provider.NAME.capacity]") {
         /// The most nodes. Default: no limit.
-        nodes: COUNT,
+        nodes("0.1.0", Plain, Operation): COUNT,
         /// The CPUs of all nodes together.
-        cpus: TEXT_OR_NUMBER,
+        cpus("0.1.0", Plain, Operation): TEXT_OR_NUMBER,
         /// The memory of all nodes together.
-        memory: Size,
+        memory("0.1.0", Plain, Operation): Size,
         /// The GPUs of all nodes together.
-        gpus: COUNT,
+        gpus("0.1.0", Plain, Operation): COUNT,
     }
 
     LABELLED("[provider.NAME]") {
         /// Labels that placement rules match.
-        labels: Map(&Text),
+        labels("0.1.1", Plain, Operation): Map(&Text),
     }
 
     PROCESS("a `process` provider") {
         /// The indices of the devices that nodes may get. Default: all of `nvidia-smi`.
-        gpus: List(&COUNT),
+        gpus("0.1.2", Startup, Operation): List(&COUNT),
         /// The size at which a log file is rotated, in bytes. Default: 10 MiB.
-        log_max_bytes: Number,
+        log_max_bytes("0.1.0", Startup, Operation): Number,
         /// Gives nodes all variables of the command that started the driver. They are not journaled.
-        inherit_env: Flag,
+        inherit_env("0.1.4", Startup, Operation): Flag,
     }
 
     DOCKER("a `docker` provider") {
         /// The time between listings. Default: 5s.
-        list_interval: Duration,
+        list_interval("0.1.1", Startup, Operation): Duration,
         /// `unix:///PATH` or `tcp://HOST:PORT`. Default: as for the `docker` command.
-        host: Text,
+        host("0.1.0", Startup, Operation): Text,
         /// The certificates for TCP, which an engine on another machine requires.
-        tls: Table(&ENGINE_TLS),
+        tls("0.1.0", Startup, Operation): Table(&ENGINE_TLS),
         /// Whether absent images are pulled. Default: `missing`.
-        pull: Words(&["missing", "never"]),
+        pull("0.1.0", Startup, Operation): Words(&["missing", "never"]),
         /// An emulated platform to pull and accept, such as `linux/amd64`.
-        platform: Text,
+        platform("0.1.1", Startup, Operation): Text,
         /// The host address on which ports are published. Default: 127.0.0.1.
-        publish: Text,
+        publish("0.1.0", Startup, Operation): Text,
         /// The host ports to allocate from. Default: `20000-32767`.
-        port_range: Text,
+        port_range("0.1.0", Startup, Operation): Text,
         /// The container port for each port name, or `HOST_PORT:PORT`.
-        ports: Map(&PORT),
+        ports("0.1.0", Startup, Operation): Map(&PORT),
         /// Volumes for every container.
-        volumes: List(&Table(&ENGINE_VOLUME)),
+        volumes("0.1.0", Startup, Operation): List(&Table(&ENGINE_VOLUME)),
         /// Bind mounts for every container, such as `/srv/web:/web:ro`.
-        binds: List(&Text),
+        binds("0.1.0", Startup, Operation): List(&Text),
         /// Existing networks, `host` or `none`. The run then gets no default network.
-        networks: List(&Text),
+        networks("0.1.0", Startup, Operation): List(&Text),
         /// The default of `boot.user`.
-        user: Text,
+        user("0.1.0", Startup, Operation): Text,
         /// The default of `boot.read_only`.
-        read_only: Flag,
+        read_only("0.1.0", Startup, Operation): Flag,
         /// The default of `boot.init`.
-        init: Flag,
+        init("0.1.0", Startup, Operation): Flag,
         /// The default of `boot.entrypoint`.
-        entrypoint: Flag,
+        entrypoint("0.1.0", Startup, Operation): Flag,
         /// Labels for every container. Placement rules also match them.
-        labels: Scalars,
+        labels("0.1.0", Startup, Operation): Scalars,
         /// The size at which output is rotated, in bytes. Default: 10 MiB.
-        log_max_bytes: Number,
+        log_max_bytes("0.1.0", Startup, Operation): Number,
         /// The engine's driver for `shape.gpus`.
-        gpu_driver: Text,
+        gpu_driver("0.1.0", Startup, Operation): Text,
         /// The indices of the devices that nodes may get. With `ssh`, set it on each host.
-        gpus: List(&COUNT),
+        gpus("0.1.2", Startup, Operation): List(&COUNT),
         /// The agent's path in the image. Nothing is then mounted.
-        agent_path: Text,
+        agent_path("0.1.0", Startup, Operation): Text,
         /// The host path of a static binary to mount as the agent. Default: the driver's.
-        agent_source: Text,
+        agent_source("0.1.0", Startup, Operation): Text,
     }
 
     ENGINE_TLS("[provider.NAME.tls]") {
         /// A PEM file with the only authority to trust.
-        ca: Text,
+        ca("0.1.0", Startup, Operation): Text,
         /// A PEM file with the client certificate.
-        cert: Text,
+        cert("0.1.0", Startup, Operation): Text,
         /// A PEM file with the key of `cert`.
-        key: Text,
+        key("0.1.0", Startup, Operation): Text,
     }
 
     ENGINE_VOLUME("an entry of a provider's `volumes`") {
         /// The volume's name. Required.
-        name: Text,
+        name("0.1.0", Startup, Operation): Text,
         /// The absolute path in the container. Required.
-        path: Text,
+        path("0.1.0", Startup, Operation): Text,
         /// Shares it between all nodes and never deletes it. By default each attempt has its own.
-        keep: Flag,
+        keep("0.1.0", Startup, Operation): Flag,
         /// Mounts it read-only.
-        read_only: Flag,
+        read_only("0.1.0", Startup, Operation): Flag,
     }
 
     SSH("an `ssh` provider") {
         /// The machines, each as `USER@HOST:PORT` or a table. Required.
-        hosts: List(&Either(&[Text, Table(&HOST)])),
+        hosts("0.1.1", Startup, Operation): List(&Either(&[Text, Table(&HOST)])),
         /// The Debian or Ubuntu packages that `host setup` installs on each host.
-        packages: List(&Text),
+        packages("0.1.4", Startup, Operation): List(&Text),
         /// Lets the run's containers on one host find each other by the names of their groups.
-        service_names: Flag,
+        service_names("0.1.4", Startup, Restored): Flag,
         /// Options of the `docker` provider, applied on each host.
-        docker: Table(&DOCKER),
+        docker("0.1.1", Startup, Operation): Table(&DOCKER),
         /// Locks each revision to the digest of its tag. Default: true if images are pulled.
-        lock_images: Flag,
+        lock_images("0.1.1", Startup, Operation): Flag,
         /// The time between listings. Default: 5s.
-        list_interval: Duration,
+        list_interval("0.1.1", Startup, Operation): Duration,
         /// The size at which a log file is rotated, in bytes. Default: 10 MiB.
-        log_max_bytes: Number,
+        log_max_bytes("0.1.1", Startup, Operation): Number,
         /// The file with the keys of the hosts. Default: as for `ssh`.
-        known_hosts: Text,
+        known_hosts("0.1.1", Startup, Operation): Text,
         /// Accepts and saves the key of a host that is not known yet.
-        trust_on_first_use: Flag,
+        trust_on_first_use("0.1.1", Startup, Operation): Flag,
     }
 
     HOST("an entry of `hosts`") {
         /// `[USER@]HOST[:PORT]`. Required.
-        address: Text,
+        address("0.1.1", Startup, Operation): Text,
         /// The name in commands and output. Nodes are tied to it. Default: `HOST`.
-        name: Text,
+        name("0.1.1", Startup, Operation): Text,
         /// Labels that placement rules match.
-        labels: Map(&Text),
+        labels("0.1.1", Startup, Operation): Map(&Text),
         /// The most that may be placed there. A resource that is left out is not available.
-        capacity: Table(&CAPACITY),
+        capacity("0.1.1", Startup, Operation): Table(&CAPACITY),
         /// The name or IP address at which the other hosts reach it.
-        peer_address: Text,
+        peer_address("0.1.2", Startup, Operation): Text,
         /// The indices of the devices that nodes may get. Default: all of `nvidia-smi`.
-        gpus: List(&COUNT),
+        gpus("0.1.2", Startup, Operation): List(&COUNT),
     }
 
     LINK("a provider that uses SSH") {
         /// Another config file, as with `ssh -F`.
-        ssh_config: Text,
+        ssh_config("0.1.1", Startup, Operation): Text,
         /// Settings as for `ssh -o`, each as `NAME=VALUE`.
-        ssh_options: List(&Text),
+        ssh_options("0.1.1", Startup, Operation): List(&Text),
         /// The Levelhead binary to upload, or one for each architecture. Default: this program.
-        binary: Several(&Text),
+        binary("0.1.1", Startup, Operation): Several(&Text),
         /// Levelhead's directory on a host. Default: `.levelhead` in the home directory.
-        remote_dir: Text,
+        remote_dir("0.1.1", Startup, Operation): Text,
     }
 
     LOGIN("a provider that uses your SSH key") {
         /// The private key to log in with. Default: as for `ssh`.
-        identity_file: Text,
+        identity_file("0.1.1", Startup, Operation): Text,
         /// `direct` reaches nodes at their host's address. Default: `tunnel`.
-        addresses: Words(&["tunnel", "direct"]),
+        addresses("0.1.1", Startup, Operation): Words(&["tunnel", "direct"]),
     }
 
     RENTED("a provider that rents machines") {
         /// How often in a row a workload restarts before another machine is rented. Default: 3.
-        restarts_in_place: Whole(0, 100),
+        restarts_in_place("0.1.1", Startup, Operation): Whole(0, 100),
     }
 
     EXEC("an `exec` provider") {
         /// The program that implements the provider, with its arguments. Required.
-        program: Command,
+        program("0.1.0", Startup, Operation): Command,
         /// With `ssh`, the program only rents machines. Default: `program`.
-        bootstrap: Words(&["program", "ssh"]),
+        bootstrap("0.1.1", Startup, Operation): Words(&["program", "ssh"]),
         /// The time limit of a call. Default: 30000.
-        timeout_ms: POSITIVE,
+        timeout_ms("0.1.0", Startup, Operation): POSITIVE,
         /// The names of variables to pass in addition to `PATH`, `HOME` and `LANG`.
-        env: List(&Text),
+        env("0.1.0", Startup, Operation): List(&Text),
         /// How long a new resource may be missing from listings. Default: 60000.
-        visibility_ms: COUNT,
+        visibility_ms("0.1.0", Startup, Operation): COUNT,
         /// The time between listings. Default: 5s.
-        list_interval: Duration,
+        list_interval("0.1.1", Startup, Operation): Duration,
         /// The time between listings in milliseconds. It wins over `list_interval`.
-        listing_period_ms: POSITIVE,
+        listing_period_ms("0.1.0", Startup, Operation): POSITIVE,
         /// The rate limit for calls. Default: 20.
-        rate_per_second: POSITIVE,
+        rate_per_second("0.1.0", Startup, Operation): POSITIVE,
         /// The most calls in a burst. Default: 40.
-        rate_burst: POSITIVE,
+        rate_burst("0.1.0", Startup, Operation): POSITIVE,
         /// Whether the program supports `run-hook`.
-        hooks: Flag,
+        hooks("0.1.0", Startup, Operation): Flag,
         /// Whether the program passes secrets to nodes.
-        secrets: Flag,
+        secrets("0.1.0", Startup, Operation): Flag,
         /// Whether the program supports `logs`.
-        logs: Flag,
+        logs("0.1.1", Startup, Operation): Flag,
         /// The path of the agent on the nodes. It needs `secrets`.
-        agent: Text,
+        agent("0.1.0", Startup, Operation): Text,
         /// Retries a service's crash loop without limit. Each retry may rent a machine.
-        retry_forever: Flag,
+        retry_forever("0.1.1", Startup, Operation): Flag,
         /// The highest price of one lease, in dollars per hour.
-        max_price: TEXT_OR_NUMBER,
+        max_price("0.1.1", Startup, Operation): TEXT_OR_NUMBER,
         /// The shell command with which a machine ends itself, such as `sudo poweroff`.
-        shutdown_command: Text,
+        shutdown_command("0.1.2", Startup, Operation): Text,
         /// How long a machine may have no workload before it is stopped. Default: 15m.
-        stop_after: Duration,
+        stop_after("0.1.4", Startup, Operation): Duration,
     }
 
     KUBERNETES("a `kubernetes` provider") {
         /// The path of a kubeconfig. Default: as for `kubectl`, then the Pod's service account.
-        kubeconfig: Text,
+        kubeconfig("0.1.1", Startup, Operation): Text,
         /// A context of the kubeconfig. Default: the current one.
-        context: Text,
+        context("0.1.1", Startup, Operation): Text,
         /// An existing namespace. Default: the context's.
-        namespace: Text,
+        namespace("0.1.1", Startup, Operation): Text,
         /// Whether Pods are reached through the API server. Default: true with a kubeconfig.
-        port_forward: Flag,
+        port_forward("0.1.1", Startup, Operation): Flag,
         /// The IP address at which Pods reach the driver's machine.
-        driver_address: Text,
+        driver_address("0.1.1", Startup, Operation): Text,
         /// The cluster's DNS domain. Default: `cluster.local`.
-        cluster_domain: Text,
+        cluster_domain("0.1.1", Startup, Operation): Text,
         /// The names of Secrets with registry logins.
-        pull_secrets: List(&Text),
+        pull_secrets("0.1.1", Startup, Operation): List(&Text),
         /// Locks each revision to the digest of its tag. Default: true.
-        lock_images: Flag,
+        lock_images("0.1.1", Startup, Operation): Flag,
         /// The path of `levelhead` in the image, for `join.mode = "agent"`.
-        agent_path: Text,
+        agent_path("0.1.1", Startup, Operation): Text,
         /// The class of new claims. Default: the cluster's.
-        storage_class: Text,
+        storage_class("0.1.1", Startup, Operation): Text,
         /// The size of new claims. Default: `1Gi`.
-        volume_size: Text,
+        volume_size("0.1.1", Startup, Operation): Text,
         /// The size of new claims, by volume.
-        volume_sizes: Map(&Text),
+        volume_sizes("0.1.1", Startup, Operation): Map(&Text),
         /// An image with `sh`, `find` and `tar`, for copying volumes. Default: `busybox:1.37`.
-        copy_image: Text,
+        copy_image("0.1.1", Startup, Operation): Text,
         /// The image of the driver's Pod, which needs `sh`. Default: `copy_image`.
-        driver_image: Text,
+        driver_image("0.1.4", Startup, Operation): Text,
         /// The size of the driver's claim. Default: `volume_size`.
-        driver_size: Text,
+        driver_size("0.1.4", Startup, Operation): Text,
         /// How long a Pod may be unschedulable. Default: 2m.
-        schedule_timeout: Duration,
+        schedule_timeout("0.1.1", Startup, Operation): Duration,
         /// When to give up on the Pods of a silent node. Default: never.
-        force_delete_after: Duration,
+        force_delete_after("0.1.1", Startup, Operation): Duration,
         /// The time between listings. Default: 30s.
-        list_interval: Duration,
+        list_interval("0.1.1", Startup, Operation): Duration,
         /// How many bytes of a Pod's output are kept. Default: 10 MiB.
-        log_max_bytes: Number,
+        log_max_bytes("0.1.1", Startup, Operation): Number,
     }
 
     POD("[group.NAME.kubernetes]") {
         /// Labels that the Kubernetes node must have.
-        node_selector: Map(&Text),
+        node_selector("0.1.1", Applied, Restored, ALL): Map(&Text),
         /// The taints that the Pod tolerates.
-        tolerations: List(&Table(&TOLERATION)),
+        tolerations("0.1.1", Plain, Restored, ALL): List(&Table(&TOLERATION)),
         /// Requests below the limits, or for other devices: `{ cpu = "100m" }`.
-        requests: Map(&Text),
+        requests("0.1.1", Plain, Restored, ALL): Map(&Text),
         /// The resource for `shape.gpus`. Default: `nvidia.com/gpu`.
-        gpu_resource: Text,
+        gpu_resource("0.1.1", Plain, Restored, ALL): Text,
         /// The most nodes that a drain may make unavailable.
-        disruption_budget: super::table::POSITIVE,
+        disruption_budget("0.1.4", Plain, Restored, ALL): super::table::POSITIVE,
         /// The Pod's service account. Without it, the Pod gets no API token.
-        service_account: Text,
+        service_account("0.1.1", Applied, Restored, ALL): Text,
         /// When the image is pulled. Default: `missing`.
-        pull: Words(&["missing", "always", "never"]),
+        pull("0.1.1", Plain, Restored, ALL): Words(&["missing", "always", "never"]),
         /// Annotations of the Pod.
-        annotations: Map(&Text),
+        annotations("0.1.1", Applied, Restored, ALL): Map(&Text),
         /// Fields to merge into the Pod's spec, such as `affinity`.
-        spec: Map(&Anything),
+        spec("0.1.1", Narrowed, Restored, ALL): Map(&Anything),
     }
 
     TOLERATION("an entry of `tolerations`") {
         /// The key of the taint.
-        key: Text,
+        key("0.1.1", Plain, Restored, ALL): Text,
         /// Whether the taint must have `value`, or only exist.
-        operator: Words(&["Equal", "Exists"]),
+        operator("0.1.1", Plain, Restored, ALL): Words(&["Equal", "Exists"]),
         /// The value of the taint.
-        value: Text,
+        value("0.1.1", Plain, Restored, ALL): Text,
         /// The effect to tolerate. Default: all.
-        effect: Words(&["NoSchedule", "PreferNoSchedule", "NoExecute"]),
+        effect("0.1.1", Plain, Restored, ALL):
+            Words(&["NoSchedule", "PreferNoSchedule", "NoExecute"]),
         /// How long the Pod stays on a node with a `NoExecute` taint.
-        seconds: COUNT,
+        seconds("0.1.1", Plain, Restored, ALL): COUNT,
         /// Another name for `seconds`.
-        tolerationSeconds: COUNT,
+        tolerationSeconds("0.1.1", Plain, Restored, ALL): COUNT,
     }
 
     VAST("a `vast` provider") {
         /// A reference to the API key, such as `env:VAST_API_KEY`. Required.
-        api_key: Text,
+        api_key("0.1.1", Startup, Operation): Text,
         /// The address of the API. Default: `https://console.vast.ai`.
-        url: Text,
+        url("0.1.1", Startup, Operation): Text,
         /// Locks each revision to the digest of its tag. Default: true.
-        lock_images: Flag,
+        lock_images("0.1.1", Startup, Operation): Flag,
         /// Logins for private images, by the registry's host name in quotes.
-        registries: Map(&Table(&REGISTRY)),
+        registries("0.1.1", Startup, Operation): Map(&Table(&REGISTRY)),
         /// The time from renting to the first SSH login. Default: 10m.
-        boot_timeout: Duration,
+        boot_timeout("0.1.1", Startup, Operation): Duration,
         /// The time between listings of the account. Default: 10s.
-        list_interval: Duration,
+        list_interval("0.1.1", Startup, Operation): Duration,
         /// How long a booted machine may be down before it is replaced. Default: 5m.
-        lost_after: Duration,
+        lost_after("0.1.1", Startup, Operation): Duration,
         /// How long a new machine waits without a workload or driver until it stops. Default: 15m.
-        stop_after: Duration,
+        stop_after("0.1.2", Startup, Operation): Duration,
         /// How long a new instance may be missing from listings. Default: 30s.
-        visibility: Duration,
+        visibility("0.1.1", Startup, Operation): Duration,
     }
 
     REGISTRY("an entry of `registries`") {
         /// The user at the registry. Required.
-        username: Text,
+        username("0.1.1", Startup, Operation): Text,
         /// A reference to the password or token, such as `env:NAME`. Required.
-        password: Text,
+        password("0.1.1", Startup, Operation): Text,
     }
 
     OFFER("[group.NAME.vast]") {
         /// The bid in dollars per hour, without the disk. Default: the offer's minimum.
-        bid: TEXT_OR_NUMBER,
+        bid("0.1.1", Plain, Restored, ALL): TEXT_OR_NUMBER,
         /// The CUDA version that the machine must support, such as 12.4.
-        cuda: Number,
+        cuda("0.1.1", Plain, Restored, ALL): Number,
         /// The accepted models, such as `RTX 4090`.
-        gpu: Several(&Text),
+        gpu("0.1.1", Applied, Restored, ALL): Several(&Text),
         /// The least memory of each GPU, such as `24G`.
-        gpu_memory: Size,
+        gpu_memory("0.1.1", Plain, Restored, ALL): Size,
         /// Replaces `shape.image`, for a group that is a plain process on other providers.
-        image: Text,
+        image("0.1.1", Narrowed, Restored, ALL): Text,
         /// Bids for the machine. That is cheaper, but a higher bid takes it away.
-        interruptible: Flag,
+        interruptible("0.1.1", Plain, Restored, ALL): Flag,
         /// The most that one machine may cost with its disk, in dollars per hour. Required.
-        max_price: TEXT_OR_NUMBER,
+        max_price("0.1.1", Plain, Restored, ALL): TEXT_OR_NUMBER,
         /// The most that a gigabyte of traffic may cost, in dollars. Default: 0.05.
-        max_traffic_price: Number,
+        max_traffic_price("0.1.2", Plain, Restored, ALL): Number,
         /// The least download speed, in Mbit/s. Default: 100.
-        min_bandwidth: Number,
+        min_bandwidth("0.1.2", Plain, Restored, ALL): Number,
         /// The least number of days until the offer ends. Default: 1.
-        min_days: Number,
+        min_days("0.1.2", Plain, Restored, ALL): Number,
         /// The accepted countries, as two-letter codes.
-        region: Several(&Text),
+        region("0.1.1", Applied, Restored, ALL): Several(&Text),
         /// The least reliability score, from 0 to 1.
-        reliability: Number,
+        reliability("0.1.1", Plain, Restored, ALL): Number,
         /// False also accepts machines that Vast.ai has not verified. Default: true.
-        verified: Flag,
+        verified("0.1.1", Plain, Restored, ALL): Flag,
         /// True accepts only machines in data centres.
-        datacenter: Flag,
+        datacenter("0.1.4", Plain, Restored, ALL): Flag,
     }
 }

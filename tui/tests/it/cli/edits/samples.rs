@@ -1,11 +1,11 @@
-//! Reads `samples.toml`, and checks it against the schema of keys.
+//! Reads `samples.toml` and the samples that keys declare, and checks them against the schema of keys.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
 };
 
-use driver_syntax::keys::{KINDS, LABELLED, PROVIDER, ROOT, TableSchema, Type};
+use driver_syntax::keys::{self, KINDS, LABELLED, PROVIDER, ROOT, TableSchema, Type};
 use serde::Deserialize;
 use toml::{Table, Value};
 
@@ -54,7 +54,17 @@ pub(super) struct Sample {
 
 impl Samples {
     fn read() -> Self {
-        toml::from_str(&fs::read_to_string(format!("{FOLDER}/samples.toml")).unwrap()).unwrap()
+        let text = fs::read_to_string(format!("{FOLDER}/samples.toml")).unwrap();
+        let mut samples: Self = toml::from_str(&text).unwrap();
+
+        let process = samples.base.get_mut("process").unwrap();
+        for sample in keys::all().into_iter().filter_map(|(_, key)| key.sample) {
+            match sample {
+                keys::Sample::Visible(edit) => process.visible.push(edit.to_owned()),
+                keys::Sample::Invisible(edit) => process.invisible.push(edit.to_owned()),
+            }
+        }
+        samples
     }
 
     /// The file and the setup script of a base, with those that it extends.
@@ -111,31 +121,6 @@ fn provider_tables(is_wanted: impl Fn(&str) -> bool) -> Vec<&'static TableSchema
     kinds.flat_map(|(_, tables)| tables.iter().copied()).chain([&PROVIDER, &LABELLED]).collect()
 }
 
-/// Adds every key that a value of type `of` can have.
-fn add_declared(of: &Type, keys: &mut Keys) {
-    let tables = if let Type::Table(table) = of {
-        vec![*table]
-    } else if matches!(of, Type::Provider) {
-        provider_tables(|_| true)
-    } else {
-        Vec::new()
-    };
-    for table in tables {
-        for key in table.keys {
-            keys.insert(format!("{}.{}", table.id, key.name));
-            add_declared(&key.value, keys);
-        }
-    }
-
-    if let Type::List(inner) | Type::Several(inner) | Type::Map(inner) = of {
-        add_declared(inner, keys);
-    } else if let Type::Either(all) = of {
-        for inner in *all {
-            add_declared(inner, keys);
-        }
-    }
-}
-
 /// Adds the keys that `value` sets. `kind` gives the kind of a provider by its name.
 fn add_edited(of: &Type, value: &Value, kind: &dyn Fn(&str) -> String, keys: &mut Keys) {
     match (of, value) {
@@ -183,8 +168,8 @@ fn add_members(
 
 #[test]
 fn every_key_has_a_sample_or_a_reason() {
-    let mut declared = Keys::new();
-    add_declared(&Type::Table(&ROOT), &mut declared);
+    let declared: Keys =
+        keys::all().iter().map(|(table, key)| format!("{}.{}", table.id, key.name)).collect();
 
     let mut sampled = Keys::new();
     for sample in all() {
