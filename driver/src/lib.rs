@@ -5,7 +5,7 @@
 //! crates in its folder.
 //!
 //! May depend on: `driver-api`, `driver-config`, `driver-controller`, `driver-import`,
-//! `driver-protocol`, `driver-runtime`, `driver-sim`.
+//! `driver-protocol`, `driver-runtime`, `driver-sections`, `driver-sim`.
 //!
 //! # Embedding
 //!
@@ -90,12 +90,12 @@ pub mod config {
 
     pub use driver_config::{
         ConfigError, Confirm, Diagnostic, FILE_BYTES_MAX, FORMAT_VERSION, Inputs, Loaded, OnEdit,
-        PlaceView, ProblemView, Problems, ProviderDecl, ProviderRegistry, ReadError, Resolved,
-        SHOWN_MAX, Source, StoreConfig, StoreKind, UpgradeError, WriteBackError, absolute_path,
-        check, differs, file_revisions, identify, identify_with, load, parse_duration,
-        providers_for, read, render, resolve, revised, revisions, starter, upgrade, with_counts,
-        with_counts_for,
+        PlaceView, ProblemView, Problems, ReadError, Resolved, SHOWN_MAX, Source, StoreConfig,
+        StoreKind, UpgradeError, WriteBackError, absolute_path, check, differs, file_revisions,
+        identify, identify_with, load, parse_duration, providers_for, read, render, resolve,
+        revised, revisions, starter, upgrade, with_counts, with_counts_for,
     };
+    pub use driver_sections::{ProviderDecl, ProviderRegistry};
 
     pub mod import {
         //! Converts a Compose file or a Procfile to a version 2 config file.

@@ -1,7 +1,7 @@
 //! Internal: the options of a driver, and its providers, each tied to the backend of its leases.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-documents`, `driver-protocol`,
-//! `executor-plugin`, `executor-secret`, `executor-util`, `reconciler-core`.
+//! `driver-sections`, `executor-plugin`, `executor-secret`, `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod backend;

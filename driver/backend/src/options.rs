@@ -3,11 +3,8 @@
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use checkpoint::local::paths::StatePaths;
-use driver_config::{
-    ProviderDecl, ProviderRegistry,
-    parse::version::FileVersion,
-    sections::{agent::AgentListenConfig, provider},
-};
+use driver_config::{AgentListenConfig, parse::version::FileVersion};
+use driver_sections::{ProviderDecl, ProviderRegistry, provider};
 use executor_plugin::{
     BuildError, Capabilities, OptionProblem, Provider, ProviderEnv, ProviderFactory,
     ProviderOptions,

@@ -5,9 +5,9 @@ use std::{
     path::Path,
 };
 
+use driver_sections::Build;
+use driver_syntax::parse::source;
 use executor_secret::variables::{Piece, expand};
-
-use crate::{Build, parse::source};
 
 /// No image has a longer name. This also stops an `ARG` that doubles on every line.
 const NAME_LEN_MAX: usize = 1_024;

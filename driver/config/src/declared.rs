@@ -1,12 +1,11 @@
 //! Records what a file declares for each group, for the edits that come after it.
 
-use reconciler_core::desired::{DeclaredGroup, GroupKind, Origin, UpdateWatch};
-
-use super::{
+use driver_sections::parsed_group::ParsedGroup;
+use driver_syntax::{
     diagnostics::diagnostic::{Diagnostic, Report},
     parse::{reader::Section, version::FileVersion},
-    sections::parsed_group::ParsedGroup,
 };
+use reconciler_core::desired::{DeclaredGroup, GroupKind, Origin, UpdateWatch};
 
 /// The origin of the file's shape. It is empty for a version 1 file that uses no newer key.
 pub(super) fn origin(

@@ -2,23 +2,21 @@
 
 use std::{collections::BTreeMap, slice, time::Duration};
 
+use driver_sections::{
+    ProviderDecl, ProviderRegistry, group,
+    parsed_group::ParsedGroup,
+    provider::{BUILT_IN, Providers},
+    resources::read::{Declarations, apply_defaults},
+};
+use driver_syntax::{
+    diagnostics::diagnostic::{Diagnostic, Report},
+    parse::{reader::Section, version::FileVersion},
+};
 use reconciler_core::{
     desired::{DefaultsByProvider, ProviderDefaults, ResourceSpec},
     id::{GroupId, ProviderName, ResourceName},
     time::Millis,
     tree::CollectTree as _,
-};
-
-use super::{
-    diagnostics::diagnostic::{Diagnostic, Report},
-    parse::{reader::Section, version::FileVersion},
-    registry::ProviderRegistry,
-    sections::{
-        group,
-        parsed_group::ParsedGroup,
-        provider::{BUILT_IN, ProviderDecl, Providers},
-        resources::read::{Declarations, apply_defaults},
-    },
 };
 
 /// The time that `boot.setup` gets unless the group sets `policy.timeouts.create`.

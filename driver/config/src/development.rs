@@ -3,14 +3,12 @@
 //! The defaults of production keep the old code serving until the new code has proven itself. On a laptop
 //! that hides an edit, and many development servers refuse to run twice in one folder.
 
+use driver_sections::parsed_group::ParsedGroup;
+use driver_syntax::{diagnostics::diagnostic::Report, parse::reader::Section};
 use reconciler_core::{
     desired::{OnFailure, ResourceSpec, UpdateMode, UpdatePolicy},
     id::ResourceName,
     time::Millis,
-};
-
-use crate::{
-    diagnostics::diagnostic::Report, parse::reader::Section, sections::parsed_group::ParsedGroup,
 };
 
 /// Any of these says how nodes are replaced.

@@ -5,18 +5,22 @@ use std::{
     path::Path,
 };
 
-use reconciler_core::{desired::SecretRef, id::ProviderName, release::EnvFiles};
-use toml::de::DeTable;
-
-use crate::{
-    Inputs, ProviderDecl, ProviderRegistry, Source, StoreConfig, StoreKind,
-    assemble::document::{Document, Texts},
+use driver_sections::{ProviderDecl, ProviderRegistry, provider};
+use driver_syntax::{
     diagnostics::diagnostic::{Diagnostic, Report},
+    keys,
     parse::{
         reader::{At, Section},
         strings::strings,
     },
-    sections::{keys, provider, store},
+};
+use reconciler_core::{desired::SecretRef, id::ProviderName, release::EnvFiles};
+use toml::de::DeTable;
+
+use crate::{
+    Inputs, Source, StoreConfig, StoreKind,
+    assemble::document::{Document, Texts},
+    store,
 };
 
 /// The keys, outside the groups, whose values may name a file that the driver reads or runs.

@@ -1,20 +1,21 @@
-//! Internal: loads and validates the config file (`cluster.toml`).
+//! Internal: loads a config file (`cluster.toml`) into a shape.
 //!
-//! [`load`] turns a file into a shape, or reports every problem with its location. This is the only
-//! module that parses the user's TOML. `reconciler-core` decides what a shape means, and the event
-//! loop decides when to apply it.
+//! [`load`] assembles the file from its overlays, templates and variables, has `driver-sections` parse
+//! its tables, and validates the result. It reports every problem with its location. The tables that a
+//! driver reads only at its start are here: `[agent]`, `[driver]` and `[store]`.
 //!
-//! May depend on: `checkpoint`, `driver-syntax`, `executor-plugin`, `executor-secret`,
-//! `executor-source`, `executor-util`, `executor-volume`, `reconciler-core`.
+//! `reconciler-core` decides what a shape means, and the event loop decides when to apply it.
+//!
+//! May depend on: `checkpoint`, `driver-sections`, `driver-syntax`, `executor-plugin`,
+//! `executor-secret`, `executor-source`, `executor-util`, `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
+mod agent;
 mod applied;
 mod assemble;
 mod base_images;
-pub mod calendar;
 mod compare;
 mod convert;
-pub mod cron;
 mod declared;
 mod defaults;
 pub mod delivered;
@@ -24,22 +25,17 @@ pub mod driver_host;
 pub mod fingerprints;
 pub mod inputs;
 mod load;
-mod orphans;
 mod private_files;
-mod registry;
-mod replace_after;
-mod run_settings;
 pub mod run_variables;
 mod salvage;
 mod schema;
-pub mod sections;
 mod starter;
 mod startup;
+mod store;
 pub mod validate;
 mod writeback;
 
-use driver_syntax::diagnostics;
-
+pub use agent::AgentListenConfig;
 pub use applied::{absolute_path, keeping_release};
 pub use base_images::{BaseImages, instructions};
 pub use compare::{differs, file_revisions, revised, revisions};
@@ -48,7 +44,7 @@ pub use convert::{
     stand_in,
     upgrade::{UpgradeError, upgrade},
 };
-pub use diagnostics::{
+pub use driver_syntax::diagnostics::{
     diagnostic::Diagnostic,
     render::{ConfigError, PlaceView, ProblemView, Problems, SHOWN_MAX},
     suggest::nearest,
@@ -63,18 +59,10 @@ pub use parse::{
     quantity::parse_duration,
     source::{FILE_BYTES_MAX, ReadError, Source, read},
 };
-pub use registry::ProviderRegistry;
 pub use salvage::providers_for;
 pub use schema::json_schema;
-pub use sections::{
-    agent::AgentListenConfig,
-    boot::sync::SyncRule,
-    build::Build,
-    provider::ProviderDecl,
-    resources::services::ascii_domain,
-    store::{StoreConfig, StoreKind},
-};
 pub use starter::{local_starter, starter};
 pub use startup::Startup;
+pub use store::{StoreConfig, StoreKind};
 pub use validate::provider_support::ProviderSupport;
 pub use writeback::{WriteBackError, with_counts, with_counts_for};

@@ -6,6 +6,22 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use driver_sections::{
+    Build, ProviderDecl, ProviderRegistry, SyncRule, build, capacity, group, placement, provider,
+    resources::read::{self as resources, Declarations},
+    run::guardrail,
+};
+use driver_syntax::{
+    diagnostics::{
+        diagnostic::{Diagnostic, Report},
+        render::{ConfigError, ProblemView, Problems},
+    },
+    parse::{
+        reader::Section,
+        source::{self, Source},
+        version::FileVersion,
+    },
+};
 use reconciler_core::{
     desired::{ClusterShape, HttpRoute, JoinMode, Tls},
     id::{Generation, GroupId, ProviderName, RunName, Uuid},
@@ -15,33 +31,16 @@ use serde::{Deserialize, Serialize};
 use toml::de::DeTable;
 
 use super::{
+    agent,
     assemble::document::{Document, Texts},
     defaults,
     delivered::Delivered,
-    diagnostics::{
-        diagnostic::{Diagnostic, Report},
-        render::{ConfigError, ProblemView, Problems},
-    },
     driver_host::{self, DriverHost},
     inputs::Inputs,
-    parse::{
-        reader::Section,
-        source::{self, Source},
-        version::FileVersion,
-    },
-    registry::ProviderRegistry,
-    sections::{
-        agent,
-        boot::sync::SyncRule,
-        build::{self, Build},
-        capacity, group, guardrail, placement,
-        provider::{self, ProviderDecl},
-        resources::read::{self as resources, Declarations},
-        store::{self, StoreConfig},
-    },
+    store::{self, StoreConfig},
     validate::{claims, host_mounts, provider_errors, provider_support::ProviderSupport},
 };
-use crate::sections::agent::AgentListenConfig;
+use crate::agent::AgentListenConfig;
 
 /// The oldest version of the config file format. This program also reads version 2.
 pub const FORMAT_VERSION: u32 = 1;
@@ -261,30 +260,30 @@ fn root_settings(
     let run = run(root, out);
     let (uuid, is_supplied) = identity(root, version, inputs, run.is_some(), out);
     let confirm = confirm(root, out);
-    let parallelism = super::sections::limits::parallelism(root, out);
+    let parallelism = driver_sections::run::limits::parallelism(root, out);
     let agents = agent::read(root, out);
     let mut providers = provider::read(root, version, registry, out);
-    super::sections::retention::limit_output(root, &mut providers, registry);
+    driver_sections::run::retention::limit_output(root, &mut providers, registry);
     let mut parsed = group::read(root, version, &providers, out);
     if is_supplied {
         defaults::require_uuid(root, &providers, registry, out);
     }
-    let initial = super::sections::autoscale::read(&mut parsed, out);
+    let initial = driver_sections::autoscale::read(&mut parsed, out);
     let builds = build::read(&mut parsed, &providers, out);
     let keys = ClientKeys {
         builds,
-        watches: super::sections::boot::watch::read(&parsed, out),
-        syncs: super::sections::boot::sync::read(&parsed, out),
+        watches: driver_sections::boot::watch::read(&parsed, out),
+        syncs: driver_sections::boot::sync::read(&parsed, out),
     };
-    super::sections::boot::source::apply(&mut parsed, &providers, out);
+    driver_sections::boot::source::apply(&mut parsed, &providers, out);
     defaults::workdirs(version, &providers, &mut parsed);
     defaults::boot_times(&providers, registry, &mut parsed);
     let file = Declarations { root, version, providers: &providers, base_dir: base_dir(source) };
     let mut resources = resources::read(&file, &mut parsed, out);
-    super::sections::job::read(&mut parsed, (&providers, registry), &mut resources, out);
-    super::sections::provider_settings::pass_to_clusters(&file, &mut parsed, &mut resources);
-    super::sections::autoscale::check(&parsed, &resources, &providers, out);
-    super::sections::boot::files::apply(base_dir(source), &mut parsed, out);
+    driver_sections::job::read(&mut parsed, (&providers, registry), &mut resources, out);
+    driver_sections::provider_settings::pass_to_clusters(&file, &mut parsed, &mut resources);
+    driver_sections::autoscale::check(&parsed, &resources, &providers, out);
+    driver_sections::boot::files::apply(base_dir(source), &mut parsed, out);
     if inputs.is_development {
         super::development::apply(root, &mut parsed, &mut resources);
     }
@@ -297,9 +296,9 @@ fn root_settings(
     provider_errors::check(root, &groups, &providers, registry, &agents, out);
     let guardrails = guardrail::read(root, &groups, out);
     let mut run_settings =
-        super::run_settings::read(root, parallelism, (&providers, registry), out);
+        driver_sections::run::settings::read(root, parallelism, (&providers, registry), out);
     run_settings.ingress =
-        super::sections::resources::services::ingress::read(&file, &resources, out);
+        driver_sections::resources::services::ingress::read(&file, &resources, out);
     run_settings.placement = placement;
     let shape = ClusterShape::new(run?, uuid?, Generation::new(1), groups);
     let shape = shape.map(|shape| shape.with_run_settings(run_settings));

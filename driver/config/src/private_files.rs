@@ -2,10 +2,9 @@
 
 use std::path::{Path, PathBuf};
 
+use driver_syntax::parse::strings::strings;
 use reconciler_core::desired::SecretRef;
 use toml::de::DeTable;
-
-use crate::parse::strings::strings;
 
 /// The files that `table` names. Relative paths start in `base`.
 pub(super) fn of(table: &DeTable<'_>, base: &Path) -> Vec<PathBuf> {

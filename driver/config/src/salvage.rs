@@ -2,14 +2,13 @@
 
 use std::collections::BTreeMap;
 
+use driver_sections::{ProviderDecl, ProviderRegistry, provider};
+use driver_syntax::parse::{reader::Section, source::Source};
 use reconciler_core::{desired::ClusterShape, id::ProviderName};
 
 use super::{
     assemble::document::{Document, Texts},
     inputs::Inputs,
-    parse::{reader::Section, source::Source},
-    registry::ProviderRegistry,
-    sections::provider::{self, ProviderDecl},
 };
 
 /// Returns the providers for the run `live`, even if the rest of its file is invalid. They are

@@ -3,12 +3,9 @@
 //! It uses draft 7, which every TOML editor reads. It requires no key, because an overlay or a
 //! template may supply any of them.
 
+use driver_sections::ProviderRegistry;
+use driver_syntax::keys::{self, TableSchema, Type};
 use serde_json::{Map, Value, json};
-
-use crate::{
-    ProviderRegistry,
-    sections::keys::{self, TableSchema, Type},
-};
 
 /// Returns the schema of a config file or an overlay that uses the provider kinds of `registry`.
 pub fn json_schema(registry: &ProviderRegistry) -> Value {

@@ -2,15 +2,14 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use driver_sections::ProviderDecl;
 use reconciler_core::{
     desired::{ClusterShape, Retention, RunSettings},
     id::{ProviderName, RunName, Uuid},
 };
 use serde::{Deserialize, Serialize};
 
-use super::{
-    AgentListenConfig, Confirm, Inputs, Loaded, OnEdit, ProviderDecl, Resolved, StoreConfig,
-};
+use super::{AgentListenConfig, Confirm, Inputs, Loaded, OnEdit, Resolved, StoreConfig};
 
 /// Everything in a config file that a driver needs and the journal does not hold.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

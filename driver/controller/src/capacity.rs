@@ -5,8 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use driver_config::ProviderDecl;
 use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
+use driver_sections::ProviderDecl;
 use reconciler_core::{
     desired::{ClusterShape, RunNodeGroupSpec},
     effect::{ActionKind, CommandKind},

@@ -12,9 +12,10 @@
 //! | `operation::table::Operations` | Open operations and their steps |
 //! | `recorder::Recorder` | Events, history and metrics |
 //!
-//! May depend on: `checkpoint`, `driver-backend`, `driver-config`, `driver-jobs`, `driver-protocol`,
-//! `driver-syntax`, `executor-dispatch`, `executor-os`, `executor-plugin`, `executor-proxy`, `executor-secret`,
-//! `executor-util`, `reconciler-core`.
+//! May depend on: `checkpoint`, `driver-backend`, `driver-calendar`, `driver-config`,
+//! `driver-jobs`, `driver-protocol`, `driver-sections`, `driver-syntax`, `executor-dispatch`,
+//! `executor-os`, `executor-plugin`, `executor-proxy`, `executor-secret`, `executor-util`,
+//! `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod capacity;

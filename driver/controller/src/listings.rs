@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use driver_config::sections::provider::is_used;
 use driver_protocol::{
     Change, Edit, HostAction, OutstandingKind, OutstandingView, Refusal, RefusalCode, RefusalKind,
     WaitsForView, refusal::refuse,
 };
+use driver_sections::provider::is_used;
 use reconciler_core::{
     desired::ClusterShape,
     id::ProviderName,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use driver_config::{ProviderSupport, sections::agent::AgentListenConfig};
+use driver_config::{AgentListenConfig, ProviderSupport};
 use executor_plugin::Capabilities;
 use executor_secret::Secrets;
 use reconciler_core::{

@@ -1,6 +1,6 @@
 //! The requests of `doctor`, and the driver's response.
 
-use driver_config::ProviderDecl;
+use driver_sections::ProviderDecl;
 use reconciler_core::{
     desired::ClusterShape,
     id::{ProviderName, Uuid},

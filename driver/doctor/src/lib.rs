@@ -9,7 +9,7 @@
 //!
 //! `server_gaps` finds what a server lacks, for `doctor`, `up` and `host setup`.
 //!
-//! May depend on: `driver-backend`, `driver-config`, `driver-protocol`, `driver-work`,
+//! May depend on: `driver-backend`, `driver-protocol`, `driver-sections`, `driver-work`,
 //! `executor-kit`, `executor-plugin`, `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 

@@ -6,8 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use driver_config::ProviderDecl;
 use driver_protocol::status::ProviderTestView;
+use driver_sections::ProviderDecl;
 use executor_util::{documents::Documents, lock_file};
 use reconciler_core::{
     id::{ProviderName, Uuid},

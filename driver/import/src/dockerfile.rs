@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use driver_config::{Build, parse::source::Source};
+use driver_config::parse::source::Source;
+use driver_sections::Build;
 
 use super::{
     document::{self, Table, Value},

@@ -5,8 +5,8 @@
 //!
 //! For a site, `project` reads facts from all of a project's files, and `deploy` writes a file for them.
 //!
-//! May depend on: `driver-config`, `executor-secret`, `executor-source`, `executor-util`,
-//! `reconciler-core`.
+//! May depend on: `driver-config`, `driver-sections`, `executor-secret`, `executor-source`,
+//! `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod command;

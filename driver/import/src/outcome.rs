@@ -6,7 +6,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use driver_config::{Build, parse::source::ReadError};
+use driver_config::parse::source::ReadError;
+use driver_sections::Build;
 use executor_secret::variables::EnvFileError;
 use serde::Serialize;
 

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeSet, fmt, net::Ipv6Addr, path::PathBuf};
 
-use driver_config::ascii_domain;
+use driver_sections::ascii_domain;
 use reconciler_core::id::{RunName, Uuid};
 
 use super::{

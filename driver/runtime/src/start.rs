@@ -17,7 +17,7 @@ use driver_api::{
         message::{Message, Occasion},
     },
 };
-use driver_config::{Inputs, ProviderDecl};
+use driver_config::Inputs;
 use driver_controller::{
     Controller, Setup,
     backend::{Holdings, ProviderGuards, Providers, is_confirmed_gone, unbuilt_provider},
@@ -27,6 +27,7 @@ use driver_controller::{
     providers::ProviderInfo,
     state::Mode,
 };
+use driver_sections::ProviderDecl;
 use executor_dispatch::{
     Dispatcher, FenceReader, Settings,
     supply::{SupplyGate, Verifier},

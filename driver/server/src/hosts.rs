@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use driver_config::ProviderDecl;
 use driver_relocation::keys::{CONFIG, KEY, KNOWN_HOSTS};
+use driver_sections::ProviderDecl;
 use executor_plugin::ProviderOptions;
 use executor_remote::link::{SshOptions, Target};
 use reconciler_core::id::ProviderName;

@@ -5,9 +5,9 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use checkpoint::local::paths::StatePaths;
 use driver_api::mailbox::message::Message;
-use driver_config::ProviderRegistry;
 use driver_controller::{ConfigWatch, Content, Options, StartMode, snapshot::published::Snapshot};
 use driver_runtime::{Backends, event_loop::EventLoop, start_on};
+use driver_sections::ProviderRegistry;
 use tokio::sync::{
     mpsc::{UnboundedSender, unbounded_channel},
     watch,

@@ -8,7 +8,8 @@ use std::{
 };
 
 use clap::{FromArgMatches as _, error::ErrorKind};
-use driver_config::{ProviderRegistry, stand_in};
+use driver_config::stand_in;
+use driver_sections::ProviderRegistry;
 use reconciler_core::{id::GroupId, redact::excerpt};
 use tui_project::{import, init, lookup};
 use tui_server::{Checkout, CommandLine, Forwarded};

@@ -10,8 +10,8 @@
 //! - `report` prints what happens.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-protocol`, `driver-runtime`,
-//! `executor-plugin`, `executor-proxy`, `executor-source`, `executor-util`, `reconciler-core`,
-//! `tui-change`, `tui-release`, `tui-session`, `tui-text`.
+//! `driver-sections`, `executor-plugin`, `executor-proxy`, `executor-source`, `executor-util`,
+//! `reconciler-core`, `tui-change`, `tui-release`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod addresses;

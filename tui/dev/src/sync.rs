@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use driver_config::SyncRule;
+use driver_sections::SyncRule;
 use executor_source::{scan::normalized, watch::Patterns};
 
 use crate::index::Paths;

@@ -3,8 +3,8 @@
 use std::path::Path;
 
 use checkpoint::{read_journal, sqlite::maintenance::backup};
-use driver_config::ProviderRegistry;
 use driver_documents::Supplement;
+use driver_sections::ProviderRegistry;
 use tui_session::output::{
     exit::{Exit, Failure, Outcome},
     print,

@@ -3,8 +3,8 @@
 use std::{collections::BTreeSet, path::Path};
 
 use checkpoint::{etcd::EncryptionKey, model::document::ORIGIN};
-use driver_config::ProviderRegistry;
 use driver_documents::keys::{self, Lost};
+use driver_sections::ProviderRegistry;
 use reconciler_core::tree::CollectTree as _;
 use serde_json::{Value, json};
 use tui_session::{

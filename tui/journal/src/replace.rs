@@ -7,7 +7,7 @@ use checkpoint::sqlite::maintenance::{
     manifest::Manifest,
     restore::{Preview, ReplaceError, Replacement, Source},
 };
-use driver_config::ProviderRegistry;
+use driver_sections::ProviderRegistry;
 use reconciler_core::id::Fence;
 use tui_session::{
     absolute_path::absolute,

@@ -1,6 +1,6 @@
 //! Dispatches the subcommands of `levelhead journal`.
 
-use driver_config::ProviderRegistry;
+use driver_sections::ProviderRegistry;
 use tui_session::{
     args::global::Global,
     output::exit::{Failure, Outcome},

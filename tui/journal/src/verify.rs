@@ -6,7 +6,7 @@ use checkpoint::sqlite::maintenance::{
     finding::Integrity,
     verify::{self, Report},
 };
-use driver_config::ProviderRegistry;
+use driver_sections::ProviderRegistry;
 use tui_session::output::{
     exit::{Exit, Failure, Outcome},
     journal_error::{integrity_failure, read_failure, repair_commands},

@@ -3,7 +3,7 @@
 use std::{io, path::Path, time::Duration};
 
 use clap::Args;
-use driver_config::ProviderRegistry;
+use driver_sections::ProviderRegistry;
 use serde_json::json;
 use tui_change::change::prompt::ask_yes;
 use tui_release::servers::{self, Findings, Server};

@@ -6,8 +6,9 @@ use std::{
 };
 
 use clap::Args;
-use driver_config::{ConfigError, Inputs, ProviderRegistry, Source};
+use driver_config::{ConfigError, Inputs, Source};
 use driver_import::{ImportError, Imported, Note, Rank, Site, Target};
+use driver_sections::ProviderRegistry;
 use reconciler_core::{
     id::{RunName, Uuid},
     tree::CollectTree as _,

@@ -10,8 +10,9 @@ use std::{
 };
 
 use clap::Args;
-use driver_config::{ProviderRegistry, Source};
+use driver_config::Source;
 use driver_import::{Choices, Engine, Imported, Site};
+use driver_sections::ProviderRegistry;
 use reconciler_core::id::{IdError, RunName, Uuid};
 use tui_session::{
     args::{flags::FileArg, global::Global},

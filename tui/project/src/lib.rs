@@ -1,7 +1,7 @@
 //! Internal: the verbs that take in a project and prepare its servers. `lookup` finds it for all verbs.
 //!
-//! May depend on: `checkpoint`, `driver-config`, `driver-import`, `executor-util`, `reconciler-core`,
-//! `tui-change`, `tui-release`, `tui-session`, `tui-text`.
+//! May depend on: `checkpoint`, `driver-config`, `driver-import`, `driver-sections`,
+//! `executor-util`, `reconciler-core`, `tui-change`, `tui-release`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod engine_volumes;

@@ -10,7 +10,8 @@ use std::{
     time::UNIX_EPOCH,
 };
 
-use driver_config::{BaseImages, Build};
+use driver_config::BaseImages;
+use driver_sections::Build;
 use executor_secret::Secrets;
 use executor_source::Mode;
 use executor_util::watchdog::Watchdog;

@@ -8,7 +8,8 @@ use std::{
     process::Command,
 };
 
-use driver_config::{Build, Resolved};
+use driver_config::Resolved;
+use driver_sections::Build;
 use executor_source::{
     docker_ignore::{DockerIgnore, Pattern},
     scan::{self, looks_secret},

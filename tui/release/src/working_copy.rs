@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use driver_config::Build;
+use driver_sections::Build;
 use executor_source::{Mode, Snapshot, Store, scan};
 use reconciler_core::release::FileCounts;
 use tui_session::context::Context;

@@ -7,7 +7,8 @@ use std::{
 };
 
 use checkpoint::local::paths::StatePaths;
-use driver_config::{ProviderRegistry, absolute_path};
+use driver_config::absolute_path;
+use driver_sections::ProviderRegistry;
 use driver_server::{
     CommandLine, Kind, Outcome, Selection, cannot, failure,
     front_end::{self, CheckoutFrontEnd, RunOnServer, Streams},

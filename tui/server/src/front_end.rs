@@ -7,9 +7,10 @@ use std::{
 };
 
 use checkpoint::{local::paths::StatePaths, sqlite::maintenance::backup::BackupError};
-use driver_config::{Inputs, Loaded, ProviderRegistry, Resolved};
+use driver_config::{Inputs, Loaded, Resolved};
 use driver_controller::{Options, StartMode};
 use driver_protocol::{Edit, history::Undeployed};
+use driver_sections::ProviderRegistry;
 use driver_server::{
     Outcome, failure,
     front_end::{Control, FrontEnd, Intent, OpenRun, Pending},

@@ -6,8 +6,8 @@
 //! - `front_end`: the parts that both machines need.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-protocol`,
-//! `driver-server`, `executor-plugin`, `executor-remote`, `executor-util`, `reconciler-core`,
-//! `tui-release`, `tui-session`, `tui-systemd`, `tui-text`.
+//! `driver-sections`, `driver-server`, `executor-plugin`, `executor-remote`, `executor-util`,
+//! `reconciler-core`, `tui-release`, `tui-session`, `tui-systemd`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod checkout;

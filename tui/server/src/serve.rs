@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use checkpoint::local::paths::StatePaths;
-use driver_config::ProviderRegistry;
+use driver_sections::ProviderRegistry;
 use driver_server::{
     Hello, Outcome,
     front_end::{self, ServerFrontEnd},

@@ -11,10 +11,10 @@ use checkpoint::{
     local::paths::StatePaths,
 };
 use driver_config::{
-    AgentListenConfig, ConfigError, Confirm, Inputs, Loaded, ProviderRegistry, Resolved, Source,
-    Startup,
+    AgentListenConfig, ConfigError, Confirm, Inputs, Loaded, Resolved, Source, Startup,
 };
 use driver_runtime::Offline;
+use driver_sections::ProviderRegistry;
 use reconciler_core::{
     desired::ClusterShape,
     id::{RunName, Uuid},

@@ -13,10 +13,11 @@ use checkpoint::{
     store::OpenError,
 };
 use driver_api::{Client, UsageSampler};
-use driver_config::{Loaded, ProviderRegistry, delivered::SecretValues};
+use driver_config::{Loaded, delivered::SecretValues};
 use driver_controller::{Options, StartMode, system_clock};
 use driver_protocol::Edit;
 use driver_runtime::{Driver, DriverClient, Offline, start, start_leading};
+use driver_sections::ProviderRegistry;
 use executor_secret::Secrets;
 use reconciler_core::id::ProviderName;
 use tokio::time::Instant;

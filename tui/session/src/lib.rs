@@ -1,8 +1,9 @@
 //! Internal: finds a run, reaches its driver and prints, for every verb.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`,
-//! `driver-documents`, `driver-protocol`, `driver-relocation`, `driver-runtime`, `driver-server`,
-//! `executor-os`, `executor-plugin`, `executor-secret`, `executor-util`, `reconciler-core`, `tui-console`, `tui-text`.
+//! `driver-documents`, `driver-protocol`, `driver-relocation`, `driver-runtime`, `driver-sections`,
+//! `driver-server`, `executor-os`, `executor-plugin`, `executor-secret`, `executor-util`,
+//! `reconciler-core`, `tui-console`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod absolute_path;

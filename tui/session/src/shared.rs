@@ -3,9 +3,10 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use checkpoint::etcd::Cluster;
-use driver_config::{ProviderDecl, StoreKind};
+use driver_config::StoreKind;
 use driver_controller::StartMode;
 use driver_runtime::{Applied, Shared, Sharing};
+use driver_sections::ProviderDecl;
 use reconciler_core::id::ProviderName;
 
 use super::context::Context;

@@ -2,7 +2,7 @@
 
 use std::{io, path::Path, sync::Arc};
 
-use driver_config::sections::agent::AgentListenConfig;
+use driver_config::AgentListenConfig;
 use executor_agent::Grants;
 use executor_util::task::{SpawnBoxed as _, spawn_blocking};
 use reconciler_core::id::Uuid;

@@ -2,7 +2,7 @@
 
 use std::{io, net::SocketAddr, path::PathBuf, sync::Arc};
 
-use driver_config::sections::agent::AgentListenConfig;
+use driver_config::AgentListenConfig;
 use driver_protocol::Refusal;
 use executor_agent::{
     Grants,

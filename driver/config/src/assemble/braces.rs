@@ -5,9 +5,8 @@
 
 use std::ops::Range;
 
+use driver_syntax::diagnostics::suggest::nearest;
 use executor_util::placeholder::{self, BRACE, EMBEDDED_PREFIX, PREFIXES, Placeholder};
-
-use crate::diagnostics::suggest::nearest;
 
 /// A text, and the parts of it that are the values of variables.
 #[derive(Default)]

@@ -6,18 +6,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use reconciler_core::{release::EnvFiles, tree::CollectTree as _};
-use sha2::{Digest as _, Sha256};
-use toml::de::{DeTable, DeValue};
-
-use super::{env_files::EnvFile, fill::Filler, overlay, templates, tree, wiring::Wiring};
-use crate::{
-    applied::absolute_path,
+use driver_syntax::{
     diagnostics::{
         diagnostic::{Diagnostic, Report},
         render::{ConfigError, Problems},
     },
-    inputs::Inputs,
     parse::{
         files::Files,
         reader::Section,
@@ -26,6 +19,12 @@ use crate::{
         version::{FileVersion, rules},
     },
 };
+use reconciler_core::{release::EnvFiles, tree::CollectTree as _};
+use sha2::{Digest as _, Sha256};
+use toml::de::{DeTable, DeValue};
+
+use super::{env_files::EnvFile, fill::Filler, overlay, templates, tree, wiring::Wiring};
+use crate::{applied::absolute_path, inputs::Inputs};
 
 /// The texts that a [`Document`] is made from.
 pub(crate) struct Texts<'a> {

@@ -2,16 +2,16 @@
 
 use std::{io, ops::Range, path::Path};
 
+use driver_syntax::{
+    diagnostics::diagnostic::{Diagnostic, Report},
+    keys,
+    parse::reader::{self, Section},
+};
 use executor_secret::variables::{EnvFileError, EnvFormat, Variables};
 use reconciler_core::release::EnvFiles;
 use serde::{Deserialize, Serialize};
 
 use super::tree::Value;
-use crate::{
-    diagnostics::diagnostic::{Diagnostic, Report},
-    parse::reader::{self, Section},
-    sections::keys,
-};
 
 /// The most files in one `env_file`.
 const FILES_MAX: usize = 32;

@@ -5,10 +5,10 @@
 
 use std::{collections::BTreeMap, ops::Range};
 
+use driver_syntax::diagnostics::diagnostic::{Diagnostic, Report};
 use toml::de::{DeTable, DeValue};
 
 use super::{env_files::EnvFile, fill::Filler};
-use crate::diagnostics::diagnostic::{Diagnostic, Report};
 
 const BYTES_MAX: usize = 64 << 20;
 /// The memory that a value takes besides its text.

@@ -5,6 +5,10 @@
 
 use std::{collections::BTreeMap, ops::Range, path::PathBuf, sync::Arc};
 
+use driver_syntax::{
+    diagnostics::diagnostic::{Diagnostic, Report},
+    parse::version::FileVersion,
+};
 use executor_secret::{
     credential,
     variables::{EnvReference, ExpandError, OwnedVariables, Piece, Variables, expand},
@@ -21,10 +25,6 @@ use super::{
     references::COMMAND,
     scope::{Scope, Use},
     tree::Value,
-};
-use crate::{
-    diagnostics::diagnostic::{Diagnostic, Report},
-    parse::version::FileVersion,
 };
 
 /// The most text that variables may add to a file.

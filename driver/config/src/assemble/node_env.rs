@@ -5,6 +5,7 @@ use std::{
     ops::Range,
 };
 
+use driver_syntax::diagnostics::diagnostic::{Diagnostic, Report};
 use executor_secret::variables::{EnvFormat, EnvReference, Piece, Variables};
 use executor_util::placeholder;
 use reconciler_core::tree::CollectTree as _;
@@ -21,7 +22,6 @@ use super::{
     tree::{self, Value},
     wiring::{GroupFile, GroupWiring},
 };
-use crate::diagnostics::diagnostic::{Diagnostic, Report};
 
 /// The secrets of one group.
 #[derive(Clone, Default)]

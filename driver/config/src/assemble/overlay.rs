@@ -3,16 +3,16 @@
 
 use std::ops::Range;
 
+use driver_syntax::{
+    diagnostics::diagnostic::{Diagnostic, Report},
+    parse::syntax,
+};
 use toml::{
     Spanned,
     de::{DeTable, DeValue},
 };
 
 use super::tree::{Value, plain};
-use crate::{
-    diagnostics::diagnostic::{Diagnostic, Report},
-    parse::syntax,
-};
 
 /// Merges the overlay `text`, which starts at `offset`, into `root`. Returns its syntax errors.
 pub(super) fn apply<'d>(

@@ -2,21 +2,21 @@
 
 use std::ops::Range;
 
-use executor_secret::variables::{EnvReference, Piece};
-use reconciler_core::desired::is_variable_name;
-
-use super::{
-    fill::{Filler, Place, Problem},
-    scope::Use,
-};
-use crate::{
+use driver_sections::values::credential;
+use driver_syntax::{
     diagnostics::diagnostic::Report,
     parse::{
         command_line::{NotPlain, split},
         reader::At,
         version::FileVersion,
     },
-    validate::credential,
+};
+use executor_secret::variables::{EnvReference, Piece};
+use reconciler_core::desired::is_variable_name;
+
+use super::{
+    fill::{Filler, Place, Problem},
+    scope::Use,
 };
 
 pub(super) const COMMAND: &str = "cmd:";

@@ -4,6 +4,14 @@
 
 use std::collections::BTreeMap;
 
+use driver_syntax::{
+    diagnostics::{
+        diagnostic::{Diagnostic, Report},
+        suggest::{listed, nearest},
+    },
+    keys,
+    parse::reader::{self, At, Section},
+};
 use reconciler_core::tree::CollectTree as _;
 use toml::de::{DeTable, DeValue};
 
@@ -11,14 +19,6 @@ use super::{
     expansion::table_bytes,
     fill::Filler,
     tree::{self, Value},
-};
-use crate::{
-    diagnostics::{
-        diagnostic::{Diagnostic, Report},
-        suggest::{listed, nearest},
-    },
-    parse::reader::{self, At, Section},
-    sections::keys,
 };
 
 /// The longest chain of templates that extend each other.

@@ -6,6 +6,10 @@ use std::{
     sync::Arc,
 };
 
+use driver_syntax::{
+    diagnostics::diagnostic::{Report, Rules},
+    parse::version::FileVersion,
+};
 use executor_secret::variables::{EnvFormat, OwnedVariables, names_in};
 use reconciler_core::{desired::BootSpec, tree::CollectTree as _};
 use serde::{Deserialize, Serialize};
@@ -19,10 +23,6 @@ use super::{
     fill::{Filler, holds_credential},
     node_env::{Filled, NodeEnv, is_login, is_optional},
     tree::{self, Value},
-};
-use crate::{
-    diagnostics::diagnostic::{Report, Rules},
-    parse::version::FileVersion,
 };
 
 /// The uses of variables in one cluster file.

@@ -1,18 +1,19 @@
 //! Prints a config file with its overlays merged and its variables filled.
 
+use driver_sections::ProviderRegistry;
+use driver_syntax::parse::version::FileVersion;
 use executor_secret::credential::{has_token, is_credential_variable, is_in_header, values};
 use reconciler_core::redact::MARK;
 use toml::Value;
 
 use super::edit::escape_dollars;
 use crate::{
-    ConfigError, Inputs, ProviderRegistry, Source,
+    ConfigError, Inputs, Source,
     assemble::{
         document::{Document, Texts},
         tree::plain_table,
     },
     load::validate,
-    parse::version::FileVersion,
 };
 
 /// Returns the file as TOML, as it is validated. Credentials from variables appear as references,

@@ -1,18 +1,18 @@
 //! Converts a version 1 file to version 2 without changing what it declares.
 
+use driver_sections::{ProviderRegistry, provider::BUILT_IN};
 use executor_util::placeholder;
 use reconciler_core::desired::{JoinMode, Origin, RunNodeGroupSpec};
 use toml_edit::{DocumentMut, Formatted, Item, Table, Value, visit_mut::VisitMut};
 
 use super::edit::{add, edited, escape_dollars};
 use crate::{
-    ConfigError, Inputs, Loaded, ProviderRegistry, Resolved, Source,
+    ConfigError, Inputs, Loaded, Resolved, Source,
     assemble::{
         document::{Document, Texts},
         tree::plain_table,
     },
     resolve,
-    sections::provider::BUILT_IN,
 };
 
 /// An error from [`upgrade`].

@@ -8,6 +8,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use driver_sections::{ProviderDecl, ProviderRegistry, container::values, provider::CONTAINERS};
+use driver_syntax::{
+    diagnostics::diagnostic::{Diagnostic, Report},
+    parse::reader::Section,
+};
 use executor_plugin::{OptionProblem, ProviderOptions};
 use executor_source::scan::normalized;
 use reconciler_core::{
@@ -15,13 +20,7 @@ use reconciler_core::{
     id::GroupId,
 };
 
-use crate::{
-    Loaded, ProviderDecl, ProviderRegistry,
-    diagnostics::diagnostic::{Diagnostic, Report},
-    driver_host::DriverHost,
-    parse::reader::Section,
-    sections::{container::values, provider::CONTAINERS},
-};
+use crate::{Loaded, driver_host::DriverHost};
 
 /// The folders in a home directory that hold keys, whatever `remote_dir` says.
 const PRIVATE: [&str; 3] = [".ssh", ".levelhead", ".local/state/levelhead"];

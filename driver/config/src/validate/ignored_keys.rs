@@ -1,17 +1,16 @@
 //! Warns of the keys that a provider accepts and does not carry out.
 
-use driver_syntax::keys::{self, TableSchema, Type, support::Level};
+use driver_sections::provider::Providers;
+use driver_syntax::{
+    diagnostics::diagnostic::{Diagnostic, Report},
+    keys::{self, TableSchema, Type, support::Level},
+    parse::reader::Section,
+};
 use reconciler_core::{
     desired::{ClusterShape, MountSource, RunNodeGroupSpec},
     id::GroupId,
 };
 use toml::de::DeValue;
-
-use crate::{
-    diagnostics::diagnostic::{Diagnostic, Report},
-    parse::reader::Section,
-    sections::provider::Providers,
-};
 
 /// Call it for a file without errors, which would repeat the refusals.
 pub(crate) fn check(

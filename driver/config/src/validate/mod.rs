@@ -1,10 +1,7 @@
 //! Checks that span several tables.
 
 pub mod claims;
-pub(crate) mod credential;
 pub(crate) mod host_mounts;
 pub(crate) mod ignored_keys;
-pub(crate) mod placeholder;
-pub(crate) mod probe_times;
 pub(crate) mod provider_errors;
 pub(crate) mod provider_support;

@@ -1,15 +1,15 @@
 //! Turns the problems that providers find with their groups into diagnostics.
 
+use driver_sections::{ProviderRegistry, provider::Providers};
+use driver_syntax::{
+    diagnostics::diagnostic::{Diagnostic, Report},
+    parse::reader::Section,
+};
 use executor_plugin::OptionProblem;
 use reconciler_core::desired::RunNodeGroupSpec;
 
 use super::provider_support::ProviderSupport;
-use crate::{
-    diagnostics::diagnostic::{Diagnostic, Report},
-    parse::reader::Section,
-    registry::ProviderRegistry,
-    sections::{agent::AgentListenConfig, provider::Providers},
-};
+use crate::agent::AgentListenConfig;
 
 impl AgentListenConfig {
     /// True if agents connect to a loopback address.

@@ -3,6 +3,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
+use driver_sections::{ProviderDecl, ProviderRegistry, provider::containers};
+use driver_syntax::parse::version::FileVersion;
 use executor_plugin::OptionProblem;
 use reconciler_core::{
     desired::{ClusterShape, JoinMode, Location, NodeSpec, RunNodeGroupSpec},
@@ -11,14 +13,7 @@ use reconciler_core::{
     tree::CollectTree as _,
 };
 
-use crate::{
-    parse::version::FileVersion,
-    registry::ProviderRegistry,
-    sections::{
-        agent::AgentListenConfig,
-        provider::{ProviderDecl, containers},
-    },
-};
+use crate::agent::AgentListenConfig;
 
 /// The declared providers of a run, with their factories.
 #[derive(Default)]

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use driver_config::{ProviderRegistry, Source, check, json_schema};
+use driver_config::{Source, check, json_schema};
+use driver_sections::ProviderRegistry;
 use driver_syntax::keys::{self, Key};
 use executor_plugin::ProviderFactory;
 use executor_process::ProcessFactory;

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use driver_config::{ProviderRegistry, Source, check};
+use driver_config::{Source, check};
+use driver_sections::ProviderRegistry;
 use executor_plugin::ProviderFactory;
 use executor_process::ProcessFactory;
 

@@ -2,7 +2,8 @@
 
 use std::{sync::Arc, time::Duration};
 
-use driver_config::{ConfigError, Loaded, ProblemView, ProviderRegistry, Source, check};
+use driver_config::{ConfigError, Loaded, ProblemView, Source, check};
+use driver_sections::ProviderRegistry;
 use executor_plugin::{
     BuildError, Capabilities, Fencing, OptionProblem, Provider, ProviderEnv, ProviderFactory,
     ProviderOptions, SiteDecl,

@@ -2,7 +2,7 @@
 //! journals overrides. The driver's own changes take neither path.
 
 use checkpoint::{model::event::Subject, store::Commit};
-use driver_config::calendar::Calendar;
+use driver_calendar::Calendar;
 use driver_protocol::{Change, Edit, OutsideWindow, Refusal, RefusalKind, refusal::refuse};
 use reconciler_core::{
     desired::{DeferredFile, Disruption},

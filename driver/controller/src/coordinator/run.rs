@@ -87,7 +87,7 @@ impl Controller {
 
     fn run_reconciler(&self) -> RunReconciler<'_> {
         RunReconciler::new(&self.cluster, self.shape(), self.ledger(), self.fence())
-            .with_calendar(driver_config::cron::next)
+            .with_calendar(driver_calendar::cron::next)
     }
 
     /// Folds the decisions of `rule` into the observed state, and returns them. There are none while

@@ -1,7 +1,7 @@
 //! Checks a change against the windows of the live shape. Those of the target do not count, so a
 //! change cannot open a window for itself.
 
-use driver_config::calendar::Calendar;
+use driver_calendar::Calendar;
 use driver_protocol::{Change, Edit, HostAction, OutsideWindow};
 use reconciler_core::{
     desired::{ClusterShape, Disruption, Disruptions},

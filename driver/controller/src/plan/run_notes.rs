@@ -1,6 +1,6 @@
 //! Words the decisions about the whole run that follow from a plan.
 
-use driver_config::cron;
+use driver_calendar::cron;
 use driver_protocol::{Plan, PlanGroupView};
 use reconciler_core::{
     desired::{ClusterShape, ExpiryCause},

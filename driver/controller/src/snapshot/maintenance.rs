@@ -1,6 +1,6 @@
 //! Builds the view of a run's maintenance windows.
 
-use driver_config::calendar::Calendar;
+use driver_calendar::Calendar;
 use driver_protocol::{
     DeferredView, FactView, FileProblemKind, FileView, MaintenanceView, WindowView,
 };

@@ -1,6 +1,6 @@
 //! Builds the views of a run's schedules, and of the slots of jobs that are between two runs.
 
-use driver_config::cron;
+use driver_calendar::cron;
 use driver_protocol::{GroupView, NodeView, status::ScheduleView};
 use reconciler_core::{
     desired::{Firings, JobSchedule, RunOutcome, Scheduled},

@@ -1,6 +1,7 @@
 //! Finds the services whose image the build of another service uses.
 
-use driver_config::{BaseImages, Build};
+use driver_config::BaseImages;
+use driver_sections::Build;
 
 use super::project::{Project, Service, rebased};
 use crate::{outcome::Result, template::Template, yaml::Node};

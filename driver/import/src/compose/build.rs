@@ -1,6 +1,6 @@
 //! The keys `image` and `build`. A build that `shape.build` cannot express becomes a shell command.
 
-use driver_config::Build;
+use driver_sections::Build;
 
 use super::{
     bases::{self, Built},

@@ -5,7 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use driver_config::{Build, instructions, parse::source};
+use driver_config::{instructions, parse::source};
+use driver_sections::Build;
 use executor_source::{docker_ignore::DockerIgnore, scan::normalized};
 
 /// The endings of the files that a development stage copies only to install dependencies.

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use driver_config::Build;
+use driver_sections::Build;
 
 use super::{
     environment,

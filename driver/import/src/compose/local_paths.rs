@@ -9,7 +9,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use driver_config::{Build, absolute_path};
+use driver_config::absolute_path;
+use driver_sections::Build;
 use executor_source::scan::{self, looks_secret, normalized};
 use executor_util::boot_files::SKIPPED;
 

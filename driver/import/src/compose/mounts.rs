@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use driver_config::Build;
+use driver_sections::Build;
 use reconciler_core::tree::CollectTree as _;
 
 use super::{

@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use driver_config::Build;
+use driver_sections::Build;
 use reconciler_core::release::Source;
 
 use super::templates;

@@ -2,7 +2,8 @@
 
 use std::path::Path;
 
-use driver_config::{Build, Inputs, parse::source};
+use driver_config::{Inputs, parse::source};
+use driver_sections::Build;
 
 use super::{
     application::{Application, Code},

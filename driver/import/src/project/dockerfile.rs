@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, path::Path};
 
-use driver_config::{Build, instructions};
+use driver_config::instructions;
+use driver_sections::Build;
 
 use super::{
     Facts, Folder,

@@ -10,7 +10,7 @@ use std::{
 
 use checkpoint::store::Ticket;
 use driver_api::mailbox::agent::{AgentCommand, JoinRequest, ListenRequest};
-use driver_config::sections::agent::AgentListenConfig;
+use driver_config::AgentListenConfig;
 use executor_util::deadline_map::DeadlineMap;
 use reconciler_core::{
     id::{AgentSeal, AttemptId, Generation, LogicalNodeId, SessionId, Uuid},

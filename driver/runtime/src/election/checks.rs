@@ -7,14 +7,12 @@ use std::{
     time::Duration,
 };
 
-use driver_config::{
-    delivered::{self, SecretValues},
-    sections::provider::is_used,
-};
+use driver_config::delivered::{self, SecretValues};
 use driver_controller::{
     backend::{Providers, check_declared},
     options::Options,
 };
+use driver_sections::provider::is_used;
 use executor_plugin::Provider;
 use executor_secret::Missing;
 use executor_source::Store;

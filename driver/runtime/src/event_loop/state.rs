@@ -6,8 +6,8 @@ use driver_api::mailbox::{
     handle::{Handle, Reach},
     message::{Message, StopReason},
 };
-use driver_config::sections::provider;
 use driver_controller::{options::Options, snapshot::published::Snapshot};
+use driver_sections::provider;
 use driver_work::Runner;
 use tokio::sync::mpsc;
 

@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
-use driver_config::sections::provider;
 use driver_controller::{Controller, warnings::Warnings};
+use driver_sections::provider;
 use executor_plugin::Warning;
 use reconciler_core::{
     effect::{Inspection, Listing, OwnedLease},

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 use checkpoint::etcd::{self, Location};
 use driver_api::mailbox::message::DeferredApply;
-use driver_config::{Inputs, ProviderDecl, ProviderRegistry};
+use driver_config::Inputs;
 use driver_controller::{
     Confirming,
     backend::ProviderGuards,
@@ -16,6 +16,7 @@ use driver_protocol::{
     Edit, FileView, Refusal, RefusalCode,
     requester::{Frontend, Requester},
 };
+use driver_sections::{ProviderDecl, ProviderRegistry};
 use reconciler_core::{id::ProviderName, time::Timestamp};
 use tokio::{sync::watch, time::Instant};
 

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use driver_config::ProviderDecl;
+use driver_sections::ProviderDecl;
 use executor_util::documents::{Documents, Queued};
 use reconciler_core::{desired::ClusterShape, id::ProviderName};
 use tokio::time::Instant;

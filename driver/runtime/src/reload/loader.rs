@@ -3,11 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use checkpoint::etcd::Location;
-use driver_config::{
-    ConfigError, Confirm, Inputs, Loaded, ProblemView, ProviderRegistry,
-    sections::agent::AgentListenConfig,
-};
+use driver_config::{AgentListenConfig, ConfigError, Confirm, Inputs, Loaded, ProblemView};
 use driver_controller::options::{Content, Load};
+use driver_sections::ProviderRegistry;
 use reconciler_core::desired::JoinMode;
 
 /// The way in which a watched file is read.

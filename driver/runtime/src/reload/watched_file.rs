@@ -11,9 +11,10 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use driver_config::{Inputs, ProviderDecl};
+use driver_config::Inputs;
 use driver_controller::{Controller, options::Content};
 use driver_protocol::{Edit, FileProblemKind, FileView};
+use driver_sections::ProviderDecl;
 use reconciler_core::{
     desired::{ClusterShape, Origin},
     id::ProviderName,

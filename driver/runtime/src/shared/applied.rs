@@ -7,8 +7,8 @@
 use std::{collections::BTreeMap, fs, io, path::Path};
 
 use checkpoint::local::paths::StatePaths;
-use driver_config::ProviderDecl;
 use driver_controller::private_file;
+use driver_sections::ProviderDecl;
 use executor_plugin::ProviderOptions;
 use executor_util::documents::{Documents, Queued};
 use reconciler_core::{id::ProviderName, ownership::Capacity, tree::CollectTree as _};

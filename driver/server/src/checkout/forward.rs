@@ -7,7 +7,8 @@ use std::{
 };
 
 use checkpoint::local::paths::StatePaths;
-use driver_config::{Inputs, ProviderRegistry, Source, absolute_path, driver_host};
+use driver_config::{Inputs, Source, absolute_path, driver_host};
+use driver_sections::ProviderRegistry;
 use executor_plugin::{ProviderEnv, ProviderOptions};
 use executor_remote::link::{Link, SshOptions, Target};
 use executor_secret::Secrets;

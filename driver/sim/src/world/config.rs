@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, fmt::Write as _, sync::Arc};
 
-use driver_config::{Inputs, ProviderDecl, ProviderRegistry, Source};
+use driver_config::{Inputs, Source};
+use driver_sections::{ProviderDecl, ProviderRegistry};
 use executor_plugin::{
     BuildError, Capabilities, OptionProblem, Provider, ProviderEnv, ProviderFactory,
     ProviderOptions, SiteDecl,

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use driver_config::ProviderRegistry;
 use driver_protocol::{RunState, RunView};
 use driver_runtime::Offline;
+use driver_sections::ProviderRegistry;
 use tui_session::{
     args::global::Global,
     config_file::{ConfigFile, Purpose},

@@ -3,8 +3,8 @@
 use std::{cell::Cell, path::Path};
 
 use checkpoint::{etcd::Cluster, local::paths::StatePaths};
-use driver_config::ProviderRegistry;
 use driver_runtime::Offline;
+use driver_sections::ProviderRegistry;
 use tui_session::{
     args::{global::Global, inputs::ResetFlags},
     config_file::{ConfigFile, Purpose},

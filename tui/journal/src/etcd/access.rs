@@ -6,8 +6,9 @@ use std::{
 };
 
 use checkpoint::etcd::{Cluster, EtcdError, Leadership, Location, Member, location};
-use driver_config::{ProviderRegistry, StoreKind};
+use driver_config::StoreKind;
 use driver_runtime::Shared;
+use driver_sections::ProviderRegistry;
 use tui_session::{
     context::Context,
     output::{

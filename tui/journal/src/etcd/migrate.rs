@@ -6,7 +6,7 @@ use checkpoint::{
     sqlite::maintenance::{finding::Integrity, verify},
     store::OpenError,
 };
-use driver_config::ProviderRegistry;
+use driver_sections::ProviderRegistry;
 use serde_json::json;
 use tui_session::output::{
     exit::{Exit, Failure, Outcome},

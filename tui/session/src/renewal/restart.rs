@@ -10,9 +10,10 @@ use std::{
     time::Duration,
 };
 
-use driver_config::{ProviderRegistry, absolute_path};
+use driver_config::absolute_path;
 use driver_controller::{StartMode, private_file};
 use driver_runtime::Driver;
+use driver_sections::ProviderRegistry;
 use executor_os::{executable, fd_limit, table::children};
 use reconciler_core::id::Fence;
 use rustix::process::{Resource, WaitOptions, getpid, setrlimit, waitpid};

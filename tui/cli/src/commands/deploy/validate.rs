@@ -2,7 +2,8 @@
 
 use std::{collections::BTreeMap, path::Path, sync::Arc};
 
-use driver_config::{ProviderRegistry, Resolved};
+use driver_config::Resolved;
+use driver_sections::ProviderRegistry;
 use reconciler_core::{desired::RunNodeGroupSpec, id::GroupId, tree::CollectTree as _};
 use tui_session::{
     args::{global::Global, inputs::ResetFlags},

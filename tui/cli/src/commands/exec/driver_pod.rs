@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use driver_config::ProviderRegistry;
+use driver_sections::ProviderRegistry;
 use executor_plugin::{ExecIo, ProviderEnv};
 use executor_secret::Secrets;
 use reconciler_core::id::RunName;

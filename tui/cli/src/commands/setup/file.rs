@@ -3,7 +3,8 @@
 use std::path::Path;
 
 use clap::Subcommand;
-use driver_config::{Inputs, ProviderRegistry, Source, UpgradeError};
+use driver_config::{Inputs, Source, UpgradeError};
+use driver_sections::ProviderRegistry;
 use tui_session::{
     args::{flags::FileArg, global::Global, inputs::ResetFlags},
     config_file::{ConfigFile, Purpose},

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use checkpoint::local::paths::StatePaths;
-use driver_config::ProviderRegistry;
+use driver_sections::ProviderRegistry;
 use tui_session::{
     absolute_path::absolute,
     args::global::Global,

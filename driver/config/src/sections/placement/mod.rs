@@ -1,4 +1,0 @@
-//! The keys that decide where nodes go.
-
-pub(crate) mod pools;
-pub(crate) mod rules;

@@ -1,4 +1,0 @@
-//! The `policy.probes` table.
-
-pub(crate) mod options;
-pub(crate) mod table;

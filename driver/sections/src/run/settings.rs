@@ -1,0 +1,39 @@
+//! Collects the settings of the whole run from their tables.
+
+use driver_syntax::{diagnostics::diagnostic::Report, keys, parse::reader::Section};
+use reconciler_core::{desired::RunSettings, tree::CollectTree as _};
+
+use super::{budget, limits};
+use crate::{provider::Providers, registry::ProviderRegistry};
+
+/// `parallelism` is the value of the top-level key.
+pub fn read(
+    root: &Section<'_>,
+    parallelism: Option<u32>,
+    providers: (&Providers, &ProviderRegistry),
+    out: &mut Report,
+) -> RunSettings {
+    let mut settings = RunSettings::default();
+    settings.limits = limits::read(root, parallelism, providers, out);
+    settings.backups = crate::resources::volumes::backup::read(root, out);
+    settings.budget = budget::read(root, out);
+    settings.supply = super::supply::read(root, out);
+    settings.maintenance = super::maintenance::read(root, out);
+    settings.notify = super::notify::read(root, out);
+    settings.restart_budget = budget::restarts::read(root, out);
+    settings.retention = super::retention::read(root, out);
+    settings.replace_after = super::replace_after::read(root, providers, out);
+    settings.rented = (providers.0.valid.iter())
+        .filter(|(_, decl)| {
+            providers.1.get(&decl.kind).is_some_and(|factory| {
+                factory.runs_on_hosts(&decl.options) && factory.sites(&decl.options).is_empty()
+            })
+        })
+        .map(|(name, _)| name.clone())
+        .collect_tree();
+    let deploy = root.sub("deploy", &keys::DEPLOY, out);
+    settings.atomic = deploy.flag("atomic", out);
+    settings.strict = deploy.flag("strict", out);
+    settings.destroy_orphans_after = super::orphans::destroy_after(root, out);
+    settings
+}
