@@ -1,9 +1,11 @@
 //! The declared DNS server.
 
-use alloc::string::String;
+use alloc::{string::String, vec};
 use core::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
+
+use super::keys::{Keys, text};
 
 /// The desired state of a run's DNS server, which answers for its ready nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,5 +21,10 @@ impl DnsSpec {
     /// A server on `listen` for the names below `domain`.
     pub const fn new(listen: SocketAddr, domain: String) -> Self {
         Self { listen, domain }
+    }
+
+    pub(super) fn keys(&self) -> Keys {
+        let Self { listen, domain } = self;
+        vec![("listen", Some(text(listen))), ("domain", Some(text(domain)))]
     }
 }

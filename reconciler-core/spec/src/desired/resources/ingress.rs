@@ -5,14 +5,18 @@ use alloc::{
     collections::BTreeMap,
     format,
     string::{String, ToString},
+    vec,
     vec::Vec,
 };
 use core::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 
+use super::keys::{Keys, duration, flag, size, text};
 use crate::{
     desired::{Location, PortSpec, SecretRef, compact_serde::is_default},
+    id::PlanHash,
+    redact::Redacted,
     time::Millis,
 };
 
@@ -152,6 +156,47 @@ impl HttpRoute {
     /// True for a name that only leads to the machine on which it is looked up.
     pub fn is_local(domain: &str) -> bool {
         domain.rsplit('.').next() == Some("localhost")
+    }
+
+    pub(super) fn keys(&self) -> Keys {
+        let HttpOptions {
+            redirect_from,
+            basic_auth,
+            sticky,
+            strip_path,
+            buffer,
+            max_body,
+            response_timeout,
+            error_pages,
+        } = &*self.options;
+        let page = |(status, html): (&String, &String)| {
+            format!("{status}.html {}", PlanHash::of(html.as_bytes()).short())
+        };
+        let pages: Vec<_> = error_pages.iter().map(page).collect();
+        let annotation = |(name, value): (&String, &String)| format!("{name:?} = {value:?}");
+        let annotations: Vec<_> = self.native.annotations.iter().map(annotation).collect();
+
+        // The command of a `cmd:` may have a credential of its own.
+        let login = basic_auth.as_ref().map(|reference| Redacted::new(&format!("{reference}")));
+        vec![
+            ("domains", Some(format!("{:?}", self.domains))),
+            ("path", (!self.path.is_empty()).then(|| text(&self.path))),
+            ("tls", self.tls.shown()),
+            ("redirect_from", (!redirect_from.is_empty()).then(|| format!("{redirect_from:?}"))),
+            ("basic_auth", login.map(text)),
+            ("sticky", flag(*sticky)),
+            ("strip_path", flag(*strip_path)),
+            ("buffer", flag(*buffer)),
+            ("max_body", max_body.map(size)),
+            ("response_timeout", response_timeout.map(duration)),
+            ("error_pages", (!pages.is_empty()).then(|| format!("{pages:?}"))),
+            ("ingress.gateway", self.native.retires_gateway.then(|| "false".into())),
+            ("ingress.class", self.native.class.as_ref().map(text)),
+            (
+                "ingress.annotations",
+                (!annotations.is_empty()).then(|| format!("{{ {} }}", annotations.join(", "))),
+            ),
+        ]
     }
 }
 

@@ -1,9 +1,10 @@
 //! A declared container network.
 
-use alloc::string::String;
+use alloc::{string::String, vec};
 
 use serde::{Deserialize, Serialize};
 
+use super::keys::{Keys, flag, text};
 use crate::{desired::compact_serde::is_default, id::ProviderName};
 
 /// The desired state of a network.
@@ -48,5 +49,19 @@ impl NetworkSpec {
             gateway: None,
             adopt: false,
         }
+    }
+
+    pub(super) fn keys(&self) -> Keys {
+        let Self { provider, external, name, internal, driver, subnet, gateway, adopt } = self;
+        vec![
+            ("compose_project", flag(*adopt)),
+            ("provider", Some(text(provider))),
+            ("external", flag(*external)),
+            ("name", name.as_deref().map(text)),
+            ("internal", flag(*internal)),
+            ("driver", driver.as_deref().map(text)),
+            ("subnet", subnet.as_deref().map(text)),
+            ("gateway", gateway.as_deref().map(text)),
+        ]
     }
 }

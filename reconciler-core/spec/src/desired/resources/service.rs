@@ -1,11 +1,14 @@
 //! A declared service.
 
-use alloc::string::String;
+use alloc::{string::String, vec};
 use core::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
-use super::ingress::HttpRoute;
+use super::{
+    ingress::HttpRoute,
+    keys::{Keys, duration, flag, text},
+};
 use crate::{desired::PortSpec, id::GroupId, time::Millis};
 
 /// The desired state of a service: a TCP address that balances over the ready nodes of a group.
@@ -64,5 +67,19 @@ impl ServiceSpec {
     pub fn port_spec(&self) -> PortSpec {
         let host_port = Some(self.listen.port()).filter(|port| *port > 0);
         PortSpec { address: Some(self.listen.ip()), host_port, ..PortSpec::default() }
+    }
+
+    pub(super) fn keys(&self) -> Keys {
+        let Self { group, port, listen, drain, idle_timeout, proxy_protocol, http } = self;
+        let mut keys = vec![
+            ("group", Some(text(group))),
+            ("port", Some(text(port))),
+            ("listen", Some(text(listen))),
+            ("drain", Some(duration(*drain))),
+            ("idle_timeout", idle_timeout.map(duration)),
+            ("proxy_protocol", flag(*proxy_protocol)),
+        ];
+        keys.extend(http.iter().flat_map(HttpRoute::keys));
+        keys
     }
 }

@@ -1,9 +1,10 @@
 //! A declared volume.
 
-use alloc::string::String;
+use alloc::{format, string::String, vec};
 
 use serde::{Deserialize, Serialize};
 
+use super::keys::{Keys, flag, text};
 use crate::{
     desired::compact_serde::is_default,
     id::{ProviderName, ResourceName},
@@ -70,6 +71,37 @@ impl VolumeSpec {
             files_from: None,
             size: None,
         }
+    }
+
+    pub(super) fn keys(&self) -> Keys {
+        let Self {
+            provider,
+            access,
+            reclaim,
+            min_free_mib,
+            files_from,
+            size,
+            external,
+            name,
+            site,
+            for_containers,
+            adopt,
+            copy_of,
+        } = self;
+        vec![
+            ("copy_of", copy_of.as_ref().map(text)),
+            ("compose_project", flag(*adopt)),
+            ("provider", Some(text(provider))),
+            ("host", site.as_deref().map(text)),
+            ("for_containers", flag(*for_containers)),
+            ("access", Some(text(access.as_str()))),
+            ("reclaim", Some(text(reclaim.as_str()))),
+            ("files_from", files_from.as_ref().map(text)),
+            ("size", size.as_deref().map(text)),
+            ("min_free", min_free_mib.map(|mib| format!("\"{mib} MiB\""))),
+            ("external", flag(*external)),
+            ("name", name.as_deref().map(text)),
+        ]
     }
 }
 
