@@ -95,9 +95,14 @@ impl Client {
     /// Fails if `change` has a key that the driver would ignore.
     pub(super) async fn refuse_unknown_keys(&self, change: &Change) -> Result<(), RequestError> {
         let Edit::File { shape, .. } = &change.edit else { return Ok(()) };
-        let Some(Addition { since, name }) = newest_addition(shape) else { return Ok(()) };
+        let Some(Addition { since, mut name }) = newest_addition(shape) else { return Ok(()) };
         if !self.predates(since).await? {
             return Ok(());
+        }
+
+        // For a driver of 0.1.1, this name is more exact: it says which group or resource has the key.
+        if since == "0.1.3" && self.predates(WITH_FEATURES).await? {
+            name = first_new_key(shape).unwrap_or(name);
         }
 
         let message = format!("the running driver is an earlier release, and does not know {name}");

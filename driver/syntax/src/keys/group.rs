@@ -212,7 +212,6 @@ tables! {
         setup_env("0.1.3", Applied, Restored, SOURCE): Several(&Text)
             => Node(|spec| list(&spec.source()?.setup_env)),
         /// The working directory. It may start with `{data}` or `{volume:NAME}`.
-        #[sample(Visible, "group.web.boot.workdir = 'other'")]
         workdir("0.1.0", Applied, Restored, ALL): Text
             => Node(|spec| text(spec.boot.workdir.as_ref()?)),
         /// Names of free ports, as in `["http"]`, or names with numbers: `{ sql = 5432 }`.
@@ -235,6 +234,7 @@ tables! {
         stdin("0.1.1", Plain, Restored, ALL): Words(&["closed", "open"])
             => Node(|spec| text(if spec.settings().open_stdin { "open" } else { "closed" })),
         /// `USER` or `USER:GROUP`, by name or id. Default: the driver's, or the image's.
+        #[sample(Visible, "group.web.boot.user = '65534'")]
         user("0.1.1", Applied, Restored, PROCESS_CONTROL): TEXT_OR_NUMBER
             => Node(|spec| text(spec.settings().user?)),
         /// The volumes to mount: `data`, or in a container `data:/srv` or `data:/srv:ro`.
