@@ -70,9 +70,6 @@ const WORDING: [(&str, &str); 6] = [
 const MATRIX: &str = "`matrix`, `inputs` and `outputs.keep`";
 const HTTP_OPTIONS: &str = "the newer keys of a service with `domains`";
 const HEARTBEAT: &str = "`notify.heartbeat` and the event `problem`";
-/// The keys that the clients of their own releases sent to any driver.
-const UNCHECKED: &str = "at_once idle_limit outputs.mirror outputs.shared ingress.firewall \
-    ingress.gateway kubernetes.disruption_budget vast.datacenter";
 
 /// Something in a file that the drivers before a release do not know.
 struct Addition {
@@ -140,7 +137,7 @@ fn newest_addition(file: &ClusterShape) -> Option<Addition> {
 /// The addition that `used` is, if release 0.1.2 does not have that key.
 fn recent_key(used: &UsedKey) -> Option<Addition> {
     let since = used.key.since;
-    if !is_older(WITH_FEATURES, since) || is_listed(&used.path, UNCHECKED) {
+    if !is_older(WITH_FEATURES, since) {
         return None;
     }
 
@@ -299,6 +296,13 @@ mod tests {
             own.judge_for = Some(Millis::from_secs(60));
         });
         assert_eq!(judged.unwrap(), "0.1.4 `policy.update.judge_for`");
+    }
+
+    #[test]
+    fn a_key_that_an_older_driver_would_ignore_is_named() {
+        let found =
+            newest(|_, run| run.ingress = Some(Ingress { firewall: true, ..Ingress::default() }));
+        assert!(found.as_ref().unwrap().ends_with("`ingress.firewall`"), "{found:?}");
     }
 
     #[test]
