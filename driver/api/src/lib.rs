@@ -4,9 +4,10 @@
 //! clients authenticate with a token or a certificate.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-doctor`,
-//! `driver-documents`, `driver-gateway`, `driver-protocol`, `driver-syntax`, `executor-agent`,
-//! `executor-dispatch`, `executor-kit`, `executor-logs`, `executor-os`, `executor-plugin`, `executor-proxy`,
-//! `executor-secret`, `executor-util`, `reconciler-core`.
+//! `driver-documents`, `driver-gateway`, `driver-operations`, `driver-planner`, `driver-protocol`,
+//! `driver-syntax`, `executor-agent`, `executor-dispatch`, `executor-kit`, `executor-logs`,
+//! `executor-os`, `executor-plugin`, `executor-proxy`, `executor-secret`, `executor-util`,
+//! `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;

@@ -1,47 +1,31 @@
-//! Internal: the synchronous half of the driver, with passes, plans and snapshots.
+//! Internal: the state of a run between two passes.
 //!
-//! Nothing here waits. [`Controller`] owns the observed cluster and wires these components
-//! together. Each of them keeps its fields private.
+//! Nothing here waits. [`Controller`] owns the observed cluster, runs each pass, and wires these
+//! components together. `snapshot` shows its state to clients, and `past` rebuilds earlier states.
 //!
 //! | Component | State |
 //! |---|---|
-//! | [`desired::Desired`] | The live shape and its origin |
-//! | [`providers::ProviderInfo`] | Capabilities and limits of the providers |
+//! | [`driver_planner::desired::Desired`] | The live shape and its origin |
+//! | [`driver_planner::providers::ProviderInfo`] | Capabilities and limits of the providers |
 //! | [`worklist::Worklist`] | The slots that need a decision |
-//! | `plan::planner::Planner` | The plan serial and recently shown plans |
-//! | `operation::table::Operations` | Open operations and their steps |
-//! | `recorder::Recorder` | Events, history and metrics |
+//! | [`driver_planner::plan::planner::Planner`] | The plan serial and recently shown plans |
+//! | [`driver_operations::table::Operations`] | Open operations and their steps |
+//! | [`driver_operations::recorder::Recorder`] | Events, history and metrics |
 //!
-//! May depend on: `checkpoint`, `driver-backend`, `driver-calendar`, `driver-config`,
-//! `driver-jobs`, `driver-protocol`, `driver-sections`, `driver-syntax`, `executor-dispatch`,
-//! `executor-os`, `executor-plugin`, `executor-proxy`, `executor-secret`, `executor-util`,
-//! `reconciler-core`.
+//! May depend on: `checkpoint`, `driver-backend`, `driver-calendar`, `driver-operations`,
+//! `driver-planner`, `driver-protocol`, `executor-dispatch`, `executor-plugin`, `executor-proxy`,
+//! `executor-secret`, `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
-pub mod capacity;
 mod compat;
 mod coordinator;
-pub mod desired;
-mod event_data;
-mod history;
-pub mod hosts;
-mod listings;
-pub mod log_event;
-pub mod metrics;
-mod moves;
-pub mod notifications;
-pub mod operation;
+mod listing_waits;
 pub mod past;
 mod permit_queue;
-mod placement;
-pub mod plan;
 pub mod private_file;
-pub mod providers;
-mod recorder;
 pub mod restore;
+pub(crate) mod resume;
 pub mod snapshot;
-pub mod state;
-pub mod warnings;
 pub mod worklist;
 
 pub use backend::ConfirmedBackend;

@@ -5,14 +5,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use driver_planner::capacity::CapacityGate;
 use executor_dispatch::AvailablePermits;
 use reconciler_core::{
     id::{LogicalNodeId, ProviderName},
     observed::{AttemptSide, ClusterState, NodeRecord, Slots},
     reconcile::ReconcilePlan,
 };
-
-use super::capacity::CapacityGate;
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Priority {

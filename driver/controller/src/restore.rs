@@ -9,6 +9,10 @@ use checkpoint::model::{
     step::StepRow,
     unreadable::{RowKind, Unreadable},
 };
+use driver_operations::{
+    handoff::{handed_over, handoff_hold},
+    observed::fold,
+};
 use driver_protocol::EventView;
 use executor_plugin::Capabilities;
 use reconciler_core::{
@@ -22,11 +26,6 @@ use reconciler_core::{
     saga::{audit, hold_of},
     time::Timestamp,
     tree::CollectTree as _,
-};
-
-use super::{
-    operation::handoff::{handed_over, handoff_hold},
-    state::fold,
 };
 
 /// The group holds at startup. Later entries take precedence: a stored hold replaces a handoff's

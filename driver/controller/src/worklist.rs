@@ -2,6 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use driver_planner::{
+    capacity::{Admissions, CapacityGate},
+    state::StateRef,
+};
 use executor_dispatch::AvailablePermits;
 use reconciler_core::{
     desired::{ClusterShape, ProbeKind},
@@ -13,11 +17,7 @@ use reconciler_core::{
     tree::CollectTree as _,
 };
 
-use super::{
-    capacity::{Admissions, CapacityGate},
-    permit_queue::PermitQueue,
-    state::StateRef,
-};
+use super::permit_queue::PermitQueue;
 
 /// The slots that the next pass decides, and those that wait for something else first.
 #[derive(Default)]

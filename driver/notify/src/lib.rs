@@ -7,7 +7,7 @@
 //! `unjournaled` reports problems while the journal cannot be written, and `heartbeat` shows an outside
 //! monitor that the driver works.
 //!
-//! May depend on: `driver-controller`, `executor-secret`, `executor-util`, `reconciler-core`.
+//! May depend on: `driver-operations`, `executor-secret`, `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod channel;

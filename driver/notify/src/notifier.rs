@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, path::Path, sync::Arc, time::Duration};
 
-use driver_controller::notifications::Notification;
+use driver_operations::notifications::Notification;
 use executor_util::{documents::Documents, mutex::locked};
 use reconciler_core::desired::Notify;
 use tokio::{

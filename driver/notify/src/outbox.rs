@@ -2,7 +2,7 @@
 
 use std::io;
 
-use driver_controller::notifications::Notification;
+use driver_operations::notifications::Notification;
 use executor_util::documents::Documents;
 use reconciler_core::{
     desired::{Notify, NotifyEvent},

@@ -2,7 +2,7 @@
 
 use std::{error::Error, net::IpAddr, path::PathBuf, time::Duration};
 
-use driver_controller::notifications::Notification;
+use driver_operations::notifications::Notification;
 use executor_secret::Secrets;
 use executor_util::{task::spawn_blocking, user_command::UserCommand};
 use reconciler_core::{

@@ -1,6 +1,6 @@
 //! Delivers the notifications that cannot wait in the journal, because its disk is full.
 
-use driver_controller::notifications::Notification;
+use driver_operations::notifications::Notification;
 use tokio::{
     sync::{
         broadcast::{self, error::RecvError},

@@ -8,7 +8,7 @@ use checkpoint::store::{
     Ticket,
 };
 use driver_api::mailbox::message::Responder;
-use driver_controller::log_event::LogEvent;
+use driver_operations::log_event::LogEvent;
 use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use driver_work::{Basis, Mark};
 use executor_dispatch::FenceReader;

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use checkpoint::store::Ticket;
-use driver_controller::log_event::LogEvent;
+use driver_operations::log_event::LogEvent;
 
 /// Events that are not logged yet. Those of a rejected commit are dropped.
 #[derive(Default)]

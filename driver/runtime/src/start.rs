@@ -21,12 +21,9 @@ use driver_config::Inputs;
 use driver_controller::{
     Controller, Setup,
     backend::{Holdings, ProviderGuards, Providers, is_confirmed_gone, unbuilt_provider},
-    capacity,
     options::{Options, StartMode},
-    plan::secrets,
-    providers::ProviderInfo,
-    state::Mode,
 };
+use driver_planner::{capacity, plan::secrets, providers::ProviderInfo, state::Mode};
 use driver_sections::ProviderDecl;
 use executor_dispatch::{
     Dispatcher, FenceReader, Settings,

@@ -1,8 +1,8 @@
 //! Internal: the verbs of `levelhead volume`.
 //!
-//! May depend on: `driver-api`, `driver-controller`, `driver-data`, `driver-protocol`,
-//! `driver-runtime`, `executor-util`, `executor-volume`, `reconciler-core`, `tui-change`,
-//! `tui-session`, `tui-text`.
+//! May depend on: `driver-api`, `driver-controller`, `driver-data`, `driver-planner`,
+//! `driver-protocol`, `driver-runtime`, `executor-util`, `executor-volume`, `reconciler-core`,
+//! `tui-change`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod volume;

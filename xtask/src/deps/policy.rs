@@ -55,7 +55,13 @@ pub(super) const BARRIERS: [Barrier; 7] = [
     },
     Barrier {
         from: &["tui-console", "tui-kit", "tui-text"],
-        to: &["driver-api", "driver-backend", "driver-controller", "driver-runtime"],
+        to: &[
+            "driver-api",
+            "driver-backend",
+            "driver-controller",
+            "driver-operations",
+            "driver-runtime",
+        ],
         reason: "the console reaches a driver only through `driver-protocol`",
     },
     Barrier {

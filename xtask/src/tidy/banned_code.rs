@@ -86,7 +86,7 @@ const BANS: [Ban; 14] = [
         reason: "tasks belong to the event loop, the API server or the notifier",
     },
     Ban {
-        within: &["driver/controller/"],
+        within: &["driver/controller/", "driver/operations/", "driver/planner/"],
         // This reads providers for a client.
         except: &["driver/controller/src/snapshot/"],
         tests_too: false,

@@ -3,7 +3,7 @@
 use std::sync::Weak;
 
 use checkpoint::model::event::Subject;
-use driver_controller::plan::prerequisites::Checks;
+use driver_planner::plan::prerequisites::Checks;
 use driver_protocol::{
     Accepted, Change, Edit, OutputView, Plan, Refusal, ReleaseView,
     data_task::{DataCall, DataProgress},

@@ -1,6 +1,16 @@
 //! Confirms plans. This is the only way in which the desired state changes.
 
 use checkpoint::{model::event::Subject, store::Commit};
+use driver_planner::{
+    hosts,
+    plan::{
+        planner::{Approval, PlanJob, SideEffects},
+        prerequisites::{Checks, MissingPrerequisite},
+        recovery::closes_only,
+        update_control::pauses,
+    },
+    state::{Mode, StateRef},
+};
 use driver_protocol::{
     Change, Edit, Plan, Refusal,
     requester::{Consent, Frontend, Requester},
@@ -11,17 +21,7 @@ use reconciler_core::{
 };
 
 use super::state::Controller;
-use crate::{
-    hosts,
-    plan::{
-        planner::{Approval, PlanJob, SideEffects},
-        prerequisites::{Checks, MissingPrerequisite},
-        recovery::closes_only,
-        update_control::pauses,
-    },
-    state::{Mode, StateRef},
-    worklist::mark_changed,
-};
+use crate::worklist::mark_changed;
 
 /// A confirmed plan.
 pub struct Confirmed {

@@ -1,6 +1,10 @@
 //! Builds a controller from the contents of the journal.
 
 use checkpoint::model::recovered::Recovered;
+use driver_operations::{observed::fold, recorder::Recorder, table::Operations};
+use driver_planner::{
+    desired::Desired, plan::planner::Planner, providers::ProviderInfo, state::Mode,
+};
 use reconciler_core::{
     cost::Ledger,
     data_task,
@@ -13,13 +17,8 @@ use reconciler_core::{
 
 use super::{budget::Spend, resources::ResourceWork, state::Controller};
 use crate::{
-    desired::Desired,
-    operation::{resume::resume_all, table::Operations},
-    plan::planner::Planner,
-    providers::ProviderInfo,
-    recorder::Recorder,
     restore::{group_holds, mounts, note_unreadable},
-    state::{Mode, fold},
+    resume::resume_all,
     worklist::Worklist,
 };
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use checkpoint::{model::event::Subject, store::Commit};
+use driver_planner::plan::guardrails;
 use driver_protocol::{
     Change, Edit, Refusal, RefusalKind,
     data_task::{DataCall, DataOrder, DataProgress, DataRequest},
@@ -22,7 +23,7 @@ use reconciler_core::{
 };
 
 use super::{schedules::Archives, state::Controller};
-use crate::{plan::guardrails, worklist::mark_changed};
+use crate::worklist::mark_changed;
 
 impl Controller {
     /// Answers a client. If there is a commit, the answer must wait for it.
@@ -267,7 +268,7 @@ fn refusal(why: &TaskRefusal) -> Refusal {
             ),
         ),
         TaskRefusal::Moving { volume, to } => {
-            (Forbidden, crate::moves::volumes::wait_for(volume, to))
+            (Forbidden, driver_planner::moves::volumes::wait_for(volume, to))
         }
         TaskRefusal::NoSchedule(volume) => {
             (Invalid, format!("levelhead volume backup {volume} {volume}.tar"))

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use checkpoint::{model::event::Subject, store::Commit};
+use driver_planner::hosts::declared;
 use reconciler_core::{
     id::ProviderName, redact::Redacted, time::Timestamp, tree::CollectTree as _,
 };
 
 use super::state::Controller;
-use crate::hosts::declared;
 
 impl Controller {
     /// Records why each host of `provider` is unreachable, if it is. The commit has an event for

@@ -1,10 +1,10 @@
 //! Journals claimed orphans.
 
 use checkpoint::{model::event::Subject, store::Commit};
+use driver_planner::moves::orphans::Claims;
 use reconciler_core::id::LogicalNodeId;
 
 use super::state::Controller;
-use crate::moves::orphans::Claims;
 
 impl Controller {
     /// Adopts the nodes that the recovered copy of the journal does not know.

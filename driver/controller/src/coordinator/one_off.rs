@@ -34,7 +34,7 @@ impl Controller {
             return Err(refuse(RefusalKind::Invalid, message)
                 .with_hint(format!("levelhead exec {of}-0 -- COMMAND")));
         }
-        crate::plan::edit::refuse_unbuilt(group)?;
+        driver_planner::plan::edit::refuse_unbuilt(group)?;
         let name = self.free_name(of)?;
         let next = self.shape().with_one_off(&name, group);
         let next = next.map_err(|error| refuse(RefusalKind::Invalid, error.to_string()))?;

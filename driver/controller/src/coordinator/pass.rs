@@ -12,6 +12,8 @@ use checkpoint::{
     },
     store::Commit,
 };
+use driver_operations::{history::letter, recorder::PassStats, rollback::Check};
+use driver_planner::{capacity::Admissions, state::StateRef};
 use executor_dispatch::{AvailablePermits, supply::Subject};
 use reconciler_core::{
     desired::ProbeKind,
@@ -25,10 +27,6 @@ use reconciler_core::{
 };
 
 use super::state::Controller;
-use crate::{
-    capacity::Admissions, history::letter, operation::rollback::Check, recorder::PassStats,
-    state::StateRef,
-};
 
 /// A pass in progress.
 #[must_use = "a pass changes the state, so it must be finished and journaled"]

@@ -3,6 +3,11 @@
 use std::collections::BTreeMap;
 
 use checkpoint::store::Commit;
+use driver_operations::{
+    handoff::{HandoffBlocker, ambiguous_slot},
+    release_hold::ReleaseTarget,
+    rollback::Check,
+};
 use driver_protocol::{Edit, RecoveryVerb, Refusal, ReleaseView};
 use reconciler_core::{
     desired::Probe,
@@ -22,11 +27,6 @@ use reconciler_core::{
 };
 
 use super::state::Controller;
-use crate::operation::{
-    handoff::{HandoffBlocker, ambiguous_slot},
-    release_hold::ReleaseTarget,
-    rollback::Check,
-};
 
 impl Controller {
     /// With `atomic`, adds the other groups of a release that has failed to the `failed` updates.

@@ -6,6 +6,7 @@ use checkpoint::{
     model::event::{EventData, Subject},
     store::Commit,
 };
+use driver_planner::plan::{diff::compare::changed_keys, releases::deploy_in_progress};
 use driver_protocol::{
     Edit, RecoveryVerb, Refusal,
     requester::{Frontend, Requester},
@@ -25,7 +26,6 @@ use reconciler_core::{
 use serde::Serialize;
 
 use super::state::Controller;
-use crate::plan::{diff::compare::changed_keys, releases::deploy_in_progress};
 
 impl Controller {
     /// Describes a change for the core, and passes that to `decide`.

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use checkpoint::{model::event::Subject, store::Commit};
+use driver_planner::moves::orphans::full_name;
 use driver_protocol::{
     Edit,
     requester::{Frontend, Requester},
@@ -18,7 +19,6 @@ use reconciler_core::{
 };
 
 use super::state::Controller;
-use crate::moves::orphans::full_name;
 
 impl Controller {
     /// The next time at which a rule for the whole run has work.

@@ -3,6 +3,18 @@
 use std::sync::Arc;
 
 use checkpoint::{model::event::Subject, store::Commit};
+use driver_operations::{
+    log_event::LogEvent,
+    observed::fold,
+    recorder::Recorder,
+    table::{OperationContext, Operations},
+};
+use driver_planner::{
+    desired::{Desired, FileChange},
+    plan::planner::Planner,
+    providers::ProviderInfo,
+    state::{Mode, StateRef},
+};
 use executor_dispatch::Notice;
 use reconciler_core::{
     desired::ClusterShape,
@@ -16,16 +28,7 @@ use reconciler_core::{
 };
 
 use super::{budget::Spend, resources::ResourceWork};
-use crate::{
-    desired::{Desired, FileChange},
-    log_event::LogEvent,
-    operation::table::{OperationContext, Operations},
-    plan::planner::Planner,
-    providers::ProviderInfo,
-    recorder::Recorder,
-    state::{Mode, StateRef, fold},
-    worklist::{Worklist, mark_all},
-};
+use crate::worklist::{Worklist, mark_all};
 
 /// The state of a run between two passes.
 pub struct Controller {

@@ -142,7 +142,7 @@ mod tests {
         let mut rows = Vec::new();
         for (event, expected, is_held) in steps {
             let about = About::Slot("web-0".parse().unwrap());
-            let data = crate::event_data::of(&about, &event, &ClusterState::default());
+            let data = driver_operations::event_data::of(&about, &event, &ClusterState::default());
             let row = EventRow {
                 seq: 1,
                 first_at: Timestamp::default(),

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use driver_planner::plan::budget::expiry::clear_command;
 use driver_protocol::{CostView, GroupCostView, OutstandingKind, OutstandingView};
 use reconciler_core::{
     cost::Ledger,
@@ -12,7 +13,6 @@ use reconciler_core::{
 };
 
 use super::published::Snapshot;
-use crate::plan::budget::expiry::clear_command;
 
 impl Snapshot {
     /// The hourly price, the spend up to `now` and the limits. `None` for a run that has none.

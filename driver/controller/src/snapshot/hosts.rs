@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use driver_planner::hosts::{attempts_on, declared};
 use driver_protocol::{HostPlacement, HostView, UnreachableHost, utc_second};
 use reconciler_core::{
     desired::{Location, SiteMark},
@@ -12,7 +13,6 @@ use reconciler_core::{
 };
 
 use super::published::Snapshot;
-use crate::hosts::{attempts_on, declared};
 
 impl Snapshot {
     /// The declared hosts. Takes time proportional to hosts times nodes.

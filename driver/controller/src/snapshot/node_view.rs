@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use driver_operations::history::{Ribbons, letter};
 use driver_protocol::{NodeView, SurgeView};
 use reconciler_core::{
     hold::HoldCode,
@@ -14,7 +15,6 @@ use reconciler_core::{
 };
 
 use super::{hosts::host_wait, published::Snapshot};
-use crate::history::{Ribbons, letter};
 
 /// The view of every slot.
 pub(crate) fn nodes(snapshot: &Snapshot, pass: &Pass, ribbons: &Ribbons) -> Vec<NodeView> {

@@ -7,6 +7,8 @@ use std::{
 };
 
 use checkpoint::model::record::ShapeSource;
+use driver_operations::{history::History, metrics::Totals};
+use driver_planner::warnings::as_drift;
 use driver_protocol::{DriftView, DriverView, FileView, OrphanView, RunState};
 use reconciler_core::{
     cost::Ledger,
@@ -22,7 +24,7 @@ use reconciler_core::{
     tree::CollectTree as _,
 };
 
-use crate::{Controller, history::History, metrics::Totals, warnings::as_drift};
+use crate::Controller;
 
 /// The state of a run at one moment.
 #[derive(Clone, Debug)]
@@ -60,7 +62,7 @@ pub struct Snapshot {
     pub elsewhere: BTreeSet<ProviderName>,
     /// The latest warnings of the providers.
     #[doc(hidden)]
-    pub warnings: crate::warnings::Warnings,
+    pub warnings: driver_planner::warnings::Warnings,
     /// A problem of the etcd cluster that has the journal.
     #[doc(hidden)]
     pub store_warning: Option<Arc<DriftView>>,

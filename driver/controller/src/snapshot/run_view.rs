@@ -2,6 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use driver_operations::{
+    release_hold::{group_hold_view, slot_hold_view},
+    rollback,
+};
 use driver_protocol::{
     DriftView, GroupView, HoldView, OutstandingKind, OutstandingView, ProviderView, RunView,
     UnreachableHost, UpdateView, VIEW_SCHEMA, WaitsForView, released,
@@ -22,10 +26,6 @@ use super::{
     hosts::host_wait,
     node_view::{last_error, nodes},
     published::Snapshot,
-};
-use crate::operation::{
-    release_hold::{group_hold_view, slot_hold_view},
-    rollback,
 };
 
 impl Snapshot {
@@ -82,7 +82,7 @@ fn run_view(snapshot: &Snapshot) -> RunView {
         .filter(is_shown)
         .map(|one| outstanding(snapshot, &pass.waits, one));
     let items = snapshot.outstanding_resources().into_iter().map(outstanding_resource).chain(items);
-    let items = items.chain(crate::listings::outstanding(cluster));
+    let items = items.chain(driver_planner::listings::outstanding(cluster));
     RunView {
         schema: VIEW_SCHEMA,
         run: shape.run.clone(),
@@ -99,7 +99,7 @@ fn run_view(snapshot: &Snapshot) -> RunView {
         want: standing.want,
         ready: standing.ready,
         due: snapshot.due,
-        ribbon_len: u32::try_from(ribbons.len()).unwrap_or(0),
+        ribbon_len: u32::try_from(ribbons.passes()).unwrap_or(0),
         file: snapshot.file_view(),
         groups: groups(snapshot),
         nodes: nodes(snapshot, &pass, &ribbons),

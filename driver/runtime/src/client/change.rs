@@ -1,7 +1,8 @@
 //! Plans and confirms changes, through an embedded or attached driver or from the journal.
 
 use driver_api::RequestError;
-use driver_controller::{options::Options, plan::deploy::FollowedTags, snapshot::orphans};
+use driver_controller::{options::Options, snapshot::orphans};
+use driver_planner::plan::deploy::FollowedTags;
 use driver_protocol::{Accepted, Change, Consent, Plan, Refusal, Requester};
 use executor_dispatch::supply::Verifier;
 

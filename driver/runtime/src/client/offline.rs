@@ -14,10 +14,12 @@ use driver_controller::{
     Controller, Setup,
     backend::{Holdings, ProviderGuards, Providers, check_declared},
     options::Options,
-    plan::{recent_plans, secrets},
-    providers::ProviderInfo,
     restore::event_view,
     snapshot::{orphans, published::Snapshot},
+};
+use driver_planner::{
+    plan::{recent_plans, secrets},
+    providers::ProviderInfo,
     state::Mode,
 };
 use driver_protocol::{
@@ -29,8 +31,7 @@ use reconciler_core::{
     cost::Ledger,
     fixture::{self, Catalogue},
     id::{OperationId, PlanHash, RunName, Uuid},
-    observed::EventKind,
-    observed::NodeRecord,
+    observed::{EventKind, NodeRecord},
     resource::ResourceRecord,
     time::Timestamp,
 };

@@ -8,7 +8,7 @@ use checkpoint::model::{
     step::StepRow,
     unreadable::{RowKind, Unreadable},
 };
-use driver_controller::operation::handoff::{handed_over, handoff_hold};
+use driver_operations::handoff::{handed_over, handoff_hold};
 use driver_protocol::{
     CheckpointView, OperationHold, OwnerView, RecoveryOperationView, RecoveryStepView,
     RecoveryVerb, RecoveryView, UnreadOperationView, VIEW_SCHEMA,

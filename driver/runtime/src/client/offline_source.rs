@@ -1,8 +1,5 @@
 //! Answers queries about a run that has no driver here. It takes no lock and writes nothing.
 
-use executor_util::task::spawn_blocking;
-
-use crate::journal_pause::Outage;
 use std::{
     collections::BTreeSet,
     sync::{Arc, OnceLock},
@@ -13,11 +10,11 @@ use driver_api::{
     Handle, UsageSampler,
     query::{Inspect, Reading, Source},
 };
-use driver_controller::{
-    backend::Providers, hosts::declared, options::Options, snapshot::published::Snapshot,
-};
+use driver_controller::{backend::Providers, options::Options, snapshot::published::Snapshot};
+use driver_planner::hosts::declared;
 use driver_protocol::{Drivers, Refusal, RefusalKind, UsageView, legacy, refusal::refuse};
 use executor_secret::Secrets;
+use executor_util::task::spawn_blocking;
 use reconciler_core::{
     desired::ClusterShape, effect::OwnedLease, id::Uuid, time::Timestamp, tree::CollectTree as _,
 };
@@ -27,6 +24,7 @@ use super::{
     offline::{Offline, OfflineError},
     offline_inspect,
 };
+use crate::journal_pause::Outage;
 
 /// The source of one query. It reads the journal and etcd at most once, and only if asked.
 pub struct OfflineSource<'a> {

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use checkpoint::read_journal;
-use driver_controller::{notifications::Notification, options::Options};
+use driver_controller::options::Options;
 use driver_notify::{Channel, Sender};
+use driver_operations::notifications::Notification;
 use executor_util::task::spawn_blocking;
 use reconciler_core::{
     desired::NotifyEvent, problem::ProblemKind, redact::Redacted, run_record::Expulsions,

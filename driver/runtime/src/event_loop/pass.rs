@@ -1,7 +1,8 @@
 //! Runs passes and hands their results to the components. No other file starts a pass.
 
 use checkpoint::store::{Commit, Ticket};
-use driver_controller::{Pass, operation::rollback::Check};
+use driver_controller::Pass;
+use driver_operations::rollback::Check;
 use reconciler_core::{
     id::{GroupId, LogicalNodeId},
     time::Timestamp,

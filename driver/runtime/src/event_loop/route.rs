@@ -3,7 +3,8 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use driver_api::mailbox::message::{Checked, DeferredApply, Message, Request, Responder};
-use driver_controller::{clock::millis, plan::prerequisites::Checks};
+use driver_controller::clock::millis;
+use driver_planner::plan::prerequisites::Checks;
 use driver_protocol::{
     Accepted, Change,
     requester::{Consent, Requester},

@@ -6,7 +6,8 @@ use std::{
     time::Duration,
 };
 
-use driver_controller::{Controller, warnings::Warnings};
+use driver_controller::Controller;
+use driver_planner::warnings::Warnings;
 use driver_sections::provider;
 use executor_plugin::Warning;
 use reconciler_core::{

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use driver_api::mailbox::attach::is_attached;
-use driver_controller::operation::rollback::Check;
+use driver_operations::rollback::Check;
 use executor_dispatch::Probing;
 use executor_util::deadline_map::DeadlineMap;
 use reconciler_core::{

@@ -8,8 +8,10 @@ use driver_config::Inputs;
 use driver_controller::{
     Confirming,
     backend::ProviderGuards,
-    desired::{Desired, FileChange},
     options::{ConfigWatch, Content, Options},
+};
+use driver_planner::{
+    desired::{Desired, FileChange},
     plan::prerequisites::Checks,
 };
 use driver_protocol::{

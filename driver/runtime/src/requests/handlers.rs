@@ -10,12 +10,10 @@ use checkpoint::{
     sqlite::maintenance::backup::{self, BackupError},
 };
 use driver_api::mailbox::message::{Checked, DeferredApply, Message, Request, Responder};
-use driver_controller::{
-    Confirming,
-    plan::{
-        deploy::FollowedTags,
-        prerequisites::{Checks, MissingPrerequisite},
-    },
+use driver_controller::Confirming;
+use driver_planner::plan::{
+    deploy::FollowedTags,
+    prerequisites::{Checks, MissingPrerequisite},
 };
 use driver_protocol::{
     Accepted, Change, DevEnd, Edit, Plan, Refusal, RefusalKind,

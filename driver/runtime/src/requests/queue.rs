@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use driver_api::mailbox::message::{Request, Responder};
-use driver_controller::operation::release_hold::ReleaseTarget;
+use driver_operations::release_hold::ReleaseTarget;
 use driver_protocol::{Change, Refusal, ReleaseView};
 use reconciler_core::{
     id::{AttemptId, LogicalNodeId, PlanHash, ResourceId},

@@ -59,7 +59,7 @@ impl Work<Context> for CheckSupports {
         let outages = cx.controller.cluster().outages();
         let mut hosts = Vec::new();
         let mut found = Vec::new();
-        for (name, host) in driver_controller::hosts::declared(cx.controller.shape())
+        for (name, host) in driver_planner::hosts::declared(cx.controller.shape())
             .filter(|host| !outages.contains_key(host))
         {
             for service in cx.work.gateways.tunnelled(&Machine::Host(name.clone(), host.to_owned()))

@@ -6,8 +6,9 @@ use std::{
 };
 
 use clap::{ArgGroup, Args};
-use driver_controller::{StartMode, plan::guardrails};
+use driver_controller::StartMode;
 use driver_data::{not_kept, path_of};
+use driver_planner::plan::guardrails;
 use driver_protocol::{Edit, Refusal, RefusalCode};
 use executor_volume::{Manifest, NotKept, SavedCopy};
 use reconciler_core::{

@@ -5,10 +5,8 @@
 
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
-use driver_controller::{
-    metrics::{PASS_BOUNDS, Totals},
-    snapshot::published::Snapshot,
-};
+use driver_controller::snapshot::published::Snapshot;
+use driver_operations::metrics::{PASS_BOUNDS, Totals};
 use driver_protocol::{CostView, GroupUsage, RunState};
 use prometheus_client::{
     collector::Collector,

@@ -1,5 +1,0 @@
-//! The edits that claim orphans, and those that move a group to another provider.
-
-pub(crate) mod migrate;
-pub(crate) mod orphans;
-pub(crate) mod volumes;

@@ -1,4 +1,0 @@
-//! The budget's part in plans.
-
-pub(crate) mod cost;
-pub(crate) mod expiry;

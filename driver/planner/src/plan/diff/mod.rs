@@ -1,0 +1,6 @@
+//! Lists the config keys that a plan changes.
+
+pub mod compare;
+mod deploy;
+mod keys;
+mod value;

@@ -1,0 +1,343 @@
+//! The parts of a plan that concern releases: a rollback to an earlier one, and the machines that
+//! get the code of a new one.
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use driver_protocol::{
+    Edit, Refusal, RefusalCode, RefusalKind, history::Deploying, refusal::refuse,
+};
+use executor_plugin::Preparation;
+use reconciler_core::{
+    desired::{ClusterShape, GroupKind, NodeSpec, RunNodeGroupSpec},
+    effect::{EffectFailure, FailureClass},
+    id::{GroupId, LogicalNodeId},
+    observed::ClusterState,
+    placement::Forecast,
+    release::{self, Busy, End, NoRollback, restore},
+    tree::CollectTree as _,
+};
+
+use crate::state::StateRef;
+
+impl StateRef<'_> {
+    /// The live shape with `groups` as an earlier release had them.
+    pub(super) fn restored(
+        &self,
+        groups: &[GroupId],
+        to: Option<u64>,
+    ) -> Result<ClusterShape, Refusal> {
+        self.all_known(groups)?;
+        if self.shape.origin().down {
+            let hint = Some("`levelhead up -d` starts it with the code that is on disk".to_owned());
+            return Err(Refusal {
+                hint,
+                ..refuse(RefusalKind::Invalid, "the run is down".to_owned())
+            });
+        }
+        let found = restore(self.shape, groups, to).map_err(|why| no_rollback(&why))?;
+        Ok(found.applied_to(self.shape))
+    }
+
+    /// Refuses a deploy while another one is preparing, or if it would end a running migration.
+    pub(super) fn check_turn(&self, edit: &Edit, target: &ClusterShape) -> Result<(), Refusal> {
+        self.refuse_during_backup(target)?;
+        if edit.release_note().is_none() {
+            return Ok(());
+        }
+        let Some(busy) = release::busy(self.cluster, self.shape) else { return Ok(()) };
+        let is_kept = |old: &Arc<RunNodeGroupSpec>| {
+            target.group(&old.group).is_some_and(|new| new.revision == old.revision)
+        };
+        if busy.migration.is_some() && self.shape.groups().all(is_kept) {
+            return Ok(());
+        }
+        Err(deploy_in_progress(busy))
+    }
+
+    /// An update of a group that is stopped would count as done without a start.
+    fn refuse_during_backup(&self, target: &ClusterShape) -> Result<(), Refusal> {
+        for (task, slot) in self.cluster.run_record().stopped() {
+            if let (Some(old), Some(new)) =
+                (self.shape.group(&slot.group), target.group(&slot.group))
+                && old.revision != new.revision
+            {
+                let message = format!("{slot} is stopped for a {}", task.action);
+                let hint =
+                    format!("repeat this when that has ended, or after `levelhead start {slot}`");
+                return Err(refuse(RefusalKind::Busy, message).with_hint(hint));
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses a file whose commit another deploy has overtaken.
+    pub(super) fn refuse_older_commit(&self, edit: &Edit) -> Result<(), Refusal> {
+        let Edit::File { shape, .. } = edit else { return Ok(()) };
+        let Some(newer) = release::newer_release(self.shape, shape) else { return Ok(()) };
+        let is_strict = self.shape.run_settings().strict || shape.run_settings().strict;
+        let (when, flag) = if is_strict { ("", " with --force") } else { (" in the meantime", "") };
+        let commit = newer.commit.clone().unwrap_or_default();
+        let message =
+            format!("release {} has deployed the newer commit {commit}{when}", newer.number);
+        Err(refuse(RefusalKind::Forbidden, message)
+            .with_hint(format!(
+                "update your checkout, or repeat the command{flag} to deploy the older commit"
+            ))
+            .with_code(RefusalCode::NewerRelease { release: newer.number }))
+    }
+
+    /// Refuses a file that needs code which no person has deployed.
+    pub(super) fn refuse_missing_code(&self, file: &ClusterShape) -> Result<(), Refusal> {
+        let Some(group) = file.group_without_code(self.shape) else { return Ok(()) };
+        let message = format!(
+            "`{}` may need code that no release has; run `levelhead up` to ship it",
+            group.group
+        );
+        Err(refuse(RefusalKind::Invalid, message))
+    }
+}
+
+pub(super) fn no_rollback(why: &NoRollback) -> Refusal {
+    let hint = match why {
+        NoRollback::NoRelease
+        | NoRollback::Unknown(_)
+        | NoRollback::Unapplied(_)
+        | NoRollback::NoEarlier(_) => "`levelhead history` lists the releases".to_owned(),
+        NoRollback::RolledBack(_) => {
+            "to go back further, use `rollback --to` with a number from `levelhead history`"
+                .to_owned()
+        }
+        NoRollback::OtherProvider(group, provider) => {
+            format!(
+                "to move it back, run `levelhead migrate {group} --to {provider}`, or deploy its earlier file"
+            )
+        }
+        NoRollback::NotKept(_)
+        | NoRollback::OnlyJob(_)
+        | NoRollback::Undeclared(..)
+        | NoRollback::Shape(_) => "check out that version, and run `levelhead up`".to_owned(),
+    };
+    Refusal { hint: Some(hint), ..refuse(RefusalKind::Invalid, why.to_string()) }
+}
+
+pub fn deploy_in_progress(busy: Busy<'_>) -> Refusal {
+    let deploying = Box::new(Deploying::from(busy));
+    refuse(RefusalKind::Busy, deploying.to_string())
+        .with_hint("wait for it; `levelhead status` shows its progress")
+        .with_code(RefusalCode::DeployInProgress { deploying })
+}
+
+pub(super) const JOB_STAYS: &str =
+    "This job does not run again, and what it changed, such as a schema, is not undone.";
+
+/// The sentences about the variables of `group`, which goes back to `spec` of release `number`.
+pub(super) fn variables_note(
+    live: &ClusterShape,
+    group: &GroupId,
+    spec: &NodeSpec,
+    number: Option<u64>,
+) -> String {
+    let note = secrets_note(live, group, spec, number);
+    let later = live.origin().releases.split_after(number.unwrap_or(0)).1;
+    let mut later = later.iter().filter(|release| release.groups.contains_key(group));
+    if !later.clone().any(|release| release.refresh == Some(release::Refresh::Variables)) {
+        return note;
+    }
+    let values = &live.origin().releases.values;
+    let unfinished = later.clone().find(|release| {
+        let step = &release.groups[group];
+        release.refresh == Some(release::Refresh::Variables)
+            && matches!(step.end, None | Some(release::End::Unfinished))
+            && values.staged.is_some()
+            && values.on_trial.contains_key(&step.to)
+    });
+    if let Some(change) = unfinished {
+        return format!(
+            " Warning: this also undoes the unfinished change of `env` in release {}, with its secrets. Repeat that afterwards to keep it.",
+            change.number
+        );
+    }
+    if later.any(|release| release.refresh.is_none()) {
+        return format!("{note} The later changes of `env` stay.");
+    }
+    let differs = live.group(group).is_some_and(|present| {
+        present.spec.boot.env != spec.boot.env
+            || !present.spec.boot.secret_env.keys().eq(spec.boot.secret_env.keys())
+    });
+    if !differs {
+        return note;
+    }
+    format!(
+        "{note} Warning: it gets the variables of that release, without the later changes of `env`, until you repeat those or run `up`."
+    )
+}
+
+fn secrets_note(
+    live: &ClusterShape,
+    group: &GroupId,
+    spec: &NodeSpec,
+    number: Option<u64>,
+) -> String {
+    if spec.all_secrets().secret_env.is_empty() {
+        return String::new();
+    }
+    let newer = release::newer_secrets(live, spec, number.unwrap_or(0));
+    let present = live.group(group).map_or(&spec.boot.env, |group| &group.spec.boot.env);
+    let older = spec.boot.env.iter().filter(|(name, value)| present.get(*name) != Some(value));
+    let older: Vec<_> = older.map(|(name, _)| name.as_str()).collect();
+    let note = " Its secrets keep their current values.";
+    if newer.is_empty() || older.is_empty() {
+        return note.to_owned();
+    }
+    format!(
+        "{note} Warning: this pairs the old value of {} with a secret that may be newer ({}).",
+        older.join(", "),
+        newer.join(", ")
+    )
+}
+
+/// Says what a rollback does to each group that the undone releases changed.
+pub(super) fn rollback_notes(
+    cluster: &ClusterState,
+    live: &ClusterShape,
+    groups: &[GroupId],
+    to: Option<u64>,
+) -> Vec<(GroupId, String)> {
+    let Ok(found) = restore(live, groups, to) else { return Vec::new() };
+    let target = release::with_later_variables(live, &found.applied_to(live));
+    let returns = found.groups.iter().map(|kept| {
+        let number =
+            live.origin().releases.number_of(&kept.group, kept.revision, to.unwrap_or(u64::MAX));
+        let name =
+            to.or(number).map_or("its previous release".to_owned(), |it| format!("release {it}"));
+        let release = live.origin().releases.list.iter().find(|it| Some(it.number) == number);
+        let end = release.and_then(|release| release.groups.get(&kept.group)?.end);
+        let has_failed = end == Some(End::Failed)
+            || release.is_some_and(|release| {
+                cluster.result_of(release) == Some(release::Outcome::Failed)
+            });
+        let warning = if has_failed { ", which failed" } else { "" };
+        let spec = target.group(&kept.group).map_or(&kept.spec, |group| &group.spec);
+        let secrets = variables_note(live, &kept.group, spec, number);
+        (kept.group.clone(), format!("It goes back to {name}{warning}.{secrets}"))
+    });
+    // A job that the named groups wait for is left alone too.
+    let gates = found.groups.iter().filter_map(|kept| live.group(&kept.group));
+    let awaited = gates.flat_map(|group| group.policy.after.keys());
+    let awaited = awaited.filter(|name| release::runs_at_deploy(live, name));
+    let jobs = found.jobs.iter().chain(awaited).map(|name| (name.clone(), JOB_STAYS.to_owned()));
+    let newer = "It stays, although that release did not have it.";
+    let newer = found.newer.iter().map(|name| (name.clone(), newer.to_owned()));
+    // A renamed group has no earlier release under its name.
+    let snapshot = |spec: &NodeSpec| spec.source().map(|source| source.snapshot);
+    let undone: Vec<_> = found
+        .groups
+        .iter()
+        .filter_map(|kept| {
+            snapshot(&live.group(&kept.group)?.spec)
+                .filter(|id| snapshot(&kept.spec).as_ref() != Some(id))
+        })
+        .collect();
+    let keeps_code = live.groups().filter(|group| {
+        groups.is_empty() && snapshot(&group.spec).is_some_and(|id| undone.contains(&id))
+    });
+    let warning = "Warning: it stays on the code that the other groups leave. To take it back too, check out the earlier version and run `up`.";
+    let keeps_code = keeps_code.map(|group| (group.group.clone(), warning.to_owned()));
+    // The last note for a group wins.
+    newer
+        .chain(keeps_code)
+        .chain(returns)
+        .chain(jobs)
+        .collect_tree::<BTreeMap<_, _>>()
+        .into_iter()
+        .collect()
+}
+
+/// Warns if `edit` runs a migration whose code a rollback has taken from the groups that wait for it.
+pub(super) fn rerun_notes(live: &ClusterShape, edit: &Edit) -> Vec<(GroupId, String)> {
+    let is_run = |job: &GroupId| {
+        let is_slot = |name: &str| name.parse().is_ok_and(|slot: LogicalNodeId| slot.group == *job);
+        let is_job = |name: &String| name == job.as_str() || is_slot(name);
+        matches!(edit, Edit::Restart { subjects } if subjects.iter().any(is_job))
+            || matches!(edit, Edit::Run { groups } if groups.contains(job))
+    };
+    let releases = &live.origin().releases;
+    let mut notes = Vec::new();
+    for job in live.groups().filter(|job| is_run(&job.group)) {
+        let has_left = live.groups().any(|group| {
+            group.policy.after.contains_key(&job.group)
+                && releases.went_back_without(&group.group, &job.group)
+        });
+        if has_left
+            && release::runs_at_deploy(live, &job.group)
+            && let Some(number) = releases.number_of(&job.group, job.revision, u64::MAX)
+        {
+            let note = format!(
+                "Warning: this runs the code of release {number}, because a rollback leaves this job alone. To run other code, check it out and run `up`."
+            );
+            notes.push((job.group.clone(), note));
+        }
+    }
+    notes
+}
+
+/// One request for each machine that will run new code of a group, or a first container of it.
+pub(super) fn preparations(
+    [base, target]: [&ClusterShape; 2],
+    placed: Option<&Forecast>,
+) -> Vec<Preparation> {
+    let specs = base.needed_specs().chain(target.groups().map(|group| &group.spec));
+    let images: Vec<_> = specs.filter_map(|it| it.unpushed_image()).map(str::to_owned).collect();
+    let is_shipped = |group: &&Arc<RunNodeGroupSpec>| {
+        let spec = &group.spec;
+        let before = base.group(&group.group);
+        // A host without an engine must show before the nodes of other groups are replaced.
+        let needs_engine = spec.shape.image.is_some()
+            && before.is_none_or(|before| before.spec.shape.image.is_none())
+            && target.placement().pools.get(&spec.provider).is_some_and(|it| !it.sites.is_empty())
+            && base.groups().any(|it| it.count > 0);
+        (needs_engine
+            || spec.source().is_some()
+            || spec.unpushed_image().is_some()
+            || spec.files().next().is_some())
+            && group.count > 0
+            && before.is_none_or(|before| before.revision != group.revision || before.count == 0)
+    };
+    // A shared setup writes to the logs of the first group, and those of a job are read least.
+    let (mut all, mut groups) =
+        (Vec::new(), target.groups().filter(is_shipped).collect::<Vec<_>>());
+    groups.sort_by_key(|group| group.policy.kind == GroupKind::Job);
+    for group in groups {
+        let specs: Vec<Arc<NodeSpec>> = match placed.and_then(|it| it.nodes.get(&group.group)) {
+            Some(nodes) => nodes.keys().map(|at| Arc::new(group.spec.at(at))).collect(),
+            None if target.placement().places(&group.group, &group.spec) => Vec::new(),
+            None => vec![Arc::clone(&group.spec)],
+        };
+        all.extend(specs.into_iter().map(|spec| Preparation {
+            run: target.uuid,
+            group: group.group.clone(),
+            spec,
+            timeout: Duration::from_millis(group.policy.timeouts.create.get()),
+            images: images.clone(),
+        }));
+    }
+    all
+}
+
+/// Refuses a plan if a machine could not be prepared. One that was not reached is prepared when
+/// its first new node is created.
+pub fn check_prepared(failures: Vec<(Preparation, EffectFailure)>) -> Result<(), Refusal> {
+    let mut failures = failures.into_iter().filter(|(_, it)| it.class != FailureClass::Unavailable);
+    let Some((request, failure)) = failures.next() else { return Ok(()) };
+    let (group, site) = (&request.group, request.spec.location().and_then(|at| at.site));
+    let place = site.map(|host| format!(" on host {host}")).unwrap_or_default();
+    let message = format!("cannot deploy {group}{place}: {}", failure.message);
+    let has_setup = request
+        .spec
+        .source()
+        .is_some_and(|source| !source.setup.is_empty() || source.install.is_some());
+    let hint = has_setup.then(|| {
+        format!("`levelhead logs {group}` shows the output of the setup, which gets only the variables of `boot.setup_env`")
+    });
+    Err(Refusal { hint, ..refuse(RefusalKind::Forbidden, message) })
+}
