@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use checkpoint::model::event::Subject;
 use driver_controller::snapshot::published::Snapshot;
-use driver_protocol::{ImageView, PrunedView, Refusal, RefusalKind, query, refusal::refuse};
+use driver_protocol::{ImageView, PrunedView, Refusal, RefusalKind, refusal::refuse};
 use executor_plugin::AccessError;
 use reconciler_core::id::PlanHash;
 
@@ -20,7 +20,8 @@ impl Handle {
     /// Removes the unused images, if they are still those of the plan `hash`.
     #[doc(hidden)]
     pub async fn prune_images(&self, hash: PlanHash, who: &str) -> Result<PrunedView, Refusal> {
-        let view = self.query(query::Images).await?;
+        let snapshot = self.current().await?;
+        let view = snapshot.images(&self.reach().access.providers()).await;
         if view.hash != hash {
             let text = "the unused images are not those of that plan";
             let hint = Some("levelhead image prune --dry-run".to_owned());

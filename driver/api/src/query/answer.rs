@@ -19,12 +19,9 @@ pub trait Answer: Query {
 /// The outcome of the query `Q` at the source `S`.
 pub type Answered<Q, S> = Result<<Q as Query>::Answer, <S as Source>::Error>;
 
-impl Handle {
-    /// Answers `query` in this process.
-    #[doc(hidden)]
-    pub async fn query<Q: Answer>(&self, query: Q) -> Result<Q::Answer, Refusal> {
-        query.answer(&Live { handle: self, clock: &system_clock() }).await
-    }
+/// Answers `query` from a driver in this process.
+pub async fn ask<Q: Answer>(handle: &Handle, query: Q) -> Result<Q::Answer, Refusal> {
+    query.answer(&Live { handle, clock: &system_clock() }).await
 }
 
 /// Builds an answer from one snapshot and the current time.

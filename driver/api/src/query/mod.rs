@@ -12,5 +12,5 @@ pub(crate) mod route;
 mod source;
 mod traffic;
 
-pub use answer::{Answer, Answered};
+pub use answer::{Answer, Answered, ask};
 pub use source::{Inspect, Reading, Source};

@@ -25,7 +25,7 @@ impl DriverClient {
     #[doc(hidden)]
     pub async fn query<Q: Answer>(&self, query: Q) -> Result<Q::Answer, RequestError> {
         match self {
-            Self::Embedded(handle) => Ok(handle.query(query).await?),
+            Self::Embedded(handle) => Ok(driver_api::query::ask(handle, query).await?),
             Self::Attached(client) => client.query(query).await,
         }
     }
