@@ -5,7 +5,7 @@
 //! crates in its folder.
 //!
 //! May depend on: `driver-api`, `driver-config`, `driver-controller`, `driver-import`,
-//! `driver-protocol`, `driver-runtime`, `driver-sections`, `driver-sim`.
+//! `driver-mailbox`, `driver-protocol`, `driver-runtime`, `driver-sections`, `driver-sim`.
 //!
 //! # Embedding
 //!
@@ -53,12 +53,12 @@
 
 mod compat;
 
-pub use driver_api::{Handle, StopReason, UsageSampler};
 pub use driver_config::AgentListenConfig;
 pub use driver_controller::{
     Clock, ConfigWatch, ConfirmedBackend, Content, Load, Options, OptionsBuilder, Snapshot,
     StartMode, explain_past, read_trace, system_clock,
 };
+pub use driver_mailbox::{handle::Handle, message::StopReason, usage::sampler::UsageSampler};
 pub use driver_protocol::{Consent, Frontend, Requester};
 pub use driver_runtime::{
     Applied, Backends, Candidate, DriveError, Driver, DriverClient, Duties, Ended, Inspected,

@@ -1,25 +1,17 @@
 //! Carries the calls of `doctor --provider` to the event loop.
 
 use axum::{Extension, Json, extract::State};
-use driver_doctor::{Call, Progress, ROUTE};
-use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
+use driver_mailbox::doctor::{Call, Progress, ROUTE};
+use driver_protocol::{RefusalKind, refusal::refuse};
 
 use crate::{
-    Client, Handle, RequestError,
-    mailbox::message::Request,
+    Client, RequestError,
     security::auth::Caller,
     server::{
         response::{Body, Refused, body},
         serve::Api,
     },
 };
-
-impl Handle {
-    #[doc(hidden)]
-    pub async fn doctor(&self, call: Call) -> Result<Progress, Refusal> {
-        self.request(|answer| Request::Doctor(call, answer)).await
-    }
-}
 
 impl Client {
     #[doc(hidden)]

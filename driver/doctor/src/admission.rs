@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use driver_backend::options::Options;
+use driver_mailbox::doctor::TestRequest;
 use driver_protocol::{Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use executor_kit::conformance::{self, SuiteOptions};
 use executor_plugin::ProviderFactory;
@@ -12,7 +13,7 @@ use reconciler_core::{
     observed::ClusterState,
 };
 
-use crate::{call::TestRequest, record::Record, task::Setup};
+use crate::{record::Record, task::Setup};
 
 /// The run whose limits a test must keep.
 pub struct LiveRun<'a> {

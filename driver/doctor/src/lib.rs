@@ -9,12 +9,11 @@
 //!
 //! `server_gaps` finds what a server lacks, for `doctor`, `up` and `host setup`.
 //!
-//! May depend on: `driver-backend`, `driver-protocol`, `driver-sections`, `driver-work`,
-//! `executor-kit`, `executor-plugin`, `executor-util`, `reconciler-core`.
+//! May depend on: `driver-backend`, `driver-mailbox`, `driver-protocol`, `driver-sections`,
+//! `driver-work`, `executor-kit`, `executor-plugin`, `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod admission;
-mod call;
 mod record;
 pub mod server_gaps;
 mod task;
@@ -22,7 +21,6 @@ mod unjournaled;
 mod work;
 
 pub use admission::LiveRun;
-pub use call::{Call, CheckResult, Progress, ROUTE, TestRequest, Verdict};
 pub use record::open_tests;
 pub use unjournaled::{destroy_abandoned, run_without_journal};
 pub use work::{DoctorDriver, ProviderTests, answer};

@@ -6,6 +6,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use driver_mailbox::doctor::TestRequest;
 use driver_protocol::status::ProviderTestView;
 use driver_sections::ProviderDecl;
 use executor_util::{documents::Documents, lock_file};
@@ -14,8 +15,6 @@ use reconciler_core::{
     time::Timestamp,
 };
 use serde::{Deserialize, Serialize};
-
-use crate::call::TestRequest;
 
 const FOLDER: &str = "provider-tests";
 

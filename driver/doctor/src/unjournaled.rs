@@ -6,12 +6,12 @@
 use std::{fs::DirBuilder, io, os::unix::fs::DirBuilderExt as _};
 
 use driver_backend::options::Options;
+use driver_mailbox::doctor::{Progress, TestRequest};
 use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use reconciler_core::time::Timestamp;
 
 use crate::{
     admission::{self, LiveRun},
-    call::{Progress, TestRequest},
     record::{self, Record},
     task::Setup,
     work::check_result,

@@ -7,6 +7,7 @@ use std::{
 };
 
 use driver_backend::options::Options;
+use driver_mailbox::doctor::{Call, CheckResult, Progress, TestRequest, Verdict};
 use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use driver_work::{Basis, Driver, Due, Failure, Task, Work};
 use executor_kit::conformance::{self, Check};
@@ -20,7 +21,6 @@ use reconciler_core::{
 
 use crate::{
     admission::{self, LiveRun},
-    call::{Call, CheckResult, Progress, TestRequest, Verdict},
     record::{self, Record},
     task::{Outcome, Setup, TestError},
 };

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use driver_api::mailbox::message::Message;
+use driver_mailbox::message::Message;
 use executor_proxy::service::Services;
 use executor_secret::Secrets;
 use executor_util::{

@@ -6,8 +6,8 @@ use checkpoint::{
     local::paths::StatePaths,
     store::{Commit, ResourceWrite, Ticket},
 };
-use driver_api::mailbox::message::Message;
 use driver_controller::{Controller, clock::Clock};
+use driver_mailbox::message::Message;
 use executor_dispatch::{Dispatcher, supply::Verifier};
 use executor_plugin::ResourceDirectory;
 use reconciler_core::{

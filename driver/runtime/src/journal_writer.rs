@@ -7,7 +7,7 @@ use checkpoint::store::{
     BackendError, Commit, Committed, ResourceStore, ResourceWrite, Store, StoreError, StoreStats,
     Ticket,
 };
-use driver_api::mailbox::message::Responder;
+use driver_mailbox::message::Responder;
 use driver_operations::log_event::LogEvent;
 use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use driver_work::{Basis, Mark};

@@ -5,11 +5,11 @@
 //! through a `context::Context`, and asks for a pass through the `fact_queue::FactQueue`.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`, `driver-data`,
-//! `driver-doctor`, `driver-documents`, `driver-gateway`, `driver-jobs`, `driver-notify`,
-//! `driver-operations`, `driver-planner`, `driver-protocol`, `driver-relocation`, `driver-sections`,
-//! `driver-work`, `executor-agent`, `executor-dispatch`, `executor-logs`, `executor-os`,
-//! `executor-output`, `executor-plugin`, `executor-proxy`, `executor-results`, `executor-secret`,
-//! `executor-source`, `executor-util`, `executor-volume`, `reconciler-core`.
+//! `driver-doctor`, `driver-documents`, `driver-gateway`, `driver-jobs`, `driver-mailbox`,
+//! `driver-notify`, `driver-operations`, `driver-planner`, `driver-protocol`, `driver-relocation`,
+//! `driver-sections`, `driver-work`, `executor-agent`, `executor-dispatch`, `executor-logs`,
+//! `executor-os`, `executor-output`, `executor-plugin`, `executor-proxy`, `executor-results`,
+//! `executor-secret`, `executor-source`, `executor-util`, `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;

@@ -4,7 +4,7 @@
 
 use std::{collections::BTreeMap, sync::Weak};
 
-use driver_api::mailbox::message::Responder;
+use driver_mailbox::message::Responder;
 use reconciler_core::id::GroupId;
 
 use crate::context::Context;

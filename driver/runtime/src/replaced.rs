@@ -5,9 +5,9 @@
 
 use std::{collections::BTreeMap, io, process::Stdio, time::Duration};
 
-use driver_api::mailbox::message::{Message, StopReason};
 use driver_config::delivered::Delivered;
 use driver_controller::options::Options;
+use driver_mailbox::message::{Message, StopReason};
 use driver_relocation::peer::{self, Peer, Target};
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::{ProviderEnv, expelled::TELL, permit::Permit};

@@ -10,18 +10,16 @@ use checkpoint::{
     sqlite::Journal,
     store::{OpenError, ResourceStore, Store},
 };
-use driver_api::{
-    Listen,
-    mailbox::{
-        handle::Handle,
-        message::{Message, Occasion},
-    },
-};
+use driver_api::Listen;
 use driver_config::Inputs;
 use driver_controller::{
     Controller, Setup,
     backend::{Holdings, ProviderGuards, Providers, is_confirmed_gone, unbuilt_provider},
     options::{Options, StartMode},
+};
+use driver_mailbox::{
+    handle::Handle,
+    message::{Message, Occasion},
 };
 use driver_planner::{capacity, plan::secrets, providers::ProviderInfo, state::Mode};
 use driver_sections::ProviderDecl;

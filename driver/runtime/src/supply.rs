@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use driver_api::mailbox::message::{Message, Occasion};
+use driver_mailbox::message::{Message, Occasion};
 use executor_dispatch::supply::Subject;
 use reconciler_core::{
     run::ImageCheck,

@@ -4,8 +4,8 @@
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use checkpoint::local::paths::StatePaths;
-use driver_api::mailbox::message::Message;
 use driver_controller::{ConfigWatch, Content, Options, StartMode, snapshot::published::Snapshot};
+use driver_mailbox::message::Message;
 use driver_runtime::{Backends, event_loop::EventLoop, start_on};
 use driver_sections::ProviderRegistry;
 use tokio::sync::{

@@ -15,8 +15,8 @@
 //!
 //! None of this is part of the `levelhead` program.
 //!
-//! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-controller`, `driver-data`,
-//! `driver-gateway`, `driver-protocol`, `driver-relocation`, `driver-runtime`, `driver-sections`,
+//! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-data`, `driver-gateway`,
+//! `driver-mailbox`, `driver-protocol`, `driver-relocation`, `driver-runtime`, `driver-sections`,
 //! `driver-work`, `executor-gateway`, `executor-plugin`, `executor-proxy`, `executor-secret`,
 //! `executor-util`, `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]

@@ -2,8 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use crate::invariants::autoscale;
-use driver_api::mailbox::message::{Message, StopReason};
+use driver_mailbox::message::{Message, StopReason};
 use reconciler_core::desired::{ClusterShape, RunNodeGroupSpec};
 use tokio::{sync::mpsc::UnboundedReceiver, time::Instant};
 
@@ -17,6 +16,7 @@ use super::{
     simulation::{SharedSim, Simulation},
     world::{faults, standing_orders},
 };
+use crate::invariants::autoscale;
 
 /// The default delay before restarting a driver, in milliseconds.
 const RESTART_MS: u64 = 1_000;

@@ -2,9 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use driver_api::{RequestError, StopReason};
+use driver_api::RequestError;
 use driver_controller::StartMode;
 use driver_data::{DataError, Job};
+use driver_mailbox::message::StopReason;
 use driver_protocol::{
     Frontend, RefusalCode, Requester,
     data_task::{DataCall, DataOrder, DataProgress, DataRequest},

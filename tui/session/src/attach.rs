@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use checkpoint::store::StoreError;
-use driver_api::{Handle, StopReason};
 use driver_controller::StartMode;
+use driver_mailbox::{handle::Handle, message::StopReason};
 use driver_protocol::{DriftView, Refusal, RefusalKind};
 use driver_runtime::{DriveError, Driver, DriverClient, Ended};
 use executor_util::task;

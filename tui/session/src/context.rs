@@ -12,9 +12,10 @@ use checkpoint::{
     read_journal,
     store::OpenError,
 };
-use driver_api::{Client, UsageSampler};
+use driver_api::Client;
 use driver_config::{Loaded, delivered::SecretValues};
 use driver_controller::{Options, StartMode, system_clock};
+use driver_mailbox::usage::sampler::UsageSampler;
 use driver_protocol::Edit;
 use driver_runtime::{Driver, DriverClient, Offline, start, start_leading};
 use driver_sections::ProviderRegistry;
@@ -29,8 +30,8 @@ use super::{
         ConfigFile, Purpose, identity_from_journal, placeholder, remote_identity, state_paths,
     },
     driver_gone::{DRIVERS_TRIED, DriverError, is_gone},
-    logging, ping,
-    remote::{self, Remote},
+    logging, ping, remote,
+    remote::Remote,
     renewal, saved, store, visit,
 };
 use crate::{

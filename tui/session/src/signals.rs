@@ -1,6 +1,6 @@
 //! Handles SIGINT and SIGTERM.
 
-use driver_api::StopReason;
+use driver_mailbox::message::StopReason;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::output::exit::{Exit, Failure};

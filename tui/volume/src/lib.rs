@@ -1,6 +1,6 @@
 //! Internal: the verbs of `levelhead volume`.
 //!
-//! May depend on: `driver-api`, `driver-controller`, `driver-data`, `driver-planner`,
+//! May depend on: `driver-controller`, `driver-data`, `driver-mailbox`, `driver-planner`,
 //! `driver-protocol`, `driver-runtime`, `executor-util`, `executor-volume`, `reconciler-core`,
 //! `tui-change`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]

@@ -3,6 +3,10 @@
 
 use std::{io, time::Duration};
 
+use driver_mailbox::{
+    agent::{AgentCommand, AgentEvent, JoinRejection, JoinRequest},
+    message::Message,
+};
 use executor_agent::{
     Grants,
     protocol::{Frames, FromAgent, Greeting, Hello, ToAgent, VERSION, Welcome, send},
@@ -15,13 +19,7 @@ use tokio::{
 };
 use tokio_rustls::TlsAcceptor;
 
-use crate::{
-    mailbox::{
-        agent::{AgentCommand, AgentEvent, JoinRejection, JoinRequest},
-        message::Message,
-    },
-    server::limits::{HANDSHAKE_TIME, HEAD_TIME},
-};
+use crate::server::limits::{HANDSHAKE_TIME, HEAD_TIME};
 
 /// A connection is closed after this long without a frame: three heartbeats.
 const SILENCE: Duration = Duration::from_secs(15);

@@ -3,6 +3,10 @@
 use std::{io, path::Path, sync::Arc};
 
 use driver_config::AgentListenConfig;
+use driver_mailbox::{
+    agent::{AgentEvent, ListenError, ListenRequest, Listening},
+    message::Message,
+};
 use executor_agent::Grants;
 use executor_util::task::{SpawnBoxed as _, spawn_blocking};
 use reconciler_core::id::Uuid;
@@ -12,19 +16,15 @@ use tokio::{
     task::JoinSet,
 };
 use tokio_rustls::{
-    TlsAcceptor,
+    TlsAcceptor, rustls,
     rustls::{
-        self, ServerConfig,
+        ServerConfig,
         pki_types::{CertificateDer, PrivatePkcs8KeyDer},
     },
 };
 
 use super::{connection::serve_agent, identity::Identity};
 use crate::{
-    mailbox::{
-        agent::{AgentEvent, ListenError, ListenRequest, Listening},
-        message::Message,
-    },
     security::certificates::provider,
     server::{accept::shutdown_requested, limits::AGENTS},
 };

@@ -9,6 +9,7 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::{MethodRouter, post},
 };
+use driver_mailbox::{exec::Running, handle::Handle};
 use driver_protocol::{ExecRequest, RefusalKind, refusal::refuse};
 use executor_plugin::{ExecInput, ExecIo, ExecOutput, ExecStop};
 use executor_util::task;
@@ -22,7 +23,6 @@ use tokio::{
 
 use super::frame::{Frame, PROTOCOL, SLOT_HEADER};
 use crate::{
-    mailbox::{exec::Running, handle::Handle},
     security::auth::{Caller, Credential},
     server::{
         accept::Served,

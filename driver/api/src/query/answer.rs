@@ -1,12 +1,12 @@
 //! The trait that answers a query, and helpers for its implementations.
 
 use driver_controller::{clock::system_clock, snapshot::published::Snapshot};
+use driver_mailbox::handle::Handle;
 use driver_protocol::{Refusal, RefusalKind, query::Query, refusal::refuse};
 use executor_util::task::spawn_blocking;
 use reconciler_core::time::Timestamp;
 
 use super::source::{Inspect, Live, Source};
-use crate::mailbox::handle::Handle;
 
 /// A query with its one implementation, which must change nothing.
 pub trait Answer: Query {

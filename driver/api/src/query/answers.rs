@@ -7,6 +7,7 @@ use checkpoint::{
     local::paths::StatePaths,
 };
 use driver_controller::{explain_past, read_trace, snapshot::published::Snapshot};
+use driver_mailbox::{drivers::read_etcd, handle::Handle};
 use driver_protocol::{
     BundleView, Refusal, RefusalKind, query,
     refusal::refuse,
@@ -23,11 +24,7 @@ use super::{
     source::{Inspect, Source},
     traffic,
 };
-use crate::{
-    mailbox::drivers::read_etcd,
-    mailbox::handle::Handle,
-    server::{metrics, routes::Route},
-};
+use crate::server::{metrics, routes::Route};
 
 /// `Run` and `Metrics` are not listed, because their routes add to the answer.
 pub(crate) fn routes() -> Vec<Route> {

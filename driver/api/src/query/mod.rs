@@ -13,4 +13,4 @@ mod source;
 mod traffic;
 
 pub use answer::{Answer, Answered, ask};
-pub use source::{Inspect, Reading, Source};
+pub use source::{Inspect, Source};

@@ -1,22 +1,15 @@
 //! What a query may read, and the source of a running driver.
 
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 use checkpoint::{etcd::Cluster, local::paths::StatePaths};
 use driver_controller::{backend::Providers, clock::Clock, snapshot::published::Snapshot};
-use driver_protocol::{BundleView, Drivers, ExplainView, NodeView, Refusal, RunView, UsageView};
+use driver_mailbox::{
+    drivers::read_etcd, handle::Handle, reading::Reading, usage::sampler::RECENT,
+};
+use driver_protocol::{Drivers, Refusal, UsageView};
 use executor_secret::Secrets;
-use reconciler_core::{
-    drift::DriftKind,
-    effect::OwnedLease,
-    id::{LogicalNodeId, Uuid},
-    time::Timestamp,
-};
-
-use crate::{
-    mailbox::{drivers::read_etcd, handle::Handle, traces::ExportState},
-    usage::sampler::RECENT,
-};
+use reconciler_core::{effect::OwnedLease, id::Uuid, time::Timestamp};
 
 /// A run that can be read: through its driver, or from its journal if it has none.
 pub trait Source: Sync {
@@ -73,57 +66,6 @@ pub enum Inspect {
     Hosts,
     /// The listing of every provider.
     Orphans,
-}
-
-/// The state of a run, and how far it can be trusted.
-#[derive(Debug)]
-pub struct Reading {
-    pub snapshot: Arc<Snapshot>,
-    /// The slots that should have been inspected, and were not.
-    pub stale: BTreeSet<LogicalNodeId>,
-    /// True if the state is the one that a leader on another machine has journaled.
-    pub is_led_elsewhere: bool,
-}
-
-impl Reading {
-    pub fn of(snapshot: impl Into<Arc<Snapshot>>) -> Self {
-        Self { snapshot: snapshot.into(), stale: BTreeSet::new(), is_led_elsewhere: false }
-    }
-
-    pub(super) fn view(&self) -> RunView {
-        let mut view = self.snapshot.run_view();
-        view.nodes.iter_mut().for_each(|node| self.mark_stale(node));
-        if self.is_led_elsewhere {
-            // The leader lists the providers, and its listings are not journaled.
-            view.drift.retain(|drift| drift.kind != DriftKind::Unobserved);
-        }
-        view
-    }
-
-    pub(crate) fn explain(
-        &self,
-        subject: &str,
-        paths: &StatePaths,
-        traces: Option<&ExportState>,
-    ) -> Result<Vec<ExplainView>, Refusal> {
-        let mut views = self.snapshot.explanations(subject)?;
-        for view in &mut views {
-            self.mark_stale(&mut view.node);
-        }
-        if let Some(traces) = traces {
-            traces.explain(&mut views);
-        }
-        BundleView::name_newest(paths, &mut views);
-        Ok(views)
-    }
-
-    /// Notes in the node's reason if it was not inspected.
-    fn mark_stale(&self, node: &mut NodeView) {
-        if self.stale.contains(&node.slot) {
-            let start = node.reason.len() - node.bare_reason().len();
-            node.reason.insert_str(start, "stale, not inspected: ");
-        }
-    }
 }
 
 /// A driver in this process.

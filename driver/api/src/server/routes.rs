@@ -11,6 +11,7 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{MethodRouter, get, post},
 };
+use driver_mailbox::{handle::Handle, message};
 use driver_protocol::{
     Change, HealthView, ReadyView, Refusal, RefusalCode, RefusalKind, Rights,
     data_task::{self, DataCall},
@@ -31,7 +32,6 @@ use super::{
     watch::handler,
 };
 use crate::{
-    mailbox::{handle::Handle, message},
     patience::timeout_unless_busy,
     query::{answer::blocking, answers},
     security::{
@@ -63,7 +63,7 @@ fn table() -> Vec<Route> {
     routes.extend([
         ("/metrics", get(metrics)),
         ("/v1/apply", post(apply)),
-        (driver_doctor::ROUTE, post(crate::doctor::serve)),
+        (driver_mailbox::doctor::ROUTE, post(crate::doctor::serve)),
         ("/v1/endpoints", get(endpoints)),
         ("/v1/exec", crate::exec::server::route()),
         ("/v1/health", get(health)),

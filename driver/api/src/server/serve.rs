@@ -6,6 +6,7 @@ use std::{fs, io, path::PathBuf, sync::Arc};
 use axum::Router;
 use checkpoint::local::paths::StatePaths;
 use driver_controller::clock::Clock;
+use driver_mailbox::{agent::ListenRequest, handle::Handle, message::Message};
 use executor_os::watch_file::watch_files;
 use executor_util::task::SpawnBoxed as _;
 use tokio::{
@@ -26,7 +27,6 @@ use super::{
 };
 use crate::{
     agents,
-    mailbox::{agent::ListenRequest, handle::Handle, message::Message},
     security::{auth::Guard, tls_listener::Listen},
 };
 

@@ -10,6 +10,7 @@ use axum::{
     routing::get,
 };
 use checkpoint::etcd::{Cluster, Member};
+use driver_mailbox::drivers::read_etcd;
 use driver_protocol::{
     ReadyView,
     health::{StandbyHealth, not_leader},
@@ -25,7 +26,6 @@ use super::{
     routes::guarded,
 };
 use crate::{
-    mailbox::drivers::read_etcd,
     query::route::respond,
     security::{auth::Guard, tls_listener::Listen},
 };

@@ -5,8 +5,8 @@
 //! agent used the token first, and could welcome a second one.
 
 use checkpoint::store::Ticket;
-use driver_api::mailbox::agent::{JoinRejection, JoinRequest};
 use driver_controller::clock::millis;
+use driver_mailbox::agent::{JoinRejection, JoinRequest};
 use executor_agent::protocol::Welcome;
 use reconciler_core::{
     fold::Fact,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use checkpoint::store::Ticket;
-use driver_api::mailbox::agent::{AgentCommand, AgentEvent, ListenError, ListenRequest, Listening};
+use driver_mailbox::agent::{AgentCommand, AgentEvent, ListenError, ListenRequest, Listening};
 use driver_protocol::{OutputView, Refusal, RefusalKind, refusal::refuse};
 use executor_agent::protocol::{Answer, FromAgent, ToAgent};
 use reconciler_core::{

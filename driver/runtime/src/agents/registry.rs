@@ -9,8 +9,8 @@ use std::{
 };
 
 use checkpoint::store::Ticket;
-use driver_api::mailbox::agent::{AgentCommand, JoinRequest, ListenRequest};
 use driver_config::AgentListenConfig;
+use driver_mailbox::agent::{AgentCommand, JoinRequest, ListenRequest};
 use executor_util::deadline_map::DeadlineMap;
 use reconciler_core::{
     id::{AgentSeal, AttemptId, Generation, LogicalNodeId, SessionId, Uuid},

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use driver_api::{
-    CallError, Client, RequestError, Watch, mailbox::handle::Handle, wire::PruneCall,
+use driver_api::{CallError, Client, RequestError, Watch, wire::PruneCall};
+use driver_mailbox::{
+    doctor::{Call, Progress},
+    handle::Handle,
 };
-use driver_doctor::{Call, Progress};
 use driver_protocol::{
     PrunedView, ReleaseView, RunView,
     data_task::{self, DataCall, DataProgress},

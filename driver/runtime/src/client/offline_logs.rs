@@ -6,11 +6,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use driver_api::{
-    Client,
-    mailbox::logs::{slots, start, tail},
-};
+use driver_api::Client;
 use driver_controller::{backend::ProviderGuards, options::Options, snapshot::published::Snapshot};
+use driver_mailbox::logs::{slots, start, tail};
 use driver_protocol::released;
 use executor_logs::{LogQuery, LogSlot, LogSource, from_factory, from_tail};
 use executor_plugin::{AccessError, BoxFuture, LogRequest, LogSender, Provider};

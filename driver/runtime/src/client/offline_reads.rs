@@ -6,16 +6,14 @@ use checkpoint::{
     read_journal,
     store::{OpenError, ReadStore},
 };
-use driver_api::{
-    query::{Answer as _, events},
-    usage::sampler::{RECENT, UsageSampler},
-};
+use driver_api::query::{Answer as _, events};
 use driver_controller::{
     clock::system_clock,
     options::Options,
     past::cursor::Cursor,
     snapshot::{cost::cost_view, maintenance::maintenance_view, published::Snapshot},
 };
+use driver_mailbox::usage::sampler::{RECENT, UsageSampler};
 use driver_protocol::{
     CostView, DriverView, EventsView, HostView, ImagesView, LimitsView, MaintenanceView,
     OrphansView, UsageView, query, released,

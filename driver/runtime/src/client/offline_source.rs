@@ -6,11 +6,9 @@ use std::{
 };
 
 use checkpoint::{etcd::Cluster, local::paths::StatePaths, model::event::EventData};
-use driver_api::{
-    Handle, UsageSampler,
-    query::{Inspect, Reading, Source},
-};
+use driver_api::query::{Inspect, Source};
 use driver_controller::{backend::Providers, options::Options, snapshot::published::Snapshot};
+use driver_mailbox::{handle::Handle, reading::Reading, usage::sampler::UsageSampler};
 use driver_planner::hosts::declared;
 use driver_protocol::{Drivers, Refusal, RefusalKind, UsageView, legacy, refusal::refuse};
 use executor_secret::Secrets;

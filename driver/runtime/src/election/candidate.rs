@@ -9,10 +9,12 @@ use checkpoint::{
     etcd::{Cluster, EtcdError, Leadership, Member, Membership, Peers, Readiness},
     local::is_disk_full,
 };
-use driver_api::mailbox::message::StopReason;
 use driver_controller::{clock::system_clock, options::Options};
-use executor_util::task::SpawnBoxed as _;
-use executor_util::{mutex::locked, task::spawn_blocking};
+use driver_mailbox::message::StopReason;
+use executor_util::{
+    mutex::locked,
+    task::{SpawnBoxed as _, spawn_blocking},
+};
 use reconciler_core::leadership::{Obstacle, is_older};
 use tokio::sync::watch;
 

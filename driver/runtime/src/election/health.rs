@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use checkpoint::etcd::{Cluster, Space};
-use driver_api::mailbox::message::Message;
+use driver_mailbox::message::Message;
 use driver_protocol::{DriftView, Refusal, RefusalKind, refusal::refuse};
 use executor_util::task::spawn_blocking;
 use reconciler_core::drift::{DriftKind, Repair, Severity};

@@ -12,8 +12,8 @@ use std::{
 };
 
 use checkpoint::etcd::{EtcdError, Leadership, Peer, Peers, Readiness};
-use driver_api::mailbox::{handle::Handle, message::StopReason};
 use driver_controller::{clock::millis, options::Options};
+use driver_mailbox::{handle::Handle, message::StopReason};
 use driver_sections::provider::is_used;
 use executor_util::task::spawn_blocking;
 use reconciler_core::{

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use driver_api::mailbox::message::{Checked, DeferredApply, Message, Request, Responder};
 use driver_controller::clock::millis;
+use driver_mailbox::message::{Checked, DeferredApply, Message, Request, Responder};
 use driver_planner::plan::prerequisites::Checks;
 use driver_protocol::{
     Accepted, Change,
@@ -259,7 +259,7 @@ impl EventLoop {
                 self.publisher.mark_stale();
             }
             Request::Doctor(call, responder) => {
-                if matches!(call, driver_doctor::Call::Start(_)) {
+                if matches!(call, driver_mailbox::doctor::Call::Start(_)) {
                     self.catch_up();
                 }
                 drop(responder.send(driver_doctor::answer(&mut self.cx, &call)));

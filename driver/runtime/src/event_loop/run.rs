@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use checkpoint::{local::paths::StatePaths, store::StoreError};
-use driver_api::mailbox::message::{Message, StopReason};
+use driver_mailbox::message::{Message, StopReason};
 use driver_protocol::Refusal;
 use executor_os::watch_file::watch_files;
 use executor_util::task::SpawnBoxed as _;
@@ -14,8 +14,7 @@ use tokio::{
 };
 
 use super::state::EventLoop;
-use crate::replaced;
-use crate::{autoscale::Sampler, journal_writer::journal_refusal};
+use crate::{autoscale::Sampler, journal_writer::journal_refusal, replaced};
 
 /// How long a stopping driver waits for effects in flight. The next driver inspects the rest.
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);

@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
-use driver_api::mailbox::message::{Message, StopReason};
 use driver_controller::{Controller, snapshot::published::Snapshot};
 use driver_gateway::{Authority, Storage};
+use driver_mailbox::message::{Message, StopReason};
 use executor_plugin::ResourceHandler;
 use reconciler_core::{id::RevisionDigest, observed::conditions::ConditionFact, time::Timestamp};
 use tokio::sync::mpsc;

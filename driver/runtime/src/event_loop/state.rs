@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use driver_api::mailbox::{
+use driver_controller::{options::Options, snapshot::published::Snapshot};
+use driver_mailbox::{
     handle::{Handle, Reach},
     message::{Message, StopReason},
 };
-use driver_controller::{options::Options, snapshot::published::Snapshot};
 use driver_sections::provider;
 use driver_work::Runner;
 use tokio::sync::mpsc;
@@ -64,7 +64,7 @@ pub struct EventLoop {
     pub(super) base_dir: std::path::PathBuf,
     secrets: executor_secret::Secrets,
     cluster: Option<checkpoint::etcd::Cluster>,
-    usage: std::sync::Arc<driver_api::usage::sampler::UsageSampler>,
+    usage: std::sync::Arc<driver_mailbox::usage::sampler::UsageSampler>,
 }
 
 impl EventLoop {

@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
-use driver_api::mailbox::message::{Message, StopReason};
+use driver_mailbox::message::{Message, StopReason};
 use driver_protocol::RefusalCode;
 use reconciler_core::time::Timestamp;
 use tokio::time::Instant;
 
 use super::{run::DriveError, state::EventLoop};
-use crate::work::{expulsions, journal_copies};
 use crate::{
-    journal_pause, requests::queue::Waiter, work::data_tasks, work::preparations::Preparations,
+    journal_pause,
+    requests::queue::Waiter,
+    work::{data_tasks, expulsions, journal_copies, preparations::Preparations},
 };
 
 /// The longest sleep. A jump of the clock is noticed within this time.

@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
-use driver_api::mailbox::message::{Message, Request};
 use driver_controller::{Controller, options::Options};
+use driver_mailbox::message::{Message, Request};
 use driver_protocol::Edit;
 use executor_plugin::Provider;
 use executor_util::task::SpawnBoxed as _;

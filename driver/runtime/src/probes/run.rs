@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use driver_api::mailbox::attach::is_attached;
+use driver_mailbox::attach::is_attached;
 use driver_operations::rollback::Check;
 use executor_dispatch::Probing;
 use executor_util::deadline_map::DeadlineMap;

@@ -3,7 +3,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use driver_api::mailbox::agent::AgentCommand;
+use driver_mailbox::agent::AgentCommand;
 use executor_agent::protocol::{Answer, ProbeRequest, ToAgent};
 use reconciler_core::{
     desired::{Probe, ProbeCheck, ProbeKind, ProbeOptions},

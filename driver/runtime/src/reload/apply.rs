@@ -2,14 +2,14 @@
 
 use std::{collections::BTreeMap, path::PathBuf};
 
-use checkpoint::etcd::{self, Location};
-use driver_api::mailbox::message::DeferredApply;
+use checkpoint::{etcd, etcd::Location};
 use driver_config::Inputs;
 use driver_controller::{
     Confirming,
     backend::ProviderGuards,
     options::{ConfigWatch, Content, Options},
 };
+use driver_mailbox::message::DeferredApply;
 use driver_planner::{
     desired::{Desired, FileChange},
     plan::prerequisites::Checks,

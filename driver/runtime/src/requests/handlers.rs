@@ -9,8 +9,8 @@ use checkpoint::{
     local::{make_dir, paths::StatePaths},
     sqlite::maintenance::backup::{self, BackupError},
 };
-use driver_api::mailbox::message::{Checked, DeferredApply, Message, Request, Responder};
 use driver_controller::Confirming;
+use driver_mailbox::message::{Checked, DeferredApply, Message, Request, Responder};
 use driver_planner::plan::{
     deploy::FollowedTags,
     prerequisites::{Checks, MissingPrerequisite},

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use driver_api::mailbox::message::{Request, Responder};
+use driver_mailbox::message::{Request, Responder};
 use driver_operations::release_hold::ReleaseTarget;
 use driver_protocol::{Change, Refusal, ReleaseView};
 use reconciler_core::{

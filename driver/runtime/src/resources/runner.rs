@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use driver_api::mailbox::message::Message;
+use driver_mailbox::message::Message;
 use executor_dispatch::FenceReader;
 use executor_util::task::SpawnBoxed as _;
 use reconciler_core::{

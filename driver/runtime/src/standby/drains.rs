@@ -6,7 +6,7 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use checkpoint::etcd::{Cluster, EtcdError, Member};
-use driver_api::mailbox::drivers::read_etcd;
+use driver_mailbox::drivers::read_etcd;
 use executor_proxy::service::RemoteDrain;
 use reconciler_core::{id::Uuid, time::Timestamp};
 use tokio::{

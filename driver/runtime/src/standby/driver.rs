@@ -1,8 +1,9 @@
 //! A driver that waits for its turn to lead.
 
 use checkpoint::etcd::Cluster;
-use driver_api::{Listen, mailbox::drivers::read_etcd};
+use driver_api::Listen;
 use driver_controller::options::Options;
+use driver_mailbox::drivers::read_etcd;
 use executor_proxy::service::StandbyServices;
 
 use crate::{

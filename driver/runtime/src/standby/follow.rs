@@ -6,8 +6,9 @@ use checkpoint::{
     etcd::{Cluster, EtcdError, Member},
     read_journal,
 };
-use driver_api::{Listen, mailbox::drivers::read_etcd, serve_standby};
+use driver_api::{Listen, serve_standby};
 use driver_controller::clock::system_clock;
+use driver_mailbox::drivers::read_etcd;
 use executor_proxy::service::StandbyServices;
 use executor_util::task::{SpawnBoxed as _, spawn_blocking};
 use reconciler_core::{desired::ClusterShape, id::Fence, observed::ClusterState};

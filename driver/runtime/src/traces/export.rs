@@ -11,7 +11,7 @@ use std::{
     time::Duration,
 };
 
-use driver_api::mailbox::traces::ExportState;
+use driver_mailbox::traces::ExportState;
 use driver_protocol::TraceView;
 use futures_util::FutureExt as _;
 use opentelemetry::KeyValue;

@@ -15,8 +15,8 @@ use checkpoint::{
     },
     store::{Commit, Committed, Ticket},
 };
-use driver_api::mailbox::traces::ExportState;
 use driver_controller::options::Options;
+use driver_mailbox::traces::ExportState;
 use driver_protocol::{TraceStepView, TraceView, trace::STEPS_MAX};
 use opentelemetry::KeyValue;
 use reconciler_core::{

@@ -12,9 +12,9 @@ use std::{
 };
 
 use checkpoint::store::Commit;
-use driver_api::mailbox::message::{Message, Responder};
 use driver_controller::Archives;
 use driver_data::{Before, BeforeError, DataError, Done, Job, Worker};
+use driver_mailbox::message::{Message, Responder};
 use driver_protocol::data_task::{DataCall, DataProgress};
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::permit::Permit;

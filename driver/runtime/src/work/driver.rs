@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use driver_api::mailbox::message::Message;
 use driver_config::delivered::Delivered;
 use driver_controller::{MoveEnd, backend::Providers, options::Options};
 use driver_gateway::{Disk, GatewayDriver, Hub, Issuers, Surroundings};
+use driver_mailbox::message::Message;
 use driver_work::{Basis, Driver, Mark, Runner};
 use executor_plugin::permit::Permit;
 use executor_proxy::service::Services;

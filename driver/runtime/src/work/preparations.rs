@@ -5,8 +5,8 @@
 use std::{mem, time::Duration};
 
 use checkpoint::store::Commit;
-use driver_api::mailbox::message::{Checked, DeferredApply, Message};
 use driver_controller::Preparing;
+use driver_mailbox::message::{Checked, DeferredApply, Message};
 use driver_planner::plan::{prerequisites::Checks, releases::check_prepared};
 use driver_protocol::{Plan, Refusal, RefusalKind, refusal::refuse};
 use driver_work::{Basis, Due, Failure, Task, Work};

@@ -1,6 +1,6 @@
 //! The group with `autoscale`: its keys, its readings, and the invariant of its count.
 
-use driver_api::mailbox::message::Message;
+use driver_mailbox::message::Message;
 use reconciler_core::{observed::LoadReading, time::Millis};
 
 use super::registry::{CheckResult, unless};

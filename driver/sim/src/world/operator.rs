@@ -3,8 +3,8 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use driver_api::mailbox::message::{Message, Request};
 use driver_controller::Controller;
+use driver_mailbox::message::{Message, Request};
 use driver_protocol::{
     Accepted, Change, Consent, Edit, Frontend, HostAction, Refusal, RefusalCode, RefusalKind,
     ReleaseView, Requester,

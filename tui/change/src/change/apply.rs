@@ -1,7 +1,8 @@
 //! Plans a change, has it confirmed and applies it.
 
-use driver_api::{RequestError, StopReason};
+use driver_api::RequestError;
 use driver_controller::StartMode;
+use driver_mailbox::message::StopReason;
 use driver_protocol::{
     Accepted, Consent, Edit, Frontend, Plan, RecoveryVerb, Refusal, RefusalCode, RefusalKind,
     Requester,

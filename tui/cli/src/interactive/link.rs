@@ -4,8 +4,9 @@
 
 use std::{convert::Infallible, error::Error, sync::Arc, time::Duration};
 
-use driver_api::{Client, RequestError, StopReason, UsageSampler, query::Answer};
+use driver_api::{Client, RequestError, query::Answer};
 use driver_controller::{Options, StartMode};
+use driver_mailbox::{message::StopReason, usage::sampler::UsageSampler};
 use driver_protocol::{
     Accepted, Change, Consent, Edit, LogQuery, Plan, Refusal, RefusalKind, Requester,
     query::Queryable, refusal::refuse,

@@ -8,9 +8,9 @@ use std::{
     time::Duration,
 };
 
-use driver_api::Handle;
 use driver_config::{ProviderSupport, Startup};
 use driver_controller::StartMode;
+use driver_mailbox::handle::Handle;
 use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use reconciler_core::{drift::Severity, id::Fence};
 use tokio::net::{UnixListener, UnixStream};

@@ -1,6 +1,6 @@
 //! Hands a snapshot, a backup or a restore to the driver, and waits for its result.
 
-use driver_api::StopReason;
+use driver_mailbox::message::StopReason;
 use driver_protocol::{
     RefusalCode,
     data_task::{DataOrder, DataRequest},

@@ -3,6 +3,7 @@
 use std::fmt;
 
 use checkpoint::etcd::{Cluster, Drivers, Space};
+use driver_mailbox::drivers::read_etcd;
 use prometheus_client::{
     collector::Collector,
     encoding::{DescriptorEncoder, prometheus_text},
@@ -10,7 +11,6 @@ use prometheus_client::{
 };
 
 use super::run::Encoder;
-use crate::mailbox::drivers::read_etcd;
 
 /// The metrics of a driver's role and of etcd. A run elsewhere has none.
 pub(crate) async fn render(cluster: Option<&Cluster>, leads: bool) -> String {

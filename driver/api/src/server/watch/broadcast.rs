@@ -12,6 +12,7 @@ use std::{
 
 use axum::body::Bytes;
 use driver_controller::snapshot::published::Snapshot;
+use driver_mailbox::handle::Handle;
 use driver_protocol::{
     Difference, ResourceView, RunView, WatchLine, diff, difference::delta, resource::WithResources,
 };
@@ -21,7 +22,7 @@ use tokio::{
     time::{Instant, sleep, timeout},
 };
 
-use crate::{mailbox::handle::Handle, server::limits::WATCHERS};
+use crate::server::limits::WATCHERS;
 
 /// The maximum number of deltas kept for slow or reconnecting clients.
 const RING_LINES: usize = 512;

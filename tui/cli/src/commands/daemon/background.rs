@@ -8,8 +8,8 @@ use std::{
 };
 
 use clap::Args;
-use driver_api::{Handle, StopReason};
 use driver_controller::StartMode;
+use driver_mailbox::{handle::Handle, message::StopReason};
 use driver_protocol::RunState;
 use driver_runtime::{Driver, HandedOver, Role};
 use tokio::sync::watch;

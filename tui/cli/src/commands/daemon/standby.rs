@@ -4,8 +4,9 @@
 use std::{net::SocketAddr, time::Duration};
 
 use checkpoint::etcd::{Cluster, Leadership, Member};
-use driver_api::{Listen, StopReason};
+use driver_api::Listen;
 use driver_controller::StartMode;
+use driver_mailbox::message::StopReason;
 use driver_runtime::{Candidate, Driver, Duties, HandedOver, Role, Standby};
 use tokio::sync::watch;
 use tui_session::{

@@ -3,8 +3,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use driver_api::{Handle, Listen, ListenError, ListenFiles, StopReason};
+use driver_api::{Listen, ListenError, ListenFiles};
 use driver_controller::{Snapshot, StartMode};
+use driver_mailbox::{handle::Handle, message::StopReason};
 use driver_runtime::{Driver, Role};
 use executor_util::task;
 use tokio::{

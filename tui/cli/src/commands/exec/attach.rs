@@ -5,8 +5,9 @@ use std::{
     time::Duration,
 };
 
-use driver_api::{ExecSession, StopReason};
+use driver_api::ExecSession;
 use driver_controller::StartMode;
+use driver_mailbox::message::StopReason;
 use driver_protocol::ExecRequest;
 use executor_plugin::{ExecInput, ExecOutput};
 use memchr::memmem::rfind;

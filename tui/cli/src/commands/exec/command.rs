@@ -6,8 +6,8 @@ use std::{
     time::Duration,
 };
 
-use driver_api::StopReason;
 use driver_controller::StartMode;
+use driver_mailbox::message::StopReason;
 use driver_protocol::ExecRequest;
 use executor_util::task::spawn_blocking;
 use tui_session::{

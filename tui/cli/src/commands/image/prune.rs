@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use driver_api::StopReason;
 use driver_controller::StartMode;
+use driver_mailbox::message::StopReason;
 use driver_protocol::{ImageView, ImagesView, PrunedView};
 use reconciler_core::id::PlanHash;
 use serde_json::json;

@@ -8,7 +8,8 @@ use std::{
     sync::Arc,
 };
 
-use driver_api::{RequestError, StopReason};
+use driver_api::RequestError;
+use driver_mailbox::message::StopReason;
 use driver_protocol::{
     Change, Consent, Edit, Frontend, Refusal, RefusalKind, Requester, query, refusal::refuse,
     released::ExplainView,

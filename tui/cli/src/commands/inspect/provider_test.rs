@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
-use driver_api::StopReason;
 use driver_controller::{StartMode, system_clock};
-use driver_doctor::{Call, LiveRun, Progress, TestRequest, Verdict, destroy_abandoned};
+use driver_doctor::{LiveRun, destroy_abandoned};
+use driver_mailbox::{
+    doctor::{Call, Progress, TestRequest, Verdict},
+    message::StopReason,
+};
 use driver_protocol::RefusalCode;
 use driver_runtime::Offline;
 use reconciler_core::id::{ProviderName, Uuid};

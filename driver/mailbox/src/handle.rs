@@ -1,10 +1,10 @@
 //! The in-process interface to a driver.
 
-use std::{panic::AssertUnwindSafe, sync::Arc};
+use std::{panic::AssertUnwindSafe, sync::Arc, time::Duration};
 
-use driver_controller::snapshot::published::Snapshot;
+use driver_controller::{clock::system_clock, snapshot::published::Snapshot};
 use driver_protocol::{
-    Accepted, Change, OutputView, Plan, Refusal, ReleaseView,
+    Accepted, Change, OutputView, Plan, Refusal, ReleaseView, UsageView,
     data_task::{DataCall, DataProgress},
     released,
     requester::{Consent, Requester},
@@ -16,7 +16,11 @@ use reconciler_core::id::{LogicalNodeId, PlanHash};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::message::{Message, Request, Responder, StopReason};
-use crate::{query::Reading, usage::sampler::UsageSampler};
+use crate::{
+    doctor::{Call, Progress},
+    reading::Reading,
+    usage::sampler::UsageSampler,
+};
 
 /// Sends requests to a driver in this process, and reads its snapshots.
 ///
@@ -25,7 +29,7 @@ use crate::{query::Reading, usage::sampler::UsageSampler};
 /// does not stop the driver.
 #[derive(Clone, Debug)]
 pub struct Handle {
-    pub(super) inbox: mpsc::UnboundedSender<Message>,
+    pub inbox: mpsc::UnboundedSender<Message>,
     published: watch::Receiver<Arc<Snapshot>>,
     /// It is only read, and a handle has been unwind safe since release 0.1.
     reach: Arc<AssertUnwindSafe<Reach>>,
@@ -153,7 +157,19 @@ impl Handle {
         drop(self.inbox.send(Message::Shutdown));
     }
 
-    pub(crate) async fn request<T>(
+    /// The usage of every node, with CPU rates over at most `longest`.
+    pub async fn usage(&self, longest: Duration) -> UsageView {
+        let (reach, snapshot) = (self.reach(), Arc::clone(&self.published().borrow()));
+        let providers = |name: &_| reach.access.provider(name);
+        reach.usage.view(&snapshot, &providers, longest, || system_clock()()).await
+    }
+
+    #[doc(hidden)]
+    pub async fn doctor(&self, call: Call) -> Result<Progress, Refusal> {
+        self.request(|answer| Request::Doctor(call, answer)).await
+    }
+
+    pub async fn request<T>(
         &self,
         request: impl FnOnce(Responder<T>) -> Request,
     ) -> Result<T, Refusal> {

@@ -21,7 +21,7 @@ const SHELL: [&str; 3] = ["sh", "-c", "command -v bash >/dev/null && exec bash; 
 pub(super) const WHO_MAX: usize = 160;
 
 /// A command that starts when it is first polled.
-pub(crate) type Running = BoxFuture<'static, Result<ExitStatus, Refusal>>;
+pub type Running = BoxFuture<'static, Result<ExitStatus, Refusal>>;
 
 impl Handle {
     /// Journals `request`, and returns its slot and the command. The command outlives the driver.

@@ -132,7 +132,7 @@ pub enum Request {
     /// Begins, follows or cancels a backup, a restore or a deletion of slot data.
     Data(DataCall, Responder<DataProgress>),
     /// Starts, follows or cancels a test of a provider.
-    Doctor(driver_doctor::Call, Responder<driver_doctor::Progress>),
+    Doctor(crate::doctor::Call, Responder<crate::doctor::Progress>),
     /// Checks that the event loop is responsive and not blocked on the journal.
     Ping(Responder<()>),
     /// Inspects a slot or group, and ends its holds if `confirm` is their hash.
@@ -166,7 +166,7 @@ impl Request {
             self,
             Self::Apply { .. }
                 | Self::Data(..)
-                | Self::Doctor(driver_doctor::Call::Start(_), _)
+                | Self::Doctor(crate::doctor::Call::Start(_), _)
                 | Self::OneOff { .. }
                 | Self::Record { .. }
                 | Self::KeepMachine(..)

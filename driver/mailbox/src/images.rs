@@ -12,7 +12,7 @@ use super::{handle::Handle, message::Request};
 
 impl Handle {
     /// A snapshot that includes every change which a client was told about.
-    pub(crate) async fn current(&self) -> Result<Arc<Snapshot>, Refusal> {
+    pub async fn current(&self) -> Result<Arc<Snapshot>, Refusal> {
         self.ping().await?;
         Ok(Arc::clone(&self.published().borrow()))
     }
