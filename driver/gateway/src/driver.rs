@@ -35,7 +35,7 @@ pub trait GatewayDriver: Driver + 'static {
 }
 
 /// Registers all work on gateways and certificates.
-pub fn register<D: GatewayDriver>(runner: &mut Runner<D>) {
+pub fn register_work<D: GatewayDriver>(runner: &mut Runner<D>) {
     runner.register::<LoadMachines>();
     runner.register::<LoadIdentity>();
     runner.register::<LoadCertificates>();

@@ -34,10 +34,10 @@ pub use witnesses::dial_directly;
 pub use certificates::{
     Advice, Authority, Certificate, CertificateError, Failures, Issuers, StoredCertificate,
 };
-pub use driver::{GatewayDriver, register};
+pub use driver::{GatewayDriver, register_work};
 pub use hub::{Hub, Surroundings, refresh};
 pub use logins::{LoginError, read_login};
-pub use progress::{Challenges, SETTLE_MAX};
+pub use progress::Challenges;
 pub use requests::{access_log, check, inspect, leave_this_machine};
 pub use storage::{Addresses, Disk, Storage};
 pub use visits::{guarded_ports, open_ports, visit};

@@ -24,7 +24,7 @@ use crate::{
 };
 
 /// How long a start, a challenge or the driver's exit waits for gateways to get their tables.
-pub const SETTLE_MAX: Duration = Duration::from_secs(8);
+const SETTLE_MAX: Duration = Duration::from_secs(8);
 /// A new host first reports its port, then its callers get that, and then they may need tunnels.
 const ROUNDS: usize = 3;
 /// How long one gateway may delay a reading of the load.

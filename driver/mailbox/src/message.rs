@@ -64,8 +64,8 @@ pub enum Message {
     Space(Option<checkpoint::etcd::Space>),
     /// The client of a one-off command is gone.
     Unattended,
-    /// The deliveries of `[notify]` have begun or ceased to fail.
-    Deliveries,
+    /// A task of a feature has something to report, such as a delivery that fails.
+    News,
     Stop(StopReason),
     /// The machine shuts down: its nodes must stop, and then the driver.
     Shutdown,

@@ -11,7 +11,6 @@ use driver_mailbox::message::Message;
 use executor_dispatch::{Dispatcher, supply::Verifier};
 use executor_plugin::ResourceDirectory;
 use reconciler_core::{
-    desired::ClusterShape,
     effect::{Certainty, EffectFailure, FailureClass},
     redact::Redacted,
     resource::ResourceFact,
@@ -19,7 +18,9 @@ use reconciler_core::{
 };
 use tokio::sync::mpsc;
 
-use super::{fact_queue::FactQueue, journal_writer::JournalWriter, notifications::Notifications};
+use super::{
+    fact_queue::FactQueue, feature::Features, journal_writer::JournalWriter, work_state::WorkState,
+};
 
 /// Passed to a component that needs to read the state, start I/O, journal or report a fact.
 pub(crate) struct Context {
@@ -28,8 +29,8 @@ pub(crate) struct Context {
     pub(crate) verifier: Verifier,
     pub(crate) journal: JournalWriter,
     pub(crate) facts: FactQueue,
-    pub(crate) notifications: Notifications,
-    pub(crate) work: crate::work::driver::WorkState,
+    pub(crate) work: WorkState,
+    pub(crate) features: Features,
     /// The resource records as of the last commit, shared with the providers.
     pub(crate) directory: ResourceDirectory,
     pub(crate) secrets: executor_secret::Secrets,
@@ -46,6 +47,7 @@ impl Context {
 
     /// Submits a commit that the controller has just built, with the resources that have changed.
     pub(crate) fn submit(&mut self, mut commit: Commit) -> Ticket {
+        let features = self.features.all();
         self.controller.desired.store_migration(&mut commit);
         let mut resources = self.controller.take_resource_writes(&mut commit);
         if !resources.is_empty() {
@@ -66,13 +68,12 @@ impl Context {
                     }
                 }
             }
-            let has_new_logins =
-                self.directory.live_shape().is_some_and(|known| may_change_logins(&known, shape));
+            let old = self.directory.live_shape();
             self.directory.set_shape(Arc::clone(shape));
-            if has_new_logins {
-                // This has them read again, and the deploy's command waits for that.
-                self.controller.retry_orders(false, self.now());
-                self.work.gateways.mark_stale();
+            if let Some(old) = old {
+                for feature in features.iter() {
+                    feature.shape_changed(self, &old);
+                }
             }
         }
         if !self.journal.keeps_resources() {
@@ -81,12 +82,13 @@ impl Context {
         }
         resources.extend(self.controller.take_ledger_write(self.now()));
         resources.extend(self.controller.take_event_data(&commit));
-        let outbox = self.notifications.take_write(&mut self.controller, commit.at);
-        let notifies = outbox.is_some();
-        resources.extend(outbox);
+        for feature in features.iter() {
+            resources.extend(feature.submitting(self, &commit));
+        }
+
         let ticket = self.journal.submit(commit, resources, self.controller.take_log_events());
-        if notifies {
-            self.notifications.note_submitted(ticket);
+        for feature in features.iter() {
+            feature.submitted(self, ticket);
         }
         ticket
     }
@@ -101,11 +103,4 @@ impl Context {
             self.facts.push_resource(record.id.clone(), fact);
         }
     }
-}
-
-/// True if `new` has a `basic_auth`, and has accepted other secrets than `old`.
-fn may_change_logins(old: &ClusterShape, new: &ClusterShape) -> bool {
-    let mut routes = new.services().filter_map(|(_, service)| service.http.as_ref());
-    old.origin().releases.values.current.secrets != new.origin().releases.values.current.secrets
-        && routes.any(|route| route.options.basic_auth.is_some())
 }

@@ -22,10 +22,7 @@ use reconciler_core::{
 };
 use tokio::time::Instant;
 
-use super::{
-    pending_log::PendingLogEvents,
-    traces::tracer::{Changes, Tracer},
-};
+use super::pending_log::PendingLogEvents;
 
 /// The most commits that may wait for a failing store, well below the length of its queue.
 const BACKLOG_MAX: usize = 256;
@@ -72,7 +69,6 @@ pub(crate) struct JournalWriter {
     barrier: Option<Ticket>,
     replies: Replies,
     log: PendingLogEvents,
-    tracer: Option<Tracer>,
 }
 
 impl JournalWriter {
@@ -90,24 +86,6 @@ impl JournalWriter {
             barrier: None,
             replies: Replies::default(),
             log: PendingLogEvents::default(),
-            tracer: None,
-        }
-    }
-
-    /// Shows every later commit to `tracer`.
-    pub(crate) fn set_tracer(&mut self, tracer: Tracer) {
-        self.tracer = Some(tracer);
-    }
-
-    pub(crate) const fn tracer(&self) -> Option<&Tracer> {
-        self.tracer.as_ref()
-    }
-
-    /// Closes the store, and then waits briefly for the export of traces.
-    pub(crate) async fn close(self) {
-        drop(self.store);
-        if let Some(tracer) = self.tracer {
-            tracer.flush().await;
         }
     }
 
@@ -140,14 +118,10 @@ impl JournalWriter {
             self.generation = Some(row.shape.generation);
             self.shape = self.submitted;
         }
-        let traced = self.tracer.as_mut().map(|tracer| (tracer, Changes::of(&commit)));
         let ticket = match self.store.resources().filter(|_| !resources.is_empty()) {
             Some(store) => store.submit_with(commit, resources),
             None => self.store.submit(commit),
         };
-        if let Some((tracer, changes)) = traced {
-            tracer.submitted(ticket, changes);
-        }
         self.log.wait(ticket, events);
         ticket
     }
@@ -255,9 +229,6 @@ impl JournalWriter {
             });
         }
         self.log.settle(committed.ticket, committed.result.is_ok());
-        if let Some(tracer) = &mut self.tracer {
-            tracer.committed(&committed);
-        }
         Some(committed)
     }
 

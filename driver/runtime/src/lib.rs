@@ -13,6 +13,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod agents;
+mod assemble;
 mod autoscale;
 mod client;
 mod compat;
@@ -20,6 +21,7 @@ mod context;
 mod election;
 pub mod event_loop;
 mod fact_queue;
+mod feature;
 mod inventory;
 mod journal_pause;
 mod journal_writer;
@@ -30,12 +32,14 @@ mod pacer;
 mod pending_log;
 mod probes;
 mod problems;
+mod providers;
 mod publisher;
 mod reload;
 mod replaced;
 mod requests;
 mod resources;
 mod retirement;
+mod served;
 mod shared;
 mod shutdown;
 mod standby;
@@ -43,8 +47,11 @@ mod start;
 mod supply;
 mod time_gap;
 mod traces;
+mod wiring;
 mod work;
+mod work_state;
 
+pub use assemble::{Backends, StoreWake};
 pub use client::{
     change::PlanError,
     connection::DriverClient,
@@ -62,15 +69,19 @@ pub use election::{
     succession::HandedOver,
 };
 pub use event_loop::{DriveError, Ended};
+pub use feature::Features;
+pub use providers::StartError;
 pub use retirement::{Leftovers, RetireError};
 pub use shared::{applied::Applied, run::Shared};
 pub use standby::driver::Standby;
-pub use start::{
-    Backends, Driver, LeadError, StartError, StoreWake, start, start_leading, start_on,
-};
+pub use start::{Driver, LeadError, start, start_leading, start_on};
 pub use work::{
+    data_tasks::DataTasks,
+    hosts::Hosts,
     idle_gpus::GpuReader,
-    seals::{Sealer, Sealing},
+    jobs::Jobs,
+    seals::{Sealer, Sealing, Seals},
+    supports::register as register_supports,
     transfer::{Transfer, TransferError, Transport},
-    volume_moves::{Copier, VolumeCopy},
+    volume_moves::{Copier, VolumeCopy, VolumeMoves},
 };

@@ -1,8 +1,8 @@
-//! Has the controller report the run's problems, and keeps the heartbeat going.
+//! Has the controller report the run's problems.
 
 use std::time::Duration;
 
-use reconciler_core::problem::{Watch, is_isolated};
+use reconciler_core::problem::Watch;
 use tokio::time::Instant;
 
 use crate::context::Context;
@@ -26,16 +26,17 @@ impl Problems {
         }
         self.surveyed_at = Some(Instant::now());
         if !is_paused {
-            crate::work::expulsions::follow(cx);
-        }
-        if !is_paused && !is_isolated(cx.controller.cluster(), cx.controller.shape()) {
-            cx.notifications.notifier.note_alive();
+            for feature in cx.features.all().iter() {
+                feature.before_survey(cx);
+            }
         }
         let Some(commit) = cx.controller.report_problems(&mut self.watch, cx.now()) else {
             return false;
         };
         if is_paused {
-            cx.notifications.send_unjournaled(&mut cx.controller);
+            for feature in cx.features.all().iter() {
+                feature.report_while_paused(cx);
+            }
         }
         cx.submit(commit);
         true

@@ -48,6 +48,12 @@ impl Publisher {
             || (!last.observed && observed)
     }
 
+    /// Ends every watch. Handles keep the last snapshot.
+    pub(crate) fn close(&mut self) {
+        let last = Arc::clone(&self.sender.borrow());
+        self.sender = watch::Sender::new(last);
+    }
+
     pub(crate) fn publish(&self, snapshot: Snapshot) {
         self.sender.send_replace(Arc::new(snapshot));
     }

@@ -21,7 +21,7 @@ use reconciler_core::{
 };
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::{context::Context, retirement::Leftovers};
+use crate::{context::Context, retirement::Leftovers, work::hosts::Hosts};
 
 /// How long a starting driver waits for a first answer, and then for the other hosts. Commands wait
 /// 15 seconds for its socket.
@@ -169,13 +169,16 @@ impl Work<Context> for AskHosts {
     const TIME_MAX: Option<Duration> = Some(Duration::from_secs(20));
 
     fn is_active(cx: &Context) -> bool {
-        !cx.work.refusing.is_empty()
+        !cx.features.get::<Hosts>().refusing.is_empty()
     }
 
     fn due(cx: &Context) -> Vec<Due<String, Self::Item>> {
         let mut hosts = hosts(&cx.work.options);
         hosts.retain(|host, (provider, _)| {
-            cx.work.refusing.contains(&Machine::Host(provider.clone(), host.clone()))
+            cx.features
+                .get::<Hosts>()
+                .refusing
+                .contains(&Machine::Host(provider.clone(), host.clone()))
         });
         hosts.into_iter().map(|(host, login)| Due::now(host, login)).collect()
     }
@@ -203,8 +206,11 @@ impl Work<Context> for AskHosts {
             cx.work.replaced_by = Some(list);
         }
         // A successor of an earlier release leaves no list.
-        let is_over =
-            cx.work.superseded_at.is_some_and(|at| is_denied || cx.now().since(at) > LIST_WAIT_MAX);
+        let is_over = cx
+            .features
+            .get::<Hosts>()
+            .superseded_at
+            .is_some_and(|at| is_denied || cx.now().since(at) > LIST_WAIT_MAX);
         if is_over || cx.work.replaced_by.is_some() {
             cx.controller.stop_driving();
             // Sending fails only if the driver is stopping already.

@@ -33,8 +33,9 @@ use tokio::{
 };
 
 use crate::{
+    assemble::claim,
     journal_writer::JournalWriter,
-    start::{StartError, build_provider, claim},
+    providers::{StartError, build_provider},
 };
 
 /// The time for one call, beside the node's `stop_grace`.

@@ -1,81 +1,39 @@
-//! Starts a driver: opens the journal with its lock and fence, builds the providers, and assembles
-//! the event loop.
+//! Starts a driver: opens the journal with its lock and fence, and wires the event loop.
 
-use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
+use std::{path::PathBuf, sync::Arc};
 
 use checkpoint::{
     etcd::{EtcdError, Leadership},
-    local::{paths::StatePaths, this_machine},
-    model::{owner::OwnerClaim, recovered::Recovered},
+    local::paths::StatePaths,
+    model::recovered::Recovered,
     sqlite::Journal,
-    store::{OpenError, ResourceStore, Store},
+    store::{OpenError, ResourceStore as _},
 };
 use driver_api::Listen;
 use driver_config::Inputs;
 use driver_controller::{
-    Controller, Setup,
-    backend::{Holdings, ProviderGuards, Providers, is_confirmed_gone, unbuilt_provider},
-    options::{Options, StartMode},
+    backend::{Holdings, ProviderGuards},
+    options::Options,
 };
-use driver_mailbox::{
-    handle::Handle,
-    message::{Message, Occasion},
-};
-use driver_planner::{capacity, plan::secrets, providers::ProviderInfo, state::Mode};
-use driver_sections::ProviderDecl;
-use executor_dispatch::{
-    Dispatcher, FenceReader, Settings,
-    supply::{SupplyGate, Verifier},
-};
-use executor_plugin::{BuildError, Preflight, Provider, ResourceDirectory};
+use driver_mailbox::{handle::Handle, message::Message};
+use executor_plugin::Preflight;
 use executor_util::documents::Attachment;
-use reconciler_core::{
-    cost::Ledger,
-    id::{Fence, ProviderName},
-    resource::ResourceRecord,
-    tree::CollectTree as _,
-};
+use reconciler_core::id::Fence;
 use tokio::sync::mpsc;
 
 use crate::{
-    context::Context,
+    assemble::{Backends, StoreWake, assemble, claim, store_wake},
     election::{
         succession::{HandedOver, Succession},
         term::Term,
     },
     event_loop::{DriveError, Ended, EventLoop},
-    fact_queue::FactQueue,
-    journal_writer::JournalWriter,
-    resources::{handlers::Handlers, runner::ResourceRunner},
+    providers::{StartError, build_providers},
+    served,
     shared::run::Shared,
     traces::tracer::Tracer,
-    work::driver::WorkState,
+    wiring,
 };
-
-/// The reason that a driver could not start. No node was changed.
-#[derive(Debug, thiserror::Error)]
-pub enum StartError {
-    /// The journal could not be opened.
-    #[error(transparent)]
-    Journal(#[from] OpenError),
-    /// A provider could not be built.
-    #[error("cannot set up provider `{name}`")]
-    Provider {
-        /// The provider's name.
-        name: ProviderName,
-        /// The cause.
-        #[source]
-        source: BuildError,
-    },
-    /// The registry has no factory for a provider's kind.
-    #[error("provider `{name}` has kind `{kind}`, which this build does not support")]
-    UnknownKind {
-        /// The provider's name.
-        name: ProviderName,
-        /// The unknown kind.
-        kind: String,
-    },
-}
 
 /// The reason that an elected driver could not start. No node was changed.
 #[derive(Debug, thiserror::Error)]
@@ -170,7 +128,7 @@ impl Driver {
     #[cfg(feature = "sim")]
     #[doc(hidden)]
     pub fn into_parts(self) -> (EventLoop, mpsc::UnboundedSender<Message>) {
-        let mailbox = self.event_loop.mailbox();
+        let mailbox = self.event_loop.cx.mailbox.clone();
         (self.event_loop, mailbox)
     }
 
@@ -185,97 +143,13 @@ impl Driver {
     /// Dropping the future is like killing the driver. The next one recovers from the journal.
     pub async fn run(self) -> Result<Ended, DriveError> {
         let _documents = self.documents;
-        let driving = Box::pin(self.event_loop.run_served(self.paths, self.listen));
+        let driving = Box::pin(served::run(self.event_loop, self.paths, self.listen));
         match self.term {
             Some(term) => term.run(driving).await,
             None => driving.await,
         }
     }
 }
-
-/// Builds the providers of a run, each tied to the backend of its leases and resources.
-pub(crate) fn build_providers(
-    options: &Options,
-    holdings: Holdings<'_>,
-    may_write: bool,
-) -> Result<(Providers, ProviderGuards), StartError> {
-    let mut providers = build_unguarded(options)?;
-    // Without a driver every provider is listed, and no later file can need the standby one.
-    if let Some((name, _)) =
-        options.standby().filter(|(name, _)| !may_write && !holdings.uses(name))
-    {
-        providers.remove(&name);
-    }
-    let backends = ProviderGuards::guard(options, &mut providers, holdings, may_write);
-    Ok((providers, backends))
-}
-
-/// Builds the providers without checking which backend they point to.
-pub(crate) fn build_unguarded(options: &Options) -> Result<Providers, StartError> {
-    let build =
-        |(name, decl): (&ProviderName, _)| Ok((name.clone(), build_provider(options, name, decl)?));
-    // A run that may not need the standby provider must not fail because of it.
-    let standby = options.standby().and_then(|(name, decl)| {
-        build_provider(options, &name, &decl).ok().map(|provider| Ok((name, provider)))
-    });
-    options.providers.iter().map(build).chain(standby).collect()
-}
-
-/// Builds one provider of a run.
-pub(crate) fn build_provider(
-    options: &Options,
-    name: &ProviderName,
-    decl: &ProviderDecl,
-) -> Result<Arc<dyn Provider>, StartError> {
-    let factory = options
-        .catalogue
-        .get(&decl.kind)
-        .ok_or_else(|| StartError::UnknownKind { name: name.clone(), kind: decl.kind.clone() })?;
-    let provider = factory.build(&decl.options, &options.provider_env(name));
-    match provider.map_err(|source| StartError::Provider { name: name.clone(), source }) {
-        Err(error) if is_confirmed_gone(options, name) => stand_in(options, decl, error),
-        built => built,
-    }
-}
-
-/// Builds the provider `name` alone, if it is declared. With `may_be_gone`, one that cannot be built
-/// counts as unreachable.
-pub(crate) fn build_to_confirm(
-    options: &Options,
-    name: &ProviderName,
-    may_be_gone: bool,
-) -> Result<Providers, StartError> {
-    let Some(decl) = options.providers.get(name) else { return build_unguarded(options) };
-    let provider = match build_provider(options, name, decl) {
-        Err(error) if may_be_gone => stand_in(options, decl, error),
-        built => built,
-    };
-    Ok([(name.clone(), provider?)].into())
-}
-
-fn stand_in(
-    options: &Options,
-    decl: &ProviderDecl,
-    error: StartError,
-) -> Result<Arc<dyn Provider>, StartError> {
-    let Some(factory) = options.catalogue.get(&decl.kind) else { return Err(error) };
-    Ok(unbuilt_provider(factory.capabilities(&decl.options), &error.to_string()))
-}
-
-/// The store and providers that a driver runs on.
-pub struct Backends {
-    /// Stores the journal.
-    pub store: Box<dyn Store>,
-    /// The contents of the journal at startup.
-    pub recovered: Recovered,
-    /// Reads the fence that is currently in force.
-    pub fence: FenceReader,
-    /// The providers, by name.
-    pub providers: BTreeMap<ProviderName, Arc<dyn Provider>>,
-}
-
-/// Notifies the driver that its store has the result of a commit.
-pub type StoreWake = Box<dyn Fn() + Send>;
 
 /// Takes ownership of the run, and returns its driver.
 ///
@@ -303,22 +177,15 @@ pub fn start_leading(options: Options, leadership: Leadership) -> Result<Driver,
     let sharing = Shared::new(leadership.cluster(), &options).lead(&leadership, &journal)?;
     let mut driver = on_journal(options, (journal, recovered), (mailbox, inbox))?;
     driver.event_loop.lead(leadership.cluster());
+    // The standbys have proxies too, which must drain a node before it stops.
+    if let Some(services) = driver.event_loop.cx.dispatcher.services() {
+        services.also_drain(crate::standby::drains::at_standbys(leadership.cluster()));
+    }
     driver.event_loop.watch_store(leadership.cluster().clone());
     Ok(Driver {
         term: Some(Term { _sharing: sharing, leadership, fences, succession: None }),
         ..driver
     })
-}
-
-pub(crate) fn claim(options: &Options) -> OwnerClaim {
-    OwnerClaim {
-        run: options.uuid,
-        name: options.run.clone(),
-        pid: std::process::id(),
-        started: (options.clock)(),
-        host: host(),
-        machine: this_machine(),
-    }
 }
 
 fn on_journal(
@@ -332,9 +199,9 @@ fn on_journal(
     let fence = journal.fence_reader();
     let tracer = Tracer::from_env(&options, &recovered.open_operations);
     let backends = Backends { store: Box::new(journal), recovered, fence, providers };
-    let mut driver = assemble(options, backends, guards, mailbox, inbox);
+    let mut driver = wired(options, backends, guards, mailbox, inbox);
     if let Some(tracer) = tracer {
-        driver.event_loop.trace_with(tracer);
+        tracer.register(&mut driver.event_loop);
     }
     Ok(driver)
 }
@@ -350,109 +217,17 @@ pub fn start_on<E>(
 ) -> Result<Driver, E> {
     let (mailbox, inbox) = mpsc::unbounded_channel();
     let backends = make(&options, store_wake(&mailbox))?;
-    Ok(assemble(options, backends, ProviderGuards::default(), mailbox, inbox))
+    Ok(wired(options, backends, ProviderGuards::default(), mailbox, inbox))
 }
 
-fn store_wake(mailbox: &mpsc::UnboundedSender<Message>) -> StoreWake {
-    let mailbox = mailbox.clone();
-    Box::new(move || drop(mailbox.send(Message::Committed)))
-}
-
-fn assemble(
+fn wired(
     options: Options,
     backends: Backends,
     guards: ProviderGuards,
     mailbox: mpsc::UnboundedSender<Message>,
     inbox: mpsc::UnboundedReceiver<Message>,
 ) -> Driver {
-    let Backends { mut store, recovered, fence, providers } = backends;
-    secrets::expect(&recovered, &options.secrets);
-    let resources = store.resources().map(|store| store.recovered_resources()).unwrap_or_default();
-    let ledger = store.resources().map(|store| store.recovered_ledger()).unwrap_or_default();
-    let info = ProviderInfo::new(&options, &providers, guards);
-    let controller = controller(&options, recovered, resources, ledger, info);
-    let directory = ResourceDirectory::default();
-    directory.replace(controller.cluster().resources().cloned());
-    directory.set_shape(Arc::clone(controller.shape()));
-    let handlers = Handlers::new(&options, &providers, &directory);
-    let verifier =
-        Verifier::new(providers.clone(), options.base_dir.clone(), Arc::clone(&options.clock));
-    let dispatcher = dispatcher(&options, providers, Arc::clone(&fence), mailbox.clone());
-    dispatcher.set_services(handlers.services().clone());
-    let sender = mailbox.clone();
-    let report = move |verdicts| drop(sender.send(Message::Verified(Occasion::Effect, verdicts)));
-    dispatcher.add_preflight(Arc::new(SupplyGate::new(
-        verifier.clone(),
-        directory.clone(),
-        report,
-    )));
-    let services = handlers.services().clone();
-    let work = WorkState::new(&options, dispatcher.access().providers(), services, mailbox.clone());
-    let journal = JournalWriter::new(store, controller.fence(), Arc::clone(&fence));
-    let runner = ResourceRunner::new(handlers, fence);
-    let cx = Context {
-        controller,
-        work,
-        directory,
-        secrets: options.secrets.clone(),
-        dispatcher,
-        verifier,
-        journal,
-        facts: FactQueue::default(),
-        notifications: crate::notifications::Notifications::default(),
-        mailbox,
-        clock: Arc::clone(&options.clock),
-        paths: options.paths.clone(),
-    };
-    Driver {
-        event_loop: EventLoop::new(&options, cx, runner, inbox),
-        paths: options.paths,
-        listen: None,
-        term: None,
-        documents: None,
-    }
-}
-
-/// Builds a dispatcher that checks `fence` before each effect, and reports to `inbox`.
-fn dispatcher(
-    options: &Options,
-    providers: BTreeMap<ProviderName, Arc<dyn Provider>>,
-    fence: FenceReader,
-    inbox: mpsc::UnboundedSender<Message>,
-) -> Dispatcher {
-    let parallelism = usize::try_from(options.parallelism).unwrap_or(1);
-    Dispatcher::new(
-        Settings {
-            run: options.uuid,
-            parallelism,
-            secrets: options.secrets.clone(),
-            metered: capacity::declared(&options.providers).into_keys().collect_tree(),
-            now: Arc::clone(&options.clock),
-        },
-        providers,
-        fence,
-        Arc::new(move |report| drop(inbox.send(Message::Report(report)))),
-    )
-}
-
-fn controller(
-    options: &Options,
-    recovered: Recovered,
-    resources: Vec<ResourceRecord>,
-    ledger: Ledger,
-    providers: ProviderInfo,
-) -> Controller {
-    // A driver that waits for a confirmation gets a plan that was made before it started, under the
-    // previous fence. A driver that reconciles at once makes plans under its own.
-    let before = recovered.previous_owner.as_ref().map_or(Fence::default(), |owner| owner.fence);
-    let (mode, plan_fence) = match options.begin {
-        StartMode::Driving => (Mode::Driving, recovered.fence),
-        StartMode::Waiting => (Mode::ObserveOnly, before),
-    };
-    let setup = Setup { run: options.run.clone(), uuid: options.uuid, providers, plan_fence, mode };
-    Controller::restore(setup, (recovered, resources, ledger), true, (options.clock)())
-}
-
-fn host() -> String {
-    rustix::system::uname().nodename().to_string_lossy().into_owned()
+    let mut event_loop = assemble(&options, backends, guards, mailbox, inbox);
+    wiring::register(&mut event_loop);
+    Driver { event_loop, paths: options.paths, listen: None, term: None, documents: None }
 }

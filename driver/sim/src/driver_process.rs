@@ -5,8 +5,11 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use checkpoint::local::paths::StatePaths;
 use driver_controller::{ConfigWatch, Content, Options, StartMode, snapshot::published::Snapshot};
+use driver_gateway::Hub;
 use driver_mailbox::message::Message;
-use driver_runtime::{Backends, event_loop::EventLoop, start_on};
+use driver_runtime::{
+    Backends, DataTasks, Hosts, Jobs, Seals, VolumeMoves, event_loop::EventLoop, start_on,
+};
 use driver_sections::ProviderRegistry;
 use tokio::sync::{
     mpsc::{UnboundedSender, unbounded_channel},
@@ -52,16 +55,7 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
     let published = driver.handle().published();
     let check = SimCheck { shared: shared.clone(), process: number };
     let (mut driver, inbox) = driver.with_preflight(Arc::new(check)).into_parts();
-    let worker = Worker { shared: shared.clone(), process: number };
-    driver.set_transport(crate::world::training::transport(worker.clone()));
-    driver.set_gpu_reader(crate::world::training::gpu_reader(worker.clone()));
-    driver.set_gateway_io(Arc::new(worker.clone()), Arc::new(worker.clone()));
-    driver.set_copier(worker.clone().copier(), worker.clone().sealer());
-    if shared.with(|sim| sim.setup().is_some_and(|setup| setup.cluster.is_some())) {
-        driver.check_supports();
-    }
-    driver.set_on_server(shared.with(|sim| sim.setup().is_some_and(|setup| setup.standing_orders)));
-    driver.set_data_worker(worker.data_worker());
+    simulate_io(&mut driver, shared, number);
     driver.set_service_handler(Arc::new(SimHandler { shared: shared.clone(), process: number }));
     shared.with(|sim| {
         let fence = sim.disk.fence();
@@ -78,6 +72,32 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
         });
     });
     DriverProcess { number, inbox }
+}
+
+/// Replaces the I/O of the features, which needs files, threads or a network.
+fn simulate_io(driver: &mut EventLoop, shared: &SharedSim, number: usize) {
+    let worker = Worker { shared: shared.clone(), process: number };
+    let features = driver.features();
+
+    let jobs = features.get_mut::<Jobs>();
+    jobs.transport = crate::world::training::transport(worker.clone());
+    jobs.gpu_reader = crate::world::training::gpu_reader(worker.clone());
+
+    let gateways = &mut features.get_mut::<Hub>().around;
+    gateways.storage = Arc::new(worker.clone());
+    gateways.authority = Arc::new(worker.clone());
+    // Only the simulated hosts can reach each other.
+    gateways.dial = |_| Box::pin(std::future::ready(false));
+
+    features.get_mut::<VolumeMoves>().copier = worker.clone().copier();
+    features.get_mut::<Seals>().sealer = worker.clone().sealer();
+    features.get_mut::<DataTasks>().worker = worker.data_worker();
+    features.get_mut::<Hosts>().is_on_server =
+        shared.with(|sim| sim.setup().is_some_and(|setup| setup.standing_orders));
+
+    if shared.with(|sim| sim.setup().is_some_and(|setup| setup.cluster.is_some())) {
+        driver_runtime::register_supports(driver);
+    }
 }
 
 fn backends(shared: &SharedSim, number: usize, wake: driver_runtime::StoreWake) -> Backends {

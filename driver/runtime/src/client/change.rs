@@ -11,7 +11,7 @@ use super::{
     offline::{Offline, OfflineError},
     offline_inspect::{images, observe},
 };
-use crate::start::StartError;
+use crate::providers::StartError;
 
 /// An error from planning without a driver.
 #[derive(Debug, thiserror::Error)]

@@ -20,7 +20,7 @@ use reconciler_core::{
 };
 
 use super::{offline::Offline, offline_inspect};
-use crate::start::build_provider;
+use crate::providers::build_provider;
 
 /// How long one provider may take before its remaining nodes are reported as stale.
 const INSPECT_TIMEOUT: Duration = Duration::from_secs(3);

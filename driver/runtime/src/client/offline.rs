@@ -41,7 +41,7 @@ use super::{
     offline_inspect::observe,
     offline_operations::{holds, listed, operation_view, unread_view},
 };
-use crate::start::{StartError, build_providers};
+use crate::providers::{StartError, build_providers};
 
 /// An error from reading or planning a run without a driver.
 #[derive(Debug, thiserror::Error)]

@@ -8,7 +8,7 @@ use driver_protocol::released;
 use reconciler_core::id::ProviderName;
 
 use super::offline::{Offline, OfflineError};
-use crate::start::{build_providers, build_to_confirm};
+use crate::providers::{build_providers, build_to_confirm};
 
 impl Offline {
     /// Checks that every provider with leases is declared and still points to their backend.

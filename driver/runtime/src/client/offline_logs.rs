@@ -16,7 +16,7 @@ use executor_secret::Secrets;
 use reconciler_core::id::{ProviderName, Uuid};
 
 use super::{logs::LogStream, offline::Offline};
-use crate::start::build_provider;
+use crate::providers::build_provider;
 
 /// The shortest interval at which the journal is read again.
 const PERIOD: Duration = Duration::from_millis(450);

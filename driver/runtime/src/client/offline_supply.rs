@@ -9,7 +9,7 @@ use reconciler_core::{desired::ClusterShape, supply::ImageVerdict};
 
 use crate::{
     client::offline::{Offline, OfflineError},
-    start::build_providers,
+    providers::build_providers,
 };
 
 impl Offline {

@@ -27,7 +27,7 @@ use reconciler_core::{
     tree::CollectTree as _,
 };
 
-use crate::{Applied, Offline, start::build_providers, work::code::Code};
+use crate::{Applied, Offline, providers::build_providers, work::code::Code};
 
 /// A provider that takes longer counts as unreachable.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);

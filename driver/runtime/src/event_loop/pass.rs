@@ -57,7 +57,7 @@ impl EventLoop {
 
     /// Brings the observed state up to date before it is used for a plan or a release. Does nothing
     /// while a barrier is open.
-    pub(super) fn catch_up(&mut self) {
+    pub(crate) fn catch_up(&mut self) {
         if !self.cx.facts.is_empty() && !self.cx.journal.has_barrier() {
             self.apply_facts();
         }

@@ -65,8 +65,10 @@ impl EventLoop {
             }
             Message::Load(group, reading) => self.handle_load(group, reading),
             Message::Unattended => self.one_offs.note_departure(),
-            Message::Deliveries => {
-                crate::notifications::record_problems(&mut self.cx);
+            Message::News => {
+                for feature in self.cx.features.all().iter() {
+                    feature.take_news(&mut self.cx);
+                }
                 self.publisher.mark_stale();
             }
             Message::Stop(reason) => self.stop = Some(reason),
@@ -102,7 +104,7 @@ impl EventLoop {
             | Message::Space(_)
             | Message::Unattended
             | Message::Load(..)
-            | Message::Deliveries
+            | Message::News
             | Message::Shutdown
             | Message::Stop(_) => {}
         }
@@ -248,30 +250,19 @@ impl EventLoop {
             Request::Output(slot, responder) => {
                 drop(responder.send(self.agents.output(&self.cx, &slot)));
             }
-            Request::KeepMachine(slot, answer) => {
-                crate::work::chores::note_command(&mut self.cx, &slot);
-                drop(answer.send(Ok(())));
-            }
             Request::Record { subject, kind, text, answer } => {
                 let commit = self.cx.controller.record_alone(subject, kind, &text, self.cx.now());
                 let ticket = self.cx.submit(commit);
                 self.cx.journal.defer_permit(ticket, answer);
                 self.publisher.mark_stale();
             }
-            Request::Doctor(call, responder) => {
-                if matches!(call, driver_mailbox::doctor::Call::Start(_)) {
-                    self.catch_up();
-                }
-                drop(responder.send(driver_doctor::answer(&mut self.cx, &call)));
-            }
             Request::OneOff { of, who, client, answer } => {
                 self.catch_up();
                 self.one_offs.begin(&mut self.cx, (&of, &who), client, answer);
                 self.publish();
             }
-            Request::Data(call, responder) => {
-                self.catch_up();
-                crate::work::data_tasks::answer(&mut self.cx, &call, responder);
+            Request::KeepMachine(..) | Request::Doctor(..) | Request::Data(..) => {
+                self.ask_features(request);
             }
             // A hanging journal must look like a hanging driver to the watchdog. A restart does not
             // help with etcd, or with a journal that reports errors.
@@ -282,6 +273,15 @@ impl EventLoop {
             }
             Request::Ping(responder) => drop(responder.send(Ok(()))),
         }
+    }
+
+    /// Offers `request` to one feature after the other.
+    fn ask_features(&mut self, mut request: Request) {
+        for feature in self.cx.features.all().iter() {
+            let Some(unanswered) = feature.answer(self, request) else { return };
+            request = unanswered;
+        }
+        tracing::error!("no feature answers a request");
     }
 
     /// Continues a confirmation that waited for images, secrets or its machines.

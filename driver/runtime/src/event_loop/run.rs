@@ -1,27 +1,26 @@
-//! Runs the event loop next to the API server and the file watcher, and shuts it down.
+//! Runs the event loop next to its watchers, and shuts it down.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
-use checkpoint::{local::paths::StatePaths, store::StoreError};
-use driver_mailbox::message::{Message, StopReason};
+use checkpoint::store::StoreError;
+use driver_mailbox::{
+    agent::ListenRequest,
+    message::{Message, StopReason},
+};
 use driver_protocol::Refusal;
 use executor_os::watch_file::watch_files;
 use executor_util::task::SpawnBoxed as _;
-use tokio::{
-    sync::{mpsc, oneshot},
-    task::JoinSet,
-    time::Instant,
-};
+use tokio::{sync::mpsc, task::JoinSet, time::Instant};
 
 use super::state::EventLoop;
-use crate::{autoscale::Sampler, journal_writer::journal_refusal, replaced};
+use crate::{autoscale::Sampler, journal_writer::journal_refusal};
 
 /// How long a stopping driver waits for effects in flight. The next driver inspects the rest.
 const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the providers of a run that is down may clean up. No later driver would finish that.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(30);
-/// How long clients may take to read their last response before the socket is closed.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a stopping driver lets its features settle, such as gateways that lack their last table.
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(8);
 /// How often the config file is read if it cannot be watched, such as at the limit of inotify.
 const FILE_POLL: Duration = Duration::from_secs(5);
 
@@ -43,99 +42,8 @@ pub enum DriveError {
 }
 
 impl EventLoop {
-    /// Runs until the driver is stopped, while serving the API and watching the config file.
-    ///
-    /// # Errors
-    /// Fails if the journal does. A failure of the socket or the watcher is only logged, because
-    /// supervising the nodes matters more.
-    pub(crate) async fn run_served(
-        mut self,
-        paths: StatePaths,
-        listen: Option<driver_api::Listen>,
-    ) -> Result<Ended, DriveError> {
-        let options = Arc::clone(&self.cx.work.options);
-        let fence = self.cx.controller.fence();
-        if self.cx.controller.is_driving()
-            && !reconciler_core::expulsion::is_recovering(self.cx.controller.cluster(), fence)
-            && let Some(list) = replaced::ask_at_start(&options, fence).await
-        {
-            self.cx.journal.close().await;
-            replaced::stand_down(&options, &list).await;
-            return Ok(Ended { reason: StopReason::Done, unfinished: 0 });
-        }
-        let mut server = JoinSet::new();
-        let (closing, closed) = oneshot::channel::<()>();
-        let path = paths.socket();
-        let documents = executor_util::documents::Documents::of(paths.dir());
-        let (sender, listen_requests) = mpsc::unbounded_channel();
-        self.agents.set_listener(sender);
-        let (handle, clock, inbox) =
-            (self.handle(), Arc::clone(&self.cx.clock), self.cx.mailbox.clone());
-        server.spawn_boxed(async move {
-            let socket = paths.socket();
-            let serving = driver_api::Serving { handle, paths, clock, listen, listen_requests, inbox };
-            if let Err(error) = driver_api::serve(serving, closed).await {
-                tracing::error!(%error, socket = %socket.display(), "cannot serve the control socket");
-            }
-        });
-        let mut watchers = self.spawn_watchers();
-        let deliveries = self.start_deliveries();
-        crate::work::conditions::register(&mut self.work);
-        crate::work::code::register(&mut self.work, &mut self.cx);
-        crate::work::doctor::register(&mut self.work, &mut self.cx);
-        crate::work::journal_copies::register(&mut self.work, &mut self.cx);
-        self.work.register::<crate::work::expulsions::TellHosts>();
-        self.work.register::<crate::work::supports::CheckSupports>();
-        let ended = self.run().await;
-        self.work.stop();
-        if ended.is_ok() && self.cx.work.replaced_by.is_none() {
-            self.cx.notifications.notifier.close(deliveries).await;
-            crate::notifications::record_problems(&mut self.cx);
-            self.cx.journal.flush();
-            self.publish();
-        } else {
-            drop(deliveries);
-        }
-        watchers.shutdown().await;
-        self.refuse_all(ended.as_ref().err());
-        let Self { inbox, publisher, cx, .. } = self;
-        // This ends every watch and rejects further requests.
-        drop((inbox, publisher, closing));
-        if tokio::time::timeout(CLOSE_TIMEOUT, server.join_next()).await.is_err() {
-            tracing::debug!("a client did not read its last response");
-        }
-        server.shutdown().await;
-        // After a takeover, the socket belongs to the new driver.
-        if ended.is_ok()
-            && let Err(error) = std::fs::remove_file(&path)
-        {
-            tracing::debug!(%error, "cannot remove the control socket");
-        }
-        documents.flush().await;
-        // The run lock is released last, so that no other driver creates a socket before this
-        // point.
-        cx.journal.close().await;
-        if let Some(list) = &cx.work.replaced_by {
-            replaced::stand_down(&options, list).await;
-        }
-        ended
-    }
-
-    fn start_deliveries(&self) -> JoinSet<driver_notify::Channel> {
-        let (shape, mailbox) = (self.cx.controller.shape(), self.cx.mailbox.clone());
-        let sender = driver_notify::Sender {
-            run: shape.run.clone(),
-            uuid: shape.uuid,
-            base_dir: self.base_dir.clone(),
-            secrets: self.cx.secrets.clone(),
-        };
-        let changed: Arc<dyn Fn() + Send + Sync> =
-            Arc::new(move || drop(mailbox.send(Message::Deliveries)));
-        self.cx.notifications.notifier.start(&sender, self.cx.paths.dir(), &changed)
-    }
-
     /// Starts the tasks that report provider warnings, loads and changes of the config file.
-    fn spawn_watchers(&self) -> JoinSet<()> {
+    pub(crate) fn spawn_watchers(&self) -> JoinSet<()> {
         let mut tasks = JoinSet::new();
         let mailbox = self.cx.mailbox.clone();
         let warn = move |name, warnings| drop(mailbox.send(Message::Warnings(name, warnings)));
@@ -161,7 +69,18 @@ impl EventLoop {
         tasks
     }
 
-    async fn run(&mut self) -> Result<Ended, DriveError> {
+    /// Returns the requests of the loop to listen for agents.
+    pub(crate) fn listen_requests(&mut self) -> mpsc::UnboundedReceiver<ListenRequest> {
+        let (sender, requests) = mpsc::unbounded_channel();
+        self.agents.set_listener(sender);
+        requests
+    }
+
+    /// Takes steps until the driver is stopped.
+    ///
+    /// # Errors
+    /// Fails if the journal does.
+    pub(crate) async fn run(&mut self) -> Result<Ended, DriveError> {
         self.begin();
         loop {
             if let Some(reason) = self.stop {
@@ -221,19 +140,19 @@ impl EventLoop {
         }
     }
 
-    /// Waits briefly for the gateways to get their last tables, and then cancels all work.
+    /// Waits briefly for the features to settle, and then cancels all work.
     async fn finish_work(&mut self) -> Result<(), DriveError> {
-        let deadline = Instant::now() + driver_gateway::SETTLE_MAX;
+        let deadline = Instant::now() + SETTLE_TIMEOUT;
         loop {
             self.fold_work();
             self.start_work();
-            if self.cx.work.gateways.is_settled(self.cx.controller.cluster().gateways()) {
+            if self.cx.features.all().iter().all(|feature| feature.is_settled(&self.cx)) {
                 break;
             }
             self.cx.journal.flush();
             let message = tokio::time::timeout_at(deadline, self.inbox.recv()).await;
             let Ok(Some(message)) = message else {
-                tracing::debug!("stopping, although a gateway lacks its table");
+                tracing::debug!("stopping, although a feature has not settled");
                 break;
             };
             self.handle_while_stopping(message);
@@ -250,8 +169,9 @@ impl EventLoop {
         controller.shape().origin().down && !records.any(|record| record.may_own())
     }
 
-    /// Refuses every request that still waits, with the journal's error if there is one.
-    fn refuse_all(&mut self, error: Option<&DriveError>) {
+    /// Refuses every request that still waits, with the journal's error if there is one. Then ends every
+    /// watch, and rejects further requests.
+    pub(crate) fn close(&mut self, error: Option<&DriveError>) {
         let error = error.map(|DriveError::Journal(error)| error);
         let refusal = error.map_or_else(Refusal::driver_stopped, journal_refusal);
         self.cx.journal.abandon_replies(error);
@@ -263,5 +183,6 @@ impl EventLoop {
                 request.refuse(&refusal);
             }
         }
+        self.publisher.close();
     }
 }

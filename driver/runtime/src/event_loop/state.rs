@@ -6,6 +6,7 @@ use driver_controller::{options::Options, snapshot::published::Snapshot};
 use driver_mailbox::{
     handle::{Handle, Reach},
     message::{Message, StopReason},
+    traces::ExportState,
 };
 use driver_sections::provider;
 use driver_work::Runner;
@@ -29,18 +30,18 @@ use crate::{
     resources::runner::ResourceRunner,
     shutdown::MachineShutdown,
     time_gap::LastRun,
-    traces::tracer::Tracer,
     work::preparations::Preparations,
 };
 
 /// A running driver.
 pub struct EventLoop {
-    pub(super) cx: Context,
+    pub(crate) cx: Context,
+    /// Runs the work beside the steps. Each feature registers its kinds here.
+    pub(crate) work: Runner<Context>,
     pub(super) inbox: mpsc::UnboundedReceiver<Message>,
     pub(super) inventory: Inventory,
     pub(super) gpus: Surveyor,
     pub(super) resources: ResourceRunner,
-    pub(super) work: Runner<Context>,
     pub(super) probes: Probes,
     pub(super) agents: Agents,
     pub(super) reload: Reload,
@@ -64,6 +65,7 @@ pub struct EventLoop {
     pub(super) base_dir: std::path::PathBuf,
     secrets: executor_secret::Secrets,
     cluster: Option<checkpoint::etcd::Cluster>,
+    traces: Option<ExportState>,
     usage: std::sync::Arc<driver_mailbox::usage::sampler::UsageSampler>,
 }
 
@@ -79,7 +81,7 @@ impl EventLoop {
             inventory: Inventory::new(&cx),
             gpus: Surveyor::new(options, &mut cx),
             resources,
-            work: crate::work::driver::runner(&cx),
+            work: Runner::new(Arc::clone(&cx.work.wake)),
             probes: Probes::new(),
             agents: Agents::new(options.agents.clone(), options.paths.agents()),
             reload: Reload::new(options),
@@ -101,6 +103,7 @@ impl EventLoop {
             secrets: options.secrets.clone(),
             usage: std::sync::Arc::default(),
             cluster: None,
+            traces: None,
             cx,
             inbox,
         }
@@ -115,39 +118,36 @@ impl EventLoop {
             secrets: self.secrets.clone(),
             usage: std::sync::Arc::clone(&self.usage),
             cluster: self.cluster.clone(),
-            traces: self.cx.journal.tracer().map(Tracer::state),
+            traces: self.traces.clone(),
         };
         Handle::new(self.cx.mailbox.clone(), self.publisher.subscribe(), reach)
     }
 
-    /// Makes the driver report its standbys, and wait for their proxies before it stops a node.
+    /// Makes the driver report its standbys.
     pub(crate) fn lead(&mut self, cluster: &checkpoint::etcd::Cluster) {
         self.cluster = Some(cluster.clone());
         if driver_config::delivered::Delivered::is_in(&self.cx.work.options.base_dir) {
             self.cx.work.etcd = Some(cluster.clone());
         }
-        if let Some(services) = self.cx.dispatcher.services() {
-            services.also_drain(crate::standby::drains::at_standbys(cluster));
-        }
     }
 
-    /// See [`Driver::with_preflight`](crate::Driver::with_preflight).
+    /// See `Driver::with_preflight`.
     pub(crate) fn add_preflight(&self, check: Arc<dyn executor_plugin::Preflight>) {
         self.cx.verifier.add(Arc::clone(&check));
         self.cx.dispatcher.add_preflight(check);
     }
 
-    /// See [`Driver::watching`](crate::Driver::watching).
+    /// See `Driver::watching`.
     pub(crate) fn watch(&mut self, path: std::path::PathBuf, inputs: driver_config::Inputs) {
         self.reload.watch(path, inputs);
     }
 
-    /// See [`Driver::asking_before_reloads`](crate::Driver::asking_before_reloads).
+    /// See `Driver::asking_before_reloads`.
     pub(crate) const fn ask_before_reloads(&mut self) {
         self.reload.ask_first();
     }
 
-    /// See [`Driver::planning_under`](crate::Driver::planning_under).
+    /// See `Driver::planning_under`.
     pub(crate) const fn plan_under(&mut self, fence: reconciler_core::id::Fence) {
         self.cx.controller.plan_under(fence);
     }
@@ -157,9 +157,9 @@ impl EventLoop {
         self.store = StoreHealth::of(cluster);
     }
 
-    /// Exports operations as traces. Handles that were made earlier do not report on it.
-    pub(crate) fn trace_with(&mut self, tracer: Tracer) {
-        self.cx.journal.set_tracer(tracer);
+    /// Makes later handles report on the export of traces.
+    pub(crate) fn report_traces(&mut self, state: ExportState) {
+        self.traces = Some(state);
     }
 
     /// Makes the next reload apply the config file again if the run was taken down.
@@ -195,14 +195,14 @@ impl EventLoop {
         let may_act = goes_on && self.has_current_records;
         let work = &mut self.cx.work;
         work.is_supervising = may_act && self.cx.controller.is_driving();
-        work.data.is_enabled = work.is_supervising || (may_act && work.data.has_client);
+        work.serves_clients = work.is_supervising || (may_act && work.has_client);
     }
 
     /// True while a command that ends would leave something undone.
     fn delays_exit(&self) -> bool {
         let controller = &self.cx.controller;
         self.work.delays_exit()
-            || self.cx.work.gateways.is_clearing_former_host()
+            || self.cx.features.all().iter().any(|feature| feature.delays_exit(&self.cx))
             || (controller.is_driving()
                 && controller.cluster().run_record().stopped().next().is_some())
     }
@@ -229,10 +229,14 @@ impl EventLoop {
     /// Starts the work that is due. Returns true if the last snapshot is out of date.
     pub(super) fn start_work(&mut self) -> bool {
         let delayed_exit = self.work.delays_exit();
-        let has_new_status = driver_gateway::refresh(&mut self.cx);
+        let mut has_new_status = false;
+        for feature in self.cx.features.all().iter() {
+            has_new_status |= feature.refresh(&mut self.cx);
+        }
+
         self.has_current_records |= self.first_round_over() && self.cx.facts.is_empty();
         self.update_activity();
-        crate::work::driver::forget_former_hosts(&mut self.cx);
+        crate::work_state::forget_former_hosts(&mut self.cx);
         self.work.start_due(&mut self.cx);
         let has_news = std::mem::take(&mut self.cx.work.has_news);
         has_news || has_new_status || delayed_exit != self.work.delays_exit()
@@ -253,7 +257,7 @@ impl EventLoop {
         }
     }
 
-    pub(super) fn publish(&mut self) {
+    pub(crate) fn publish(&mut self) {
         self.update_services();
         self.start_work();
         let controller = &self.cx.controller;
@@ -266,14 +270,13 @@ impl EventLoop {
         snapshot.warnings = Arc::clone(self.inventory.warnings());
         let outage = self.pause.outage().map(Outage::warning);
         snapshot.store_warning = outage.or_else(|| self.store.warning()).map(Arc::new);
-        snapshot.notify_warnings = self.cx.notifications.warnings();
-        let settings = controller.shape().run_settings().notify.as_ref();
-        self.cx.notifications.notifier.follow(settings, controller.is_driving());
         snapshot.totals.store = self.cx.journal.stats();
         snapshot.in_progress = self.is_in_progress();
         snapshot.verifying |= self.reload.is_pending() || self.delays_exit();
         snapshot.observed = self.first_round_over();
-        snapshot.gateways = self.cx.work.gateways.status();
+        for feature in self.cx.features.all().iter() {
+            feature.publish(&self.cx, &mut snapshot);
+        }
         self.publisher.publish(snapshot);
     }
 }

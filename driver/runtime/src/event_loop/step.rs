@@ -4,15 +4,11 @@ use std::time::Duration;
 
 use driver_mailbox::message::{Message, StopReason};
 use driver_protocol::RefusalCode;
-use reconciler_core::time::Timestamp;
+use reconciler_core::{durable::Durable, effect::Intent, time::Timestamp};
 use tokio::time::Instant;
 
 use super::{run::DriveError, state::EventLoop};
-use crate::{
-    journal_pause,
-    requests::queue::Waiter,
-    work::{data_tasks, expulsions, journal_copies, preparations::Preparations},
-};
+use crate::{journal_pause, requests::queue::Waiter, work::preparations::Preparations};
 
 /// The longest sleep. A jump of the clock is noticed within this time.
 const MAX_SLEEP: Duration = Duration::from_secs(5);
@@ -97,14 +93,16 @@ impl EventLoop {
 
     pub(super) fn poll_journal(&mut self) -> Result<(), DriveError> {
         while let Some(committed) = self.cx.journal.poll() {
-            self.cx.notifications.note_committed(committed.ticket);
+            for feature in self.cx.features.all().iter() {
+                feature.committed(&mut self.cx, &committed);
+            }
             self.agents.note_commit_result(
                 &mut self.cx,
                 committed.ticket,
                 committed.result.is_ok(),
             );
             for intent in self.cx.journal.complete(committed).map_err(DriveError::Journal)? {
-                journal_copies::dispatch(&mut self.cx, intent);
+                self.dispatch(intent);
             }
             for intent in self.cx.journal.take_resource_intents() {
                 self.resources.dispatch(&self.cx, intent);
@@ -114,6 +112,15 @@ impl EventLoop {
             self.cx.facts.request_pass();
         }
         Ok(())
+    }
+
+    /// Dispatches `intent`, unless a feature keeps it back.
+    fn dispatch(&mut self, mut intent: Durable<Intent>) {
+        for feature in self.cx.features.all().iter() {
+            let Some(admitted) = feature.admit(&mut self.cx, intent) else { return };
+            intent = admitted;
+        }
+        self.cx.dispatcher.dispatch(intent);
     }
 
     /// Answers the requests that would wait for an etcd that stores nothing.
@@ -170,9 +177,8 @@ impl EventLoop {
         }
         let is_driving = self.cx.controller.is_driving();
         if is_driving && !std::mem::replace(&mut self.adopted, true) {
-            if let Some(recovery) = expulsions::new_recovery(&self.cx) {
-                self.catch_up();
-                expulsions::record_recovery(&mut self.cx, recovery);
+            for feature in self.cx.features.all().iter() {
+                feature.take_over(self);
             }
             self.adopt_workloads();
         }
@@ -201,9 +207,9 @@ impl EventLoop {
         }
         self.answer_releases();
         self.advance_handoffs();
-        data_tasks::advance(&mut self.cx);
-        journal_copies::start_copied_jobs(&mut self.cx);
-        crate::work::volume_moves::advance(&mut self.cx);
+        for feature in self.cx.features.all().iter() {
+            feature.advance(&mut self.cx);
+        }
         self.answer_ready_plans();
     }
 

@@ -100,7 +100,7 @@ impl Reload {
         self.file = Some(WatchedConfig::new(path, loader, declared));
     }
 
-    /// See [`Driver::asking_before_reloads`](crate::Driver::asking_before_reloads).
+    /// See `Driver::asking_before_reloads`.
     pub(crate) const fn ask_first(&mut self) {
         self.unasked = if self.is_waiting { Unasked::None } else { Unasked::First };
     }

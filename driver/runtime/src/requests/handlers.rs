@@ -88,6 +88,7 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
     let access = cx.dispatcher.access();
     let now = cx.now();
     let recent = controller.planner().recent().clone();
+    let features = cx.features.all();
     let verify = plan_verifier(cx);
     let with_warnings = providers.providers_with_warnings(controller.cluster());
     let (sender, looked_up) = oneshot::channel();
@@ -107,7 +108,10 @@ pub(crate) fn plan(cx: &Context, change: &Change, responder: Responder<Plan>) {
         let planned = spawn_blocking(move || job.view().map(|view| (job, view)));
         let (job, view) = planned.await.map_err(interrupted)??;
         let (base, target) = job.shapes_to_check();
-        driver_gateway::check(base, target, &access.providers(), now).await?;
+        let providers = access.providers();
+        for feature in features.iter() {
+            feature.check_plan(base, target, &providers, now).await?;
+        }
         recent.keep(&view);
         Ok(view)
     };
@@ -155,17 +159,13 @@ pub(crate) fn apply(
             {
                 cx.secrets.accept_variables(cx.controller.shape());
             }
-            if change.edit == Edit::Down {
-                cx.work.provider_tests.cancel_all();
-            }
             let discards = change.edit == Edit::Down && change.delete_volumes == DeleteVolumes::All;
             let commit = cx.controller.retry_chores(discards, now);
             if !commit.is_empty() {
                 cx.submit(commit);
             }
-            if let Edit::File { shape, .. } = &change.edit {
-                cx.controller.retry_orders(shape.origin().options.renews_certificates, now);
-                cx.work.gateways.mark_stale();
+            for feature in cx.features.all().iter() {
+                feature.confirmed(cx, &change, now);
             }
             return Some(change.edit);
         }

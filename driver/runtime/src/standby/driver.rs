@@ -7,8 +7,8 @@ use driver_mailbox::drivers::read_etcd;
 use executor_proxy::service::StandbyServices;
 
 use crate::{
+    providers::{StartError, build_unguarded},
     standby::follow::Tasks,
-    start::{StartError, build_unguarded},
 };
 
 /// Keeps this machine's copy of the journal current, and serves the run's services from it. On the

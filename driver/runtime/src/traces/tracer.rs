@@ -13,7 +13,7 @@ use checkpoint::{
         operation::{OpenOperation, OperationStatus, OperationWrite, Outcome},
         step::StepWrite,
     },
-    store::{Commit, Committed, Ticket},
+    store::{Commit, Committed, ResourceWrite, Ticket},
 };
 use driver_controller::options::Options;
 use driver_mailbox::traces::ExportState;
@@ -27,6 +27,11 @@ use reconciler_core::{
 };
 
 use super::{export::Queue, settings::Settings};
+use crate::{
+    context::Context,
+    event_loop::EventLoop,
+    feature::{Feature, Features},
+};
 
 /// One process may start many drivers, and warns about its settings once.
 static WARNED: Once = Once::new();
@@ -36,13 +41,15 @@ pub(crate) struct Tracer {
     state: ExportState,
     /// `None` if the settings are not usable.
     queue: Option<Queue>,
+    /// The part of the commit that has no ticket yet.
+    submitting: Option<Changes>,
     /// The parts of commits that are not durable yet.
     submitted: VecDeque<(Ticket, Changes)>,
     open: BTreeMap<OperationId, (TraceView, Direction)>,
 }
 
 /// The part of a commit that changes traces.
-pub(crate) struct Changes {
+struct Changes {
     at: Timestamp,
     operations: Vec<OperationWrite>,
     started: Vec<(OperationId, TraceStepView)>,
@@ -50,7 +57,7 @@ pub(crate) struct Changes {
 }
 
 impl Changes {
-    pub(crate) fn of(commit: &Commit) -> Self {
+    fn of(commit: &Commit) -> Self {
         let started = |intent: &Intent| TraceStepView {
             step: intent.step,
             slot: intent.slot.clone(),
@@ -91,23 +98,22 @@ impl Tracer {
             state.set_problem(problem.clone());
         });
         let (queue, submitted, open) = (queue.ok(), VecDeque::new(), BTreeMap::new());
-        let mut tracer = Self { run, state, queue, submitted, open };
+        let mut tracer = Self { run, state, queue, submitting: None, submitted, open };
         for operation in recovered {
             tracer.begin(TraceView::of(run, operation), operation.row.direction);
         }
         Some(tracer)
     }
 
-    pub(crate) fn state(&self) -> ExportState {
-        self.state.clone()
-    }
-
-    pub(crate) fn submitted(&mut self, ticket: Ticket, changes: Changes) {
-        self.submitted.push_back((ticket, changes));
+    /// Shows it every later commit. Handles that were made earlier do not report on it.
+    pub(crate) fn register(self, event_loop: &mut EventLoop) {
+        event_loop.report_traces(self.state.clone());
+        event_loop.cx.features.insert(self);
+        event_loop.cx.features.register(&Traces);
     }
 
     /// Applies a commit that is durable, and forgets one that was refused.
-    pub(crate) fn committed(&mut self, committed: &Committed) {
+    fn committed(&mut self, committed: &Committed) {
         while let Some((ticket, changes)) = self.submitted.pop_front() {
             if ticket > committed.ticket {
                 return self.submitted.push_front((ticket, changes));
@@ -118,9 +124,9 @@ impl Tracer {
         }
     }
 
-    /// Waits briefly until the closed operations are exported.
-    pub(crate) async fn flush(self) {
-        if let Some(queue) = self.queue {
+    /// Waits briefly until the closed operations are exported, if `features` has a tracer.
+    pub(crate) async fn flush(features: &mut Features) {
+        if let Some(queue) = features.remove::<Self>().and_then(|tracer| tracer.queue) {
             queue.flush().await;
         }
     }
@@ -189,6 +195,26 @@ impl Tracer {
             step.failure = write.failure.filter(|_| !succeeded).map(|kind| kind.to_string());
         }
         step.finished_at = write.finished_at;
+    }
+}
+
+struct Traces;
+
+impl Feature for Traces {
+    fn submitting(&self, cx: &mut Context, commit: &Commit) -> Option<ResourceWrite> {
+        cx.features.get_mut::<Tracer>().submitting = Some(Changes::of(commit));
+        None
+    }
+
+    fn submitted(&self, cx: &mut Context, ticket: Ticket) {
+        let tracer = cx.features.get_mut::<Tracer>();
+        if let Some(changes) = tracer.submitting.take() {
+            tracer.submitted.push_back((ticket, changes));
+        }
+    }
+
+    fn committed(&self, cx: &mut Context, committed: &Committed) {
+        cx.features.get_mut::<Tracer>().committed(committed);
     }
 }
 

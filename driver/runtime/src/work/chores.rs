@@ -17,7 +17,7 @@ use reconciler_core::{
 use tokio::time::timeout;
 
 use super::transfer::{Transfer, TransferError};
-use crate::context::Context;
+use crate::{context::Context, work::jobs::Jobs};
 
 const INSPECT_TIME_MAX: Duration = Duration::from_secs(30);
 /// The longest start or stop of a machine. The built-in providers give up earlier.
@@ -146,10 +146,13 @@ impl Work<Context> for Chores {
             Chore::CheckCommands | Chore::Claim | Chore::StartMachine | Chore::StopMachine => None,
         };
         if let Some(transfer) = transfer.as_ref().filter(|transfer| !transfer.inputs.is_empty()) {
-            cx.work.uploads.retain(|_, progress| progress.strong_count() > 0);
-            cx.work.uploads.insert(attempt.clone(), Arc::downgrade(&transfer.progress));
+            cx.features.get_mut::<Jobs>().uploads.retain(|_, progress| progress.strong_count() > 0);
+            cx.features
+                .get_mut::<Jobs>()
+                .uploads
+                .insert(attempt.clone(), Arc::downgrade(&transfer.progress));
         }
-        let transport = Arc::clone(&cx.work.transport);
+        let transport = Arc::clone(&cx.features.get::<Jobs>().transport);
         Some(Box::pin(async move {
             let result = if let Some(transfer) = transfer {
                 transport(permit, transfer).await.map_err(ChoreError::Transfer)

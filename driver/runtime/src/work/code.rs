@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, io, path::PathBuf, sync::Arc, time::Duration};
 
 use driver_controller::backend::Providers;
-use driver_work::{Basis, Due, Failure, Runner, Task, Work};
+use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::permit::Permit;
 use executor_source::{Store, id_of, image};
 use executor_util::{documents::Documents, task::spawn_blocking};
@@ -14,7 +14,7 @@ use reconciler_core::{
     tree::CollectTree as _,
 };
 
-use crate::context::Context;
+use crate::{context::Context, event_loop::EventLoop, work::hosts::Hosts};
 
 const RETRY: Duration = Duration::from_secs(2);
 
@@ -49,7 +49,8 @@ impl Code {
 }
 
 /// The simulator has no snapshots, and does not call this.
-pub(crate) fn register(runner: &mut Runner<Context>, cx: &mut Context) {
+pub(crate) fn register(event_loop: &mut EventLoop) {
+    let cx = &mut event_loop.cx;
     // Until the check has ended, no node must be stopped for a successor.
     let store = Store::of(cx.paths.dir());
     let mut suspects = BTreeSet::new();
@@ -63,7 +64,7 @@ pub(crate) fn register(runner: &mut Runner<Context>, cx: &mut Context) {
     let lacks_snapshot = |spec: &Arc<NodeSpec>| id_of(spec).is_some_and(|id| !store.has_list(&id));
     if !suspects.is_empty() || cx.controller.shape().needed_specs().any(lacks_snapshot) {
         cx.controller.fold_condition(ConditionFact::MissingCode(suspects));
-        runner.register::<FetchCode>();
+        event_loop.work.register::<FetchCode>();
     }
 }
 
@@ -94,7 +95,8 @@ impl Work<Context> for FetchCode {
 
     fn due(cx: &Context) -> Vec<Due<Self::Key, ()>> {
         // The code of earlier releases gets one try.
-        if cx.work.has_fetched_code && cx.controller.cluster().conditions().missing_code.is_empty()
+        if cx.features.get::<Hosts>().has_fetched_code
+            && cx.controller.cluster().conditions().missing_code.is_empty()
         {
             return Vec::new();
         }
@@ -110,7 +112,7 @@ impl Work<Context> for FetchCode {
         let code =
             Code { store: Store::of(cx.paths.dir()), base_dir: cx.work.options.base_dir.clone() };
         let shape = Arc::clone(cx.controller.shape());
-        let providers = cx.work.gateways.around.providers.clone();
+        let providers = cx.work.providers.clone();
         let groups = watched_groups(cx);
         Some(Box::pin(async move {
             code.fetch(&shape, &providers).await;
@@ -128,7 +130,7 @@ impl Work<Context> for FetchCode {
         (): &(),
         result: Result<Self::Output, Failure<io::Error>>,
     ) -> Duration {
-        cx.work.has_fetched_code = true;
+        cx.features.get_mut::<Hosts>().has_fetched_code = true;
         if let Ok(missing) = result {
             cx.controller.fold_condition(ConditionFact::MissingCode(missing));
         }

@@ -2,7 +2,7 @@
 
 use std::{io, path::PathBuf, sync::Arc, time::Duration};
 
-use driver_work::{Basis, Due, Failure, Runner, Task, Work};
+use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::{Provider, permit::Permit};
 use executor_util::{disk, task::spawn_blocking};
 use reconciler_core::{
@@ -14,7 +14,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use crate::{context::Context, standby::count::CountStandbys};
+use crate::{context::Context, event_loop::EventLoop, standby::count::CountStandbys};
 
 const PERIOD: Duration = Duration::from_secs(10);
 const ANSWER_MAX: Duration = Duration::from_secs(20);
@@ -24,11 +24,11 @@ const FIRST_AFTER: Millis = Millis::from_secs(2);
 const FORWARDING_PERIOD: Duration = Duration::from_secs(30);
 
 /// The simulator has no disks, sshd or standbys, and does not call this.
-pub(crate) fn register(runner: &mut Runner<Context>) {
-    runner.register::<Disks>();
-    runner.register::<Forwarding>();
-    runner.register::<OpenPorts>();
-    runner.register::<CountStandbys>();
+pub(crate) fn register(event_loop: &mut EventLoop) {
+    event_loop.work.register::<Disks>();
+    event_loop.work.register::<Forwarding>();
+    event_loop.work.register::<OpenPorts>();
+    event_loop.work.register::<CountStandbys>();
 }
 
 fn machines(cx: &Context) -> Vec<Machine> {
@@ -42,7 +42,7 @@ fn machines(cx: &Context) -> Vec<Machine> {
 
 fn host_of(cx: &Context, machine: &Machine) -> Option<(Arc<dyn Provider>, String)> {
     let Machine::Host(provider, host) = machine else { return None };
-    Some((Arc::clone(cx.work.gateways.around.providers.get(provider)?), host.clone()))
+    Some((Arc::clone(cx.work.providers.get(provider)?), host.clone()))
 }
 
 /// The directories of the volumes and backups on `host`, or on the driver's machine.
@@ -189,7 +189,7 @@ impl Work<Context> for OpenPorts {
     const TIME_MAX: Option<Duration> = Some(ANSWER_MAX);
 
     fn due(cx: &Context) -> Vec<Due<Self::Key, Self::Item>> {
-        let providers = &cx.work.gateways.around.providers;
+        let providers = &cx.work.providers;
         let ports = driver_gateway::guarded_ports(
             cx.controller.cluster(),
             cx.controller.shape(),
@@ -210,7 +210,7 @@ impl Work<Context> for OpenPorts {
     ) -> Option<Task<Self::Output, io::Error>> {
         let ports = ports.clone();
         let shape = Arc::clone(cx.controller.shape());
-        let providers = cx.work.gateways.around.providers.clone();
+        let providers = cx.work.providers.clone();
         Some(Box::pin(
             async move { Ok(driver_gateway::open_ports(ports, &shape, &providers).await) },
         ))

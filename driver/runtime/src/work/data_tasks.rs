@@ -14,7 +14,7 @@ use std::{
 use checkpoint::store::Commit;
 use driver_controller::Archives;
 use driver_data::{Before, BeforeError, DataError, Done, Job, Worker};
-use driver_mailbox::message::{Message, Responder};
+use driver_mailbox::message::{Message, Request, Responder};
 use driver_protocol::data_task::{DataCall, DataProgress};
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::permit::Permit;
@@ -28,17 +28,14 @@ use reconciler_core::{
 };
 use tokio::sync::Notify;
 
-use crate::context::Context;
+use super::staged_archives::StagedArchives;
+use crate::{context::Context, event_loop::EventLoop, feature::Feature};
 
 /// The pause before the work of a driver that has lost its permit is tried again.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
-pub(crate) struct DataTasks {
-    pub(crate) worker: Worker,
-    /// True once a client has asked about a task. Even a driver that only observes then carries them out.
-    pub(crate) has_client: bool,
-    /// True while tasks may take steps.
-    pub(crate) is_enabled: bool,
+pub struct DataTasks {
+    pub worker: Worker,
     running: BTreeMap<u64, Running>,
     /// The results that no step has used yet.
     checks: BTreeMap<u64, VolumeCheck>,
@@ -50,23 +47,38 @@ struct Running {
     has_read_volume: Arc<AtomicBool>,
 }
 
-impl DataTasks {
-    pub(super) fn new() -> Self {
-        Self {
-            worker: driver_data::worker(),
-            has_client: false,
-            is_enabled: false,
-            running: BTreeMap::new(),
-            checks: BTreeMap::new(),
-        }
+pub(crate) fn register(event_loop: &mut EventLoop) {
+    event_loop.cx.features.insert(DataTasks {
+        worker: driver_data::worker(),
+        running: BTreeMap::new(),
+        checks: BTreeMap::new(),
+    });
+    event_loop.cx.features.register(&TaskFeature);
+
+    event_loop.work.register::<DataTasks>();
+    event_loop.work.register::<StagedArchives>();
+}
+
+struct TaskFeature;
+
+impl Feature for TaskFeature {
+    fn answer(&self, event_loop: &mut EventLoop, request: Request) -> Option<Request> {
+        let Request::Data(call, responder) = request else { return Some(request) };
+        event_loop.catch_up();
+        answer(&mut event_loop.cx, &call, responder);
+        None
+    }
+
+    fn advance(&self, cx: &mut Context) {
+        advance(cx);
     }
 }
 
-pub(crate) fn answer(cx: &mut Context, call: &DataCall, responder: Responder<DataProgress>) {
+fn answer(cx: &mut Context, call: &DataCall, responder: Responder<DataProgress>) {
     let now = cx.now();
     match cx.controller.answer_data_call(call, now) {
         Ok((progress, commit)) => {
-            if !std::mem::replace(&mut cx.work.data.has_client, true) {
+            if !std::mem::replace(&mut cx.work.has_client, true) {
                 cx.facts.request_pass();
             }
             let Some(commit) = commit else { return drop(responder.send(Ok(progress))) };
@@ -85,8 +97,8 @@ pub(crate) fn answer(cx: &mut Context, call: &DataCall, responder: Responder<Dat
 }
 
 fn next_step(cx: &Context, task: &DataTask) -> Step {
-    let running = cx.work.data.running.get(&task.number);
-    let check = match cx.work.data.checks.get(&task.number) {
+    let running = cx.features.get::<DataTasks>().running.get(&task.number);
+    let check = match cx.features.get::<DataTasks>().checks.get(&task.number) {
         Some(result) => result,
         None if is_on_cluster(cx, task) => &VolumeCheck::Due,
         None => &VolumeCheck::Passed,
@@ -103,13 +115,13 @@ fn next_step(cx: &Context, task: &DataTask) -> Step {
 
 fn is_on_cluster(cx: &Context, task: &DataTask) -> bool {
     let Some(work) = task.action.on_volume() else { return false };
-    let provider = cx.work.gateways.around.providers.get(&work.spec.provider);
+    let provider = cx.work.providers.get(&work.spec.provider);
     provider.is_some_and(|provider| provider.abilities().services.is_some())
 }
 
 /// Takes the steps that need no work, such as stopping and starting nodes.
-pub(crate) fn advance(cx: &mut Context) {
-    if !cx.work.data.is_enabled || cx.journal.has_barrier() {
+fn advance(cx: &mut Context) {
+    if !cx.work.serves_clients || cx.journal.has_barrier() {
         return;
     }
     if cx.controller.is_driving() {
@@ -118,7 +130,7 @@ pub(crate) fn advance(cx: &mut Context) {
     let record = Arc::clone(cx.controller.cluster().run_record());
     for task in record.open_tasks() {
         if task.is_cancelled
-            && let Some(running) = cx.work.data.running.get(&task.number)
+            && let Some(running) = cx.features.get::<DataTasks>().running.get(&task.number)
         {
             running.cancel.notify_one();
         }
@@ -127,12 +139,12 @@ pub(crate) fn advance(cx: &mut Context) {
         }
     }
     // A task that has to wait after all is checked again.
-    cx.work.data.checks.clear();
+    cx.features.get_mut::<DataTasks>().checks.clear();
 }
 
 fn enter(cx: &mut Context, task: &DataTask, stage: TaskStage, archives: Option<Archives>) {
     if matches!(stage, TaskStage::Ended(_)) {
-        cx.work.data.running.remove(&task.number);
+        cx.features.get_mut::<DataTasks>().running.remove(&task.number);
     }
     let Some(commit) = cx.controller.advance_data_task(task, stage, archives, cx.now()) else {
         return;
@@ -175,14 +187,14 @@ fn fold_check(cx: &mut Context, number: u64, result: Result<Done, Failure<DataEr
             VolumeCheck::Failed(Redacted::new(&cx.secrets.cleaned(&failure.to_string())))
         }
     };
-    cx.work.data.checks.insert(number, check);
+    cx.features.get_mut::<DataTasks>().checks.insert(number, check);
     cx.work.has_news = true;
     Duration::ZERO
 }
 
 /// A command waits for its own task, and its driver must stay for an inherited deletion.
 #[derive(PartialEq)]
-pub(crate) enum Kind {
+pub enum Kind {
     Check,
     InheritedDeletion,
     Other,
@@ -201,7 +213,7 @@ impl Work<Context> for DataTasks {
 
     fn due(cx: &Context) -> Vec<Due<u64, Kind>> {
         // The result of a running task is still journaled while the driver stops.
-        if !cx.work.data.is_enabled {
+        if !cx.work.serves_clients {
             return Vec::new();
         }
         let open = cx.controller.cluster().run_record().open_tasks();
@@ -229,9 +241,9 @@ impl Work<Context> for DataTasks {
         let running = Running::default();
         let only_checks = *kind == Kind::Check;
         if !only_checks {
-            cx.work.data.running.insert(*number, running.clone());
+            cx.features.get_mut::<DataTasks>().running.insert(*number, running.clone());
         }
-        let wake = Arc::clone(&cx.work.gateways.around.wake);
+        let wake = Arc::clone(&cx.work.wake);
         let shape = Arc::clone(cx.controller.shape());
         let record = Arc::clone(cx.controller.cluster().run_record());
         // A driver of 0.1.3 began a scheduled backup without a task.
@@ -256,7 +268,7 @@ impl Work<Context> for DataTasks {
             cancel: running.cancel,
             only_checks,
         };
-        let worker = Arc::clone(&cx.work.data.worker);
+        let worker = Arc::clone(&cx.features.get::<DataTasks>().worker);
         if only_checks {
             return Some(worker(permit, job));
         }
@@ -292,7 +304,7 @@ impl Work<Context> for DataTasks {
         if *kind == Kind::Check {
             return fold_check(cx, *number, result);
         }
-        cx.work.data.running.remove(number);
+        cx.features.get_mut::<DataTasks>().running.remove(number);
         let Some(task) = cx.controller.cluster().run_record().task(*number).cloned() else {
             return RETRY_PAUSE;
         };

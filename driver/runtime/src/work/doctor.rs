@@ -3,26 +3,53 @@
 use checkpoint::model::event::Subject;
 use driver_controller::options::Options;
 use driver_doctor::{DoctorDriver, ProviderTests};
-use driver_work::Runner;
+use driver_mailbox::{doctor::Call, message::Request};
+use driver_protocol::{Change, Edit};
 use reconciler_core::{
-    cost::Ledger, desired::ClusterShape, id::ProviderName, observed::ClusterState,
+    cost::Ledger, desired::ClusterShape, id::ProviderName, observed::ClusterState, time::Timestamp,
 };
 
-use crate::context::Context;
+use crate::{context::Context, event_loop::EventLoop, feature::Feature};
 
-/// The simulator has no documents, and does not call this.
-pub(crate) fn register(runner: &mut Runner<Context>, cx: &mut Context) {
-    cx.work.provider_tests = ProviderTests::recover(&cx.work.options);
-    runner.register::<ProviderTests>();
+pub(crate) fn register(event_loop: &mut EventLoop) {
+    event_loop.cx.features.insert(ProviderTests::default());
+    event_loop.cx.features.register(&DoctorFeature);
+}
+
+/// Runs the tests, and cleans up after those of earlier drivers. The simulator has no documents, and
+/// does not call this.
+pub(crate) fn register_work(event_loop: &mut EventLoop) {
+    let cx = &mut event_loop.cx;
+    *cx.tests_mut() = ProviderTests::recover(&cx.work.options);
+    event_loop.work.register::<ProviderTests>();
+}
+
+struct DoctorFeature;
+
+impl Feature for DoctorFeature {
+    fn answer(&self, event_loop: &mut EventLoop, request: Request) -> Option<Request> {
+        let Request::Doctor(call, responder) = request else { return Some(request) };
+        if matches!(call, Call::Start(_)) {
+            event_loop.catch_up();
+        }
+        drop(responder.send(driver_doctor::answer(&mut event_loop.cx, &call)));
+        None
+    }
+
+    fn confirmed(&self, cx: &mut Context, change: &Change, _now: Timestamp) {
+        if change.edit == Edit::Down {
+            cx.tests_mut().cancel_all();
+        }
+    }
 }
 
 impl DoctorDriver for Context {
     fn tests(&self) -> &ProviderTests {
-        &self.work.provider_tests
+        self.features.get()
     }
 
     fn tests_mut(&mut self) -> &mut ProviderTests {
-        &mut self.work.provider_tests
+        self.features.get_mut()
     }
 
     fn options(&self) -> &Options {

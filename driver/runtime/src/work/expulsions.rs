@@ -15,7 +15,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use crate::{context::Context, replaced};
+use crate::{context::Context, event_loop::EventLoop, replaced, work::hosts::Hosts};
 
 /// The pause between two tries in the first day of a host's absence, and afterwards.
 const RETRY: Duration = Duration::from_secs(2);
@@ -100,12 +100,15 @@ pub(super) fn is_awaited(cx: &Context, target: &Target) -> bool {
 }
 
 fn is_connected(cx: &Context, provider: &ProviderName, host: &str) -> bool {
-    let sites =
-        cx.work.gateways.around.providers.get(provider).and_then(|provider| provider.sites());
+    let sites = cx.work.providers.get(provider).and_then(|provider| provider.sites());
     sites.is_some_and(|sites| sites.states().get(host) == Some(&None))
 }
 
-pub(crate) struct TellHosts;
+pub(crate) fn register(event_loop: &mut EventLoop) {
+    event_loop.work.register::<TellHosts>();
+}
+
+struct TellHosts;
 
 #[derive(Clone, PartialEq)]
 pub(crate) struct Notice {
@@ -121,8 +124,12 @@ pub(crate) struct Notice {
 fn through_others(cx: &Context, notice: &Notice) -> Vec<Due<String, Notice>> {
     let mut due = Vec::new();
     for (name, (provider, target)) in replaced::hosts(&cx.work.options) {
-        let is_own =
-            cx.work.copies.own_hosts.contains(&Machine::Host(provider.clone(), name.clone()));
+        let is_own = cx
+            .features
+            .get::<Hosts>()
+            .copies
+            .own_hosts
+            .contains(&Machine::Host(provider.clone(), name.clone()));
         if provider == notice.provider
             && !is_own
             && is_connected(cx, &provider, &name)
@@ -167,7 +174,9 @@ impl Work<Context> for TellHosts {
                 Some(Presence::LockedOut) => is_connected,
                 // These only keep it for a replaced driver that asks.
                 Some(Presence::Stopped) | None => {
-                    is_connected && all.recovery.is_some() && cx.work.told.get(&host) != Some(&list)
+                    is_connected
+                        && all.recovery.is_some()
+                        && cx.features.get::<Hosts>().told.get(&host) != Some(&list)
                 }
             };
             let notice = Notice {
@@ -219,7 +228,7 @@ impl Work<Context> for TellHosts {
             }
             return if notice.jump_host.is_some() { JUMP_RETRY } else { RETRY };
         };
-        cx.work.told.insert(host.clone(), notice.list.clone());
+        cx.features.get_mut::<Hosts>().told.insert(host.clone(), notice.list.clone());
         // Further nodes may have been given up meanwhile.
         let is_current =
             notice.list.of(host).is_some() && all.notice().of(host) == notice.list.of(host);

@@ -7,7 +7,7 @@ use executor_plugin::{AccessError, NodeRef, Provider, permit::Permit};
 use reconciler_core::{id::SessionId, job, tree::CollectTree as _};
 
 use super::chores::Attempt;
-use crate::context::Context;
+use crate::{context::Context, work::jobs::Jobs};
 
 /// Gives the use in percent, if it is known. The simulator has its own.
 pub type GpuReader =
@@ -51,7 +51,7 @@ impl Work<Context> for IdleGpus {
         _: Permit,
     ) -> Option<Task<Option<u32>, AccessError>> {
         let target = attempt.target(cx)?;
-        Some((cx.work.gpu_reader)(target.provider, target.node))
+        Some((cx.features.get::<Jobs>().gpu_reader)(target.provider, target.node))
     }
 
     fn fold(
@@ -68,11 +68,11 @@ impl Work<Context> for IdleGpus {
         let all: BTreeSet<_> = job::concerned(cx.controller.cluster())
             .map(|record| record.attempt.uuid)
             .collect_tree();
-        cx.work.idle_gpus.retain(|attempt| all.contains(&attempt));
+        cx.features.get_mut::<Jobs>().idle_gpus.retain(|attempt| all.contains(&attempt));
         // The runner has logged a failure.
         let percent = result.unwrap_or(None);
         let now = cx.now();
-        if let Some(change) = cx.work.idle_gpus.read(&record, percent, now) {
+        if let Some(change) = cx.features.get_mut::<Jobs>().idle_gpus.read(&record, percent, now) {
             attempt.fold(cx, change);
         }
         Duration::from_millis(job::reading_period(&record).unwrap_or_default().get())

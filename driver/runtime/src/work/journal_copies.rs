@@ -15,7 +15,7 @@ use std::{
 
 use checkpoint::sqlite::maintenance::backup::{self, BackupError};
 use driver_config::{delivered::Delivered, fingerprints::Fingerprints};
-use driver_work::{Basis, Due, Failure, Mark, Runner, Task, Work};
+use driver_work::{Basis, Due, Failure, Mark, Task, Work};
 use executor_plugin::{
     Provider, Sites,
     journal_copy::{CopyInfo, CopyOutcome, JournalCopy},
@@ -36,7 +36,7 @@ use reconciler_core::{
     tree::CollectTree as _,
 };
 
-use crate::context::Context;
+use crate::{context::Context, event_loop::EventLoop, work::hosts::Hosts};
 
 /// The number of hosts that get a copy.
 const COPIES: usize = 2;
@@ -111,28 +111,29 @@ pub(crate) enum CopyError {
 }
 
 /// With etcd, every standby has a copy anyway. The simulator does not call this.
-pub(crate) fn register(runner: &mut Runner<Context>, cx: &mut Context) {
+pub(crate) fn register(event_loop: &mut EventLoop) {
+    let cx = &mut event_loop.cx;
     let is_on_server =
         matches!(Delivered::beside(&file_in(&cx.work.options.base_dir)), Ok(Some(_)));
     if is_on_server && !Documents::of(cx.paths.dir()).is_shared() {
-        cx.work.copies.is_enabled = true;
-        runner.register::<CopyJournal>();
-        runner.register::<crate::replaced::AskHosts>();
+        cx.features.get_mut::<Hosts>().copies.is_enabled = true;
+        event_loop.work.register::<CopyJournal>();
+        event_loop.work.register::<crate::replaced::AskHosts>();
     }
 }
 
-/// Dispatches `intent`, unless it starts a job and has to be copied first.
-pub(crate) fn dispatch(cx: &mut Context, intent: Durable<Intent>) {
+/// Returns `intent`, unless it starts a job and has to be copied first.
+pub(crate) fn admit(cx: &mut Context, intent: Durable<Intent>) -> Option<Durable<Intent>> {
     let record = || cx.controller.cluster().record(&intent.get().slot);
-    if cx.work.copies.is_enabled
+    if cx.features.get::<Hosts>().copies.is_enabled
         && record().is_some_and(|node| needs_copy(node, &intent.get().action))
         && !reachable_hosts(cx).is_empty()
     {
         let job = WaitingJob { start: intent, commit: cx.journal.settled(), since: Instant::now() };
-        cx.work.copies.waiting_jobs.push(job);
-    } else {
-        cx.dispatcher.dispatch(intent);
+        cx.features.get_mut::<Hosts>().copies.waiting_jobs.push(job);
+        return None;
     }
+    Some(intent)
 }
 
 /// A recovered driver reads a job's result from its lease, so that stays until a copy has the result.
@@ -143,10 +144,10 @@ fn needs_copy(node: &NodeRecord, action: &Action) -> bool {
 }
 
 pub(crate) fn start_copied_jobs(cx: &mut Context) {
-    let tried = cx.work.copies.tried.map(|tried| tried.commit);
+    let tried = cx.features.get::<Hosts>().copies.tried.map(|tried| tried.commit);
     let is_due =
         |job: &mut WaitingJob| tried >= Some(job.commit) || job.since.elapsed() > JOB_WAIT_MAX;
-    for job in cx.work.copies.waiting_jobs.extract_if(.., is_due) {
+    for job in cx.features.get_mut::<Hosts>().copies.waiting_jobs.extract_if(.., is_due) {
         cx.dispatcher.dispatch(job.start);
     }
 }
@@ -169,7 +170,7 @@ impl Work<Context> for CopyJournal {
 
     fn due(cx: &Context) -> Vec<Due<Self::Key, Item>> {
         let shape = cx.controller.shape();
-        let copies = &cx.work.copies;
+        let copies = &cx.features.get::<Hosts>().copies;
         let mut position = Position {
             commit: cx.journal.mark(Basis::Records),
             generation: shape.generation,
@@ -207,8 +208,9 @@ impl Work<Context> for CopyJournal {
         item: &Item,
         permit: Permit,
     ) -> Option<Task<Outcome, CopyError>> {
-        cx.work.copies.changed_at.set(None);
-        cx.work.copies.sent = Some(Position { commit: cx.journal.settled(), ..item.position });
+        cx.features.get::<Hosts>().copies.changed_at.set(None);
+        cx.features.get_mut::<Hosts>().copies.sent =
+            Some(Position { commit: cx.journal.settled(), ..item.position });
         let hosts = reachable_hosts(cx);
         let source = Source {
             state_dir: cx.paths.dir().to_owned(),
@@ -236,8 +238,10 @@ impl Work<Context> for CopyJournal {
         _: &Item,
         result: Result<Outcome, Failure<CopyError>>,
     ) -> Duration {
-        cx.work.copies.tried = cx.work.copies.sent.take();
-        cx.work.copies.rest_until = cx.now().after(millis(RETRY));
+        let now = cx.now();
+        let copies = &mut cx.features.get_mut::<Hosts>().copies;
+        copies.tried = copies.sent.take();
+        copies.rest_until = now.after(millis(RETRY));
         let health = match result {
             Ok(outcome) => fold_answers(cx, &outcome),
             Err(failure) => Err(Redacted::new(&failure.to_string())),
@@ -255,15 +259,15 @@ impl Work<Context> for CopyJournal {
 /// Fails if the hosts have refused the copy. That none can be reached is a problem of its own.
 fn fold_answers(cx: &mut Context, outcome: &Outcome) -> Result<(), Redacted> {
     let now = cx.now();
-    let copies = &mut cx.work.copies;
+    let copies = &mut cx.features.get_mut::<Hosts>().copies;
     copies.own_hosts.extend(outcome.hosts_with(CopyOutcome::SameMachine).cloned());
     if let Some(host) = outcome.hosts_with(CopyOutcome::Superseded).next() {
         tracing::error!("{host} serves a driver that has taken over the run");
         copies.waiting_jobs.clear();
         cx.controller.stop_driving();
         // That driver's list says which nodes must stop here.
-        cx.work.refusing.insert(host.clone());
-        cx.work.superseded_at = Some(now);
+        cx.features.get_mut::<Hosts>().refusing.insert(host.clone());
+        cx.features.get_mut::<Hosts>().superseded_at = Some(now);
         return Ok(());
     }
     if outcome.hosts_with(CopyOutcome::Stored).next().is_some() {
@@ -285,12 +289,12 @@ fn millis(duration: Duration) -> Millis {
 fn reachable_hosts(cx: &Context) -> Vec<(Machine, Arc<dyn Provider>)> {
     let mut hosts = Vec::new();
     for (name, pool) in &cx.controller.shape().placement().pools {
-        let Some(provider) = cx.work.gateways.around.providers.get(name) else { continue };
+        let Some(provider) = cx.work.providers.get(name) else { continue };
         let states = provider.sites().map(Sites::states).unwrap_or_default();
         for (site, outage) in states {
             let is_usable = outage.is_none() && pool.sites.contains_key(&site);
             let machine = Machine::Host(name.clone(), site);
-            if is_usable && !cx.work.copies.own_hosts.contains(&machine) {
+            if is_usable && !cx.features.get::<Hosts>().copies.own_hosts.contains(&machine) {
                 hosts.push((machine, Arc::clone(provider)));
             }
         }

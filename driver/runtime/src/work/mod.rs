@@ -1,4 +1,4 @@
-//! The kinds of work beside the steps of nodes. `driver` registers them with the runner.
+//! The kinds of work beside the steps of nodes. `wiring` registers them with the event loop.
 
 pub(crate) mod chores;
 pub(crate) mod code;
@@ -6,16 +6,18 @@ pub(crate) mod conditions;
 pub(crate) mod data_tasks;
 mod deadlines;
 pub(crate) mod doctor;
-pub(crate) mod driver;
 pub(crate) mod expulsions;
+pub(crate) mod gateways;
+pub(crate) mod hosts;
 pub(crate) mod idle_gpus;
+pub(crate) mod jobs;
 pub(crate) mod journal_copies;
 mod node_stream;
 pub(crate) mod preparations;
-mod revocations;
+pub(crate) mod revocations;
 pub(crate) mod seals;
 mod staged_archives;
-mod standing_orders;
+pub(crate) mod standing_orders;
 pub(crate) mod supports;
 pub(crate) mod transfer;
 mod uploads;

@@ -7,21 +7,22 @@ use driver_relocation::{
     keys::{Revocation, Revoked},
     steps::revocation::Pending,
 };
-use driver_work::{Basis, Due, Failure, Runner, Task, Work};
+use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::permit::Permit;
 use executor_util::task::spawn_blocking;
 
-use crate::context::Context;
+use crate::{context::Context, event_loop::EventLoop, work::hosts::Hosts};
 
 /// How often the record of hosts is read. Commands write it.
 const READ_PERIOD: Duration = Duration::from_secs(10);
 
 pub(super) type Revocations = Vec<(Revocation, Pending)>;
 
-pub(super) fn register(runner: &mut Runner<Context>, cx: &Context) {
+pub(crate) fn register(event_loop: &mut EventLoop) {
+    let cx = &event_loop.cx;
     if Delivered::is_in(&cx.work.options.base_dir) {
-        runner.register::<ReadRecord>();
-        runner.register::<RevokeKey>();
+        event_loop.work.register::<ReadRecord>();
+        event_loop.work.register::<RevokeKey>();
     }
 }
 
@@ -74,11 +75,11 @@ impl Work<Context> for ReadRecord {
     ) -> Duration {
         let Ok(found) = result else { return READ_PERIOD };
         for (new, _) in &found {
-            if cx.work.revocations.iter().all(|(known, _)| known != new) {
+            if cx.features.get::<Hosts>().revocations.iter().all(|(known, _)| known != new) {
                 record(cx, &format!("{} may still accept the run's key; revoking it", new.host));
             }
         }
-        cx.work.revocations = found;
+        cx.features.get_mut::<Hosts>().revocations = found;
         READ_PERIOD
     }
 }
@@ -102,7 +103,8 @@ impl Work<Context> for RevokeKey {
 
     fn due(cx: &Context) -> Vec<Due<String, Self::Item>> {
         let all = cx
-            .work
+            .features
+            .get::<Hosts>()
             .revocations
             .iter()
             .filter(|(one, _)| !super::expulsions::is_awaited(cx, &one.host))

@@ -37,7 +37,9 @@ pub(super) async fn seal(permit: Permit, sealing: Sealing) -> Result<(), DataErr
     Ok(spawn_blocking(move || store.hosts()?.seal(&copy, &seal.current, permit.fence())).await??)
 }
 
-pub(super) struct Seals;
+pub struct Seals {
+    pub sealer: Sealer,
+}
 
 impl Work<Context> for Seals {
     type Key = ResourceId;
@@ -69,7 +71,7 @@ impl Work<Context> for Seals {
             shape: Arc::clone(cx.controller.shape()),
             seal: seal.clone(),
         };
-        Some((cx.work.sealer)(permit, sealing))
+        Some((cx.features.get::<Seals>().sealer)(permit, sealing))
     }
 
     fn fold(

@@ -12,9 +12,13 @@ use reconciler_core::{
     standing_order::{self, Order, RENEWAL_PERIOD},
 };
 
-use crate::context::Context;
+use crate::{context::Context, event_loop::EventLoop, work::hosts::Hosts};
 
-pub(super) struct StandingOrders;
+pub(crate) fn register(event_loop: &mut EventLoop) {
+    event_loop.work.register::<StandingOrders>();
+}
+
+struct StandingOrders;
 
 /// The orders of one host, and the other things whose change must reach it.
 #[derive(Clone, PartialEq)]
@@ -46,7 +50,7 @@ impl Work<Context> for StandingOrders {
     fn due(cx: &Context) -> Vec<Due<Machine, Table>> {
         let cluster = cx.controller.cluster();
         let shape = cx.controller.shape();
-        let orders = if cx.work.is_on_server {
+        let orders = if cx.features.get::<Hosts>().is_on_server {
             standing_order::due(cluster, shape)
         } else {
             standing_order::due_for_jobs(cluster, shape)
@@ -66,10 +70,10 @@ impl Work<Context> for StandingOrders {
         permit: Permit,
     ) -> Option<Task<bool, Redacted>> {
         let Machine::Host(provider, host) = machine.clone() else { return None };
-        let provider = Arc::clone(cx.work.gateways.around.providers.get(&provider)?);
-        let services = cx.work.gateways.around.services.clone();
+        let provider = Arc::clone(cx.work.providers.get(&provider)?);
+        let services = cx.work.services.clone();
         let run = cx.controller.shape().uuid;
-        let is_given = cx.work.given_orders.get(machine) == Some(table);
+        let is_given = cx.features.get::<Hosts>().given_orders.get(machine) == Some(table);
         let mut orders = table.orders.clone();
         for limit in orders.iter_mut().filter_map(|order| order.time_limit.as_mut()) {
             limit.sent_at = cx.now();
@@ -94,13 +98,15 @@ impl Work<Context> for StandingOrders {
         result: Result<bool, Failure<Redacted>>,
     ) -> Duration {
         if result.is_ok() {
-            cx.work.refusing.remove(machine);
-        } else if cx.work.is_on_server {
-            cx.work.refusing.insert(machine.clone());
+            cx.features.get_mut::<Hosts>().refusing.remove(machine);
+        } else if cx.features.get::<Hosts>().is_on_server {
+            cx.features.get_mut::<Hosts>().refusing.insert(machine.clone());
         }
         match result {
-            Ok(true) => cx.work.given_orders.insert(machine.clone(), table.clone()),
-            Ok(false) | Err(_) => cx.work.given_orders.remove(machine),
+            Ok(true) => {
+                cx.features.get_mut::<Hosts>().given_orders.insert(machine.clone(), table.clone())
+            }
+            Ok(false) | Err(_) => cx.features.get_mut::<Hosts>().given_orders.remove(machine),
         };
         Duration::from_millis(RENEWAL_PERIOD.get())
     }

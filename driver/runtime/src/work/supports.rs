@@ -3,6 +3,7 @@
 use std::{io, sync::Arc, time::Duration};
 
 use checkpoint::{etcd::Cluster, store::Commit};
+use driver_gateway::Hub;
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::{Defect, Provider, permit::Permit};
 use executor_util::task::spawn_blocking;
@@ -15,7 +16,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use crate::context::Context;
+use crate::{context::Context, event_loop::EventLoop};
 
 const PERIOD: Duration = Duration::from_secs(5);
 /// By then the gateways have reported which hosts they reach.
@@ -27,7 +28,11 @@ struct Host {
     provider: Arc<dyn Provider>,
 }
 
-pub(crate) struct CheckSupports;
+pub fn register(event_loop: &mut EventLoop) {
+    event_loop.work.register::<CheckSupports>();
+}
+
+struct CheckSupports;
 
 impl Work<Context> for CheckSupports {
     type Key = &'static str;
@@ -62,7 +67,8 @@ impl Work<Context> for CheckSupports {
         for (name, host) in driver_planner::hosts::declared(cx.controller.shape())
             .filter(|host| !outages.contains_key(host))
         {
-            for service in cx.work.gateways.tunnelled(&Machine::Host(name.clone(), host.to_owned()))
+            for service in
+                cx.features.get::<Hub>().tunnelled(&Machine::Host(name.clone(), host.to_owned()))
             {
                 found.push(Support {
                     kind: SupportKind::Tunnel { service },
@@ -70,7 +76,7 @@ impl Work<Context> for CheckSupports {
                     trouble: None,
                 });
             }
-            let provider = cx.work.gateways.around.providers.get(name).cloned();
+            let provider = cx.work.providers.get(name).cloned();
             hosts.extend(provider.map(|provider| Host { name: host.to_owned(), provider }));
         }
         let etcd = cx.work.etcd.clone();
@@ -164,12 +170,7 @@ async fn member(etcd: &Cluster, endpoint: &str, hosts: &[Host], run: Uuid) -> Su
 }
 
 fn clusters(cx: &Context) -> impl Iterator<Item = &Arc<dyn Provider>> {
-    cx.work
-        .gateways
-        .around
-        .providers
-        .values()
-        .filter(|provider| provider.abilities().services.is_some())
+    cx.work.providers.values().filter(|provider| provider.abilities().services.is_some())
 }
 
 const fn is_defect(support: &Support) -> bool {

@@ -13,7 +13,7 @@ use executor_util::mutex::locked;
 use reconciler_core::job::{JobChange, Upload};
 
 use super::chores::Attempt;
-use crate::context::Context;
+use crate::{context::Context, work::jobs::Jobs};
 
 const PERIOD: Duration = Duration::from_secs(2);
 /// The most reports for one input.
@@ -34,11 +34,16 @@ impl Work<Context> for ReportUploads {
     const TIME_MAX: Option<Duration> = None;
 
     fn is_active(cx: &Context) -> bool {
-        !cx.work.uploads.is_empty()
+        !cx.features.get::<Jobs>().uploads.is_empty()
     }
 
     fn due(cx: &Context) -> Vec<Due<Attempt, ()>> {
-        let open = cx.work.uploads.iter().filter(|(_, progress)| progress.strong_count() > 0);
+        let open = cx
+            .features
+            .get::<Jobs>()
+            .uploads
+            .iter()
+            .filter(|(_, progress)| progress.strong_count() > 0);
         open.map(|(attempt, _)| Due::now(attempt.clone(), ())).collect()
     }
 
@@ -52,7 +57,8 @@ impl Work<Context> for ReportUploads {
         (): &(),
         _: Result<(), Failure<io::Error>>,
     ) -> Duration {
-        let Some(progress) = cx.work.uploads.get(attempt).and_then(Weak::upgrade) else {
+        let Some(progress) = cx.features.get::<Jobs>().uploads.get(attempt).and_then(Weak::upgrade)
+        else {
             return PERIOD;
         };
         let upload = *locked(&progress);

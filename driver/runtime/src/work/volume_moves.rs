@@ -14,11 +14,12 @@ use reconciler_core::{
     desired::{ClusterShape, VolumeMove},
     id::{Generation, ResourceId, ResourceName},
     redact::Redacted,
-    time::Millis,
+    time::{Millis, Timestamp},
     volume_move::{Progress, WAIT_MAX, progress},
 };
 
-use crate::context::Context;
+use super::seals::{Seals, seal};
+use crate::{context::Context, event_loop::EventLoop, feature::Feature};
 
 /// The pause before a copy is repeated because another one, or a node, had not ended yet.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
@@ -35,7 +36,7 @@ pub struct VolumeCopy {
     pub to: String,
 }
 
-pub(super) async fn copy(permit: Permit, copy: VolumeCopy) -> Result<Vec<NotKept>, DataError> {
+async fn copy(permit: Permit, copy: VolumeCopy) -> Result<Vec<NotKept>, DataError> {
     let store = open_store(&copy.options, &copy.shape, &copy.volume.spec.provider)?;
     let _cancel = CancelOnDrop(store.clone());
     let copying = spawn_blocking(move || {
@@ -46,7 +47,7 @@ pub(super) async fn copy(permit: Permit, copy: VolumeCopy) -> Result<Vec<NotKept
 
 /// The volumes that have arrived, and the error that ended the copying early.
 #[derive(Default)]
-pub(super) struct Copied {
+pub struct Copied {
     volumes: Vec<ResourceName>,
     not_kept: Vec<NotKept>,
     error: Option<DataError>,
@@ -61,11 +62,43 @@ fn describe(NotKept { property, count, paths, .. }: &NotKept) -> String {
     }
 }
 
-pub(super) struct VolumeMoves;
+pub struct VolumeMoves {
+    pub copier: Copier,
+    /// The move that this driver follows, and since when.
+    since: Option<(Generation, Timestamp)>,
+    /// The result of its copy, until that can be journaled.
+    end: Option<(Generation, MoveEnd)>,
+    /// Since when this driver waits for its nodes.
+    arrival_since: Option<Timestamp>,
+}
+
+/// Registers the moves, and the seals of the copies that they leave.
+pub(crate) fn register(event_loop: &mut EventLoop) {
+    let features = &mut event_loop.cx.features;
+    features.insert(VolumeMoves {
+        copier: Arc::new(|permit, inputs| Box::pin(copy(permit, inputs))),
+        since: None,
+        end: None,
+        arrival_since: None,
+    });
+    features.insert(Seals { sealer: Arc::new(|permit, sealing| Box::pin(seal(permit, sealing))) });
+    features.register(&MoveFeature);
+
+    event_loop.work.register::<VolumeMoves>();
+    event_loop.work.register::<Seals>();
+}
+
+struct MoveFeature;
+
+impl Feature for MoveFeature {
+    fn advance(&self, cx: &mut Context) {
+        advance(cx);
+    }
+}
 
 /// The time for which this driver has followed `open`.
 fn waited(cx: &Context, open: &VolumeMove) -> Millis {
-    match cx.work.move_since {
+    match cx.features.get::<VolumeMoves>().since {
         Some((generation, since)) if generation == open.generation => cx.now().since(since),
         Some(_) | None => Millis::ZERO,
     }
@@ -78,20 +111,30 @@ fn next_step(cx: &Context) -> Option<(&VolumeMove, Progress)> {
 }
 
 /// Ends the move in progress if it needs no copy, or cannot go on.
-pub(crate) fn advance(cx: &mut Context) {
+fn advance(cx: &mut Context) {
     if !cx.work.is_supervising || cx.journal.has_barrier() {
         return;
     }
     follow_arrival(cx);
     let Some((open, step)) = next_step(cx) else {
-        cx.work.move_end = None;
+        cx.features.get_mut::<VolumeMoves>().end = None;
         return;
     };
     let open = open.clone();
-    if cx.work.move_since.is_none_or(|(generation, _)| generation != open.generation) {
-        cx.work.move_since = Some((open.generation, cx.now()));
+    if cx
+        .features
+        .get::<VolumeMoves>()
+        .since
+        .is_none_or(|(generation, _)| generation != open.generation)
+    {
+        cx.features.get_mut::<VolumeMoves>().since = Some((open.generation, cx.now()));
     }
-    let ended = cx.work.move_end.take().filter(|(generation, _)| *generation == open.generation);
+    let ended = cx
+        .features
+        .get_mut::<VolumeMoves>()
+        .end
+        .take()
+        .filter(|(generation, _)| *generation == open.generation);
     let end = match (step, ended) {
         (Progress::Fail(why), ended) => {
             let copied = match ended {
@@ -114,11 +157,11 @@ pub(crate) fn advance(cx: &mut Context) {
 /// Ends a move whose nodes are ready, or takes them back.
 fn follow_arrival(cx: &mut Context) {
     if cx.controller.cluster().run_record().arrival.is_none() {
-        cx.work.arrival_since = None;
+        cx.features.get_mut::<VolumeMoves>().arrival_since = None;
         return;
     }
     let now = cx.now();
-    let since = *cx.work.arrival_since.get_or_insert(now);
+    let since = *cx.features.get_mut::<VolumeMoves>().arrival_since.get_or_insert(now);
     let Some(commit) = cx.controller.judge_arrival(now.since(since), now) else { return };
     cx.submit(commit);
     cx.facts.set_trigger("resource");
@@ -138,7 +181,7 @@ impl Work<Context> for VolumeMoves {
     fn due(cx: &Context) -> Vec<Due<Generation, VolumeMove>> {
         match next_step(cx) {
             Some((open, Progress::Copy))
-                if cx.work.is_supervising && cx.work.move_end.is_none() =>
+                if cx.work.is_supervising && cx.features.get::<VolumeMoves>().end.is_none() =>
             {
                 vec![Due::now(open.generation, open.clone())]
             }
@@ -165,7 +208,7 @@ impl Work<Context> for VolumeMoves {
             inputs.push((Arc::clone(record), copy));
         }
         let guards = cx.controller.providers().backends().clone();
-        let send = Arc::clone(&cx.work.copier);
+        let send = Arc::clone(&cx.features.get::<VolumeMoves>().copier);
         Some(Box::pin(async move {
             let mut copied = Copied::default();
             let all = async {
@@ -206,7 +249,7 @@ impl Work<Context> for VolumeMoves {
             Ok(Copied { error: Some(error), volumes, .. }) => failed(error.to_string(), volumes),
             Err(failure) => failed(failure.to_string(), Vec::new()),
         };
-        cx.work.move_end = Some((open.generation, end));
+        cx.features.get_mut::<VolumeMoves>().end = Some((open.generation, end));
         advance(cx);
         RETRY_PAUSE
     }
