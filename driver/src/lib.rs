@@ -4,8 +4,9 @@
 //! (`executor`), and serves the result to front ends. This crate is a facade over the internal
 //! crates in its folder.
 //!
-//! May depend on: `driver-api`, `driver-config`, `driver-controller`, `driver-import`,
-//! `driver-mailbox`, `driver-protocol`, `driver-runtime`, `driver-sections`, `driver-sim`.
+//! May depend on: `driver-api`, `driver-client`, `driver-config`, `driver-controller`,
+//! `driver-documents`, `driver-event-loop`, `driver-import`, `driver-mailbox`, `driver-protocol`,
+//! `driver-runtime`, `driver-sections`, `driver-sim`.
 //!
 //! # Embedding
 //!
@@ -53,17 +54,25 @@
 
 mod compat;
 
+pub use driver_client::{
+    DriverClient, Inspected, LogStream, Offline, OfflineError, Watcher, events, events_after,
+};
 pub use driver_config::AgentListenConfig;
 pub use driver_controller::{
     Clock, ConfigWatch, ConfirmedBackend, Content, Load, Options, OptionsBuilder, Snapshot,
     StartMode, explain_past, read_trace, system_clock,
 };
+pub use driver_documents::Sharing;
+pub use driver_event_loop::{
+    DriveError, Ended,
+    applied::Applied,
+    assemble::{Backends, StoreWake},
+    providers::StartError,
+};
 pub use driver_mailbox::{handle::Handle, message::StopReason, usage::sampler::UsageSampler};
 pub use driver_protocol::{Consent, Frontend, Requester};
 pub use driver_runtime::{
-    Applied, Backends, Candidate, DriveError, Driver, DriverClient, Duties, Ended, Inspected,
-    LeadError, LogStream, Offline, OfflineError, Role, Shared, Sharing, Standby, StartError,
-    StoreWake, Watcher, events, events_after, start, start_leading, start_on,
+    Candidate, Driver, Duties, LeadError, Role, Shared, Standby, start, start_leading, start_on,
 };
 
 #[doc(hidden)]

@@ -3,8 +3,9 @@
 //! Only this crate opens the stores of providers. The driver runs a [`Job`] with a permit, and a front end
 //! gets a [`VolumeReader`] and [`list_slot_data`], which change nothing.
 //!
-//! May depend on: `driver-controller`, `driver-protocol`, `driver-work`, `executor-plugin`,
-//! `executor-util`, `executor-volume`, `reconciler-core`.
+//! May depend on: `checkpoint`, `driver-controller`, `driver-event-loop`, `driver-mailbox`,
+//! `driver-protocol`, `driver-work`, `executor-plugin`, `executor-util`, `executor-volume`,
+//! `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod after;
@@ -15,8 +16,12 @@ mod error;
 mod job;
 mod reader;
 mod report;
+pub mod seals;
 mod slot_data;
+mod staged_archives;
 mod store;
+pub mod tasks;
+pub mod volume_moves;
 
 pub use archive::Schedule;
 pub use before::{Before, BeforeError};

@@ -9,11 +9,13 @@
 //!
 //! `server_gaps` finds what a server lacks, for `doctor`, `up` and `host setup`.
 //!
-//! May depend on: `driver-backend`, `driver-mailbox`, `driver-protocol`, `driver-sections`,
-//! `driver-work`, `executor-kit`, `executor-plugin`, `executor-util`, `reconciler-core`.
+//! May depend on: `checkpoint`, `driver-backend`, `driver-controller`, `driver-event-loop`,
+//! `driver-mailbox`, `driver-protocol`, `driver-sections`, `driver-work`, `executor-kit`,
+//! `executor-plugin`, `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod admission;
+pub mod feature;
 mod record;
 pub mod server_gaps;
 mod task;

@@ -10,12 +10,14 @@
 //! - `status` sums up for `levelhead status`, and `requests` serves plans and `logs`.
 //! - `visits` checks a site from outside.
 //!
-//! May depend on: `driver-protocol`, `driver-work`, `executor-gateway`, `executor-plugin`,
-//! `executor-proxy`, `executor-secret`, `executor-util`, `executor-volume`, `reconciler-core`.
+//! May depend on: `driver-controller`, `driver-event-loop`, `driver-protocol`, `driver-work`,
+//! `executor-gateway`, `executor-plugin`, `executor-proxy`, `executor-secret`, `executor-util`,
+//! `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod certificates;
 mod driver;
+pub mod feature;
 mod hub;
 mod layout;
 mod logins;

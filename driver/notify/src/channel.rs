@@ -31,7 +31,7 @@ impl Channel {
     }
 
     /// The folder of its queue among the documents.
-    pub(crate) const fn folder(self) -> &'static str {
+    pub const fn folder(self) -> &'static str {
         match self {
             Self::Command => "notify/command",
             Self::Url => "notify/url",

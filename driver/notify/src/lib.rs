@@ -7,10 +7,12 @@
 //! `unjournaled` reports problems while the journal cannot be written, and `heartbeat` shows an outside
 //! monitor that the driver works.
 //!
-//! May depend on: `driver-operations`, `executor-secret`, `executor-util`, `reconciler-core`.
+//! May depend on: `checkpoint`, `driver-controller`, `driver-event-loop`, `driver-mailbox`,
+//! `driver-operations`, `driver-protocol`, `executor-secret`, `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod channel;
+pub mod feature;
 mod heartbeat;
 mod notifier;
 mod outbox;

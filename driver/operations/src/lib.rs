@@ -10,9 +10,9 @@
 pub mod event_data;
 pub mod handoff;
 pub mod history;
-pub(crate) mod lifecycle;
+mod lifecycle;
 pub mod log_event;
-pub(crate) mod manual_recovery;
+mod manual_recovery;
 pub mod metrics;
 pub mod notifications;
 pub mod observed;

@@ -4,17 +4,15 @@ use std::{sync::Arc, time::Duration};
 
 use checkpoint::local::paths::StatePaths;
 use driver_api::{Listen, Serving};
+use driver_event_loop::{DriveError, Ended, EventLoop};
+use driver_hosts::replaced;
 use driver_mailbox::message::StopReason;
+use driver_notify::feature::Deliveries;
+use driver_traces::tracer::Tracer;
 use executor_util::{documents::Documents, task::SpawnBoxed as _};
 use tokio::{sync::oneshot, task::JoinSet};
 
-use crate::{
-    event_loop::{DriveError, Ended, EventLoop},
-    notifications::Deliveries,
-    replaced,
-    traces::tracer::Tracer,
-    wiring,
-};
+use crate::wiring;
 
 /// How long clients may take to read their last response before the socket is closed.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);

@@ -15,23 +15,25 @@ use driver_controller::{
     backend::{Holdings, ProviderGuards},
     options::Options,
 };
+use driver_event_loop::{
+    DriveError, Ended, EventLoop,
+    assemble::{Backends, StoreWake, assemble, claim, store_wake},
+    providers::{StartError, build_providers},
+};
 use driver_mailbox::{handle::Handle, message::Message};
+use driver_traces::tracer::Tracer;
 use executor_plugin::Preflight;
 use executor_util::documents::Attachment;
 use reconciler_core::id::Fence;
 use tokio::sync::mpsc;
 
 use crate::{
-    assemble::{Backends, StoreWake, assemble, claim, store_wake},
     election::{
         succession::{HandedOver, Succession},
         term::Term,
     },
-    event_loop::{DriveError, Ended, EventLoop},
-    providers::{StartError, build_providers},
     served,
-    shared::run::Shared,
-    traces::tracer::Tracer,
+    shared::Shared,
     wiring,
 };
 

@@ -24,11 +24,10 @@ use checkpoint::{
         restore::{Replacement, Source},
     },
 };
+use driver_client::Offline;
 use driver_config::delivered::SecretValues;
 use driver_controller::system_clock;
-pub(crate) use driver_relocation::place::Place;
 use driver_relocation::steps::directory::{Directory, Lineage};
-use driver_runtime::Offline;
 use executor_gateway::protocol::{Member, Request};
 use executor_plugin::highest_fence;
 use executor_proxy::service::Services;
@@ -52,6 +51,8 @@ use crate::{
     messages::Parcel,
     visit::moved_path,
 };
+
+pub(crate) use driver_relocation::place::Place;
 
 /// How long the proxies of the old machine may take to stop.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);

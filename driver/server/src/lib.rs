@@ -12,10 +12,11 @@
 //! - [`front_end`]: the traits through which a command line loads files, asks, prints and builds.
 //! - `journal`: takes a run out of a state directory or puts it into one, on either side.
 //!
-//! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
-//! `driver-protocol`, `driver-relocation`, `driver-runtime`, `driver-sections`, `executor-gateway`,
-//! `executor-os`, `executor-plugin`, `executor-proxy`, `executor-remote`, `executor-results`,
-//! `executor-secret`, `executor-source`, `executor-util`, `executor-volume`, `reconciler-core`.
+//! May depend on: `checkpoint`, `driver-client`, `driver-config`, `driver-controller`,
+//! `driver-documents`, `driver-gateway`, `driver-hosts`, `driver-protocol`, `driver-relocation`,
+//! `driver-sections`, `executor-gateway`, `executor-os`, `executor-plugin`, `executor-proxy`,
+//! `executor-remote`, `executor-results`, `executor-secret`, `executor-source`, `executor-util`,
+//! `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod checkout;

@@ -5,11 +5,13 @@ use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
 use checkpoint::local::paths::StatePaths;
 use driver_controller::{ConfigWatch, Content, Options, StartMode, snapshot::published::Snapshot};
+use driver_data::{seals::Seals, tasks::DataTasks, volume_moves::VolumeMoves};
+use driver_event_loop::{EventLoop, assemble::Backends};
 use driver_gateway::Hub;
+use driver_hosts::feature::Hosts;
+use driver_jobs::feature::Jobs;
 use driver_mailbox::message::Message;
-use driver_runtime::{
-    Backends, DataTasks, Hosts, Jobs, Seals, VolumeMoves, event_loop::EventLoop, start_on,
-};
+use driver_runtime::start_on;
 use driver_sections::ProviderRegistry;
 use tokio::sync::{
     mpsc::{UnboundedSender, unbounded_channel},
@@ -96,11 +98,15 @@ fn simulate_io(driver: &mut EventLoop, shared: &SharedSim, number: usize) {
         shared.with(|sim| sim.setup().is_some_and(|setup| setup.standing_orders));
 
     if shared.with(|sim| sim.setup().is_some_and(|setup| setup.cluster.is_some())) {
-        driver_runtime::register_supports(driver);
+        driver_hosts::supports::register(driver);
     }
 }
 
-fn backends(shared: &SharedSim, number: usize, wake: driver_runtime::StoreWake) -> Backends {
+fn backends(
+    shared: &SharedSim,
+    number: usize,
+    wake: driver_event_loop::assemble::StoreWake,
+) -> Backends {
     let (store, recovered) = SimStore::take(shared, number, wake);
     let mine = recovered.fence;
     let frozen = shared

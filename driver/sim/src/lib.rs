@@ -15,10 +15,11 @@
 //!
 //! None of this is part of the `levelhead` program.
 //!
-//! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-data`, `driver-gateway`,
-//! `driver-mailbox`, `driver-protocol`, `driver-relocation`, `driver-runtime`, `driver-sections`,
-//! `driver-work`, `executor-gateway`, `executor-plugin`, `executor-proxy`, `executor-secret`,
-//! `executor-util`, `executor-volume`, `reconciler-core`.
+//! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-data`,
+//! `driver-event-loop`, `driver-gateway`, `driver-hosts`, `driver-jobs`, `driver-mailbox`,
+//! `driver-protocol`, `driver-relocation`, `driver-runtime`, `driver-sections`, `driver-work`,
+//! `executor-gateway`, `executor-plugin`, `executor-proxy`, `executor-secret`, `executor-util`,
+//! `executor-volume`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod bugs;

@@ -7,8 +7,8 @@ use std::{
 };
 
 use checkpoint::memory::MemoryStore;
+use driver_event_loop::EventLoop;
 use driver_protocol::RunState;
-use driver_runtime::event_loop::EventLoop;
 use reconciler_core::{
     effect::ExitStatus,
     observed::ClusterState,

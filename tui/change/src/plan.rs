@@ -3,9 +3,9 @@
 use std::path::Path;
 
 use checkpoint::{read_journal, store::OpenError};
+use driver_client::Offline;
 use driver_controller::StartMode;
 use driver_protocol::{Change, Edit, Plan, Refusal, RefusalCode};
-use driver_runtime::Offline;
 use reconciler_core::id::PlanHash;
 use serde::Serialize;
 use tui_release::Intent;
@@ -122,7 +122,7 @@ pub(crate) fn find_used(
     match read_journal(context.paths.dir()).and_then(|reader| reader.used_plans()) {
         Ok(used) => Ok(used.into_iter().find(|hash| prefix.matches(*hash))),
         Err(OpenError::Missing { .. }) => Ok(None),
-        Err(error) => Err(driver_runtime::StartError::Journal(error).into()),
+        Err(error) => Err(driver_event_loop::providers::StartError::Journal(error).into()),
     }
 }
 

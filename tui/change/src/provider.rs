@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use clap::Subcommand;
+use driver_client::Offline;
 use driver_controller::StartMode;
 use driver_protocol::released::Refusal;
-use driver_runtime::Offline;
 use reconciler_core::id::ProviderName;
 use tui_session::{
     args::flags::FileFlag,

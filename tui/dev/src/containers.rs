@@ -2,10 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::{Paths, selection::Groups, sync};
 use driver_api::ExecSession;
+use driver_client::DriverClient;
 use driver_protocol::{ExecRequest, NodeView, RunView};
-use driver_runtime::DriverClient;
 use executor_plugin::{ExecInput, ExecOutput};
 use reconciler_core::{
     desired::ClusterShape,
@@ -23,6 +22,7 @@ use tui_session::{
 use tui_text::node_status::NodeStatus;
 
 use super::project::Project;
+use crate::{Paths, selection::Groups, sync};
 
 const CHUNK_BYTES: usize = 32 * 1024;
 

@@ -9,9 +9,9 @@
 //! - `database`, `addresses` and `settings` read the variables and programs of groups.
 //! - `report` prints what happens.
 //!
-//! May depend on: `checkpoint`, `driver-api`, `driver-config`, `driver-protocol`, `driver-runtime`,
-//! `driver-sections`, `executor-plugin`, `executor-proxy`, `executor-source`, `executor-util`,
-//! `reconciler-core`, `tui-change`, `tui-release`, `tui-session`, `tui-text`.
+//! May depend on: `checkpoint`, `driver-api`, `driver-client`, `driver-config`, `driver-event-loop`,
+//! `driver-protocol`, `driver-sections`, `executor-plugin`, `executor-proxy`, `executor-source`,
+//! `executor-util`, `reconciler-core`, `tui-change`, `tui-release`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod addresses;

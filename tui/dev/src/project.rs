@@ -7,13 +7,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use crate::{
-    Scope,
-    selection::{self, Groups},
-    sync::Rule,
-};
 use checkpoint::local::{make_dir, paths::StatePaths};
-use driver_runtime::StartError;
+use driver_event_loop::providers::StartError;
 use executor_source::watch::Patterns;
 use executor_util::lock_file;
 use reconciler_core::{id::GroupId, tree::CollectTree as _};
@@ -27,6 +22,12 @@ use tui_session::{
     visit,
 };
 use tui_text::command_hint::quoted;
+
+use crate::{
+    Scope,
+    selection::{self, Groups},
+    sync::Rule,
+};
 
 pub struct Project {
     /// Its file has nodes only for the groups that `dev` is to run.

@@ -1,8 +1,8 @@
 //! Internal: `levelhead journal`, with one file per subcommand.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
-//! `driver-runtime`, `driver-sections`, `executor-os`, `executor-plugin`, `executor-secret`,
-//! `reconciler-core`, `tui-session`, `tui-text`.
+//! `driver-event-loop`, `driver-runtime`, `driver-sections`, `executor-os`, `executor-plugin`,
+//! `executor-secret`, `reconciler-core`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod args;

@@ -120,7 +120,7 @@ impl JournalLocation {
 pub(crate) fn lock_failure(error: OpenError, journal: &JournalLocation) -> Failure {
     let here = journal.global.hints(journal.file());
     let is_held = matches!(error, OpenError::Held { .. });
-    let failure = Failure::from(driver_runtime::StartError::Journal(error));
+    let failure = Failure::from(driver_event_loop::providers::StartError::Journal(error));
     let stop = "stop that driver first; for one in the background, run `levelhead driver --stop`";
     let failure = if is_held { failure.hint(stop) } else { failure };
     failure.with_run_flags(&here)

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use checkpoint::store::StoreError;
+use driver_client::DriverClient;
 use driver_controller::StartMode;
+use driver_event_loop::{DriveError, Ended};
 use driver_mailbox::{handle::Handle, message::StopReason};
 use driver_protocol::{DriftView, Refusal, RefusalKind};
-use driver_runtime::{DriveError, Driver, DriverClient, Ended};
+use driver_runtime::Driver;
 use executor_util::task;
 use tokio::task::{JoinError, JoinHandle};
 

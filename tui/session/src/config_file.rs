@@ -6,14 +6,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use checkpoint::{
-    etcd::{self, Location},
-    local::paths::StatePaths,
-};
+use checkpoint::{etcd, etcd::Location, local::paths::StatePaths};
+use driver_client::Offline;
 use driver_config::{
     AgentListenConfig, ConfigError, Confirm, Inputs, Loaded, Resolved, Source, Startup,
 };
-use driver_runtime::Offline;
 use driver_sections::ProviderRegistry;
 use reconciler_core::{
     desired::ClusterShape,

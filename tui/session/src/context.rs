@@ -13,11 +13,12 @@ use checkpoint::{
     store::OpenError,
 };
 use driver_api::Client;
+use driver_client::{DriverClient, Offline};
 use driver_config::{Loaded, delivered::SecretValues};
 use driver_controller::{Options, StartMode, system_clock};
 use driver_mailbox::usage::sampler::UsageSampler;
 use driver_protocol::Edit;
-use driver_runtime::{Driver, DriverClient, Offline, start, start_leading};
+use driver_runtime::{Driver, start, start_leading};
 use driver_sections::ProviderRegistry;
 use executor_secret::Secrets;
 use reconciler_core::id::ProviderName;

@@ -10,7 +10,7 @@ use std::{
 };
 
 use checkpoint::local::{make_dir, paths::StatePaths};
-use driver_runtime::StartError;
+use driver_event_loop::providers::StartError;
 use reconciler_core::desired::{ClusterShape, Retention};
 use tracing_appender::{
     non_blocking::{NonBlockingBuilder, WorkerGuard},

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use checkpoint::local::paths::StatePaths;
 use driver_api::{CallError, Client};
-use driver_runtime::Offline;
+use driver_client::Offline;
 
 use crate::output::{
     exit::{Exit, Failure},

@@ -4,9 +4,9 @@ use std::{io, sync::Arc, time::Duration};
 
 use checkpoint::etcd::Cluster;
 use driver_api::{CallError, Client, RequestError, query::Answer};
+use driver_client::{OfflineError, OfflineSource};
 use driver_controller::StartMode;
 use driver_protocol::{Refusal, RefusalKind, ResourceView, query};
-use driver_runtime::{OfflineError, OfflineSource};
 
 use crate::{context::Context, driver_gone::is_gone, output::exit::Failure, ping};
 

@@ -6,9 +6,9 @@ use std::{
 };
 
 use checkpoint::local::paths::StatePaths;
+use driver_client::Offline;
 use driver_config::Startup;
 use driver_controller::{Options, private_file};
-use driver_runtime::Offline;
 use driver_sections::ProviderRegistry;
 use reconciler_core::id::ProviderName;
 use serde::{Deserialize, Serialize};

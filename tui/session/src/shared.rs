@@ -5,7 +5,9 @@ use std::{collections::BTreeMap, time::Duration};
 use checkpoint::etcd::Cluster;
 use driver_config::StoreKind;
 use driver_controller::StartMode;
-use driver_runtime::{Applied, Shared, Sharing};
+use driver_documents::Sharing;
+use driver_event_loop::applied::Applied;
+use driver_runtime::Shared;
 use driver_sections::ProviderDecl;
 use reconciler_core::id::ProviderName;
 

@@ -73,7 +73,7 @@ fn move_hint(store: &StoreConfig, location: &Location) -> &'static str {
 /// A verb that changes the run reports a wrong `[store]` itself, and one that moves it expects that.
 pub(super) fn catch_up(file: &Resolved, paths: &StatePaths) -> Result<bool, Failure> {
     let location = etcd::location(paths.dir()).unwrap_or(Location::Nowhere);
-    let is_current = driver_runtime::Offline::is_driven(paths).unwrap_or(false);
+    let is_current = driver_client::Offline::is_driven(paths).unwrap_or(false);
     if is_current || file.store.mismatch(&location).is_some() {
         return Ok(false);
     }

@@ -13,7 +13,8 @@ use std::{
 };
 
 use checkpoint::local::make_dir;
-use driver_runtime::{DriverClient, StartError};
+use driver_client::DriverClient;
+use driver_event_loop::providers::StartError;
 use executor_os::process_exists;
 use rustix::process::geteuid;
 use tokio::{

@@ -1,8 +1,8 @@
 //! Internal: `levelhead systemd`, which runs a driver under systemd or launchd and upgrades it.
 //!
-//! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
-//! `driver-runtime`, `executor-kit`, `executor-os`, `executor-util`, `reconciler-core`,
-//! `tui-session`, `tui-text`.
+//! May depend on: `checkpoint`, `driver-client`, `driver-config`, `driver-controller`,
+//! `driver-documents`, `driver-event-loop`, `executor-kit`, `executor-os`, `executor-util`,
+//! `reconciler-core`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod advice;

@@ -10,7 +10,7 @@ use std::{
 };
 
 use checkpoint::local::make_dir;
-use driver_runtime::StartError;
+use driver_event_loop::providers::StartError;
 use serde::{Deserialize, Serialize};
 use tokio::{process::Command, time::timeout};
 use tui_session::{

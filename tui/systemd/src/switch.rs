@@ -11,7 +11,7 @@ use std::{
 
 use checkpoint::local::make_dir;
 use driver_config::absolute_path;
-use driver_runtime::StartError;
+use driver_event_loop::providers::StartError;
 use executor_os::executable;
 use serde_json::Value;
 use tui_session::output::{

@@ -1,7 +1,7 @@
 //! Internal: the verbs of `levelhead volume`.
 //!
-//! May depend on: `driver-controller`, `driver-data`, `driver-mailbox`, `driver-planner`,
-//! `driver-protocol`, `driver-runtime`, `executor-util`, `executor-volume`, `reconciler-core`,
+//! May depend on: `driver-client`, `driver-controller`, `driver-data`, `driver-mailbox`,
+//! `driver-planner`, `driver-protocol`, `executor-util`, `executor-volume`, `reconciler-core`,
 //! `tui-change`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 

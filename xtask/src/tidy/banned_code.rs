@@ -52,7 +52,7 @@ const BANS: [Ban; 14] = [
     },
     Ban {
         within: &[""],
-        except: &["driver/runtime/src/journal_writer.rs"],
+        except: &["driver/event-loop/src/journal_writer.rs"],
         tests_too: false,
         patterns: &["Permit::issue"],
         reason: "only the journal may issue a permit",
@@ -76,7 +76,10 @@ const BANS: [Ban; 14] = [
         within: &["driver/"],
         except: &[
             "driver/api/",
+            "driver/client/",
             "driver/data/",
+            "driver/event-loop/",
+            "driver/mailbox/",
             "driver/notify/",
             "driver/runtime/",
             "driver/sim/",
@@ -91,7 +94,7 @@ const BANS: [Ban; 14] = [
         except: &["driver/controller/src/snapshot/"],
         tests_too: false,
         patterns: &["async"],
-        reason: "the controller is synchronous; waiting belongs in driver/runtime/",
+        reason: "the controller is synchronous; waiting belongs in driver/event-loop/",
     },
     Ban {
         within: &["tui/"],
@@ -168,7 +171,7 @@ mod tests {
 
     const CORE: &str = "reconciler-core/state/src/fold/apply.rs";
     const PASS: &str = "driver/controller/src/pass.rs";
-    const LOOP: &str = "driver/runtime/src/run.rs";
+    const LOOP: &str = "driver/event-loop/src/run.rs";
 
     fn findings(path: &str, text: &str) -> Vec<String> {
         check(&[File::new(path, text).unwrap()])

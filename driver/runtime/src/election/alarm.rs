@@ -45,8 +45,8 @@ fn is_forgotten(options: &Options) -> bool {
     let list = options.paths.dir().join(format!("../../../runs/{}/expelled.json", options.uuid));
     let list: Expulsions =
         serde_json::from_slice(&std::fs::read(list).unwrap_or_default()).unwrap_or_default();
-    let server = crate::replaced::address(options);
-    let mut own = crate::replaced::hosts(options)
+    let server = driver_hosts::replaced::address(options);
+    let mut own = driver_hosts::replaced::hosts(options)
         .into_iter()
         .filter(|(_, (_, target))| Some(target.to_string()) == server);
     own.any(|(host, _)| list.of(&host).is_some_and(|own| own.is_forgotten))

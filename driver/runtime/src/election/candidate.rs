@@ -228,7 +228,7 @@ impl Elector {
         if !membership.as_ref().is_some_and(Membership::is_alive)
             && locked(&self.checker)
                 .as_ref()
-                .is_some_and(|checker| crate::replaced::has_left(&checker.options))
+                .is_some_and(|checker| driver_hosts::replaced::has_left(&checker.options))
         {
             return Ok(Round::Forgotten);
         }

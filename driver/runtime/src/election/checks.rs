@@ -2,16 +2,20 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    fs::{self, File},
+    fs,
+    fs::File,
     io,
     time::Duration,
 };
 
-use driver_config::delivered::{self, SecretValues};
+use driver_client::Offline;
+use driver_config::{delivered, delivered::SecretValues};
 use driver_controller::{
     backend::{Providers, check_declared},
     options::Options,
 };
+use driver_event_loop::{applied::Applied, providers::build_providers};
+use driver_hosts::code::Code;
 use driver_sections::provider::is_used;
 use executor_plugin::Provider;
 use executor_secret::Missing;
@@ -26,8 +30,6 @@ use reconciler_core::{
     redact::Redacted,
     tree::CollectTree as _,
 };
-
-use crate::{Applied, Offline, providers::build_providers, work::code::Code};
 
 /// A provider that takes longer counts as unreachable.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(30);

@@ -4,6 +4,5 @@ mod alarm;
 pub(crate) mod candidate;
 mod checker;
 mod checks;
-pub(crate) mod health;
 pub(crate) mod succession;
 pub(crate) mod term;

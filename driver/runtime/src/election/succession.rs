@@ -13,6 +13,7 @@ use std::{
 
 use checkpoint::etcd::{EtcdError, Leadership, Peer, Peers, Readiness};
 use driver_controller::{clock::millis, options::Options};
+use driver_hosts::standby_count::can_lead;
 use driver_mailbox::{handle::Handle, message::StopReason};
 use driver_sections::provider::is_used;
 use executor_util::task::spawn_blocking;
@@ -25,7 +26,6 @@ use reconciler_core::{
 };
 
 use super::checker::Checker;
-use crate::standby::count::can_lead;
 
 /// The interval between decisions. Each reads one key, or all drivers if there is an obstacle.
 const PERIOD: Duration = Duration::from_millis(500);

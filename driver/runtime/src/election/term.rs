@@ -6,12 +6,12 @@
 use std::{thread, time::Duration};
 
 use checkpoint::{etcd::Leadership, store::StoreError};
+use driver_event_loop::{DriveError, Ended};
 use executor_dispatch::FenceReader;
 use reconciler_core::id::Fence;
 use tokio::sync::oneshot;
 
 use super::succession::{Succession, Successor};
-use crate::event_loop::{DriveError, Ended};
 
 /// The interval between checks of the lease, which need no request.
 const CHECK_PERIOD: Duration = Duration::from_millis(50);

@@ -3,13 +3,11 @@
 use checkpoint::etcd::Cluster;
 use driver_api::Listen;
 use driver_controller::options::Options;
+use driver_event_loop::providers::{StartError, build_unguarded};
 use driver_mailbox::drivers::read_etcd;
 use executor_proxy::service::StandbyServices;
 
-use crate::{
-    providers::{StartError, build_unguarded},
-    standby::follow::Tasks,
-};
+use crate::standby::follow::Tasks;
 
 /// Keeps this machine's copy of the journal current, and serves the run's services from it. On the
 /// network it serves health and metrics, and names the leader. It changes no node.

@@ -3,7 +3,7 @@
 //! Its journal is about to be set aside, so no driver would ever stop those nodes. Their data stays.
 
 use checkpoint::{local::paths::StatePaths, model::recovered::Recovered, read_journal};
-use driver_runtime::Leftovers;
+use driver_hosts::retirement::Leftovers;
 use executor_gateway::protocol::{Member, Request};
 use executor_remote::link::Target;
 use reconciler_core::observed::NodeRecord;

@@ -318,7 +318,7 @@ fn read_secrets(
     for login in
         routes.filter_map(|http| http.options.basic_auth.as_ref()).filter(|login| read.has(login))
     {
-        if let Err(error) = driver_runtime::read_login(&vault, login) {
+        if let Err(error) = driver_gateway::read_login(&vault, login) {
             return Err(VariablesError::InUse {
                 name: name_of(login).to_owned(),
                 why: error.to_string(),

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use driver_runtime::Transfer;
+use driver_jobs::transfer::Transfer;
 use reconciler_core::{
     effect::CommandKind,
     id::{Generation, LogicalNodeId, RevisionDigest, Uuid},

@@ -3,7 +3,7 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use driver_runtime::event_loop::EventLoop;
+use driver_event_loop::EventLoop;
 use reconciler_core::{
     id::{Generation, LogicalNodeId},
     observed::{DeadlinePause, NodeRecord, Rollout, Shared},

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use checkpoint::store::Commit;
-use driver_runtime::event_loop::EventLoop;
+use driver_event_loop::EventLoop;
 use executor_plugin::ResourceCall;
 use reconciler_core::{
     desired::ClusterShape,

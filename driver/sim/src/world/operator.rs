@@ -4,13 +4,13 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use driver_controller::Controller;
+use driver_event_loop::EventLoop;
 use driver_mailbox::message::{Message, Request};
 use driver_protocol::{
     Accepted, Change, Consent, Edit, Frontend, HostAction, Refusal, RefusalCode, RefusalKind,
     ReleaseView, Requester,
     data_task::{DataCall, DataProgress},
 };
-use driver_runtime::event_loop::EventLoop;
 use reconciler_core::{
     id::{GroupId, PlanHash},
     plan::DeleteVolumes,

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use checkpoint::memory::MemoryStore;
-use driver_runtime::event_loop::EventLoop;
+use driver_event_loop::EventLoop;
 use reconciler_core::{
     desired::ClusterShape,
     id::{RevisionDigest, Uuid},

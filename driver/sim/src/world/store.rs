@@ -14,7 +14,7 @@ use checkpoint::{
         StoreError, Ticket,
     },
 };
-use driver_runtime::StoreWake;
+use driver_event_loop::assemble::StoreWake;
 use executor_util::mutex::locked;
 use reconciler_core::{
     durable::Durable,

@@ -2,7 +2,10 @@
 
 use std::{sync::Arc, time::Duration};
 
-use driver_runtime::{GpuReader, Transfer, TransferError, Transport};
+use driver_jobs::{
+    idle_gpus::GpuReader,
+    transfer::{Transfer, TransferError, Transport},
+};
 use reconciler_core::{
     desired::GroupKind,
     job::{Chore, JobChange},

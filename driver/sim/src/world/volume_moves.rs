@@ -2,8 +2,11 @@
 
 use std::{collections::BTreeMap, io, sync::Arc};
 
-use driver_data::DataError;
-use driver_runtime::{Copier, Sealer, Sealing, VolumeCopy};
+use driver_data::{
+    DataError,
+    seals::{Sealer, Sealing},
+    volume_moves::{Copier, VolumeCopy},
+};
 use executor_plugin::permit::Permit;
 use executor_volume::{NotKept, VolumeError};
 use reconciler_core::resource::ResourceRecord;

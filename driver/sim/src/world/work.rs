@@ -2,8 +2,7 @@
 
 use std::{future::pending, io, time::Duration};
 
-use driver_data::Job;
-use driver_runtime::VolumeCopy;
+use driver_data::{Job, volume_moves::VolumeCopy};
 use driver_work::Task;
 use executor_plugin::{
     BoxFuture, MachineLimit, NodeRef, Preparation, Prepare, StageSink, permit::Permit,

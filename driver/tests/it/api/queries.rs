@@ -3,8 +3,8 @@
 
 use driver::{DriverClient, StartMode, view::RefusalKind};
 use driver_api::query::Answer;
+use driver_client::OfflineSource;
 use driver_protocol::query;
-use driver_runtime::OfflineSource;
 use serde_json::{Value, json};
 
 use crate::support::{http, test_env::TestEnv};

@@ -1,13 +1,13 @@
 //! Plans a change, has it confirmed and applies it.
 
 use driver_api::RequestError;
+use driver_client::Offline;
 use driver_controller::StartMode;
 use driver_mailbox::message::StopReason;
 use driver_protocol::{
     Accepted, Consent, Edit, Frontend, Plan, RecoveryVerb, Refusal, RefusalCode, RefusalKind,
     Requester,
 };
-use driver_runtime::Offline;
 use reconciler_core::id::{Fence, Generation, PlanHash};
 use tokio::time::Instant;
 use tui_session::{

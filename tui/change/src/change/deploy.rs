@@ -6,12 +6,12 @@ use std::{
 };
 
 use driver_api::query::console::Workloads;
+use driver_client::DriverClient;
 use driver_protocol::{
     Edit, RunView,
     history::{HistoryEntry, Preparation},
     query,
 };
-use driver_runtime::DriverClient;
 use reconciler_core::{
     desired::{ClusterShape, GroupKind},
     id::GroupId,

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use driver_client::DriverClient;
 use driver_protocol::{Edit, query};
-use driver_runtime::DriverClient;
 use reconciler_core::{
     desired::{SecretRef, ServiceSpec},
     problem::ProblemKind,
@@ -50,7 +50,7 @@ pub(super) fn check_logins(context: &Context, edit: &Edit) -> Result<(), Failure
             continue;
         }
         let secrets = tui_session::visit::secrets(&context.base_dir());
-        if let Err(why) = driver_runtime::read_login(&secrets, reference) {
+        if let Err(why) = driver_gateway::read_login(&secrets, reference) {
             let secret = executor_secret::written::shown(reference);
             let text = format!("cannot read `basic_auth` of service `{name}`, {secret}: {why}");
             return Err(Failure::new(Exit::Invalid, text).hint("set that secret to USER:PASSWORD"));

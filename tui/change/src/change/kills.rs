@@ -34,7 +34,7 @@ impl Kills {
         let skipped = self.newest.map_or(0, |newest| oldest.saturating_sub(newest + 1));
         if skipped > 0 && context.remote.is_none() {
             let limit = u32::try_from(skipped).unwrap_or(u32::MAX);
-            let events = driver_runtime::events(&context.paths, self.newest, limit);
+            let events = driver_client::events(&context.paths, self.newest, limit);
             events.iter().flatten().for_each(|event| self.warn(event));
         }
         view.events.iter().rev().for_each(|event| self.warn(event));

@@ -6,8 +6,8 @@ use std::{
     time::{Duration, SystemTime},
 };
 
+use driver_client::DriverClient;
 use driver_protocol::{LogOrigin, LogQuery};
-use driver_runtime::DriverClient;
 use executor_plugin::Stage;
 use executor_util::{mutex::locked, task::SpawnBoxed as _};
 use reconciler_core::id::{GroupId, LogicalNodeId};

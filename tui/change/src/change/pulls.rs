@@ -2,7 +2,7 @@
 
 use std::{collections::BTreeMap, convert::Infallible, time::Duration};
 
-use driver_runtime::DriverClient;
+use driver_client::DriverClient;
 use executor_plugin::{Preparing, PullProgress, Stage};
 use executor_util::upload::Progress;
 use reconciler_core::redact::shows;

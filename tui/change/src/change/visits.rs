@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
+use driver_client::DriverClient;
 use driver_protocol::{
     Edit,
     query::{Visited, Visits},
 };
-use driver_runtime::DriverClient;
 use reconciler_core::observed::gateways::{SiteVisit, VisitResult};
 use tokio::time::{Instant, sleep};
 use tui_session::output::{

@@ -232,7 +232,7 @@ async fn final_resources(
 }
 
 /// Says where the results of jobs are, and what their machines still cost.
-pub async fn show_jobs(context: &Context, link: &driver_runtime::DriverClient, view: &RunView) {
+pub async fn show_jobs(context: &Context, link: &driver_client::DriverClient, view: &RunView) {
     let has_jobs = view.groups.iter().any(|group| group.completed.is_some());
     if has_jobs && let Ok(features) = link.query(driver_protocol::query::Features).await {
         for line in tui_session::output::job_text::lines(&features.jobs) {

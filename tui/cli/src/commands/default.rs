@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
+use driver_client::Offline;
 use driver_protocol::{RunState, RunView};
-use driver_runtime::Offline;
 use driver_sections::ProviderRegistry;
 use tui_session::{
     args::global::Global,

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use clap::Subcommand;
+use driver_client::Offline;
 use driver_controller::StartMode;
-use driver_runtime::Offline;
 use reconciler_core::supply::ImageVerdict;
 use tui_session::{
     args::flags::FileFlag,

@@ -3,9 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use driver_api::{CallError, Update};
+use driver_client::{DriverClient, Watcher};
 use driver_controller::{Clock, system_clock};
 use driver_protocol::{RefusalKind, ResourceView, RunView, VIEW_SCHEMA, query};
-use driver_runtime::{DriverClient, Watcher};
 use reconciler_core::time::Timestamp;
 use tokio::{
     sync::{Notify, watch},

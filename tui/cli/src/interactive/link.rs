@@ -5,13 +5,13 @@
 use std::{convert::Infallible, error::Error, sync::Arc, time::Duration};
 
 use driver_api::{Client, RequestError, query::Answer};
+use driver_client::{DriverClient, LogStream, Offline, OfflineSource};
 use driver_controller::{Options, StartMode};
 use driver_mailbox::{message::StopReason, usage::sampler::UsageSampler};
 use driver_protocol::{
     Accepted, Change, Consent, Edit, LogQuery, Plan, Refusal, RefusalKind, Requester,
     query::Queryable, refusal::refuse,
 };
-use driver_runtime::{DriverClient, LogStream, Offline, OfflineSource};
 use executor_plugin::BoxFuture;
 use executor_secret::written;
 use tokio::sync::{mpsc, watch};

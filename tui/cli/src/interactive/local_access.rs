@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, path::PathBuf};
 
 use checkpoint::local::paths::StatePaths;
+use driver_client::Offline;
 use driver_protocol::{RecoveryOperationView, Refusal, RefusalCode, RefusalKind, refusal::refuse};
-use driver_runtime::Offline;
 use reconciler_core::id::GroupId;
 use tui_session::{
     context::Context,

@@ -8,10 +8,10 @@
 
 use std::time::Duration;
 
+use driver_client::Offline;
 use driver_config::{Confirm, stand_in};
 use driver_controller::{StartMode, system_clock};
 use driver_protocol::Edit;
-use driver_runtime::Offline;
 use reconciler_core::{desired::ClusterShape, id::ProviderName, observed::NodeRecord};
 use tui_project::lookup;
 use tui_release::Intent;

@@ -3,7 +3,7 @@
 use std::{cell::Cell, path::Path};
 
 use checkpoint::{etcd::Cluster, local::paths::StatePaths};
-use driver_runtime::Offline;
+use driver_client::Offline;
 use driver_sections::ProviderRegistry;
 use tui_session::{
     args::{global::Global, inputs::ResetFlags},

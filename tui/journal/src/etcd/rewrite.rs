@@ -9,7 +9,7 @@ use checkpoint::{
     sqlite::maintenance::backup,
     store::OpenError,
 };
-use driver_runtime::StartError;
+use driver_event_loop::providers::StartError;
 use tui_session::output::exit::Failure;
 
 use super::{accept, access::EtcdRun, credentials, scratch::Scratch};

@@ -6,7 +6,7 @@ use std::{
 };
 
 use checkpoint::local::{make_dir, paths::StatePaths};
-use driver_runtime::StartError;
+use driver_event_loop::providers::StartError;
 use tui_session::output::exit::Failure;
 
 const PREFIX: &str = "scratch-";

@@ -7,8 +7,8 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
+use driver_client::Offline;
 use driver_protocol::history::Edited;
-use driver_runtime::Offline;
 use executor_os::identity::Process;
 use executor_source::watch::{Patterns, is_scratch};
 use reconciler_core::{

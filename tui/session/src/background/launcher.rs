@@ -13,9 +13,9 @@ use std::{
     time::Duration,
 };
 
+use driver_client::DriverClient;
 use driver_config::absolute_path;
 use driver_controller::StartMode;
-use driver_runtime::DriverClient;
 use serde_json::Value;
 use tokio::process::{Child, Command};
 

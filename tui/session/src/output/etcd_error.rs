@@ -1,7 +1,8 @@
 //! Exit codes and suggestions for the errors of the etcd store.
 
 use checkpoint::{etcd::EtcdError, store::OpenError};
-use driver_runtime::{LeadError, StartError};
+use driver_event_loop::providers::StartError;
+use driver_runtime::LeadError;
 
 use super::exit::{Exit, Failure, chain};
 

@@ -4,11 +4,13 @@ use std::error::Error;
 
 use checkpoint::store::{OpenError, StoreError};
 use driver_api::{CallError, RequestError};
+use driver_client::{OfflineError, PlanError};
 use driver_config::ConfigError;
+use driver_event_loop::{DriveError, providers::StartError};
 use driver_protocol::{Refusal, RefusalCode, RefusalKind, released};
-use driver_runtime::{DriveError, OfflineError, PlanError, StartError};
-pub use driver_server::failure::{DISK_HINT, chain};
 use tui_text::command_hint::CommandHints;
+
+pub use driver_server::failure::{DISK_HINT, chain};
 
 /// The documented exit codes. They report a command's final outcome, not its first error.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

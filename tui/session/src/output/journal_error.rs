@@ -56,7 +56,9 @@ pub fn read_failure(error: OpenError) -> Failure {
         | OpenError::NewerSchema { .. }
         | OpenError::OlderSchema { .. }
         | OpenError::Narrow { .. }
-        | OpenError::Unsafe { .. } => driver_runtime::StartError::Journal(error).into(),
+        | OpenError::Unsafe { .. } => {
+            driver_event_loop::providers::StartError::Journal(error).into()
+        }
     }
 }
 

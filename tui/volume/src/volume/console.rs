@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use driver_client::DriverClient;
 use driver_data::file_path;
 use driver_protocol::{
     Frontend, Requester,
     data_task::{DataCall, DataOrder, DataProgress, DataRequest},
 };
-use driver_runtime::DriverClient;
 use reconciler_core::{
     id::ResourceName,
     run_record::{DataOutcome, TaskStage, VolumeAction},

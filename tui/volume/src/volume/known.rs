@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeMap, fs, time::Duration};
 
+use driver_client::Offline;
 use driver_controller::{StartMode, snapshot::published::Snapshot, system_clock};
 use driver_data::VolumeReader;
-use driver_runtime::Offline;
 use executor_util::task::spawn_blocking;
 use executor_volume::{SavedCopy, Snapshots, Volume, VolumeError};
 use reconciler_core::{

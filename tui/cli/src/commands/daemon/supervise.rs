@@ -234,7 +234,7 @@ impl Process for Supervisor<'_> {
 fn spawn_log_copy(handle: Handle, context: &Context, format: LogFormat) {
     let json = context.global.json || matches!(format, LogFormat::Json);
     let copy =
-        crate::commands::logs::copy_from_now(driver_runtime::DriverClient::Embedded(handle), json);
+        crate::commands::logs::copy_from_now(driver_client::DriverClient::Embedded(handle), json);
     drop(task::spawn(async move {
         if let Err(failure) = copy.await {
             tracing::warn!(error = failure.message, "cannot copy the output of nodes");

@@ -4,8 +4,8 @@ use std::path::Path;
 
 use clap::Args;
 use driver_api::Update;
+use driver_client::DriverClient;
 use driver_protocol::{Edit, RunState};
-use driver_runtime::DriverClient;
 use tui_release::Intent;
 use tui_session::{
     args::flags::{ApplyFlags, ConfirmFlags},

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use driver_api::Update;
+use driver_client::DriverClient;
 use driver_protocol::{OutstandingView, RunState, RunView, WaitsForView};
-use driver_runtime::DriverClient;
 use tokio::time::{sleep, sleep_until, timeout_at};
 use tui_session::{
     args::values::WaitCondition,

@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use driver_api::Update;
+use driver_client::DriverClient;
 use driver_controller::StartMode;
 use driver_protocol::{Change, DevEnd, Edit, RunState, WaitsForView};
-use driver_runtime::DriverClient;
 use reconciler_core::id::Generation;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tui_dev::selection::{Groups, names};

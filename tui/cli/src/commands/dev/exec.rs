@@ -3,8 +3,8 @@
 use std::os::unix::process::ExitStatusExt as _;
 
 use driver_api::Update;
+use driver_client::DriverClient;
 use driver_protocol::RunView;
-use driver_runtime::DriverClient;
 use executor_secret::variables::Variables;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};

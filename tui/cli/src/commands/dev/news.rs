@@ -1,7 +1,7 @@
 //! Prints what has changed in the run: as notes for a person, and as a status for a program.
 
+use driver_client::DriverClient;
 use driver_protocol::{ResourceView, RunView, query, status::Status};
-use driver_runtime::DriverClient;
 use serde::Serialize;
 use tui_session::output::{exit::Failure, print, style};
 

@@ -2,8 +2,8 @@
 
 use std::time::Instant;
 
+use driver_client::DriverClient;
 use driver_protocol::{Edit, RunView};
-use driver_runtime::DriverClient;
 use reconciler_core::{desired::ClusterShape, id::GroupId, tree::CollectTree as _};
 use tui_dev::{
     Paths, WatchError,

@@ -6,12 +6,12 @@ use std::{
 };
 
 use driver_api::{RequestError, Update};
+use driver_client::DriverClient;
 use driver_controller::StartMode;
 use driver_protocol::{
     Change, Consent, Edit, Frontend, LogQuery, RefusalCode, RefusalKind, Requester, RunState,
     history::Edited, query,
 };
-use driver_runtime::DriverClient;
 use executor_util::task::SpawnBoxed as _;
 use reconciler_core::{
     desired::{ClusterShape, NodeSpec},

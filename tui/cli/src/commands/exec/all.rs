@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use driver_api::{CallError, ExecSession};
+use driver_client::DriverClient;
 use driver_protocol::{ExecRequest, RefusalKind};
-use driver_runtime::DriverClient;
 use executor_plugin::ExecOutput;
 use executor_util::task::SpawnBoxed as _;
 use serde_json::json;

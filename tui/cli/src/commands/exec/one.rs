@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use driver_api::ExecSession;
+use driver_client::DriverClient;
 use driver_protocol::ExecRequest;
-use driver_runtime::DriverClient;
 use executor_plugin::{ExecInput, ExecOutput};
 use reconciler_core::effect::ExitStatus;
 use tokio::{

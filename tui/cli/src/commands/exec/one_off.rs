@@ -7,10 +7,10 @@ use std::{
     sync::Arc,
 };
 
+use driver_client::DriverClient;
 use driver_controller::{StartMode, clock::millis, snapshot::published::Snapshot};
 use driver_mailbox::message::StopReason;
 use driver_protocol::{Consent, Edit, ExecRequest, Frontend, Requester};
-use driver_runtime::DriverClient;
 use reconciler_core::id::GroupId;
 use tui_session::{
     args::flags::ApplyFlags,

@@ -3,8 +3,9 @@
 use std::{io, path::Path, time::Duration};
 
 use checkpoint::{etcd::Denials, local::check_modes, store::OpenError};
+use driver_client::Offline;
 use driver_controller::StartMode;
-use driver_runtime::{Offline, StartError};
+use driver_event_loop::providers::StartError;
 use executor_plugin::ProviderEnv;
 use executor_secret::Secrets;
 use reconciler_core::id::ProviderName;

@@ -76,16 +76,16 @@ pub(crate) async fn run(context: &Context, args: &Events) -> Outcome {
     let mut stops = StopSignals::listen()?;
     // The journal cannot select by group, so read more until enough of it is selected.
     let mut span = limit;
-    let mut page = driver_runtime::events(&context.paths, after, span)?;
+    let mut page = driver_client::events(&context.paths, after, span)?;
     while count(&page) == span && count(selected(&page, selection)) < limit && span < u32::MAX {
         span = span.saturating_mul(4);
-        page = driver_runtime::events(&context.paths, after, span)?;
+        page = driver_client::events(&context.paths, after, span)?;
     }
     check_names(context, selection, &page).await?;
     let span = trim(&mut page, args).unwrap_or(span);
     let mut seen = after.or(start_of(context, &page, span));
     if let Some(after) = after.filter(|_| page.is_empty()) {
-        let newest = driver_runtime::events(&context.paths, None, 1).map_err(Failure::from)?;
+        let newest = driver_client::events(&context.paths, None, 1).map_err(Failure::from)?;
         let newest = newest.last().map_or(0, |event| event.seq);
         if newest < after {
             print::note(format!(
@@ -102,8 +102,8 @@ pub(crate) async fn run(context: &Context, args: &Events) -> Outcome {
             reason = stops.requested() => return Ok(exit_of(reason)),
             () = tokio::time::sleep(PERIOD) => {}
         }
-        page = driver_runtime::events(&context.paths, seen.or(Some(0)), PAGE)
-            .map_err(Failure::from)?;
+        page =
+            driver_client::events(&context.paths, seen.or(Some(0)), PAGE).map_err(Failure::from)?;
     }
 }
 

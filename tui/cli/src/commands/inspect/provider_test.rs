@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use driver_client::Offline;
 use driver_controller::{StartMode, system_clock};
 use driver_doctor::{LiveRun, destroy_abandoned};
 use driver_mailbox::{
@@ -9,7 +10,6 @@ use driver_mailbox::{
     message::StopReason,
 };
 use driver_protocol::RefusalCode;
-use driver_runtime::Offline;
 use reconciler_core::id::{ProviderName, Uuid};
 use tokio::signal::unix::{SignalKind, signal};
 use tui_session::{

@@ -7,9 +7,9 @@ use std::{collections::BTreeMap, io::IsTerminal as _, sync::Arc, time::Duration}
 
 use clap::Args;
 use driver_api::Update;
+use driver_client::Offline;
 use driver_controller::system_clock;
 use driver_protocol::{FileView, GroupView, RunView, query, status::Status};
-use driver_runtime::Offline;
 use reconciler_core::{
     desired::{ClusterShape, Scheduled},
     id::GroupId,

@@ -8,9 +8,9 @@ use std::{
 
 use checkpoint::{local::paths::StatePaths, store::OpenError};
 use driver_api::Client;
+use driver_client::{Offline, OfflineError};
 use driver_controller::system_clock;
 use driver_protocol::{RunState, query};
-use driver_runtime::{Offline, OfflineError};
 use driver_sections::ProviderRegistry;
 use executor_util::task::{SpawnBoxed as _, spawn_blocking};
 use reconciler_core::id::{Generation, RunName, Uuid};

@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use driver_api::Update;
+use driver_client::DriverClient;
 use driver_protocol::{NodeView, ResourceView, RunState};
-use driver_runtime::DriverClient;
 use reconciler_core::id::LogicalNodeId;
 use tui_session::{
     context::Context,

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
+use driver_client::Offline;
 use driver_controller::{StartMode, system_clock};
-use driver_runtime::Offline;
 use reconciler_core::{
     desired::ClusterShape,
     observed::ClusterState,

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, pin::pin, time::Duration};
 
+use driver_client::Offline;
 use driver_protocol::{LogBatch, LogQuery};
-use driver_runtime::Offline;
 use reconciler_core::{desired::NodeSpec, id::LogicalNodeId};
 use tokio::time::{Instant, timeout_at};
 use tui_session::{context::Context, output::print};

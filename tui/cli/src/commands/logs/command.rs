@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
+use driver_client::{LogStream, Offline};
 use driver_controller::StartMode;
 use driver_protocol::{LogBatch, LogNotice, LogNoticeKind, LogQuery};
-use driver_runtime::{LogStream, Offline};
 use executor_secret::written;
 use reconciler_core::{desired::GroupKind, id::LogicalNodeId};
 use tui_session::{

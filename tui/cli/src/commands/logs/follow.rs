@@ -1,7 +1,7 @@
 //! Follows the output of all nodes, for `dev`, `up --logs` and `driver --logs`.
 
+use driver_client::DriverClient;
 use driver_protocol::LogQuery;
-use driver_runtime::DriverClient;
 use reconciler_core::id::LogicalNodeId;
 use tui_session::output::{exit::Failure, print};
 

@@ -1,7 +1,7 @@
 //! `levelhead orphans list`.
 
+use driver_client::Offline;
 use driver_protocol::{Dollars, OrphanDetails, OrphansView, query};
-use driver_runtime::Offline;
 use tui_session::{
     context::Context,
     output::{

@@ -1,10 +1,10 @@
 //! `levelhead recovery`: lists unfinished operations, and resumes, rolls back or closes one.
 
+use driver_client::Offline;
 use driver_protocol::{
     CheckpointView, Edit, OperationHold, RecoveryOperationView, RecoveryStepView, RecoveryVerb,
     RecoveryView, ShownOperationView, UnreadOperationView,
 };
-use driver_runtime::Offline;
 use reconciler_core::id::OperationId;
 use serde_json::{Value, json};
 use tui_session::{

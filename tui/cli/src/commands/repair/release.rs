@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use driver_client::Offline;
 use driver_controller::StartMode;
 use driver_mailbox::message::StopReason;
 use driver_protocol::ReleaseView;
-use driver_runtime::Offline;
 use reconciler_core::id::PlanHash;
 use tui_session::{
     args::hash::HashPrefix,

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use driver_runtime::Offline;
+use driver_client::Offline;
 use tui_session::{
     args::values::NameKind,
     context::Context,

@@ -6,10 +6,10 @@ use checkpoint::sqlite::maintenance::{
     inspect::{self, Kind, Which},
     verify,
 };
+use driver_client::Offline;
 use driver_config::ConfigError;
 use driver_controller::system_clock;
 use driver_protocol::query;
-use driver_runtime::Offline;
 use serde_json::{Value, json};
 use tui_session::{
     context::Context,

@@ -9,7 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use driver_runtime::Offline;
+use driver_client::Offline;
 use executor_secret::{
     Secrets,
     credential::{has_token, is_credential_variable, values},

@@ -12,7 +12,7 @@ use std::{
 
 use checkpoint::local::{Receipt, make_dir, paths::StatePaths};
 use driver_controller::system_clock;
-use driver_runtime::StartError;
+use driver_event_loop::providers::StartError;
 use reconciler_core::id::RevisionDigest;
 use rustix::fs::{Mode, OFlags};
 use tui_session::output::{

@@ -5,7 +5,7 @@ use checkpoint::{
     sqlite::handoff::{Handoff, HandoffError},
 };
 use driver_controller::system_clock;
-use driver_runtime::StartError;
+use driver_event_loop::providers::StartError;
 use reconciler_core::{
     id::{Fence, IdError, OperationId},
     ownership::{Claimed, ControllerId, LeaseLength},

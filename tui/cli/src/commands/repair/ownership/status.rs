@@ -10,7 +10,7 @@ use checkpoint::{
     store::OpenError,
 };
 use driver_controller::system_clock;
-use driver_runtime::StartError;
+use driver_event_loop::providers::StartError;
 use reconciler_core::{
     ownership::{Finalizer, HandoffTarget, Ownership, Resource},
     time::Timestamp,

@@ -1,0 +1,4 @@
+//! Performs the steps of volumes, networks and services, and keeps them under observation.
+
+pub mod handlers;
+pub mod runner;

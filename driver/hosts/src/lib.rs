@@ -1,0 +1,23 @@
+//! Internal: the driver's upkeep of the machines of a run.
+//!
+//! - `conditions`, `supports` and `standby_count` check their disks, ports, tunnels and standbys.
+//! - `standing_orders`, `journal_copies` and `code` prepare for the loss of the driver's server.
+//! - `expulsions`, `revocations`, `replaced` and `retirement` deal with machines that the run has given up.
+//!
+//! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-documents`,
+//! `driver-event-loop`, `driver-gateway`, `driver-mailbox`, `driver-planner`, `driver-relocation`,
+//! `driver-work`, `executor-plugin`, `executor-proxy`, `executor-source`, `executor-util`,
+//! `reconciler-core`.
+#![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
+
+pub mod code;
+pub mod conditions;
+pub mod expulsions;
+pub mod feature;
+pub mod journal_copies;
+pub mod replaced;
+pub mod retirement;
+pub mod revocations;
+pub mod standby_count;
+pub mod standing_orders;
+pub mod supports;
