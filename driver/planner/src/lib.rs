@@ -13,6 +13,7 @@ pub mod capacity;
 pub mod desired;
 mod holds;
 pub mod hosts;
+mod job_notes;
 pub mod listings;
 pub mod moves;
 mod placement;

@@ -76,9 +76,9 @@ const BANS: [Ban; 14] = [
         within: &["driver/"],
         except: &[
             "driver/api/",
-            "driver/client/",
             "driver/data/",
             "driver/event-loop/",
+            "driver/jobs/src/node_stream.rs",
             "driver/mailbox/",
             "driver/notify/",
             "driver/runtime/",

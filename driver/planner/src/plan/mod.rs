@@ -9,7 +9,6 @@ pub mod edit;
 mod fixed_ports;
 pub mod guardrails;
 pub(crate) mod images;
-pub mod job_notes;
 mod jobs;
 mod maintenance;
 pub mod planner;

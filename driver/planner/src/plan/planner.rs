@@ -54,10 +54,10 @@ use super::{
 use crate::{
     capacity::{self, Declared},
     hosts,
+    job_notes::resume_notes,
     listings::not_listed,
     moves::{migrate, orphans::Claims},
     placement,
-    plan::job_notes::resume_notes,
     state::StateRef,
     warnings,
 };
@@ -354,13 +354,7 @@ impl PlanJob {
         }
         let mut notes = downtime_notes(plan, &self.base, &self.target);
         note_lease_data(&mut notes, plan, &self.cluster, &self.target, &self.losing_data);
-        crate::plan::job_notes::add_notes(
-            &mut notes,
-            plan,
-            &self.cluster,
-            &self.base,
-            &self.target,
-        );
+        crate::job_notes::add_notes(&mut notes, plan, &self.cluster, &self.base, &self.target);
         cost::note_ttls(&mut notes, [&self.base, &self.target]);
         view.config_changes = config_changes(plan, &self.cluster, &self.base, &self.target);
         view.resources = self.resources.views().to_vec();

@@ -96,7 +96,7 @@ impl Planner {
             return Ok(Approval::Needs(MissingPrerequisite::Images(job.images)));
         }
         let plan = job.plan()?;
-        crate::plan::job_notes::check_reload(&plan, state.cluster, job.target())?;
+        crate::job_notes::check_reload(&plan, state.cluster, job.target())?;
         guardrails::check(job.demanded(&plan)?.as_ref(), source.typed.as_deref())?;
         Ok(job.approve(plan, None, checked))
     }

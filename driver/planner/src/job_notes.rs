@@ -34,7 +34,7 @@ fn is_unsaved(record: &NodeRecord, target: &ClusterShape) -> bool {
     record.has_machine() && record.is_live() && !is_fetched
 }
 
-pub fn add_notes(
+pub(crate) fn add_notes(
     notes: &mut BTreeMap<GroupId, Vec<String>>,
     plan: &LifecyclePlan,
     cluster: &ClusterState,
@@ -171,7 +171,7 @@ fn is_remote(record: &NodeRecord) -> bool {
 }
 
 /// The notes for the jobs that `up --resume` leaves as they are.
-pub fn resume_notes(
+pub(crate) fn resume_notes(
     cluster: &ClusterState,
     live: &ClusterShape,
     target: &ClusterShape,
@@ -200,7 +200,7 @@ pub fn resume_notes(
 }
 
 /// Refuses a plan that nobody has seen, if it destroys such results.
-pub fn check_reload(
+pub(crate) fn check_reload(
     plan: &LifecyclePlan,
     cluster: &ClusterState,
     target: &ClusterShape,
