@@ -121,20 +121,12 @@ fn advance(cx: &mut Context) {
         return;
     };
     let open = open.clone();
-    if cx
-        .features
-        .get::<VolumeMoves>()
-        .since
-        .is_none_or(|(generation, _)| generation != open.generation)
-    {
-        cx.features.get_mut::<VolumeMoves>().since = Some((open.generation, cx.now()));
+    let now = cx.now();
+    let moves = cx.features.get_mut::<VolumeMoves>();
+    if moves.since.is_none_or(|(generation, _)| generation != open.generation) {
+        moves.since = Some((open.generation, now));
     }
-    let ended = cx
-        .features
-        .get_mut::<VolumeMoves>()
-        .end
-        .take()
-        .filter(|(generation, _)| *generation == open.generation);
+    let ended = moves.end.take().filter(|(generation, _)| *generation == open.generation);
     let end = match (step, ended) {
         (Progress::Fail(why), ended) => {
             let copied = match ended {

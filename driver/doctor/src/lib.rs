@@ -9,9 +9,9 @@
 //!
 //! `server_gaps` finds what a server lacks, for `doctor`, `up` and `host setup`.
 //!
-//! May depend on: `checkpoint`, `driver-backend`, `driver-controller`, `driver-event-loop`,
-//! `driver-mailbox`, `driver-protocol`, `driver-sections`, `driver-work`, `executor-kit`,
-//! `executor-plugin`, `executor-util`, `reconciler-core`.
+//! May depend on: `checkpoint`, `driver-backend`, `driver-event-loop`, `driver-mailbox`,
+//! `driver-protocol`, `driver-sections`, `driver-work`, `executor-kit`, `executor-plugin`,
+//! `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod admission;
@@ -25,4 +25,3 @@ mod work;
 pub use admission::LiveRun;
 pub use record::open_tests;
 pub use unjournaled::{destroy_abandoned, run_without_journal};
-pub use work::{DoctorDriver, ProviderTests, answer};

@@ -16,7 +16,7 @@ use reconciler_core::{id::IdError, redact::Redacted};
 use crate::record::{self, Record};
 
 #[derive(Debug, thiserror::Error)]
-pub enum TestError {
+pub(crate) enum TestError {
     #[error("this build has no provider of kind `{0}`")]
     UnknownKind(String),
     #[error("{0}")]
@@ -30,7 +30,7 @@ pub enum TestError {
 }
 
 /// The result of a task.
-pub struct Outcome {
+pub(crate) struct Outcome {
     pub(crate) report: Option<Report>,
     pub(crate) may_have_nodes: bool,
 }

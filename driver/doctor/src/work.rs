@@ -6,18 +6,15 @@ use std::{
     time::Duration,
 };
 
+use checkpoint::model::event::Subject;
 use driver_backend::options::Options;
+use driver_event_loop::context::Context;
 use driver_mailbox::doctor::{Call, CheckResult, Progress, TestRequest, Verdict};
 use driver_protocol::{Refusal, RefusalKind, refusal::refuse};
 use driver_work::{Basis, Driver, Due, Failure, Task, Work};
 use executor_kit::conformance::{self, Check};
 use executor_plugin::permit::Permit;
-use reconciler_core::{
-    cost::Ledger,
-    desired::ClusterShape,
-    id::{ProviderName, Uuid},
-    observed::ClusterState,
-};
+use reconciler_core::id::{ProviderName, Uuid};
 
 use crate::{
     admission::{self, LiveRun},
@@ -29,20 +26,8 @@ use crate::{
 const TESTS_MAX: usize = 32;
 const RETRY_PAUSE: Duration = Duration::from_secs(30);
 
-/// The driver as a test sees it.
-pub trait DoctorDriver: Driver + 'static {
-    fn tests(&self) -> &ProviderTests;
-    fn tests_mut(&mut self) -> &mut ProviderTests;
-    fn options(&self) -> &Options;
-    fn shape(&self) -> &ClusterShape;
-    fn cluster(&self) -> &ClusterState;
-    fn ledger(&self) -> &Ledger;
-    /// Journals an event.
-    fn report(&mut self, provider: &ProviderName, text: &str);
-}
-
 #[derive(Default)]
-pub struct ProviderTests {
+pub(crate) struct ProviderTests {
     open: BTreeMap<Uuid, Test>,
     results: VecDeque<(Uuid, Progress)>,
 }
@@ -56,7 +41,7 @@ struct Test {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Stage {
+pub(crate) enum Stage {
     Checking,
     /// Each `down` raises the round, which repeats a failed cleanup at once.
     Cleaning {
@@ -68,7 +53,7 @@ const FIRST_CLEANUP: Stage = Stage::Cleaning { round: 0 };
 
 impl ProviderTests {
     /// Takes over the tests that earlier drivers have left open.
-    pub fn recover(options: &Options) -> Self {
+    pub(crate) fn recover(options: &Options) -> Self {
         let mut tests = Self::default();
         for record in Record::all(&options.documents())
             .into_iter()
@@ -80,7 +65,7 @@ impl ProviderTests {
     }
 
     /// Ends all checks, and has their nodes destroyed.
-    pub fn cancel_all(&mut self) {
+    pub(crate) fn cancel_all(&mut self) {
         for test in self.open.values_mut() {
             match &mut test.stage {
                 Stage::Checking => test.stage = FIRST_CLEANUP,
@@ -104,17 +89,17 @@ impl ProviderTests {
 }
 
 /// Handles a client's call. Each can be repeated. An unknown test counts as ended.
-pub fn answer(driver: &mut impl DoctorDriver, call: &Call) -> Result<Progress, Refusal> {
+pub(crate) fn answer(cx: &mut Context, call: &Call) -> Result<Progress, Refusal> {
     let id = match call {
         Call::Start(request) => {
-            if driver.tests().progress(request.id).is_none() {
-                admit(driver, request)?;
+            if cx.features.get::<ProviderTests>().progress(request.id).is_none() {
+                admit(cx, request)?;
             }
             request.id
         }
         Call::Poll(id) => *id,
         Call::Cancel(id) => {
-            if let Some(test) = driver.tests_mut().open.get_mut(id)
+            if let Some(test) = cx.features.get_mut::<ProviderTests>().open.get_mut(id)
                 && test.stage == Stage::Checking
             {
                 test.stage = FIRST_CLEANUP;
@@ -122,26 +107,34 @@ pub fn answer(driver: &mut impl DoctorDriver, call: &Call) -> Result<Progress, R
             *id
         }
     };
-    Ok(driver.tests().progress(id).cloned().unwrap_or_default())
+    Ok(cx.features.get::<ProviderTests>().progress(id).cloned().unwrap_or_default())
 }
 
-fn admit(driver: &mut impl DoctorDriver, request: &TestRequest) -> Result<(), Refusal> {
-    let open = &driver.tests().open;
+fn admit(cx: &mut Context, request: &TestRequest) -> Result<(), Refusal> {
+    let open = &cx.features.get::<ProviderTests>().open;
     // The budget is checked for one test at a time.
     if open.len() >= TESTS_MAX || open.values().any(|test| test.stage == Stage::Checking) {
         let refusal = refuse(RefusalKind::Busy, "an earlier provider test has not ended");
         return Err(refusal.with_hint("levelhead status"));
     }
-    let record = Record::new(request, driver.now());
-    let run = LiveRun { shape: driver.shape(), cluster: driver.cluster(), ledger: driver.ledger() };
-    let setup = admission::admit(driver.options(), &run, request, &record)?;
-    driver.tests_mut().add(record, Stage::Checking, Some(setup));
-    driver
-        .report(&request.provider, &format!("test {} started by {:.160}", request.id, request.who));
+    let record = Record::new(request, cx.now());
+    let controller = &cx.controller;
+    let run = LiveRun {
+        shape: controller.shape(),
+        cluster: controller.cluster(),
+        ledger: controller.ledger(),
+    };
+    let setup = admission::admit(&cx.work.options, &run, request, &record)?;
+    cx.features.get_mut::<ProviderTests>().add(record, Stage::Checking, Some(setup));
+    record_event(
+        cx,
+        &request.provider,
+        &format!("test {} started by {:.160}", request.id, request.who),
+    );
     Ok(())
 }
 
-impl<D: DoctorDriver> Work<D> for ProviderTests {
+impl Work<Context> for ProviderTests {
     type Key = Uuid;
     type Item = Stage;
     type Output = Outcome;
@@ -153,60 +146,62 @@ impl<D: DoctorDriver> Work<D> for ProviderTests {
     /// Each call of the suite has a timeout.
     const TIME_MAX: Option<Duration> = None;
 
-    fn due(driver: &D) -> Vec<Due<Uuid, Stage>> {
-        driver.tests().open.iter().map(|(id, test)| Due::now(*id, test.stage)).collect()
+    fn due(cx: &Context) -> Vec<Due<Uuid, Stage>> {
+        cx.features.get::<Self>().open.iter().map(|(id, test)| Due::now(*id, test.stage)).collect()
     }
 
     fn start(
-        driver: &mut D,
+        cx: &mut Context,
         id: &Uuid,
         stage: &Stage,
         permit: Permit,
     ) -> Option<Task<Outcome, TestError>> {
-        let test = driver.tests_mut().open.get_mut(id)?;
+        let test = cx.features.get_mut::<Self>().open.get_mut(id)?;
         if *stage == Stage::Checking {
             return Some(Box::pin(test.setup.take()?.run_checks(Some(permit))));
         }
         let record = test.record.clone();
-        let setup = Setup::new(driver.options(), record);
+        let setup = Setup::new(&cx.work.options, record);
         Some(Box::pin(async move { setup?.clean_up(Some(permit)).await }))
     }
 
     fn fold(
-        driver: &mut D,
+        cx: &mut Context,
         id: &Uuid,
         stage: &Stage,
         result: Result<Outcome, Failure<TestError>>,
     ) -> Duration {
-        let Some(mut test) = driver.tests_mut().open.remove(id) else { return RETRY_PAUSE };
+        let Some(mut test) = cx.features.get_mut::<Self>().open.remove(id) else {
+            return RETRY_PAUSE;
+        };
         match result {
             Ok(Outcome { report, may_have_nodes }) => {
                 for check in report.into_iter().flat_map(|report| report.checks) {
-                    test.progress.checks.push(check_result(check, |why| driver.redact(why)));
+                    test.progress.checks.push(check_result(check, |why| cx.redact(why)));
                 }
                 if !may_have_nodes {
-                    close(driver, test);
+                    close(cx, test);
                     return RETRY_PAUSE;
                 }
                 test.stage = FIRST_CLEANUP;
             }
             Err(failure) => {
-                let why = driver.redact(&failure.to_string());
+                let why = cx.redact(&failure.to_string());
                 if *stage == Stage::Checking {
                     test.progress.error = Some(why);
                     test.stage = FIRST_CLEANUP;
                 } else if mem::take(&mut test.progress.is_running) {
                     let message = format!("cannot destroy the nodes of test {id}: {why}");
-                    driver.report(&test.record.provider, &message);
+                    record_event(cx, &test.record.provider, &message);
                 }
             }
         }
-        driver.tests_mut().open.insert(*id, test);
+        cx.features.get_mut::<Self>().open.insert(*id, test);
         RETRY_PAUSE
     }
 
-    fn is_obsolete(driver: &D, id: &Uuid, stage: &Stage) -> bool {
-        driver.tests().open.get(id).is_none_or(|test| test.stage != *stage)
+    fn is_obsolete(cx: &Context, id: &Uuid, stage: &Stage) -> bool {
+        cx.features.get::<Self>().open.get(id).is_none_or(|test| test.stage != *stage)
     }
 
     fn delays_exit(stage: &Stage) -> bool {
@@ -228,7 +223,7 @@ pub(crate) fn check_result(check: Check, redact: impl Fn(&str) -> String) -> Che
     }
 }
 
-fn close(driver: &mut impl DoctorDriver, Test { record, progress, .. }: Test) {
+fn close(cx: &mut Context, Test { record, progress, .. }: Test) {
     let has_failure = progress.checks.iter().any(|check| check.verdict == Verdict::Failed);
     let result = if has_failure || progress.error.is_some() {
         "failed"
@@ -237,8 +232,16 @@ fn close(driver: &mut impl DoctorDriver, Test { record, progress, .. }: Test) {
     } else {
         "passed"
     };
-    driver.report(&record.provider, &format!("test {} {result}, and is closed", record.id));
-    let results = &mut driver.tests_mut().results;
+    record_event(cx, &record.provider, &format!("test {} {result}, and is closed", record.id));
+    let results = &mut cx.features.get_mut::<ProviderTests>().results;
     results.push_front((record.id, Progress { is_running: false, ..progress }));
     results.truncate(TESTS_MAX);
+}
+
+fn record_event(cx: &mut Context, provider: &ProviderName, text: &str) {
+    cx.controller.keep_plans_valid();
+    let subject = Subject::Provider(provider.clone());
+    let commit = cx.controller.record_alone(subject, "doctor", text, cx.now());
+    cx.submit(commit);
+    cx.work.has_news = true;
 }

@@ -10,6 +10,7 @@ use std::{
     sync::Arc,
 };
 
+use driver_event_loop::context::Context;
 use driver_work::Wake;
 use executor_gateway::protocol::{Entry, Pem, Report};
 use executor_proxy::{
@@ -29,10 +30,10 @@ use tokio::sync::watch;
 
 use crate::{
     certificates::{Authority, Domain, declared_sources},
-    driver::GatewayDriver,
     layout::{Layout, Needs, routed},
     logins::KnownLogin,
     machine::{Machine, Providers, member_name},
+    observed::{fold_certificate, fold_gateway, observed_gateways},
     progress::{Answers, Challenges, Progress, Waiter},
     status,
     storage::{Addresses, Storage},
@@ -112,9 +113,9 @@ pub(crate) struct BlockedPeer<'a> {
 /// Brings the tables and the status up to date. Returns true if `status` would show a difference.
 ///
 /// Call it after the services got a new view, and after results were folded. It does no I/O.
-pub fn refresh(driver: &mut impl GatewayDriver) -> bool {
-    let now = driver.now();
-    let hub = driver.hub_mut();
+pub(crate) fn refresh(cx: &mut Context) -> bool {
+    let now = cx.now();
+    let hub = Hub::of_mut(cx);
     let Some(view) = hub.around.services.current_view() else { return false };
     let is_new_view = hub.view.as_ref().is_none_or(|known| known.version != view.version);
     let answers = hub.answers.borrow().clone();
@@ -124,14 +125,14 @@ pub fn refresh(driver: &mut impl GatewayDriver) -> bool {
     }
     if is_new_view {
         for domain in hub.follow(&view) {
-            driver.fold_certificate(&domain, CertificateFact::Dropped);
+            fold_certificate(cx, &domain, CertificateFact::Dropped);
         }
     }
-    for (machine, fact) in driver.hub_mut().update_tables(&view, &answers) {
-        driver.fold_gateway(&machine, fact);
+    for (machine, fact) in Hub::of_mut(cx).update_tables(&view, &answers) {
+        fold_gateway(cx, &machine, fact);
     }
-    let observed = Arc::clone(driver.observed());
-    let hub = driver.hub_mut();
+    let observed = Arc::clone(observed_gateways(cx));
+    let hub = Hub::of_mut(cx);
     let layout = Arc::clone(&hub.layout);
     hub.progress.send_replace(Progress { observed: Arc::clone(&observed), layout, answers });
     if hub.machines.is_pending() {
@@ -145,8 +146,16 @@ pub fn refresh(driver: &mut impl GatewayDriver) -> bool {
 }
 
 impl Hub {
+    pub(crate) fn of(cx: &Context) -> &Self {
+        cx.features.get()
+    }
+
+    pub(crate) fn of_mut(cx: &mut Context) -> &mut Self {
+        cx.features.get_mut()
+    }
+
     /// Also makes the starts and drains of the services wait for the gateways.
-    pub fn new(around: Surroundings) -> Self {
+    pub(crate) fn new(around: Surroundings) -> Self {
         let hub = Self {
             around,
             view: None,
@@ -170,12 +179,12 @@ impl Hub {
     }
 
     /// `None` until this driver knows more than the status file.
-    pub fn status(&self) -> Option<Arc<GatewayStatus>> {
+    pub(crate) fn status(&self) -> Option<Arc<GatewayStatus>> {
         self.status.clone()
     }
 
     /// True if a driver that exits now leaves every gateway that answers with its current table.
-    pub fn is_settled(&self, observed: &Gateways) -> bool {
+    pub(crate) fn is_settled(&self, observed: &Gateways) -> bool {
         if self.view.is_none() {
             return true;
         }
@@ -186,7 +195,7 @@ impl Hub {
 
     /// True until the gateway of each host that has left the file has had its one request to drop the run.
     /// Afterwards a command may revoke the driver's key there.
-    pub fn is_clearing_former_host(&self) -> bool {
+    pub(crate) fn is_clearing_former_host(&self) -> bool {
         let Some(view) = &self.view else { return false };
         self.links
             .iter()
@@ -194,7 +203,7 @@ impl Hub {
     }
 
     /// Makes the next [`refresh`] build the tables and the status again.
-    pub const fn mark_stale(&mut self) {
+    pub(crate) const fn mark_stale(&mut self) {
         self.is_stale = true;
     }
 

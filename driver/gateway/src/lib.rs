@@ -16,12 +16,12 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod certificates;
-mod driver;
 pub mod feature;
 mod hub;
 mod layout;
 mod logins;
 mod machine;
+mod observed;
 mod progress;
 mod requests;
 mod status;
@@ -31,15 +31,12 @@ mod tables;
 mod visits;
 mod witnesses;
 
-pub use witnesses::dial_directly;
-
 pub use certificates::{
-    Advice, Authority, Certificate, CertificateError, Failures, Issuers, StoredCertificate,
+    Advice, Authority, Certificate, CertificateError, Failures, StoredCertificate,
 };
-pub use driver::{GatewayDriver, register_work};
-pub use hub::{Hub, Surroundings, refresh};
+pub use hub::{Hub, Surroundings};
 pub use logins::{LoginError, read_login};
 pub use progress::Challenges;
 pub use requests::{access_log, check, inspect, leave_this_machine};
-pub use storage::{Addresses, Disk, Storage};
+pub use storage::{Addresses, Storage};
 pub use visits::{guarded_ports, open_ports, visit};

@@ -2,13 +2,14 @@
 
 use std::{io, time::Duration};
 
+use driver_event_loop::context::Context;
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_gateway::protocol::Login;
 use executor_plugin::permit::Permit;
 use executor_secret::Secrets;
 use reconciler_core::{desired::SecretRef, id::PlanHash, time::Timestamp};
 
-use crate::{driver::GatewayDriver, stored::READ_MAX};
+use crate::{hub::Hub, observed::observed_gateways, stored::READ_MAX};
 
 /// How often a secret is read again.
 const PERIOD: Duration = Duration::from_secs(5);
@@ -53,7 +54,7 @@ pub fn read_login(secrets: &Secrets, reference: &SecretRef) -> Result<String, Lo
 
 pub(crate) struct ReadLogins;
 
-impl<D: GatewayDriver> Work<D> for ReadLogins {
+impl Work<Context> for ReadLogins {
     type Key = String;
     type Item = Wanted;
     type Output = PlanHash;
@@ -64,10 +65,10 @@ impl<D: GatewayDriver> Work<D> for ReadLogins {
     const RUNNING_MAX: usize = 8;
     const TIME_MAX: Option<Duration> = Some(READ_MAX);
 
-    fn due(driver: &D) -> Vec<Due<String, Wanted>> {
-        let requested_at = driver.observed().requested_at();
+    fn due(cx: &Context) -> Vec<Due<String, Wanted>> {
+        let requested_at = observed_gateways(cx).requested_at();
         let mut due = Vec::new();
-        for (service, secret) in driver.hub().needed_logins() {
+        for (service, secret) in Hub::of(cx).needed_logins() {
             let wanted = Wanted { reference: secret.clone(), requested_at };
             due.push(Due::now(service.to_string(), wanted));
         }
@@ -75,24 +76,24 @@ impl<D: GatewayDriver> Work<D> for ReadLogins {
     }
 
     fn start(
-        driver: &mut D,
+        cx: &mut Context,
         _: &String,
         wanted: &Wanted,
         _: Permit,
     ) -> Option<Task<PlanHash, LoginError>> {
-        let secrets = driver.hub().around.secrets.clone();
-        let salt = driver.hub().around.run;
-        let login = driver.hub().around.storage.login(secrets, wanted.reference.clone());
+        let secrets = Hub::of(cx).around.secrets.clone();
+        let salt = Hub::of(cx).around.run;
+        let login = Hub::of(cx).around.storage.login(secrets, wanted.reference.clone());
         Some(Box::pin(async move { Ok(Login::digest_of(salt, login.await?.as_bytes())) }))
     }
 
     fn fold(
-        driver: &mut D,
+        cx: &mut Context,
         _: &String,
         wanted: &Wanted,
         result: Result<PlanHash, Failure<LoginError>>,
     ) -> Duration {
-        let hub = driver.hub_mut();
+        let hub = Hub::of_mut(cx);
         hub.mark_stale();
         let known = hub.logins.entry(wanted.reference.clone()).or_default();
         known.requested_at = wanted.requested_at;

@@ -40,9 +40,9 @@ pub trait Storage: Send + Sync {
 }
 
 /// The journal and the state directory.
-pub struct Disk {
-    pub state_dir: PathBuf,
-    pub services_dir: PathBuf,
+pub(crate) struct Disk {
+    pub(crate) state_dir: PathBuf,
+    pub(crate) services_dir: PathBuf,
 }
 
 /// Runs `job` on a thread that may block, once the result is awaited.

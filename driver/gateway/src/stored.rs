@@ -7,6 +7,7 @@ use std::{
     time::Duration,
 };
 
+use driver_event_loop::context::Context;
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_gateway::protocol::Pem;
 use executor_plugin::permit::Permit;
@@ -14,7 +15,7 @@ use executor_proxy::gateway_status::GatewayStatus;
 use executor_util::mutex::locked;
 
 use crate::{
-    driver::GatewayDriver,
+    hub::Hub,
     storage::{Addresses, Storage},
 };
 
@@ -94,7 +95,7 @@ pub(crate) struct Inherited {
     status: GatewayStatus,
 }
 
-impl<D: GatewayDriver> Work<D> for LoadMachines {
+impl Work<Context> for LoadMachines {
     type Key = &'static str;
     type Item = ();
     type Output = Inherited;
@@ -104,20 +105,20 @@ impl<D: GatewayDriver> Work<D> for LoadMachines {
     const BASIS: Basis = Basis::Shape;
     const TIME_MAX: Option<Duration> = Some(READ_MAX);
 
-    fn due(driver: &D) -> Vec<Due<Self::Key, ()>> {
-        if driver.hub().machines.value().is_some() {
+    fn due(cx: &Context) -> Vec<Due<Self::Key, ()>> {
+        if Hub::of(cx).machines.value().is_some() {
             return Vec::new();
         }
         vec![Due::now("machines", ())]
     }
 
     fn start(
-        driver: &mut D,
+        cx: &mut Context,
         _: &Self::Key,
         (): &(),
         _: Permit,
     ) -> Option<Task<Inherited, io::Error>> {
-        let storage = Arc::clone(&driver.hub().around.storage);
+        let storage = Arc::clone(&Hub::of(cx).around.storage);
         Some(Box::pin(async move {
             let machines = storage.read_machines().await?;
             Ok(Inherited { machines, status: storage.read_status().await? })
@@ -125,12 +126,12 @@ impl<D: GatewayDriver> Work<D> for LoadMachines {
     }
 
     fn fold(
-        driver: &mut D,
+        cx: &mut Context,
         _: &Self::Key,
         (): &(),
         result: Result<Inherited, Failure<io::Error>>,
     ) -> Duration {
-        let hub = driver.hub_mut();
+        let hub = Hub::of_mut(cx);
         if let Ok(inherited) = &result {
             hub.written = Arc::new(inherited.status.clone());
         }
@@ -149,7 +150,7 @@ impl<D: GatewayDriver> Work<D> for LoadMachines {
 /// Gets the certificate that the gateways show each other, once the run needs a gateway.
 pub(crate) struct LoadIdentity;
 
-impl<D: GatewayDriver> Work<D> for LoadIdentity {
+impl Work<Context> for LoadIdentity {
     type Key = &'static str;
     type Item = ();
     type Output = Pem;
@@ -159,8 +160,8 @@ impl<D: GatewayDriver> Work<D> for LoadIdentity {
     const BASIS: Basis = Basis::Shape;
     const TIME_MAX: Option<Duration> = Some(READ_MAX);
 
-    fn due(driver: &D) -> Vec<Due<Self::Key, ()>> {
-        let hub = driver.hub();
+    fn due(cx: &Context) -> Vec<Due<Self::Key, ()>> {
+        let hub = Hub::of(cx);
         if hub.layout.is_empty() || hub.identity.value().is_some() {
             return Vec::new();
         }
@@ -168,22 +169,22 @@ impl<D: GatewayDriver> Work<D> for LoadIdentity {
     }
 
     fn start(
-        driver: &mut D,
+        cx: &mut Context,
         _: &Self::Key,
         (): &(),
         permit: Permit,
     ) -> Option<Task<Pem, io::Error>> {
-        let around = &driver.hub().around;
+        let around = &Hub::of(cx).around;
         Some(around.storage.identity(&permit, around.run))
     }
 
     fn fold(
-        driver: &mut D,
+        cx: &mut Context,
         _: &Self::Key,
         (): &(),
         result: Result<Pem, Failure<io::Error>>,
     ) -> Duration {
-        let hub = driver.hub_mut();
+        let hub = Hub::of_mut(cx);
         hub.identity = Loading::of(result);
         hub.mark_stale();
         RETRY
@@ -193,7 +194,7 @@ impl<D: GatewayDriver> Work<D> for LoadIdentity {
 /// Writes the status for the metrics, and for commands that run without a driver.
 pub(crate) struct WriteStatus;
 
-impl<D: GatewayDriver> Work<D> for WriteStatus {
+impl Work<Context> for WriteStatus {
     type Key = &'static str;
     type Item = Arc<GatewayStatus>;
     type Output = ();
@@ -204,27 +205,27 @@ impl<D: GatewayDriver> Work<D> for WriteStatus {
     // A write that was given up could overtake the next one.
     const TIME_MAX: Option<Duration> = None;
 
-    fn due(driver: &D) -> Vec<Due<Self::Key, Self::Item>> {
-        let unwritten = driver.hub().unwritten_status();
+    fn due(cx: &Context) -> Vec<Due<Self::Key, Self::Item>> {
+        let unwritten = Hub::of(cx).unwritten_status();
         unwritten.map(|status| Due::now("status", Arc::clone(status))).into_iter().collect()
     }
 
     fn start(
-        driver: &mut D,
+        cx: &mut Context,
         _: &Self::Key,
         status: &Self::Item,
         permit: Permit,
     ) -> Option<Task<(), io::Error>> {
-        Some(driver.hub().around.storage.write_status(&permit, GatewayStatus::clone(status)))
+        Some(Hub::of(cx).around.storage.write_status(&permit, GatewayStatus::clone(status)))
     }
 
     fn fold(
-        driver: &mut D,
+        cx: &mut Context,
         _: &Self::Key,
         status: &Self::Item,
         result: Result<(), Failure<io::Error>>,
     ) -> Duration {
-        let hub = driver.hub_mut();
+        let hub = Hub::of_mut(cx);
         match &result {
             Ok(()) => hub.written = Arc::clone(status),
             Err(_) if hub.is_unwritable => {}

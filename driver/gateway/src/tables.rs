@@ -8,6 +8,7 @@ use std::{
     time::Duration,
 };
 
+use driver_event_loop::context::Context;
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_gateway::protocol::{Entry, Reply, Report};
 use executor_plugin::permit::Permit;
@@ -23,9 +24,9 @@ use reconciler_core::{
 };
 
 use crate::{
-    driver::GatewayDriver,
     hub::{Hub, Link, Table},
     machine::{CallError, Client, Machine},
+    observed::{fold_answers, fold_gateway, observed_gateways},
     stored::{Loading, MachineList},
     witnesses::{Witnesses, address},
 };
@@ -79,7 +80,7 @@ pub(crate) enum DeliveryError {
     Call(#[from] CallError),
 }
 
-impl<D: GatewayDriver> Work<D> for DeliverTables {
+impl Work<Context> for DeliverTables {
     type Key = Machine;
     /// The number of the table.
     type Item = u64;
@@ -90,15 +91,15 @@ impl<D: GatewayDriver> Work<D> for DeliverTables {
     const BASIS: Basis = Basis::Shape;
     const TIME_MAX: Option<Duration> = Some(Duration::from_mins(5));
 
-    fn due(driver: &D) -> Vec<Due<Machine, u64>> {
-        let hub = driver.hub();
-        let observed = driver.observed();
+    fn due(cx: &Context) -> Vec<Due<Machine, u64>> {
+        let hub = Hub::of(cx);
+        let observed = observed_gateways(cx);
         // An incomplete table would replace the complete one of the previous driver.
         let is_loading = hub.machines.is_pending()
             || (hub.identity.is_pending() && !hub.layout.is_empty())
             || hub.domains.keys().any(|domain| observed.certificate(domain).is_none())
             || hub.needed_logins().any(|(_, secret)| !hub.logins.contains_key(secret));
-        if is_loading || driver.is_adopting() {
+        if is_loading || cx.controller.cluster().is_adopting(cx.now()) {
             return Vec::new();
         }
         let gateways = observed.all().iter();
@@ -106,13 +107,13 @@ impl<D: GatewayDriver> Work<D> for DeliverTables {
     }
 
     fn start(
-        driver: &mut D,
+        cx: &mut Context,
         machine: &Machine,
         _: &u64,
         permit: Permit,
     ) -> Option<Task<Outcome, DeliveryError>> {
-        let now = driver.now();
-        let hub = driver.hub_mut();
+        let now = cx.now();
+        let hub = Hub::of_mut(cx);
         if let Loading::Failed(failure) = &hub.machines {
             return Some(Box::pin(ready(Err(DeliveryError::Machines(Arc::clone(failure))))));
         }
@@ -145,15 +146,15 @@ impl<D: GatewayDriver> Work<D> for DeliverTables {
     }
 
     fn fold(
-        driver: &mut D,
+        cx: &mut Context,
         machine: &Machine,
         table: &u64,
         result: Result<Outcome, Failure<DeliveryError>>,
     ) -> Duration {
-        let before = driver.observed().all().get(machine);
+        let before = observed_gateways(cx).all().get(machine);
         let was_failing =
             before.is_some_and(|gateway| matches!(gateway.health, Health::Failing(_)));
-        let hub = driver.hub_mut();
+        let hub = Hub::of_mut(cx);
         hub.mark_stale();
         let link = hub.links.entry(machine.clone()).or_default();
         link.report = None;
@@ -174,15 +175,15 @@ impl<D: GatewayDriver> Work<D> for DeliverTables {
         if !was_failing && let GatewayFact::Failed { why, .. } = &fact {
             tracing::warn!("cannot update the gateway on {machine}: {why}");
         }
-        driver.fold_gateway(machine, fact);
-        let readings = readings(driver.hub(), machine);
-        let view = driver.hub().view.as_ref();
+        fold_gateway(cx, machine, fact);
+        let readings = readings(Hub::of(cx), machine);
+        let view = Hub::of(cx).view.as_ref();
         let is_awaited = view.is_some_and(|view| {
             readings.keys().any(|group| view.observed.rollout(group).is_some())
         });
         let period = if is_awaited { UPDATE_PERIOD } else { PERIOD };
         for (group, reading) in readings {
-            driver.fold_answers(machine, &group, reading);
+            fold_answers(cx, machine, &group, reading);
         }
         period
     }

@@ -20,7 +20,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(6);
 pub(crate) type Dial = fn(String) -> BoxFuture<'static, bool>;
 
 /// Connects from this machine.
-pub fn dial_directly(address: String) -> BoxFuture<'static, bool> {
+pub(crate) fn dial_directly(address: String) -> BoxFuture<'static, bool> {
     Box::pin(async move { executor_gateway::dial(&address).await })
 }
 

@@ -123,14 +123,10 @@ pub(crate) struct Notice {
 
 /// Only the driver's own path to a host may be cut, and that host may have no reason to call the others.
 fn through_others(cx: &Context, notice: &Notice) -> Vec<Due<String, Notice>> {
+    let own_hosts = &cx.features.get::<Hosts>().copies.own_hosts;
     let mut due = Vec::new();
     for (name, (provider, target)) in replaced::hosts(&cx.work.options) {
-        let is_own = cx
-            .features
-            .get::<Hosts>()
-            .copies
-            .own_hosts
-            .contains(&Machine::Host(provider.clone(), name.clone()));
+        let is_own = own_hosts.contains(&Machine::Host(provider.clone(), name.clone()));
         if provider == notice.provider
             && !is_own
             && is_connected(cx, &provider, &name)

@@ -267,8 +267,9 @@ fn fold_answers(cx: &mut Context, outcome: &Outcome) -> Result<(), Redacted> {
         copies.waiting_jobs.clear();
         cx.controller.stop_driving();
         // That driver's list says which nodes must stop here.
-        cx.features.get_mut::<Hosts>().refusing.insert(host.clone());
-        cx.features.get_mut::<Hosts>().superseded_at = Some(now);
+        let hosts = cx.features.get_mut::<Hosts>();
+        hosts.refusing.insert(host.clone());
+        hosts.superseded_at = Some(now);
         return Ok(());
     }
     if outcome.hosts_with(CopyOutcome::Stored).next().is_some() {

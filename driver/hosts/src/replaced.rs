@@ -175,11 +175,9 @@ impl Work<Context> for AskHosts {
 
     fn due(cx: &Context) -> Vec<Due<String, Self::Item>> {
         let mut hosts = hosts(&cx.work.options);
+        let refusing = &cx.features.get::<Hosts>().refusing;
         hosts.retain(|host, (provider, _)| {
-            cx.features
-                .get::<Hosts>()
-                .refusing
-                .contains(&Machine::Host(provider.clone(), host.clone()))
+            refusing.contains(&Machine::Host(provider.clone(), host.clone()))
         });
         hosts.into_iter().map(|(host, login)| Due::now(host, login)).collect()
     }
@@ -207,11 +205,9 @@ impl Work<Context> for AskHosts {
             cx.work.replaced_by = Some(list);
         }
         // A successor of an earlier release leaves no list.
-        let is_over = cx
-            .features
-            .get::<Hosts>()
-            .superseded_at
-            .is_some_and(|at| is_denied || cx.now().since(at) > LIST_WAIT_MAX);
+        let superseded_at = cx.features.get::<Hosts>().superseded_at;
+        let is_over =
+            superseded_at.is_some_and(|at| is_denied || cx.now().since(at) > LIST_WAIT_MAX);
         if is_over || cx.work.replaced_by.is_some() {
             cx.controller.stop_driving();
             // Sending fails only if the driver is stopping already.

@@ -103,10 +103,8 @@ impl Work<Context> for RevokeKey {
     }
 
     fn due(cx: &Context) -> Vec<Due<String, Self::Item>> {
-        let all = cx
-            .features
-            .get::<Hosts>()
-            .revocations
+        let revocations = &cx.features.get::<Hosts>().revocations;
+        let all = revocations
             .iter()
             .filter(|(one, _)| !super::expulsions::is_awaited(cx, &one.host))
             .cloned();

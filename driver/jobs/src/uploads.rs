@@ -39,12 +39,8 @@ impl Work<Context> for ReportUploads {
     }
 
     fn due(cx: &Context) -> Vec<Due<Attempt, ()>> {
-        let open = cx
-            .features
-            .get::<Jobs>()
-            .uploads
-            .iter()
-            .filter(|(_, progress)| progress.strong_count() > 0);
+        let uploads = &cx.features.get::<Jobs>().uploads;
+        let open = uploads.iter().filter(|(_, progress)| progress.strong_count() > 0);
         open.map(|(attempt, _)| Due::now(attempt.clone(), ())).collect()
     }
 

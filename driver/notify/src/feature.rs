@@ -16,7 +16,7 @@ use reconciler_core::{
 };
 use tokio::task::JoinSet;
 
-use crate::{Channel, Notifier, Outbox, Sender};
+use crate::{Channel, Sender, notifier::Notifier, outbox::Outbox};
 
 #[derive(Default)]
 struct Notifications {

@@ -1,8 +1,8 @@
 //! Internal: delivers the notifications of `[notify]`.
 //!
 //! A notification is journaled as a document, in the commit of the event that it reports
-//! ([`Outbox`]). A task for each [`Channel`] sends those documents, and deletes them afterwards
-//! ([`Notifier`]). Whichever driver leads therefore sends each at least once.
+//! (`outbox`). A task for each [`Channel`] sends those documents, and deletes them afterwards
+//! (`notifier`). Whichever driver leads therefore sends each at least once.
 //!
 //! `unjournaled` reports problems while the journal cannot be written, and `heartbeat` shows an outside
 //! monitor that the driver works.
@@ -22,6 +22,4 @@ mod unjournaled;
 mod worker;
 
 pub use channel::{Channel, Receiver};
-pub use notifier::Notifier;
-pub use outbox::Outbox;
 pub use sender::Sender;

@@ -26,7 +26,7 @@ const CLOSE_TIME: Duration = Duration::from_secs(5);
 const UNJOURNALED_MAX: usize = 32;
 
 /// Controls the deliveries of one driver. Only [`Self::close`] waits.
-pub struct Notifier {
+pub(crate) struct Notifier {
     control: watch::Sender<Control>,
     problems: Problems,
     alive: watch::Sender<Option<Instant>>,
@@ -47,7 +47,7 @@ impl Default for Notifier {
 impl Notifier {
     /// Starts the tasks for the journal in `state_dir`. They call `changed` when
     /// [`Self::problems`] does, and end when the result is dropped.
-    pub fn start(
+    pub(crate) fn start(
         &self,
         sender: &Sender,
         state_dir: &Path,
@@ -86,7 +86,7 @@ impl Notifier {
     }
 
     /// Sets the live `[notify]`. Deliveries begin once the driver has been driving.
-    pub fn follow(&self, settings: Option<&Notify>, is_driving: bool) {
+    pub(crate) fn follow(&self, settings: Option<&Notify>, is_driving: bool) {
         self.control.send_if_modified(|control| {
             // A driver ceases to drive only when it stops, and then makes its last deliveries.
             let is_driving = is_driving || control.is_driving;
@@ -99,12 +99,12 @@ impl Notifier {
     }
 
     /// Keeps the heartbeat going for some seconds.
-    pub fn note_alive(&self) {
+    pub(crate) fn note_alive(&self) {
         self.alive.send_replace(Some(Instant::now()));
     }
 
     /// Delivers `events` without the journal. They are lost if the driver ends first.
-    pub fn send_unjournaled(&self, events: &[Notification]) {
+    pub(crate) fn send_unjournaled(&self, events: &[Notification]) {
         for batch in events.chunks(BATCH_MAX) {
             // There is no task in the simulator.
             drop(self.unjournaled.send(batch.to_vec()));
@@ -112,17 +112,17 @@ impl Notifier {
     }
 
     /// Reports that the journal may have new notifications.
-    pub fn wake(&self) {
+    pub(crate) fn wake(&self) {
         self.control.send_modify(|_| {});
     }
 
     /// The reason for each channel whose last delivery failed.
-    pub fn problems(&self) -> BTreeMap<Channel, String> {
+    pub(crate) fn problems(&self) -> BTreeMap<Channel, String> {
         locked(&self.problems).clone()
     }
 
     /// Gives `tasks` a short time to empty their queues. The rest stays for the next driver.
-    pub async fn close(&self, mut tasks: JoinSet<Channel>) {
+    pub(crate) async fn close(&self, mut tasks: JoinSet<Channel>) {
         self.control.send_modify(|control| control.is_closing = true);
         let mut open = Channel::ALL.to_vec();
         let finished = async {

@@ -18,13 +18,13 @@ const DOCUMENTS_MAX: usize = 1_000;
 
 /// Numbers the notifications of one driver.
 #[derive(Default)]
-pub struct Outbox {
+pub(crate) struct Outbox {
     count: u64,
 }
 
 impl Outbox {
     /// Gives each of `all` its id.
-    pub fn number(&mut self, all: &mut [Notification], fence: Fence) {
+    pub(crate) fn number(&mut self, all: &mut [Notification], fence: Fence) {
         for one in all {
             self.count += 1;
             one.id = format!("{}-{}", fence.get(), self.count);
@@ -33,7 +33,7 @@ impl Outbox {
 
     /// The names and contents of the documents for those of `all` that `settings` asks for. The
     /// names sort by age, whatever the clock does.
-    pub fn documents(
+    pub(crate) fn documents(
         &mut self,
         mut all: Vec<Notification>,
         settings: &Notify,

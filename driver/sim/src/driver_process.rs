@@ -79,7 +79,7 @@ pub(crate) fn begin(shared: &SharedSim) -> DriverProcess {
 /// Replaces the I/O of the features, which needs files, threads or a network.
 fn simulate_io(driver: &mut EventLoop, shared: &SharedSim, number: usize) {
     let worker = Worker { shared: shared.clone(), process: number };
-    let features = driver.features();
+    let features = &mut driver.cx.features;
 
     let jobs = features.get_mut::<Jobs>();
     jobs.transport = crate::world::training::transport(worker.clone());

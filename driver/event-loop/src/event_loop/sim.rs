@@ -11,10 +11,6 @@ use super::state::EventLoop;
 use crate::context::Context;
 
 impl EventLoop {
-    pub const fn features(&mut self) -> &mut crate::feature::Features {
-        &mut self.cx.features
-    }
-
     /// Replaces the proxies of services, which are processes. Call it before the first step.
     pub fn set_service_handler(&mut self, handler: Arc<dyn ResourceHandler>) {
         self.resources.set_service_handler(handler);

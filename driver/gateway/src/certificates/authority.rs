@@ -63,8 +63,8 @@ pub trait Authority: Send + Sync {
 
 /// The real authorities, with the keys in a run's state directory.
 #[derive(Clone)]
-pub struct Issuers {
-    pub state_dir: PathBuf,
+pub(crate) struct Issuers {
+    pub(crate) state_dir: PathBuf,
 }
 
 /// A short name for an authority, so that a switch from a staging one gets new certificates.

@@ -13,8 +13,9 @@ mod renewal;
 mod source;
 mod x509;
 
+pub(crate) use authority::Issuers;
 pub(crate) use authority::read_files;
-pub use authority::{Authority, Failures, Issuers, StoredCertificate};
+pub use authority::{Authority, Failures, StoredCertificate};
 pub use error::CertificateError;
 pub(crate) use local::{authority_path, identity};
 pub(crate) use orders::{LoadCertificates, OrderCertificates, ReadOwnFiles};

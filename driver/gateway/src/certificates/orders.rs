@@ -3,6 +3,7 @@
 
 use std::{future::ready, sync::Arc, time::Duration};
 
+use driver_event_loop::context::Context;
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::permit::Permit;
 use reconciler_core::{
@@ -20,7 +21,12 @@ use super::{
     source::Source,
     x509::Certificate,
 };
-use crate::{driver::GatewayDriver, progress::Challenges, stored::READ_MAX};
+use crate::{
+    hub::Hub,
+    observed::{fold_certificate, observed_gateways, report_certificate},
+    progress::Challenges,
+    stored::READ_MAX,
+};
 
 /// How often the user's own files are read.
 const READ_PERIOD: Duration = Duration::from_secs(2);
@@ -29,13 +35,13 @@ const ORDER_MAX: Duration = Duration::from_mins(2);
 
 type Outcome<T> = Result<T, Failure<CertificateError>>;
 
-fn is_undeclared(driver: &impl GatewayDriver, name: &str, source: &Source) -> bool {
-    driver.hub().domains.get(name).is_none_or(|domain| domain.source != *source)
+fn is_undeclared(cx: &Context, name: &str, source: &Source) -> bool {
+    Hub::of(cx).domains.get(name).is_none_or(|domain| domain.source != *source)
 }
 
 /// Puts a certificate into the next tables. Returns true if the domain had another, or none.
-fn install(driver: &mut impl GatewayDriver, name: &str, certificate: Option<Certificate>) -> bool {
-    let hub = driver.hub_mut();
+fn install(cx: &mut Context, name: &str, certificate: Option<Certificate>) -> bool {
+    let hub = Hub::of_mut(cx);
     hub.mark_stale();
     let Some(certificate) = certificate else { return false };
     let Some(domain) = hub.domains.get_mut(name) else { return false };
@@ -65,7 +71,7 @@ fn validity_of(result: &Result<Certificate, impl ToString>) -> Result<Validity, 
 /// Reads the stored state of each new domain.
 pub(crate) struct LoadCertificates;
 
-impl<D: GatewayDriver> Work<D> for LoadCertificates {
+impl Work<Context> for LoadCertificates {
     type Key = String;
     type Item = Source;
     type Output = StoredCertificate;
@@ -76,20 +82,20 @@ impl<D: GatewayDriver> Work<D> for LoadCertificates {
     const RUNNING_MAX: usize = 8;
     const TIME_MAX: Option<Duration> = Some(READ_MAX);
 
-    fn due(driver: &D) -> Vec<Due<String, Source>> {
-        let domains = driver.hub().domains.iter();
-        let new = domains.filter(|(name, _)| driver.observed().certificate(name).is_none());
+    fn due(cx: &Context) -> Vec<Due<String, Source>> {
+        let domains = Hub::of(cx).domains.iter();
+        let new = domains.filter(|(name, _)| observed_gateways(cx).certificate(name).is_none());
         new.map(|(name, domain)| Due::now(name.clone(), domain.source.clone())).collect()
     }
 
     fn start(
-        driver: &mut D,
+        cx: &mut Context,
         name: &String,
         source: &Source,
         _: Permit,
     ) -> Option<Task<StoredCertificate, CertificateError>> {
         Some(match source {
-            Source::Acme(acme) => driver.hub().around.authority.load(name, acme),
+            Source::Acme(acme) => Hub::of(cx).around.authority.load(name, acme),
             Source::Local => Box::pin(ready(Ok(StoredCertificate::default()))),
             Source::Files { cert, key } => {
                 let read = read_files(cert, key, name);
@@ -102,34 +108,34 @@ impl<D: GatewayDriver> Work<D> for LoadCertificates {
     }
 
     fn fold(
-        driver: &mut D,
+        cx: &mut Context,
         name: &String,
         source: &Source,
         result: Outcome<StoredCertificate>,
     ) -> Duration {
         // After a failure the domain has no certificate. The order or reading that follows reports why.
         let StoredCertificate { certificate, failures } = result.unwrap_or_default();
-        let certificate = if_current(certificate, driver.now());
+        let certificate = if_current(certificate, cx.now());
         let state = CertificateState {
             issuer: source.issuer(),
             validity: certificate.as_ref().map(|certificate| certificate.validity),
             orders: failures.orders,
             problem: failures.problem.as_deref().map(Redacted::new),
         };
-        driver.fold_certificate(name, CertificateFact::Loaded(state));
-        install(driver, name, certificate);
+        fold_certificate(cx, name, CertificateFact::Loaded(state));
+        install(cx, name, certificate);
         Duration::ZERO
     }
 
-    fn is_obsolete(driver: &D, name: &String, source: &Source) -> bool {
-        is_undeclared(driver, name, source)
+    fn is_obsolete(cx: &Context, name: &String, source: &Source) -> bool {
+        is_undeclared(cx, name, source)
     }
 }
 
 /// Follows the files of `tls = { cert, key }`, which another program renews.
 pub(crate) struct ReadOwnFiles;
 
-impl<D: GatewayDriver> Work<D> for ReadOwnFiles {
+impl Work<Context> for ReadOwnFiles {
     type Key = String;
     type Item = Source;
     type Output = Certificate;
@@ -141,15 +147,17 @@ impl<D: GatewayDriver> Work<D> for ReadOwnFiles {
     // Each read that was given up would keep a thread for as long as its file system hangs.
     const TIME_MAX: Option<Duration> = None;
 
-    fn due(driver: &D) -> Vec<Due<String, Source>> {
-        let own = driver.hub().domains.iter().filter(|(name, _)| {
-            driver.observed().certificate(name).is_some_and(|state| state.issuer == Issuer::User)
+    fn due(cx: &Context) -> Vec<Due<String, Source>> {
+        let own = Hub::of(cx).domains.iter().filter(|(name, _)| {
+            observed_gateways(cx)
+                .certificate(name)
+                .is_some_and(|state| state.issuer == Issuer::User)
         });
         own.map(|(name, domain)| Due::now(name.clone(), domain.source.clone())).collect()
     }
 
     fn start(
-        _: &mut D,
+        _: &mut Context,
         name: &String,
         source: &Source,
         _: Permit,
@@ -158,26 +166,26 @@ impl<D: GatewayDriver> Work<D> for ReadOwnFiles {
         Some(read_files(cert, key, name))
     }
 
-    fn fold(driver: &mut D, name: &String, _: &Source, result: Outcome<Certificate>) -> Duration {
-        let before = driver.observed().certificate(name).cloned();
-        let fact = CertificateFact::Attempted { began: driver.now(), result: validity_of(&result) };
-        driver.fold_certificate(name, fact);
-        let certificate = if_current(result.ok(), driver.now());
-        let is_new = install(driver, name, certificate);
-        if is_new || driver.observed().certificate(name) != before.as_ref() {
-            driver.report_certificate(name);
+    fn fold(cx: &mut Context, name: &String, _: &Source, result: Outcome<Certificate>) -> Duration {
+        let before = observed_gateways(cx).certificate(name).cloned();
+        let fact = CertificateFact::Attempted { began: cx.now(), result: validity_of(&result) };
+        fold_certificate(cx, name, fact);
+        let certificate = if_current(result.ok(), cx.now());
+        let is_new = install(cx, name, certificate);
+        if is_new || observed_gateways(cx).certificate(name) != before.as_ref() {
+            report_certificate(cx, name);
         }
         READ_PERIOD
     }
 
-    fn is_obsolete(driver: &D, name: &String, source: &Source) -> bool {
-        is_undeclared(driver, name, source)
+    fn is_obsolete(cx: &Context, name: &String, source: &Source) -> bool {
+        is_undeclared(cx, name, source)
     }
 }
 
 pub(crate) struct OrderCertificates;
 
-impl<D: GatewayDriver> Work<D> for OrderCertificates {
+impl Work<Context> for OrderCertificates {
     type Key = String;
     type Item = Source;
     type Output = Certificate;
@@ -189,56 +197,57 @@ impl<D: GatewayDriver> Work<D> for OrderCertificates {
     const RUNNING_MAX: usize = 1;
     const TIME_MAX: Option<Duration> = Some(ORDER_MAX.saturating_mul(2));
 
-    fn due(driver: &D) -> Vec<Due<String, Source>> {
-        let orders = driver.observed().next_orders(driver.now());
+    fn due(cx: &Context) -> Vec<Due<String, Source>> {
+        let orders = observed_gateways(cx).next_orders(cx.now());
         let due = orders.filter_map(|(name, at)| {
-            let source = driver.hub().domains.get(name)?.source.clone();
+            let source = Hub::of(cx).domains.get(name)?.source.clone();
             Some(Due { key: name.to_owned(), item: source, at })
         });
         due.collect()
     }
 
     fn start(
-        driver: &mut D,
+        cx: &mut Context,
         name: &String,
         source: &Source,
         permit: Permit,
     ) -> Option<Task<Certificate, CertificateError>> {
-        let began = driver.now();
-        driver.hub_mut().order_began = began;
+        let began = cx.now();
+        Hub::of_mut(cx).order_began = began;
         let Source::Acme(acme) = source else {
             return Some(issue_locally(&permit, name.clone(), began));
         };
         let order = Order {
-            authority: Arc::clone(&driver.hub().around.authority),
+            authority: Arc::clone(&Hub::of(cx).around.authority),
             domain: name.clone(),
             acme: acme.clone(),
-            before: driver.observed().certificate(name)?.clone(),
+            before: observed_gateways(cx).certificate(name)?.clone(),
             began,
             permit,
         };
-        Some(Box::pin(order.run(driver.hub().challenges())))
+        Some(Box::pin(order.run(Hub::of(cx).challenges())))
     }
 
-    fn fold(driver: &mut D, name: &String, _: &Source, result: Outcome<Certificate>) -> Duration {
-        let began = driver.hub().order_began;
-        driver.fold_certificate(
+    fn fold(cx: &mut Context, name: &String, _: &Source, result: Outcome<Certificate>) -> Duration {
+        let began = Hub::of(cx).order_began;
+        fold_certificate(
+            cx,
             name,
             CertificateFact::Attempted { began, result: validity_of(&result) },
         );
         if let Err(Failure::Failed(error)) = &result
-            && let Some(until) = deferral(error, driver.now())
+            && let Some(until) = deferral(error, cx.now())
         {
-            driver.fold_certificate(name, CertificateFact::Deferred(until));
+            fold_certificate(cx, name, CertificateFact::Deferred(until));
         }
-        install(driver, name, result.ok());
-        driver.report_certificate(name);
+        install(cx, name, result.ok());
+        report_certificate(cx, name);
         // The core has the pause, because it must outlast this driver.
         Duration::ZERO
     }
 
-    fn is_obsolete(driver: &D, name: &String, source: &Source) -> bool {
-        is_undeclared(driver, name, source)
+    fn is_obsolete(cx: &Context, name: &String, source: &Source) -> bool {
+        is_undeclared(cx, name, source)
     }
 }
 

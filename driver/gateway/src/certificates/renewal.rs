@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use driver_event_loop::context::Context;
 use driver_work::{Basis, Due, Failure, Task, Work};
 use executor_plugin::permit::Permit;
 use reconciler_core::{
@@ -16,7 +17,11 @@ use super::{
     error::CertificateError,
     source::Source,
 };
-use crate::{driver::GatewayDriver, storage::blocking};
+use crate::{
+    hub::Hub,
+    observed::{fold_certificate, observed_gateways},
+    storage::blocking,
+};
 
 /// The pause if the authority names none, or does not answer.
 const PERIOD: Duration = Duration::from_hours(6);
@@ -106,7 +111,7 @@ pub(crate) struct Occasion {
     requested_at: Option<Timestamp>,
 }
 
-impl<D: GatewayDriver> Work<D> for AskForRenewal {
+impl Work<Context> for AskForRenewal {
     type Key = String;
     type Item = Occasion;
     type Output = Option<Advice>;
@@ -117,11 +122,11 @@ impl<D: GatewayDriver> Work<D> for AskForRenewal {
     const RUNNING_MAX: usize = 2;
     const TIME_MAX: Option<Duration> = Some(Duration::from_mins(2));
 
-    fn due(driver: &D) -> Vec<Due<String, Occasion>> {
-        let observed = driver.observed();
+    fn due(cx: &Context) -> Vec<Due<String, Occasion>> {
+        let observed = observed_gateways(cx);
         let requested_at = observed.requested_at();
         let mut due = Vec::new();
-        for (name, domain) in &driver.hub().domains {
+        for (name, domain) in &Hub::of(cx).domains {
             if let Source::Acme(_) = domain.source
                 && let Some(validity) = observed.certificate(name).and_then(|state| state.validity)
             {
@@ -133,30 +138,30 @@ impl<D: GatewayDriver> Work<D> for AskForRenewal {
     }
 
     fn start(
-        driver: &mut D,
+        cx: &mut Context,
         name: &String,
         _: &Occasion,
         _: Permit,
     ) -> Option<Task<Option<Advice>, CertificateError>> {
-        let domain = driver.hub().domains.get(name)?;
+        let domain = Hub::of(cx).domains.get(name)?;
         let Source::Acme(acme) = &domain.source else { return None };
-        Some(driver.hub().around.authority.advice(acme, &domain.certificate.as_ref()?.pem))
+        Some(Hub::of(cx).around.authority.advice(acme, &domain.certificate.as_ref()?.pem))
     }
 
     fn fold(
-        driver: &mut D,
+        cx: &mut Context,
         name: &String,
         occasion: &Occasion,
         result: Result<Option<Advice>, Failure<CertificateError>>,
     ) -> Duration {
-        let Some(domain) = driver.hub_mut().domains.get_mut(name) else { return PERIOD };
+        let Some(domain) = Hub::of_mut(cx).domains.get_mut(name) else { return PERIOD };
         let failures = domain.failed_inquiries;
         domain.failed_inquiries =
             if result.is_err() && failures < TRIES_MAX { failures + 1 } else { 0 };
         match result {
             Ok(Some(Advice { renew_at, retry_after })) => {
                 let fact = CertificateFact::Advised { validity: occasion.validity, at: renew_at };
-                driver.fold_certificate(name, fact);
+                fold_certificate(cx, name, fact);
                 retry_after.unwrap_or(PERIOD).clamp(PERIOD_MIN, PERIOD_MAX)
             }
             Ok(None) => PERIOD,
