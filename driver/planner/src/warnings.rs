@@ -18,50 +18,76 @@ use reconciler_core::{
 pub type Warnings = Arc<BTreeMap<ProviderName, Vec<Warning>>>;
 
 /// Shows the warnings that still apply and the outdated options of nodes, given the `wanted` shape.
-///
-/// A warning about a group is dropped if the node is about to be replaced or removed anyway.
 pub fn as_drift<'a>(
     warnings: impl IntoIterator<Item = &'a Warning>,
     cluster: &ClusterState,
     live: &ClusterShape,
     wanted: &ClusterShape,
 ) -> Vec<DriftView> {
-    let subject = |warning: &Warning| {
-        if warning.written.is_some() {
-            return None;
+    let mut drift = Vec::new();
+
+    let mut shown = BTreeSet::new();
+    for warning in warnings {
+        let Some(subject) = subject_of(warning, cluster, wanted) else {
+            continue;
+        };
+
+        // Each node of a group has the same warning, and one line is enough.
+        if shown.insert((subject.clone(), warning.kind)) {
+            drift.push(warning_drift(subject, warning, live));
         }
-        let has_lease =
-            |one: &&NodeRecord| one.stage.lease().is_some_and(|it| it.id == warning.lease);
-        let record = cluster.record(&warning.slot)?.attempts().find(has_lease)?;
-        if warning.kind == DriftKind::Unhealthy {
-            return record.stage.workload().map(|_| warning.slot.to_string());
-        }
-        let group = wanted.wanted(&warning.slot)?;
-        (group.revision == record.revision).then(|| group.group.to_string())
-    };
-    let mut seen = BTreeSet::new();
-    let mut drift: Vec<DriftView> = warnings
-        .into_iter()
-        .filter_map(|warning| Some((subject(warning)?, warning)))
-        .filter(|(subject, warning)| seen.insert((subject.clone(), warning.kind)))
-        .map(|(subject, Warning { kind, reason, expected, found, slot, .. })| DriftView {
-            subject,
-            kind: *kind,
-            severity: Severity::Warning,
-            repair: Repair::Person,
-            expected: expected.clone(),
-            found: found.clone(),
-            reason: moved_tag(live, &slot.group)
-                .filter(|_| *kind == DriftKind::Image)
-                .unwrap_or(reason)
-                .to_owned(),
-            detail: format!("desired={expected};observed={found}"),
-            way_out: None,
-        })
-        .chain(outdated_options(cluster, wanted).iter().map(options_drift))
-        .collect();
+    }
+
+    drift.extend(outdated_options(cluster, wanted).iter().map(options_drift));
     drift.sort_by(|a, b| (&a.subject, a.kind).cmp(&(&b.subject, b.kind)));
     drift
+}
+
+/// The slot or group that `warning` is about, or `None` if it is not shown as drift.
+fn subject_of(warning: &Warning, cluster: &ClusterState, wanted: &ClusterShape) -> Option<String> {
+    // Files that a replacement would lose are a note of its plan.
+    if warning.written.is_some() {
+        return None;
+    }
+
+    // The provider may have warned about a node that has since been destroyed.
+    let mut attempts = cluster.record(&warning.slot)?.attempts();
+    let record = attempts.find(|attempt| has_lease(attempt, warning))?;
+
+    // Health belongs to one node, and matters only while its workload runs.
+    if warning.kind == DriftKind::Unhealthy {
+        return record.stage.workload().map(|_| warning.slot.to_string());
+    }
+
+    // A node that is about to be removed or replaced needs no warning.
+    let group = wanted.wanted(&warning.slot)?;
+    if group.revision != record.revision {
+        return None;
+    }
+    Some(group.group.to_string())
+}
+
+fn has_lease(attempt: &NodeRecord, warning: &Warning) -> bool {
+    attempt.stage.lease().is_some_and(|lease| lease.id == warning.lease)
+}
+
+fn warning_drift(subject: String, warning: &Warning, live: &ClusterShape) -> DriftView {
+    let Warning { kind, reason, expected, found, slot, .. } = warning;
+
+    // The provider cannot know whether `up` follows the tag.
+    let advice = if *kind == DriftKind::Image { moved_tag(live, &slot.group) } else { None };
+
+    DriftView {
+        subject,
+        kind: *kind,
+        severity: Severity::Warning,
+        repair: Repair::Person,
+        expected: expected.clone(),
+        found: found.clone(),
+        reason: advice.unwrap_or(reason).to_owned(),
+        detail: format!("desired={expected};observed={found}"),
+        way_out: None,
+    }
 }
 
 /// Values are not shown, because only their digests are recorded.
@@ -69,6 +95,7 @@ fn options_drift(OutdatedOptions { group, names, nodes }: &OutdatedOptions<'_>) 
     let names = names.iter().copied().collect::<Vec<_>>().join(", ");
     let command = format!("levelhead restart --rolling {group}");
     let subject = if *nodes == 1 { "1 node was".to_owned() } else { format!("{nodes} nodes were") };
+
     DriftView {
         subject: group.to_string(),
         kind: DriftKind::Revision,
@@ -86,10 +113,14 @@ fn options_drift(OutdatedOptions { group, names, nodes }: &OutdatedOptions<'_>) 
 
 /// The advice for a moved tag, if `up` would roll it out.
 fn moved_tag(live: &ClusterShape, group: &GroupId) -> Option<&'static str> {
-    let has_failed = live.failed_updates().any(|(failed, _)| failed == group);
-    live.origin().follows_image(group).then_some(if has_failed {
-        "the tag names another image, and the last update failed; rebuild or retag it before the next `levelhead up`"
-    } else {
-        "the tag now names another image; `levelhead up` rolls it out"
-    })
+    if !live.origin().follows_image(group) {
+        return None;
+    }
+
+    if live.failed_updates().any(|(failed, _)| failed == group) {
+        return Some(
+            "the tag names another image, and the last update failed; rebuild or retag it before the next `levelhead up`",
+        );
+    }
+    Some("the tag now names another image; `levelhead up` rolls it out")
 }
