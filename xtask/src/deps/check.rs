@@ -109,6 +109,7 @@ mod tests {
         for (package, dep, has_std, expected) in [
             ("driver-api", "axum", true, true),
             ("driver-api", "rusqlite", true, false),
+            ("driver-event-loop", "reqwest", true, false),
             ("tui-cli", "clap", true, true),
             ("reconciler-core", "serde", false, true),
             ("reconciler-core", "serde", true, false),

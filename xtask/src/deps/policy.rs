@@ -25,7 +25,16 @@ const PROVIDERS: &[&str] = &[
     "executor-vast",
 ];
 
-pub(super) const BARRIERS: [Barrier; 7] = [
+const LOOP_CRATES: &[&str] = &[
+    "driver-controller",
+    "driver-event-loop",
+    "driver-mailbox",
+    "driver-operations",
+    "driver-planner",
+    "driver-work",
+];
+
+pub(super) const BARRIERS: [Barrier; 8] = [
     Barrier {
         from: &["checkpoint", "executor"],
         to: &["reconciler-placement"],
@@ -71,6 +80,22 @@ pub(super) const BARRIERS: [Barrier; 7] = [
         reason: "the driver reaches a front end only through traits",
     },
     Barrier {
+        from: &["driver-event-loop"],
+        to: &[
+            "driver-api",
+            "driver-client",
+            "driver-data",
+            "driver-doctor",
+            "driver-gateway",
+            "driver-hosts",
+            "driver-jobs",
+            "driver-notify",
+            "driver-traces",
+            "executor-gateway",
+        ],
+        reason: "the event loop knows no feature; register it in driver/runtime/src/wiring.rs",
+    },
+    Barrier {
         from: &["checkpoint"],
         to: &["executor-plugin", "executor-util"],
         reason: "the journal stores only the core's types",
@@ -91,6 +116,22 @@ pub(super) fn libraries(package: &str) -> Libraries {
         Some("checkpoint") => Libraries::Except(&["anyhow", "axum", "clap", "ratatui", "tokio"]),
         Some("tui") => Libraries::Except(&["rusqlite"]),
         Some("xtask") => Libraries::Except(&[]),
+        // The event loop and the crates that make up its state leave HTTP and traces to the features.
+        _ if LOOP_CRATES.contains(&package) => Libraries::Except(&[
+            "anyhow",
+            "axum",
+            "clap",
+            "crossterm",
+            "hyper",
+            "hyper-util",
+            "opentelemetry",
+            "opentelemetry-otlp",
+            "opentelemetry_sdk",
+            "ratatui",
+            "reqwest",
+            "rusqlite",
+            "ureq",
+        ]),
         // It copies the databases of jobs.
         _ if package == "executor-results" => Libraries::Except(&["anyhow", "clap", "tokio"]),
         _ => Libraries::Except(&["anyhow", "clap", "crossterm", "ratatui", "rusqlite"]),
