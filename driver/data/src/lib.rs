@@ -1,4 +1,4 @@
-//! Internal: carries out backups, snapshots, restores and deletions of slot data.
+//! Internal: carries out the work on stored data, such as backups, restores or moves of volumes.
 //!
 //! Only this crate opens the stores of providers. The driver runs a [`Job`] with a permit, and a front end
 //! gets a [`VolumeReader`] and [`list_slot_data`], which change nothing.

@@ -1,4 +1,4 @@
-//! Internal: runs the conformance suite for `levelhead doctor --provider`, and destroys its nodes.
+//! Internal: tests a provider or a server for `levelhead doctor`.
 //!
 //! ```text
 //! call ─▶ admission ─▶ record in the journal ─▶ suite ─▶ nodes confirmed gone ─▶ record removed

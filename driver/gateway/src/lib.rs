@@ -1,6 +1,6 @@
-//! Internal: keeps the gateways of a run current, and gets the certificates of its domains.
+//! Internal: keeps the gateways of a run current, with the certificates of its domains.
 //!
-//! The crate has no task or timer. The event loop calls [`refresh`], and the runner does the rest:
+//! The crate has no task or timer. [`feature`] connects it to the event loop, and the runner does the rest:
 //!
 //! - `layout` derives from the run's state what each machine's gateway must know.
 //! - `hub` turns that into one table for each machine, and `tables` delivers them.

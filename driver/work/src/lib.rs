@@ -1,4 +1,4 @@
-//! Internal: the runner for all work beside the steps of nodes, such as backups and gateway tables.
+//! Internal: the runner for all work beside the steps of nodes, such as backups.
 //!
 //! ```text
 //! state ─▶ Work::due ─▶ journal ─▶ permit ─▶ Work::start ─▶ task ─▶ Work::fold ─▶ state
