@@ -118,6 +118,7 @@ impl Offline {
     }
 
     /// The desired state, unless the journal is blank.
+    #[doc(hidden)]
     pub fn live_shape(&self) -> Option<&reconciler_core::desired::ClusterShape> {
         self.recovered.shape.as_ref().map(|row| &*row.shape).filter(|shape| !shape.is_blank())
     }
@@ -153,7 +154,7 @@ impl Offline {
         self.recovered.shape.as_ref()?.shape.origin().path.as_deref()
     }
 
-    pub fn publish(&self, mut state: Controller, now: Timestamp) -> Snapshot {
+    pub(crate) fn publish(&self, mut state: Controller, now: Timestamp) -> Snapshot {
         let remembered = orphans::remembered(&self.recovered, &self.event_details);
         state.recall_orphans(remembered.iter().map(orphans::as_listed));
         Snapshot { remembered, ..Snapshot::unattended(&state, now) }
@@ -230,6 +231,7 @@ impl Offline {
         &self.recovered.records
     }
 
+    #[doc(hidden)]
     pub fn holdings(&self) -> Holdings<'_> {
         Holdings { nodes: &self.recovered.records, resources: &self.resources }
     }

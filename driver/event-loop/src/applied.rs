@@ -26,6 +26,7 @@ pub struct Applied {
 }
 
 impl Applied {
+    #[doc(hidden)]
     pub fn new(digest: &str, providers: &BTreeMap<ProviderName, ProviderDecl>) -> Self {
         let stored = |(name, decl): (ProviderName, ProviderDecl)| {
             (name, (decl.kind, decl.options, decl.capacity))
@@ -69,6 +70,7 @@ impl Applied {
     }
 
     /// Stores it, and records that it came from this machine's copy. This blocks.
+    #[doc(hidden)]
     pub fn write(&self, dir: &Path) -> io::Result<()> {
         driver_documents::of(&StatePaths::new(dir)).put_json(DOCUMENT, self)?;
         note_match(dir, &self.digest)

@@ -32,7 +32,7 @@ pub struct Context {
     pub work: WorkState,
     pub features: Features,
     /// The resource records as of the last commit, shared with the providers.
-    pub directory: ResourceDirectory,
+    pub(crate) directory: ResourceDirectory,
     pub secrets: executor_secret::Secrets,
     /// Lets background work send its result to the event loop.
     pub mailbox: mpsc::UnboundedSender<Message>,

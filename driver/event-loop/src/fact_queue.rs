@@ -52,7 +52,7 @@ impl FactQueue {
     }
 
     #[cfg(feature = "sim")]
-    pub const fn trigger(&self) -> &'static str {
+    pub(crate) const fn trigger(&self) -> &'static str {
         self.trigger
     }
 
@@ -71,7 +71,7 @@ impl FactQueue {
     }
 
     /// Adds a fact that needs a pass now.
-    pub fn push(&mut self, fact: Fact) {
+    pub(crate) fn push(&mut self, fact: Fact) {
         self.add(fact, None, Instant::now());
     }
 
@@ -101,7 +101,7 @@ impl FactQueue {
         self.due = Some(self.due.map_or(due, |known| known.min(due)));
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.facts.is_empty() && self.resource_facts.is_empty()
     }
 
@@ -111,7 +111,7 @@ impl FactQueue {
     }
 
     /// Takes as many of the oldest facts as one pass folds. The rest stay due.
-    pub fn take(&mut self) -> Vec<Fact> {
+    pub(crate) fn take(&mut self) -> Vec<Fact> {
         let rest = self.facts.split_off(self.facts.len().min(FACTS_MAX));
         self.due = self.due.filter(|_| !rest.is_empty());
         let oldest = std::mem::replace(&mut self.facts, rest);

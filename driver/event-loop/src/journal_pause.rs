@@ -39,14 +39,14 @@ impl Outage {
     }
 
     /// The answer to a change that was not submitted.
-    pub fn refusal(&self) -> Refusal {
+    pub(crate) fn refusal(&self) -> Refusal {
         let text = format!("the driver is paused until it can write its journal ({})", self.cause);
         let hint = Some(format!("{}, then try again", self.remedy));
         Refusal { hint, ..refuse(RefusalKind::Journal, text) }
     }
 
     /// The answer to a change whose commit is being repeated.
-    pub fn delay(&self) -> Refusal {
+    pub(crate) fn delay(&self) -> Refusal {
         let text = format!(
             "the change is not stored yet ({}); it takes effect once the journal can be written, \
              unless the driver stops first",
@@ -84,15 +84,15 @@ struct Paused {
 
 /// Follows the outages of the journal.
 #[derive(Default)]
-pub struct JournalPause(Option<Paused>);
+pub(crate) struct JournalPause(Option<Paused>);
 
 impl JournalPause {
-    pub fn outage(&self) -> Option<&Outage> {
+    pub(crate) fn outage(&self) -> Option<&Outage> {
         self.0.as_ref().map(|paused| &paused.outage)
     }
 
     /// Begins, continues or ends the pause. Returns true if the outage has changed.
-    pub fn poll(&mut self, cx: &mut Context) -> bool {
+    pub(crate) fn poll(&mut self, cx: &mut Context) -> bool {
         let outage = cx.journal.outage().map(|error| Outage::of(&error, cx.paths.dir()));
         let (has_changed, now) = (outage.as_ref() != self.outage(), Instant::now());
         if has_changed {

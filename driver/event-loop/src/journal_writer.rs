@@ -177,7 +177,7 @@ impl JournalWriter {
         self.store.keep_trying();
     }
 
-    pub fn outage(&self) -> Option<BackendError> {
+    pub(crate) fn outage(&self) -> Option<BackendError> {
         self.store.outage()
     }
 
@@ -187,7 +187,7 @@ impl JournalWriter {
     }
 
     /// True if a plan with this hash was already confirmed.
-    pub fn is_used(&self, hash: &PlanHash) -> bool {
+    pub(crate) fn is_used(&self, hash: &PlanHash) -> bool {
         self.store.is_used(hash)
     }
 
@@ -208,7 +208,7 @@ impl JournalWriter {
     }
 
     /// Takes the result of the next commit, and sends the replies that waited for it.
-    pub fn poll(&mut self) -> Option<Committed> {
+    pub(crate) fn poll(&mut self) -> Option<Committed> {
         let committed = self.store.poll()?;
         self.progressed = Instant::now();
         self.open_commits = self.open_commits.saturating_sub(1);
@@ -289,7 +289,7 @@ impl JournalWriter {
     }
 
     /// Logs the events of the commits that have become durable.
-    pub fn log_events(&mut self) {
+    pub(crate) fn log_events(&mut self) {
         self.log.log();
     }
 }

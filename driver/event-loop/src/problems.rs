@@ -11,14 +11,14 @@ use crate::context::Context;
 const PERIOD: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
-pub struct Problems {
+pub(crate) struct Problems {
     watch: Watch,
     surveyed_at: Option<Instant>,
 }
 
 impl Problems {
     /// Returns true if a problem has begun or ended.
-    pub fn poll(&mut self, cx: &mut Context, is_paused: bool) -> bool {
+    pub(crate) fn poll(&mut self, cx: &mut Context, is_paused: bool) -> bool {
         let is_asked =
             std::mem::take(&mut cx.work.has_new_condition) || cx.controller.shape().origin().down;
         if !is_asked && self.surveyed_at.is_some_and(|at| at.elapsed() < PERIOD) {
@@ -42,7 +42,7 @@ impl Problems {
         true
     }
 
-    pub fn next_at(&self) -> Option<Instant> {
+    pub(crate) fn next_at(&self) -> Option<Instant> {
         self.watch.is_waiting().then(|| Instant::now() + PERIOD)
     }
 }

@@ -22,7 +22,7 @@ const REMEDY: &str = "run `etcdctl compact`, `etcdctl defrag` and `etcdctl alarm
 
 /// The state of the etcd cluster, as its leader sees it. Does nothing for any other store.
 #[derive(Default)]
-pub struct StoreHealth {
+pub(crate) struct StoreHealth {
     cluster: Option<Cluster>,
     /// When the last check began.
     checked: Option<Instant>,
@@ -37,7 +37,7 @@ impl StoreHealth {
     }
 
     /// Starts a check if one is due. Returns true if the warning has changed.
-    pub fn poll(&mut self, cx: &Context) -> bool {
+    pub(crate) fn poll(&mut self, cx: &Context) -> bool {
         let Some(cluster) = &self.cluster else { return false };
         let waited = cx.journal.waited();
         let is_urgent = self.is_low() || waited >= URGENT_PERIOD;
@@ -69,7 +69,7 @@ impl StoreHealth {
     }
 
     /// The answer to a change while etcd does not store commits.
-    pub fn refusal(&self) -> Option<Refusal> {
+    pub(crate) fn refusal(&self) -> Option<Refusal> {
         let problem = self.problem().filter(|_| self.is_stalled || self.space.is_full)?;
         // Clients take `Unavailable` for an exiting driver, and would repeat the change.
         let refusal = refuse(RefusalKind::Busy, problem);
@@ -77,7 +77,7 @@ impl StoreHealth {
     }
 
     /// The warning for `status`.
-    pub fn warning(&self) -> Option<DriftView> {
+    pub(crate) fn warning(&self) -> Option<DriftView> {
         let (problem, found) = (self.problem()?, self.usage());
         Some(DriftView {
             subject: "etcd".to_owned(),

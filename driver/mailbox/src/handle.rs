@@ -29,7 +29,7 @@ use crate::{
 /// does not stop the driver.
 #[derive(Clone, Debug)]
 pub struct Handle {
-    pub inbox: mpsc::UnboundedSender<Message>,
+    pub(crate) inbox: mpsc::UnboundedSender<Message>,
     published: watch::Receiver<Arc<Snapshot>>,
     /// It is only read, and a handle has been unwind safe since release 0.1.
     reach: Arc<AssertUnwindSafe<Reach>>,
@@ -158,6 +158,7 @@ impl Handle {
     }
 
     /// The usage of every node, with CPU rates over at most `longest`.
+    #[doc(hidden)]
     pub async fn usage(&self, longest: Duration) -> UsageView {
         let (reach, snapshot) = (self.reach(), Arc::clone(&self.published().borrow()));
         let providers = |name: &_| reach.access.provider(name);
@@ -169,6 +170,7 @@ impl Handle {
         self.request(|answer| Request::Doctor(call, answer)).await
     }
 
+    #[doc(hidden)]
     pub async fn request<T>(
         &self,
         request: impl FnOnce(Responder<T>) -> Request,

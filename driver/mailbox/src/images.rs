@@ -12,6 +12,7 @@ use super::{handle::Handle, message::Request};
 
 impl Handle {
     /// A snapshot that includes every change which a client was told about.
+    #[doc(hidden)]
     pub async fn current(&self) -> Result<Arc<Snapshot>, Refusal> {
         self.ping().await?;
         Ok(Arc::clone(&self.published().borrow()))

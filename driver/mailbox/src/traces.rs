@@ -21,7 +21,7 @@ struct State {
 }
 
 impl ExportState {
-    pub fn view(&self) -> TraceExportView {
+    pub(crate) fn view(&self) -> TraceExportView {
         locked(&self.0).view.clone()
     }
 
@@ -58,7 +58,7 @@ impl ExportState {
     }
 
     /// Adds the latest trace of each node's group to its explanation.
-    pub fn explain(&self, views: &mut [ExplainView]) {
+    pub(crate) fn explain(&self, views: &mut [ExplainView]) {
         for view in views {
             let text = locked(&self.0).latest.get(&view.node.slot.group).cloned();
             view.facts.extend(text.map(|text| FactView::text("trace", text)));

@@ -117,14 +117,14 @@ pub struct Operations {
     /// This driver's fence. Every operation and step carries it.
     pub fence: Fence,
     pub next_id: OperationId,
-    pub next_step: StepId,
+    pub(crate) next_step: StepId,
     pub sent: SentSteps,
     /// Checks of restored nodes that the event loop has yet to start.
     pub checks: Vec<Check>,
     /// The providers that have reported a running workload to this driver.
-    pub reporting: BTreeSet<ProviderName>,
+    pub(crate) reporting: BTreeSet<ProviderName>,
     /// True if a rollback has ended or an operation was abandoned since this was last read.
-    pub unblocked: bool,
+    pub(crate) unblocked: bool,
     /// The events about resumed operations, until this driver begins to drive.
     pub resume_events: Vec<(Subject, String)>,
 }

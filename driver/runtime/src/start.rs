@@ -74,7 +74,7 @@ impl Driver {
 
     /// Watches the cluster file at `path` with its overlays and env files, instead of
     /// [`Options::follow`]. It is loaded with `inputs` until a file with other inputs is confirmed.
-    /// With [`StartMode::Waiting`], the file is not read before the first confirmation.
+    /// With [`StartMode::Waiting`](driver_controller::StartMode::Waiting), the file is not read before the first confirmation.
     #[must_use]
     pub fn watching(mut self, path: PathBuf, inputs: Inputs) -> Self {
         self.event_loop.watch(path, inputs);
@@ -118,7 +118,7 @@ impl Driver {
     }
 
     /// Makes every change of the config file wait for a confirmation, as `confirm = "manual"` does.
-    /// With [`StartMode::Driving`], a run that has never existed still starts.
+    /// With [`StartMode::Driving`](driver_controller::StartMode::Driving), a run that has never existed still starts.
     #[must_use]
     #[doc(hidden)]
     pub const fn asking_before_reloads(mut self) -> Self {

@@ -28,7 +28,7 @@ type Providers = BTreeMap<ProviderName, Arc<dyn Provider>>;
 type Found = Vec<(ProviderName, GpuSurveys)>;
 
 /// The surveys of a driver. Dropping it cancels them.
-pub struct Surveyor {
+pub(crate) struct Surveyor {
     tasks: JoinSet<()>,
     /// The number of surveys whose result has not arrived.
     running: usize,
@@ -46,7 +46,7 @@ impl Surveyor {
     }
 
     /// Starts the surveys that the live shape lacks.
-    pub fn poll(&mut self, cx: &Context) {
+    pub(crate) fn poll(&mut self, cx: &Context) {
         let is_due = |survey: &GpuSurvey| {
             matches!(survey, GpuSurvey::Failed(_)) && self.retry_at <= Instant::now()
         };

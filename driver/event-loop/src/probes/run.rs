@@ -30,13 +30,13 @@ const EARLY_RETRY_MIN: Millis = Millis::new(100);
 type Workload = (LogicalNodeId, AttemptId, SessionId);
 
 /// Schedules probes, and runs them through the dispatcher or an agent.
-pub struct Probes {
+pub(crate) struct Probes {
     schedule: ProbeSchedule,
     /// Workloads that have not joined yet, by the time at which to fetch their last output.
-    pub joining: DeadlineMap<(LogicalNodeId, AttemptSide), Workload>,
+    pub(super) joining: DeadlineMap<(LogicalNodeId, AttemptSide), Workload>,
     /// Probes that agents are running, by attempt and request id.
-    pub pending: DeadlineMap<(Uuid, u64), AgentProbe>,
-    pub next_request_id: u64,
+    pub(super) pending: DeadlineMap<(Uuid, u64), AgentProbe>,
+    pub(super) next_request_id: u64,
 }
 
 impl Probes {
@@ -57,7 +57,7 @@ impl Probes {
     }
 
     /// When the next probe or output fetch is due.
-    pub fn next_at(&self) -> Option<Instant> {
+    pub(crate) fn next_at(&self) -> Option<Instant> {
         self.schedule.next_at().into_iter().chain(self.joining.next_at()).min()
     }
 

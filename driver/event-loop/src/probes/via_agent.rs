@@ -24,7 +24,7 @@ const RESULT_MARGIN: Duration = Duration::from_secs(10);
 
 /// A probe that an agent is running.
 #[derive(Clone, Debug)]
-pub struct AgentProbe {
+pub(super) struct AgentProbe {
     slot: LogicalNodeId,
     attempt: AttemptId,
     session: SessionId,

@@ -62,7 +62,7 @@ struct PendingRelease {
 
 /// The requests that cannot be answered yet.
 #[derive(Default)]
-pub struct RequestQueue {
+pub(crate) struct RequestQueue {
     /// Requests to try again in the next step.
     postponed: Vec<Request>,
     plans: Vec<PendingPlan>,

@@ -53,12 +53,12 @@ impl Handlers {
     }
 
     /// The handler of services, which also routes their traffic.
-    pub const fn services(&self) -> &Services {
+    pub(crate) const fn services(&self) -> &Services {
         &self.services
     }
 
     /// Performs the pending effect of a record.
-    pub async fn perform(
+    pub(super) async fn perform(
         &self,
         intent: Durable<Arc<ResourceRecord>>,
     ) -> Result<ProviderMetadata, EffectFailure> {
@@ -94,7 +94,11 @@ impl Handlers {
     }
 
     /// See [`ResourceHandler::watch`].
-    pub fn watch(&self, record: &ResourceRecord, fence: Fence) -> Option<BoxFuture<'static, ()>> {
+    pub(super) fn watch(
+        &self,
+        record: &ResourceRecord,
+        fence: Fence,
+    ) -> Option<BoxFuture<'static, ()>> {
         self.of(record).ok()?.watch(&self.call(record, fence, INSPECT_TIMEOUT))
     }
 

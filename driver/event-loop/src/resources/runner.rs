@@ -67,7 +67,7 @@ impl Default for Calls {
 }
 
 /// Calls the handlers of a run's resources. Dropping it cancels the calls.
-pub struct ResourceRunner {
+pub(crate) struct ResourceRunner {
     handlers: Arc<Handlers>,
     fence: FenceReader,
     calls: BTreeMap<ResourceId, Calls>,
@@ -80,7 +80,10 @@ pub struct ResourceRunner {
 impl ResourceRunner {
     /// Has no effect while a call is running.
     #[cfg(feature = "sim")]
-    pub fn set_service_handler(&mut self, handler: Arc<dyn executor_plugin::ResourceHandler>) {
+    pub(crate) fn set_service_handler(
+        &mut self,
+        handler: Arc<dyn executor_plugin::ResourceHandler>,
+    ) {
         if let Some(handlers) = Arc::get_mut(&mut self.handlers) {
             handlers.proxies = handler;
         }
@@ -103,13 +106,13 @@ impl ResourceRunner {
     }
 
     /// When the next periodic inspection is due.
-    pub fn next_at(&self) -> Option<Instant> {
+    pub(crate) fn next_at(&self) -> Option<Instant> {
         let idle = self.calls.values().filter(|calls| calls.running.is_none());
         idle.map(|calls| calls.inspect_at).min()
     }
 
     /// Starts the inspections that are due, and watches the resources that are ready.
-    pub fn poll(&mut self, cx: &Context) {
+    pub(crate) fn poll(&mut self, cx: &Context) {
         while self.tasks.try_join_next().is_some() {}
         let cluster = cx.controller.cluster();
         self.calls.retain(|id, calls| calls.running.is_some() || cluster.resource(id).is_some());
@@ -135,7 +138,7 @@ impl ResourceRunner {
     }
 
     /// Inspects a resource, unless a call is running or the result could not count.
-    pub fn inspect(&mut self, cx: &Context, id: &ResourceId) {
+    pub(crate) fn inspect(&mut self, cx: &Context, id: &ResourceId) {
         let record = cx.controller.cluster().resource(id);
         let Some(record) = record.filter(|record| needs_inspections(record)).cloned() else {
             return;
@@ -165,7 +168,7 @@ impl ResourceRunner {
     }
 
     /// Performs an effect. If this driver is stopping or was replaced, the next one takes over.
-    pub fn dispatch(&mut self, cx: &Context, intent: Durable<Arc<ResourceRecord>>) {
+    pub(crate) fn dispatch(&mut self, cx: &Context, intent: Durable<Arc<ResourceRecord>>) {
         if self.is_stopping || (self.fence)() != intent.fence() {
             return;
         }
@@ -219,7 +222,7 @@ impl ResourceRunner {
     }
 
     /// Waits up to `timeout` for the effects in flight. Returns the number that did not end.
-    pub async fn shutdown(&mut self, timeout: Duration) -> usize {
+    pub(crate) async fn shutdown(&mut self, timeout: Duration) -> usize {
         self.is_stopping = true;
         for calls in self.calls.values() {
             calls.watch.iter().for_each(AbortHandle::abort);

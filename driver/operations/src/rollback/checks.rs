@@ -97,7 +97,7 @@ impl Health {
     }
 
     /// When the next check is due.
-    pub fn next_due(&self) -> Option<Timestamp> {
+    pub(crate) fn next_due(&self) -> Option<Timestamp> {
         self.open().filter_map(|(_, progress)| progress.due).min()
     }
 

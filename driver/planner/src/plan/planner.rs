@@ -153,7 +153,7 @@ impl PlanJob {
         }
     }
 
-    pub fn target(&self) -> &ClusterShape {
+    pub(super) fn target(&self) -> &ClusterShape {
         &self.target
     }
 

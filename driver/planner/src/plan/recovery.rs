@@ -35,7 +35,7 @@ impl StateRef<'_> {
     }
 
     /// The shape that `verb` leads to, or `None` if the shape stays the same.
-    pub fn recovered(
+    pub(crate) fn recovered(
         &self,
         id: OperationId,
         verb: RecoveryVerb,

@@ -64,7 +64,7 @@ impl ResourcePlan {
     }
 
     /// True if no resource is changed.
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.changes.iter().all(|change| change.kind == ResourceChangeKind::Held)
     }
 

@@ -59,7 +59,7 @@ impl SupplyCheck {
         (self.policy.clone(), self.subjects.clone())
     }
 
-    pub fn verdicts(&self) -> &[ImageVerdict] {
+    pub(crate) fn verdicts(&self) -> &[ImageVerdict] {
         &self.verdicts
     }
 
