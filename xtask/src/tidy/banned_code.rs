@@ -67,7 +67,11 @@ const BANS: [Ban; 14] = [
     Ban {
         within: &["checkpoint/etcd/", "checkpoint/journal/"],
         // The released error types of `store` carry a `rusqlite::Error`.
-        except: &["checkpoint/journal/src/sqlite/", "checkpoint/journal/src/store/error.rs"],
+        except: &[
+            "checkpoint/journal/src/sqlite/",
+            "checkpoint/journal/src/store/error.rs",
+            "checkpoint/journal/src/store/open_error.rs",
+        ],
         tests_too: false,
         patterns: &["rusqlite"],
         reason: "SQL belongs in checkpoint/journal/src/sqlite/",

@@ -1,10 +1,13 @@
 //! The journal in a state directory, behind the store traits.
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    sync::Arc,
+};
 
 use reconciler_model::{
     cost::Ledger,
-    id::{OperationId, PlanHash},
+    id::{Fence, OperationId, PlanHash},
     redact::Redacted,
     resource::ResourceRecord,
 };
@@ -25,7 +28,7 @@ use crate::{
         step::StepRow,
         unreadable::Unreadable,
     },
-    store::{Backend, BackendError, Leader, OpenError, ReadStore},
+    store::{Backend, BackendError, FencedStore, Leader, OpenError, ReadStore},
 };
 
 /// Opens the journal in the state directory `dir` for reading, without using the network.
@@ -66,10 +69,9 @@ impl Backend for SqliteBackend {
     }
 }
 
-impl From<(Journal, Recovered)> for Leader {
-    fn from((journal, recovered): (Journal, Recovered)) -> Self {
-        let fence = journal.fence_reader();
-        Self::new(Box::new(journal), recovered, fence)
+impl FencedStore for Journal {
+    fn fence_reader(&self) -> Arc<dyn Fn() -> Fence + Send + Sync> {
+        Self::fence_reader(self)
     }
 }
 

@@ -21,8 +21,9 @@ use super::{
     journal::lock,
     maintenance::swap,
     open::open_existing,
+    open_error::{schema_error, sql_error},
     replica::position,
-    rows::{event, operation_lease, ownership},
+    rows::{event, operation_lease, owner, ownership},
     schema,
 };
 use crate::{
@@ -108,19 +109,19 @@ impl Handoff<'_> {
         let Some(_operation) = locked else { return Err(HandoffError::Busy(id)) };
         let path = paths.journal();
         let mut conn = open_existing(&paths)?;
-        schema::check(&conn).map_err(|error| OpenError::schema(&path, error))?;
-        if position::find(&conn).map_err(|error| OpenError::sql(&path, error))?.is_some() {
+        schema::check(&conn).map_err(|error| schema_error(&path, error))?;
+        if position::find(&conn).map_err(|error| sql_error(&path, error))?.is_some() {
             let why = "the run's journal is in etcd, where a new leader takes over every operation";
             return Err(OpenError::Unsafe { path, why }.into());
         }
-        self.transact(&mut conn).map_err(|error| OpenError::sql(&path, error))?
+        self.transact(&mut conn).map_err(|error| sql_error(&path, error))?
     }
 
     fn transact(&self, conn: &mut Connection) -> rusqlite::Result<Result<HandedOff, HandoffError>> {
         let id = self.asked.operation;
         let tx = conn.transaction_with_behavior(TransactionBehavior::Immediate)?;
         let current = operation_lease::open(&tx)?.into_iter().find(|row| row.operation == id);
-        let (Some(current), Some(owner)) = (current, OwnerRecord::find(&tx)?) else {
+        let (Some(current), Some(owner)) = (current, owner::find(&tx)?) else {
             return Ok(Err(HandoffError::NotOpen(id)));
         };
         let fence = owner.fence.next();
@@ -133,7 +134,7 @@ impl Handoff<'_> {
         if self.target == HandoffTarget::Rollback && !current.way_back {
             return Ok(Err(HandoffError::NoWayBack(id)));
         }
-        OwnerRecord { fence, ..owner }.write(&tx)?;
+        owner::write(&tx, &OwnerRecord { fence, ..owner })?;
         // Record this machine, so that the next driver here can continue without waiting.
         operation_lease::put(&tx, id, &lease, &this_machine(), Some(self.target))?;
         let attached = self.rebind(&tx, fence)?;

@@ -26,8 +26,10 @@ use super::{
     maintenance::swap,
     open,
     open::Sidecars,
+    open_error::sql_error,
     open_read_only,
     replica::capture::Replication,
+    rows::owner,
     takeover::take,
     write::{
         thread::{Request, Shared, Wake, Writer},
@@ -39,10 +41,7 @@ use crate::{
         is_disk_full, operation_lock::OperationLocks, paths::StatePaths, permissions,
         run_lock::RunLock,
     },
-    model::{
-        owner::{OwnerClaim, OwnerRecord},
-        recovered::Recovered,
-    },
+    model::{owner::OwnerClaim, recovered::Recovered},
     store::{
         BackendError, BackendErrorKind, Commit, Committed, OpenError, ResourceStore, ResourceWrite,
         Store, StoreError, StoreStats, Ticket, seal::ResourceIntents,
@@ -149,8 +148,7 @@ impl Journal {
         let open = if replication.is_some() { open::open_replica } else { open::open_writing };
         let opened = open(&paths).and_then(|mut conn| {
             let taken = take(&mut conn, &paths, claim, replication.as_mut())?;
-            configure(&mut conn, limits, &shared)
-                .map_err(|e| OpenError::sql(&paths.journal(), e))?;
+            configure(&mut conn, limits, &shared).map_err(|e| sql_error(&paths.journal(), e))?;
             Ok((conn, taken))
         });
         let (conn, taken) = opened.map_err(|error| sidecars.clean_up(error))?;
@@ -340,7 +338,7 @@ pub fn lock(paths: &StatePaths) -> Result<RunLock, OpenError> {
         // Naming the owner is best effort. A new holder may not have recorded itself yet, and the
         // previous owner must not be named instead.
         let owner =
-            open_read_only::open_reading(paths).ok().and_then(|conn| OwnerRecord::find(&conn).ok());
+            open_read_only::open_reading(paths).ok().and_then(|conn| owner::find(&conn).ok());
         let owner = owner.flatten().filter(|owner| RunLock::is_of(&path, owner.pid));
         OpenError::Held { dir: paths.dir().to_owned(), owner: owner.map(Box::new) }
     })

@@ -11,7 +11,7 @@ use std::{
 use rusqlite::{Connection, OpenFlags, config::DbConfig};
 use rustix::fs::OFlags;
 
-use super::empty_journal::NoJournal;
+use super::{empty_journal::NoJournal, open_error::sql_error};
 use crate::{
     local::{
         paths::{SHM, StatePaths, WAL, with_suffix},
@@ -49,7 +49,7 @@ pub(crate) fn open_replica(paths: &StatePaths) -> Result<Connection, OpenError> 
     check_files(paths)?;
     let conn = connect(paths)?;
     let relaxed = conn.pragma_update(None, "synchronous", "NORMAL");
-    relaxed.map(|()| conn).map_err(|error| OpenError::sql(&paths.journal(), error))
+    relaxed.map(|()| conn).map_err(|error| sql_error(&paths.journal(), error))
 }
 
 fn connect(paths: &StatePaths) -> Result<Connection, OpenError> {
@@ -82,7 +82,7 @@ fn connect(paths: &StatePaths) -> Result<Connection, OpenError> {
         conn.pragma_update(None, "cache_size", CACHE_KIB.saturating_neg())?;
         Ok(conn)
     };
-    tune().map_err(|error| OpenError::sql(&path, error))
+    tune().map_err(|error| sql_error(&path, error))
 }
 
 /// Makes each commit survive a power loss.

@@ -11,33 +11,24 @@ use super::{
 };
 use crate::{local::paths::StatePaths, store::OpenError};
 
-impl OpenError {
-    /// True if another program holds the journal's write lock.
-    pub fn is_busy(&self) -> bool {
-        let Self::Io { source, .. } = self else { return false };
-        let code = source.downcast_ref().and_then(rusqlite::Error::sqlite_error_code);
-        code == Some(ErrorCode::DatabaseBusy)
-    }
-
-    /// Converts a schema error for the file `path`.
-    pub(crate) fn schema(path: &Path, error: SchemaError) -> Self {
-        let path = path.to_owned();
-        match error {
-            SchemaError::Newer { found, known } => Self::NewerSchema { path, found, known },
-            SchemaError::Older { found, known } => Self::OlderSchema { path, found, known },
-            SchemaError::Empty => {
-                NoJournal::Empty.to_error(&StatePaths::new(path.parent().unwrap_or(&path)))
-            }
-            SchemaError::Foreign(what) => Self::Damaged { path, what: what.to_owned() },
-            SchemaError::Sql(error) => Self::sql(&path, error),
+/// Converts a schema error for the file `path`.
+pub(crate) fn schema_error(path: &Path, error: SchemaError) -> OpenError {
+    let path = path.to_owned();
+    match error {
+        SchemaError::Newer { found, known } => OpenError::NewerSchema { path, found, known },
+        SchemaError::Older { found, known } => OpenError::OlderSchema { path, found, known },
+        SchemaError::Empty => {
+            NoJournal::Empty.to_error(&StatePaths::new(path.parent().unwrap_or(&path)))
         }
+        SchemaError::Foreign(what) => OpenError::Damaged { path, what: what.to_owned() },
+        SchemaError::Sql(error) => sql_error(&path, error),
     }
+}
 
-    /// Converts a database error for the file `path`.
-    pub(crate) fn sql(path: &Path, error: rusqlite::Error) -> Self {
-        damage(path, &error)
-            .unwrap_or_else(|| Self::Io { path: path.to_owned(), source: Box::new(error) })
-    }
+/// Converts a database error for the file `path`.
+pub(crate) fn sql_error(path: &Path, error: rusqlite::Error) -> OpenError {
+    damage(path, &error)
+        .unwrap_or_else(|| OpenError::Io { path: path.to_owned(), source: Box::new(error) })
 }
 
 /// The error as [`OpenError::Damaged`], if it indicates corruption.

@@ -14,6 +14,7 @@ use rusqlite::{Connection, ErrorCode, OpenFlags, config::DbConfig};
 use super::{
     empty_journal::NoJournal,
     open::{BUSY, Sidecars},
+    open_error::sql_error,
 };
 use crate::{
     local::{
@@ -36,12 +37,12 @@ pub(crate) fn open_reading(paths: &StatePaths) -> Result<Connection, OpenError> 
     let before = Sidecars::note(&path);
     let failed = match open_shared(&path) {
         Err(error) if cannot_write(&error) && !has_driver(paths)? => error,
-        opened => return opened.map_err(|error| OpenError::sql(&path, error)),
+        opened => return opened.map_err(|error| sql_error(&path, error)),
     };
     before.remove_new_if_no_driver(paths);
     let opened = if log_is_empty(&path) { open_immutable(&path) } else { open_exclusive(&path) };
     // Report the first error, which names the real problem.
-    opened.map_err(|_fallback| OpenError::sql(&path, failed))
+    opened.map_err(|_fallback| sql_error(&path, failed))
 }
 
 /// Opens a database file that has no writer, such as a backup.
@@ -50,7 +51,7 @@ pub(crate) fn open_file(path: &Path) -> Result<Connection, OpenError> {
         Err(error) if cannot_write(&error) && log_is_empty(path) => open_immutable(path),
         opened => opened,
     }
-    .map_err(|error| OpenError::sql(path, error))
+    .map_err(|error| sql_error(path, error))
 }
 
 fn has_driver(paths: &StatePaths) -> Result<bool, OpenError> {

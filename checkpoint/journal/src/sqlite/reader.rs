@@ -12,8 +12,12 @@ use rusqlite::{Connection, Params, Row};
 
 use super::{
     open::Sidecars,
+    open_error::{schema_error, sql_error},
     open_read_only::open_reading,
-    rows::{event_data, ledger, operation_lease, ownership, recovered, resource},
+    rows::{
+        event_data, from_row::FromRow as _, ledger, operation_lease, owner, ownership, recovered,
+        resource,
+    },
     scan_operations, schema,
 };
 use crate::{
@@ -51,7 +55,7 @@ impl Reader {
         let paths = StatePaths::new(dir);
         let sidecars = Sidecars::note(&paths.journal());
         let opened = open_reading(&paths).and_then(|conn| {
-            schema::check(&conn).map_err(|error| OpenError::schema(&paths.journal(), error))?;
+            schema::check(&conn).map_err(|error| schema_error(&paths.journal(), error))?;
             Ok(conn)
         });
         let conn = opened.map_err(|error| sidecars.clean_up_as_reader(&paths, error))?;
@@ -59,7 +63,7 @@ impl Reader {
     }
 
     fn to_error(&self, error: rusqlite::Error) -> OpenError {
-        self.sidecars.clean_up_as_reader(&self.paths, OpenError::sql(&self.paths.journal(), error))
+        self.sidecars.clean_up_as_reader(&self.paths, sql_error(&self.paths.journal(), error))
     }
 
     /// A consistent snapshot of the state that a driver would start from.
@@ -270,7 +274,7 @@ impl Reader {
     ///
     /// Fails if the file is damaged or cannot be read.
     pub fn owner(&self) -> Result<Option<OwnerRecord>, OpenError> {
-        OwnerRecord::find(&self.conn).map_err(|error| self.to_error(error))
+        owner::find(&self.conn).map_err(|error| self.to_error(error))
     }
 
     /// True if a driver is running.

@@ -5,7 +5,10 @@ use std::collections::BTreeMap;
 use reconciler_model::{id::OperationId, redact::Redacted};
 use rusqlite::{Connection, OptionalExtension, Row, types::ValueRef};
 
-use super::{codec::num, rows::unreadable::read_all};
+use super::{
+    codec::num,
+    rows::{from_row::FromRow as _, unreadable::read_all},
+};
 use crate::model::{
     operation::{OpenOperation, OperationRow},
     step::StepRow,

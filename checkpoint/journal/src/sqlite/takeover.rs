@@ -11,6 +11,7 @@ use rusqlite::{Connection, TransactionBehavior};
 
 use super::{
     empty_journal::NoJournal,
+    open_error::{schema_error, sql_error},
     replica::{capture, capture::Replication, position},
     rows::{
         ledger, operation_lease, operation_lease::Holder, owner, ownership, recovered, resource,
@@ -21,10 +22,7 @@ use super::{
 };
 use crate::{
     local::paths::StatePaths,
-    model::{
-        owner::{OwnerClaim, OwnerRecord},
-        recovered::Recovered,
-    },
+    model::{owner::OwnerClaim, recovered::Recovered},
     store::OpenError,
 };
 
@@ -49,20 +47,20 @@ pub(super) fn take(
     replication: Option<&mut Replication>,
 ) -> Result<Taken, OpenError> {
     let path = paths.journal();
-    let sql = |error| OpenError::sql(&path, error);
+    let sql = |error| sql_error(&path, error);
     let tx = conn.transaction_with_behavior(TransactionBehavior::Immediate).map_err(sql)?;
     match schema::check(&tx) {
         Err(SchemaError::Empty) => NoJournal::Empty.is_new(paths)?,
         Ok(()) | Err(SchemaError::Older { .. }) => {
-            let previous = OwnerRecord::find(&tx).map_err(sql)?;
+            let previous = owner::find(&tx).map_err(sql)?;
             if let Some(owner) = previous.filter(|owner| owner.run != claim.run) {
                 let dir = paths.dir().to_owned();
                 return Err(OpenError::OtherRun { dir, expected: claim.run, found: owner.run });
             }
         }
-        Err(error) => return Err(OpenError::schema(&path, error)),
+        Err(error) => return Err(schema_error(&path, error)),
     }
-    schema::migrate(&tx).map_err(|error| OpenError::schema(&path, error))?;
+    schema::migrate(&tx).map_err(|error| schema_error(&path, error))?;
     if position::find(&tx).map_err(sql)?.is_some() != replication.is_some() {
         return Err(OpenError::Unsafe {
             path,

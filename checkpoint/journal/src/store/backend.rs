@@ -69,6 +69,19 @@ impl Leader {
     }
 }
 
+/// A store that can make a [`Leader`] by itself, with `into`.
+#[doc(hidden)]
+pub trait FencedStore: Store {
+    fn fence_reader(&self) -> Arc<dyn Fn() -> Fence + Send + Sync>;
+}
+
+impl<S: FencedStore + 'static> From<(S, Recovered)> for Leader {
+    fn from((store, recovered): (S, Recovered)) -> Self {
+        let fence = store.fence_reader();
+        Self::new(Box::new(store), recovered, fence)
+    }
+}
+
 impl std::fmt::Debug for Leader {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Leader").field("fence", &self.recovered.fence).finish_non_exhaustive()

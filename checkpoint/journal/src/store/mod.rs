@@ -14,6 +14,8 @@ pub(crate) mod rules;
 pub(crate) mod seal;
 mod write;
 
+#[doc(hidden)]
+pub use backend::FencedStore;
 pub use backend::{Backend, Leader};
 pub use backend_error::{BackendError, BackendErrorKind};
 pub use commit::Commit;

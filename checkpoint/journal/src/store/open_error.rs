@@ -116,6 +116,13 @@ fn held_by(owner: Option<&OwnerRecord>) -> String {
 }
 
 impl OpenError {
+    /// True if another program holds the journal's write lock.
+    pub fn is_busy(&self) -> bool {
+        let Self::Io { source, .. } = self else { return false };
+        let code = source.downcast_ref().and_then(rusqlite::Error::sqlite_error_code);
+        code == Some(rusqlite::ErrorCode::DatabaseBusy)
+    }
+
     #[doc(hidden)]
     pub fn io(path: &Path, source: io::Error) -> Self {
         Self::Io { path: path.to_owned(), source: Box::new(source) }

@@ -15,7 +15,13 @@ use super::{
 use crate::{
     local::paths::StatePaths,
     model::document::DocumentWrite,
-    sqlite::{open_read_only::open_reading, replica::position, rows::document, schema},
+    sqlite::{
+        open_error::{schema_error, sql_error},
+        open_read_only::open_reading,
+        replica::position,
+        rows::document,
+        schema,
+    },
     store::OpenError,
 };
 
@@ -79,7 +85,7 @@ pub fn make_with(
     let paths = StatePaths::new(dir);
     let source = open_reading(&paths)?;
     let journal = paths.current_journal().unwrap_or_else(|| paths.journal());
-    schema::check(&source).map_err(|error| OpenError::schema(&journal, error))?;
+    schema::check(&source).map_err(|error| schema_error(&journal, error))?;
     let temp = TempFile::create(target)?;
     let manifest = match fill(&source, &journal, &temp, now, documents) {
         Err(OpenError::Io { path, source }) if path == temp.path() => {
@@ -102,10 +108,10 @@ fn fill(
     now: Timestamp,
     documents: &[DocumentWrite],
 ) -> Result<Manifest, OpenError> {
-    let temp_error = |error| OpenError::sql(temp.path(), error);
+    let temp_error = |error| sql_error(temp.path(), error);
     let mut copy = open_temp(temp.path()).map_err(temp_error)?;
     copy_all(source, &mut copy).map_err(|error| {
-        OpenError::sql(if is_write_error(&error) { temp.path() } else { journal }, error)
+        sql_error(if is_write_error(&error) { temp.path() } else { journal }, error)
     })?;
     let mut made = || {
         let tx = copy.transaction()?;

@@ -32,7 +32,14 @@ use crate::{
         event::Subject,
         retention::{Bound, History},
     },
-    sqlite::{journal::lock, open::open_existing, rows::event, schema, write::prune::prune},
+    sqlite::{
+        journal::lock,
+        open::open_existing,
+        open_error::{schema_error, sql_error},
+        rows::event,
+        schema,
+        write::prune::prune,
+    },
     store::OpenError,
 };
 
@@ -149,10 +156,10 @@ impl Compaction<'_> {
             conn.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, false)?;
             conn.query_row("PRAGMA wal_checkpoint(TRUNCATE)", [], |_row| Ok(()))
         };
-        shrink(&mut locked.conn).map_err(|error| OpenError::sql(&path, error))?;
+        shrink(&mut locked.conn).map_err(|error| sql_error(&path, error))?;
         let report = verify::check(&mut locked.conn, &path, |_checked| Ok(()))?;
         let preview = locked.preview;
-        locked.conn.close().map_err(|(_conn, error)| OpenError::sql(&path, error))?;
+        locked.conn.close().map_err(|(_conn, error)| sql_error(&path, error))?;
         if report.integrity == Integrity::Unrecoverable {
             return Err(CompactError::Unsound(Box::new(report)));
         }
@@ -171,7 +178,7 @@ impl Compaction<'_> {
             tx.rollback()?;
             Ok((sha256, deleted))
         };
-        let (sha256, deleted) = count().map_err(|error| OpenError::sql(&path, error))?;
+        let (sha256, deleted) = count().map_err(|error| sql_error(&path, error))?;
         let drops: Vec<_> = History::ALL.map(History::as_str).into_iter().zip(deleted).collect();
         let shown = format!("{sha256} {drops:?}");
         let hash = PlanHash::of(shown.as_bytes());
@@ -205,7 +212,7 @@ pub(super) fn open_locked(dir: &Path) -> Result<(Connection, RunLock), CompactEr
     super::swap::finish(&paths)?;
     let path = paths.journal();
     let conn = open_existing(&paths)?;
-    schema::check(&conn).map_err(|error| OpenError::schema(&path, error))?;
+    schema::check(&conn).map_err(|error| schema_error(&path, error))?;
     Ok((conn, lock))
 }
 
@@ -230,7 +237,7 @@ fn back_up(dir: &Path, sha256: &str, now: Timestamp) -> Result<PathBuf, CompactE
     let backups = StatePaths::new(dir).backups();
     make_dir(&backups)?;
     let seconds = (now.as_millis() / 1_000).cast_signed();
-    let stamp = stamp(seconds).map_err(|error| OpenError::sql(&backups, error))?;
+    let stamp = stamp(seconds).map_err(|error| sql_error(&backups, error))?;
     let path = backups.join(format!("{stamp}-{}.db", sha256.get(..12).unwrap_or(sha256)));
     // A backup with the same time and content can be reused.
     if !path.exists() {

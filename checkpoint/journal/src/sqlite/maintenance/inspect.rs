@@ -20,7 +20,13 @@ use super::{
 use crate::{
     local::paths::StatePaths,
     model::document::{Document, ORIGIN},
-    sqlite::{documents::has_documents, open_read_only::open_reading, rows::document, schema},
+    sqlite::{
+        documents::has_documents,
+        open_error::{schema_error, sql_error},
+        open_read_only::open_reading,
+        rows::document,
+        schema,
+    },
     store::OpenError,
 };
 
@@ -177,9 +183,9 @@ fn with_snapshot(
     let paths = StatePaths::new(dir);
     let mut conn = open_reading(&paths)?;
     let path = paths.journal();
-    let sql = |error| OpenError::sql(&path, error);
+    let sql = |error| sql_error(&path, error);
     let tx = conn.transaction().map_err(sql)?;
-    schema::check(&tx).map_err(|error| OpenError::schema(&path, error))?;
+    schema::check(&tx).map_err(|error| schema_error(&path, error))?;
     read(&tx).map_err(sql)
 }
 

@@ -13,10 +13,7 @@ use rusqlite::{Connection, params, types::Type};
 use serde::{Deserialize, Serialize};
 
 use super::digest;
-use crate::{
-    model::owner::OwnerRecord,
-    sqlite::{codec::decode_error, schema, schema::BACKUP_ID},
-};
+use crate::sqlite::{codec::decode_error, rows::owner, schema, schema::BACKUP_ID};
 
 /// A description of a backup, with the digest that verifies it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,7 +40,7 @@ impl Manifest {
     /// Describes the journal behind `conn`. `None` if it never had an owner. The caller must hold a
     /// transaction.
     pub(crate) fn of(conn: &Connection, made_at: Timestamp) -> rusqlite::Result<Option<Self>> {
-        let Some(owner) = OwnerRecord::find(conn)? else { return Ok(None) };
+        let Some(owner) = owner::find(conn)? else { return Ok(None) };
         let (sha256, counts) = digest::digest(conn)?;
         let generation: i64 =
             conn.query_row("SELECT coalesce(max(generation), 0) FROM shape", [], |row| row.get(0))?;

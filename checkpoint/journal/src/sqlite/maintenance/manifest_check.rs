@@ -7,7 +7,11 @@ use rusqlite::Connection;
 use super::{digest, manifest::Manifest};
 use crate::{
     local::permissions::check_own,
-    sqlite::{open_read_only::open_file, schema},
+    sqlite::{
+        open_error::{schema_error, sql_error},
+        open_read_only::open_file,
+        schema,
+    },
     store::OpenError,
 };
 
@@ -22,13 +26,13 @@ pub(crate) fn open(file: &Path) -> Result<(Connection, Manifest), OpenError> {
         return Err(OpenError::io(file, std::io::ErrorKind::NotFound.into()));
     }
     let mut conn = open_file(file)?;
-    schema::check_backup(&conn).map_err(|error| OpenError::schema(file, error))?;
+    schema::check_backup(&conn).map_err(|error| schema_error(file, error))?;
     let mut read = || {
         let tx = conn.transaction()?;
         let manifest = Manifest::read(&tx)?;
         matches_digest(&tx, &manifest).map(|is_intact| (manifest, is_intact))
     };
-    let (manifest, is_intact) = read().map_err(|error| OpenError::sql(file, error))?;
+    let (manifest, is_intact) = read().map_err(|error| sql_error(file, error))?;
     if is_intact {
         return Ok((conn, manifest));
     }

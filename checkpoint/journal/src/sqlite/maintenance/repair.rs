@@ -25,9 +25,9 @@ use crate::{
     model::event::Subject,
     sqlite::{
         checksum,
+        open_error::sql_error,
         rows::{event, ownership, recovered},
     },
-    store::OpenError,
 };
 
 /// A request to repair a journal.
@@ -140,7 +140,7 @@ impl<'a> Repair<'a> {
             event::append(&tx, &Subject::Run, "repaired", &text, self.now)?;
             tx.commit()
         };
-        write().map_err(|error| OpenError::sql(&path, error))?;
+        write().map_err(|error| sql_error(&path, error))?;
         let integrity = verify::check(conn, &path, |_checked| Ok(()))?.integrity;
         Ok(Repaired { preview: preview.clone(), backup, integrity })
     }
@@ -148,7 +148,7 @@ impl<'a> Repair<'a> {
     fn prepare(&self) -> Result<Locked, CompactError> {
         let (mut conn, lock) = open_locked(self.dir)?;
         let path = StatePaths::new(self.dir).journal();
-        let sql = |error| OpenError::sql(&path, error);
+        let sql = |error| sql_error(&path, error);
         let findings = verify::check(&mut conn, &path, |_checked| Ok(()))?.findings;
         let (sha256, _counts) = digest::digest(&conn).map_err(sql)?;
         let shape = recovered::current_shape(&conn).map_err(sql)?;

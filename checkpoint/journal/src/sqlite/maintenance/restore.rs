@@ -31,8 +31,9 @@ use crate::{
         codec::decode_error,
         journal::lock,
         open::Sidecars,
+        open_error::{schema_error, sql_error},
         open_read_only::{open_file, open_reading},
-        rows::{event, ledger, resource},
+        rows::{event, ledger, owner, resource},
         schema,
         schema::SchemaError,
     },
@@ -231,7 +232,7 @@ impl Replacement<'_> {
         preview: &Preview,
         progress: &mut dyn FnMut(&str),
     ) -> Result<(), ReplaceError> {
-        let sql = |error| OpenError::sql(temp.path(), error);
+        let sql = |error| sql_error(temp.path(), error);
         let mut conn = backup::open_temp(temp.path()).map_err(sql)?;
         if let Source::Backup(file) = &self.source {
             progress("copying the backup");
@@ -243,7 +244,7 @@ impl Replacement<'_> {
         if matches!(self.source, Source::Backup(_)) {
             Manifest::remove(&tx).map_err(sql)?;
         }
-        schema::migrate(&tx).map_err(|error| OpenError::schema(temp.path(), error))?;
+        schema::migrate(&tx).map_err(|error| schema_error(temp.path(), error))?;
         carry_over::write(&StatePaths::new(self.dir), &tx).map_err(sql)?;
         ledger::distrust(&tx).map_err(sql)?;
         resource::withdraw_deletions(&tx, self.now).map_err(sql)?;
@@ -253,7 +254,7 @@ impl Replacement<'_> {
         progress("verifying the new journal");
         let mut conn = open_file(temp.path())?;
         let report = verify::check(&mut conn, temp.path(), |conn| {
-            schema::check(conn).map_err(|error: SchemaError| OpenError::schema(temp.path(), error))
+            schema::check(conn).map_err(|error: SchemaError| schema_error(temp.path(), error))
         })?;
         match report.integrity {
             Integrity::Healthy | Integrity::Degraded => Ok(()),
@@ -263,7 +264,7 @@ impl Replacement<'_> {
 
     /// Writes the new fence, and an event that records the replacement.
     fn claim(&self, conn: &Connection, preview: &Preview) -> rusqlite::Result<()> {
-        let before = OwnerRecord::find(conn)?;
+        let before = owner::find(conn)?;
         let owner = match before {
             Some(owner) => OwnerRecord { fence: preview.fence, ..owner },
             None => OwnerRecord {
@@ -275,7 +276,7 @@ impl Replacement<'_> {
                 fence: preview.fence,
             },
         };
-        owner.write(conn)?;
+        owner::write(conn, &owner)?;
         // Every earlier controller is now fenced, so its leases can expire at once.
         conn.execute("UPDATE operation_lease SET until = 0", [])?;
         let (kind, text) = match (&self.source, &preview.backup) {
@@ -317,7 +318,7 @@ fn present(paths: &StatePaths) -> Result<(Option<verify::Report>, Option<OwnerRe
     // The owner row may be readable even if the rest is damaged.
     let file = paths.current_journal().unwrap_or_else(|| paths.journal());
     let sidecars = Sidecars::note(&file);
-    let owner = open_reading(paths).ok().and_then(|conn| OwnerRecord::find(&conn).ok()).flatten();
+    let owner = open_reading(paths).ok().and_then(|conn| owner::find(&conn).ok()).flatten();
     if report.integrity == Integrity::Unrecoverable {
         sidecars.remove_new();
     }

@@ -20,6 +20,7 @@ use crate::{
         paths::{SHM, StatePaths, WAL, with_suffix},
         permissions::check_own,
     },
+    sqlite::open_error::sql_error,
     store::OpenError,
 };
 
@@ -43,7 +44,7 @@ pub(crate) fn finish_with_progress(
         Err(error) => return Err(OpenError::io(&next, error)),
     };
     // The name derives from the new file, so a resumed swap uses the same directory.
-    let stamp = stamp(found.mtime()).map_err(|error| OpenError::sql(&next, error))?;
+    let stamp = stamp(found.mtime()).map_err(|error| sql_error(&next, error))?;
     let aside = paths.quarantine().join(format!("{stamp}-{}", found.ino()));
     let journal = paths.journal();
     let old = [WAL, SHM, ""].map(|end| with_suffix(&journal, end));

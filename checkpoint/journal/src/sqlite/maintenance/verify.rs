@@ -13,7 +13,12 @@ use super::{
 };
 use crate::{
     local::paths::StatePaths,
-    sqlite::{open::Sidecars, open_read_only::open_reading, schema},
+    sqlite::{
+        open::Sidecars,
+        open_error::{schema_error, sql_error},
+        open_read_only::open_reading,
+        schema,
+    },
     store::OpenError,
 };
 
@@ -70,7 +75,7 @@ fn open_and_check(paths: &StatePaths) -> Result<(Report, Sidecars), OpenError> {
     let sidecars = Sidecars::note(&file);
     let report = match open_reading(paths) {
         Ok(mut conn) => check(&mut conn, &file, |conn| {
-            schema::check(conn).map_err(|error| OpenError::schema(&file, error))
+            schema::check(conn).map_err(|error| schema_error(&file, error))
         }),
         Err(error) => damaged(&file, error),
     }?;
@@ -95,13 +100,13 @@ pub(crate) fn check(
     file: &Path,
     is_ours: impl FnOnce(&Connection) -> Result<(), OpenError>,
 ) -> Result<Report, OpenError> {
-    let sql = |error| OpenError::sql(file, error);
+    let sql = |error| sql_error(file, error);
     let mut findings = Vec::new();
     let all = || -> Result<Option<Manifest>, OpenError> {
         let tx = conn.transaction().map_err(sql)?;
         is_ours(&tx)?;
         pages(&tx, &mut findings).map_err(sql)?;
-        objects(&tx, &mut findings).map_err(|error| OpenError::schema(file, error))?;
+        objects(&tx, &mut findings).map_err(|error| schema_error(file, error))?;
         verify_rows::check(&tx, &mut findings).map_err(sql)?;
         verify_references::check(&tx, &mut findings).map_err(sql)?;
         Manifest::of(&tx, reconciler_model::time::Timestamp::default()).map_err(sql)

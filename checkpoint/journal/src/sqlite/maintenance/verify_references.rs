@@ -4,9 +4,9 @@ use reconciler_model::{id::Uuid, observed::NodeRecord, redact::Redacted};
 use rusqlite::Connection;
 
 use super::finding::{Finding, Integrity};
-use crate::{
-    model::owner::OwnerRecord,
-    sqlite::{codec::is_row_error, rows::recovered},
+use crate::sqlite::{
+    codec::is_row_error,
+    rows::{owner, recovered},
 };
 
 /// An invariant. Each row that `broken_by` returns violates it, and is identified by its first
@@ -81,7 +81,7 @@ pub(crate) fn check(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite:
             });
         }
     }
-    let Ok(Some(owner)) = OwnerRecord::find(conn) else { return Ok(()) };
+    let Ok(Some(owner)) = owner::find(conn) else { return Ok(()) };
     records(conn, owner.run, findings)
 }
 

@@ -8,15 +8,14 @@ use crate::{
     model::{
         event::{EventRow, PassRow},
         operation::OperationRow,
-        owner::OwnerRecord,
         record::ShapeRow,
         step::StepRow,
     },
     sqlite::{
         codec::{decode_error, is_row_error, why},
         rows::{
-            document, event_data, ledger, operation_lease, ownership, recovered, resource,
-            unreadable,
+            document, event_data, from_row::FromRow as _, ledger, operation_lease, owner,
+            ownership, recovered, resource, unreadable,
         },
     },
 };
@@ -120,7 +119,7 @@ pub(crate) fn check(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite:
         findings.push(Finding { integrity, place, key, what: Redacted::new(what) });
     };
     // A driver cannot start without the owner and the current shape.
-    match OwnerRecord::find(conn) {
+    match owner::find(conn) {
         Ok(Some(_owner)) => {}
         Ok(None) => bad(Integrity::Unrecoverable, "owner", String::new(), "the row is missing"),
         Err(error) if is_row_error(&error) => {

@@ -17,7 +17,9 @@ use crate::{
     model::owner::OwnerRecord,
     sqlite::{
         open::{open_existing, open_replica},
+        open_error::{schema_error, sql_error},
         open_read_only::open_reading,
+        rows::owner,
         schema::{self, SchemaError},
     },
     store::OpenError,
@@ -40,13 +42,13 @@ pub enum Local {
 pub fn inspect(paths: &StatePaths) -> Result<Local, OpenError> {
     let Some(path) = paths.current_journal() else { return Ok(Local::Absent) };
     let mut conn = open_reading(paths)?;
-    let sql = |error| OpenError::sql(&path, error);
+    let sql = |error| sql_error(&path, error);
     // A move in another process may drop a table between two reads.
     let conn = conn.transaction().map_err(sql)?;
     match schema::check(&conn) {
         Err(SchemaError::Empty) => return Ok(Local::Absent),
         Ok(()) | Err(SchemaError::Older { .. }) => {}
-        Err(error) => return Err(OpenError::schema(&path, error)),
+        Err(error) => return Err(schema_error(&path, error)),
     }
     let found = position::find(&conn).map_err(sql)?;
     Ok(found.map_or(Local::Primary, |(prefix, at)| Local::Copy(prefix, at)))
@@ -68,7 +70,7 @@ pub struct Update {
 pub fn update(paths: &StatePaths, prefix: &str, update: &Update) -> Result<bool, OpenError> {
     make_dir(paths.dir())?;
     let path = paths.journal();
-    let sql = |error| OpenError::sql(&path, error);
+    let sql = |error| sql_error(&path, error);
     let mut conn = open_replica(paths)?;
     if let Some(from) = update.from.as_ref().filter(|from| from.epoch != update.to.epoch) {
         set_aside(&conn, paths, from)?;
@@ -79,7 +81,7 @@ pub fn update(paths: &StatePaths, prefix: &str, update: &Update) -> Result<bool,
     if found != update.from || (found.is_none() && !is_new) {
         return Ok(false);
     }
-    schema::migrate(&tx).map_err(|error| OpenError::schema(&path, error))?;
+    schema::migrate(&tx).map_err(|error| schema_error(&path, error))?;
     let write = || {
         if update.replaces {
             rows::clear(&tx)?;
@@ -110,7 +112,7 @@ fn set_aside(conn: &Connection, paths: &StatePaths, at: &Position) -> Result<(),
         .open(&temp)
         .map_err(failed)?;
     conn.backup(rusqlite::MAIN_DB, &temp, None::<fn(rusqlite::backup::Progress)>)
-        .map_err(|error| OpenError::sql(&path, error))?;
+        .map_err(|error| sql_error(&path, error))?;
     fs::rename(&temp, &path).map_err(failed)
 }
 
@@ -122,7 +124,7 @@ pub fn snapshot(paths: &StatePaths) -> Result<(Position, Vec<u8>), OpenError> {
         let tx = conn.transaction()?;
         Ok((position::read(&tx)?, rows::all(&tx)?))
     };
-    read().map_err(|error| OpenError::sql(&paths.journal(), error))
+    read().map_err(|error| sql_error(&paths.journal(), error))
 }
 
 /// The owner and all rows of any journal, with a fence of at least `lowest`. The file is migrated,
@@ -133,16 +135,16 @@ pub fn export(
     lowest: Fence,
 ) -> Result<(Option<OwnerRecord>, Vec<u8>), OpenError> {
     let (path, mut conn) = (paths.journal(), open_existing(paths)?);
-    let sql = |error| OpenError::sql(&path, error);
+    let sql = |error| sql_error(&path, error);
     let tx = conn.transaction_with_behavior(TransactionBehavior::Immediate).map_err(sql)?;
-    schema::migrate(&tx).map_err(|error| OpenError::schema(&path, error))?;
+    schema::migrate(&tx).map_err(|error| schema_error(&path, error))?;
     tx.commit().map_err(sql)?;
     let mut read = || {
         // Dropping the transaction undoes the change of the fence.
         let tx = conn.transaction()?;
-        let owner = OwnerRecord::find(&tx)?;
+        let owner = owner::find(&tx)?;
         if let Some(owner) = owner.clone().filter(|owner| owner.fence < lowest) {
-            OwnerRecord { fence: lowest, ..owner }.write(&tx)?;
+            owner::write(&tx, &OwnerRecord { fence: lowest, ..owner })?;
         }
         Ok((owner, rows::all(&tx)?))
     };
@@ -158,7 +160,7 @@ pub fn empty() -> Vec<u8> {
 /// The fence in the journal, or the lowest one if it cannot be read.
 #[doc(hidden)]
 pub fn fence(paths: &StatePaths) -> Fence {
-    let owner = open_reading(paths).ok().and_then(|conn| OwnerRecord::find(&conn).ok()?);
+    let owner = open_reading(paths).ok().and_then(|conn| owner::find(&conn).ok()?);
     owner.map(|owner| owner.fence).unwrap_or_default()
 }
 
@@ -174,5 +176,5 @@ pub fn convert(paths: &StatePaths, of: Option<(&str, &Position)>) -> Result<(), 
         }
         tx.commit()
     };
-    write().map_err(|error| OpenError::sql(&paths.journal(), error))
+    write().map_err(|error| sql_error(&paths.journal(), error))
 }

@@ -8,7 +8,10 @@ use crate::{
         make_dir,
         paths::{SHM, StatePaths, WAL, with_suffix},
     },
-    sqlite::{journal::lock, maintenance::swap, open::open_writing, open_read_only::open_reading},
+    sqlite::{
+        journal::lock, maintenance::swap, open::open_writing, open_error::sql_error,
+        open_read_only::open_reading,
+    },
     store::OpenError,
 };
 
@@ -20,7 +23,7 @@ pub fn duplicate(from: &StatePaths, to: &StatePaths) -> Result<(), OpenError> {
         rusqlite::backup::Backup::new(&source, &mut target)?.step(-1)?;
         position::unmark(&target)
     };
-    write().map_err(|error| OpenError::sql(&from.journal(), error))
+    write().map_err(|error| sql_error(&from.journal(), error))
 }
 
 /// Moves the journal's files to a new directory in the quarantine, and returns that.

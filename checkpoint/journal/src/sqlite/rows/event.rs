@@ -3,15 +3,16 @@
 use reconciler_model::{id::PassNumber, redact::Redacted, time::Timestamp};
 use rusqlite::{Connection, Row, params};
 
+use super::from_row::FromRow;
 use crate::{
     model::event::{EventRow, PassRow, Subject},
     sqlite::codec::{number, time},
 };
 
-impl EventRow {
-    pub(crate) const COLUMNS: &str = "seq, first_at, at, pass, subject, kind, text, count";
+impl FromRow for EventRow {
+    const COLUMNS: &str = "seq, first_at, at, pass, subject, kind, text, count";
 
-    pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
+    fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
         Ok(Self {
             seq: number(row, "seq")?,
             first_at: Timestamp::from_millis(number(row, "first_at")?),
@@ -41,11 +42,10 @@ pub(crate) fn append(
     .map(drop)
 }
 
-impl PassRow {
-    pub(crate) const COLUMNS: &str =
-        "number, at, cause, facts, transitions, effects, failures, micros";
+impl FromRow for PassRow {
+    const COLUMNS: &str = "number, at, cause, facts, transitions, effects, failures, micros";
 
-    pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
+    fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
         Ok(Self {
             pass: PassNumber::new(number(row, "number")?),
             at: Timestamp::from_millis(number(row, "at")?),

@@ -3,6 +3,7 @@
 pub(crate) mod document;
 pub(crate) mod event;
 pub(crate) mod event_data;
+pub(crate) mod from_row;
 pub(crate) mod ledger;
 pub(crate) mod operation;
 pub(crate) mod operation_lease;

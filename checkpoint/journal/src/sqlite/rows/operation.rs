@@ -7,6 +7,7 @@ use reconciler_model::{
 };
 use rusqlite::{Row, types::Type};
 
+use super::from_row::FromRow;
 use crate::{
     model::operation::{OperationRow, OperationStatus},
     sqlite::{
@@ -15,12 +16,12 @@ use crate::{
     },
 };
 
-impl OperationRow {
-    pub(crate) const COLUMNS: &str = "id, node_group, plan, fence, status, checkpoint, \
+impl FromRow for OperationRow {
+    const COLUMNS: &str = "id, node_group, plan, fence, status, checkpoint, \
                                       superseded_by, goals, direction, rollback_plan, \
                                       compensation, restored, sum, opened_at, updated_at, closed_at";
 
-    pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
+    fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
         let superseded_by: Option<i64> = row.get("superseded_by")?;
         let status = row.get_ref("status")?.as_str()?;
         let status = OperationStatus::ALL

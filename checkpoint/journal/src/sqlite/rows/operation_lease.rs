@@ -25,20 +25,18 @@ pub(crate) struct Holder {
     pub(crate) fence: Fence,
 }
 
-impl LeaseRow {
-    /// Reads a row of [`OPEN`].
-    pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
-        let (lease, machine, target) = read_lease_columns(row)?;
-        Ok(Self {
-            operation: OperationId::new(number(row, "operation")?),
-            group: parsed(row, "node_group")?,
-            plan: parsed(row, "plan")?,
-            lease,
-            machine,
-            target,
-            way_back: row.get("way_back")?,
-        })
-    }
+/// Reads a row of [`OPEN`].
+pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<LeaseRow> {
+    let (lease, machine, target) = read_lease_columns(row)?;
+    Ok(LeaseRow {
+        operation: OperationId::new(number(row, "operation")?),
+        group: parsed(row, "node_group")?,
+        plan: parsed(row, "plan")?,
+        lease,
+        machine,
+        target,
+        way_back: row.get("way_back")?,
+    })
 }
 
 /// Reads the lease table's own columns: the lease, its owner's machine and the handoff target.
@@ -68,7 +66,7 @@ pub(crate) const OPEN: &str = "SELECT operation_lease.*, node_group, plan, \
 /// The readable leases on open operations.
 pub(crate) fn open(conn: &Connection) -> rusqlite::Result<Vec<LeaseRow>> {
     let mut statement = conn.prepare(OPEN)?;
-    let rows = statement.query_map([], LeaseRow::read)?;
+    let rows = statement.query_map([], read)?;
     rows.filter(|row| !row.as_ref().is_err_and(is_row_error)).collect()
 }
 

@@ -138,7 +138,7 @@ pub(crate) fn all(conn: &Connection) -> rusqlite::Result<Owned> {
             Ok(one) => owned.rows.push(one),
             Err(error) if is_row_error(&error) => {
                 let kind = (RowKind::Ownership, "slot");
-                owned.unreadable.push(Unreadable::of(row, kind, &error)?);
+                owned.unreadable.push(unreadable::describe(row, kind, &error)?);
             }
             Err(error) => return Err(error),
         }

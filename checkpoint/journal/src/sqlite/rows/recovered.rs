@@ -16,12 +16,11 @@ use reconciler_model::{
 use rusqlite::{Connection, OptionalExtension, Row, types::Type};
 use serde::de::DeserializeOwned;
 
-use super::{operation_lease, unreadable::read_all};
+use super::{from_row::FromRow as _, operation_lease, owner, unreadable::read_all};
 use crate::{
     model::{
         event::EventRow,
         operation_lease::LeaseRow,
-        owner::OwnerRecord,
         record::{ShapeRow, UsedPlan},
         recovered::{EVENTS_TAIL, Recovered},
         unreadable::{RowKind, Unreadable},
@@ -43,7 +42,7 @@ pub(crate) fn scan(conn: &Connection) -> rusqlite::Result<Recovered> {
         check_structure(conn, table)?;
     }
     let mut unreadable = Vec::new();
-    let owner = OwnerRecord::find(conn)?;
+    let owner = owner::find(conn)?;
     let shape = current_shape(conn)?;
     let top = |sql: &str| conn.query_row(sql, [], |row| row.get::<_, i64>(0));
     Ok(Recovered {
@@ -180,7 +179,13 @@ fn rollouts(
 
 /// The leases on open operations. A journal last written by an older version has none.
 fn leases(conn: &Connection, unreadable: &mut Vec<Unreadable>) -> rusqlite::Result<Vec<LeaseRow>> {
-    read_all(conn, operation_lease::OPEN, (RowKind::Lease, "operation"), unreadable, LeaseRow::read)
+    read_all(
+        conn,
+        operation_lease::OPEN,
+        (RowKind::Lease, "operation"),
+        unreadable,
+        operation_lease::read,
+    )
 }
 
 fn events_tail(

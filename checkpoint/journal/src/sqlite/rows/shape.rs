@@ -5,6 +5,7 @@ use std::sync::Arc;
 use reconciler_model::{desired::ClusterShape, redact::Redacted, time::Timestamp};
 use rusqlite::{Row, types::Type};
 
+use super::from_row::FromRow;
 use crate::{
     model::record::{ShapeRow, ShapeSource},
     sqlite::{
@@ -13,10 +14,10 @@ use crate::{
     },
 };
 
-impl ShapeRow {
-    pub(crate) const COLUMNS: &str = "generation, shape, source, who, plan, file_digest, at, sum";
+impl FromRow for ShapeRow {
+    const COLUMNS: &str = "generation, shape, source, who, plan, file_digest, at, sum";
 
-    pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
+    fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
         let json = row.get_ref("shape")?.as_bytes()?;
         let generation = number(row, "generation")?;
         checksum::check(row, &[&generation.to_le_bytes(), json])?;

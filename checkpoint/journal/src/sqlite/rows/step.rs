@@ -8,17 +8,18 @@ use reconciler_model::{
 };
 use rusqlite::{Connection, Row, types::Type};
 
+use super::from_row::FromRow;
 use crate::{
     model::step::StepRow,
     sqlite::codec::{decode_error, direction, number, parsed, time_if_any, uuid},
 };
 
-impl StepRow {
-    pub(crate) const COLUMNS: &str = "id, operation, slot, ordinal, attempt, provider, kind, \
+impl FromRow for StepRow {
+    const COLUMNS: &str = "id, operation, slot, ordinal, attempt, provider, kind, \
                                       idem, fence, direction, inverse, checkpoint, failure, \
                                       result, started_at, finished_at";
 
-    pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
+    fn read(row: &Row<'_>) -> rusqlite::Result<Self> {
         let ordinal = AttemptOrdinal::new(number(row, "ordinal")?);
         Ok(Self {
             step: StepId::new(number(row, "id")?),

@@ -8,26 +8,24 @@ use crate::{
     sqlite::codec::{is_row_error, number, why},
 };
 
-impl Unreadable {
-    /// Describes a row that failed with `error`. `key` is the column that identifies it.
-    pub(crate) fn of(
-        row: &Row<'_>,
-        (kind, key): (RowKind, &str),
-        error: &rusqlite::Error,
-    ) -> rusqlite::Result<Self> {
-        let operation = match kind {
-            RowKind::Operation => Some("id"),
-            RowKind::Step | RowKind::Lease => Some("operation"),
-            RowKind::Record
-            | RowKind::GroupHold
-            | RowKind::Rollout
-            | RowKind::Ownership
-            | RowKind::Event => None,
-        };
-        let operation = operation.map(|column| number(row, column)).transpose()?;
-        let (key, why) = (self::key(row, key)?, Redacted::new(&why(error)));
-        Ok(Self { kind, key, operation: operation.map(OperationId::new), why })
-    }
+/// Describes a row that failed with `error`. `key` is the column that identifies it.
+pub(crate) fn describe(
+    row: &Row<'_>,
+    (kind, key): (RowKind, &str),
+    error: &rusqlite::Error,
+) -> rusqlite::Result<Unreadable> {
+    let operation = match kind {
+        RowKind::Operation => Some("id"),
+        RowKind::Step | RowKind::Lease => Some("operation"),
+        RowKind::Record
+        | RowKind::GroupHold
+        | RowKind::Rollout
+        | RowKind::Ownership
+        | RowKind::Event => None,
+    };
+    let operation = operation.map(|column| number(row, column)).transpose()?;
+    let (key, why) = (self::key(row, key)?, Redacted::new(&why(error)));
+    Ok(Unreadable { kind, key, operation: operation.map(OperationId::new), why })
 }
 
 /// Reads all rows of `sql`, and adds those that fail to `unreadable`, identified by the column
@@ -46,7 +44,7 @@ pub(crate) fn read_all<T>(
         match read(row) {
             Ok(value) => all.push(value),
             Err(error) if is_row_error(&error) => {
-                unreadable.push(Unreadable::of(row, (kind, key), &error)?);
+                unreadable.push(describe(row, (kind, key), &error)?);
             }
             Err(error) => return Err(error),
         }

@@ -18,7 +18,7 @@ use crate::{
     model::{operation::OperationRow, step::StepRow},
     sqlite::{
         codec::{direction, num, parsed_if_any},
-        rows::operation::compensation,
+        rows::{from_row::FromRow as _, operation::compensation},
         scan_operations::steps_of,
     },
 };
