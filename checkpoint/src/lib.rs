@@ -25,14 +25,34 @@
 //!
 //! This crate is a facade over the internal crates in its folder.
 //!
-//! May depend on: `checkpoint-etcd`, `checkpoint-journal`.
+//! May depend on: `checkpoint-etcd`, `checkpoint-journal`, `checkpoint-sqlite`.
+
+mod compat;
 
 #[doc(inline)]
 pub use checkpoint_etcd::etcd;
-#[doc(hidden)]
-pub use checkpoint_journal::compat::root::*;
 #[doc(inline)]
-pub use checkpoint_journal::{local, memory, model, sqlite::backend::read_journal, store};
+pub use checkpoint_journal::{memory, model};
+#[doc(inline)]
+pub use checkpoint_sqlite::{backend::read_journal, local};
+
+#[doc(hidden)]
+pub use crate::compat::root::*;
+
+pub mod store {
+    //! The interface between the driver and its journal.
+    //!
+    //! A [`Backend`] is the place where a run's journal is kept. It gives a [`Store`] to the one driver
+    //! that leads, and a [`ReadStore`] to anyone.
+
+    pub use checkpoint_journal::store::{
+        Backend, BackendError, BackendErrorKind, Commit, Committed, Leader, OpenError, ReadStore,
+        ResourceStore, ResourceWrite, Shortfall, Store, StoreError, StoreStats, Ticket,
+    };
+
+    #[doc(hidden)]
+    pub use crate::compat::store::*;
+}
 
 pub mod sqlite {
     //! The journal on disk, in an `SQLite` database.
@@ -41,8 +61,8 @@ pub mod sqlite {
     //! operation to another controller, and [`maintenance`] verifies, backs up and restores.
 
     #[doc(hidden)]
-    pub use checkpoint_journal::sqlite::documents;
-    pub use checkpoint_journal::sqlite::{
+    pub use checkpoint_sqlite::documents;
+    pub use checkpoint_sqlite::{
         Journal, JournalLimits, SqliteBackend, handoff, maintenance, reader,
     };
 }

@@ -1,8 +1,9 @@
 //! Internal: the election, and the log in etcd that each copy of the journal follows.
 //!
-//! May depend on: `checkpoint-journal`, `checkpoint-os`, `reconciler-model`.
+//! May depend on: `checkpoint-journal`, `checkpoint-os`, `checkpoint-sqlite`, `reconciler-model`.
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 pub mod etcd;
 
-use checkpoint_journal::{local, model, sqlite, store};
+use checkpoint_journal::{model, store};
+use checkpoint_sqlite::{self as sqlite, local};

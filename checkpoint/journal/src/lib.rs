@@ -1,11 +1,12 @@
-//! Internal: the stored types, the traits of a store, and the stores in `SQLite` and in memory.
+//! Internal: the contract that every store of the journal fulfils.
 //!
-//! May depend on: `checkpoint-os`, `reconciler-model`.
+//! - `model` has the stored types.
+//! - `store` has the traits, and in `store::rules` the rules of a commit.
+//! - `memory` is the simplest store, for tests and the simulator.
+//!
+//! May depend on: `reconciler-model`.
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
-pub mod compat;
-pub mod local;
 pub mod memory;
 pub mod model;
-pub mod sqlite;
 pub mod store;

@@ -68,13 +68,12 @@ const BANS: [Ban; 14] = [
         within: &["checkpoint/etcd/", "checkpoint/journal/"],
         // The released error types of `store` carry a `rusqlite::Error`.
         except: &[
-            "checkpoint/journal/src/sqlite/",
             "checkpoint/journal/src/store/error.rs",
             "checkpoint/journal/src/store/open_error.rs",
         ],
         tests_too: false,
         patterns: &["rusqlite"],
-        reason: "SQL belongs in checkpoint/journal/src/sqlite/",
+        reason: "SQL belongs in checkpoint/sqlite/src/",
     },
     Ban {
         within: &["driver/"],
@@ -194,7 +193,7 @@ mod tests {
             (
                 "use rusqlite::Row;",
                 "checkpoint/journal/src/model/a.rs",
-                "checkpoint/journal/src/sqlite/a.rs",
+                "checkpoint/sqlite/src/a.rs",
             ),
             ("use tokio::{time, spawn as go};", PASS, LOOP),
             ("fn f() { tokio::select! {} }", PASS, LOOP),

@@ -143,7 +143,8 @@ pub enum EventData {
 pub struct EventDetails(
     /// By sequence number and time. An earlier release may delete the newest event without its
     /// data, and use its number again.
-    pub(crate) BTreeMap<(u64, Timestamp), EventData>,
+    #[doc(hidden)]
+    pub BTreeMap<(u64, Timestamp), EventData>,
 );
 
 impl EventDetails {

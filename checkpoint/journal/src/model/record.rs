@@ -21,7 +21,8 @@ pub enum RecordWrite {
 }
 
 impl RecordWrite {
-    pub(crate) fn slot(&self) -> &LogicalNodeId {
+    #[doc(hidden)]
+    pub fn slot(&self) -> &LogicalNodeId {
         match self {
             Self::Put(record) => &record.slot,
             Self::Remove(slot) => slot,

@@ -64,9 +64,10 @@ impl History {
 
 /// A [`Bound`], and the number of newest rows that are kept regardless of their age.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Limit {
-    pub(crate) bound: Bound,
-    pub(crate) always: u64,
+#[doc(hidden)]
+pub struct Limit {
+    pub bound: Bound,
+    pub always: u64,
 }
 
 impl From<Bound> for Limit {
@@ -77,7 +78,7 @@ impl From<Bound> for Limit {
 
 impl Limit {
     /// The limits on `kind` under a run's settings.
-    pub(crate) fn of(kind: History, retention: &Retention) -> Self {
+    pub fn of(kind: History, retention: &Retention) -> Self {
         let Self { mut bound, mut always } = kind.bound().into();
         let set = match kind {
             History::Events => retention.events,

@@ -79,7 +79,8 @@ impl StepRow {
     }
 
     /// The row for a new intent.
-    pub(crate) fn pending(intent: &Intent, direction: Direction, at: Timestamp) -> Self {
+    #[doc(hidden)]
+    pub fn pending(intent: &Intent, direction: Direction, at: Timestamp) -> Self {
         let checkpoint = StepCheckpoint::new(intent.slot.clone(), direction.pending());
         Self {
             step: intent.step,

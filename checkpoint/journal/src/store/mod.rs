@@ -10,8 +10,10 @@ mod error;
 mod open_error;
 mod read;
 mod resources;
-pub(crate) mod rules;
-pub(crate) mod seal;
+#[doc(hidden)]
+pub mod rules;
+#[doc(hidden)]
+pub mod seal;
 mod write;
 
 #[doc(hidden)]
@@ -22,9 +24,7 @@ pub use commit::Commit;
 pub use error::{Shortfall, StoreError};
 pub use open_error::OpenError;
 pub use read::ReadStore;
-pub(crate) use resources::event_data;
+#[doc(hidden)]
+pub use resources::event_data;
 pub use resources::{ResourceStore, ResourceWrite};
 pub use write::{Committed, Store, StoreStats, Ticket};
-
-#[doc(hidden)]
-pub use crate::compat::store::*;

@@ -9,7 +9,6 @@ use crate::model::event::EventData;
 
 /// A change to the record of one resource or to the spend, or the data or documents of a commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum ResourceWrite {
     /// Stores the record.
     Put(Arc<ResourceRecord>),
@@ -28,7 +27,7 @@ pub enum ResourceWrite {
 }
 
 /// The event data among `writes`.
-pub(crate) fn event_data(writes: &[ResourceWrite]) -> impl Iterator<Item = &(usize, EventData)> {
+pub fn event_data(writes: &[ResourceWrite]) -> impl Iterator<Item = &(usize, EventData)> {
     writes.iter().flat_map(|write| {
         if let ResourceWrite::EventData(data) = write { data.as_slice() } else { &[] }
     })

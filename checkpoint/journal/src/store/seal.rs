@@ -15,7 +15,7 @@ use super::{
 };
 
 /// Marks `intents` as written to disk.
-pub(crate) fn seal(intents: Vec<Intent>) -> Vec<Durable<Intent>> {
+pub fn seal(intents: Vec<Intent>) -> Vec<Durable<Intent>> {
     let seal_one = |intent: Intent| {
         let (operation, step, fence) = (intent.operation, intent.step, intent.fence);
         Durable::seal(intent, operation, step, fence)
@@ -25,14 +25,14 @@ pub(crate) fn seal(intents: Vec<Intent>) -> Vec<Durable<Intent>> {
 
 /// The intents for resources, from their submission until the driver takes them.
 #[derive(Debug, Default)]
-pub(crate) struct ResourceIntents {
+pub struct ResourceIntents {
     submitted: Vec<(Ticket, Arc<ResourceRecord>)>,
     durable: Vec<Durable<Arc<ResourceRecord>>>,
 }
 
 impl ResourceIntents {
     /// Notes the intents among the `writes` of a commit.
-    pub(crate) fn submit(&mut self, ticket: Ticket, writes: &[ResourceWrite]) {
+    pub fn submit(&mut self, ticket: Ticket, writes: &[ResourceWrite]) {
         for write in writes {
             if let ResourceWrite::Begin(record) = write {
                 self.submitted.push((ticket, Arc::clone(record)));
@@ -41,7 +41,7 @@ impl ResourceIntents {
     }
 
     /// Marks the intents of a commit as written to disk, or drops them if it failed.
-    pub(crate) fn settle(&mut self, committed: &Committed) {
+    pub fn settle(&mut self, committed: &Committed) {
         for (_, record) in self.submitted.extract_if(.., |(of, _)| *of == committed.ticket) {
             let fence = record.pending.as_ref().map(|intent| intent.fence);
             if let Some(fence) = fence.filter(|_| committed.result.is_ok()) {
@@ -51,7 +51,7 @@ impl ResourceIntents {
         }
     }
 
-    pub(crate) fn take(&mut self) -> Vec<Durable<Arc<ResourceRecord>>> {
+    pub fn take(&mut self) -> Vec<Durable<Arc<ResourceRecord>>> {
         std::mem::take(&mut self.durable)
     }
 }

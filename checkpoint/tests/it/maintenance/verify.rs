@@ -170,8 +170,8 @@ fn downgrade(dir: &Path) {
     fs::rename(&path, &new).unwrap();
     let db = Connection::open(&path).unwrap();
     let migrations = [
-        include_str!("../../../journal/src/sqlite/schema/0001_journal.sql"),
-        include_str!("../../../journal/src/sqlite/schema/0002_rollout.sql"),
+        include_str!("../../../sqlite/src/schema/0001_journal.sql"),
+        include_str!("../../../sqlite/src/schema/0002_rollout.sql"),
     ];
     db.pragma_update(None, "application_id", 0x4c76_4864).unwrap();
     db.execute_batch("CREATE TABLE migration (\n    version INTEGER PRIMARY KEY,\n    digest TEXT NOT NULL\n) STRICT")

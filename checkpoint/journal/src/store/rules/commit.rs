@@ -12,7 +12,7 @@ use crate::{
 };
 
 /// A store's access to the remaining rows of a commit.
-pub(crate) trait CommitRows: OperationRows {
+pub trait CommitRows: OperationRows {
     fn put_pass(&mut self, row: &PassRow) -> Result<(), Self::Fault>;
 
     fn current_shape(&mut self) -> Result<Option<ShapeRow>, Self::Fault>;
@@ -34,7 +34,7 @@ pub(crate) trait CommitRows: OperationRows {
 ///
 /// The store writes the rows of the records itself, since it needs only their final state. A
 /// rejected commit may be partly applied, and the store must roll it back.
-pub(crate) fn apply<R: CommitRows>(
+pub fn apply<R: CommitRows>(
     rows: &mut R,
     commit: &Commit,
     controller: &ControllerId,

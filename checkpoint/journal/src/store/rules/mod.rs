@@ -2,6 +2,6 @@
 //!
 //! A store implements the traits here, which only read and write rows, and calls [`commit::apply`].
 
-pub(crate) mod commit;
-pub(crate) mod operations;
-pub(crate) mod ownership;
+pub mod commit;
+pub mod operations;
+pub mod ownership;

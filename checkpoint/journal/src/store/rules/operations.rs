@@ -23,37 +23,37 @@ use crate::{
 };
 
 /// The columns of a step that its next result depends on.
-pub(crate) struct StoredStep {
-    pub(crate) operation: OperationId,
-    pub(crate) slot: LogicalNodeId,
-    pub(crate) direction: Direction,
+pub struct StoredStep {
+    pub operation: OperationId,
+    pub slot: LogicalNodeId,
+    pub direction: Direction,
     /// `None` if it is unreadable, which must not block a newer result.
-    pub(crate) mark: Option<StepMark>,
+    pub mark: Option<StepMark>,
 }
 
 /// The columns that a result changes, besides those in its [`StepWrite`].
-pub(crate) struct SettledStep {
-    pub(crate) operation: OperationId,
-    pub(crate) checkpoint: StepCheckpoint,
+pub struct SettledStep {
+    pub operation: OperationId,
+    pub checkpoint: StepCheckpoint,
     /// Replaces the stored failure, unless `keeps_failure` is true.
-    pub(crate) failure: Option<FailureKind>,
-    pub(crate) keeps_failure: bool,
+    pub failure: Option<FailureKind>,
+    pub keeps_failure: bool,
 }
 
 /// The columns that closing an operation changes.
-pub(crate) struct Ending {
-    pub(crate) status: OperationStatus,
+pub struct Ending {
+    pub status: OperationStatus,
     /// `None` keeps the stored one, even if it is unreadable.
-    pub(crate) checkpoint: Option<OperationCheckpoint>,
-    pub(crate) superseded_by: Option<OperationId>,
-    pub(crate) at: Timestamp,
+    pub checkpoint: Option<OperationCheckpoint>,
+    pub superseded_by: Option<OperationId>,
+    pub at: Timestamp,
 }
 
 /// A store's access to its operations, steps and operation leases.
 ///
 /// An insert returns false if the id is in use. The other methods return false or `None` if the
 /// operation is not open.
-pub(crate) trait OperationRows: OwnershipRows {
+pub trait OperationRows: OwnershipRows {
     fn insert_operation(&mut self, row: OperationRow) -> Result<bool, Self::Fault>;
 
     fn is_open(&mut self, id: OperationId) -> Result<bool, Self::Fault>;

@@ -17,7 +17,7 @@ use crate::{
 };
 
 /// A store's access to its ownership rows.
-pub(crate) trait OwnershipRows {
+pub trait OwnershipRows {
     type Fault: From<StoreError>;
 
     fn of_slot(&mut self, slot: &LogicalNodeId) -> Result<Vec<Ownership>, Self::Fault>;

@@ -55,7 +55,7 @@ fn older_journal_is_migrated_when_the_run_is_locked() {
     // The first schema never changes, whatever later ones do.
     let conn = rusqlite::Connection::open(&old).unwrap();
     conn.execute_batch(include_str!(
-        "../../../../../checkpoint/journal/src/sqlite/schema/0001_journal.sql"
+        "../../../../../checkpoint/sqlite/src/schema/0001_journal.sql"
     ))
     .unwrap();
     conn.execute("ATTACH ?1 AS present", [present.to_str().unwrap()]).unwrap();
