@@ -1,4 +1,6 @@
-//! Internal: the election, and the log in etcd that each copy of the journal follows.
+//! Internal: replicates the journal through etcd, for several drivers.
+//!
+//! The elected leader writes a log there, which each copy of the journal follows.
 //!
 //! May depend on: `checkpoint-journal`, `checkpoint-os`, `checkpoint-sqlite`, `reconciler-model`.
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]

@@ -1,4 +1,6 @@
-//! Internal: the calls of the journal that differ between systems, and the choice of the back end.
+//! Internal: the calls of the journal that differ between systems.
+//!
+//! The choice of the back end is here too.
 //!
 //! `executor-os` has all other such calls, and re-exports these for the crates above it.
 //!

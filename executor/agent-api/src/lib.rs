@@ -1,5 +1,6 @@
-//! Internal: the interface between an agent and the rest of Levelhead: the wire protocol, join tokens, and
-//! the environment variables that configure an agent.
+//! Internal: the interface that an agent shares with the rest of Levelhead.
+//!
+//! It has the wire protocol, join tokens, and the environment variables that configure an agent.
 //!
 //! Providers need these to launch an agent, without depending on the agent program itself. The
 //! public items are exported from `executor::agent`.

@@ -1,4 +1,4 @@
-//! Internal: the agent, which runs a workload on its node and reports to the driver.
+//! Internal: the agent, which supervises a workload on its node for the driver.
 //!
 //! [`run()`] is the agent's main loop, configured by [`Settings`] from the environment.
 //! `reconciler-core` decides whether an agent may join, and the listener is in `driver-api`.

@@ -1,4 +1,4 @@
-//! Internal: sends durable intents to providers, and reports the results to the driver.
+//! Internal: makes the driver's calls to providers, within their limits.
 //!
 //! See [`Dispatcher`]. [`supply`] checks the signatures and attestations of images.
 //!

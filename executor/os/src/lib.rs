@@ -1,4 +1,4 @@
-//! Internal: every call and path that differs between systems.
+//! Internal: everything that differs between operating systems.
 //!
 //! There are two back ends, which [`backend`] chooses between. That of Linux uses pidfds, cgroups,
 //! epoll and a subreaper. The portable one uses POSIX, and reads only the process [`table`] and a few

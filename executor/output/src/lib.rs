@@ -1,5 +1,6 @@
-//! Internal: output files on this machine: rotation, reading across rotations, and the archive of previous
-//! attempts.
+//! Internal: the files that hold a node's output on this machine.
+//!
+//! It rotates them, reads across rotations, and archives those of previous attempts.
 //!
 //! May depend on: `executor-secret`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]

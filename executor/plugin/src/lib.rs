@@ -1,4 +1,4 @@
-//! Internal: the traits that a provider implements, and the types that they use.
+//! Internal: the interface that a provider implements.
 //!
 //! May depend on: `executor-output`, `executor-secret`, `executor-util`, `executor-volume`,
 //! `reconciler-model`.

@@ -1,4 +1,4 @@
-//! Internal: copies the outputs and the inputs of a job over a pair of streams.
+//! Internal: transfers the files of a job over a pair of streams.
 //!
 //! The sender lists its files, and the receiver asks for those that it lacks, each from the byte at
 //! which its own copy ends. A file takes its place only after its hash has matched. The driver does not

@@ -1,4 +1,6 @@
-//! Internal: reads the secrets of nodes, and redacts their values from all text that is stored or shown.
+//! Internal: keeps the secrets of nodes out of all text that is stored or shown.
+//!
+//! It reads their values, holds them in a type that cannot be printed, and redacts them.
 //!
 //! May depend on: `executor-agent-api`, `executor-util`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]

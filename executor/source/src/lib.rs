@@ -1,4 +1,4 @@
-//! Internal: snapshots of source code, and their way to the directory that a node runs from.
+//! Internal: brings source code from a working copy to the directory that a node runs from.
 //!
 //! - `scan` lists a folder, or the entries of `boot.files`.
 //! - `snapshot` is the result with the hash of each file. Its id names the content.

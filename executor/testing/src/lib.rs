@@ -1,4 +1,4 @@
-//! Internal: sample values and helpers that the tests of several crates share.
+//! Internal: the fixtures that the tests of several crates share.
 //!
 //! Use it only as a dev-dependency.
 //!

@@ -1,4 +1,4 @@
-//! Internal: files, locks, documents, commands and text formats that need no provider.
+//! Internal: small utilities that need no provider, such as atomic files or locks.
 //!
 //! May depend on: `executor-os`, `reconciler-model`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]

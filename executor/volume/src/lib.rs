@@ -1,4 +1,6 @@
-//! Internal: declared volumes: their lifecycle, and snapshots, backups and restores of their content.
+//! Internal: the rules of declared volumes, which are the same on every provider.
+//!
+//! They cover a volume's lifecycle, and snapshots, backups and restores of its content.
 //!
 //! A [`VolumeStore`] applies the same rules to every provider, through the few operations of a
 //! `VolumeBackend`. The locks and markers of `state` keep nodes off a volume that is being restored,

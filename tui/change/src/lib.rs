@@ -1,4 +1,6 @@
-//! Internal: plans a change, asks for confirmation, applies it and waits for its result.
+//! Internal: takes a change from its plan to its result.
+//!
+//! It shows the plan, asks for confirmation, applies it and waits.
 //!
 //! It also has the checks and the text that this flow shares with `plan`, `provider` and `status`.
 //!

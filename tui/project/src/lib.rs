@@ -1,4 +1,6 @@
-//! Internal: the verbs that take in a project and prepare its servers. `lookup` finds it for all verbs.
+//! Internal: the verbs that prepare a project for its first deploy.
+//!
+//! These are `init`, `import` and `host setup`. `lookup` finds the project for all verbs.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-import`, `driver-sections`,
 //! `executor-util`, `reconciler-core`, `tui-change`, `tui-release`, `tui-session`, `tui-text`.

@@ -1,4 +1,6 @@
-//! Internal: the part of a deploy that reads the working copy, and `levelhead history`.
+//! Internal: the command line's part in a release.
+//!
+//! It reads the working copy for a deploy, and lists releases for `levelhead history`.
 //!
 //! Only a person's command calls [`file_edit`]. It takes the snapshots and builds the images, and
 //! sends the driver their ids.

@@ -1,4 +1,6 @@
-//! Internal: finds a run, reaches its driver and prints, for every verb.
+//! Internal: a verb's session with one run.
+//!
+//! It finds the run, reaches its driver and prints.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-client`, `driver-config`, `driver-controller`,
 //! `driver-documents`, `driver-event-loop`, `driver-mailbox`, `driver-protocol`, `driver-relocation`,

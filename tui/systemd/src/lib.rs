@@ -1,4 +1,4 @@
-//! Internal: `levelhead systemd`, which runs a driver under systemd or launchd and upgrades it.
+//! Internal: `levelhead systemd`, which manages a driver as a unit of systemd or launchd.
 //!
 //! May depend on: `checkpoint`, `driver-client`, `driver-config`, `driver-controller`,
 //! `driver-documents`, `driver-event-loop`, `executor-kit`, `executor-os`, `executor-util`,

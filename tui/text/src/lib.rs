@@ -1,4 +1,4 @@
-//! Internal: wording that the command line and the console share.
+//! Internal: wording that the command line shares with the console.
 //!
 //! May depend on: `driver-protocol`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
