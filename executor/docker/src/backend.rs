@@ -42,7 +42,7 @@ impl DockerContext {
     /// The engine's id with its data directory: before Docker 23, all daemons of one machine share
     /// an id.
     async fn engine_id(&self) -> Result<String, EngineError> {
-        let info = self.engine.get("/info".to_owned(), Self::inspect_deadline()).await?;
+        let info = self.engine.get("/info".to_owned(), Engine::inspect_deadline()).await?;
         let field = |name: &str| info[name].as_str().unwrap_or_default();
         let (id, root) = (field("ID"), field("DockerRootDir"));
         let is_known = *locked(&self.last_engine_id) == id;
@@ -56,13 +56,5 @@ impl DockerContext {
         }
         id.clone_into(&mut locked(&self.last_engine_id));
         Ok(format!("{id} {root}"))
-    }
-}
-
-impl Engine {
-    pub(super) async fn is_podman(&self) -> Result<bool, EngineError> {
-        let version = self.get("/version".to_owned(), DockerContext::inspect_deadline()).await?;
-        let mut components = version["Components"].as_array().into_iter().flatten();
-        Ok(components.any(|one| one["Name"].as_str().is_some_and(|name| name.contains("Podman"))))
     }
 }

@@ -1,29 +1,26 @@
-//! The state that all calls of one Docker provider share, and common engine queries.
+//! The state that all calls of one Docker provider share.
 
 use std::{
     collections::BTreeMap,
     net::{IpAddr, Ipv4Addr},
     sync::{Arc, Mutex, MutexGuard, OnceLock},
-    time::{Duration, Instant},
+    time::Instant,
 };
 
-use bollard::models::{ContainerInspectResponse, ContainerSummary};
-use executor_kit::{fence_file::check_fence, volumes::Volumes};
+use bollard::models::ContainerInspectResponse;
+use executor_kit::fence_file::check_fence;
 use executor_plugin::{EffectContext, ProviderEnv, ResourceDirectory};
 use executor_util::mutex::locked;
-use executor_volume::VolumeStore;
 use reconciler_model::{
     desired::{PortSpec, ProbeKind},
     id::{IdempotencyKey, LogicalNodeId, Uuid},
     observed::{Endpoint, LeaseFacts, LeaseId, ProviderMetadata},
     tree::CollectTree as _,
 };
-use tokio::sync::Notify;
 
 use super::{
     bootstrap::{health::HealthCache, terminal::Terminals},
     config::options::Options,
-    data::Claims,
     engine::{Engine, exit_waiters::ExitWaiters, list_waiters::ListBatcher},
     error::{EngineError, Problem},
     images::{Images, Pins},
@@ -31,21 +28,19 @@ use super::{
         container_state::Run,
         created_cache::{CreatedCache, CreatedContainer},
         fence_file::RecordedFence,
-        labels::{self, Identity, Labels},
+        labels::{Identity, Labels},
+        listed::plain_name,
         ports::Ports,
     },
     logs::LogLimit,
     network::{PinnedNames, of_host::HostNetwork},
-    volume::NamedVolumes,
+    storage::{NodeDefaults, Storage},
 };
-
-/// The timeout of an inspection, which is slightly shorter than the dispatcher's.
-const INSPECT_TIMEOUT: Duration = Duration::from_secs(25);
 
 /// The state of a Docker provider.
 #[derive(Debug)]
 pub(crate) struct DockerContext {
-    pub(super) engine: Engine,
+    pub(super) engine: Arc<Engine>,
     /// The id that the engine last reported, unless it is Podman.
     pub(super) last_engine_id: Mutex<String>,
     pub(super) options: Options,
@@ -54,12 +49,9 @@ pub(crate) struct DockerContext {
     pub(super) env: ProviderEnv,
     pub(super) images: Images,
     pub(super) pins: Pins,
-    /// Notified when the warnings may have changed.
-    pub(super) warnings_stale: Arc<Notify>,
-    pub(super) data: Claims,
-    pub(super) volumes: Volumes,
+    pub(super) storage: Arc<Storage>,
     /// The run's resource records, in which nodes find their networks.
-    pub(super) resources: OnceLock<ResourceDirectory>,
+    pub(super) resources: Arc<OnceLock<ResourceDirectory>>,
     pub(super) health: HealthCache,
     pub(super) terminals: Terminals,
     pub(super) pinned: PinnedNames,
@@ -91,30 +83,31 @@ pub(crate) struct Container {
     pub(super) takes_keys: bool,
 }
 
-/// A container, as a listing shows it.
-#[derive(Clone, Debug)]
-pub(crate) struct ListedContainer {
-    pub(super) id: String,
-    pub(super) name: String,
-    pub(super) created: i64,
-    pub(super) labels: Labels,
-    /// True if it is running or paused.
-    pub(super) runs: bool,
-    pub(super) paused: bool,
-    /// True if the engine reports a state that is not understood, so something may run in it.
-    pub(super) is_unclear: bool,
-}
-
 impl DockerContext {
     pub(super) fn new(engine: Engine, options: Options, name: String, env: ProviderEnv) -> Self {
         let images = Images::new(&env.state_dir, &options);
         let (ports, exit_waiters) = (Ports::default(), ExitWaiters::default());
+        let engine = Arc::new(engine);
         let fence = Arc::default();
-        let named = NamedVolumes::new(&engine, &env.state_dir, Arc::clone(&fence));
+
+        let volumes = options.volumes.iter().map(|volume| volume.path.clone());
+        let binds = options.binds.iter().map(|bind| bind.path.clone());
+        let defaults = NodeDefaults {
+            user: options.user.clone(),
+            mounted_paths: volumes.chain(binds).collect(),
+        };
+        let storage = Storage::new(
+            Arc::clone(&engine),
+            name.clone(),
+            env.clone(),
+            defaults,
+            Arc::clone(&fence),
+        );
+
         Self {
-            volumes: Volumes::new(VolumeStore::new(Arc::new(named), &env.state_dir)),
+            resources: Arc::clone(&storage.resources),
+            storage: Arc::new(storage),
             log_limit: LogLimit::new(options.log_max_bytes),
-            data: Claims::new(&env.state_dir),
             engine,
             last_engine_id: Mutex::default(),
             options,
@@ -122,12 +115,10 @@ impl DockerContext {
             env,
             images,
             pins: Pins::default(),
-            resources: OnceLock::new(),
             health: HealthCache::default(),
             terminals: Terminals::default(),
             pinned: PinnedNames::default(),
             host_network: HostNetwork::default(),
-            warnings_stale: Arc::default(),
             fence,
             ports,
             exit_waiters,
@@ -137,11 +128,6 @@ impl DockerContext {
             starts: Mutex::default(),
             timed_out_execs: Mutex::default(),
         }
-    }
-
-    /// The deadline for an inspection that starts now.
-    pub(super) fn inspect_deadline() -> Instant {
-        Instant::now() + INSPECT_TIMEOUT
     }
 
     /// Inspects a container by id or name. `None` if the engine reports that it does not exist.
@@ -155,26 +141,6 @@ impl DockerContext {
             Err(error) if error.is_absence() => Ok(None),
             Err(error) => Err(error),
         }
-    }
-
-    /// Lists the containers with these labels, including stopped ones. Malformed entries are left
-    /// out.
-    pub(super) async fn list<const N: usize>(
-        &self,
-        wanted: [(&str, String); N],
-        limit: Instant,
-    ) -> Result<Vec<ListedContainer>, EngineError> {
-        let all = self.summaries(wanted, limit).await?;
-        Ok(all.into_iter().filter_map(|one| ListedContainer::of(one).ok()).collect())
-    }
-
-    /// Like [`Self::list`], but returns the engine's entries as they are.
-    pub(super) async fn summaries<const N: usize>(
-        &self,
-        wanted: [(&str, String); N],
-        limit: Instant,
-    ) -> Result<Vec<ContainerSummary>, EngineError> {
-        self.engine.list_containers(&serde_json::json!(labels::filter(wanted)), limit).await
     }
 
     /// The identity of `container`. Fails if it belongs to another attempt or a newer driver.
@@ -275,59 +241,4 @@ impl Container {
         }
         Err(foreign(format!("it is labelled as slot {} of run {}", identity.slot, identity.run)))
     }
-}
-
-impl ListedContainer {
-    /// A cached container, assumed to be running. Stopping one that has exited or is paused is
-    /// harmless.
-    pub(super) fn assumed_running(
-        id: &str,
-        CreatedContainer { name, labels, .. }: CreatedContainer,
-    ) -> Self {
-        Self {
-            id: id.to_owned(),
-            name,
-            created: 0,
-            labels,
-            runs: true,
-            paused: false,
-            is_unclear: false,
-        }
-    }
-
-    pub(super) fn of(found: ContainerSummary) -> Result<Self, EngineError> {
-        use bollard::models::ContainerSummaryStateEnum as State;
-        // A container has an extra name under each container that links to it.
-        let mut names = found.names.into_iter().flatten();
-        let name = names.find(|name| !plain_name(name).contains('/')).unwrap_or_default();
-        let runs = matches!(
-            found.state,
-            Some(State::RUNNING | State::PAUSED | State::RESTARTING | State::STOPPING)
-        );
-        Ok(Self {
-            id: found.id.ok_or_else(|| {
-                EngineError::BadResponse("a listed container has no id".to_owned())
-            })?,
-            name: plain_name(&name),
-            created: found.created.unwrap_or(0),
-            labels: found.labels.unwrap_or_default(),
-            runs,
-            paused: matches!(found.state, Some(State::PAUSED)),
-            is_unclear: found.state.is_none(),
-        })
-    }
-
-    /// True if its name is the one that this provider derives from its labels.
-    pub(super) fn is_named_by_us(&self) -> bool {
-        Identity::read(&self.labels).is_ok_and(|identity| identity.derives(&self.name))
-    }
-
-    pub(super) fn is(&self, role: labels::Role) -> bool {
-        self.labels.get(labels::ROLE).is_some_and(|label| label == role.as_str())
-    }
-}
-
-/// Removes the slash that the engine puts before names.
-fn plain_name(name: &str) -> String {
-    name.trim_start_matches('/').to_owned()
 }

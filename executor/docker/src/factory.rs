@@ -20,10 +20,10 @@ use super::{
     context::DockerContext,
     data::Store,
     engine::Engine,
-    host::{self, CliEnv},
     logs,
     plugin::{DockerPlugin, capabilities},
 };
+use crate::host::Host;
 
 /// Builds providers of kind `docker`.
 #[derive(Clone, Copy, Debug, Default)]
@@ -87,13 +87,13 @@ impl ProviderFactory for DockerFactory {
     }
 
     fn address(&self, options: &ProviderOptions, env: &ProviderEnv) -> Option<String> {
-        let resolved = host::resolve(&options::read(options).0, env, &CliEnv::read());
+        let resolved = options::read(options).0.engine_host(env);
         Some(resolved.map_or_else(|why| why, |(host, source)| format!("{host} ({source})")))
     }
 
     fn is_machine_local(&self, options: &ProviderOptions, env: &ProviderEnv) -> bool {
-        let resolved = host::resolve(&options::read(options).0, env, &CliEnv::read());
-        matches!(resolved, Ok((host::Host::Unix(_), _)))
+        let resolved = options::read(options).0.engine_host(env);
+        matches!(resolved, Ok((Host::Unix(_), _)))
     }
 
     fn claims(&self, options: &ProviderOptions, group: &RunNodeGroupSpec) -> Vec<String> {
@@ -141,7 +141,7 @@ impl ProviderFactory for DockerFactory {
         options: &ProviderOptions,
         env: &ProviderEnv,
     ) -> Result<Option<executor_volume::VolumeStore>, BuildError> {
-        Ok(Some(context(options, env)?.volumes.store))
+        Ok(Some(context(options, env)?.storage.volumes.store.clone()))
     }
 
     fn data_store(
@@ -150,7 +150,7 @@ impl ProviderFactory for DockerFactory {
         env: &ProviderEnv,
         run: Uuid,
     ) -> Result<Option<Box<dyn DataStore>>, BuildError> {
-        Ok(Some(Box::new(Store { provider: context(options, env)?, run })))
+        Ok(Some(Box::new(Store { storage: context(options, env)?.storage, run })))
     }
 
     fn build(
@@ -166,7 +166,7 @@ impl ProviderFactory for DockerFactory {
 /// Builds the provider's state without contacting the engine.
 fn context(options: &ProviderOptions, env: &ProviderEnv) -> Result<DockerContext, BuildError> {
     let options = reject_invalid(options::read(options))?;
-    let (host, _) = host::resolve(&options, env, &CliEnv::read()).map_err(BuildError::Options)?;
+    let (host, _) = options.engine_host(env).map_err(BuildError::Options)?;
     let engine = Engine::new(host);
     // The state directory is named after the provider. The name tells apart two providers of one
     // run on one engine.

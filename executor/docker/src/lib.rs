@@ -28,6 +28,7 @@ mod lease;
 mod logs;
 mod network;
 mod plugin;
+mod storage;
 mod usage;
 mod volume;
 mod warnings;

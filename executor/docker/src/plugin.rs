@@ -82,7 +82,7 @@ impl ProviderPlugin for DockerPlugin {
             gpus: Some(self),
             image_store: Some(self.provider.as_ref()),
             image_loader: Some(self.provider.as_ref()),
-            volumes: Some(&self.provider.volumes),
+            volumes: Some(&self.provider.storage.volumes),
             networks: Some(self.provider.as_ref()),
             names: Some(self.provider.as_ref()),
             host_name: Some(self.provider.as_ref()),
@@ -103,7 +103,7 @@ impl ProviderPlugin for DockerPlugin {
     }
 
     fn set_resources(&self, resources: ResourceDirectory) {
-        self.provider.volumes.set_records(&resources);
+        self.provider.storage.volumes.set_records(&resources);
         self.provider.resources.get_or_init(|| resources);
     }
 
@@ -113,7 +113,7 @@ impl ProviderPlugin for DockerPlugin {
         request: &'a NodeRequest,
     ) -> BoxFuture<'a, Result<Leased, EffectFailure>> {
         Box::pin(async move {
-            let _volumes = volume::attach(&self.provider, request, None).await?;
+            let _volumes = volume::attach(&self.provider.storage, request, None).await?;
             Box::pin(lifecycle::create(&self.provider, ctx, request)).await
         })
     }
@@ -171,7 +171,7 @@ impl ProviderPlugin for DockerPlugin {
     }
 
     fn promote_data(&self, slot: &LogicalNodeId, attempt: AttemptId) {
-        self.provider.data.promote(slot, attempt.uuid);
+        self.provider.storage.data.promote(slot, attempt.uuid);
     }
 
     fn host_address<'a>(
@@ -190,7 +190,7 @@ impl ProviderPlugin for DockerPlugin {
         self.provider.exit_waiters.close();
         self.provider.terminals.close();
         Box::pin(async {
-            self.provider.data.ledgers.flush().await;
+            self.provider.storage.data.ledgers.flush().await;
             self.provider.pins.update(&self.provider).await;
         })
     }
@@ -209,7 +209,7 @@ impl ProvisionPlugin for DockerPlugin {
     ) -> BoxFuture<'a, Result<ProviderMetadata, EffectFailure>> {
         Box::pin(async move {
             let _volumes =
-                volume::attach(&self.provider, &start.request, Some(&start.lease)).await?;
+                volume::attach(&self.provider.storage, &start.request, Some(&start.lease)).await?;
             Box::pin(session::start(&self.provider, ctx, start, sink)).await
         })
     }
@@ -230,7 +230,8 @@ impl ProvisionPlugin for DockerPlugin {
         run: &'a HookRun,
     ) -> BoxFuture<'a, Result<(), EffectFailure>> {
         Box::pin(async move {
-            let _volumes = volume::attach(&self.provider, &run.request, Some(&run.lease)).await?;
+            let _volumes =
+                volume::attach(&self.provider.storage, &run.request, Some(&run.lease)).await?;
             Box::pin(hook::run(&self.provider, ctx, run)).await
         })
     }
@@ -344,10 +345,10 @@ impl Warnings for DockerPlugin {
     }
 
     fn written(&self, nodes: Vec<Replaced>) -> BoxFuture<'_, Vec<Warning>> {
-        Box::pin(written::of_nodes(&self.provider, nodes))
+        Box::pin(written::of_nodes(&self.provider.storage, nodes))
     }
 
     fn stale(&self) -> Option<Arc<Notify>> {
-        Some(Arc::clone(&self.provider.warnings_stale))
+        Some(Arc::clone(&self.provider.storage.warnings_stale))
     }
 }

@@ -12,12 +12,15 @@ use executor_util::task::spawn_blocking;
 use reconciler_model::{drift::DriftKind, id::Uuid, observed::LeaseId};
 
 use super::{
-    context::{DockerContext, ListedContainer},
+    context::DockerContext,
     error::EngineError,
-    images,
-    lease::labels::{self, Identity, Role},
+    lease::{
+        labels,
+        labels::{Identity, Role},
+    },
     written::Archives,
 };
+use crate::lease::listed::ListedContainer;
 
 /// A plan waits for the warnings, so they get less time than a listing.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -36,7 +39,7 @@ pub(super) async fn collect(
     let ours = [(labels::RUN, run.to_string()), (labels::PROVIDER, provider.name.clone())];
     let mut collector = Collector { provider, limit, ids: BTreeMap::new(), outputs: 0 };
     let mut warnings = Vec::new();
-    for summary in provider.summaries(ours, limit).await? {
+    for summary in provider.engine.summaries(ours, limit).await? {
         let Ok(node) = ListedContainer::of(summary.clone()) else { continue };
         let identity =
             Identity::read(&node.labels).ok().filter(|identity| identity.role == Role::Node);
@@ -117,7 +120,7 @@ impl Collector<'_> {
             return Ok(None);
         };
         if !self.ids.contains_key(name) {
-            let id = match images::inspect(&self.provider.engine, name, self.limit).await {
+            let id = match self.provider.engine.inspect_image(name, self.limit).await {
                 Err(error) if error.is_absence() => None,
                 image => image?.id,
             };

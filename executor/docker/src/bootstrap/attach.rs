@@ -14,6 +14,7 @@ use tokio::sync::{
 use super::terminal::{Terminal, View};
 use crate::{
     context::{Container, DockerContext},
+    engine::Engine,
     lease::container_state::Run,
 };
 
@@ -72,7 +73,7 @@ pub(crate) async fn run(
 }
 
 async fn inspect(provider: &DockerContext, id: &str) -> Result<Option<Container>, AccessError> {
-    provider.inspect(id, DockerContext::inspect_deadline()).await.map_err(AccessError::failed)
+    provider.inspect(id, Engine::inspect_deadline()).await.map_err(AccessError::failed)
 }
 
 /// The status of the workload that was running in `before`. Unknown if the container has been
@@ -127,5 +128,5 @@ async fn resize(provider: &DockerContext, id: &str, size: TerminalSize) {
     let options = ResizeContainerTTYOptions { h: size.rows.into(), w: size.columns.into() };
     let resize =
         |client: bollard::Docker| async move { client.resize_container_tty(id, options).await };
-    drop(provider.engine.call(DockerContext::inspect_deadline(), resize).await);
+    drop(provider.engine.call(Engine::inspect_deadline(), resize).await);
 }

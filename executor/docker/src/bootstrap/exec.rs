@@ -24,7 +24,7 @@ use tokio::{
     sync::mpsc,
 };
 
-use crate::{context::DockerContext, error::EngineError};
+use crate::{context::DockerContext, engine::Engine, error::EngineError};
 
 /// Sends SIGTERM to the processes whose environment contains `$0`, and kills those that are left
 /// after `$1` seconds.
@@ -145,7 +145,7 @@ async fn start(
     call: &ExecCall,
     config: &Value,
 ) -> Result<(String, StartExecResults), EngineError> {
-    let limit = DockerContext::inspect_deadline();
+    let limit = Engine::inspect_deadline();
     let path = format!("/containers/{}/exec", call.node.lease.id);
     let created = provider.engine.post(&path, config, limit).await?;
     let id = created.get("Id").and_then(Value::as_str).unwrap_or_default();
@@ -167,7 +167,7 @@ async fn status(provider: &DockerContext, id: &str) -> Result<ExitStatus, Engine
     let mut period = STATUS_PERIOD;
     loop {
         let inspect = |client: Docker| async move { client.inspect_exec(id).await };
-        let found = provider.engine.call(DockerContext::inspect_deadline(), inspect).await?;
+        let found = provider.engine.call(Engine::inspect_deadline(), inspect).await?;
         if found.running != Some(true) {
             let code = found.exit_code.and_then(|code| i32::try_from(code).ok());
             return Ok(code.map_or(ExitStatus::Unknown, ExitStatus::Code));

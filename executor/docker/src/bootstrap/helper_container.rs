@@ -6,9 +6,7 @@
 
 use std::time::{Duration, Instant};
 
-use bollard::query_parameters::{
-    CreateContainerOptions, KillContainerOptions, WaitContainerOptions,
-};
+use bollard::query_parameters::{CreateContainerOptions, WaitContainerOptions};
 use futures_util::StreamExt as _;
 use reconciler_model::{effect::ExitStatus, redact::Redacted};
 
@@ -101,7 +99,7 @@ pub(crate) async fn run_to_end(
     let until = own.min(limit.checked_sub(MARGIN).unwrap_or(own));
     let in_time = wait(provider, id, until).await?;
     if !in_time {
-        kill(provider, id, limit).await?;
+        provider.engine.kill(id, limit).await?;
         wait(provider, id, limit).await?;
     }
     let Some(container) = provider.inspect(id, limit).await? else {
@@ -128,20 +126,4 @@ async fn wait(provider: &DockerContext, id: &str, until: Instant) -> Result<bool
     let until = tokio::time::Instant::from_std(until);
     // The caller inspects the container next, which also covers a failed wait.
     Ok(tokio::time::timeout_at(until, ends.next()).await.is_ok())
-}
-
-/// Sends SIGKILL to a container.
-pub(crate) async fn kill(
-    provider: &DockerContext,
-    id: &str,
-    limit: Instant,
-) -> Result<(), Problem> {
-    let options = KillContainerOptions { signal: "KILL".to_owned() };
-    let kill =
-        |client: bollard::Docker| async move { client.kill_container(id, Some(options)).await };
-    match provider.engine.call(limit, kill).await {
-        // A 404 or 409 means that it is gone or has already exited.
-        Err(error) if !error.is_absence() && !error.is_conflict() => Err(error.into()),
-        Ok(()) | Err(_) => Ok(()),
-    }
 }

@@ -10,14 +10,16 @@ use reconciler_model::effect::{EffectFailure, ExitStatus, HookRun, HookSight, Ho
 
 use super::helper_container::{create_helper, run_to_end};
 use crate::{
-    context::{DockerContext, ListedContainer},
+    context::DockerContext,
     engine::events::with_why,
     error::{EngineError, Problem},
     lease::{
         container_state::Run,
         create_request::{ContainerSpec, HelperCommand},
-        labels::{self, Identity, Role, hook_name},
+        labels,
+        labels::{Identity, Role, hook_name},
         lifecycle::remove,
+        listed::ListedContainer,
     },
     logs::tail::tail,
 };

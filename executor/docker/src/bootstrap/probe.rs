@@ -21,6 +21,7 @@ use reconciler_model::{
 
 use crate::{
     context::DockerContext,
+    engine::Engine,
     error::{EngineError, Problem},
 };
 
@@ -90,7 +91,7 @@ async fn execute(provider: &DockerContext, call: &ProbeCall) -> Result<Option<En
     locked(&provider.timed_out_execs).insert(key.clone(), exec.clone());
     let Some(output) = collect_output(provider, &exec, limit).await? else { return Ok(None) };
     let inspect = |client: bollard::Docker| async move { client.inspect_exec(&exec).await };
-    let code = provider.engine.call(DockerContext::inspect_deadline(), inspect).await?.exit_code;
+    let code = provider.engine.call(Engine::inspect_deadline(), inspect).await?.exit_code;
     locked(&provider.timed_out_execs).remove(&key);
     Ok(Some(Ended { code, output }))
 }

@@ -13,15 +13,17 @@ use reconciler_model::{
     redact::Redacted,
 };
 
-use super::helper_container::{create_helper, kill, run_to_end};
+use super::helper_container::{create_helper, run_to_end};
 use crate::{
-    context::{Container, DockerContext, ListedContainer},
+    context::{Container, DockerContext},
+    engine::Engine,
     error::Problem,
     lease::{
         container_state::{Run, handle},
         create_request::{ContainerSpec, HelperCommand},
         labels::{Identity, Role, verify_name},
         lifecycle::remove,
+        listed::ListedContainer,
         ownership::owned_containers,
         secret_files,
     },
@@ -192,7 +194,7 @@ async fn launch(
     let after = match &result {
         Err(error) if error.is_absence() && error.message().contains("No such container") => None,
         Ok(()) | Err(_) => {
-            provider.inspect(id, ctx.deadline.max(DockerContext::inspect_deadline())).await?
+            provider.inspect(id, ctx.deadline.max(Engine::inspect_deadline())).await?
         }
     };
     let Some(after) = after else { return Err(Problem::NoLease(id.to_owned())) };
@@ -238,7 +240,7 @@ async fn cancel_any(
             stopped = stop(provider, ctx, one, grace).await?;
             mute.keep();
         } else {
-            kill(provider, &one.id, ctx.deadline).await?;
+            provider.engine.kill(&one.id, ctx.deadline).await?;
         }
     }
     Ok(stopped)

@@ -13,6 +13,7 @@ use reconciler_model::{effect::ExitStatus, observed::LeaseId};
 use super::{agent, exec};
 use crate::{
     context::DockerContext,
+    engine::Engine,
     error::Problem,
     lease::create_request::{ContainerSpec, HelperCommand},
 };
@@ -28,21 +29,21 @@ pub(super) async fn run(
     inner.node.lease.id = LeaseId::new(id);
     inner.argv.splice(0..0, call.is_own.then_some(levelhead));
     let start = |client: Docker| async move { client.start_container(id, None).await };
-    let status = match provider.engine.call(DockerContext::inspect_deadline(), start).await {
+    let status = match provider.engine.call(Engine::inspect_deadline(), start).await {
         Ok(()) => exec::in_container(provider, &inner, io).await,
         Err(error) => Err(failed(error.into())),
     };
     // One that stays behind is removed with the lease.
     let options = RemoveContainerOptions { v: true, force: true, link: false };
     let remove = |client: Docker| async move { client.remove_container(id, Some(options)).await };
-    drop(provider.engine.call(DockerContext::inspect_deadline(), remove).await);
+    drop(provider.engine.call(Engine::inspect_deadline(), remove).await);
     status
 }
 
 /// Returns the id of the container, and the path of Levelhead in it.
 async fn create(provider: &DockerContext, call: &ExecCall) -> Result<(String, String), Problem> {
     let (request, lease, limit) =
-        (&call.node.request, &call.node.lease, DockerContext::inspect_deadline());
+        (&call.node.request, &call.node.lease, Engine::inspect_deadline());
     let node = provider.inspect(lease.id.as_str(), limit).await?;
     let node = node.ok_or_else(|| Problem::NoLease(lease.id.to_string()))?;
     let identity = node.identity_of(request.run, &request.slot, request.attempt.uuid)?;

@@ -24,6 +24,7 @@ use tokio::{
 use super::exec::DETACH_KEYS;
 use crate::{
     context::{Container, DockerContext},
+    engine::Engine,
     error::EngineError,
     lease::labels,
     logs::tail::last_bytes,
@@ -109,7 +110,7 @@ impl Terminal {
         provider: &DockerContext,
         container: &Container,
     ) -> Result<Arc<Self>, EngineError> {
-        let limit = DockerContext::inspect_deadline();
+        let limit = Engine::inspect_deadline();
         let connection = provider.engine.attach(&container.id, DETACH_KEYS, limit).await?;
         let (output, input) = tokio::io::split(TokioIo::new(connection));
         let mut recent = VecDeque::new();

@@ -13,6 +13,7 @@ use reconciler_model::{desired::NodeSpec, effect::EffectFailure, id::ResourceId}
 
 use crate::{
     context::DockerContext,
+    engine::Engine,
     error::{EngineError, Problem},
 };
 
@@ -47,7 +48,7 @@ async fn needs_name(provider: &DockerContext, spec: &NodeSpec) -> Result<bool, P
     }
     // A socket proxy may hide `/info`, and an engine may have no default bridge. The other failures
     // must not pass for an answer, because that is kept for the life of the node.
-    let info = match engine.get("/info".to_owned(), DockerContext::inspect_deadline()).await {
+    let info = match engine.get("/info".to_owned(), Engine::inspect_deadline()).await {
         Err(EngineError::Refused { status: 401..=405, .. }) => serde_json::Value::Null,
         info => info?,
     };
@@ -93,7 +94,7 @@ async fn inspect(provider: &DockerContext, name: &str) -> Result<NetworkInspect,
     let inspect = |client: Docker| async move {
         client.inspect_network(name, None::<InspectNetworkOptions>).await
     };
-    provider.engine.call(DockerContext::inspect_deadline(), inspect).await
+    provider.engine.call(Engine::inspect_deadline(), inspect).await
 }
 
 fn gateway(found: NetworkInspect) -> Option<Ipv4Addr> {

@@ -7,7 +7,7 @@ use std::{
 };
 
 use executor_kit::options::{OptionReader, is_plain};
-use executor_plugin::{OptionProblem, ProviderOptions};
+use executor_plugin::{OptionProblem, ProviderEnv, ProviderOptions};
 use serde_json::Value;
 
 use super::{
@@ -15,7 +15,7 @@ use super::{
     volumes::{self, Bind, Volume},
 };
 use crate::{
-    host::{self, Host, TlsFiles},
+    host::{self, CliEnv, Host, TlsFiles},
     images::Platform,
 };
 
@@ -96,6 +96,11 @@ pub(crate) struct Options {
 }
 
 impl Options {
+    /// The engine of the provider, and the setting that chose it.
+    pub(crate) fn engine_host(&self, env: &ProviderEnv) -> Result<(Host, String), String> {
+        host::resolve(self.host.as_deref(), self.tls.as_ref(), env, &CliEnv::read())
+    }
+
     /// True if nodes use the host network.
     pub(crate) fn is_on_host(&self) -> bool {
         self.networks.first().is_some_and(|name| name == "host")

@@ -6,7 +6,7 @@ use reconciler_model::{
     redact::Redacted,
 };
 
-use crate::{context::DockerContext, error::Problem};
+use crate::{context::DockerContext, engine::Engine, error::Problem};
 
 /// The published port if there is one, and otherwise the container's own address if the engine is
 /// on this machine.
@@ -16,10 +16,8 @@ pub(crate) async fn find(
     endpoint: &Endpoint,
     port: u16,
 ) -> Result<(String, u16), Redacted> {
-    let container = provider
-        .engine
-        .inspect_container(lease.id.as_str(), DockerContext::inspect_deadline())
-        .await;
+    let container =
+        provider.engine.inspect_container(lease.id.as_str(), Engine::inspect_deadline()).await;
     let container = container.map_err(|error| Problem::from(error).message())?;
     let network = container.network_settings.unwrap_or_default();
     if network.networks.as_ref().is_some_and(|all| all.contains_key("host")) {

@@ -105,7 +105,7 @@ pub(crate) fn unreachable_probe(
 ) -> Option<OptionProblem> {
     let mut probes = group.policy.probes.declared();
     let (kind, _) = probes.find(|(_, probe)| !matches!(probe.check, ProbeCheck::Exec { .. }))?;
-    let host = host::explicit(options, &CliEnv::read())?;
+    let host = host::explicit(options.host.as_deref(), options.tls.as_ref(), &CliEnv::read())?;
     // An agent runs the probes inside its container.
     (group.spec.join != JoinMode::Agent && !is_on_host(options, group) && options.publishes_out_of_reach(&host)).then(|| {
         OptionProblem {

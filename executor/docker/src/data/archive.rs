@@ -10,7 +10,7 @@ use bollard::{
 use futures_util::TryStreamExt as _;
 
 use super::node::DATA_MOUNT;
-use crate::{context::DockerContext, error::EngineError};
+use crate::{error::EngineError, storage::Storage};
 
 /// The size of a tar header.
 const BLOCK: usize = 512;
@@ -22,7 +22,7 @@ const DIRECTORY: u8 = b'5';
 
 /// True if the volume at `path` holds nothing, or only the empty directory of `{data}`.
 pub(super) async fn is_empty(
-    provider: &DockerContext,
+    storage: &Storage,
     container: &str,
     path: &str,
     limit: Instant,
@@ -38,7 +38,7 @@ pub(super) async fn is_empty(
         }
         Ok(bytes)
     };
-    let bytes = provider.engine.call(limit, start).await?;
+    let bytes = storage.engine.call(limit, start).await?;
     Ok(has_only_directories(&bytes, if path == DATA_MOUNT { 2 } else { 1 }))
 }
 
@@ -52,7 +52,7 @@ fn has_only_directories(archive: &[u8], most: usize) -> bool {
 
 /// Creates the directory of `{data}` so that `user`, as the engine spells it, can write to it.
 pub(super) async fn create_data_dir(
-    provider: &DockerContext,
+    storage: &Storage,
     container: &str,
     user: Option<&str>,
     limit: Instant,
@@ -62,7 +62,7 @@ pub(super) async fn create_data_dir(
     let upload = |client: Docker| async move {
         client.upload_to_container(container, Some(options), archive).await
     };
-    provider.engine.call(limit, upload).await
+    storage.engine.call(limit, upload).await
 }
 
 /// A tar archive with the one directory `data`.

@@ -23,10 +23,12 @@ use super::{
     node::{DATA_MOUNT, NodeData, normalized, volume_name},
 };
 use crate::{
-    context::DockerContext,
     error::{EngineError, Problem},
-    images,
-    lease::labels::{self, Identity, Role},
+    lease::{
+        labels,
+        labels::{Identity, Role},
+    },
+    storage::Storage,
 };
 
 /// The provider's state for slot volumes.
@@ -82,38 +84,37 @@ impl Claim {
     /// Creates the directory `{data}` in the new container, unless its volume has content already.
     pub(crate) async fn initialize(
         &self,
-        provider: &DockerContext,
+        storage: &Storage,
         ctx: &EffectContext,
         container: &str,
     ) -> Result<(), Problem> {
         if self.data.dir().is_none()
-            || !archive::is_empty(provider, container, DATA_MOUNT, ctx.deadline).await?
+            || !archive::is_empty(storage, container, DATA_MOUNT, ctx.deadline).await?
         {
             return Ok(());
         }
-        Ok(archive::create_data_dir(provider, container, self.user.as_deref(), ctx.deadline)
-            .await?)
+        Ok(archive::create_data_dir(storage, container, self.user.as_deref(), ctx.deadline).await?)
     }
 }
 
 /// Chooses the volumes for the container of `request`, and creates those that do not exist.
 pub(crate) async fn claim(
-    provider: &DockerContext,
+    storage: &Storage,
     ctx: &EffectContext,
     request: &NodeRequest,
     image: &str,
 ) -> Result<Claim, Problem> {
-    let config = image_config(provider, ctx, image).await?;
-    let paths = mount_paths(provider, request, &config);
+    let config = image_config(storage, ctx, image).await?;
+    let paths = mount_paths(storage, request, &config);
     if paths.is_empty() {
         return Ok(Claim { image_has_check: config.has_check, ..Claim::default() });
     }
-    let slot = Arc::clone(locked(&provider.data.slots).entry(ctx.slot.clone()).or_default());
+    let slot = Arc::clone(locked(&storage.data.slots).entry(ctx.slot.clone()).or_default());
     let slot = slot.lock_owned().await;
-    let holders = holders(provider, ctx).await?;
+    let holders = holders(storage, ctx).await?;
     let context = ctx.clone();
     let revision = request.revision;
-    let assigned = provider.data.update(&ctx.slot, move |ledger| {
+    let assigned = storage.data.update(&ctx.slot, move |ledger| {
         let set = ledger.assign(&context, revision, &holders);
         (set, ledger.adopted.get(&set).cloned().unwrap_or_default())
     });
@@ -122,37 +123,37 @@ pub(crate) async fn claim(
     for path in paths {
         let name = adopted.remove(&path);
         let name = name.unwrap_or_else(|| volume_name(ctx.run, &ctx.slot, set, &path));
-        create_volume(provider, ctx, set, &name).await?;
+        create_volume(storage, ctx, set, &name).await?;
         data.volumes.insert(path, name);
     }
     let user =
-        request.spec.settings().user.or_else(|| provider.options.user.clone()).or(config.user);
+        request.spec.settings().user.or_else(|| storage.defaults.user.clone()).or(config.user);
     Ok(Claim { data, image_has_check: config.has_check, user, _slot: Some(slot) })
 }
 
 /// The name of the volume that the next container of `slot` would get at `path`. It may not exist.
 pub(crate) fn current_volume(
-    provider: &DockerContext,
+    storage: &Storage,
     run: Uuid,
     slot: &LogicalNodeId,
     path: &str,
 ) -> std::io::Result<String> {
-    let ledger = provider.data.ledgers.read(slot)?;
+    let ledger = storage.data.ledgers.read(slot)?;
     let adopted = ledger.adopted.get(&ledger.current).and_then(|volumes| volumes.get(path));
     Ok(adopted.cloned().unwrap_or_else(|| volume_name(run, slot, ledger.current, path)))
 }
 
 async fn image_config(
-    provider: &DockerContext,
+    storage: &Storage,
     ctx: &EffectContext,
     image: &str,
 ) -> Result<ImageConfig, EngineError> {
-    let mut images = provider.data.images.lock().await;
+    let mut images = storage.data.images.lock().await;
     if let Some(known) = images.get(image) {
         return Ok(known.clone());
     }
     let config =
-        images::inspect(&provider.engine, image, ctx.deadline).await?.config.unwrap_or_default();
+        storage.engine.inspect_image(image, ctx.deadline).await?.config.unwrap_or_default();
     let test = config.healthcheck.and_then(|check| check.test).unwrap_or_default();
     let has_check = test.first().is_some_and(|word| word != HealthCheck::OFF);
     let config =
@@ -163,15 +164,10 @@ async fn image_config(
 
 /// The paths that get a slot volume. A mount in the provider's options takes precedence over the
 /// image's `VOLUME`.
-fn mount_paths(
-    provider: &DockerContext,
-    request: &NodeRequest,
-    image: &ImageConfig,
-) -> BTreeSet<String> {
+fn mount_paths(storage: &Storage, request: &NodeRequest, image: &ImageConfig) -> BTreeSet<String> {
     let mut paths: BTreeSet<String> =
         image.volumes.iter().map(|path| normalized(path)).collect_tree();
-    let volumes = provider.options.volumes.iter().map(|volume| &volume.path);
-    for mounted in volumes.chain(provider.options.binds.iter().map(|bind| &bind.path)) {
+    for mounted in &storage.defaults.mounted_paths {
         paths.remove(&normalized(mounted));
     }
     for declared in request.spec.volume_mounts().iter().filter_map(|mount| mount.path.as_ref()) {
@@ -190,11 +186,11 @@ fn mount_paths(
 
 /// The other nodes of the slot that may write to their volumes.
 pub(super) async fn holders(
-    provider: &DockerContext,
+    storage: &Storage,
     ctx: &EffectContext,
 ) -> Result<Vec<Holder>, Problem> {
     let slot = [(labels::RUN, ctx.run.to_string()), (labels::SLOT, ctx.slot.to_string())];
-    let listed = provider.list(slot, ctx.deadline).await?;
+    let listed = storage.engine.list(slot, ctx.deadline).await?;
     let nodes = listed.iter().filter(|one| one.is(Role::Node) && one.is_named_by_us());
     let holders = nodes.filter_map(|one| {
         let Identity { attempt, revision, data, .. } = Identity::read(&one.labels).ok()?;
@@ -214,7 +210,7 @@ pub(super) async fn holders(
 /// Creates a volume unless it exists. It has no attempt label, so no cleanup of an attempt finds
 /// it.
 async fn create_volume(
-    provider: &DockerContext,
+    storage: &Storage,
     ctx: &EffectContext,
     set: DataSet,
     name: &str,
@@ -227,5 +223,5 @@ async fn create_volume(
     let name = Some(name.to_owned());
     let volume = VolumeCreateRequest { name, labels: Some(labels), ..Default::default() };
     let create = |client: Docker| async move { client.create_volume(volume).await };
-    provider.engine.call(ctx.deadline, create).await.map(drop)
+    storage.engine.call(ctx.deadline, create).await.map(drop)
 }

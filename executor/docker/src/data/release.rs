@@ -9,40 +9,41 @@ use reconciler_model::tree::CollectTree as _;
 
 use super::{archive, claims::holders, node::normalized};
 use crate::{
-    context::{DockerContext, ListedContainer},
     error::{EngineError, Problem},
     lease::{
         container_state::Run,
         labels::{Identity, Role},
+        listed::ListedContainer,
     },
+    storage::Storage,
 };
 
 /// Prepares the removal of `container`. Returns its empty volumes, for [`remove_empty`] afterwards.
 ///
 /// The anonymous volumes of a container made by release 0.1 are recorded as the slot's own.
 pub(crate) async fn release(
-    provider: &DockerContext,
+    storage: &Storage,
     ctx: &EffectContext,
     container: &ListedContainer,
 ) -> Result<Vec<String>, Problem> {
     let identity =
         Identity::read(&container.labels).ok().filter(|identity| identity.role == Role::Node);
     let Some(identity) = identity else { return Ok(Vec::new()) };
-    provider.data.ledgers.flush().await;
+    storage.data.ledgers.flush().await;
     let mut volumes = match &identity.data {
         Some(data) => data.volumes.clone(),
-        None => anonymous_volumes(provider, &container.id, &identity, ctx.deadline).await?,
+        None => anonymous_volumes(storage, &container.id, &identity, ctx.deadline).await?,
     };
     let mut empty = Vec::new();
-    for path in empty_paths(provider, &container.id, &volumes, ctx.deadline).await? {
+    for path in empty_paths(storage, &container.id, &volumes, ctx.deadline).await? {
         empty.extend(volumes.remove(&path));
     }
     for volume in volumes.values() {
         tracing::info!(slot = %ctx.slot, volume, "data is kept");
     }
     if identity.data.is_none() && !volumes.is_empty() {
-        let holders = holders(provider, ctx).await?;
-        let adopted = provider.data.update(&ctx.slot, move |ledger| {
+        let holders = holders(storage, ctx).await?;
+        let adopted = storage.data.update(&ctx.slot, move |ledger| {
             if !ledger.adopted.values().any(|known| *known == volumes) {
                 let set = ledger.adopt(&holders, ledger.adopted.contains_key(&DataSet::FIRST));
                 ledger.adopted.insert(set, volumes);
@@ -55,7 +56,7 @@ pub(crate) async fn release(
 
 /// The mount paths of the volumes that are empty and can no longer be written.
 async fn empty_paths(
-    provider: &DockerContext,
+    storage: &Storage,
     container: &str,
     volumes: &BTreeMap<String, String>,
     limit: Instant,
@@ -64,12 +65,15 @@ async fn empty_paths(
     if volumes.is_empty() {
         return Ok(empty);
     }
-    let run = provider.inspect(container, limit).await?.map(|found| found.run);
-    if !matches!(run, Some(Run::Never | Run::Ended { .. })) {
+    let run = match storage.engine.inspect_container(container, limit).await {
+        Err(error) if error.is_absence() => return Ok(empty),
+        found => Run::of(&found?),
+    };
+    if !matches!(run, Run::Never | Run::Ended { .. }) {
         return Ok(empty);
     }
     for path in volumes.keys() {
-        match archive::is_empty(provider, container, path, limit).await {
+        match archive::is_empty(storage, container, path, limit).await {
             Ok(is_empty) => empty.extend(is_empty.then(|| path.clone())),
             Err(error) => tracing::debug!(%error, path, "cannot tell whether a volume is empty"),
         }
@@ -78,9 +82,9 @@ async fn empty_paths(
 }
 
 /// Removes empty volumes. One that stays does no harm.
-pub(crate) async fn remove_empty(provider: &DockerContext, names: Vec<String>, limit: Instant) {
+pub(crate) async fn remove_empty(storage: &Storage, names: Vec<String>, limit: Instant) {
     for name in names {
-        if let Err(error) = remove_volume(provider, &name, limit).await {
+        if let Err(error) = remove_volume(storage, &name, limit).await {
             tracing::debug!(%error, name, "cannot remove an empty volume");
         }
     }
@@ -88,14 +92,14 @@ pub(crate) async fn remove_empty(provider: &DockerContext, names: Vec<String>, l
 
 /// Succeeds if there is no such volume. The engine refuses while a container mounts it.
 pub(super) async fn remove_volume(
-    provider: &DockerContext,
+    storage: &Storage,
     name: &str,
     limit: Instant,
 ) -> Result<(), EngineError> {
     let remove = |client: Docker| async move {
         client.remove_volume(name, None::<RemoveVolumeOptions>).await
     };
-    match provider.engine.call(limit, remove).await {
+    match storage.engine.call(limit, remove).await {
         Err(error) if !error.is_absence() => Err(error),
         Ok(()) | Err(_) => Ok(()),
     }
@@ -103,12 +107,12 @@ pub(super) async fn remove_volume(
 
 /// The volumes that the engine made for the `VOLUME`s of a container's image, by mount path.
 pub(super) async fn anonymous_volumes(
-    provider: &DockerContext,
+    storage: &Storage,
     container: &str,
     identity: &Identity,
     limit: Instant,
 ) -> Result<BTreeMap<String, String>, EngineError> {
-    let mounts = match provider.engine.inspect_container(container, limit).await {
+    let mounts = match storage.engine.inspect_container(container, limit).await {
         Err(error) if error.is_absence() => None,
         found => found?.mounts,
     };

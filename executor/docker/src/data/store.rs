@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,
+    sync::Arc,
 };
 
 use bollard::{Docker, query_parameters::ListVolumesOptions};
@@ -17,17 +18,20 @@ use reconciler_model::{
 
 use super::release::{anonymous_volumes, remove_volume};
 use crate::{
-    context::DockerContext,
-    error::EngineError,
-    images::loader,
-    lease::labels::{self, Identity, Role},
+    engine::Engine,
+    error::{EngineError, Problem},
+    lease::{
+        labels,
+        labels::{Identity, Role},
+    },
+    storage::Storage,
     written::Archives,
 };
 
 /// The slot volumes of `run` on one engine.
 #[derive(Debug)]
 pub(crate) struct Store {
-    pub(crate) provider: DockerContext,
+    pub(crate) storage: Arc<Storage>,
     pub(crate) run: Uuid,
 }
 
@@ -37,19 +41,19 @@ type Found = BTreeMap<(LogicalNodeId, String), Option<DataSet>>;
 impl DataStore for Store {
     fn list(&self) -> BoxFuture<'_, io::Result<Vec<SlotData>>> {
         Box::pin(async {
-            self.provider.data.ledgers.flush().await;
+            self.storage.data.ledgers.flush().await;
             let mut found = self.adopted().await?;
             found.extend(self.labelled().await.map_err(io::Error::other)?);
             let nodes = self.nodes().await.map_err(io::Error::other)?;
             found.extend(self.in_use(&nodes).await.map_err(io::Error::other)?);
             let describe = |((slot, name), set): ((_, String), Option<DataSet>)| {
-                let current = self.provider.data.ledgers.read(&slot)?.current;
+                let current = self.storage.data.ledgers.read(&slot)?.current;
                 let (in_use, set_aside) = (set.is_none(), set.is_some_and(|set| set != current));
                 let location = format!("volume {name}");
                 Ok(SlotData { in_use, set_aside, ..SlotData::new(slot, name, location) })
             };
             let mut all = found.into_iter().map(describe).collect::<io::Result<Vec<_>>>()?;
-            let own = nodes.into_values().filter(|node| node.provider == self.provider.name);
+            let own = nodes.into_values().filter(|node| node.provider == self.storage.name);
             all.extend(self.archives().as_data(own.map(|node| node.slot).min())?);
             all.extend(self.built_images().await?);
             all.sort_by(|one, other| one.slot.cmp(&other.slot));
@@ -69,13 +73,13 @@ impl DataStore for Store {
                     continue;
                 }
                 let removed =
-                    remove_volume(&self.provider, &one.id, DockerContext::inspect_deadline()).await;
+                    remove_volume(&self.storage, &one.id, Engine::inspect_deadline()).await;
                 removed.map_err(|error| io::Error::other(format!("{}: {error}", one.location)))?;
             }
             let rest = self.list().await?.into_iter().filter(|one| one.releases.is_none());
             let staying: BTreeSet<_> = rest.map(|one| one.slot).collect_tree();
             for emptied in data.iter().filter(|one| !staying.contains(&one.slot)) {
-                self.provider.data.ledgers.remove_async(&emptied.slot).await?;
+                self.storage.data.ledgers.remove_async(&emptied.slot).await?;
             }
             Ok(())
         })
@@ -90,8 +94,9 @@ impl Store {
     /// The images that `up` has built for the run.
     async fn built_images(&self) -> io::Result<Vec<SlotData>> {
         let repository = self.repository();
-        let images = loader::list(&self.provider, Some(&repository)).await;
-        let images = images.map_err(|failure| io::Error::other(failure.message.to_string()))?;
+        let images = self.storage.engine.list_images(Some(&repository)).await;
+        let images =
+            images.map_err(|error| io::Error::other(Problem::from(error).message().to_string()))?;
         let names = images.into_iter().flat_map(|image| image.repo_tags);
         // They belong to no slot.
         let slot: LogicalNodeId = "images-0".parse().map_err(io::Error::other)?;
@@ -115,16 +120,16 @@ impl Store {
                 .remove_image(&name, None::<bollard::query_parameters::RemoveImageOptions>, None)
                 .await
         };
-        self.provider
+        self.storage
             .engine
-            .call(DockerContext::inspect_deadline(), remove)
+            .call(Engine::inspect_deadline(), remove)
             .await
             .map(drop)
             .map_err(io::Error::other)
     }
 
     fn archives(&self) -> Archives {
-        Archives::new(&self.provider.env.state_dir)
+        Archives::new(&self.storage.env.state_dir)
     }
 
     /// The volumes that this provider created.
@@ -133,8 +138,7 @@ impl Store {
         let list = |client: Docker| async move {
             client.list_volumes(Some(ListVolumesOptions { filters })).await
         };
-        let volumes =
-            self.provider.engine.call(DockerContext::inspect_deadline(), list).await?.volumes;
+        let volumes = self.storage.engine.call(Engine::inspect_deadline(), list).await?.volumes;
         let found = volumes.into_iter().flatten().filter_map(|volume| {
             let (slot, set) = DataSet::parse(volume.labels.get(labels::DATA)?)?;
             Some(((slot, volume.name), Some(set)))
@@ -144,12 +148,12 @@ impl Store {
 
     /// The anonymous volumes that containers of release 0.1 left. They have no labels.
     async fn adopted(&self) -> io::Result<Found> {
-        let ledgers = &self.provider.data.ledgers;
+        let ledgers = &self.storage.data.ledgers;
         let mut found = Found::new();
         for slot in ledgers.slots()? {
             for (set, volumes) in ledgers.read(&slot)?.adopted {
                 for name in volumes.into_values() {
-                    if volume_exists(&self.provider, &name).await.map_err(io::Error::other)? {
+                    if volume_exists(&self.storage, &name).await.map_err(io::Error::other)? {
                         found.insert((slot.clone(), name), Some(set));
                     }
                 }
@@ -162,7 +166,7 @@ impl Store {
     async fn nodes(&self) -> Result<BTreeMap<String, Identity>, EngineError> {
         let run = [(labels::RUN, self.run.to_string())];
         let mut nodes = BTreeMap::new();
-        for one in self.provider.list(run, DockerContext::inspect_deadline()).await? {
+        for one in self.storage.engine.list(run, Engine::inspect_deadline()).await? {
             if one.is(Role::Node)
                 && one.is_named_by_us()
                 && let Ok(identity) = Identity::read(&one.labels)
@@ -175,14 +179,13 @@ impl Store {
 
     /// The volumes that `nodes` mount.
     async fn in_use(&self, nodes: &BTreeMap<String, Identity>) -> Result<Found, EngineError> {
-        let provider = &self.provider;
+        let storage = &self.storage;
         let mut found = Found::new();
         for (id, identity) in nodes {
             let volumes = match &identity.data {
                 Some(data) => data.volumes.clone(),
                 None => {
-                    anonymous_volumes(provider, id, identity, DockerContext::inspect_deadline())
-                        .await?
+                    anonymous_volumes(storage, id, identity, Engine::inspect_deadline()).await?
                 }
             };
             found.extend(volumes.into_values().map(|name| ((identity.slot.clone(), name), None)));
@@ -191,12 +194,9 @@ impl Store {
     }
 }
 
-pub(crate) async fn volume_exists(
-    provider: &DockerContext,
-    name: &str,
-) -> Result<bool, EngineError> {
+pub(crate) async fn volume_exists(storage: &Storage, name: &str) -> Result<bool, EngineError> {
     let inspect = |client: Docker| async move { client.inspect_volume(name).await };
-    match provider.engine.call(DockerContext::inspect_deadline(), inspect).await {
+    match storage.engine.call(Engine::inspect_deadline(), inspect).await {
         Err(error) if error.is_absence() => Ok(false),
         found => found.map(|_| true),
     }

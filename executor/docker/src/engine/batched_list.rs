@@ -11,9 +11,9 @@ use executor_util::mutex::locked;
 use reconciler_model::id::Uuid;
 
 use crate::{
-    context::{DockerContext, ListedContainer},
+    context::DockerContext,
     error::EngineError,
-    lease::labels,
+    lease::{labels, listed::ListedContainer},
 };
 
 /// After a listing, the engine gets a pause of the same length, so that listings take at most half
@@ -49,9 +49,9 @@ impl DockerContext {
         let of_run = [(labels::RUN, run.to_string())];
         let found = if alone {
             let [of_run] = of_run;
-            self.summaries([of_run, (labels::ATTEMPT, attempt.to_string())], limit).await
+            self.engine.summaries([of_run, (labels::ATTEMPT, attempt.to_string())], limit).await
         } else {
-            self.summaries(of_run, limit).await
+            self.engine.summaries(of_run, limit).await
         };
         *turn = Some(tokio::time::Instant::now() + started.elapsed().min(PAUSE_MAX));
         // One caller's timeout must not fail the others, so it is not shared.

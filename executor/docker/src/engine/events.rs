@@ -20,6 +20,7 @@ use tokio::task::AbortHandle;
 use super::exit_waiters::Waiter;
 use crate::{
     context::DockerContext,
+    engine::Engine,
     error::EngineError,
     lease::{container_state::Run, interruptions, labels},
     logs::tail::tail,
@@ -84,7 +85,7 @@ async fn ended(provider: &DockerContext, id: &str, started: &mut Option<String>)
     let inspection = {
         // The semaphore is never closed, and the inspection could proceed without a permit.
         let _turn = provider.exit_waiters.inspections.acquire().await;
-        provider.inspect(id, DockerContext::inspect_deadline()).await
+        provider.inspect(id, Engine::inspect_deadline()).await
     };
     if let (None, Ok(Some(container))) = (&started, &inspection) {
         *started = container.run.started().map(str::to_owned);
@@ -164,7 +165,7 @@ async fn follow_stream(provider: &DockerContext) -> Result<(), EngineError> {
     // open.
     let now = provider
         .engine
-        .call(DockerContext::inspect_deadline(), now)
+        .call(Engine::inspect_deadline(), now)
         .await?
         .system_time
         .unwrap_or_default();
@@ -201,7 +202,7 @@ async fn follow_stream(provider: &DockerContext) -> Result<(), EngineError> {
         if !event.action.is_some_and(|action| action.starts_with(HEALTH_EVENT)) {
             provider.exit_waiters.handle_event(&id);
         } else if provider.exit_waiters.is_watched(&id) {
-            provider.warnings_stale.notify_one();
+            provider.storage.warnings_stale.notify_one();
         }
     }
     Ok(())

@@ -6,6 +6,7 @@ mod decode;
 pub(crate) mod events;
 pub(crate) mod exit_waiters;
 pub(crate) mod list_waiters;
+mod requests;
 mod transport;
 mod version;
 

@@ -11,7 +11,7 @@ use executor_kit::options::{OptionReader, is_plain};
 use executor_plugin::ProviderEnv;
 
 use super::cli::{CliEnv, Endpoint};
-use crate::{config::options::Options, lease::fence_file};
+use crate::lease::fence_file;
 
 /// The socket of the local engine.
 const SOCKET: &str = "unix:///var/run/docker.sock";
@@ -89,14 +89,15 @@ fn address(text: &str) -> Result<Address<'_>, String> {
     }
 }
 
-/// The engine of a provider, and the setting that chose it.
+/// The engine for the options `host` and `tls`, and the setting that chose it.
 pub(crate) fn resolve(
-    options: &Options,
+    host: Option<&str>,
+    tls: Option<&TlsFiles>,
     provider_env: &ProviderEnv,
     env: &CliEnv,
 ) -> Result<(Host, String), String> {
     let local = |source| Endpoint { address: SOCKET.to_owned(), tls: None, source };
-    let endpoint = match (named(options, env), env.context_name()) {
+    let endpoint = match (named(host, env), env.context_name()) {
         (Some(endpoint), _) => endpoint,
         (None, None) => local("the default".to_owned()),
         // Following the context now would abandon the containers that were made on the local
@@ -109,17 +110,17 @@ pub(crate) fn resolve(
         }
         (None, Some(name)) => env.context(&name)?,
     };
-    Ok((Host::of(&endpoint, options.tls.as_ref(), &provider_env.base_dir)?, endpoint.source))
+    Ok((Host::of(&endpoint, tls, &provider_env.base_dir)?, endpoint.source))
 }
 
 /// The engine that the option `host` or `DOCKER_HOST` names, if it is valid.
-pub(crate) fn explicit(options: &Options, env: &CliEnv) -> Option<Host> {
-    Host::of(&named(options, env)?, options.tls.as_ref(), Path::new("")).ok()
+pub(crate) fn explicit(host: Option<&str>, tls: Option<&TlsFiles>, env: &CliEnv) -> Option<Host> {
+    Host::of(&named(host, env)?, tls, Path::new("")).ok()
 }
 
-fn named(options: &Options, env: &CliEnv) -> Option<Endpoint> {
+fn named(host: Option<&str>, env: &CliEnv) -> Option<Endpoint> {
     let option = |address| Endpoint { address, tls: None, source: "the option `host`".to_owned() };
-    options.host.clone().map(option).or_else(|| env.host())
+    host.map(str::to_owned).map(option).or_else(|| env.host())
 }
 
 impl Host {
@@ -200,13 +201,11 @@ mod tests {
 
     fn chosen(host: Option<&str>, env: Option<&str>, tls: bool) -> Result<Host, String> {
         let files = TlsFiles { ca: "ca".into(), cert: "cert".into(), key: "/k/key".into() };
-        let (mut options, _) =
-            crate::config::options::read(&executor_plugin::ProviderOptions::new());
-        (options.host, options.tls) = (host.map(String::from), tls.then_some(files));
         let (state_dir, base_dir) = ("/state".into(), "/base".into());
         let provider_env =
             ProviderEnv { state_dir, base_dir, secrets: executor_secret::Secrets::default() };
-        resolve(&options, &provider_env, &CliEnv::with_host(env)).map(|(host, _)| host)
+        resolve(host, tls.then_some(&files), &provider_env, &CliEnv::with_host(env))
+            .map(|(host, _)| host)
     }
 
     #[test]

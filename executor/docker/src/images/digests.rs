@@ -6,7 +6,6 @@ use executor_kit::registry::{client, reference::Reference};
 use executor_plugin::ImageRequest;
 use reconciler_model::effect::EffectFailure;
 
-use super::locks::inspect;
 use crate::{engine::Engine, error::Problem};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -23,7 +22,7 @@ pub(crate) async fn digests(
         let found = client::digest(&wanted).await;
         return found.map(|digest| vec![digest]).map_err(|why| ImageRequest::unlocked(image, &why));
     };
-    let found = inspect(engine, id, Instant::now() + TIMEOUT).await;
+    let found = engine.inspect_image(id, Instant::now() + TIMEOUT).await;
     let names = found.map_err(|error| Problem::from(error).failure())?.repo_digests;
     let own = |name: &String| {
         let known = Reference::parse(name);

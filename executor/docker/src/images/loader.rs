@@ -2,23 +2,22 @@
 
 use std::{
     cmp::Reverse,
-    collections::HashMap,
     time::{Duration, Instant},
 };
 
 use bollard::{
     Docker,
     models::ImageSummary,
-    query_parameters::{ImportImageOptions, ListImagesOptions, RemoveImageOptions},
+    query_parameters::{ImportImageOptions, RemoveImageOptions},
 };
 use executor_plugin::{BoxFuture, ImageLoader};
 use futures_util::{TryStreamExt as _, stream};
 use reconciler_model::effect::EffectFailure;
 use tokio::sync::mpsc;
 
-use super::locks::inspect;
 use crate::{
     context::DockerContext,
+    engine::Engine,
     error::{EngineError, Problem},
 };
 
@@ -30,7 +29,7 @@ const LOAD_TIMEOUT: Duration = Duration::from_hours(24);
 impl ImageLoader for DockerContext {
     fn has<'a>(&'a self, image: &'a str) -> BoxFuture<'a, Result<bool, EffectFailure>> {
         Box::pin(async move {
-            match inspect(&self.engine, image, Self::inspect_deadline()).await {
+            match self.engine.inspect_image(image, Engine::inspect_deadline()).await {
                 Err(error) if error.is_absence() => Ok(false),
                 // The containerd store accepts an archive without some layers. It lists that image, but
                 // describes it without layers, or in a form that cannot be read.
@@ -49,7 +48,7 @@ impl ImageLoader for DockerContext {
             let (mut images, mut all) = (list(self, None).await?, Vec::new());
             images.sort_by_key(|image| Reverse(image.created));
             for image in images.iter().take(COMPARED_MAX) {
-                let found = inspect(&self.engine, &image.id, Self::inspect_deadline()).await;
+                let found = self.engine.inspect_image(&image.id, Engine::inspect_deadline()).await;
                 all.extend(found.ok().and_then(|found| found.root_fs?.layers));
             }
             Ok(all)
@@ -84,21 +83,18 @@ impl ImageLoader for DockerContext {
                 let remove =
                     |client: Docker| async move { client.remove_image(&name, options, None).await };
                 // The engine refuses an image that has a container.
-                drop(self.engine.call(Self::inspect_deadline(), remove).await);
+                drop(self.engine.call(Engine::inspect_deadline(), remove).await);
             }
             Ok(())
         })
     }
 }
 
-pub(crate) async fn list(
+async fn list(
     provider: &DockerContext,
     repository: Option<&str>,
 ) -> Result<Vec<ImageSummary>, EffectFailure> {
-    let filter = |name: &str| HashMap::from([("reference".to_owned(), vec![name.to_owned()])]);
-    let options = ListImagesOptions { filters: repository.map(filter), ..Default::default() };
-    let list = |client: Docker| async move { client.list_images(Some(options)).await };
-    provider.engine.call(DockerContext::inspect_deadline(), list).await.map_err(failure)
+    provider.engine.list_images(repository).await.map_err(failure)
 }
 
 fn failure(error: EngineError) -> EffectFailure {

@@ -159,7 +159,7 @@ impl Images {
         lock: Option<String>,
     ) -> Result<Option<String>, Problem> {
         let (image, limit) = (wanted.name, Instant::now() + RESOLVE_TIMEOUT);
-        match inspect(engine, lock.as_deref().unwrap_or(image), limit).await {
+        match engine.inspect_image(lock.as_deref().unwrap_or(image), limit).await {
             Err(error) if error.is_absence() => match (lock, self.pull) {
                 (Some(id), _) => Err(Problem::Invalid(format!(
                     "{image} is locked to {id}, which is no longer on the engine. Load it again, or change the group (a label is enough) to use the current {image}"
@@ -286,7 +286,7 @@ impl Images {
         stall: Duration,
     ) -> Result<String, Problem> {
         let (image, soon) = (wanted.name, || limit.min(Instant::now() + stall));
-        let mut found = inspect(engine, image, soon()).await;
+        let mut found = engine.inspect_image(image, soon()).await;
         let is_missing =
             found.as_ref().map_or_else(EngineError::is_absence, |it| !wanted.matches(it));
         if is_missing && self.pull == Pull::Missing {
@@ -300,7 +300,7 @@ impl Images {
             let pulling = self.pulls.begin(image);
             let result = pull::pull(engine, image, platform, &pulling, limit, stall).await;
             if result.is_ok() {
-                found = inspect(engine, image, soon()).await;
+                found = engine.inspect_image(image, soon()).await;
             }
             let id = found.as_ref().ok().and_then(|it| it.id.as_deref()).filter(|_| result.is_ok());
             if let Some(before) = &before {
@@ -361,15 +361,6 @@ fn missing(image: &str) -> Problem {
     Problem::Invalid(format!(
         "image {image} is not on the engine: load or pull it, or set pull = \"missing\""
     ))
-}
-
-/// Inspects an image by its name or id.
-pub(crate) async fn inspect(
-    engine: &Engine,
-    image: &str,
-    limit: Instant,
-) -> Result<ImageInspect, EngineError> {
-    engine.call(limit, |client| async move { client.inspect_image(image).await }).await
 }
 
 fn read(documents: &Documents) -> io::Result<Locks> {

@@ -11,9 +11,4 @@ mod pull;
 mod pulled;
 mod store;
 
-pub(super) use self::{
-    digests::digests,
-    locks::{Images, inspect},
-    pins::Pins,
-    platform::Platform,
-};
+pub(super) use self::{digests::digests, locks::Images, pins::Pins, platform::Platform};

@@ -59,7 +59,7 @@ impl Pins {
         }
         *applied = None;
         let repo = format!("levelhead-locked/{run}/{}", repository_name(&provider.name));
-        let (engine, limit) = (&provider.engine, DockerContext::inspect_deadline());
+        let (engine, limit) = (&provider.engine, Engine::inspect_deadline());
         for (tag, id) in &wanted {
             let options = TagImageOptions { repo: Some(repo.clone()), tag: Some(tag.clone()) };
             let add = |client: Docker| async move { client.tag_image(id, Some(options)).await };

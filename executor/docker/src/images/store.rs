@@ -19,12 +19,12 @@ use reconciler_model::{
 };
 
 use super::pulled::{Record, Stock};
-use crate::{context::DockerContext, error::Problem};
+use crate::{context::DockerContext, engine::Engine, error::Problem};
 
 impl ImageStore for DockerContext {
     fn images(&self, _run: Uuid) -> BoxFuture<'_, Vec<Result<StoredImage, AccessError>>> {
         Box::pin(async move {
-            match Survey::take(self, Self::inspect_deadline()).await {
+            match Survey::take(self, Engine::inspect_deadline()).await {
                 Ok(survey) => survey.iter().flat_map(Survey::images).map(Ok).collect(),
                 Err(problem) => vec![Err(AccessError::failed(problem))],
             }
@@ -143,7 +143,7 @@ fn is_same(a: &str, b: &str) -> bool {
 async fn remove(provider: &DockerContext, image: &StoredImage) -> Result<(), Problem> {
     let (engine, images) = (&provider.engine, &provider.images);
     let mut has_pruned = images.pruning.lock().await;
-    let limit = DockerContext::inspect_deadline();
+    let limit = Engine::inspect_deadline();
     let changed = || Problem::Invalid("it has changed or is in use since it was listed".to_owned());
     let survey = Survey::take(provider, limit).await?.ok_or_else(changed)?;
     let found = survey.stock.images.iter().find(|it| Some(&it.id) == image.id.as_ref());

@@ -15,11 +15,12 @@ use reconciler_model::{effect::NodeRequest, id::Uuid, tree::CollectTree as _};
 
 use super::{
     labels::{self, Role},
+    listed::ListedContainer,
     mounts::volume_name,
     secret_files,
 };
 use crate::{
-    context::{DockerContext, ListedContainer},
+    context::DockerContext,
     data::NodeData,
     error::{EngineError, Problem},
 };

@@ -23,9 +23,10 @@ use reconciler_model::{
 };
 
 use super::{
-    labels::{self, Labels, Role},
+    labels,
+    labels::{Labels, Role},
     mounts,
-    ports::PortPair,
+    port_pair::PortPair,
     secret_files, settings,
 };
 use crate::{
@@ -232,7 +233,7 @@ impl ContainerSpec<'_> {
                 name: Some(RestartPolicyNameEnum::NO),
                 maximum_retry_count: None,
             }),
-            mounts: Some(volume::mount(self.provider, request, is_node, mounts)?),
+            mounts: Some(volume::mount(&self.provider.storage, request, is_node, mounts)?),
             log_config,
             ..resources(&request.spec, options.gpu_driver.as_deref())
         };

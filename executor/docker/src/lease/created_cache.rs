@@ -9,7 +9,7 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use super::labels::Labels;
+use super::{labels::Labels, listed::ListedContainer};
 
 /// The name and labels that a container was created with.
 #[derive(Clone, Debug)]
@@ -18,6 +18,22 @@ pub(crate) struct CreatedContainer {
     pub(crate) labels: Labels,
     /// True until the first start request.
     is_fresh: bool,
+}
+
+impl CreatedContainer {
+    /// The container `id`, assumed to be running. Stopping one that has exited or is paused is
+    /// harmless.
+    pub(crate) fn assumed_running(self, id: &str) -> ListedContainer {
+        ListedContainer {
+            id: id.to_owned(),
+            name: self.name,
+            created: 0,
+            labels: self.labels,
+            runs: true,
+            paused: false,
+            is_unclear: false,
+        }
+    }
 }
 
 /// The cached containers, by id.

@@ -18,11 +18,12 @@ use super::{
     cleanup,
     container_state::{Run, handle},
     labels::{self, Identity, Role},
+    listed::ListedContainer,
 };
 use crate::{
     bootstrap::hook,
-    context::{Container, DockerContext, ListedContainer, lease},
-    engine::events::with_why,
+    context::{Container, DockerContext, lease},
+    engine::{Engine, events::with_why},
     error::{EngineError, Problem},
     logs::tail::tail,
 };
@@ -35,7 +36,7 @@ pub(crate) async fn inspect(
     attempt: AttemptId,
     known: Option<&LeaseFacts>,
 ) -> Inspection {
-    let limit = DockerContext::inspect_deadline();
+    let limit = Engine::inspect_deadline();
     let inspection = async {
         // The recorded id decides which of an attempt's containers is the node. If that one is
         // gone, its helpers do not matter.
@@ -103,18 +104,18 @@ async fn workload(provider: &DockerContext, container: &Container) -> WorkloadSt
 
 /// Lists the leases of `run`.
 pub(crate) async fn list(provider: &DockerContext, run: Uuid) -> Listing {
-    let limit = DockerContext::inspect_deadline();
+    let limit = Engine::inspect_deadline();
     let both = async {
         let volumes = cleanup::volumes_of_run(provider, run, limit).await?;
         let ours = [(labels::RUN, run.to_string()), (labels::PROVIDER, provider.name.clone())];
-        Ok((volumes, provider.summaries(ours, limit).await?))
+        Ok((volumes, provider.engine.summaries(ours, limit).await?))
     };
     let both: Result<_, EngineError> = both.await;
     let (volumes, entries) = match both {
         Ok(both) => both,
         Err(error) => return Listing::Unknown(Redacted::new(&error.to_string())),
     };
-    provider.warnings_stale.notify_one();
+    provider.storage.warnings_stale.notify_one();
     let (mut all, mut bad) = (Vec::with_capacity(entries.len()), Vec::new());
     for entry in entries {
         match ListedContainer::of(entry) {

@@ -14,7 +14,7 @@ use reconciler_model::{
     id::{AttemptId, AttemptOrdinal, Fence, IdempotencyKey, LogicalNodeId, Uuid},
 };
 
-use super::ports::PortPair;
+use super::port_pair::PortPair;
 use crate::data::NodeData;
 
 /// The labels by which other programs find the containers of a Compose project and service.

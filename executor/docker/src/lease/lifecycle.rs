@@ -15,9 +15,10 @@ use reconciler_model::{
 use super::{
     cleanup,
     create_request::ContainerSpec,
-    labels::{self, Identity, Role},
+    labels,
+    labels::{Identity, Role},
     ownership::owned_containers,
-    ports::PortPair,
+    port_pair::PortPair,
 };
 use crate::{
     context::{Container, DockerContext, lease},
@@ -65,7 +66,7 @@ pub(crate) async fn create(
             connect_networks(provider, ctx, &container_spec, &created.id, &[])
                 .await
                 .map_err(|p| p.partial_failure())?;
-            let initialized = claim.initialize(provider, ctx, &created.id).await;
+            let initialized = claim.initialize(&provider.storage, ctx, &created.id).await;
             initialized.map_err(|problem| problem.partial_failure())?;
             if request.spec.boot.verify.is_empty() {
                 provider.created.note(&created.id, name, own);
@@ -78,7 +79,7 @@ pub(crate) async fn create(
             let adopted =
                 adopt(provider, ctx, &container_spec, &name).await.map_err(|p| p.failure())?;
             claim
-                .initialize(provider, ctx, &name)
+                .initialize(&provider.storage, ctx, &name)
                 .await
                 .map_err(|problem| problem.partial_failure())?;
             Ok(adopted)
@@ -136,13 +137,14 @@ async fn prepare(
         return Err(Problem::Invalid(text.to_owned()));
     }
     let id = provider.images.locked(&provider.engine, request, ctx.deadline).await?;
-    let claim = match data::claim(provider, ctx, request, &id).await {
+    let claim = match data::claim(&provider.storage, ctx, request, &id).await {
         Err(Problem::Engine(error)) if error.is_absence() => return Err(refused(error, request)),
         claim => claim?,
     };
     let names = port_names(boot)?;
     if !names.is_empty() && provider.ports.are_unread() {
-        let all = provider.list([(labels::ROLE, Role::Node.as_str().to_owned())], ctx.deadline);
+        let all =
+            provider.engine.list([(labels::ROLE, Role::Node.as_str().to_owned())], ctx.deadline);
         let identities: Vec<Identity> =
             all.await?.iter().filter_map(|one| Identity::read(&one.labels).ok()).collect();
         let taken =
@@ -220,7 +222,7 @@ pub(crate) async fn destroy(
     let found =
         owned_containers(provider, ctx, lease).await.map_err(|problem| problem.failure())?;
     for node in found.iter().filter(|one| one.is(Role::Node)) {
-        let saved = written::before_removal(provider, ctx, &node.id).await;
+        let saved = written::before_removal(&provider.storage, ctx, &node.id).await;
         saved.map_err(|problem| problem.failure())?;
     }
     for identity in found.iter().filter_map(|one| Identity::read(&one.labels).ok()) {
@@ -228,12 +230,13 @@ pub(crate) async fn destroy(
     }
     logs::archive(provider, ctx, &found).await;
     for one in &found {
-        let empty =
-            data::release(provider, ctx, one).await.map_err(|problem| problem.partial_failure())?;
+        let empty = data::release(&provider.storage, ctx, one)
+            .await
+            .map_err(|problem| problem.partial_failure())?;
         // The anonymous volumes of a node are its slot's data.
         let removed = remove_with(provider, ctx, &one.id, !one.is(Role::Node)).await;
         removed.map_err(|problem| problem.partial_failure())?;
-        data::remove_empty(provider, empty, ctx.deadline).await;
+        data::remove_empty(&provider.storage, empty, ctx.deadline).await;
     }
     // If no container is left to show whether there were volumes, ask the engine.
     if found.is_empty() || found.iter().any(|one| one.labels.contains_key(labels::VOLUMES)) {
@@ -244,7 +247,7 @@ pub(crate) async fn destroy(
     let shared = Arc::clone(provider);
     let effect = ctx.clone();
     let refreshed = spawn_blocking(move || {
-        written::image_files::after_removal(&shared, effect.run, &effect.slot)
+        written::image_files::after_removal(&shared.storage, effect.run, &effect.slot)
     });
     refreshed.await.unwrap_or_else(|crash| Err(crash.into())).map_err(|error| {
         Problem::Unavailable(format!("cannot copy the image's files to a volume: {error}"))

@@ -5,11 +5,11 @@ use executor_kit::fence_file::check_fence;
 use executor_plugin::EffectContext;
 use reconciler_model::observed::LeaseFacts;
 
-use super::labels::{Identity, Role};
-use crate::{
-    context::{DockerContext, ListedContainer},
-    error::Problem,
+use super::{
+    labels::{Identity, Role},
+    listed::ListedContainer,
 };
+use crate::{context::DockerContext, error::Problem};
 
 /// The containers of the attempt of `ctx`. The node comes last, so that an interrupted removal can
 /// be found and finished.
@@ -19,7 +19,7 @@ pub(crate) async fn owned_containers(
     lease: &LeaseFacts,
 ) -> Result<Vec<ListedContainer>, Problem> {
     let mut all = match provider.created.get(lease.id.as_str()) {
-        Some(created) => vec![ListedContainer::assumed_running(lease.id.as_str(), created)],
+        Some(created) => vec![created.assumed_running(lease.id.as_str())],
         None => provider.of_attempt(ctx.run, ctx.attempt.uuid, ctx.deadline).await?,
     };
     all.retain(|one| one.id == lease.id.as_str() || one.is_named_by_us());

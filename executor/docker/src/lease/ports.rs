@@ -6,59 +6,20 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{IpAddr, Ipv4Addr, SocketAddr},
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use bollard::models::PortBinding;
 use executor_os::ports::is_in_use;
 use reconciler_model::{
     desired::{NodeSpec, PortSpec},
     id::Uuid,
 };
-use serde::{Deserialize, Serialize};
 
+use super::port_pair::PortPair;
 use crate::{config::options::Options, error::Problem};
 
 /// The number of ports to try before giving up.
 const TRIES_MAX: u32 = 512;
-
-/// One port of one node.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct PortPair {
-    /// The container port.
-    pub(crate) inside: u16,
-    /// The host port.
-    pub(crate) outside: u16,
-    /// The host address, if it is not the provider's `publish`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) address: Option<IpAddr>,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) udp: bool,
-}
-
-impl PortPair {
-    /// The container port as the engine names it: `80/tcp`.
-    pub(crate) fn key(&self) -> String {
-        format!("{}/{}", self.inside, if self.udp { "udp" } else { "tcp" })
-    }
-
-    /// The address on which the host listens. Every address is shown as `0.0.0.0`.
-    pub(crate) fn on_host(&self, publish: IpAddr) -> SocketAddr {
-        if self.address == Some(PortSpec::EVERY_ADDRESS) {
-            return (Ipv4Addr::UNSPECIFIED, self.outside).into();
-        }
-        (self.address.unwrap_or(publish), self.outside).into()
-    }
-
-    /// The engine's binding on the host. An empty address is every address.
-    pub(crate) fn binding(&self, publish: IpAddr) -> PortBinding {
-        let address = self.address.unwrap_or(publish);
-        let is_every = self.address == Some(PortSpec::EVERY_ADDRESS);
-        let host_ip = Some(if is_every { String::new() } else { address.to_string() });
-        PortBinding { host_ip, host_port: Some(self.outside.to_string()) }
-    }
-}
 
 /// The port `name` of a group, or else the provider's default for that name.
 pub(crate) fn declared(spec: &NodeSpec, name: &str, options: &Options) -> PortSpec {
@@ -165,12 +126,12 @@ impl Iterator for Candidates {
 
 #[cfg(test)]
 mod tests {
+    use executor_plugin::ProviderOptions;
     use reconciler_model::desired::{BootSpec, DesiredNodeShape, JoinMode};
     use serde_json::Value;
 
     use super::*;
     use crate::config::options;
-    use executor_plugin::ProviderOptions;
 
     fn options(range: &str) -> Options {
         let json = |text: &str| Value::from(text);

@@ -24,10 +24,8 @@ use crate::{
     context::DockerContext,
     data::{NodeData, normalized},
     error::Problem,
+    written::SECRET_MODE,
 };
-
-/// Any user of the container may read a secret, as in Docker Swarm.
-pub(crate) const MODE: u32 = 0o444;
 
 /// The volumes that the secret files of `spec` need.
 pub(crate) fn volumes(
@@ -120,7 +118,7 @@ fn archive(files: &[(&str, &str)]) -> io::Result<Vec<u8>> {
     for (path, content) in files {
         let mut header = tar::Header::new_gnu();
         header.set_size(content.len() as u64);
-        header.set_mode(MODE);
+        header.set_mode(SECRET_MODE);
         header.set_uid(0);
         header.set_gid(0);
         header.set_mtime(std::time::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs());

@@ -19,8 +19,8 @@ use futures_util::StreamExt as _;
 use reconciler_model::{desired::HookPoint, id::LogicalNodeId};
 
 use crate::{
-    context::{DockerContext, ListedContainer},
-    lease::labels::{self, Role},
+    context::DockerContext,
+    lease::{labels, labels::Role, listed::ListedContainer},
 };
 
 /// The longest time that reading may delay the removal.

@@ -14,9 +14,10 @@ use reconciler_model::tree::CollectTree as _;
 
 use super::archive::file_name;
 use crate::{
-    context::{DockerContext, ListedContainer},
+    context::DockerContext,
+    engine::Engine,
     error::EngineError,
-    lease::labels,
+    lease::{labels, listed::ListedContainer},
 };
 
 /// The interval between listings while no container is being followed, and while one is.
@@ -114,8 +115,8 @@ async fn list(
     request: &LogRequest,
 ) -> Result<Vec<ListedContainer>, AccessError> {
     let slot = [(labels::RUN, request.run.to_string()), (labels::SLOT, request.slot.to_string())];
-    let deadline: Instant = DockerContext::inspect_deadline();
-    let mut all = provider.list(slot, deadline).await.map_err(AccessError::failed)?;
+    let deadline: Instant = Engine::inspect_deadline();
+    let mut all = provider.engine.list(slot, deadline).await.map_err(AccessError::failed)?;
     all.sort_by_key(|one| (ordinal(one), one.created));
     Ok(all)
 }

@@ -8,9 +8,10 @@ use futures_util::StreamExt as _;
 use reconciler_model::redact::Redacted;
 
 use crate::{
-    context::{DockerContext, ListedContainer},
+    context::DockerContext,
+    engine::Engine,
     error::EngineError,
-    lease::labels,
+    lease::{labels, listed::ListedContainer},
 };
 
 /// The polling interval for new containers.
@@ -28,7 +29,7 @@ pub(crate) async fn output(
         let slot =
             [(labels::RUN, request.run.to_string()), (labels::SLOT, request.slot.to_string())];
         let mut all =
-            provider.list(slot, DockerContext::inspect_deadline()).await.map_err(redact)?;
+            provider.engine.list(slot, Engine::inspect_deadline()).await.map_err(redact)?;
         all.sort_by_key(|one| one.created);
         for one in all.iter().filter(|one| !read.contains(&one.id)) {
             stream(provider, one, request, sink).await.map_err(redact)?;

@@ -26,9 +26,10 @@ use tokio::sync::Mutex;
 
 use crate::{
     bootstrap::probe::collect_output,
-    context::{DockerContext, ListedContainer},
+    context::DockerContext,
+    engine::Engine,
     error::Problem,
-    lease::labels::{self, Role},
+    lease::{labels, labels::Role, listed::ListedContainer},
 };
 
 /// Replaces the lines that end with our mark by its argument. It needs no program but the shell.
@@ -109,8 +110,10 @@ impl DockerContext {
         ready: &BTreeMap<GroupId, Vec<LeaseId>>,
         written: &mut BTreeMap<String, String>,
     ) -> Result<(), Problem> {
-        let all =
-            self.summaries([(labels::RUN, run.to_string())], Self::inspect_deadline()).await?;
+        let all = self
+            .engine
+            .summaries([(labels::RUN, run.to_string())], Engine::inspect_deadline())
+            .await?;
         let members: Vec<_> = all.into_iter().filter_map(Member::of).collect();
         let wanted = members
             .iter()

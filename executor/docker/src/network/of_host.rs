@@ -61,7 +61,7 @@ pub(crate) async fn remove_if_unused(
         return Ok(());
     }
     let _alone = provider.host_network.0.lock().await;
-    if !provider.list([(labels::RUN, ctx.run.to_string())], ctx.deadline).await?.is_empty() {
+    if !provider.engine.list([(labels::RUN, ctx.run.to_string())], ctx.deadline).await?.is_empty() {
         return Ok(());
     }
     let name = &name(provider);

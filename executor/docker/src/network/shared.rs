@@ -38,7 +38,7 @@ pub(crate) async fn resolve(
     for index in [request.slot.index, 0] {
         let slot = LogicalNodeId::new(group.clone(), index).to_string();
         let wanted = [(labels::RUN, request.run.to_string()), (labels::SLOT, slot.clone())];
-        let all = provider.list(wanted, limit).await?;
+        let all = provider.engine.list(wanted, limit).await?;
         let running =
             all.iter().filter(|one| one.runs && one.is(Role::Node) && one.is_named_by_us());
         if let Some(owner) = running.max_by_key(|one| one.created) {
@@ -71,7 +71,7 @@ pub(crate) async fn stop_guests(
         };
         // A clean exit would count as the completion of its work.
         let may_complete = guest.policy.kind == GroupKind::Job || guest.spec.settings().completes;
-        for one in provider.list(wanted, limit).await? {
+        for one in provider.engine.list(wanted, limit).await? {
             if !one.runs
                 || !one.is_named_by_us()
                 || !one.labels.get(labels::SLOT).is_some_and(is_guest)

@@ -35,10 +35,9 @@ use super::{
     transfer::{self, Purpose, Transfer},
 };
 use crate::{
-    context::{DockerContext, ListedContainer},
     engine::Engine,
     error::{EngineError, Problem},
-    lease::{fence_file::RecordedFence, labels},
+    lease::{fence_file::RecordedFence, labels, listed::ListedContainer},
     written::forget_volume,
 };
 
@@ -92,7 +91,7 @@ impl NamedVolumes {
     }
 
     fn get(&self, path: String) -> Result<Value, EngineError> {
-        Handle::current().block_on(self.engine.get(path, DockerContext::inspect_deadline()))
+        Handle::current().block_on(self.engine.get(path, Engine::inspect_deadline()))
     }
 
     fn inspect(&self, part: Part<'_>) -> io::Result<Option<Value>> {
@@ -189,7 +188,7 @@ impl VolumeBackend for NamedVolumes {
             [(labels::RUN, volume.run.to_string()), (VOLUME_LABEL, volume.name.to_string())];
         let options = ListVolumesOptions { filters: Some(labels::filter(wanted)) };
         let list = |client: Docker| async move { client.list_volumes(Some(options)).await };
-        let all = wait(self.engine.call(DockerContext::inspect_deadline(), list))?.volumes;
+        let all = wait(self.engine.call(Engine::inspect_deadline(), list))?.volumes;
         let slot = |found: bollard::models::Volume| {
             let slot = found.labels.get(labels::SLOT)?.parse().ok()?;
             (found.name == engine_name(volume.part(&slot))).then_some(slot)
@@ -206,7 +205,7 @@ impl VolumeBackend for NamedVolumes {
         let (name, labels) = (Some(engine_name(part)), Some(labels_of(part)));
         let request = VolumeCreateRequest { name, labels, ..Default::default() };
         let create = |client: Docker| async move { client.create_volume(request).await };
-        wait(self.engine.call(DockerContext::inspect_deadline(), create))?;
+        wait(self.engine.call(Engine::inspect_deadline(), create))?;
         // The engine also succeeds if someone else has just taken the name.
         match self.find(part)? {
             Found::Present => Ok(()),
@@ -250,7 +249,7 @@ impl VolumeBackend for NamedVolumes {
 
     fn users(&self, part: Part<'_>) -> io::Result<Vec<VolumeUser>> {
         let filter = json!({ "volume": [engine_name(part)] });
-        let all = wait(self.engine.list_containers(&filter, DockerContext::inspect_deadline()))?;
+        let all = wait(self.engine.list_containers(&filter, Engine::inspect_deadline()))?;
         Ok(all.into_iter().filter_map(|found| Self::user(part, found)).collect())
     }
 

@@ -26,7 +26,7 @@ use super::{
     named::{engine_name, wait},
     transfer::{deadline, download},
 };
-use crate::{context::DockerContext, data::normalized, engine::Engine, error::Problem, written};
+use crate::{data::normalized, engine::Engine, error::Problem, storage::Storage, written};
 
 /// The most that is read of a container's `/etc/passwd`.
 const PASSWD_MAX: u64 = 1 << 20;
@@ -46,12 +46,12 @@ pub(super) fn mount_of(volume: String, path: String, read_only: bool, seed: bool
 
 /// Adds a node's volumes to `mounts`, in place of the provider's mounts at the same paths.
 pub(crate) fn mount(
-    provider: &DockerContext,
+    storage: &Storage,
     request: &NodeRequest,
     is_node: bool,
     mut mounts: Vec<Mount>,
 ) -> Result<Vec<Mount>, Problem> {
-    for (mount, volume) in provider.volumes.mounted(request.run, &request.spec)? {
+    for (mount, volume) in storage.volumes.mounted(request.run, &request.spec)? {
         let Some(path) = mount.path else { continue };
         mounts.retain(|other| other.target.as_deref().is_none_or(|at| normalized(at) != path));
         // Seeding again for a hook would reset the owner of a volume that is still empty.
@@ -68,7 +68,7 @@ pub(crate) fn mount(
 /// Checks that a node's volumes exist and are complete, since the engine would create a missing one
 /// empty. No restore begins until the locks are dropped. `lease` is `None` before it is created.
 pub(crate) async fn attach(
-    provider: &Arc<DockerContext>,
+    storage: &Arc<Storage>,
     request: &NodeRequest,
     lease: Option<&LeaseFacts>,
 ) -> Result<Vec<Lock>, EffectFailure> {
@@ -77,26 +77,26 @@ pub(crate) async fn attach(
         certainty: Certainty::Definite,
         ..Problem::from(error).failure()
     };
-    let mounted = provider.volumes.mounted(request.run, &request.spec).map_err(failed)?;
+    let mounted = storage.volumes.mounted(request.run, &request.spec).map_err(failed)?;
     if mounted.is_empty() {
         return Ok(Vec::new());
     }
-    let provider = Arc::clone(provider);
+    let storage = Arc::clone(storage);
     let slot = request.slot.clone();
     let container = lease.map(|lease| lease.id.clone());
     let done = spawn_blocking(move || {
-        let locks = volumes::attach(&provider.volumes.store, &mounted, &slot, container.is_none())?;
+        let locks = volumes::attach(&storage.volumes.store, &mounted, &slot, container.is_none())?;
         for (mount, volume) in &mounted {
             if container.is_none() {
-                written::before_create(&provider, volume, &slot)?;
+                written::before_create(&storage, volume, &slot)?;
             } else if !mount.read_only {
-                written::before_start(&provider, volume, &slot)?;
+                written::before_start(&storage, volume, &slot)?;
             }
             if let (Some(id), Some(path)) = (&container, &mount.path) {
-                written::image_files::refresh(&provider, volume, &slot, id.as_str(), path)?;
+                written::image_files::refresh(&storage, volume, &slot, id.as_str(), path)?;
             }
         }
-        container.map_or(Ok(()), |id| make_writable(&provider.engine, id.as_str(), &mounted))?;
+        container.map_or(Ok(()), |id| make_writable(&storage.engine, id.as_str(), &mounted))?;
         Ok(locks)
     });
     done.await.unwrap_or_else(|crash| Err(VolumeError::Io(crash.into()))).map_err(failed)
@@ -106,8 +106,7 @@ pub(crate) async fn attach(
 /// root. An external or adopted volume is left as it is.
 fn make_writable(engine: &Engine, container: &str, mounted: &Mounted) -> io::Result<()> {
     // The start itself reports a container or a user that does not exist.
-    let Ok(found) = wait(engine.inspect_container(container, DockerContext::inspect_deadline()))
-    else {
+    let Ok(found) = wait(engine.inspect_container(container, Engine::inspect_deadline())) else {
         return Ok(());
     };
     let is_root = |user: &String| matches!(user.split(':').next(), Some("" | "root" | "0"));

@@ -8,9 +8,8 @@ use serde_json::json;
 
 use super::named::{engine_name, wait};
 use crate::{
-    context::{DockerContext, ListedContainer},
     engine::Engine,
-    lease::labels,
+    lease::{labels, listed::ListedContainer},
 };
 
 /// On a volume that Compose made, its key in the Compose file.
@@ -24,7 +23,7 @@ pub(super) fn unadopted(engine: &Engine, volume: &Volume, run: &str) -> io::Resu
     let list = |client: Docker| async move {
         client.list_volumes(Some(ListVolumesOptions { filters })).await
     };
-    let all = wait(engine.call(DockerContext::inspect_deadline(), list))?.volumes;
+    let all = wait(engine.call(Engine::inspect_deadline(), list))?.volumes;
     let found = all.into_iter().flatten().find(|found| {
         let has =
             |label, name| found.labels.get(label).is_some_and(|theirs| is_import_of(name, theirs));
@@ -52,7 +51,7 @@ fn is_import_of(ours: &str, theirs: &str) -> bool {
 pub(super) fn other_user(engine: &Engine, volume: &Volume) -> io::Result<Option<String>> {
     let name = engine_name(volume.whole());
     let filter = json!({ "volume": [name] });
-    let all = wait(engine.list_containers(&filter, DockerContext::inspect_deadline()))?;
+    let all = wait(engine.list_containers(&filter, Engine::inspect_deadline()))?;
     Ok(all.into_iter().find_map(|found| {
         let found = ListedContainer::of(found).ok().filter(|found| found.runs)?;
         let advice = match (found.labels.get(labels::RUN), found.labels.get(labels::COMPOSE_PROJECT)) {
@@ -71,7 +70,7 @@ pub(super) fn other_user(engine: &Engine, volume: &Volume) -> io::Result<Option<
 
 /// False if the volume is known to belong to another Compose project.
 fn is_of(engine: &Engine, volume: &str, project: &str) -> bool {
-    let found = wait(engine.get(format!("/volumes/{volume}"), DockerContext::inspect_deadline()));
+    let found = wait(engine.get(format!("/volumes/{volume}"), Engine::inspect_deadline()));
     found.unwrap_or_default()["Labels"][labels::COMPOSE_PROJECT]
         .as_str()
         .is_none_or(|owner| owner == project)

@@ -27,8 +27,12 @@ use super::{
     seed::wanted_mounts,
 };
 use crate::{
-    context::{DockerContext, ListedContainer},
-    lease::labels::{self, Identity, Role},
+    lease::{
+        labels,
+        labels::{Identity, Role},
+        listed::ListedContainer,
+    },
+    storage::Storage,
     volume::{Purpose, Transfer, deadline, engine_name, wait},
 };
 
@@ -125,13 +129,13 @@ pub(super) fn forget(state_dir: &Path, part: Part<'_>) -> io::Result<()> {
 
 /// Gives `volume` the files that the image of `container` has at `path`.
 pub(crate) fn refresh(
-    provider: &DockerContext,
+    storage: &Storage,
     volume: &Volume,
     slot: &LogicalNodeId,
     container: &str,
     path: &str,
 ) -> io::Result<()> {
-    let engine = &provider.engine;
+    let engine = &storage.engine;
     if volume.spec.files_from.as_ref() != Some(&slot.group) {
         return Ok(());
     }
@@ -142,9 +146,9 @@ pub(crate) fn refresh(
         )));
     }
     let image = wait(engine.inspect_container(container, deadline()))?.image.unwrap_or_default();
-    let _lock = lock(&provider.env.state_dir.join(RECORDS))?;
+    let _lock = lock(&storage.env.state_dir.join(RECORDS))?;
     let part = volume.part(slot);
-    let file = Record::file(&provider.env.state_dir, part);
+    let file = Record::file(&storage.env.state_dir, part);
     let mut record = Record::read(&file)?;
     if record.image == image {
         return Ok(());
@@ -175,21 +179,17 @@ pub(crate) fn refresh(
 }
 
 /// Brings back the files of the group's newest running node. After a failed update, that is an old one.
-pub(crate) fn after_removal(
-    provider: &DockerContext,
-    run: Uuid,
-    slot: &LogicalNodeId,
-) -> io::Result<()> {
-    for mount in wanted_mounts(provider).into_iter().filter(|mount| mount.group == slot.group) {
+pub(crate) fn after_removal(storage: &Storage, run: Uuid, slot: &LogicalNodeId) -> io::Result<()> {
+    for mount in wanted_mounts(storage).into_iter().filter(|mount| mount.group == slot.group) {
         let id = ResourceId::volume(mount.volume.clone());
-        let record = provider.resources.get().and_then(|all| all.get(&id));
+        let record = storage.resources.get().and_then(|all| all.get(&id));
         let Some(spec) = record.as_ref().and_then(|record| record.spec.as_volume()) else {
             continue;
         };
         if spec.files_from.as_ref() != Some(&slot.group) {
             continue;
         }
-        let mut nodes = wait(provider.list([(labels::RUN, run.to_string())], deadline()))?;
+        let mut nodes = wait(storage.engine.list([(labels::RUN, run.to_string())], deadline()))?;
         nodes.retain(|node: &ListedContainer| node.runs && node.is(Role::Node));
         nodes.sort_by_key(|node| node.created);
         for node in nodes.iter().rev() {
@@ -197,7 +197,7 @@ pub(crate) fn after_removal(
                 && identity.slot.group == slot.group
             {
                 let volume = Volume::new(run, mount.volume, spec.clone());
-                refresh(provider, &volume, &identity.slot, &node.id, &mount.path)?;
+                refresh(storage, &volume, &identity.slot, &node.id, &mount.path)?;
                 break;
             }
         }

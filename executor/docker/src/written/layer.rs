@@ -12,12 +12,7 @@ use executor_volume::archive::item::{Item, Kind};
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::{
-    engine::Engine,
-    error::EngineError,
-    lease::{labels, secret_files},
-    volume::wait,
-};
+use crate::{engine::Engine, error::EngineError, lease::labels, volume::wait};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Change {
@@ -25,6 +20,9 @@ pub(super) enum Change {
     Added,
     Deleted,
 }
+
+/// Any user of the container may read a secret, as in Docker Swarm.
+pub(crate) const SECRET_MODE: u32 = 0o444;
 
 /// The changed paths of a container, with the folders above them.
 pub(super) type Changes = BTreeMap<PathBuf, Change>;
@@ -94,7 +92,7 @@ impl Layer {
     pub(super) fn may_be_secret(&self, item: &Item) -> bool {
         self.supplied.is_none()
             && matches!(item.kind, Kind::File(_))
-            && (item.uid, item.gid, item.mode) == (0, 0, secret_files::MODE)
+            && (item.uid, item.gid, item.mode) == (0, 0, SECRET_MODE)
     }
 
     /// The path of the volume that will hold `path`.

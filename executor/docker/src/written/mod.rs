@@ -14,6 +14,7 @@ mod seed;
 mod selection;
 
 pub(super) use archives::Archives;
+pub(super) use layer::SECRET_MODE;
 pub(super) use report::of_nodes;
 pub(super) use save::before_removal;
 pub(super) use seed::{before_create, before_start, forget_volume};

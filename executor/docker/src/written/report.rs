@@ -16,7 +16,7 @@ use super::{
     layer::Layer,
     selection::{Place, Selection, size, stop_if},
 };
-use crate::{context::DockerContext, volume::wait};
+use crate::{storage::Storage, volume::wait};
 
 /// The time for all containers, since a plan waits.
 const TIMEOUT: Duration = Duration::from_secs(15);
@@ -28,15 +28,15 @@ const MEASURED_BYTES_MIN: u64 = 1 << 20;
 const HEADER_BYTES: u64 = 512;
 const CONCURRENCY: usize = 4;
 
-pub(crate) async fn of_nodes(provider: &Arc<DockerContext>, nodes: Vec<Replaced>) -> Vec<Warning> {
+pub(crate) async fn of_nodes(storage: &Arc<Storage>, nodes: Vec<Replaced>) -> Vec<Warning> {
     let limit = Instant::now() + TIMEOUT;
-    let reports = stream::iter(nodes).map(|node| of_node(Arc::clone(provider), node, limit));
+    let reports = stream::iter(nodes).map(|node| of_node(Arc::clone(storage), node, limit));
     reports.buffered(CONCURRENCY).collect().await
 }
 
-async fn of_node(provider: Arc<DockerContext>, node: Replaced, limit: Instant) -> Warning {
+async fn of_node(storage: Arc<Storage>, node: Replaced, limit: Instant) -> Warning {
     let warning = Warning::new(node.slot.clone(), node.lease.id.clone(), DriftKind::Unhealthy);
-    let task = spawn_blocking(move || measure(&provider, &node, limit));
+    let task = spawn_blocking(move || measure(&storage, &node, limit));
     let measured = async { tokio::time::timeout_at(limit.into(), task).await?? };
     let files = measured.await.unwrap_or_else(|error: io::Error| {
         tracing::warn!(%error, slot = %warning.slot, "cannot list the files of a container");
@@ -45,12 +45,8 @@ async fn of_node(provider: Arc<DockerContext>, node: Replaced, limit: Instant) -
     Warning { written: Some(Written::InContainer(files)), ..warning }
 }
 
-fn measure(
-    provider: &DockerContext,
-    node: &Replaced,
-    limit: Instant,
-) -> io::Result<ContainerFiles> {
-    let engine = &provider.engine;
+fn measure(storage: &Storage, node: &Replaced, limit: Instant) -> io::Result<ContainerFiles> {
+    let engine = &storage.engine;
     let mut found = ContainerFiles::default();
     let Some(layer) = wait(Layer::of(engine, node.lease.id.as_str(), &node.volumes, limit))? else {
         return Ok(found);

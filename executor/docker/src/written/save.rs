@@ -18,9 +18,8 @@ use super::{
     selection::{Place, Selection, engine_error, size, stop_if},
 };
 use crate::{
-    bootstrap::helper_container::kill,
-    context::DockerContext,
     error::{EngineError, Problem},
+    storage::Storage,
 };
 
 /// The archive that is being written. The next save replaces one that was interrupted.
@@ -31,20 +30,20 @@ const FREE_BYTES_MIN: u64 = 64 << 20;
 const SKIPPED_BYTES_MAX: u64 = 4 << 30;
 
 pub(crate) async fn before_removal(
-    provider: &Arc<DockerContext>,
+    storage: &Arc<Storage>,
     ctx: &EffectContext,
     container: &str,
 ) -> Result<(), Problem> {
-    let mut mounts = seed::wanted_mounts(provider);
+    let mut mounts = seed::wanted_mounts(storage);
     mounts.retain(|mount| mount.group == ctx.slot.group);
     let paths: Vec<_> = mounts.iter().map(|mount| mount.path.clone()).collect();
-    let Some(layer) = Layer::of(&provider.engine, container, &paths, ctx.deadline).await? else {
+    let Some(layer) = Layer::of(&storage.engine, container, &paths, ctx.deadline).await? else {
         return Ok(());
     };
     if layer.runs() {
-        kill(provider, container, ctx.deadline).await?;
+        storage.engine.kill(container, ctx.deadline).await?;
     }
-    let shared = Arc::clone(provider);
+    let shared = Arc::clone(storage);
     let effect = ctx.clone();
     let saved = spawn_blocking(move || {
         match save(&shared, &effect, &layer) {
@@ -68,12 +67,12 @@ fn is_final(error: &EngineError) -> bool {
     error.is_absence() || matches!(error, EngineError::Refused { status: 403 | 405 | 501, .. })
 }
 
-fn save(provider: &DockerContext, ctx: &EffectContext, layer: &Layer) -> io::Result<()> {
-    let selection = Selection::of(&provider.engine, layer, ctx.deadline)?;
+fn save(storage: &Storage, ctx: &EffectContext, layer: &Layer) -> io::Result<()> {
+    let selection = Selection::of(&storage.engine, layer, ctx.deadline)?;
     if selection.is_empty() {
         return Ok(());
     }
-    let archives = Archives::new(&provider.env.state_dir);
+    let archives = Archives::new(&storage.env.state_dir);
     let _lock = archives.lock(&ctx.slot)?;
     let started = layer.started().unwrap_or_default().replace(':', "");
     let mut archive = Archive::new(format!("{started}-{:.12}.tar", layer.container));
@@ -94,7 +93,7 @@ fn save(provider: &DockerContext, ctx: &EffectContext, layer: &Layer) -> io::Res
             index.add(archive);
         }
     })?;
-    provider.warnings_stale.notify_one();
+    storage.warnings_stale.notify_one();
     Ok(())
 }
 

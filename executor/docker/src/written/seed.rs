@@ -25,9 +25,14 @@ use super::{
     selection::{Selection, inside, stop_if},
 };
 use crate::{
-    context::{DockerContext, ListedContainer},
     data,
-    lease::labels::{self, Identity, Role},
+    engine::Engine,
+    lease::{
+        labels,
+        labels::{Identity, Role},
+        listed::ListedContainer,
+    },
+    storage::Storage,
     volume::{Purpose, Transfer, deadline, engine_name, wait},
 };
 
@@ -43,17 +48,17 @@ enum Stage {
     Closed,
 }
 
-pub(super) fn wanted_mounts(provider: &DockerContext) -> Vec<WantedMount> {
-    provider.resources.get().map(ResourceDirectory::wanted_mounts).unwrap_or_default()
+pub(super) fn wanted_mounts(storage: &Storage) -> Vec<WantedMount> {
+    storage.resources.get().map(ResourceDirectory::wanted_mounts).unwrap_or_default()
 }
 
 /// Notes whether `volume` is new, if there may be files for it.
 pub(crate) fn before_create(
-    provider: &DockerContext,
+    storage: &Storage,
     volume: &Volume,
     slot: &LogicalNodeId,
 ) -> io::Result<()> {
-    let seed = Seed::new(provider, volume, slot);
+    let seed = Seed::new(storage, volume, slot);
     if seed.stage()?.is_some() || !seed.has_sources()? {
         return Ok(());
     }
@@ -62,17 +67,17 @@ pub(crate) fn before_create(
         return Ok(());
     }
     let is_open =
-        !volume.spec.external && !wait(provider.engine.is_podman())? && seed.open()?.is_empty()?;
+        !volume.spec.external && !wait(storage.engine.is_podman())? && seed.open()?.is_empty()?;
     seed.set_stage(if is_open { Stage::New } else { Stage::Closed })
 }
 
 /// Fills `volume`, which the node of `slot` is about to write to.
 pub(crate) fn before_start(
-    provider: &DockerContext,
+    storage: &Storage,
     volume: &Volume,
     slot: &LogicalNodeId,
 ) -> io::Result<()> {
-    let seed = Seed::new(provider, volume, slot);
+    let seed = Seed::new(storage, volume, slot);
     if seed.stage()? == Some(Stage::New) {
         let _lock = seed.lock()?;
         if seed.stage()? == Some(Stage::New) {
@@ -87,16 +92,15 @@ pub(crate) fn before_start(
 
 /// Gives the volume `name` the files that an old node wrote after it was filled.
 pub(super) fn after_save(
-    provider: &DockerContext,
+    storage: &Storage,
     ctx: &EffectContext,
     name: &ResourceName,
 ) -> io::Result<()> {
-    let record =
-        provider.resources.get().and_then(|all| all.get(&ResourceId::volume(name.clone())));
+    let record = storage.resources.get().and_then(|all| all.get(&ResourceId::volume(name.clone())));
     let Some(spec) = record.as_ref().and_then(|record| record.spec.as_volume()) else {
         return Ok(());
     };
-    Seed::new(provider, &Volume::new(ctx.run, name.clone(), spec.clone()), &ctx.slot).catch_up()
+    Seed::new(storage, &Volume::new(ctx.run, name.clone(), spec.clone()), &ctx.slot).catch_up()
 }
 
 /// Drops the stage of a volume whose content is replaced or deleted.
@@ -130,7 +134,7 @@ struct OldContainer {
 }
 
 struct Seed<'a> {
-    provider: &'a DockerContext,
+    storage: &'a Storage,
     part: Part<'a>,
     slot: &'a LogicalNodeId,
     /// The mounts of all groups, because a migration may be the first to use the files of a service.
@@ -139,29 +143,29 @@ struct Seed<'a> {
 }
 
 impl<'a> Seed<'a> {
-    fn new(provider: &'a DockerContext, volume: &'a Volume, slot: &'a LogicalNodeId) -> Self {
-        let mut mounts = wanted_mounts(provider);
+    fn new(storage: &'a Storage, volume: &'a Volume, slot: &'a LogicalNodeId) -> Self {
+        let mut mounts = wanted_mounts(storage);
         mounts.retain(|mount| mount.volume == volume.name);
-        let archives = Archives::new(&provider.env.state_dir);
-        Self { provider, part: volume.part(slot), slot, mounts, archives }
+        let archives = Archives::new(&storage.env.state_dir);
+        Self { storage, part: volume.part(slot), slot, mounts, archives }
     }
 
     fn stage(&self) -> io::Result<Option<Stage>> {
-        let text = if_found(fs::read(stage_file(&self.provider.env.state_dir, self.part)))?;
+        let text = if_found(fs::read(stage_file(&self.storage.env.state_dir, self.part)))?;
         Ok(text.map(|text| serde_json::from_slice(&text)).transpose()?)
     }
 
     fn set_stage(&self, stage: Stage) -> io::Result<()> {
-        let file = stage_file(&self.provider.env.state_dir, self.part);
+        let file = stage_file(&self.storage.env.state_dir, self.part);
         write_private(&file, &serde_json::to_vec(&stage)?)
     }
 
     fn lock(&self) -> io::Result<File> {
-        lock(&self.provider.env.state_dir.join(STAGES))
+        lock(&self.storage.env.state_dir.join(STAGES))
     }
 
     fn open(&self) -> io::Result<Transfer<'a>> {
-        Transfer::of(&self.provider.engine, self.part.volume, Purpose::Seed, engine_name(self.part))
+        Transfer::of(&self.storage.engine, self.part.volume, Purpose::Seed, engine_name(self.part))
     }
 
     /// The path at which the nodes of `slot` mount the volume.
@@ -197,7 +201,7 @@ impl<'a> Seed<'a> {
     fn old_containers(&self) -> io::Result<Vec<OldContainer>> {
         let run = [(labels::RUN, self.part.volume.run.to_string())];
         let mut old = Vec::new();
-        for mut summary in wait(self.provider.summaries(run, DockerContext::inspect_deadline()))? {
+        for mut summary in wait(self.storage.engine.summaries(run, Engine::inspect_deadline()))? {
             let mounts = summary.mounts.take().unwrap_or_default();
             if let Ok(node) = ListedContainer::of(summary)
                 && node.is(Role::Node)
@@ -215,8 +219,8 @@ impl<'a> Seed<'a> {
     /// The slot's own volume at the same path, as for a `VOLUME` of its image.
     fn slot_volume(&self) -> io::Result<Option<String>> {
         let Some(path) = self.path_in(self.slot) else { return Ok(None) };
-        let name = data::current_volume(self.provider, self.part.volume.run, self.slot, path)?;
-        let exists = wait(data::volume_exists(self.provider, &name))?;
+        let name = data::current_volume(self.storage, self.part.volume.run, self.slot, path)?;
+        let exists = wait(data::volume_exists(self.storage, &name))?;
         let is_copied = self.archives.index(self.slot)?.copied_volumes.contains(&name);
         Ok((exists && !is_copied).then_some(name))
     }
@@ -224,7 +228,7 @@ impl<'a> Seed<'a> {
     /// Of two files with one name, that of the container which served last gets in. An interrupted
     /// fill starts over.
     fn fill(&self) -> io::Result<()> {
-        let engine = &self.provider.engine;
+        let engine = &self.storage.engine;
         let mut target = Target::unused(self.open()?);
         let slot_volume = self.slot_volume()?;
         if let Some(name) = &slot_volume {
@@ -246,7 +250,7 @@ impl<'a> Seed<'a> {
             self.add_container(&mut target, old)?;
         }
         let versions = serde_json::to_vec(&target.versions())?;
-        write_private(&versions_file(&self.provider.env.state_dir, self.part), &versions)?;
+        write_private(&versions_file(&self.storage.env.state_dir, self.part), &versions)?;
         self.set_stage(Stage::Filled)?;
         if slot_volume.is_some() {
             let _lock = self.archives.lock(self.slot)?;
@@ -282,16 +286,16 @@ impl<'a> Seed<'a> {
     }
 
     fn add_missing(&self, pending: &Pending) -> io::Result<Outcome> {
-        let attached = self.provider.volumes.store.attach(self.part, true, false);
+        let attached = self.storage.volumes.store.attach(self.part, true, false);
         let _no_restores = attached.map_err(io::Error::other)?;
-        let initial = fs::read(versions_file(&self.provider.env.state_dir, self.part))?;
+        let initial = fs::read(versions_file(&self.storage.env.state_dir, self.part))?;
         let mut target = Target::in_use(self.open()?, serde_json::from_slice(&initial)?)?;
         self.add_archive(&mut target, pending)
     }
 
     fn add_container(&self, target: &mut Target<'_>, old: &OldContainer) -> io::Result<()> {
         let OldContainer { id, path, .. } = old;
-        let engine = &self.provider.engine;
+        let engine = &self.storage.engine;
         let Some(layer) = wait(Layer::of(engine, id, std::slice::from_ref(path), deadline()))?
         else {
             return Ok(());
@@ -318,7 +322,7 @@ impl<'a> Seed<'a> {
 
     /// Deletes the archive once volumes have all of its files.
     fn record(&self, pending: &Pending, outcome: Outcome) -> io::Result<()> {
-        let mut mounts = wanted_mounts(self.provider);
+        let mut mounts = wanted_mounts(self.storage);
         mounts.retain(|mount| mount.group == pending.slot.group);
         let _lock = self.archives.lock(&pending.slot)?;
         self.archives.update(&pending.slot, |index| {
@@ -335,7 +339,7 @@ impl<'a> Seed<'a> {
                 .archives
                 .retain(|archive| archive.remaining > 0 || awaits_volume(archive, &mounts));
         })?;
-        self.provider.warnings_stale.notify_one();
+        self.storage.warnings_stale.notify_one();
         Ok(())
     }
 }

@@ -13,7 +13,6 @@ use executor_volume::archive::item::{Item, Kind};
 
 use super::layer::{Change, Changes, Layer};
 use crate::{
-    context::DockerContext,
     engine::Engine,
     error::EngineError,
     volume::{download, wait},
@@ -206,8 +205,7 @@ impl<'a> Selection<'a> {
                     Some(EngineError::Refused { status: 404, .. })
                 ) =>
             {
-                wait(self.engine.get("/version".to_owned(), DockerContext::inspect_deadline()))
-                    .map(drop)
+                wait(self.engine.get("/version".to_owned(), Engine::inspect_deadline())).map(drop)
             }
             result => result,
         }
