@@ -1,14 +1,14 @@
 //! Identifies a Docker Engine, so that another engine's "no such container" is not believed.
 
+use executor_docker_engine::{
+    Engine,
+    error::{EngineError, Problem},
+};
 use executor_plugin::{Backend, BoxFuture};
 use executor_util::mutex::locked;
 use reconciler_model::{effect::EffectFailure, id::Uuid};
 
-use super::{
-    context::DockerContext,
-    engine::Engine,
-    error::{EngineError, Problem},
-};
+use super::context::DockerContext;
 
 impl Backend for DockerContext {
     fn address(&self) -> String {

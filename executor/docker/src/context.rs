@@ -8,6 +8,17 @@ use std::{
 };
 
 use bollard::models::ContainerInspectResponse;
+use executor_docker_engine::{
+    Engine,
+    container::{
+        container_state::Run,
+        labels::{Identity, Labels},
+        listed::plain_name,
+    },
+    error::{EngineError, Problem},
+    fence_file::RecordedFence,
+};
+use executor_docker_storage::{NodeDefaults, Storage};
 use executor_kit::fence_file::check_fence;
 use executor_plugin::{EffectContext, ProviderEnv, ResourceDirectory};
 use executor_util::mutex::locked;
@@ -21,20 +32,14 @@ use reconciler_model::{
 use super::{
     bootstrap::{health::HealthCache, terminal::Terminals},
     config::options::Options,
-    engine::{Engine, exit_waiters::ExitWaiters, list_waiters::ListBatcher},
-    error::{EngineError, Problem},
+    engine::{exit_waiters::ExitWaiters, list_waiters::ListBatcher},
     images::{Images, Pins},
     lease::{
-        container_state::Run,
         created_cache::{CreatedCache, CreatedContainer},
-        fence_file::RecordedFence,
-        labels::{Identity, Labels},
-        listed::plain_name,
         ports::Ports,
     },
     logs::LogLimit,
     network::{PinnedNames, of_host::HostNetwork},
-    storage::{NodeDefaults, Storage},
 };
 
 /// The state of a Docker provider.

@@ -2,6 +2,8 @@
 
 use std::{ffi::OsStr, sync::Arc};
 
+use executor_docker_engine::{Engine, host::Host};
+use executor_docker_storage::data::Store;
 use executor_kit::options::reject_invalid;
 use executor_plugin::{
     BoxFuture, BuildError, Capabilities, CompositeProvider, DataStore, OptionProblem,
@@ -18,12 +20,9 @@ use reconciler_model::{
 use super::{
     config::{node_options, options, validate},
     context::DockerContext,
-    data::Store,
-    engine::Engine,
     logs,
     plugin::{DockerPlugin, capabilities},
 };
-use crate::host::Host;
 
 /// Builds providers of kind `docker`.
 #[derive(Clone, Copy, Debug, Default)]

@@ -2,6 +2,8 @@
 
 use std::{collections::BTreeSet, net::IpAddr, sync::Arc, time::Duration};
 
+use executor_docker_engine::{container::container_state::started_of, error::Problem};
+use executor_docker_storage::{volume, written};
 use executor_plugin::{
     Abilities, AccessError, BoxFuture, Capabilities, EffectContext, Exec, ExecCall, ExecIo, Exit,
     Fencing, Gpus, ImageRequest, ImageResponse, Images, Leased, LogRequest, LogSender, Logs,
@@ -23,10 +25,10 @@ use super::{
     config::options::Options,
     context::DockerContext,
     engine::events,
-    error::Problem,
-    lease::{container_state::started_of, inspect, lifecycle, mounts},
-    logs::{self, tail::tail},
-    volume, warnings, written,
+    lease::{inspect, lifecycle, mounts},
+    logs,
+    logs::tail::tail,
+    warnings,
 };
 
 /// The interval between routine listings. Exits arrive as engine events.
@@ -297,7 +299,7 @@ impl Usage for DockerPlugin {
 impl DockerPlugin {
     /// True if `nvidia-smi` on this machine sees the GPUs that containers get.
     fn has_local_gpus(&self) -> bool {
-        matches!(self.provider.engine.host, crate::host::Host::Unix(_))
+        matches!(self.provider.engine.host, executor_docker_engine::host::Host::Unix(_))
             && self.provider.options.gpu_driver.as_deref().is_none_or(|driver| driver == "nvidia")
     }
 }

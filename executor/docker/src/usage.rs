@@ -2,11 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use executor_docker_engine::{container::container_state::started_of, error::EngineError};
 use executor_plugin::{AccessError, NodeRef, UsageSample};
 use futures_util::{StreamExt as _, stream};
 use serde_json::Value;
 
-use super::{context::DockerContext, error::EngineError, lease::container_state::started_of};
+use super::context::DockerContext;
 
 /// The number of requests in flight, which leaves the engine room for effects.
 const REQUESTS_MAX: usize = 16;

@@ -7,20 +7,20 @@ use std::{
 };
 
 use bollard::models::{ContainerSummary, HealthStatusEnum};
+use executor_docker_engine::{
+    container::{
+        labels,
+        labels::{Identity, Role},
+        listed::ListedContainer,
+    },
+    error::EngineError,
+};
+use executor_docker_storage::written::Archives;
 use executor_plugin::Warning;
 use executor_util::task::spawn_blocking;
 use reconciler_model::{drift::DriftKind, id::Uuid, observed::LeaseId};
 
-use super::{
-    context::DockerContext,
-    error::EngineError,
-    lease::{
-        labels,
-        labels::{Identity, Role},
-    },
-    written::Archives,
-};
-use crate::lease::listed::ListedContainer;
+use super::context::DockerContext;
 
 /// A plan waits for the warnings, so they get less time than a listing.
 const TIMEOUT: Duration = Duration::from_secs(5);

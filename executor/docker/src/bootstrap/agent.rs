@@ -3,10 +3,11 @@
 use std::env::consts;
 
 use bollard::models::{ContainerCreateBody, Mount, MountType};
+use executor_docker_engine::error::Problem;
 use executor_kit::host_binaries::{Installation, Unusable};
 use reconciler_model::{desired::Entrypoint, tree::CollectTree as _};
 
-use crate::{error::Problem, lease::create_request::ContainerSpec};
+use crate::lease::create_request::ContainerSpec;
 
 /// The path at which the agent is mounted.
 const MOUNT_PATH: &str = "/.levelhead-agent";

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use bollard::query_parameters::ResizeContainerTTYOptions;
+use executor_docker_engine::{Engine, container::container_state::Run};
 use executor_logs::terminal::replay;
 use executor_plugin::{AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, TerminalSize};
 use reconciler_model::effect::ExitStatus;
@@ -12,11 +13,7 @@ use tokio::sync::{
 };
 
 use super::terminal::{Terminal, View};
-use crate::{
-    context::{Container, DockerContext},
-    engine::Engine,
-    lease::container_state::Run,
-};
+use crate::context::{Container, DockerContext};
 
 /// The engine may close the connection before it records the exit.
 const STATUS_PERIOD: Duration = Duration::from_millis(50);

@@ -14,6 +14,7 @@ use bollard::{
     container::LogOutput,
     exec::{ResizeExecOptions, StartExecOptions, StartExecResults},
 };
+use executor_docker_engine::{Engine, error::EngineError};
 use executor_kit::unique::unique_name;
 use executor_plugin::{AccessError, ExecCall, ExecInput, ExecIo, ExecOutput, TerminalSize};
 use futures_util::StreamExt as _;
@@ -24,7 +25,7 @@ use tokio::{
     sync::mpsc,
 };
 
-use crate::{context::DockerContext, engine::Engine, error::EngineError};
+use crate::context::DockerContext;
 
 /// Sends SIGTERM to the processes whose environment contains `$0`, and kills those that are left
 /// after `$1` seconds.

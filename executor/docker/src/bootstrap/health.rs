@@ -10,6 +10,7 @@ use std::{
 };
 
 use bollard::models::{Health, HealthStatusEnum};
+use executor_docker_engine::error::Problem;
 use executor_plugin::ProbeCall;
 use executor_util::mutex::locked;
 use reconciler_model::{
@@ -17,7 +18,7 @@ use reconciler_model::{
     redact::Redacted,
 };
 
-use crate::{context::DockerContext, error::Problem};
+use crate::context::DockerContext;
 
 /// Bounds the delay if an event is lost.
 const REUSE_FOR: Duration = Duration::from_secs(5);

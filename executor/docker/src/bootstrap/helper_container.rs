@@ -7,15 +7,14 @@
 use std::time::{Duration, Instant};
 
 use bollard::query_parameters::{CreateContainerOptions, WaitContainerOptions};
+use executor_docker_engine::{container::container_state::Run, error::Problem};
 use futures_util::StreamExt as _;
 use reconciler_model::{effect::ExitStatus, redact::Redacted};
 
 use crate::{
     context::DockerContext,
     engine::events::with_why,
-    error::Problem,
     lease::{
-        container_state::Run,
         create_request::{ContainerSpec, HelperCommand},
         secret_files,
     },

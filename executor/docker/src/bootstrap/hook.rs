@@ -5,6 +5,15 @@
 
 use std::time::{Duration, Instant};
 
+use executor_docker_engine::{
+    container::{
+        container_state::Run,
+        labels,
+        labels::{Identity, Role, hook_name},
+        listed::ListedContainer,
+    },
+    error::{EngineError, Problem},
+};
 use executor_plugin::EffectContext;
 use reconciler_model::effect::{EffectFailure, ExitStatus, HookRun, HookSight, HookState};
 
@@ -12,14 +21,9 @@ use super::helper_container::{create_helper, run_to_end};
 use crate::{
     context::DockerContext,
     engine::events::with_why,
-    error::{EngineError, Problem},
     lease::{
-        container_state::Run,
         create_request::{ContainerSpec, HelperCommand},
-        labels,
-        labels::{Identity, Role, hook_name},
         lifecycle::remove,
-        listed::ListedContainer,
     },
     logs::tail::tail,
 };

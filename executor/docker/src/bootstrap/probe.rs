@@ -7,6 +7,10 @@
 use std::time::Instant;
 
 use bollard::exec::{CreateExecOptions, StartExecOptions, StartExecResults};
+use executor_docker_engine::{
+    Engine,
+    error::{EngineError, Problem},
+};
 use executor_kit::template::{Values, mount_paths};
 use executor_plugin::ProbeCall;
 use executor_secret::{Missing, redact::log_tail::clean};
@@ -19,11 +23,7 @@ use reconciler_model::{
     tree::CollectTree as _,
 };
 
-use crate::{
-    context::DockerContext,
-    engine::Engine,
-    error::{EngineError, Problem},
-};
+use crate::context::DockerContext;
 
 /// The number of output bytes to keep.
 const OUTPUT_MAX: usize = 64 * 1024;

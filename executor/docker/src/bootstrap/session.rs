@@ -3,6 +3,15 @@
 use std::time::{Duration, Instant};
 
 use bollard::query_parameters::StopContainerOptions;
+use executor_docker_engine::{
+    Engine,
+    container::{
+        container_state::{Run, handle},
+        labels::{Identity, Role, verify_name},
+        listed::ListedContainer,
+    },
+    error::Problem,
+};
 use executor_plugin::{EffectContext, SessionObservation, SessionSink, StartRequest, Stopped};
 use executor_secret::Missing;
 use reconciler_model::{
@@ -16,14 +25,9 @@ use reconciler_model::{
 use super::helper_container::{create_helper, run_to_end};
 use crate::{
     context::{Container, DockerContext},
-    engine::Engine,
-    error::Problem,
     lease::{
-        container_state::{Run, handle},
         create_request::{ContainerSpec, HelperCommand},
-        labels::{Identity, Role, verify_name},
         lifecycle::remove,
-        listed::ListedContainer,
         ownership::owned_containers,
         secret_files,
     },
@@ -204,7 +208,9 @@ async fn launch(
             Ok(handle(started))
         }
         // The engine reported an error and nothing started, so the failure is definite.
-        (_, Err(error)) if matches!(error, crate::error::EngineError::Refused { .. }) => {
+        (_, Err(error))
+            if matches!(error, executor_docker_engine::error::EngineError::Refused { .. }) =>
+        {
             Err(Problem::Workload(format!("the container cannot be started: {}", error.message())))
         }
         (_, Err(error)) => Err(error.into()),

@@ -6,6 +6,7 @@ use bollard::{
     Docker,
     query_parameters::{CreateContainerOptions, RemoveContainerOptions},
 };
+use executor_docker_engine::{Engine, error::Problem};
 use executor_kit::unique::unique_name;
 use executor_plugin::{AccessError, ExecCall, ExecIo};
 use reconciler_model::{effect::ExitStatus, observed::LeaseId};
@@ -13,8 +14,6 @@ use reconciler_model::{effect::ExitStatus, observed::LeaseId};
 use super::{agent, exec};
 use crate::{
     context::DockerContext,
-    engine::Engine,
-    error::Problem,
     lease::create_request::{ContainerSpec, HelperCommand},
 };
 

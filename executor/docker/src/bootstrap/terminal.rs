@@ -11,6 +11,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use executor_docker_engine::{Engine, container::labels, error::EngineError};
 use executor_logs::terminal::{Queries, RECENT_MAX, keep_last};
 use executor_util::{lock_file, mutex::locked, task};
 use hyper::upgrade::Upgraded;
@@ -24,9 +25,6 @@ use tokio::{
 use super::exec::DETACH_KEYS;
 use crate::{
     context::{Container, DockerContext},
-    engine::Engine,
-    error::EngineError,
-    lease::labels,
     logs::tail::last_bytes,
 };
 

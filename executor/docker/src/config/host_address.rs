@@ -8,14 +8,14 @@ use std::{
 };
 
 use bollard::{Docker, models::NetworkInspect, query_parameters::InspectNetworkOptions};
+use executor_docker_engine::{
+    Engine,
+    error::{EngineError, Problem},
+};
 use executor_plugin::{BoxFuture, HostName};
 use reconciler_model::{desired::NodeSpec, effect::EffectFailure, id::ResourceId};
 
-use crate::{
-    context::DockerContext,
-    engine::Engine,
-    error::{EngineError, Problem},
-};
+use crate::context::DockerContext;
 
 /// Docker Desktop and its like resolve this name, and forward its ports to the machine's loopback.
 const HOST_NAME: &str = "host.docker.internal";

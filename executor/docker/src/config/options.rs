@@ -6,6 +6,10 @@ use std::{
     time::Duration,
 };
 
+use executor_docker_engine::{
+    Platform, host,
+    host::{CliEnv, Host, TlsFiles},
+};
 use executor_kit::options::{OptionReader, is_plain};
 use executor_plugin::{OptionProblem, ProviderEnv, ProviderOptions};
 use serde_json::Value;
@@ -13,10 +17,6 @@ use serde_json::Value;
 use super::{
     port_rule::{self, PortRule},
     volumes::{self, Bind, Volume},
-};
-use crate::{
-    host::{self, CliEnv, Host, TlsFiles},
-    images::Platform,
 };
 
 const KEYS: [&str; 21] = [

@@ -1,12 +1,13 @@
 //! Finds the address at which a probe reaches a container port that it names by number.
 
 use bollard::models::NetworkSettings;
+use executor_docker_engine::{Engine, error::Problem};
 use reconciler_model::{
     observed::{Endpoint, LeaseFacts},
     redact::Redacted,
 };
 
-use crate::{context::DockerContext, engine::Engine, error::Problem};
+use crate::context::DockerContext;
 
 /// The published port if there is one, and otherwise the container's own address if the engine is
 /// on this machine.

@@ -2,15 +2,13 @@
 
 use std::path::Path;
 
+use executor_docker_engine::{host, host::CliEnv};
 use executor_plugin::OptionProblem;
 use executor_util::placeholder::below_data;
 use reconciler_model::desired::{Entrypoint, JoinMode, ProbeCheck, RunNodeGroupSpec, StopTarget};
 
 use super::options::Options;
-use crate::{
-    host::{self, CliEnv},
-    lease::secret_files,
-};
+use crate::lease::secret_files;
 
 /// An agent cannot reach the driver on the loopback address, because a container has its own.
 pub(crate) fn agent(

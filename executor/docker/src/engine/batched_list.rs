@@ -7,14 +7,14 @@
 use std::time::{Duration, Instant};
 
 use bollard::models::ContainerSummary;
+use executor_docker_engine::{
+    container::{labels, listed::ListedContainer},
+    error::EngineError,
+};
 use executor_util::mutex::locked;
 use reconciler_model::id::Uuid;
 
-use crate::{
-    context::DockerContext,
-    error::EngineError,
-    lease::{labels, listed::ListedContainer},
-};
+use crate::context::DockerContext;
 
 /// After a listing, the engine gets a pause of the same length, so that listings take at most half
 /// its time. This caps the pause, because stops and destroys wait for listings.

@@ -11,6 +11,11 @@ use std::{
 };
 
 use bollard::{models::EventActor, query_parameters::EventsOptions};
+use executor_docker_engine::{
+    Engine,
+    container::{container_state::Run, labels},
+    error::EngineError,
+};
 use executor_plugin::Exit;
 use executor_util::task;
 use futures_util::StreamExt as _;
@@ -18,13 +23,7 @@ use reconciler_model::{effect::ExitStatus, redact::Redacted};
 use tokio::task::AbortHandle;
 
 use super::exit_waiters::Waiter;
-use crate::{
-    context::DockerContext,
-    engine::Engine,
-    error::EngineError,
-    lease::{container_state::Run, interruptions, labels},
-    logs::tail::tail,
-};
+use crate::{context::DockerContext, lease::interruptions, logs::tail::tail};
 
 /// The first and the longest delay before reconnecting.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));

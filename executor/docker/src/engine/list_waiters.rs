@@ -6,10 +6,9 @@ use std::{
 };
 
 use bollard::models::ContainerSummary;
+use executor_docker_engine::error::EngineError;
 use executor_util::mutex::locked;
 use reconciler_model::id::Uuid;
-
-use crate::error::EngineError;
 
 /// The open batch, and the lock that serializes listings.
 #[derive(Debug, Default)]

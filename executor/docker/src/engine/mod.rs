@@ -1,13 +1,6 @@
-//! The connection to a Docker Engine.
+//! Follows the containers on an engine, through its events or shared listings.
 
 pub(crate) mod batched_list;
-mod client;
-mod decode;
 pub(crate) mod events;
 pub(crate) mod exit_waiters;
 pub(crate) mod list_waiters;
-mod requests;
-mod transport;
-mod version;
-
-pub(super) use client::Engine;

@@ -2,11 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use executor_docker_engine::{Engine, error::Problem};
 use executor_kit::registry::{client, reference::Reference};
 use executor_plugin::ImageRequest;
 use reconciler_model::effect::EffectFailure;
-
-use crate::{engine::Engine, error::Problem};
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 

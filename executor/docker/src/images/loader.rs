@@ -10,16 +10,16 @@ use bollard::{
     models::ImageSummary,
     query_parameters::{ImportImageOptions, RemoveImageOptions},
 };
+use executor_docker_engine::{
+    Engine,
+    error::{EngineError, Problem},
+};
 use executor_plugin::{BoxFuture, ImageLoader};
 use futures_util::{TryStreamExt as _, stream};
 use reconciler_model::effect::EffectFailure;
 use tokio::sync::mpsc;
 
-use crate::{
-    context::DockerContext,
-    engine::Engine,
-    error::{EngineError, Problem},
-};
+use crate::context::DockerContext;
 
 /// The number of images whose layers are compared. Each costs a request.
 const COMPARED_MAX: usize = 64;

@@ -13,6 +13,10 @@ use std::{
 };
 
 use bollard::models::ImageInspect;
+use executor_docker_engine::{
+    Engine, Platform,
+    error::{EngineError, Problem},
+};
 use executor_plugin::{ImageRequest, ImageWant, PullProgress};
 use executor_util::{documents::Documents, mutex::locked};
 use reconciler_model::{effect::NodeRequest, release::BUILT_REGISTRY, tree::CollectTree as _};
@@ -20,16 +24,11 @@ use serde::{Deserialize, Serialize};
 use tokio::sync::Mutex as Turn;
 
 use super::{
-    platform::Platform,
     progress::Pulls,
     pull,
     pulled::{Pulled, Stock},
 };
-use crate::{
-    config::options::{Options, Pull},
-    engine::Engine,
-    error::{EngineError, Problem},
-};
+use crate::config::options::{Options, Pull};
 
 /// The time that a plan waits for the engine to resolve an image.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(10);

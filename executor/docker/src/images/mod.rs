@@ -5,10 +5,9 @@ pub(crate) mod loader;
 mod locks;
 mod login;
 mod pins;
-mod platform;
 mod progress;
 mod pull;
 mod pulled;
 mod store;
 
-pub(super) use self::{digests::digests, locks::Images, pins::Pins, platform::Platform};
+pub(super) use self::{digests::digests, locks::Images, pins::Pins};

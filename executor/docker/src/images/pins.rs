@@ -14,13 +14,14 @@ use bollard::{
     Docker,
     query_parameters::{ListImagesOptions, RemoveImageOptions, TagImageOptions},
 };
+use executor_docker_engine::{Engine, error::Problem};
 use executor_util::mutex::locked;
 use reconciler_model::{
     id::{RevisionDigest, Uuid},
     tree::CollectTree as _,
 };
 
-use crate::{context::DockerContext, engine::Engine, error::Problem};
+use crate::context::DockerContext;
 
 /// A shorter name, such as `db`, may begin an id by chance.
 const ID_PREFIX_MIN: usize = 4;

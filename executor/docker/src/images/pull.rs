@@ -3,14 +3,14 @@
 use std::time::{Duration, Instant};
 
 use bollard::{errors::Error, query_parameters::CreateImageOptions};
+use executor_docker_engine::{
+    Engine,
+    error::{EngineError, Problem},
+};
 use futures_util::StreamExt as _;
 use reconciler_model::redact::is_secret_key;
 
 use super::{login::Login, progress::Pulling};
-use crate::{
-    engine::Engine,
-    error::{EngineError, Problem},
-};
 
 // Engines report most registry errors as status 500 or inside the progress stream, so only the text
 // identifies them.

@@ -3,14 +3,13 @@
 use std::{collections::BTreeSet, io, time::Instant};
 
 use bollard::{Docker, models::ImageSummary, query_parameters::ListImagesOptions};
+use executor_docker_engine::{
+    Engine,
+    error::{EngineError, Problem},
+};
 use executor_util::documents::Documents;
 use reconciler_model::tree::CollectTree as _;
 use serde::{Deserialize, Serialize};
-
-use crate::{
-    engine::Engine,
-    error::{EngineError, Problem},
-};
 
 const DOCUMENT: &str = "pulled.json";
 

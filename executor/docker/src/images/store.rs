@@ -10,6 +10,7 @@ use bollard::{
     models::{ContainerSummary, ImageSummary},
     query_parameters::RemoveImageOptions,
 };
+use executor_docker_engine::{Engine, error::Problem};
 use executor_kit::registry::reference::Reference;
 use executor_plugin::{AccessError, BoxFuture, ImageStore};
 use reconciler_model::{
@@ -19,7 +20,7 @@ use reconciler_model::{
 };
 
 use super::pulled::{Record, Stock};
-use crate::{context::DockerContext, engine::Engine, error::Problem};
+use crate::context::DockerContext;
 
 impl ImageStore for DockerContext {
     fn images(&self, _run: Uuid) -> BoxFuture<'_, Vec<Result<StoredImage, AccessError>>> {

@@ -10,20 +10,15 @@ use bollard::{
     models::VolumeCreateRequest,
     query_parameters::{ListVolumesOptions, RemoveContainerOptions, RemoveVolumeOptions},
 };
+use executor_docker_engine::{
+    container::{labels, labels::Role, listed::ListedContainer, node_data::NodeData},
+    error::{EngineError, Problem},
+};
 use executor_plugin::EffectContext;
 use reconciler_model::{effect::NodeRequest, id::Uuid, tree::CollectTree as _};
 
-use super::{
-    labels::{self, Role},
-    listed::ListedContainer,
-    mounts::volume_name,
-    secret_files,
-};
-use crate::{
-    context::DockerContext,
-    data::NodeData,
-    error::{EngineError, Problem},
-};
+use super::{mounts::volume_name, secret_files};
+use crate::context::DockerContext;
 
 /// Creates the volumes of an attempt with their labels. Podman drops labels that come with a mount.
 pub(crate) async fn create_volumes(

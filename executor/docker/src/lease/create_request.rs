@@ -11,6 +11,16 @@ use bollard::models::{
     ContainerCreateBody, DeviceRequest, HealthConfig, HostConfig, PortBinding, RestartPolicy,
     RestartPolicyNameEnum,
 };
+use executor_docker_engine::{
+    container::{
+        labels,
+        labels::{Labels, Role},
+        node_data::NodeData,
+        port_pair::PortPair,
+    },
+    error::Problem,
+};
+use executor_docker_storage::volume;
 use executor_kit::template::{DATA_VAR, Values, mount_paths};
 use executor_secret::Missing;
 use reconciler_model::{
@@ -22,17 +32,8 @@ use reconciler_model::{
     tree::CollectTree as _,
 };
 
-use super::{
-    labels,
-    labels::{Labels, Role},
-    mounts,
-    port_pair::PortPair,
-    secret_files, settings,
-};
-use crate::{
-    bootstrap::agent, context::DockerContext, data::NodeData, error::Problem, network::Membership,
-    volume,
-};
+use super::{mounts, secret_files, settings};
+use crate::{bootstrap::agent, context::DockerContext, network::Membership};
 
 /// The length limit of a host name.
 const HOSTNAME_MAX: usize = 63;

@@ -9,7 +9,7 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
-use super::{labels::Labels, listed::ListedContainer};
+use executor_docker_engine::container::{labels::Labels, listed::ListedContainer};
 
 /// The name and labels that a container was created with.
 #[derive(Clone, Debug)]

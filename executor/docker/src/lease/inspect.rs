@@ -6,6 +6,16 @@
 
 use std::collections::BTreeSet;
 
+use executor_docker_engine::{
+    Engine,
+    container::{
+        container_state::{Run, handle},
+        labels,
+        labels::{Identity, Role},
+        listed::ListedContainer,
+    },
+    error::{EngineError, Problem},
+};
 use reconciler_model::{
     effect::{Inspection, Listing, OwnedLease, Site, WorkloadState},
     id::{AttemptId, LogicalNodeId, Uuid},
@@ -14,17 +24,11 @@ use reconciler_model::{
     tree::CollectTree as _,
 };
 
-use super::{
-    cleanup,
-    container_state::{Run, handle},
-    labels::{self, Identity, Role},
-    listed::ListedContainer,
-};
+use super::cleanup;
 use crate::{
     bootstrap::hook,
     context::{Container, DockerContext, lease},
-    engine::{Engine, events::with_why},
-    error::{EngineError, Problem},
+    engine::events::with_why,
     logs::tail::tail,
 };
 

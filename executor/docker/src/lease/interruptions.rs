@@ -6,19 +6,21 @@
 use std::{collections::HashMap, fs, path::PathBuf, time::Instant};
 
 use bollard::{models::ContainerInspectResponse, query_parameters::EventsOptions};
+use executor_docker_engine::{
+    container::{
+        container_state::Run,
+        labels::{Identity, Role},
+    },
+    error::EngineError,
+};
 use executor_util::atomic_file::{if_found, write_private};
 use futures_util::TryStreamExt as _;
 use jiff::{SignedDuration, Timestamp};
 use reconciler_model::{desired::GroupKind, effect::ExitStatus};
 
-use super::{
-    container_state::Run,
-    labels::{Identity, Role},
-};
 use crate::{
     context::{Container, DockerContext},
     engine::events::event_time,
-    error::EngineError,
 };
 
 /// SIGINT, SIGQUIT, SIGTERM and SIGWINCH, as a Linux engine numbers them. Others ask for a reload.

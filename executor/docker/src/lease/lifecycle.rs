@@ -3,6 +3,15 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bollard::query_parameters::{CreateContainerOptions, RemoveContainerOptions};
+use executor_docker_engine::{
+    container::{
+        labels,
+        labels::{Identity, Role},
+        port_pair::PortPair,
+    },
+    error::{EngineError, Problem},
+};
+use executor_docker_storage::{data, data::Claim, written};
 use executor_kit::template::{Values, check, mount_paths, port_names};
 use executor_plugin::{EffectContext, Leased};
 use executor_util::task::spawn_blocking;
@@ -12,21 +21,11 @@ use reconciler_model::{
     tree::CollectTree as _,
 };
 
-use super::{
-    cleanup,
-    create_request::ContainerSpec,
-    labels,
-    labels::{Identity, Role},
-    ownership::owned_containers,
-    port_pair::PortPair,
-};
+use super::{cleanup, create_request::ContainerSpec, ownership::owned_containers};
 use crate::{
     context::{Container, DockerContext, lease},
-    data::{self, Claim},
-    error::{EngineError, Problem},
     logs,
     network::{Membership, connect_rest, of_host, shared},
-    written,
 };
 
 /// The polling interval while the engine is already removing a container.

@@ -3,12 +3,10 @@
 use std::collections::HashMap;
 
 use bollard::models::{Mount, MountType, MountVolumeOptions};
+use executor_docker_engine::container::node_data::NodeData;
 use reconciler_model::id::Uuid;
 
-use crate::{
-    config::{options::Options, volumes::Volume},
-    data::NodeData,
-};
+use crate::config::{options::Options, volumes::Volume};
 
 /// The engine's name for a volume of one attempt.
 pub(crate) fn volume_name(volume: &Volume, attempt: Uuid) -> String {

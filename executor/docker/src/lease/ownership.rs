@@ -1,15 +1,18 @@
 //! Finds the containers that an effect may stop or remove: those whose id or name proves that they
 //! belong to its attempt.
 
+use executor_docker_engine::{
+    container::{
+        labels::{Identity, Role},
+        listed::ListedContainer,
+    },
+    error::Problem,
+};
 use executor_kit::fence_file::check_fence;
 use executor_plugin::EffectContext;
 use reconciler_model::observed::LeaseFacts;
 
-use super::{
-    labels::{Identity, Role},
-    listed::ListedContainer,
-};
-use crate::{context::DockerContext, error::Problem};
+use crate::context::DockerContext;
 
 /// The containers of the attempt of `ctx`. The node comes last, so that an interrupted removal can
 /// be found and finished.

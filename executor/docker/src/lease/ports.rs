@@ -9,14 +9,14 @@ use std::{
     sync::{Mutex, MutexGuard, PoisonError},
 };
 
+use executor_docker_engine::{container::port_pair::PortPair, error::Problem};
 use executor_os::ports::is_in_use;
 use reconciler_model::{
     desired::{NodeSpec, PortSpec},
     id::Uuid,
 };
 
-use super::port_pair::PortPair;
-use crate::{config::options::Options, error::Problem};
+use crate::config::options::Options;
 
 /// The number of ports to try before giving up.
 const TRIES_MAX: u32 = 512;

@@ -13,6 +13,11 @@ use std::{
 };
 
 use bollard::{Docker, body_full, query_parameters::UploadToContainerOptions};
+use executor_docker_engine::{
+    container::node_data::{NodeData, normalized},
+    error::Problem,
+};
+use executor_docker_storage::written::SECRET_MODE;
 use executor_secret::Missing;
 use reconciler_model::{
     desired::{ContainerSettings, NodeSpec},
@@ -22,9 +27,6 @@ use reconciler_model::{
 use crate::{
     config::{options::Options, volumes::Volume},
     context::DockerContext,
-    data::{NodeData, normalized},
-    error::Problem,
-    written::SECRET_MODE,
 };
 
 /// The volumes that the secret files of `spec` need.

@@ -9,6 +9,7 @@ use bollard::models::{
     ContainerCreateBody, DeviceMapping, HealthConfig, HostConfig, HostConfigLogConfig, Mount,
     MountType, ResourcesUlimits,
 };
+use executor_docker_engine::{container::node_data::normalized, error::Problem};
 use executor_secret::SecretEnv;
 use executor_util::placeholder::embedded_secrets;
 use reconciler_model::{
@@ -16,7 +17,7 @@ use reconciler_model::{
     time::Millis,
 };
 
-use crate::{context::DockerContext, data::normalized, error::Problem};
+use crate::context::DockerContext;
 
 /// Applies the settings that a node shares with its helper containers.
 pub(super) fn apply_shared(

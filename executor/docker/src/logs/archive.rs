@@ -10,6 +10,7 @@ use std::{
 };
 
 use bollard::query_parameters::LogsOptions;
+use executor_docker_engine::container::{labels, labels::Role, listed::ListedContainer};
 use executor_logs::filter_once;
 use executor_output::{Archive, time_entry, times_file};
 use executor_plugin::{ChunkStart, EffectContext, LogChunk};
@@ -18,10 +19,7 @@ use executor_util::task::spawn_blocking;
 use futures_util::StreamExt as _;
 use reconciler_model::{desired::HookPoint, id::LogicalNodeId};
 
-use crate::{
-    context::DockerContext,
-    lease::{labels, labels::Role, listed::ListedContainer},
-};
+use crate::context::DockerContext;
 
 /// The longest time that reading may delay the removal.
 const READ_TIMEOUT: Duration = Duration::from_secs(20);

@@ -6,6 +6,11 @@ use std::{
 };
 
 use bollard::{container::LogOutput, errors::Error, query_parameters::LogsOptions};
+use executor_docker_engine::{
+    Engine,
+    container::{labels, listed::ListedContainer},
+    error::EngineError,
+};
 use executor_logs::{SlotFiles, identity};
 use executor_output::Archive;
 use executor_plugin::{AccessError, ChunkStart, LogChunk, LogRequest, LogSender};
@@ -13,12 +18,7 @@ use futures_util::{StreamExt as _, stream::FuturesUnordered};
 use reconciler_model::tree::CollectTree as _;
 
 use super::archive::file_name;
-use crate::{
-    context::DockerContext,
-    engine::Engine,
-    error::EngineError,
-    lease::{labels, listed::ListedContainer},
-};
+use crate::context::DockerContext;
 
 /// The interval between listings while no container is being followed, and while one is.
 const PERIODS: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(3));

@@ -4,9 +4,8 @@
 use std::{collections::HashMap, sync::OnceLock, time::Instant};
 
 use bollard::models::HostConfigLogConfig;
+use executor_docker_engine::Engine;
 use executor_output::LOG_BYTES_DEFAULT;
-
-use crate::engine::Engine;
 
 /// The engine's default logging driver, which does not rotate its files unless it is configured to.
 const JSON_FILE: &str = "json-file";

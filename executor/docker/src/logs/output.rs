@@ -3,16 +3,16 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use bollard::query_parameters::LogsOptions;
+use executor_docker_engine::{
+    Engine,
+    container::{labels, listed::ListedContainer},
+    error::EngineError,
+};
 use executor_plugin::{OutputRequest, OutputSink};
 use futures_util::StreamExt as _;
 use reconciler_model::redact::Redacted;
 
-use crate::{
-    context::DockerContext,
-    engine::Engine,
-    error::EngineError,
-    lease::{labels, listed::ListedContainer},
-};
+use crate::context::DockerContext;
 
 /// The polling interval for new containers.
 const PERIOD: Duration = Duration::from_millis(500);

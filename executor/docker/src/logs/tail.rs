@@ -3,11 +3,12 @@
 use std::time::{Duration, Instant};
 
 use bollard::query_parameters::LogsOptions;
+use executor_docker_engine::error::EngineError;
 use executor_secret::redact::log_tail::{TAIL_LINES_READ, clean};
 use futures_util::StreamExt as _;
 use reconciler_model::redact::Redacted;
 
-use crate::{context::DockerContext, error::EngineError};
+use crate::context::DockerContext;
 
 /// The number of bytes to keep from the end of the output.
 const TAIL_READ: usize = 64 * 1024;

@@ -6,6 +6,10 @@
 use std::collections::BTreeMap;
 
 use bollard::Docker;
+use executor_docker_engine::{
+    container::labels,
+    error::{EngineError, Problem},
+};
 use executor_kit::fence_file::check_fence;
 use executor_plugin::{BoxFuture, ResourceCall, ResourceHandler};
 use reconciler_model::{
@@ -19,11 +23,7 @@ use reconciler_model::{
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use crate::{
-    context::DockerContext,
-    error::{EngineError, Problem},
-    lease::labels,
-};
+use crate::context::DockerContext;
 
 /// The label with the network's name in the file.
 const NETWORK: &str = "levelhead.network";

@@ -9,13 +9,14 @@ use bollard::{
         NetworkingConfig,
     },
 };
+use executor_docker_engine::error::Problem;
 use reconciler_model::{
     desired::{ContainerSettings, NetworkAttachment},
     effect::NodeRequest,
     id::ResourceId,
 };
 
-use crate::{context::DockerContext, error::Problem};
+use crate::context::DockerContext;
 
 /// The engine's built-in networks, which do not support aliases.
 const BUILT_IN: [&str; 4] = ["bridge", "default", "host", "none"];

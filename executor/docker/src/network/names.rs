@@ -14,6 +14,11 @@ use std::{
 };
 
 use bollard::{Docker, exec::CreateExecOptions, models::ContainerSummary};
+use executor_docker_engine::{
+    Engine,
+    container::{labels, labels::Role, listed::ListedContainer},
+    error::Problem,
+};
 use executor_plugin::{BoxFuture, Names};
 use executor_util::atomic_file;
 use futures_util::{StreamExt as _, stream};
@@ -24,13 +29,7 @@ use reconciler_model::{
 };
 use tokio::sync::Mutex;
 
-use crate::{
-    bootstrap::probe::collect_output,
-    context::DockerContext,
-    engine::Engine,
-    error::Problem,
-    lease::{labels, labels::Role, listed::ListedContainer},
-};
+use crate::{bootstrap::probe::collect_output, context::DockerContext};
 
 /// Replaces the lines that end with our mark by its argument. It needs no program but the shell.
 const SCRIPT: &str = r#"kept=

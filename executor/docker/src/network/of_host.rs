@@ -3,12 +3,13 @@
 //! It holds no state, so it is part of the leases: the first container creates it, and the last removes it.
 
 use bollard::Docker;
+use executor_docker_engine::{container::labels, error::Problem};
 use executor_plugin::EffectContext;
 use reconciler_model::{desired::NodeSpec, id::PlanHash};
 use serde_json::json;
 use tokio::sync::{Mutex, MutexGuard};
 
-use crate::{context::DockerContext, error::Problem, lease::labels};
+use crate::context::DockerContext;
 
 /// Exists in the provider's directory once the network was created.
 const MARK: &str = "has-network";

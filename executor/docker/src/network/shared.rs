@@ -6,6 +6,10 @@
 use std::time::Instant;
 
 use bollard::{Docker, models::ContainerCreateBody, query_parameters::StopContainerOptions};
+use executor_docker_engine::{
+    container::{labels, labels::Role},
+    error::Problem,
+};
 use executor_plugin::ResourceDirectory;
 use reconciler_model::{
     desired::{ContainerSettings, GroupKind},
@@ -13,11 +17,7 @@ use reconciler_model::{
     id::LogicalNodeId,
 };
 
-use crate::{
-    context::DockerContext,
-    error::Problem,
-    lease::labels::{self, Role},
-};
+use crate::context::DockerContext;
 
 /// On a container that shares a network, the slot that owns it.
 const OWNER: &str = "levelhead.network-of";
