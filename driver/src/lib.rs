@@ -5,8 +5,8 @@
 //! crates in its folder.
 //!
 //! May depend on: `driver-api`, `driver-client`, `driver-config`, `driver-controller`,
-//! `driver-documents`, `driver-event-loop`, `driver-import`, `driver-mailbox`, `driver-protocol`,
-//! `driver-runtime`, `driver-sections`, `driver-sim`.
+//! `driver-documents`, `driver-event-loop`, `driver-import`, `driver-mailbox`, `driver-project`,
+//! `driver-protocol`, `driver-runtime`, `driver-sections`, `driver-sim`.
 //!
 //! # Embedding
 //!
@@ -109,7 +109,8 @@ pub mod config {
     pub mod import {
         //! Converts a Compose file or a Procfile to a version 2 config file.
 
-        pub use driver_import::{ImportError, Imported, Note, find_files, import};
+        pub use driver_import::{Imported, find_files, import};
+        pub use driver_project::outcome::{ImportError, Note};
     }
 
     #[doc(hidden)]

@@ -3,16 +3,20 @@
 use std::path::Path;
 
 use driver_config::parse::source::Source;
+use driver_project::{
+    dockerfile::Dockerfile,
+    outcome::{Note, Rank},
+};
 use driver_sections::Build;
 
 use super::{
-    document::{self, Table, Value},
+    document,
+    document::{Table, Value},
     names,
-    outcome::{Imported, Note, Rank},
-    project::dockerfile::Dockerfile,
     site::Target,
     watch,
 };
+use crate::Imported;
 
 const PORT_DEFAULT: u16 = 8080;
 

@@ -6,15 +6,13 @@ use driver_config::{
     inputs::Inputs,
     parse::source::{self, Source},
 };
+use driver_project::outcome::{ImportError, Note, Rank, Result};
 
 use super::{
-    compose::{self, backing},
-    deploy, dockerfile,
-    outcome::{ImportError, Imported, Note, Rank, Result},
-    procfile::{self, Use},
-    site::Target,
-    variables::{self, Variables},
+    compose, compose::backing, deploy, dockerfile, procfile, procfile::Use, site::Target,
+    variables, variables::Variables,
 };
+use crate::Imported;
 
 const DOCKERFILE: &str = "Dockerfile";
 const PROCFILE_DEV: &str = "Procfile.dev";

@@ -1,12 +1,12 @@
-//! Internal: converts a Compose file or a Procfile to a version 2 config file.
+//! Internal: converts a project's own files to a version 2 config file.
 //!
 //! A Compose file is read into a tree whose nodes record that they were used. Whatever the
-//! conversion did not use becomes a [`Note`], so an unknown key cannot be dropped silently.
+//! conversion did not use becomes a note, so an unknown key cannot be dropped silently.
 //!
-//! For a site, `project` reads facts from all of a project's files, and `deploy` writes a file for them.
+//! For a site, `driver-project` reads facts from all of a project's files, and `deploy` writes a file for them.
 //!
-//! May depend on: `driver-config`, `driver-sections`, `executor-secret`, `executor-source`,
-//! `executor-util`, `reconciler-core`.
+//! May depend on: `driver-config`, `driver-project`, `driver-sections`, `executor-secret`,
+//! `executor-source`, `executor-util`, `reconciler-core`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod command;
@@ -15,18 +15,14 @@ mod deploy;
 mod dockerfile;
 mod document;
 mod files;
+mod imported;
 mod names;
-mod outcome;
 mod procfile;
-mod project;
 mod site;
-mod template;
 mod variables;
 mod watch;
-mod yaml;
 
 pub use deploy::add_databases;
 pub use files::{find_files, find_project, import, import_for, project_files, start};
-pub use outcome::{ImportError, Imported, Note, Question, Rank};
-pub use project::{Choices, Engine};
+pub use imported::Imported;
 pub use site::{Site, Target};

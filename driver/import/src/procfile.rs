@@ -6,20 +6,22 @@ use std::{
 };
 
 use driver_config::parse::source::Source;
+use driver_project::{
+    RELEASE, WEB,
+    outcome::{ImportError, Note, Result},
+    shell::{own_port, variables},
+};
 
 use super::{
-    command::{
-        escaped, foreman_env, is_wrapped, own_port, passed_variables, port_argument, variables,
-        wrapped,
-    },
+    command::{escaped, foreman_env, is_wrapped, passed_variables, port_argument, wrapped},
     compose::backing::Backing,
-    document::{self, Table, Value},
+    document,
+    document::{Table, Value},
     names,
-    outcome::{ImportError, Imported, Note, Result},
-    project::{RELEASE, WEB},
     site::Target,
     watch,
 };
+use crate::Imported;
 
 const PROCESSES_MAX: usize = 1_000;
 const LOCAL_ENV_FILE: &str = ".env.local";

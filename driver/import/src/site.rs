@@ -2,14 +2,14 @@
 
 use std::{collections::BTreeSet, fmt, net::Ipv6Addr, path::PathBuf};
 
+use driver_project::{
+    Choices,
+    outcome::{ImportError, Result},
+};
 use driver_sections::ascii_domain;
 use reconciler_core::id::{RunName, Uuid};
 
-use super::{
-    document::{Table, Value},
-    outcome::{ImportError, Result},
-    project::Choices,
-};
+use super::document::{Table, Value};
 
 const PROVIDER: &str = "servers";
 

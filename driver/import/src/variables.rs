@@ -8,15 +8,16 @@ use std::{
 };
 
 use driver_config::inputs::Inputs;
-use executor_secret::variables::EnvFormat;
-use reconciler_core::{redact::ends_as_secret, tree::CollectTree as _};
-
-use super::{
-    document::Value,
+use driver_project::{
+    meaning::is_credential,
     outcome::{ImportError, Result},
     template::{Template, Variable},
     yaml::Node,
 };
+use executor_secret::variables::EnvFormat;
+use reconciler_core::tree::CollectTree as _;
+
+use super::document::Value;
 
 /// The most text that variables may add to the input.
 const ADDED_BYTES_MAX: usize = 8 << 20;
@@ -278,13 +279,4 @@ pub(super) fn resolved(
         node.note(format!("{} cannot stay a variable here, {result}", variable.name));
     }
     template.resolve(chosen)
-}
-
-/// True for the name of a variable that holds a credential, and not a setting about one.
-pub(super) fn is_credential(name: &str) -> bool {
-    let upper = name.to_ascii_uppercase();
-    ends_as_secret(name)
-        || ["PASS", "_PW", "_PWD", "_KEY_BASE", "_KEYS"]
-            .iter()
-            .any(|end| upper.ends_with(end) && !upper.ends_with("BYPASS"))
 }

@@ -7,13 +7,14 @@ use std::{
 
 use clap::Args;
 use driver_config::{ConfigError, Inputs, Source};
-use driver_import::{ImportError, Imported, Note, Rank, Site, Target};
+use driver_import::{Imported, Site, Target};
+use driver_project::outcome::{ImportError, Note, Rank};
 use driver_sections::ProviderRegistry;
 use reconciler_core::{
     id::{RunName, Uuid},
     tree::CollectTree as _,
 };
-use tui_change::other_folder::{self, Adoption};
+use tui_change::{other_folder, other_folder::Adoption};
 use tui_session::output::{
     exit::{Exit, Failure, Outcome},
     print,

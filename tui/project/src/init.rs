@@ -4,14 +4,16 @@
 
 use std::{
     fs::{File, OpenOptions},
-    io::{self, Write as _},
+    io,
+    io::Write as _,
     os::unix::fs::{MetadataExt as _, OpenOptionsExt as _},
     path::Path,
 };
 
 use clap::Args;
 use driver_config::Source;
-use driver_import::{Choices, Engine, Imported, Site};
+use driver_import::{Imported, Site};
+use driver_project::{Choices, Engine};
 use driver_sections::ProviderRegistry;
 use reconciler_core::id::{IdError, RunName, Uuid};
 use tui_session::{
@@ -202,7 +204,7 @@ fn from_project(
     ignored.iter().for_each(print::note);
     if site.is_some() {
         // The warnings come last, beside the next step.
-        started.notes.sort_by_key(|note| note.rank == driver_import::Rank::Action);
+        started.notes.sort_by_key(|note| note.rank == driver_project::outcome::Rank::Action);
     }
     print_notes(&started.notes);
     if let Err(problems) = resolved {

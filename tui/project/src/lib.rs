@@ -2,7 +2,7 @@
 //!
 //! These are `init`, `import` and `host setup`. `lookup` finds the project for all verbs.
 //!
-//! May depend on: `checkpoint`, `driver-config`, `driver-import`, `driver-sections`,
+//! May depend on: `checkpoint`, `driver-config`, `driver-import`, `driver-project`, `driver-sections`,
 //! `executor-util`, `reconciler-core`, `tui-change`, `tui-release`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 

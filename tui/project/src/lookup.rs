@@ -7,7 +7,7 @@ use std::{
 
 use checkpoint::local::make_dir;
 use driver_config::{absolute_path, stand_in};
-use driver_import::Rank;
+use driver_project::outcome::Rank;
 use executor_util::atomic_file;
 use tui_session::{
     known_runs::KnownRun,

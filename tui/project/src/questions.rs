@@ -2,7 +2,8 @@
 
 use std::io;
 
-use driver_import::{Imported, Question, Site};
+use driver_import::{Imported, Site};
+use driver_project::outcome::Question;
 use tui_session::output::{
     exit::{Exit, Failure},
     print,

@@ -1,10 +1,10 @@
 //! Finds the services whose image the build of another service uses.
 
 use driver_config::BaseImages;
+use driver_project::{outcome::Result, template::Template, yaml::Node};
 use driver_sections::Build;
 
 use super::project::{Project, Service, rebased};
-use crate::{outcome::Result, template::Template, yaml::Node};
 
 /// A service with `build`.
 pub(super) struct Built<'a> {

@@ -1,17 +1,21 @@
 //! The keys `image` and `build`. A build that `shape.build` cannot express becomes a shell command.
 
+use driver_project::{
+    meaning::is_credential,
+    outcome::{Rank, Result},
+    template::{Template, Variable},
+    yaml::Node,
+};
 use driver_sections::Build;
 
 use super::{
-    bases::{self, Built},
+    bases,
+    bases::Built,
     project::{Project, Service, rebased},
 };
 use crate::{
     document::{Table, Value},
-    outcome::{Rank, Result},
-    template::{Template, Variable},
-    variables::{Variables, is_credential},
-    yaml::Node,
+    variables::Variables,
 };
 
 /// The keys of `build` with one value, a list or a mapping, and their options of `docker build`.

@@ -3,14 +3,17 @@
 use std::collections::BTreeSet;
 
 use driver_config::parse::command_line;
+use driver_project::{
+    meaning::is_credential,
+    outcome::Result,
+    template::{Template, Variable},
+    yaml::Node,
+};
 use reconciler_core::tree::CollectTree as _;
 
 use crate::{
     document::{Table, Value},
-    outcome::Result,
-    template::{Template, Variable},
-    variables::{Variables, is_credential, resolved},
-    yaml::Node,
+    variables::{Variables, resolved},
 };
 
 pub(super) fn write(variables: &Variables, service: &Node, table: &mut Table) -> Result<()> {

@@ -1,13 +1,15 @@
 //! Resource limits, labels, and the container settings that map one to one.
 
+use driver_project::{
+    outcome::{Rank, Result},
+    template::Template,
+    yaml::Node,
+};
 use executor_secret::credential::{self, has_token, is_credential_variable};
 
 use crate::{
     document::{Table, Value},
-    outcome::{Rank, Result},
-    template::Template,
     variables::{Variables, resolved},
-    yaml::Node,
 };
 
 const MIB: u64 = 1 << 20;

@@ -3,18 +3,21 @@
 use std::{collections::BTreeMap, path::Path};
 
 use driver_config::parse::source::Source;
+use driver_project::{
+    outcome::{ImportError, Note, Rank, Result},
+    yaml::Node,
+};
 
 use super::{
     build::Images, command, container, develop, environment, lifecycle::Dependencies, load,
     mounts::Volumes, networks::Networks, ports, project::Project, report,
 };
 use crate::{
-    document::{self, Table, Value},
+    Imported, document,
+    document::{Table, Value},
     names,
-    outcome::{ImportError, Imported, Note, Rank, Result},
     site::{ProviderNeeds, Site, Target},
     variables::Variables,
-    yaml::Node,
 };
 
 /// The service that gets a site's requests.

@@ -1,12 +1,11 @@
 //! The key `develop.watch`.
 
+use driver_project::{outcome::Result, template::Template, yaml::Node};
+
 use super::project::rebased;
 use crate::{
     document::{Table, Value},
-    outcome::Result,
-    template::Template,
     variables::Variables,
-    yaml::Node,
 };
 
 /// Sets `watch` and `sync`. `is_built` is true if the group has `shape.build`.

@@ -6,6 +6,12 @@ use std::{
 };
 
 use driver_config::parse::source;
+use driver_project::{
+    meaning::is_credential,
+    outcome::{Rank, Result},
+    template::Template,
+    yaml::Node,
+};
 use reconciler_core::{desired::is_variable_name, tree::CollectTree as _};
 
 use super::{
@@ -14,10 +20,7 @@ use super::{
 };
 use crate::{
     document::{Table, Value},
-    outcome::{Rank, Result},
-    template::Template,
-    variables::{PROJECT_NAME, is_credential},
-    yaml::Node,
+    variables::PROJECT_NAME,
 };
 
 /// The permissions that a secret's file must not have.

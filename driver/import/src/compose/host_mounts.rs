@@ -5,6 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use driver_project::{outcome::Rank, template::Template};
 use driver_sections::Build;
 
 use super::{
@@ -13,7 +14,7 @@ use super::{
     mounts::{Mount, Source},
     project::Project,
 };
-use crate::{document::Value, names, outcome::Rank, template::Template};
+use crate::{document::Value, names};
 
 /// A volume at such a folder only keeps a mount of the code from hiding the image's packages.
 const PACKAGES: [&str; 3] = [".venv", "node_modules", "vendor"];

@@ -7,14 +7,16 @@ use std::{
 };
 
 use driver_config::parse::quantity::parse_duration;
+use driver_project::{
+    outcome::{Rank, Result},
+    yaml::Node,
+};
 use reconciler_core::desired::{RestartPolicy, Timeouts};
 
 use super::project::{Project, Service};
 use crate::{
     document::{Table, Value},
-    outcome::{Rank, Result},
     variables::Variables,
-    yaml::Node,
 };
 
 const COMPLETED: &str = "completed";

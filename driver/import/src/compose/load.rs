@@ -7,13 +7,14 @@ use std::{
 };
 
 use driver_config::parse::source::{self, Source};
+use driver_project::{
+    outcome::{ImportError, Result},
+    yaml,
+    yaml::{Budget, Content, Node, Origin},
+};
 
 use super::merge::{Place, expand_short_forms, merge, remove_reset};
-use crate::{
-    outcome::{ImportError, Result},
-    variables::Variables,
-    yaml::{self, Budget, Content, Node, Origin},
-};
+use crate::variables::Variables;
 
 /// The longest chain of `include` or `extends`.
 const CHAIN_MAX: usize = 16;

@@ -10,12 +10,15 @@ use std::{
 };
 
 use driver_config::absolute_path;
+use driver_project::template::Template;
 use driver_sections::Build;
-use executor_source::scan::{self, looks_secret, normalized};
+use executor_source::{
+    scan,
+    scan::{looks_secret, normalized},
+};
 use executor_util::boot_files::SKIPPED;
 
 use super::{copies::image_has, project::Project};
-use crate::template::Template;
 
 /// The most entries of `boot.files`.
 const FILES_MAX: usize = 64;

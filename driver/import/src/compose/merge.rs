@@ -6,12 +6,11 @@ use std::{
     mem,
 };
 
-use reconciler_core::tree::CollectTree as _;
-
-use crate::{
+use driver_project::{
     outcome::Result,
     yaml::{Content, Merge, Node},
 };
+use reconciler_core::tree::CollectTree as _;
 
 /// Rewrites the short forms in a service, so that each key has only one form.
 pub(super) fn expand_short_forms(service: &mut Node) -> Result<()> {

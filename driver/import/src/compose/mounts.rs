@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use driver_project::{outcome::Result, template::Template, yaml::Node};
 use driver_sections::Build;
 use reconciler_core::tree::CollectTree as _;
 
@@ -14,10 +15,7 @@ use super::{
 use crate::{
     document::{Table, Value},
     names,
-    outcome::Result,
-    template::Template,
     variables::resolved,
-    yaml::Node,
 };
 
 /// The longest chain of `volumes_from`.

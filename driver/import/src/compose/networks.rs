@@ -3,6 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use driver_project::{
+    outcome::{Rank, Result},
+    template::Template,
+    yaml::Node,
+};
+
 use super::{
     container,
     project::{Project, Service},
@@ -10,11 +16,8 @@ use super::{
 use crate::{
     document::{Table, Value},
     names,
-    outcome::{Rank, Result},
     site::Site,
-    template::Template,
     variables::{PROJECT_NAME, Variables},
-    yaml::Node,
 };
 
 const DEFAULT: &str = "default";

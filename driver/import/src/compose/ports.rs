@@ -2,14 +2,13 @@
 
 use std::ops::RangeInclusive;
 
+use driver_project::{outcome::Result, template::Template, yaml::Node};
+
 use super::project::{Project, Service};
 use crate::{
     document::{Table, Value},
     names,
-    outcome::Result,
-    template::Template,
     variables::{Variables, resolved},
-    yaml::Node,
 };
 
 /// The most ports that a node can have.

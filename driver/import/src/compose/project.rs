@@ -2,16 +2,18 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use driver_project::{
+    outcome::{ImportError, Result},
+    template::Template,
+    yaml::Node,
+};
 use reconciler_core::tree::CollectTree as _;
 
 use crate::{
     document::Value,
     names,
-    outcome::{ImportError, Result},
     site::Target,
-    template::Template,
     variables::{PROJECT_NAME, Variables},
-    yaml::Node,
 };
 
 pub(super) struct Service<'a> {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::{
+use driver_project::{
     outcome::{Note, Rank},
     yaml::Node,
 };

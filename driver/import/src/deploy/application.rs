@@ -2,22 +2,23 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use driver_project::{
+    Facts, Folder, RELEASE, Secret, WEB, dockerfile,
+    env_files::is_database_file,
+    installers::Installers,
+    meaning::{has_word, is_one_of},
+    outcome::{ImportError, Result},
+    secrets::Secrets,
+    shell,
+};
 use driver_sections::Build;
 use reconciler_core::release::Source;
 
 use super::templates;
 use crate::{
-    command,
-    document::{self, Table, Value},
+    Imported, command, document,
+    document::{Table, Value},
     names,
-    outcome::{ImportError, Imported, Result},
-    project::{
-        Facts, Folder, RELEASE, Secret, WEB, dockerfile,
-        env_files::is_database_file,
-        installers::Installers,
-        meaning::{has_word, is_one_of},
-        secrets::Secrets,
-    },
     site::{ProviderNeeds, Site, Target},
 };
 
@@ -252,7 +253,7 @@ impl Application<'_> {
         }
         for (name, value) in &facts.env {
             let is_own = secrets.known.get(name).is_some_and(|own| {
-                crate::project::meaning::for_production(name, own, &facts.domains).is_none()
+                driver_project::meaning::for_production(name, own, &facts.domains).is_none()
             });
             if !is_own && !facts.secrets.contains_key(name) {
                 env.entry(name.clone()).or_insert_with(|| Value::Text(command::escaped(value)));
@@ -288,7 +289,7 @@ impl Application<'_> {
         let port = if self.is_image() {
             facts.port
         } else {
-            facts.port.or(command::own_port(line).map(|(port, _)| port))
+            facts.port.or(shell::own_port(line).map(|(port, _)| port))
         };
         if name == WEB && volumes.is_empty() && (self.is_image() || port.is_none()) {
             self.site.spread(&mut group);
@@ -341,7 +342,7 @@ impl Application<'_> {
                 );
             }
             Code::Source(_) => {
-                let argument = if name == WEB && command::own_port(line).is_none() {
+                let argument = if name == WEB && shell::own_port(line).is_none() {
                     command::port_argument(line)
                 } else {
                     None
@@ -372,7 +373,7 @@ impl Application<'_> {
 /// True if the site has an SQL server, and the project mentions the variable with its address.
 fn seems_to_use_server(facts: &Facts) -> bool {
     facts.variables.contains("DATABASE_URL")
-        && facts.databases.iter().any(|engine| *engine != crate::Engine::Redis)
+        && facts.databases.iter().any(|engine| *engine != driver_project::Engine::Redis)
 }
 
 /// An old node and its successor may share a folder, and so would share a pid file.

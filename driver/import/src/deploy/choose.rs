@@ -3,6 +3,15 @@
 use std::path::Path;
 
 use driver_config::{Inputs, parse::source};
+use driver_project::{
+    Facts, Folder, RELEASE, WEB, dockerfile,
+    dockerfile::Dockerfile,
+    env_files, frameworks, languages, meaning,
+    meaning::has_word,
+    outcome::{ImportError, Question, Result},
+    platforms::{KAMAL, Platforms},
+    secrets::Secrets,
+};
 use driver_sections::Build;
 
 use super::{
@@ -10,19 +19,10 @@ use super::{
     databases,
 };
 use crate::{
-    command,
+    Imported, command,
     compose::Stack,
     document::Value,
-    outcome::{ImportError, Imported, Question, Result},
     procfile,
-    project::{
-        Facts, Folder, RELEASE, WEB,
-        dockerfile::{self, Dockerfile},
-        env_files, frameworks, languages,
-        meaning::{self, has_word},
-        platforms::{KAMAL, Platforms},
-        secrets::Secrets,
-    },
     site::{Site, Target},
 };
 
@@ -212,7 +212,7 @@ fn of_dockerfile(
         );
     }
     if has_word(&scripts, "redis") {
-        facts.provided.push(crate::Engine::Redis);
+        facts.provided.push(driver_project::Engine::Redis);
     }
     read_settings(folder, platforms, inputs, facts);
     if facts.data.is_empty() {

@@ -2,17 +2,18 @@
 
 use std::path::{Path, PathBuf};
 
+use driver_project::{
+    Choices, Engine, Facts, Folder, Secret, env_files, frameworks, meaning,
+    meaning::has_word,
+    outcome::{ImportError, Question, Result},
+    secrets::Secrets,
+};
 use toml_edit::{Array, DocumentMut, InlineTable, Item, TableLike};
 
 use super::templates::{self, Template};
 use crate::{
-    document::{self, Table, Value},
-    outcome::{ImportError, Imported, Question, Result},
-    project::{
-        Choices, Engine, Facts, Folder, Secret, env_files, frameworks,
-        meaning::{self, has_word},
-        secrets::Secrets,
-    },
+    Imported, document,
+    document::{Table, Value},
 };
 
 /// The longest chain of templates that is followed.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::project::{
+use driver_project::{
     Engine, Facts,
     meaning::{ends_in, has_word, is_one_of},
 };

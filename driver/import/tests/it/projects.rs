@@ -1,6 +1,6 @@
 //! What `init --host` reads from each kind of project.
 
-use driver_import::Engine;
+use driver_project::Engine;
 
 use crate::support::{Project, assert_has};
 

@@ -3,9 +3,8 @@
 use std::{fs, sync::Arc};
 
 use driver_config::{Inputs, Source, resolve};
-use driver_import::{
-    Engine, ImportError, Imported, Site, Target, add_databases, find_files, import, start,
-};
+use driver_import::{Imported, Site, Target, add_databases, find_files, import, start};
+use driver_project::{Engine, outcome::ImportError};
 use driver_sections::ProviderRegistry;
 use executor_docker::DockerFactory;
 use executor_plugin::ProviderFactory;

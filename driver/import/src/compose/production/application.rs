@@ -2,23 +2,22 @@
 
 use std::{collections::BTreeMap, path::Path};
 
+use driver_project::{
+    Choices, Facts, Folder, RELEASE, Secret,
+    dockerfile::{Dockerfile, with_scripts},
+    env_files, frameworks, meaning,
+    meaning::{DEVELOPMENT, has_word, is_one_of},
+    platforms,
+    secrets::Secrets,
+    yaml::{Content, Node},
+};
+
 use super::{
     credentials::reference,
     restarts,
     roles::{self, Reader, Role, services_mut},
 };
-use crate::{
-    names,
-    project::{
-        Choices, Facts, Folder, RELEASE, Secret,
-        dockerfile::{Dockerfile, with_scripts},
-        env_files, frameworks,
-        meaning::{self, DEVELOPMENT, has_word, is_one_of},
-        platforms,
-        secrets::Secrets,
-    },
-    yaml::{Content, Node},
-};
+use crate::names;
 
 /// True if the service runs a published image of this project.
 pub(super) fn is_published(service: &Node, reader: Reader<'_>) -> bool {

@@ -3,15 +3,18 @@
 use std::{collections::BTreeMap, path::Path};
 
 use driver_config::parse::source::Source;
+use driver_project::{
+    Folder,
+    outcome::{ImportError, Result},
+    yaml::Node,
+};
 
 use super::roles::{self, Reader, Role};
 use crate::{
+    Imported,
     compose::{convert, load, project::Project},
-    outcome::{ImportError, Imported, Result},
-    project::Folder,
     site::Target,
     variables::Variables,
-    yaml::Node,
 };
 
 /// A service that runs beside the processes.

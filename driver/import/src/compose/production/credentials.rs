@@ -2,17 +2,16 @@
 
 use std::collections::BTreeMap;
 
-use super::roles::{Reader, Role, services_mut};
-use crate::{
-    project::{
-        Engine, Facts, Folder, Secret, env_files,
-        meaning::{self, Url, ends_in, is_one_of},
-        secrets::Secrets,
-    },
+use driver_project::{
+    Engine, Facts, Folder, Secret, env_files, meaning,
+    meaning::{Url, ends_in, is_one_of},
+    secrets::Secrets,
     template::Variable,
-    variables::Variables,
     yaml::{Content, Node},
 };
+
+use super::roles::{Reader, Role, services_mut};
+use crate::variables::Variables;
 
 /// The texts that precede a password in a URL, a command or a connection string.
 const BEFORE_PASSWORD: [&str; 7] =

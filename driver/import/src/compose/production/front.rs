@@ -2,16 +2,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::roles::{self, Reader, Role};
-use crate::{
-    compose::convert::Front,
+use driver_project::{
+    Choices, Facts,
+    meaning::{ends_in, has_word, http_port, is_one_of, leading_port},
     outcome::{ImportError, Result},
-    project::{
-        Choices, Facts,
-        meaning::{ends_in, has_word, http_port, is_one_of, leading_port},
-    },
     yaml::Node,
 };
+
+use super::roles::{self, Reader, Role};
+use crate::compose::convert::Front;
 
 /// The most files that are read as the settings of one web server.
 const SETTINGS_MAX: usize = 50;

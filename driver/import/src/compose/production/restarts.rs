@@ -3,12 +3,13 @@
 //! A worker may exit with 0 to free its memory, and would then count as completed. But a script that
 //! runs again may destroy data, so any doubt leaves a service alone.
 
-use super::roles::{self, Reader, Role, services_mut};
-use crate::{
-    compose::convert::Front,
-    project::meaning::{ends_in, has_word, is_one_of},
+use driver_project::{
+    meaning::{ends_in, has_word, is_one_of},
     yaml::Node,
 };
+
+use super::roles::{self, Reader, Role, services_mut};
+use crate::compose::convert::Front;
 
 const SERVERS: &str = "mariadbd mongod mysqld php-fpm postgres redis-server valkey-server";
 const WORKERS: &str = "worker workers celery beat sidekiq horizon scheduler";

@@ -2,15 +2,14 @@
 
 use std::path::Path;
 
-use crate::{
-    project::{
-        Engine, Folder,
-        dockerfile::Dockerfile,
-        meaning::{has_word, image_name, is_one_of, leading_port},
-    },
-    variables::Variables,
+use driver_project::{
+    Engine, Folder,
+    dockerfile::Dockerfile,
+    meaning::{has_word, image_name, is_one_of, leading_port},
     yaml::Node,
 };
+
+use crate::variables::Variables;
 
 const STORES: &str = "cassandra clickhouse cockroach couchdb elasticsearch etcd influxdb kafka keydb meilisearch memcached minio mongo mongodb nats neo4j opensearch pgbouncer rabbitmq solr typesense zookeeper";
 const TOOLS: &str = "adminer cloudbeaver dozzle mailcatcher maildev mailhog mailpit mongo-express pgadmin pgadmin4 pgweb phpmyadmin portainer portainer-ce redis-commander redisinsight watchtower";

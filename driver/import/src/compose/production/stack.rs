@@ -3,23 +3,25 @@
 use std::collections::BTreeMap;
 
 use driver_config::{Inputs, parse::source};
+use driver_project::{
+    Engine, Facts, Folder, meaning,
+    meaning::{DEVELOPMENT, PRODUCTION, ends_in, has_word, is_one_of},
+    outcome::{ImportError, Result},
+    secrets::Secrets,
+    yaml::{Content, Node},
+};
 
 use super::{
     application, credentials, front, restarts,
     roles::{Reader, Role, services_mut},
 };
 use crate::{
+    Imported,
     compose::{convert, load},
     names,
-    outcome::{ImportError, Imported, Result},
-    project::{
-        Engine, Facts, Folder,
-        meaning::{self, DEVELOPMENT, PRODUCTION, ends_in, has_word, is_one_of},
-        secrets::Secrets,
-    },
     site::{Site, Target},
-    variables::{self, Variables},
-    yaml::{Content, Node},
+    variables,
+    variables::Variables,
 };
 
 const USUAL: &str = "compose.yaml compose.yml docker-compose.yaml docker-compose.yml";

@@ -16,16 +16,16 @@ const NODE_BYTES: usize = 32;
 
 /// The file that a node comes from.
 #[derive(Debug)]
-pub(crate) struct Origin {
-    pub(crate) path: PathBuf,
+pub struct Origin {
+    pub path: PathBuf,
     /// The directory at which its relative paths start, as seen from the project's directory.
-    pub(crate) base: PathBuf,
+    pub base: PathBuf,
     /// The env files of the `include` entries that lead to it, the outermost first.
-    pub(crate) env_files: Vec<String>,
+    pub env_files: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) enum Content {
+pub enum Content {
     Null,
     /// Any other scalar, as it is written.
     Text(String),
@@ -35,7 +35,7 @@ pub(crate) enum Content {
 
 /// How a value combines with the one that it is merged over.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Merge {
+pub enum Merge {
     Combine,
     /// The tag `!override`.
     Replace,
@@ -44,21 +44,21 @@ pub(crate) enum Merge {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Node {
-    pub(crate) origin: Rc<Origin>,
-    pub(crate) line: usize,
+pub struct Node {
+    pub origin: Rc<Origin>,
+    pub line: usize,
     /// Its key in the parent mapping. Empty for an item of a list.
-    pub(crate) key: String,
-    pub(crate) content: Content,
-    pub(crate) merge: Merge,
+    pub key: String,
+    pub content: Content,
+    pub merge: Merge,
     /// True if it has or contains an anchor.
-    pub(crate) is_anchored: bool,
+    pub is_anchored: bool,
     is_used: Cell<bool>,
     notes: RefCell<Vec<(Rank, String)>>,
 }
 
 impl Node {
-    pub(crate) fn new(origin: &Rc<Origin>, line: usize, content: Content) -> Self {
+    pub fn new(origin: &Rc<Origin>, line: usize, content: Content) -> Self {
         Self {
             origin: Rc::clone(origin),
             line,
@@ -72,12 +72,13 @@ impl Node {
     }
 
     /// Another node on the same line.
-    pub(crate) fn sibling(&self, key: &str, content: Content) -> Self {
+    #[must_use]
+    pub fn sibling(&self, key: &str, content: Content) -> Self {
         Self { key: key.to_owned(), ..Self::new(&self.origin, self.line, content) }
     }
 
     /// The items or entries, without marking anything.
-    pub(crate) fn children(&self) -> &[Self] {
+    pub fn children(&self) -> &[Self] {
         match &self.content {
             Content::List(children) | Content::Map(children) => children,
             Content::Null | Content::Text(_) => &[],
@@ -85,46 +86,46 @@ impl Node {
     }
 
     /// The entry `key`, without marking anything.
-    pub(crate) fn peek(&self, key: &str) -> Option<&Self> {
+    pub fn peek(&self, key: &str) -> Option<&Self> {
         self.children().iter().find(|child| child.key == key)
     }
 
     /// The text at a path of keys, or an empty one. Nothing is marked.
-    pub(crate) fn text_at(&self, path: &[&str]) -> &str {
+    pub fn text_at(&self, path: &[&str]) -> &str {
         path.iter()
             .try_fold(self, |node, key| node.peek(key))
             .and_then(Self::peek_text)
             .unwrap_or_default()
     }
 
-    pub(crate) fn children_of(&self, key: &str) -> &[Self] {
+    pub fn children_of(&self, key: &str) -> &[Self] {
         self.peek(key).map(Self::children).unwrap_or_default()
     }
 
     /// Every text in the node, without marking anything.
-    pub(crate) fn texts(&self) -> Vec<&str> {
+    pub fn texts(&self) -> Vec<&str> {
         self.peek_text().into_iter().chain(self.children().iter().flat_map(Self::texts)).collect()
     }
 
-    pub(crate) fn children_mut(&mut self) -> &mut [Self] {
+    pub fn children_mut(&mut self) -> &mut [Self] {
         match &mut self.content {
             Content::List(children) | Content::Map(children) => children,
             Content::Null | Content::Text(_) => &mut [],
         }
     }
 
-    pub(crate) fn peek_mut(&mut self, key: &str) -> Option<&mut Self> {
+    pub fn peek_mut(&mut self, key: &str) -> Option<&mut Self> {
         self.children_mut().iter_mut().find(|child| child.key == key)
     }
 
-    pub(crate) fn retain(&mut self, keep: impl FnMut(&Self) -> bool) {
+    pub fn retain(&mut self, keep: impl FnMut(&Self) -> bool) {
         if let Content::List(children) | Content::Map(children) = &mut self.content {
             children.retain(keep);
         }
     }
 
     /// Sets the value at a path of keys, and adds the mappings on the way.
-    pub(crate) fn put(&mut self, path: &[&str], content: Content) {
+    pub fn put(&mut self, path: &[&str], content: Content) {
         let Some((key, rest)) = path.split_first() else {
             self.content = content;
             return;
@@ -138,29 +139,29 @@ impl Node {
         }
     }
 
-    pub(crate) fn put_text(&mut self, path: &[&str], text: impl Into<String>) {
+    pub fn put_text(&mut self, path: &[&str], text: impl Into<String>) {
         self.put(path, Content::Text(text.into()));
     }
 
     /// The text, without marking anything.
-    pub(crate) fn peek_text(&self) -> Option<&str> {
+    pub fn peek_text(&self) -> Option<&str> {
         if let Content::Text(text) = &self.content { Some(text) } else { None }
     }
 
-    pub(crate) const fn is_null(&self) -> bool {
+    pub const fn is_null(&self) -> bool {
         matches!(self.content, Content::Null)
     }
 
-    pub(crate) const fn is_text(&self) -> bool {
+    pub const fn is_text(&self) -> bool {
         matches!(self.content, Content::Text(_))
     }
 
-    pub(crate) const fn is_map(&self) -> bool {
+    pub const fn is_map(&self) -> bool {
         matches!(self.content, Content::Map(_))
     }
 
     /// The entry `key`, unless it is null. The entry itself counts as used only once it is read.
-    pub(crate) fn get(&self, key: &str) -> Option<&Self> {
+    pub fn get(&self, key: &str) -> Option<&Self> {
         self.is_used.set(true);
         let child = self.peek(key)?;
         if child.is_null() {
@@ -171,7 +172,7 @@ impl Node {
     }
 
     /// The mapping at a path of keys.
-    pub(crate) fn section(&self, path: &[&str]) -> Result<Option<&Self>> {
+    pub fn section(&self, path: &[&str]) -> Result<Option<&Self>> {
         let mut node = self;
         for key in path {
             let Some(child) = node.get(key) else { return Ok(None) };
@@ -182,12 +183,12 @@ impl Node {
     }
 
     /// The entry `key`, which must be there.
-    pub(crate) fn require(&self, key: &str) -> Result<&Self> {
+    pub fn require(&self, key: &str) -> Result<&Self> {
         self.entries()?;
         self.get(key).ok_or_else(|| self.error(format!("{} needs `{key}`", self.subject())))
     }
 
-    pub(crate) fn text(&self) -> Result<&str> {
+    pub fn text(&self) -> Result<&str> {
         self.is_used.set(true);
         let Content::Text(text) = &self.content else {
             return Err(self.wrong_type("a string or a number"));
@@ -195,14 +196,14 @@ impl Node {
         Ok(text)
     }
 
-    pub(crate) fn items(&self) -> Result<&[Self]> {
+    pub fn items(&self) -> Result<&[Self]> {
         self.is_used.set(true);
         let Content::List(items) = &self.content else { return Err(self.wrong_type("a list")) };
         Ok(items)
     }
 
     /// The entries of a mapping. Null is an empty one.
-    pub(crate) fn entries(&self) -> Result<&[Self]> {
+    pub fn entries(&self) -> Result<&[Self]> {
         self.is_used.set(true);
         if self.is_map() || self.is_null() {
             Ok(self.children())
@@ -212,50 +213,50 @@ impl Node {
     }
 
     /// The items of the list `key`, if there is one.
-    pub(crate) fn items_of(&self, key: &str) -> Result<&[Self]> {
+    pub fn items_of(&self, key: &str) -> Result<&[Self]> {
         self.get(key).map_or(Ok(&[]), Self::items)
     }
 
     /// The entries of the mapping `key`, if there is one.
-    pub(crate) fn entries_of(&self, key: &str) -> Result<&[Self]> {
+    pub fn entries_of(&self, key: &str) -> Result<&[Self]> {
         self.get(key).map_or(Ok(&[]), Self::entries)
     }
 
-    pub(crate) fn is_used(&self) -> bool {
+    pub fn is_used(&self) -> bool {
         self.is_used.get()
     }
 
     /// Marks the node and everything in it as used.
-    pub(crate) fn accept(&self) {
+    pub fn accept(&self) {
         self.is_used.set(true);
         self.children().iter().for_each(Self::accept);
     }
 
     /// Tells the user something about this node.
-    pub(crate) fn note(&self, message: impl Into<String>) {
+    pub fn note(&self, message: impl Into<String>) {
         self.note_as(Rank::Difference, message);
     }
 
-    pub(crate) fn note_as(&self, rank: Rank, message: impl Into<String>) {
+    pub fn note_as(&self, rank: Rank, message: impl Into<String>) {
         self.is_used.set(true);
         self.notes.borrow_mut().push((rank, message.into()));
     }
 
     /// Reports the whole node as not carried over.
-    pub(crate) fn skip(&self, reason: impl fmt::Display) {
+    pub fn skip(&self, reason: impl fmt::Display) {
         self.accept();
         self.note(format!("not imported: {reason}"));
     }
 
-    pub(crate) fn notes(&self) -> Vec<(Rank, String)> {
+    pub fn notes(&self) -> Vec<(Rank, String)> {
         self.notes.borrow().clone()
     }
 
-    pub(crate) fn error(&self, message: impl fmt::Display) -> ImportError {
+    pub fn error(&self, message: impl fmt::Display) -> ImportError {
         ImportError::at(&self.origin.path, self.line, message)
     }
 
-    pub(crate) fn wrong_type(&self, wanted: &str) -> ImportError {
+    pub fn wrong_type(&self, wanted: &str) -> ImportError {
         self.error(format!("{} must be {wanted}", self.subject()))
     }
 
@@ -276,13 +277,13 @@ impl Node {
 
 /// Limits how much the input may expand, which stops alias bombs.
 #[derive(Debug, Default)]
-pub(crate) struct Budget {
+pub struct Budget {
     spent: usize,
 }
 
 impl Budget {
     /// Counts `node`. The error points to `place`.
-    pub(crate) fn spend(&mut self, node: &Node, place: &Node) -> Result<()> {
+    pub fn spend(&mut self, node: &Node, place: &Node) -> Result<()> {
         self.spent += node.bytes();
         if self.spent > EXPANDED_BYTES_MAX {
             let limit = EXPANDED_BYTES_MAX >> 20;
@@ -293,7 +294,7 @@ impl Budget {
         Ok(())
     }
 
-    pub(crate) fn copy(&mut self, node: &Node, place: &Node) -> Result<Node> {
+    pub fn copy(&mut self, node: &Node, place: &Node) -> Result<Node> {
         self.spend(node, place).map(|()| node.clone())
     }
 }

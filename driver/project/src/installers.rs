@@ -9,25 +9,19 @@ const EVERYTHING: &str = ".";
 
 /// The values of `packages`, `boot.install` and `boot.setup`.
 #[derive(Default)]
-pub(crate) struct Installers {
-    pub(crate) packages: BTreeSet<&'static str>,
-    pub(crate) commands: Vec<String>,
+pub struct Installers {
+    pub packages: BTreeSet<&'static str>,
+    pub commands: Vec<String>,
     inputs: BTreeSet<String>,
-    pub(crate) creates: BTreeSet<&'static str>,
-    pub(crate) setup: Vec<String>,
+    pub creates: BTreeSet<&'static str>,
+    pub setup: Vec<String>,
     /// For a static site, the arguments of `serve-files`.
-    pub(crate) served: Vec<String>,
+    pub served: Vec<String>,
 }
 
 impl Installers {
     /// Adds an installer with those of the space-separated `files` that are shipped.
-    pub(super) fn add(
-        &mut self,
-        folder: &Folder<'_>,
-        command: &str,
-        creates: &'static str,
-        files: &str,
-    ) {
+    pub fn add(&mut self, folder: &Folder<'_>, command: &str, creates: &'static str, files: &str) {
         self.commands.push(command.to_owned());
         self.creates.insert(creates);
         let shipped = files.split_whitespace().filter(|file| folder.below(file).next().is_some());
@@ -51,7 +45,7 @@ impl Installers {
         self.add_input(EVERYTHING);
     }
 
-    pub(crate) fn inputs(&self) -> Vec<&str> {
+    pub fn inputs(&self) -> Vec<&str> {
         if self.inputs.contains(EVERYTHING) {
             return vec![EVERYTHING];
         }

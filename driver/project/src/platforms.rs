@@ -10,36 +10,36 @@ use super::{
 };
 use crate::yaml::{self, Budget, Content, Node, Origin};
 
-pub(crate) const KAMAL: &str = "config/deploy.yml";
+pub const KAMAL: &str = "config/deploy.yml";
 pub(crate) const FLY: &str = "fly.toml";
 const HEROKU: &str = "app.json";
 
 /// Each file as JSON, or null.
-pub(crate) struct Platforms {
+pub struct Platforms {
     kamal: Value,
     fly: Value,
     heroku: Value,
 }
 
 impl Platforms {
-    pub(crate) fn read(folder: &Folder<'_>, facts: &mut Facts) -> Self {
+    pub fn read(folder: &Folder<'_>, facts: &mut Facts) -> Self {
         let [kamal, fly, heroku] = [KAMAL, FLY, HEROKU].map(|file| document(folder, file, facts));
         Self { kamal, fly, heroku }
     }
 
-    pub(crate) fn deploys_an_image(&self) -> bool {
+    pub fn deploys_an_image(&self) -> bool {
         !self.kamal.is_null() || !self.fly.is_null()
     }
 
     /// A key of Kamal's `builder` or of Fly's `[build]`.
-    pub(crate) fn of_build(&self, key: &str) -> Option<String> {
+    pub fn of_build(&self, key: &str) -> Option<String> {
         let fly = &self.fly["build"];
         text(&self.kamal["builder"][key])
             .or_else(|| text(&fly[key]))
             .or_else(|| text(&fly[format!("build-{key}")]))
     }
 
-    pub(crate) fn add_facts_of_image(&self, facts: &mut Facts) {
+    pub fn add_facts_of_image(&self, facts: &mut Facts) {
         kamal(&self.kamal, facts);
         fly(&self.fly, facts);
         for args in [&self.kamal["builder"]["args"], &self.fly["build"]["args"]] {
@@ -49,7 +49,7 @@ impl Platforms {
         }
     }
 
-    pub(crate) fn add_facts_of_heroku(&self, facts: &mut Facts) {
+    pub fn add_facts_of_heroku(&self, facts: &mut Facts) {
         for addon in items(&self.heroku["addons"])
             .filter_map(|addon| text(addon).or_else(|| text(&addon["plan"])))
         {

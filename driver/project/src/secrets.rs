@@ -9,15 +9,15 @@ use super::{
     env_files::{self, Values},
 };
 
-pub(crate) struct Secrets<'a> {
+pub struct Secrets<'a> {
     /// The env file that gets the generated values.
-    pub(crate) file: &'a str,
+    pub file: &'a str,
     /// The user's own values, and those that were generated earlier.
-    pub(crate) known: Values,
+    pub known: Values,
     in_dotenv: BTreeSet<String>,
     /// The variables for which `.env` has a public value.
-    pub(crate) samples: BTreeSet<String>,
-    pub(crate) generated: BTreeSet<String>,
+    pub samples: BTreeSet<String>,
+    pub generated: BTreeSet<String>,
     /// Those that would be generated if there were no data yet.
     withheld: BTreeSet<String>,
     missing: BTreeSet<String>,
@@ -25,7 +25,7 @@ pub(crate) struct Secrets<'a> {
 }
 
 impl<'a> Secrets<'a> {
-    pub(crate) fn read(folder: &Folder<'_>, file: &'a str) -> Self {
+    pub fn read(folder: &Folder<'_>, file: &'a str) -> Self {
         let mut known = env_files::private(folder, ".env");
         let in_dotenv = known.keys().cloned().collect_tree();
         let mut samples = env_files::values(folder, ".env");
@@ -47,15 +47,15 @@ impl<'a> Secrets<'a> {
         }
     }
 
-    pub(crate) fn is_in_dotenv(&self, name: &str) -> bool {
+    pub fn is_in_dotenv(&self, name: &str) -> bool {
         self.in_dotenv.contains(name)
     }
 
-    pub(crate) fn has(&self, name: &str) -> bool {
+    pub fn has(&self, name: &str) -> bool {
         self.known.contains_key(name) || self.generated.contains(name)
     }
 
-    pub(crate) fn want(&mut self, name: &str, kind: &Secret, facts: &Facts) {
+    pub fn want(&mut self, name: &str, kind: &Secret, facts: &Facts) {
         if self.has(name) {
             return;
         }
@@ -70,11 +70,11 @@ impl<'a> Secrets<'a> {
     }
 
     /// The secrets without which no node starts.
-    pub(crate) fn required(&self) -> BTreeSet<String> {
+    pub fn required(&self) -> BTreeSet<String> {
         &(&self.missing | &self.withheld) - &self.generated
     }
 
-    pub(crate) fn report(&self, facts: &mut Facts) {
+    pub fn report(&self, facts: &mut Facts) {
         let list =
             |names: BTreeSet<String>| (!names.is_empty()).then(|| Vec::from_iter(names).join(", "));
         if let Some(names) = list(self.generated.clone()) {

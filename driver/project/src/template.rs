@@ -15,19 +15,19 @@ type Lookup<'a> = &'a dyn Fn(&str) -> Option<Rc<str>>;
 
 /// One `$NAME` or `${NAME...}`.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Variable {
-    pub(super) name: String,
+pub struct Variable {
+    pub name: String,
     /// One of [`OPERATORS`], or empty.
-    pub(super) operator: &'static str,
+    pub operator: &'static str,
     /// The text after the operator.
-    pub(super) argument: Template,
+    pub argument: Template,
     /// The variable's value during the import.
-    pub(super) found: Option<Rc<str>>,
+    pub found: Option<Rc<str>>,
 }
 
 impl Variable {
     /// The text that Compose would put in its place now.
-    pub(super) fn value(&self) -> String {
+    pub fn value(&self) -> String {
         let found = self
             .found
             .as_ref()
@@ -39,12 +39,12 @@ impl Variable {
     }
 
     /// True if it is the variable's value and nothing else.
-    pub(super) fn has_no_default(&self) -> bool {
+    pub fn has_no_default(&self) -> bool {
         self.operator.is_empty() || self.operator.ends_with('?')
     }
 
     /// True if Compose refuses an empty value too.
-    pub(super) fn is_required(&self) -> bool {
+    pub fn is_required(&self) -> bool {
         self.operator == ":?"
     }
 
@@ -58,19 +58,19 @@ impl Variable {
 
 /// Text with variables.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Template {
+pub struct Template {
     /// The literal text, with [`MARK`] for each variable.
     masked: String,
     variables: Vec<Variable>,
 }
 
 impl Template {
-    pub(super) fn literal(text: impl Into<String>) -> Self {
+    pub fn literal(text: impl Into<String>) -> Self {
         Self { masked: text.into(), variables: Vec::new() }
     }
 
     /// Parses Compose's interpolation syntax. Returns `None` if a `${` is malformed.
-    pub(super) fn parse(mut text: &str, values: Lookup<'_>) -> Option<Self> {
+    pub fn parse(mut text: &str, values: Lookup<'_>) -> Option<Self> {
         Self::parse_part(&mut text, values, 0)
     }
 
@@ -123,27 +123,27 @@ impl Template {
     }
 
     /// The most bytes that the variables can add.
-    pub(super) fn added_bytes(&self) -> usize {
+    pub fn added_bytes(&self) -> usize {
         let bytes =
             |it: &Variable| it.found.as_deref().map_or(0, str::len) + it.argument.added_bytes();
         self.variables.iter().map(bytes).sum()
     }
 
-    pub(super) fn variables(&self) -> &[Variable] {
+    pub fn variables(&self) -> &[Variable] {
         &self.variables
     }
 
-    pub(super) fn as_literal(&self) -> Option<&str> {
+    pub fn as_literal(&self) -> Option<&str> {
         self.variables.is_empty().then_some(&self.masked)
     }
 
     /// The variable, if the text is nothing else.
-    pub(super) fn as_variable(&self) -> Option<&Variable> {
+    pub fn as_variable(&self) -> Option<&Variable> {
         self.variables.first().filter(|_| self.masked.len() == 1)
     }
 
     /// Joins the literal parts and the variables, each converted by its function.
-    pub(super) fn render(
+    pub fn render(
         &self,
         literal: impl Fn(&str) -> String,
         variable: impl Fn(&Variable) -> String,
@@ -156,17 +156,17 @@ impl Template {
     }
 
     /// The text that Compose would use now.
-    pub(super) fn value(&self) -> String {
+    pub fn value(&self) -> String {
         self.render(str::to_owned, Variable::value)
     }
 
     /// The text for a config file.
-    pub(super) fn written(&self) -> String {
+    pub fn written(&self) -> String {
         self.render(|text| text.replace('$', "$$"), Variable::written)
     }
 
     /// The text for a key in which placeholders are expanded, such as `command` or `env`.
-    pub(super) fn written_without_placeholders(&self) -> String {
+    pub fn written_without_placeholders(&self) -> String {
         let text = self.written();
         let (mut escaped, mut done) = (String::new(), 0);
         for found in placeholder::find(&text).filter(Placeholder::is_known) {
@@ -177,7 +177,8 @@ impl Template {
     }
 
     /// Replaces the variables that `chosen` selects with their values.
-    pub(super) fn resolve(&self, chosen: impl Fn(&Variable) -> bool) -> Self {
+    #[must_use]
+    pub fn resolve(&self, chosen: impl Fn(&Variable) -> bool) -> Self {
         let masked =
             self.render(str::to_owned, |it| if chosen(it) { it.value() } else { MARK.to_string() });
         Self {
@@ -187,7 +188,8 @@ impl Template {
     }
 
     /// Like [`Self::resolve`], also for the variables in defaults.
-    pub(super) fn resolve_nested(&self, chosen: &impl Fn(&Variable) -> bool) -> Self {
+    #[must_use]
+    pub fn resolve_nested(&self, chosen: &impl Fn(&Variable) -> bool) -> Self {
         let mut resolved = self.resolve(chosen);
         for variable in &mut resolved.variables {
             variable.argument = variable.argument.resolve_nested(chosen);
@@ -196,7 +198,7 @@ impl Template {
     }
 
     /// Gives the first variable this default, if it is empty now. Returns its name.
-    pub(super) fn default_to(&mut self, default: impl FnOnce(&str) -> String) -> Option<String> {
+    pub fn default_to(&mut self, default: impl FnOnce(&str) -> String) -> Option<String> {
         let first = self.variables.first_mut().filter(|_| self.masked.starts_with(MARK))?;
         (first.value().is_empty() && !first.operator.ends_with(['?', '+'])).then(|| {
             (first.operator, first.argument) = (":-", Self::literal(default(&first.name)));
@@ -204,17 +206,18 @@ impl Template {
         })
     }
 
-    pub(super) fn starts_with_variable(&self) -> bool {
+    pub fn starts_with_variable(&self) -> bool {
         self.masked.starts_with(MARK)
     }
 
     /// Changes the literal text. `edit` must keep every other character in order.
-    pub(super) fn edit(&self, edit: impl FnOnce(&str) -> String) -> Self {
+    #[must_use]
+    pub fn edit(&self, edit: impl FnOnce(&str) -> String) -> Self {
         Self { masked: edit(&self.masked), variables: self.variables.clone() }
     }
 
     /// Splits at each literal `separator` that is not in square brackets.
-    pub(super) fn split(&self, separator: char) -> Vec<Self> {
+    pub fn split(&self, separator: char) -> Vec<Self> {
         let mut bracketed = false;
         let pieces = self.masked.split(|c| {
             bracketed = c == '[' || (bracketed && c != ']');
@@ -224,7 +227,7 @@ impl Template {
     }
 
     /// Splits into words as Compose splits a command. Returns `None` if a quote is not closed.
-    pub(super) fn words(&self) -> Option<Vec<Self>> {
+    pub fn words(&self) -> Option<Vec<Self>> {
         // `#` starts no comment here, so it is hidden from the splitter.
         const HASH: &str = "\u{10ffff}";
         let words = shell_words::split(&self.masked.replace('#', HASH)).ok()?;

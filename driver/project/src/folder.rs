@@ -22,8 +22,8 @@ const CODE_ENDINGS: &str =
 /// Paths with these words are not part of the running application.
 const ASIDE: &str = "test tests spec e2e cypress example examples docs doc vendor modules github devcontainer fixtures";
 
-pub(crate) struct Folder<'a> {
-    pub(crate) dir: &'a Path,
+pub struct Folder<'a> {
+    pub dir: &'a Path,
     tracked: &'a [PathBuf],
     /// The files that are not ignored, those nearest to the top first.
     files: Vec<String>,
@@ -31,7 +31,7 @@ pub(crate) struct Folder<'a> {
 }
 
 impl<'a> Folder<'a> {
-    pub(crate) fn open(dir: &'a Path, tracked: &'a [PathBuf]) -> Self {
+    pub fn open(dir: &'a Path, tracked: &'a [PathBuf]) -> Self {
         let all = scan::not_ignored(&absolute_path(dir), tracked);
         let files = all.iter().filter(|path| dir.join(path).is_file());
         let mut files: Vec<_> = files.filter_map(|path| path.to_str().map(str::to_owned)).collect();
@@ -39,37 +39,37 @@ impl<'a> Folder<'a> {
         Self { dir, tracked, files, code: OnceCell::new() }
     }
 
-    pub(crate) fn has(&self, path: &str) -> bool {
+    pub fn has(&self, path: &str) -> bool {
         self.dir.join(path).exists()
     }
 
     /// The first of the space-separated `paths` that is a file.
-    pub(crate) fn first<'p>(&self, paths: &'p str) -> Option<&'p str> {
+    pub fn first<'p>(&self, paths: &'p str) -> Option<&'p str> {
         paths.split(' ').find(|path| self.dir.join(path).is_file())
     }
 
-    pub(crate) fn is_tracked(&self, path: &str) -> bool {
+    pub fn is_tracked(&self, path: &str) -> bool {
         self.tracked.iter().any(|known| known == Path::new(path.trim_start_matches("./")))
     }
 
     /// The shipped files at or below `path`.
-    pub(crate) fn below(&self, path: &str) -> impl Iterator<Item = &str> {
+    pub fn below(&self, path: &str) -> impl Iterator<Item = &str> {
         let path = PathBuf::from(path.trim_start_matches("./").trim_end_matches('.'));
         self.files.iter().map(String::as_str).filter(move |file| Path::new(file).starts_with(&path))
     }
 
     /// The files without tests, examples and documentation.
-    pub(crate) fn own_files(&self) -> impl Iterator<Item = &str> {
+    pub fn own_files(&self) -> impl Iterator<Item = &str> {
         self.below("").filter(|path| !has_word(path, ASIDE))
     }
 
-    pub(crate) fn named(&self, name: &str) -> impl Iterator<Item = &str> {
+    pub fn named(&self, name: &str) -> impl Iterator<Item = &str> {
         let name = name.to_owned();
         self.own_files().filter(move |path| Path::new(path).ends_with(&name))
     }
 
     /// Empty for a file that is missing or cannot be read.
-    pub(crate) fn text(&self, file: impl AsRef<Path>) -> String {
+    pub fn text(&self, file: impl AsRef<Path>) -> String {
         let path = self.dir.join(file);
         let is_readable =
             path.metadata().is_ok_and(|file| file.is_file() && file.len() <= FILE_BYTES_MAX);
@@ -78,7 +78,7 @@ impl<'a> Folder<'a> {
     }
 
     /// The text without the lines that are comments.
-    pub(crate) fn statements(&self, file: impl AsRef<Path>) -> String {
+    pub fn statements(&self, file: impl AsRef<Path>) -> String {
         let text = self.text(file);
         let lines = text
             .lines()
@@ -86,13 +86,13 @@ impl<'a> Folder<'a> {
         lines.collect::<Vec<_>>().join("\n")
     }
 
-    pub(crate) fn mentions(&self, file: impl AsRef<Path>, parts: &[&str]) -> bool {
+    pub fn mentions(&self, file: impl AsRef<Path>, parts: &[&str]) -> bool {
         let text = self.statements(file);
         parts.iter().any(|part| text.contains(part))
     }
 
     /// The path and the statements of each file with code or settings.
-    pub(crate) fn code(&self) -> &[(String, String)] {
+    pub fn code(&self) -> &[(String, String)] {
         self.code.get_or_init(|| {
             let mut all = Vec::new();
             let mut bytes = 0;
@@ -111,7 +111,7 @@ impl<'a> Folder<'a> {
     }
 
     /// The variables that the code seems to read.
-    pub(crate) fn variables(&self) -> BTreeSet<String> {
+    pub fn variables(&self) -> BTreeSet<String> {
         // A formatter may put the name on the line after the call.
         let texts: Vec<_> = self.code().iter().map(|(_, text)| text.replace("(\n", "(")).collect();
         let lines = texts.iter().flat_map(|text| text.lines());

@@ -1,12 +1,9 @@
 //! What the usual names and values of variables, files and commands mean.
 
-use reconciler_core::desired::is_variable_name;
+use reconciler_core::{desired::is_variable_name, redact::ends_as_secret};
 
-use crate::variables::is_credential;
-
-pub(crate) const DEVELOPMENT: &str =
-    "dev devel develop development local debug test tests testing ci";
-pub(crate) const PRODUCTION: &str = "prod production deploy release";
+pub const DEVELOPMENT: &str = "dev devel develop development local debug test tests testing ci";
+pub const PRODUCTION: &str = "prod production deploy release";
 /// The words in the name of a key that only the application itself uses.
 const OWN_KEY: &str = "access admin app auth base better django flask honeypot key keys nextauth payload refresh secret signing token";
 /// With one of these, the name may have any prefix.
@@ -16,34 +13,34 @@ const SHARED_KEY: &str = "aws client fernet oauth oidc private public sso supaba
 const OWN_ADDRESS: &str = "allowed app application auth base better canonical csrf default django external frontend next nextauth phx public root server site trusted web";
 
 /// True if `text` is one of the space-separated `words`, in any case.
-pub(crate) fn is_one_of(text: &str, words: &str) -> bool {
+pub fn is_one_of(text: &str, words: &str) -> bool {
     words.split(' ').any(|word| word.eq_ignore_ascii_case(text))
 }
 
-pub(crate) fn words(text: &str) -> impl DoubleEndedIterator<Item = &str> {
+pub fn words(text: &str) -> impl DoubleEndedIterator<Item = &str> {
     text.split(|c: char| !c.is_ascii_alphanumeric()).filter(|word| !word.is_empty())
 }
 
-pub(crate) fn has_word(text: &str, wanted: &str) -> bool {
+pub fn has_word(text: &str, wanted: &str) -> bool {
     words(text).any(|word| is_one_of(word, wanted))
 }
 
-pub(crate) fn ends_in(name: &str, wanted: &str) -> bool {
+pub fn ends_in(name: &str, wanted: &str) -> bool {
     words(name).next_back().is_some_and(|last| is_one_of(last, wanted))
 }
 
-pub(crate) fn is_usable(name: &str) -> bool {
+pub fn is_usable(name: &str) -> bool {
     is_variable_name(name) && !name.starts_with("LEVELHEAD_")
 }
 
-pub(crate) fn is_secret(name: &str, value: &str) -> bool {
+pub fn is_secret(name: &str, value: &str) -> bool {
     let is_switch = is_one_of(value, "true false yes no on off 0 1")
         || has_word(name, "allow random public publishable");
     (is_credential(name) || is_random(name)) && !is_switch && !value.starts_with('/')
 }
 
 /// True for a key that nobody else has to know.
-pub(crate) fn is_random(name: &str) -> bool {
+pub fn is_random(name: &str) -> bool {
     let is_key =
         ends_in(name, "secret key salt pepper encryptionkey") && has_word(name, OWN_PURPOSE);
     is_signing_key(name) || (is_key && !has_word(name, SHARED_KEY))
@@ -58,14 +55,14 @@ pub(crate) fn is_signing_key(name: &str) -> bool {
 }
 
 /// True for the password of an account that the application creates.
-pub(crate) fn is_own_password(name: &str) -> bool {
+pub fn is_own_password(name: &str) -> bool {
     ends_in(name, "password pass token")
         && has_word(name, "admin superuser root")
         && !has_word(name, "ldap smtp mail email api")
 }
 
 /// The value for production, if `value` is one for development or for another site.
-pub(crate) fn for_production(name: &str, value: &str, domains: &[String]) -> Option<String> {
+pub fn for_production(name: &str, value: &str, domains: &[String]) -> Option<String> {
     if ends_in(name, "env environment") && is_one_of(value, DEVELOPMENT) {
         return Some(
             if value == "dev" && name != "NODE_ENV" { "prod" } else { "production" }.to_owned(),
@@ -110,22 +107,22 @@ fn own_address(name: &str, sample: &str, domains: &[String]) -> Option<String> {
 }
 
 /// True for a command that starts a server for development.
-pub(crate) fn is_for_development(command: &str) -> bool {
+pub fn is_for_development(command: &str) -> bool {
     let programs = "dev start:dev develop watch nodemon runserver runserver_plus --reload --watch --serve --debug air vite ts-node-dev webpack-dev-server bin/dev ./bin/dev react-scripts vue-cli-service docusaurus ng parcel";
     let words: Vec<_> = command.split([' ', '"', '\'', ',', '[', ']']).collect();
     words.iter().any(|word| is_one_of(word, programs)) && !words.contains(&"build")
 }
 
 #[derive(Clone, Copy)]
-pub(crate) struct Url<'a> {
-    pub(crate) scheme: &'a str,
-    pub(crate) password: &'a str,
-    pub(crate) host: &'a str,
-    pub(crate) path: &'a str,
+pub struct Url<'a> {
+    pub scheme: &'a str,
+    pub password: &'a str,
+    pub host: &'a str,
+    pub path: &'a str,
 }
 
 impl<'a> Url<'a> {
-    pub(crate) fn parse(text: &'a str) -> Option<Self> {
+    pub fn parse(text: &'a str) -> Option<Self> {
         let (scheme, rest) = text.split_once("://")?;
         let (login, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
         let (address, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
@@ -140,14 +137,14 @@ impl<'a> Url<'a> {
 }
 
 /// False for this machine, and for the name of a container.
-pub(crate) fn is_other_machine(host: &str) -> bool {
+pub fn is_other_machine(host: &str) -> bool {
     host.contains(['.', ':'])
         && !is_one_of(host, "127.0.0.1 0.0.0.0 [::1] host.docker.internal")
         && !ends_in(host, "localhost")
 }
 
 /// The first of `ports` that is likely to speak plain HTTP.
-pub(crate) fn http_port(ports: &[u16]) -> Option<u16> {
+pub fn http_port(ports: &[u16]) -> Option<u16> {
     const OTHER: [u16; 25] = [
         0, 21, 22, 25, 53, 443, 465, 587, 1025, 1433, 1883, 2222, 2345, 3306, 5005, 5432, 5672,
         6379, 8443, 9092, 9229, 11211, 27017, 35729, 50051,
@@ -157,12 +154,21 @@ pub(crate) fn http_port(ports: &[u16]) -> Option<u16> {
 }
 
 /// The number at the start of `text`.
-pub(crate) fn leading_port(text: &str) -> Option<u16> {
+pub fn leading_port(text: &str) -> Option<u16> {
     text.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
 }
 
 /// The name of an image without its registry, owner and tag.
-pub(crate) fn image_name(image: &str) -> &str {
+pub fn image_name(image: &str) -> &str {
     let last = image.rsplit('/').next().unwrap_or(image);
     last.split([':', '@']).next().unwrap_or(last)
+}
+
+/// True for the name of a variable that holds a credential, and not a setting about one.
+pub fn is_credential(name: &str) -> bool {
+    let upper = name.to_ascii_uppercase();
+    ends_as_secret(name)
+        || ["PASS", "_PW", "_PWD", "_KEY_BASE", "_KEYS"]
+            .iter()
+            .any(|end| upper.ends_with(end) && !upper.ends_with("BYPASS"))
 }

@@ -8,8 +8,8 @@ use std::{
 use super::meaning::{self, is_one_of};
 use crate::outcome::{Note, Question, Rank};
 
-pub(crate) const WEB: &str = "web";
-pub(crate) const RELEASE: &str = "release";
+pub const WEB: &str = "web";
+pub const RELEASE: &str = "release";
 
 /// The user's answers, which win over every file.
 #[derive(Clone, Debug, Default)]
@@ -48,7 +48,7 @@ impl Engine {
         }
     }
 
-    pub(crate) const fn title(self) -> &'static str {
+    pub const fn title(self) -> &'static str {
         match self {
             Self::Postgres => "PostgreSQL",
             Self::Mariadb => "MariaDB",
@@ -64,7 +64,7 @@ impl Engine {
 
 /// From the weakest claim to the strongest.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Secret {
+pub enum Secret {
     Optional,
     Required,
     /// Any random value will do.
@@ -73,35 +73,35 @@ pub(crate) enum Secret {
 }
 
 #[derive(Default)]
-pub(crate) struct Facts {
-    pub(crate) domains: Vec<String>,
-    pub(crate) port: Option<u16>,
+pub struct Facts {
+    pub domains: Vec<String>,
+    pub port: Option<u16>,
     /// Shell commands by the name of their group.
-    pub(crate) commands: Vec<(String, String)>,
+    pub commands: Vec<(String, String)>,
     /// The paths that hold data. A relative one starts at the code.
-    pub(crate) data: Vec<String>,
+    pub data: Vec<String>,
     /// The variables that name a database file, each with its value and that file.
-    pub(crate) sqlite: BTreeMap<String, (String, String)>,
-    pub(crate) env: BTreeMap<String, String>,
-    pub(crate) build_args: BTreeMap<String, String>,
-    pub(crate) stop_signal: Option<String>,
-    pub(crate) secrets: BTreeMap<String, Secret>,
-    pub(crate) databases: Vec<Engine>,
+    pub sqlite: BTreeMap<String, (String, String)>,
+    pub env: BTreeMap<String, String>,
+    pub build_args: BTreeMap<String, String>,
+    pub stop_signal: Option<String>,
+    pub secrets: BTreeMap<String, Secret>,
+    pub databases: Vec<Engine>,
     /// The databases that are on another machine, or that a file takes the place of.
-    pub(crate) provided: Vec<Engine>,
+    pub provided: Vec<Engine>,
     /// The place of data that exists already, and that may depend on the present secrets.
-    pub(crate) existing_data: Option<String>,
+    pub existing_data: Option<String>,
     /// The variables that the application reads.
-    pub(crate) variables: BTreeSet<String>,
+    pub variables: BTreeSet<String>,
     /// The scheme of each variable that holds the URL of a database.
-    pub(crate) schemes: BTreeMap<String, String>,
-    pub(crate) questions: Vec<Question>,
+    pub schemes: BTreeMap<String, String>,
+    pub questions: Vec<Question>,
     taken: Vec<(String, Vec<String>)>,
     warnings: Vec<Note>,
 }
 
 impl Facts {
-    pub(crate) fn new(domains: &[String], choices: &Choices) -> Self {
+    pub fn new(domains: &[String], choices: &Choices) -> Self {
         Self {
             domains: domains.to_vec(),
             port: choices.port,
@@ -110,7 +110,7 @@ impl Facts {
         }
     }
 
-    pub(crate) fn took(&mut self, source: &str, what: impl Into<String>) {
+    pub fn took(&mut self, source: &str, what: impl Into<String>) {
         let what = what.into();
         match self.taken.iter_mut().find(|(known, _)| known == source) {
             Some((_, all)) if all.contains(&what) => {}
@@ -119,32 +119,32 @@ impl Facts {
         }
     }
 
-    pub(crate) fn warn(&mut self, source: &str, message: impl Into<String>) {
+    pub fn warn(&mut self, source: &str, message: impl Into<String>) {
         self.warnings.push(Note::general(Path::new(source), message).ranked(Rank::Action));
     }
 
-    pub(crate) fn adopt_warnings(&mut self, other: Self) {
+    pub fn adopt_warnings(&mut self, other: Self) {
         self.warnings.extend(other.warnings);
     }
 
-    pub(crate) fn notes(&self) -> impl Iterator<Item = Note> {
+    pub fn notes(&self) -> impl Iterator<Item = Note> {
         let taken =
             self.taken.iter().map(|(source, all)| Note::general(Path::new(source), all.join(", ")));
         taken.chain(self.warnings.iter().cloned())
     }
 
-    pub(crate) fn set_port(&mut self, source: &str, port: Option<u16>) {
+    pub fn set_port(&mut self, source: &str, port: Option<u16>) {
         if let (None, Some(port @ 1..)) = (self.port, port) {
             self.port = Some(port);
             self.took(source, format!("port {port}"));
         }
     }
 
-    pub(crate) fn command(&self, name: &str) -> Option<&str> {
+    pub fn command(&self, name: &str) -> Option<&str> {
         self.commands.iter().find(|(known, _)| known == name).map(|(_, line)| line.as_str())
     }
 
-    pub(crate) fn add_command(&mut self, source: &str, name: &str, line: &str) {
+    pub fn add_command(&mut self, source: &str, name: &str, line: &str) {
         if self.command(name).is_none() {
             self.commands.push((name.to_owned(), line.to_owned()));
             self.took(
@@ -158,7 +158,7 @@ impl Facts {
         }
     }
 
-    pub(crate) fn add_data(&mut self, source: &str, path: &str) {
+    pub fn add_data(&mut self, source: &str, path: &str) {
         let path = path.trim_start_matches("./").trim_end_matches('/');
         let is_plain = !path.is_empty()
             && !path.contains(['$', ':', '*', '%', '{', '<'])
@@ -185,7 +185,7 @@ impl Facts {
         }
     }
 
-    pub(crate) fn need(&mut self, source: &str, engine: Engine) {
+    pub fn need(&mut self, source: &str, engine: Engine) {
         if !self.databases.iter().chain(&self.provided).any(|known| known.replaces(engine)) {
             self.databases.push(engine);
             self.took(source, format!("needs {}", engine.title()));
@@ -193,11 +193,7 @@ impl Facts {
     }
 
     /// Chooses among the parts that could serve the site.
-    pub(crate) fn choose_web(
-        &mut self,
-        candidates: Vec<String>,
-        choices: &Choices,
-    ) -> Option<String> {
+    pub fn choose_web(&mut self, candidates: Vec<String>, choices: &Choices) -> Option<String> {
         let first = choices.web.clone().or_else(|| candidates.first().cloned());
         if choices.web.is_none() && candidates.len() > 1 {
             self.questions.push(Question::Web(candidates));

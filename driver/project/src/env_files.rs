@@ -9,10 +9,10 @@ use super::{
 
 const EXAMPLES: &str = ".env.production.example .env.prod.example .env.production.sample .env.example .env.sample .env.template .env.dist .env-example .env_example .env_sample .env.local.example .example.env example.env sample.env env.example env.sample env-example env-sample env.template template.env TEMPLATE.env";
 
-pub(crate) type Values = BTreeMap<String, String>;
+pub type Values = BTreeMap<String, String>;
 
 /// Reads the lines that it understands, because an example need not be valid.
-pub(crate) fn values(folder: &Folder<'_>, file: &str) -> Values {
+pub fn values(folder: &Folder<'_>, file: &str) -> Values {
     // tidy: reads a project's env file
     let mut all = Values::new();
     for line in folder.statements(file).lines() {
@@ -31,7 +31,7 @@ pub(crate) fn values(folder: &Folder<'_>, file: &str) -> Values {
 }
 
 /// The example of the env file at `path`.
-pub(crate) fn example_of(folder: &Folder<'_>, path: &str) -> Option<String> {
+pub fn example_of(folder: &Folder<'_>, path: &str) -> Option<String> {
     if path.trim_start_matches("./") == ".env" {
         let is_variant = |file: &&str| {
             !file.contains('/')
@@ -51,7 +51,7 @@ pub(crate) fn example_of(folder: &Folder<'_>, path: &str) -> Option<String> {
 }
 
 /// The values of the env file at `path` that the user has chosen, and that are in no repository.
-pub(crate) fn private(folder: &Folder<'_>, path: &str) -> Values {
+pub fn private(folder: &Folder<'_>, path: &str) -> Values {
     let example = example_of(folder, path).map(|file| values(folder, &file)).unwrap_or_default();
     let is_public = folder.is_tracked(path);
     let mut own = values(folder, path);
@@ -60,7 +60,7 @@ pub(crate) fn private(folder: &Folder<'_>, path: &str) -> Values {
 }
 
 /// Notes the databases that the user's own values place on other machines.
-pub(crate) fn read_addresses(source: &str, values: &Values, facts: &mut Facts) {
+pub fn read_addresses(source: &str, values: &Values, facts: &mut Facts) {
     for (name, value) in values.iter().filter(|(name, _)| !has_word(name, "test shadow")) {
         let found = match Url::parse(value) {
             Some(url) => Engine::named(url.scheme).zip(Some(url.host)),
@@ -82,7 +82,7 @@ pub(crate) fn read_addresses(source: &str, values: &Values, facts: &mut Facts) {
     }
 }
 
-pub(crate) fn read(folder: &Folder<'_>, facts: &mut Facts) {
+pub fn read(folder: &Folder<'_>, facts: &mut Facts) {
     let own = values(folder, ".env");
     for (name, value) in &own {
         read_sample(".env", name, value, facts);
@@ -172,7 +172,7 @@ fn sqlite_file(value: &str) -> Option<&str> {
     (is_database_file(path) && !path.contains('@')).then_some(path)
 }
 
-pub(crate) fn is_database_file(path: &str) -> bool {
+pub fn is_database_file(path: &str) -> bool {
     Path::new(path)
         .extension()
         .is_some_and(|end| is_one_of(&end.to_string_lossy(), "db sqlite sqlite3"))

@@ -20,7 +20,7 @@ const MERGE_KEY: &str = "<<";
 
 /// Parses every document of `text` that is not empty.
 #[expect(clippy::wildcard_enum_match_arm, reason = "the events depend on the parser's features")]
-pub(crate) fn parse(text: &str, origin: &Rc<Origin>, budget: &mut Budget) -> Result<Vec<Node>> {
+pub fn parse(text: &str, origin: &Rc<Origin>, budget: &mut Budget) -> Result<Vec<Node>> {
     let text = text.trim_start_matches('\u{feff}');
     if let Some((before, _)) = text.split_once('\0') {
         let line = before.matches('\n').count() + 1;

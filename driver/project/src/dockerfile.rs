@@ -17,33 +17,33 @@ const LINE_BYTES_MAX: usize = 8 << 10;
 const SCRIPTS_MAX: usize = 12;
 
 #[derive(Clone, Default)]
-pub(crate) struct Stage {
-    pub(crate) name: String,
+pub struct Stage {
+    pub name: String,
     /// The image that its first `FROM` names.
-    pub(crate) base: String,
-    pub(crate) workdir: String,
-    pub(crate) env: BTreeMap<String, String>,
-    pub(crate) exposed: Vec<u16>,
-    pub(crate) volumes: Vec<String>,
-    pub(crate) entrypoint: String,
-    pub(crate) command: String,
+    pub base: String,
+    pub workdir: String,
+    pub env: BTreeMap<String, String>,
+    pub exposed: Vec<u16>,
+    pub volumes: Vec<String>,
+    pub entrypoint: String,
+    pub command: String,
 }
 
 #[derive(Clone, Default)]
-pub(crate) struct Dockerfile {
-    pub(crate) path: String,
-    pub(crate) context: String,
-    pub(crate) target: Option<String>,
-    pub(crate) stages: Vec<Stage>,
+pub struct Dockerfile {
+    pub path: String,
+    pub context: String,
+    pub target: Option<String>,
+    pub stages: Vec<Stage>,
     /// Each `ARG`, with its default.
-    pub(crate) args: BTreeMap<String, String>,
+    pub args: BTreeMap<String, String>,
     /// The paths that it copies from its context.
-    pub(crate) copied: Vec<String>,
+    pub copied: Vec<String>,
 }
 
 impl Dockerfile {
     /// The project's files for production, the best first.
-    pub(crate) fn all(folder: &Folder<'_>) -> Vec<Self> {
+    pub fn all(folder: &Folder<'_>) -> Vec<Self> {
         let paths =
             folder.own_files().filter(|path| is_dockerfile(path) && !has_word(path, DEVELOPMENT));
         let mut all: Vec<_> = paths.map(|path| Self::read(folder, path)).collect();
@@ -58,7 +58,7 @@ impl Dockerfile {
         all
     }
 
-    pub(crate) fn rank(&self) -> (u8, bool) {
+    pub fn rank(&self) -> (u8, bool) {
         let place = match (self.path.contains('/'), has_word(&self.path, "prod production")) {
             (false, true) => 0,
             (false, false) if is_one_of(&self.path, "Dockerfile Containerfile") => 1,
@@ -68,7 +68,7 @@ impl Dockerfile {
         (place, !(has_word(&self.path, "default") || Path::new(&self.path).ends_with("Dockerfile")))
     }
 
-    pub(crate) fn read(folder: &Folder<'_>, path: &str) -> Self {
+    pub fn read(folder: &Folder<'_>, path: &str) -> Self {
         let mut file = Self::parse(&folder.text(path));
         path.trim_start_matches("./").clone_into(&mut file.path);
         let own = file.path.rsplit_once('/').map_or(".", |(own, _)| own);
@@ -95,7 +95,7 @@ impl Dockerfile {
         file
     }
 
-    pub(crate) fn parse(text: &str) -> Self {
+    pub fn parse(text: &str) -> Self {
         let mut file = Self::default();
         let mut stage = Stage::default();
         for line in instructions(text).lines() {
@@ -151,17 +151,17 @@ impl Dockerfile {
         file
     }
 
-    pub(crate) fn stage(&self) -> Stage {
+    pub fn stage(&self) -> Stage {
         let named = self.stages.iter().find(|stage| Some(&stage.name) == self.target.as_ref());
         named.or(self.stages.last()).cloned().unwrap_or_default()
     }
 
     /// True if the image has the whole project, and so its tools for migrations.
-    pub(crate) fn copies_everything(&self) -> bool {
+    pub fn copies_everything(&self) -> bool {
         self.copied.iter().any(|path| is_one_of(path, ". ./"))
     }
 
-    pub(crate) fn build(&self) -> Build {
+    pub fn build(&self) -> Build {
         let name = self.path.strip_prefix(&format!("{}/", self.context)).unwrap_or(&self.path);
         let dockerfile = (name != "Dockerfile").then(|| name.to_owned());
         Build {
@@ -172,7 +172,7 @@ impl Dockerfile {
         }
     }
 
-    pub(crate) fn add_facts(&self, facts: &mut Facts) {
+    pub fn add_facts(&self, facts: &mut Facts) {
         let stage = self.stage();
         for path in &stage.volumes {
             facts.add_data(&self.path, path);
@@ -192,11 +192,11 @@ impl Dockerfile {
 }
 
 impl Stage {
-    pub(crate) fn has_command(&self) -> bool {
+    pub fn has_command(&self) -> bool {
         !self.command.is_empty() || !self.entrypoint.is_empty()
     }
 
-    pub(crate) fn port(&self) -> Option<u16> {
+    pub fn port(&self) -> Option<u16> {
         let of_variable = self.env.get("PORT").and_then(|port| meaning::leading_port(port));
         let start = format!("{} {}", self.entrypoint, self.command);
         let of_program = || {
@@ -209,7 +209,7 @@ impl Stage {
                 .find(|(words, _)| has_word(&self.base, words) || has_word(&start, words))
                 .map(|(_, port)| *port)
         };
-        let of_command = crate::command::own_port(&start).map(|(port, _)| port);
+        let of_command = crate::shell::own_port(&start).map(|(port, _)| port);
         meaning::http_port(&self.exposed).or(of_variable).or(of_command).or_else(of_program)
     }
 }
@@ -219,14 +219,14 @@ fn assignment(word: &str) -> (String, String) {
     (name.to_owned(), value.to_owned())
 }
 
-pub(crate) fn is_dockerfile(path: &str) -> bool {
+pub fn is_dockerfile(path: &str) -> bool {
     let name = path.rsplit('/').next().unwrap_or(path);
     has_word(name, "dockerfile containerfile")
         && !meaning::ends_in(name, "dockerignore sh md tt erb j2 template")
 }
 
 /// `command`, followed by the project's scripts that it may run.
-pub(crate) fn with_scripts(folder: &Folder<'_>, command: &str) -> String {
+pub fn with_scripts(folder: &Folder<'_>, command: &str) -> String {
     let mut text = command.to_owned();
     let mut scripts: Vec<_> = folder
         .own_files()

@@ -1,56 +1,13 @@
-//! The result of an import: the new file with its notes, or an error.
+//! The notes, questions and errors that reading a project has for the user.
 
 use std::{
-    collections::BTreeSet,
     fmt,
     path::{Path, PathBuf},
 };
 
 use driver_config::parse::source::ReadError;
-use driver_sections::Build;
 use executor_secret::variables::EnvFileError;
 use serde::Serialize;
-
-/// A converted file.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[non_exhaustive]
-pub struct Imported {
-    /// The version 2 file.
-    pub text: String,
-    /// The directory at which its relative paths start. Empty for the current one.
-    pub directory: PathBuf,
-    /// Everything that was changed or not carried over, the most important first.
-    pub notes: Vec<Note>,
-    /// Shell commands that build the images, to be run in the current directory.
-    pub builds: Vec<String>,
-    /// The context and the Dockerfile of each image that is built.
-    #[doc(hidden)]
-    #[serde(skip)]
-    pub contexts: Vec<Build>,
-    /// The Compose project to take down before the new file is applied.
-    #[doc(hidden)]
-    #[serde(skip)]
-    pub project: Option<String>,
-    /// True if the input expects its programs to come back after a reboot.
-    #[doc(hidden)]
-    #[serde(skip)]
-    pub starts_at_boot: bool,
-    /// The secrets to generate.
-    #[doc(hidden)]
-    #[serde(skip)]
-    pub generated: BTreeSet<String>,
-    /// The secrets that the user must supply.
-    #[doc(hidden)]
-    #[serde(skip)]
-    pub missing: BTreeSet<String>,
-    /// The variables for which `.env` has a public value.
-    #[doc(hidden)]
-    #[serde(skip)]
-    pub samples: BTreeSet<String>,
-    #[doc(hidden)]
-    #[serde(skip)]
-    pub questions: Vec<Question>,
-}
 
 /// A choice that the project leaves open. The first answer was taken.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,12 +46,15 @@ pub enum Rank {
 }
 
 impl Note {
-    pub(super) fn ranked(self, rank: Rank) -> Self {
+    #[doc(hidden)]
+    #[must_use]
+    pub fn ranked(self, rank: Rank) -> Self {
         Self { rank, ..self }
     }
 
     /// A note about a whole file.
-    pub(super) fn general(file: &Path, message: impl Into<String>) -> Self {
+    #[doc(hidden)]
+    pub fn general(file: &Path, message: impl Into<String>) -> Self {
         Self {
             file: file.to_owned(),
             line: None,
@@ -104,7 +64,8 @@ impl Note {
         }
     }
 
-    pub(super) fn at(file: &Path, line: usize, key: &str, message: impl Into<String>) -> Self {
+    #[doc(hidden)]
+    pub fn at(file: &Path, line: usize, key: &str, message: impl Into<String>) -> Self {
         Self { line: Some(line), key: Some(key.to_owned()), ..Self::general(file, message) }
     }
 }
@@ -130,27 +91,31 @@ pub struct ImportError {
     hint: &'static str,
 }
 
-pub(super) type Result<T> = std::result::Result<T, ImportError>;
+pub type Result<T> = std::result::Result<T, ImportError>;
 
 impl ImportError {
-    pub(super) fn at(file: &Path, line: usize, message: impl fmt::Display) -> Self {
+    #[doc(hidden)]
+    pub fn at(file: &Path, line: usize, message: impl fmt::Display) -> Self {
         let message = format!("{}:{line}: {message}", file.display());
         Self { message, hint: "fix that line, then import the file again" }
     }
 
-    pub(super) fn env_file(file: &Path, error: &EnvFileError) -> Self {
+    #[doc(hidden)]
+    pub fn env_file(file: &Path, error: &EnvFileError) -> Self {
         Self {
             message: format!("{}: {error}", file.display()),
             hint: "fix the env file, then import again",
         }
     }
 
-    pub(super) fn general(message: impl Into<String>) -> Self {
+    #[doc(hidden)]
+    pub fn general(message: impl Into<String>) -> Self {
         let hint = "name a Compose file or a Procfile: `levelhead import compose.yaml`";
         Self { message: message.into(), hint }
     }
 
-    pub(super) fn hinted(message: impl Into<String>, hint: &'static str) -> Self {
+    #[doc(hidden)]
+    pub fn hinted(message: impl Into<String>, hint: &'static str) -> Self {
         Self { message: message.into(), hint }
     }
 

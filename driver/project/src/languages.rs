@@ -12,12 +12,12 @@ use super::{
 };
 
 /// The manifests of the languages that run from their source.
-pub(crate) const MANIFESTS: &str = "Gemfile go.mod Cargo.toml pyproject.toml requirements.txt Pipfile setup.py manage.py package.json hugo.toml hugo.yaml";
-pub(crate) const PAGES: &str =
+pub const MANIFESTS: &str = "Gemfile go.mod Cargo.toml pyproject.toml requirements.txt Pipfile setup.py manage.py package.json hugo.toml hugo.yaml";
+pub const PAGES: &str =
     "public/index.html site/index.html www/index.html dist/index.html index.html docs/index.html";
 
 /// The manifest of a language that needs a builder.
-pub(crate) fn other_manifest<'a>(folder: &'a Folder<'_>) -> Option<&'a str> {
+pub fn other_manifest<'a>(folder: &'a Folder<'_>) -> Option<&'a str> {
     let named = folder.first("composer.json pom.xml build.gradle build.gradle.kts build.sbt mix.exs deno.json gleam.toml index.php");
     named.or_else(|| {
         folder.own_files().find(|path| !path.contains('/') && ends_in(path, "csproj sln"))
@@ -25,11 +25,11 @@ pub(crate) fn other_manifest<'a>(folder: &'a Folder<'_>) -> Option<&'a str> {
 }
 
 /// The command for an image that has none.
-pub(crate) fn start_script(folder: &Folder<'_>, facts: &mut Facts) -> Option<String> {
+pub fn start_script(folder: &Folder<'_>, facts: &mut Facts) -> Option<String> {
     Some(Package::read(folder, facts)?.server()?.replace("127.0.0.1", "0.0.0.0"))
 }
 
-pub(crate) fn read(folder: &Folder<'_>, facts: &mut Facts, choices: &Choices) -> Installers {
+pub fn read(folder: &Folder<'_>, facts: &mut Facts, choices: &Choices) -> Installers {
     let mut found = Installers::default();
     let was_given = facts.command(WEB).is_some();
     // Assets are built first, but another language has the server if there is one.
@@ -235,7 +235,7 @@ fn pages(folder: &Folder<'_>, found: &mut Installers, facts: &mut Facts) {
 }
 
 /// Looks for the port of a program that does not read `PORT`.
-pub(crate) fn fixed_port(folder: &Folder<'_>, facts: &mut Facts) {
+pub fn fixed_port(folder: &Folder<'_>, facts: &mut Facts) {
     if facts.variables.contains("PORT")
         || folder.mentions("package.json", &["\"next\"", "\"nuxt\"", "-node\"", "/node\""])
     {

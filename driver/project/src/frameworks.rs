@@ -86,16 +86,16 @@ fn found<'a>(folder: &'a Folder<'_>) -> impl Iterator<Item = &'static Framework>
 }
 
 /// The usual migration, and the file that suggests it.
-pub(crate) fn migration(folder: &Folder<'_>) -> Option<(&'static str, &'static str)> {
+pub fn migration(folder: &Folder<'_>) -> Option<(&'static str, &'static str)> {
     found(folder).find_map(|framework| Some((framework.mark.0, framework.migration?)))
 }
 
 /// True if `scripts` seem to migrate the database.
-pub(crate) fn migrates(scripts: &str) -> bool {
+pub fn migrates(scripts: &str) -> bool {
     has_word(scripts, "migrate migration migrations prepare alembic prestart upgrade")
 }
 
-pub(crate) fn read(folder: &Folder<'_>, facts: &mut Facts) {
+pub fn read(folder: &Folder<'_>, facts: &mut Facts) {
     for framework in found(folder) {
         let source = framework.mark.0;
         for (name, value) in framework.env {
@@ -329,7 +329,7 @@ fn keys_in_settings(folder: &Folder<'_>, facts: &mut Facts) {
 }
 
 /// Adds the folders and databases that the application writes into its own folder.
-pub(crate) fn read_ignored_data(folder: &Folder<'_>, facts: &mut Facts) {
+pub fn read_ignored_data(folder: &Folder<'_>, facts: &mut Facts) {
     for line in folder.statements(".gitignore").lines() {
         let path = line.trim().trim_end_matches('*').trim_matches('/');
         let name = path.rsplit('/').next().unwrap_or(path);
