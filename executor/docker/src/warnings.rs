@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use bollard::models::{ContainerSummary, HealthStatusEnum};
+use bollard::models::{ContainerSummary, Health, HealthStatusEnum, HealthcheckResult};
 use executor_docker_engine::{
     container::{
         labels,
@@ -38,24 +38,15 @@ pub(super) async fn collect(
     let limit = Instant::now() + TIMEOUT;
     let ours = [(labels::RUN, run.to_string()), (labels::PROVIDER, provider.name.clone())];
     let mut collector = Collector { provider, limit, ids: BTreeMap::new(), outputs: 0 };
+
     let mut warnings = Vec::new();
     for summary in provider.engine.summaries(ours, limit).await? {
-        let Ok(node) = ListedContainer::of(summary.clone()) else { continue };
-        let identity =
-            Identity::read(&node.labels).ok().filter(|identity| identity.role == Role::Node);
-        let Some(identity) = identity else { continue };
-        let lease = LeaseId::new(&node.id);
-        let warning = |kind| Warning::new(identity.slot.clone(), lease.clone(), kind);
-        if node.runs && summary.status.as_ref().is_some_and(|text| text.contains("(unhealthy)")) {
-            warnings.extend(collector.health(&node, warning(DriftKind::Unhealthy)).await);
-        }
-        warnings.extend(collector.moved_tag(&node, &summary, warning(DriftKind::Image)).await?);
-        if !identity.ports.is_empty()
-            && provider.options.publishes_out_of_reach(&provider.engine.host)
-        {
-            warnings.push(unreachable_ports(provider, warning(DriftKind::Ports)));
-        }
+        let Some(node) = Node::of(summary) else { continue };
+        warnings.extend(collector.failing_health_check(&node).await);
+        warnings.extend(collector.moved_tag(&node).await?);
+        warnings.extend(unreachable_ports(provider, &node));
     }
+
     let archives = Archives::new(&provider.env.state_dir);
     let kept = spawn_blocking(move || archives.warnings()).await;
     match kept.unwrap_or_else(|crash| Err(crash.into())) {
@@ -63,6 +54,36 @@ pub(super) async fn collect(
         Err(error) => tracing::warn!(%error, "cannot list the files of removed containers"),
     }
     Ok(warnings)
+}
+
+/// The container of a node, as the listing shows it.
+struct Node {
+    container: ListedContainer,
+    identity: Identity,
+    image_id: Option<String>,
+    is_unhealthy: bool,
+}
+
+impl Node {
+    /// `None` for a helper container, or one that cannot be read.
+    fn of(mut summary: ContainerSummary) -> Option<Self> {
+        let status = summary.status.take().unwrap_or_default();
+        let image_id = summary.image_id.take();
+        let container = ListedContainer::of(summary).ok()?;
+
+        let identity = Identity::read(&container.labels).ok()?;
+        if identity.role != Role::Node {
+            return None;
+        }
+
+        // tidy: reads the status text of the Docker Engine
+        let is_unhealthy = container.runs && status.contains("(unhealthy)");
+        Some(Self { container, identity, image_id, is_unhealthy })
+    }
+
+    fn warning(&self, kind: DriftKind) -> Warning {
+        Warning::new(self.identity.slot.clone(), LeaseId::new(&self.container.id), kind)
+    }
 }
 
 struct Collector<'a> {
@@ -75,27 +96,26 @@ struct Collector<'a> {
 }
 
 impl Collector<'_> {
-    /// Completes `warning` for a node that the listing shows as unhealthy, unless it has recovered
-    /// since.
-    async fn health(&mut self, node: &ListedContainer, warning: Warning) -> Option<Warning> {
-        self.outputs += 1;
-        let mut last = None;
-        if self.outputs <= OUTPUTS_MAX
-            && let Ok(container) =
-                self.provider.engine.inspect_container(&node.id, self.limit).await
-            && let Some(health) = container.state.and_then(|state| state.health)
-        {
-            if health.status != Some(HealthStatusEnum::UNHEALTHY) {
-                return None;
-            }
-            last = health.log.and_then(|mut log| log.pop());
+    async fn failing_health_check(&mut self, node: &Node) -> Option<Warning> {
+        if !node.is_unhealthy {
+            return None;
         }
-        let (code, output) = last.map_or((None, None), |last| (last.exit_code, last.output));
-        let output = output.unwrap_or_default();
-        let output = self.provider.env.secrets.last_lines(&warning.slot.group, &output);
-        let code = code.map(|code| format!(", exit status {code}")).unwrap_or_default();
-        let found = format!("unhealthy{code}: {output}");
-        let reason = if node.labels.contains_key(labels::HEALTH) {
+
+        let last_check = match self.health(node).await {
+            // It has recovered since the listing.
+            Some(health) if health.status != Some(HealthStatusEnum::UNHEALTHY) => return None,
+            Some(health) => health.log.unwrap_or_default().pop().unwrap_or_default(),
+            None => HealthcheckResult::default(),
+        };
+
+        let output = last_check.output.unwrap_or_default();
+        let output = self.provider.env.secrets.last_lines(&node.identity.slot.group, &output);
+        let found = match last_check.exit_code {
+            Some(code) => format!("unhealthy, exit status {code}: {output}"),
+            None => format!("unhealthy: {output}"),
+        };
+
+        let reason = if node.container.labels.contains_key(labels::HEALTH) {
             "the container's health check fails"
         } else {
             "the image's HEALTHCHECK fails; only probes affect readiness"
@@ -104,48 +124,73 @@ impl Collector<'_> {
             reason: reason.to_owned(),
             expected: "healthy".to_owned(),
             found: found.trim_end_matches([':', ' ']).to_owned(),
-            ..warning
+            ..node.warning(DriftKind::Unhealthy)
         })
     }
 
-    /// Completes `warning` if the image name of `node` no longer names the image that it runs.
-    async fn moved_tag(
-        &mut self,
-        node: &ListedContainer,
-        summary: &ContainerSummary,
-        warning: Warning,
-    ) -> Result<Option<Warning>, EngineError> {
-        let (Some(name), Some(running)) = (node.labels.get(labels::IMAGE), &summary.image_id)
-        else {
+    /// The details that a listing lacks. The node is reported without them if they cannot be had.
+    async fn health(&mut self, node: &Node) -> Option<Health> {
+        if self.outputs == OUTPUTS_MAX {
+            return None;
+        }
+        self.outputs += 1;
+
+        let found = self.provider.engine.inspect_container(&node.container.id, self.limit).await;
+        found.ok()?.state?.health
+    }
+
+    /// Warns if the image name of `node` no longer names the image that it runs.
+    async fn moved_tag(&mut self, node: &Node) -> Result<Option<Warning>, EngineError> {
+        let Some(name) = node.container.labels.get(labels::IMAGE) else { return Ok(None) };
+        let Some(running) = node.image_id.as_deref().map(short) else { return Ok(None) };
+        let Some(current) = self.image_id(name).await?.map(short) else { return Ok(None) };
+        if current == running {
             return Ok(None);
-        };
+        }
+
+        let group = &node.identity.slot.group;
+        let reason = format!(
+            "the tag {name} now names another image, and the nodes keep the old one. To roll it out, set \
+             `labels.image-id = \"{current}\"` in [group.{group}.shape] and apply the file"
+        );
+        Ok(Some(Warning {
+            reason,
+            expected: current.to_owned(),
+            found: running.to_owned(),
+            ..node.warning(DriftKind::Image)
+        }))
+    }
+
+    /// The image that `name` names now. The engine is asked once for each name.
+    async fn image_id(&mut self, name: &str) -> Result<Option<&str>, EngineError> {
         if !self.ids.contains_key(name) {
             let id = match self.provider.engine.inspect_image(name, self.limit).await {
                 Err(error) if error.is_absence() => None,
                 image => image?.id,
             };
-            self.ids.insert(name.clone(), id);
+            self.ids.insert(name.to_owned(), id);
         }
-        let current = self.ids.get(name).and_then(Option::as_deref).map(short);
-        let Some(current) = current.filter(|id| *id != short(running)) else { return Ok(None) };
-        let group = &warning.slot.group;
-        let reason = format!(
-            "the tag {name} now names another image, and the nodes keep the old one. To roll it out, set \
-             `labels.image-id = \"{current}\"` in [group.{group}.shape] and apply the file"
-        );
-        let (expected, found) = (current.to_owned(), short(running).to_owned());
-        Ok(Some(Warning { reason, expected, found, ..warning }))
+        Ok(self.ids.get(name).and_then(Option::as_deref))
     }
 }
 
-fn unreachable_ports(provider: &DockerContext, warning: Warning) -> Warning {
+fn unreachable_ports(provider: &DockerContext, node: &Node) -> Option<Warning> {
+    let host = &provider.engine.host;
+    if node.identity.ports.is_empty() || !provider.options.publishes_out_of_reach(host) {
+        return None;
+    }
+
     let reason = format!(
-        "the endpoints cannot be reached from this machine, because {} publishes them on its own loopback \
+        "the endpoints cannot be reached from this machine, because {host} publishes them on its own loopback \
          address. Set `publish` in [provider.{}]",
-        provider.engine.host, provider.name
+        provider.name
     );
-    let expected = "an address such as 0.0.0.0".to_owned();
-    Warning { reason, expected, found: provider.options.publish.to_string(), ..warning }
+    Some(Warning {
+        reason,
+        expected: "an address such as 0.0.0.0".to_owned(),
+        found: provider.options.publish.to_string(),
+        ..node.warning(DriftKind::Ports)
+    })
 }
 
 fn short(id: &str) -> &str {

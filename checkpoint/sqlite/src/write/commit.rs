@@ -233,10 +233,10 @@ impl CommitRows for Apply<'_> {
         let (kind, text) = (event.kind.as_ref(), event.text.as_str());
         let (at, pass) = (time(event.at), num(event.pass.get()));
         let values = params![subject, kind, text, at, pass];
-        let key = EventKey::of([&subject, kind, text].map(str::as_bytes));
+        let key = EventKey::new(subject.as_bytes(), kind.as_bytes(), text.as_bytes());
         let again = "UPDATE event SET count = count + 1, at = ?4, pass = ?5 \
                      WHERE seq = ?6 AND subject = ?1 AND kind = ?2 AND text = ?3";
-        if let Some(seq) = self.event_dedup.of(key)
+        if let Some(seq) = self.event_dedup.repeated(key)
             && self.run(again, params![subject, kind, text, at, pass, seq])? > 0
         {
             self.event_rows.push(None);

@@ -16,46 +16,59 @@ pub(crate) struct EventKey {
 }
 
 impl EventKey {
-    pub(crate) fn of([subject, kind, text]: [&[u8]; 3]) -> Self {
+    pub(crate) fn new(subject: &[u8], kind: &[u8], text: &[u8]) -> Self {
         Self { subject: sum(&[subject]), content: sum(&[kind, text]) }
     }
 }
 
-/// By subject: the content checksum and sequence number of its latest event.
+#[derive(Debug)]
+struct LatestEvent {
+    /// The checksum of its kind and text.
+    content: i64,
+    seq: i64,
+}
+
+/// The latest events, by the checksum of their subject.
 #[derive(Debug, Default)]
-pub(crate) struct EventDedup(BTreeMap<i64, (i64, i64)>);
+pub(crate) struct EventDedup(BTreeMap<i64, LatestEvent>);
 
 impl EventDedup {
     /// Loads the latest events from the journal.
     pub(crate) fn read(conn: &Connection) -> rusqlite::Result<Self> {
-        let read = |row: &Row<'_>| {
-            let bytes = |column| row.get_ref(column).map(|is| is.as_bytes().unwrap_or_default());
-            Ok((EventKey::of([bytes(0)?, bytes(1)?, bytes(2)?]), row.get(3)?))
-        };
-        let mut event_dedup = Self::default();
-        let sql = "SELECT subject, kind, text, seq FROM event ORDER BY seq";
-        for row in conn.prepare_cached(sql)?.query_map([], read)? {
-            let (key, seq) = row?;
-            event_dedup.note(key, seq);
+        let mut statement =
+            conn.prepare_cached("SELECT subject, kind, text, seq FROM event ORDER BY seq")?;
+        let mut rows = statement.query([])?;
+
+        let mut dedup = Self::default();
+        while let Some(row) = rows.next()? {
+            let key = EventKey::new(bytes(row, 0)?, bytes(row, 1)?, bytes(row, 2)?);
+            dedup.note(key, row.get(3)?);
         }
-        Ok(event_dedup)
+        Ok(dedup)
     }
 
     /// The sequence number of the event that `key` probably repeats.
-    pub(crate) fn of(&self, key: EventKey) -> Option<i64> {
-        self.0.get(&key.subject).filter(|(content, _)| *content == key.content).map(|(_, seq)| *seq)
+    pub(crate) fn repeated(&self, key: EventKey) -> Option<i64> {
+        let latest = self.0.get(&key.subject)?;
+        (latest.content == key.content).then_some(latest.seq)
     }
 
     /// Notes a new event.
     pub(crate) fn note(&mut self, key: EventKey, seq: i64) {
-        self.0.insert(key.subject, (key.content, seq));
+        self.0.insert(key.subject, LatestEvent { content: key.content, seq });
     }
 
     /// Forgets the subjects whose events have all been pruned.
     pub(crate) fn forget_pruned(&mut self, conn: &Connection) -> rusqlite::Result<()> {
-        let mut first = conn.prepare_cached("SELECT coalesce(min(seq), 0) FROM event")?;
-        let first: i64 = first.query_row([], |row| row.get(0))?;
-        self.0.retain(|_, (_, seq)| *seq >= first);
+        let mut statement = conn.prepare_cached("SELECT coalesce(min(seq), 0) FROM event")?;
+        let oldest: i64 = statement.query_row([], |row| row.get(0))?;
+
+        self.0.retain(|_subject, latest| latest.seq >= oldest);
         Ok(())
     }
+}
+
+/// The raw text of a column. A damaged value counts as empty, so that the journal still opens.
+fn bytes<'a>(row: &'a Row<'_>, column: usize) -> rusqlite::Result<&'a [u8]> {
+    Ok(row.get_ref(column)?.as_bytes().unwrap_or_default())
 }

@@ -45,17 +45,24 @@ impl Dispatcher {
         let mut followers: Vec<BoxFuture<'static, ()>> = Vec::new();
         for (name, throttled) in &self.shared.providers {
             let Some(stale) = throttled.provider.warnings_stale() else { continue };
-            let (name, provider) = (name.clone(), Arc::clone(&throttled.provider));
-            let (run, report) = (self.shared.run, report.clone());
+            let name = name.clone();
+            let provider = Arc::clone(&throttled.provider);
+            let run = self.shared.run;
+            let report = report.clone();
+
             followers.push(Box::pin(async move {
                 let mut last = Vec::new();
                 loop {
                     stale.notified().await;
-                    if let Some(warnings) = provider.warnings(run).await.filter(|new| *new != last)
+
+                    // If the provider cannot be asked, its last warnings stay.
+                    if let Some(warnings) = provider.warnings(run).await
+                        && warnings != last
                     {
                         last.clone_from(&warnings);
                         report(name.clone(), warnings);
                     }
+
                     tokio::time::sleep(PAUSE).await;
                 }
             }));

@@ -1,6 +1,8 @@
 //! The tunnels of one node, as they are stored.
+//!
+//! The record is journaled with the node's lease, so that the next driver opens the same ports.
 
-use std::{net::SocketAddr, sync::Arc};
+use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
 use reconciler_model::{
     id::Uuid,
@@ -55,16 +57,18 @@ pub(super) struct FromNode {
 }
 
 impl ToNode {
+    /// The arguments of `ssh` that open this tunnel.
     pub(super) fn forwarding(&self) -> Forwarding {
         ["-L".to_owned(), format!("{LOOPBACK}:{}:[{}]:{}", self.local, self.host, self.port)]
     }
 }
 
 impl FromNode {
-    /// Each connection has its own socket, because sshd may hold that of a dead one for hours.
+    /// The arguments of `ssh` that open this tunnel. Each connection has its own socket, because
+    /// sshd may hold that of a dead one for hours.
     pub(super) fn forwarding(&self, connection: &str) -> Forwarding {
-        let (ip, port) = (self.target.ip(), self.target.port());
-        ["-R".to_owned(), format!("[{}/{connection}]:[{ip}]:{port}", self.dir)]
+        let socket = format!("{}/{connection}", self.dir);
+        ["-R".to_owned(), format!("[{socket}]:[{}]:{}", self.target.ip(), self.target.port())]
     }
 }
 
@@ -73,29 +77,43 @@ impl Record {
         !self.to_node.is_empty() || !self.from_node.is_empty()
     }
 
+    /// The port of this machine that leads to `host:port` on the node's host.
     pub(super) fn local_port(&self, host: &str, port: u16) -> Option<u16> {
-        self.to_node.iter().find(|it| it.host == host && it.port == port).map(|it| it.local)
+        let tunnel =
+            self.to_node.iter().find(|tunnel| tunnel.host == host && tunnel.port == port)?;
+        Some(tunnel.local)
     }
 
-    /// The node's endpoint as this machine sees it.
+    /// The node's endpoint as this machine sees it. `None` unless every port has a tunnel.
     pub(super) fn local_endpoint(&self) -> Option<Endpoint> {
-        let Endpoint { host, ports } = self.endpoint.as_ref()?;
-        let local =
-            |(name, port): (&String, &u16)| Some((name.clone(), self.local_port(host, *port)?));
-        let ports = ports.iter().map(local).collect::<Option<_>>()?;
+        let on_host = self.endpoint.as_ref()?;
+
+        let mut ports = BTreeMap::new();
+        for (name, port) in on_host.ports.iter() {
+            ports.insert(name.clone(), self.local_port(&on_host.host, *port)?);
+        }
         Some(Endpoint { host: LOOPBACK.into(), ports: Arc::new(ports) })
     }
 
     /// The record that was journaled with `lease`.
     pub(super) fn of(lease: &LeaseFacts) -> Option<Self> {
-        let record: Self = serde_json::from_str(lease.handle.get(ENTRY)?).ok()?;
+        let text = lease.handle.get(ENTRY)?;
+        let record: Self = serde_json::from_str(text)
+            .inspect_err(|error| tracing::debug!(%error, "cannot read the tunnels of a lease"))
+            .ok()?;
         Some(Self { lease: Some(lease.id.clone()), ..record })
     }
 
     /// Adds this record to `lease`, so that it is journaled.
     pub(super) fn add_to(&self, lease: &mut LeaseFacts) {
-        let text = serde_json::to_string(&Self { lease: None, ..self.clone() });
-        let Some(text) = text.ok().filter(|_| self.has_tunnels()) else { return };
+        if !self.has_tunnels() {
+            return;
+        }
+
+        // The lease has its own id, from which `of` restores this field.
+        let stored = Self { lease: None, ..self.clone() };
+        let Ok(text) = serde_json::to_string(&stored) else { return };
+
         let entries = lease.handle.iter().chain([(ENTRY, text.as_str())]);
         let entries =
             entries.map(|(name, value)| (name.to_owned(), value.to_owned())).collect_tree();

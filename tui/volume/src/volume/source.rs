@@ -53,10 +53,12 @@ impl Source {
             Some(path) => path,
             None => latest(context, target).await?,
         };
+
         let dir = context.paths.dir().to_owned();
         let time = system_clock()().as_millis();
         let staged = absolute(&dir.join(format!("restore-{}-{time}.tar", target.name)))?;
-        if let Some((host, path)) = on_host(context, target, &named) {
+
+        if let Some(HostPath { host, path }) = on_host(context, target, &named) {
             print::note(format!("fetching the archive from {host}"));
             let reader = target.reader.clone();
             return blocking(move || {
@@ -67,10 +69,14 @@ impl Source {
             })
             .await;
         }
+
         let shown = snapshot_or_file(context, &target.name, &named)?;
-        if visit::current().is_some_and(|visit| shown.starts_with(&visit.files_root)) {
+        if let Some(visit) = visit::current()
+            && shown.starts_with(&visit.files_root)
+        {
             return Ok(Self { shown, path: staged, origin: Origin::Sent });
         }
+
         // A path such as `/dev/stdin` means another file to the driver. Reading it reports any error.
         let path = fs::canonicalize(&shown).unwrap_or_else(|_unreadable| shown.clone());
         Ok(Self { shown, path, origin: Origin::InPlace })
@@ -100,11 +106,18 @@ impl Source {
         match self.origin {
             Origin::InPlace => return Ok(None),
             Origin::Sent => {
-                self.path.parent().map_or(Ok(()), create_private_dir)?;
-                fs::hard_link(&self.shown, &self.path)
-                    .or_else(|_other_disk| fs::copy(&self.shown, &self.path).map(drop))?;
+                if let Some(dir) = self.path.parent() {
+                    create_private_dir(dir)?;
+                }
+                // A link takes no space, but cannot lead to another disk.
+                if fs::hard_link(&self.shown, &self.path).is_err() {
+                    fs::copy(&self.shown, &self.path)?;
+                }
             }
-            Origin::Fetched(archive) => drop(archive.publish(&AtomicBool::new(false))?),
+            Origin::Fetched(archive) => {
+                let is_cancelled = AtomicBool::new(false);
+                archive.publish(&is_cancelled)?;
+            }
         }
         Ok(Some(self.path))
     }
@@ -112,55 +125,75 @@ impl Source {
 
 /// Removes a staged copy, unless a restore that needs it is still open. A driver then removes it.
 pub(super) fn discard(context: &Context, staged: &Path, action: &VolumeAction) {
-    let is_needed = known::live(context).map_or(true, |live| {
-        let mut open = live.cluster().run_record().open_tasks();
-        open.any(|task| task.action.on_volume().is_some_and(|work| work.action == *action))
-    });
-    if !is_needed && let Err(error) = if_found(fs::remove_file(staged)) {
+    // Without the journal, nothing shows that the copy is no longer needed.
+    let Ok(live) = known::live(context) else { return };
+
+    let open = live.cluster().run_record().open_tasks();
+    if open.filter_map(|task| task.action.on_volume()).any(|work| work.action == *action) {
+        return;
+    }
+
+    if let Err(error) = if_found(fs::remove_file(staged)) {
         print::note(format!("warning: cannot remove {}: {error}", staged.display()));
     }
 }
 
-/// The host and the path, if `named` is `HOST:PATH`.
-fn on_host(context: &Context, target: &Target, named: &Path) -> Option<(String, PathBuf)> {
+/// A file on a host of the volume's provider.
+struct HostPath {
+    host: String,
+    path: PathBuf,
+}
+
+/// Reads `named` as `HOST:PATH`, unless a local file has that name.
+fn on_host(context: &Context, target: &Target, named: &Path) -> Option<HostPath> {
     if named.exists() {
         return None;
     }
+
+    // The name of a host may have colons, so each one is tried as a prefix.
     let pool = context.loaded.shape.placement().pools.get(&target.reader.volume.spec.provider)?;
     pool.sites.keys().find_map(|host| {
         let path = named.to_str()?.strip_prefix(host)?.strip_prefix(':')?;
-        Some((host.clone(), PathBuf::from(path)))
+        Some(HostPath { host: host.clone(), path: path.into() })
     })
 }
 
 /// The path, or `HOST:PATH`, of the newest archive that the volume's schedule has written.
 async fn latest(context: &Context, target: &Target) -> Result<PathBuf, Failure> {
+    let volume = &target.name;
     let reader = target.reader.clone();
     let base_dir = context.base_dir();
     let shape = context.loaded.shape.clone();
-    let found = blocking(move || Ok(reader.newest_backup(&base_dir, &shape))).await?;
-    let volume = &target.name;
+    let listed = blocking(move || Ok(reader.newest_backup(&base_dir, &shape))).await?;
+
     let live = known::live(context)?;
     let firings = live.cluster().firings(live.shape(), &Scheduled::Backup(volume.clone()));
     let journaled = firings.and_then(|firings| firings.newest.as_ref());
-    if let Some(archive) = found.map_err(crate::data_task::failure_of)?
-        && journaled
-            .is_none_or(|newest| newest.at < archive.created || newest.archive == archive.path)
-    {
-        // The backup may have run after the loss that this restore is meant to undo.
-        if let Some(earlier) = archive.last_with_files {
-            let text = format!("the newest backup of `{volume}`, {}, has no files", archive.path);
-            let hint =
-                format!("name a backup in place of --latest; the last with files is {earlier}");
-            return Err(Failure::new(Exit::Invalid, text).hint(hint));
+
+    let archive = match (listed.map_err(crate::data_task::failure_of)?, journaled) {
+        (None, None) => {
+            let text = format!("volume `{volume}` has no scheduled backup yet");
+            return Err(
+                Failure::new(Exit::Invalid, text).hint("name a backup in place of --latest")
+            );
         }
-        return Ok(archive.path.into());
-    }
-    let Some(newest) = journaled else {
-        let text = format!("volume `{volume}` has no scheduled backup yet");
-        return Err(Failure::new(Exit::Invalid, text).hint("name a backup in place of --latest"));
+        (None, Some(journaled)) => return Ok(journaled.archive.clone().into()),
+        // The journal knows a later backup than any in the schedule's folder.
+        (Some(listed), Some(journaled))
+            if journaled.at >= listed.created && journaled.archive != listed.path =>
+        {
+            return Ok(journaled.archive.clone().into());
+        }
+        (Some(listed), _) => listed,
     };
-    Ok(newest.archive.clone().into())
+
+    // The backup may have run after the loss that this restore is meant to undo.
+    if let Some(earlier) = archive.last_with_files {
+        let text = format!("the newest backup of `{volume}`, {}, has no files", archive.path);
+        let hint = format!("name a backup in place of --latest; the last with files is {earlier}");
+        return Err(Failure::new(Exit::Invalid, text).hint(hint));
+    }
+    Ok(archive.path.into())
 }
 
 /// The newest snapshot with the given name, or else the file.
@@ -170,15 +203,18 @@ fn snapshot_or_file(
     source: &Path,
 ) -> Result<PathBuf, Failure> {
     let snapshots = known::snapshots(context)?.remove(volume).unwrap_or_default();
-    let named = snapshots.into_iter().filter(|one| source.as_os_str() == one.name.as_str());
-    if let Some(snapshot) =
-        named.max_by_key(|one| one.manifest.as_ref().map(|manifest| manifest.created))
-    {
+    let newest = snapshots
+        .into_iter()
+        .filter(|snapshot| source.as_os_str() == snapshot.name.as_str())
+        .max_by_key(|snapshot| snapshot.manifest.as_ref().map(|manifest| manifest.created));
+    if let Some(snapshot) = newest {
         return Ok(snapshot.path);
     }
+
     if source.symlink_metadata().is_ok() {
         return absolute(source);
     }
+
     let source = source.display();
     let text = format!("`{source}` is neither a snapshot of volume `{volume}` nor a file");
     Err(Failure::new(Exit::Invalid, text).hint("levelhead volume list"))
