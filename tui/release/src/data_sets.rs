@@ -11,6 +11,7 @@ use tui_session::{
         print,
     },
 };
+use walkdir::WalkDir;
 
 use crate::{folder::list, working_copy::WorkingCopy};
 
@@ -21,18 +22,9 @@ const ENTRIES_MAX: usize = 20_000;
 
 /// The size of the first files below `path`.
 fn size_of(path: &Path) -> u64 {
-    let mut open = vec![path.to_owned()];
-    let mut bytes = 0;
-    for _ in 0..ENTRIES_MAX {
-        let Some(next) = open.pop() else { break };
-        match fs::read_dir(&next) {
-            Ok(entries) => {
-                open.extend(entries.flatten().take(ENTRIES_MAX).map(|entry| entry.path()));
-            }
-            Err(_no_folder) => bytes += next.metadata().map_or(0, |file| file.len()),
-        }
-    }
-    bytes
+    let entries = WalkDir::new(path).follow_links(true).into_iter().take(ENTRIES_MAX).flatten();
+    let files = entries.filter(|entry| !entry.file_type().is_dir());
+    files.filter_map(|file| file.metadata().ok()).map(|facts| facts.len()).sum()
 }
 
 /// Names the results that `up --resume` may need, and that a person has moved or deleted. Returns false if

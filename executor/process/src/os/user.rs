@@ -9,6 +9,7 @@ use std::{
 use executor_os::sys::{self, Account};
 use rustix::process::{getegid, geteuid};
 use serde::{Deserialize, Serialize};
+use walkdir::{DirEntry, WalkDir};
 
 use crate::error::Problem;
 
@@ -105,18 +106,14 @@ impl Credentials {
 
     /// Follows no link and stays on one file system.
     fn take_contents(&self, dir: &Path, device: u64) -> io::Result<()> {
-        let mut dirs = vec![dir.to_owned()];
-        while let Some(dir) = dirs.pop() {
-            for entry in fs::read_dir(dir)? {
-                let entry = entry?;
-                let facts = entry.metadata()?;
-                if facts.is_dir() && facts.dev() != device {
-                    continue;
-                }
-                lchown(entry.path(), Some(self.uid), Some(self.gid))?;
-                dirs.extend(facts.is_dir().then(|| entry.path()));
-            }
+        let entries = WalkDir::new(dir).min_depth(1).into_iter();
+        for entry in entries.filter_entry(|entry| !is_mount_point(entry, device)) {
+            lchown(entry?.path(), Some(self.uid), Some(self.gid))?;
         }
         Ok(())
     }
+}
+
+fn is_mount_point(entry: &DirEntry, device: u64) -> bool {
+    entry.file_type().is_dir() && entry.metadata().is_ok_and(|facts| facts.dev() != device)
 }
