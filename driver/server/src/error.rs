@@ -29,7 +29,7 @@ pub(crate) enum ServerError {
     #[error("lost the connection to {peer}: {source}")]
     ConnectionLost { peer: String, source: io::Error },
     #[error("the connection of this command has ended")]
-    VisitEnded,
+    CommandEnded,
     #[error("cannot use the driver's server {server}: {source}")]
     NoGreeting { server: String, source: io::Error },
     #[error("the checkout runs an older Levelhead than the driver's server")]
@@ -57,7 +57,7 @@ impl From<ServerError> for Failure {
             ),
             ServerError::ConnectionLost { .. } => failure
                 .hint("`levelhead status` shows the current state; the command is safe to repeat"),
-            ServerError::VisitEnded => failure,
+            ServerError::CommandEnded => failure,
             ServerError::NoGreeting { .. } | ServerError::OlderCheckout => failure.hint(
                 "if the provider sets `binary`, that must be the version that the checkout runs",
             ),

@@ -22,7 +22,7 @@ use reconciler_core::{
     time::Millis,
 };
 
-use crate::{Hello, Outcome, ResetFlags, failure::Failure, visit::Visit};
+use crate::{Hello, Outcome, ResetFlags, failure::Failure, remote_command::RemoteCommand};
 
 /// The output to the person, from either machine.
 pub trait FrontEnd {
@@ -45,8 +45,8 @@ pub trait CheckoutFrontEnd: FrontEnd {
     /// Asks a question. The answer is false without a terminal.
     fn confirm(&self, question: &str) -> Outcome<bool>;
 
-    /// A visit with the person's arguments, terminals and time zone.
-    fn new_visit(&self) -> Visit;
+    /// A remote command with the person's arguments, terminals and time zone.
+    fn new_remote_command(&self) -> RemoteCommand;
 
     /// True if the command on the server may use the person's terminal.
     fn has_terminal(&self) -> bool;

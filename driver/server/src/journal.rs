@@ -49,7 +49,7 @@ use crate::{
     failure::{Exit, Failure, chain},
     front_end::{Context, Control},
     messages::Parcel,
-    visit::moved_path,
+    remote_command::moved_path,
 };
 
 pub(crate) use driver_relocation::place::Place;

@@ -1,7 +1,7 @@
 //! Internal: `[driver] host`, which keeps a run's driver and journal on a server.
 //!
 //! A command in a checkout opens two SSH sessions there. On the first, `levelhead serve-driver`
-//! receives what the command needs. The second runs the command line itself, as a *visit*.
+//! receives what the command needs. The second runs the command line itself, as a *remote command*.
 //!
 //! - `checkout`: finds the run, sends the file and the code, authorises the run's key, and moves it.
 //!   It also recovers the run of a lost server, and keeps the standbys of a run in etcd current.
@@ -29,8 +29,8 @@ mod inputs;
 mod journal;
 pub mod mark;
 mod messages;
+pub mod remote_command;
 mod server;
-pub mod visit;
 mod wire;
 
 pub use checkout::{
@@ -38,4 +38,4 @@ pub use checkout::{
 };
 pub use error::{Outcome, cannot};
 pub use messages::Hello;
-pub use server::{Assignment, RunningVisit, VariablesChange, discard_ended_visits, serve};
+pub use server::{Assignment, RunningCommand, VariablesChange, discard_ended_commands, serve};

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     journal::{Place, Standing},
-    visit::{NewSets, Typed, Visit},
+    remote_command::{NewSets, RemoteCommand, Typed},
 };
 
 /// The first request. The response is a `Greeting`.
@@ -55,8 +55,9 @@ pub(crate) struct Greeting {
     pub(crate) has_file: bool,
     /// The hosts of a run that is down, which therefore lack its key.
     pub(crate) locked_out: Vec<Target>,
-    /// The directory of this visit.
-    pub(crate) visit: PathBuf,
+    /// The directory of this remote command.
+    #[serde(rename = "visit")]
+    pub(crate) command_dir: PathBuf,
     /// The directory of the cluster file.
     pub(crate) project: PathBuf,
     /// The directory for the files of the command line.
@@ -174,7 +175,7 @@ pub(crate) struct Pinned {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Finished {
     pub(crate) has_run: bool,
-    /// True if the visit has made its file that of the run.
+    /// True if the remote command has made its file that of the run.
     pub(crate) is_committed: bool,
     /// True if the command has ended because the run's variables changed while it was prepared.
     pub(crate) is_outdated: bool,
@@ -227,7 +228,7 @@ pub(crate) enum Request {
     /// Begins an empty journal that may take over nodes which were created under `fence`.
     BeginAbove { uuid: Uuid, fence: Fence },
     /// Stores what the command needs.
-    Prepare(Box<Visit>),
+    Prepare(Box<RemoteCommand>),
     /// Signals the command.
     Signal(i32),
     /// Starts or retires the driver after the command, and responds with [`Finished`].
@@ -238,7 +239,7 @@ pub(crate) enum Request {
     MayLeave,
     /// Responds with a description of each folder of archives that a move leaves behind.
     ListArchives,
-    /// Keeps the other open visits from moving the run. One may still have a request under way,
+    /// Keeps the other open remote commands from moving the run. One may still have a request under way,
     /// although its checkout is gone.
     Supersede,
     /// Stops the driver. The server sends a [`Parcel`] and the backup.
@@ -253,11 +254,11 @@ pub(crate) enum Request {
     Settled,
     /// Responds with the [`Lineage`](driver_relocation::steps::directory::Lineage) of the journal.
     GetLineage,
-    /// Starts the driver of a recovered journal with the file and the secrets of this visit.
+    /// Starts the driver of a recovered journal with the file and the secrets of this remote command.
     Resume { is_whole: bool },
     /// This host sends the keys and the backup that it keeps for the driver of the run.
     GetCopy(Uuid),
-    /// The checkout sends those, and they become the run. With `is_preview`, only this visit sees it.
+    /// The checkout sends those, and they become the run. With `is_preview`, only this remote command sees it.
     Recover { is_preview: bool },
     /// Stops the driver for good, and removes its keys and secrets. The run is at this place now.
     Retire(Place),
@@ -267,7 +268,7 @@ pub(crate) enum Request {
     ListNodes(Target),
     /// Records the servers that the run was recovered from, and that may return.
     SetLost(Vec<LostServer>),
-    /// Stops the driver until the visit ends.
+    /// Stops the driver until the remote command ends.
     Pause,
     /// Stops the driver.
     Stop,

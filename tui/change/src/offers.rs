@@ -11,7 +11,7 @@ use reconciler_core::{
     redact::Redacted,
     tree::CollectTree as _,
 };
-use tui_session::{context::Context, output::print, visit};
+use tui_session::{context::Context, output::print, remote_command};
 
 /// `None` if `provider` rents nothing, or is not in the file.
 pub async fn search(
@@ -21,7 +21,7 @@ pub async fn search(
 ) -> Option<Result<Vec<Offer>, Redacted>> {
     let declared = context.loaded.providers.get(provider)?;
     let base_dir = context.base_dir();
-    let secrets = visit::secrets(&base_dir);
+    let secrets = remote_command::secrets(&base_dir);
     let env = ProviderEnv { state_dir: context.paths.provider(provider), secrets, base_dir };
     Some(context.catalogue.get(&declared.kind)?.offers(&declared.options, &env, spec)?.await)
 }

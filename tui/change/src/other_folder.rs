@@ -13,14 +13,14 @@ use tui_session::{
     context::Context,
     known_runs::KnownRun,
     output::exit::{Exit, Failure},
-    visit,
+    remote_command,
 };
 use tui_text::command_hint::quoted;
 
 use crate::{change::request::ChangeRequest, volumes::Deletion};
 
 pub fn is_local(context: &Context) -> bool {
-    context.remote.is_none() && !context.is_in_etcd() && visit::current().is_none()
+    context.remote.is_none() && !context.is_in_etcd() && remote_command::current().is_none()
 }
 
 /// The existing folder that has used a run last, or else first, unless that is the folder of `context`.

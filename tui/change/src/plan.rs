@@ -17,7 +17,7 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         plan_text, print,
     },
-    renewal, visit,
+    remote_command, renewal,
 };
 
 /// Shows the plan for the file. With `offline`, no provider is contacted.
@@ -33,7 +33,7 @@ pub async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
         context.command("plan")
     } else if plan.outside_window.is_some() {
         context.command("maintenance status")
-    } else if tui_session::visit::current().is_some_and(|visit| visit.moves_driver) {
+    } else if tui_session::remote_command::current().is_some_and(|command| command.moves_driver) {
         context.command("up -d")
     } else {
         context.command(&format!("apply {}", plan_text::confirmation(&plan)))
@@ -43,7 +43,7 @@ pub async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
         Box::pin(crate::offers::warn_if_none(context, &plan)).await;
     }
     if !(offline || plan.empty || context.global.json || context.is_driven().unwrap_or(true))
-        && visit::terminals().1
+        && remote_command::terminals().1
     {
         print::note(format!("or, to also supervise the nodes: {}", context.command("up -d")));
     }
@@ -77,7 +77,7 @@ pub(crate) async fn dry_run(context: &Context, change: &Change) -> Result<Plan, 
 async fn plan_by_driver(context: &Context, change: &Change) -> Result<Option<Plan>, Failure> {
     let is_file = matches!(change.edit, Edit::File { .. });
     // The driver that carries the plan out will be this program.
-    if is_file && visit::current().is_some_and(|visit| visit.upgrades) {
+    if is_file && remote_command::current().is_some_and(|command| command.upgrades) {
         return Ok(None);
     }
     let outdated = if is_file { Some(renewal::client::differences(context).await?) } else { None };
@@ -158,7 +158,7 @@ fn file_age(context: &Context, edit: &Edit) -> Option<String> {
 /// The file that the run was last applied from, if it is not the one that was named now.
 pub(crate) fn applied_elsewhere(context: &Context) -> Option<String> {
     // Each machine of a run in etcd has a copy of its own, and so has each checkout.
-    if context.remote.is_some() || context.is_in_etcd() || visit::current().is_some() {
+    if context.remote.is_some() || context.is_in_etcd() || remote_command::current().is_some() {
         return None;
     }
     let path = Offline::open(&context.paths).ok()?.applied_from()?.to_owned();
@@ -195,12 +195,12 @@ pub(crate) fn show(context: &Context, plan: &Plan, next: &str) -> Result<(), Fai
         return print::json(&PlanJson {
             plan,
             last_applied_from: applied_from,
-            checkout_notes: visit::notes(),
+            checkout_notes: remote_command::notes(),
         });
     }
     print::note(deploy_text::heading(context));
     applied_from.iter().map(|path| path_note(context, path)).for_each(print::line);
-    visit::notes().iter().for_each(print::line);
+    remote_command::notes().iter().for_each(print::line);
     for line in plan_text::lines(plan) {
         print::line(line);
     }

@@ -21,7 +21,7 @@ use tui_session::{
         cost_text, escape, exit::Failure, features, print, progress, resource_text, style,
         table::table,
     },
-    visit,
+    remote_command,
 };
 use tui_text::node_status::NodeStatus;
 
@@ -406,7 +406,8 @@ fn remarks(context: &Context, view: &RunView) -> Vec<String> {
     }
     if let Some(file) = &view.file {
         // A server has only a copy of the file.
-        let typed = visit::current().map(|visit| visit.typed.file.display().to_string());
+        let typed = remote_command::current()
+            .map(|remote_command| remote_command.typed.file.display().to_string());
         let path = typed.as_ref().unwrap_or(&file.path);
         let expired = view.outstanding.iter().filter(|one| one.is_expiry());
         let is_expired = |group: &str| expired.clone().any(|one| one.subject == group);

@@ -20,7 +20,7 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         print, style,
     },
-    visit,
+    remote_command,
 };
 use tui_text::command_hint::CommandHints;
 
@@ -56,7 +56,9 @@ pub fn main(
         Ok(parsed) => parsed,
         Err(error) => return usage(&error),
     };
-    if let Some(Verb::Standalone(StandaloneVerb::ServeDriver { visit: Some(dir) })) = &cli.verb {
+    if let Some(Verb::Standalone(StandaloneVerb::ServeDriver { command_dir: Some(dir) })) =
+        &cli.verb
+    {
         let entered = match tui_server::enter(dir) {
             Ok(entered) => entered,
             Err(failure) => return ended(Err(failure), false),
@@ -70,7 +72,7 @@ pub fn main(
     style::set_color(cli.global.color);
     let as_json = cli.global.json || cli.verb.as_ref().is_some_and(logs_json);
     // On a terminal the user may be prompted, and has to see the plan even with `--json`.
-    if as_json && cli.verb.is_some() && !visit::terminals().0 {
+    if as_json && cli.verb.is_some() && !remote_command::terminals().0 {
         print::set_quiet();
     }
     if let Some(outcome) = forward(&mut cli, catalogue, &file, line).transpose() {
@@ -105,7 +107,10 @@ pub fn main(
 fn convert_project(verb: &Verb, target: &Target<'_>) -> Result<(), Failure> {
     let Target { global, file, .. } = *target;
     let is_dev = matches!(verb, Verb::Run(RunVerb::Change(ChangeVerb::Dev(_))));
-    if is_dev || !verb.reads_file() || global.driver.attach.is_some() || visit::current().is_some()
+    if is_dev
+        || !verb.reads_file()
+        || global.driver.attach.is_some()
+        || remote_command::current().is_some()
     {
         return Ok(());
     }

@@ -19,7 +19,7 @@ use tui_session::{
         exit::{DISK_HINT, Exit, Failure},
         print,
     },
-    visit,
+    remote_command,
 };
 use tui_text::command_hint::quoted;
 
@@ -186,7 +186,7 @@ fn refuse_server(context: &Context) -> Result<(), Failure> {
         format!("provider `{name}` puts its nodes on servers")
     } else if context.is_in_etcd() || context.configured_cluster()?.is_some() {
         "several machines share its journal".to_owned()
-    } else if visit::moved_path(&context.paths).exists() {
+    } else if remote_command::moved_path(&context.paths).exists() {
         "its driver has moved to a server".to_owned()
     } else {
         return Ok(());

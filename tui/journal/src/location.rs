@@ -16,7 +16,7 @@ use tui_session::{
         exit::{Exit, Failure, chain},
         print,
     },
-    visit,
+    remote_command,
 };
 use tui_text::command_hint::quoted;
 
@@ -37,8 +37,8 @@ impl JournalLocation {
     /// been lost too.
     pub(crate) fn find(at: JournalFlags, global: &Global) -> Result<Self, Failure> {
         let global = global.clone();
-        // The file of a visit is on another machine.
-        let at = JournalFlags { file: at.file.filter(|_| visit::current().is_none()) };
+        // The file of a remote command is on another machine.
+        let at = JournalFlags { file: at.file.filter(|_| remote_command::current().is_none()) };
         if let (Some(dir), None) = (&global.state_dir, &at.file) {
             let paths = StatePaths::new(absolute(dir)?);
             return Ok(Self { global, paths, run: None, file: None });
@@ -68,8 +68,9 @@ impl JournalLocation {
 
     /// A complete `levelhead journal` command line for this journal.
     pub(crate) fn command(&self, words: &str) -> String {
-        if let Some(visit) = visit::current() {
-            return tui_session::visit::hints(&visit.typed).command(&format!("journal {words}"));
+        if let Some(command) = remote_command::current() {
+            return tui_session::remote_command::hints(&command.typed)
+                .command(&format!("journal {words}"));
         }
         let file = self.file.as_deref().map(|file| format!(" --file {}", quoted(file)));
         let dir = self.global.state_dir.as_deref();
@@ -85,7 +86,7 @@ impl JournalLocation {
     pub(crate) fn suggest_driver(&self) {
         print::note("a driver inspects every provider before it changes anything");
         // A new server has neither the file nor a key for the hosts yet.
-        let verb = if visit::current().is_some() { "up" } else { "driver -d" };
+        let verb = if remote_command::current().is_some() { "up" } else { "driver -d" };
         print::note(format!("next: {}", self.global.hints(self.file()).command(verb)));
     }
 

@@ -73,11 +73,11 @@ fn replace(
     let mut replacement = Replacement { dir, source, run: journal.run, seen, now: now() };
     let again = journal.command(words);
     let failed = |error| failure(error, journal, &again);
-    if tui_session::visit::current().is_some()
+    if tui_session::remote_command::current().is_some()
         && let Preview { present: None, fence, .. } = replacement.preview().map_err(failed)?
     {
         replacement.seen =
-            Fence::new(fence.get().saturating_add(tui_session::visit::LOST_STARTS_MAX));
+            Fence::new(fence.get().saturating_add(tui_session::remote_command::LOST_STARTS_MAX));
     }
     let Some(prefix) = confirm else {
         let preview = replacement.preview().map_err(failed)?;

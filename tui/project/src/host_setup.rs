@@ -63,7 +63,7 @@ pub async fn run(
         |found: &io::Result<Findings>| found.as_ref().is_ok_and(|found| !found.commands.is_empty());
     if !args.dry_run && all.iter().any(|(_, found)| has_work(found)) {
         let is_confirmed = args.yes
-            || (tui_session::visit::terminals().0
+            || (tui_session::remote_command::terminals().0
                 && ask_yes("Run these commands? Type `yes`: ").await?);
         if !is_confirmed {
             return Err(Failure::new(Exit::Refused, "not confirmed; nothing was changed")
@@ -125,7 +125,7 @@ fn show(Server { name, .. }: &Server, found: &io::Result<Findings>) {
 
 /// Runs the commands, and surveys the server again. On a terminal, sudo can ask for a password.
 async fn prepare(server: &Server, found: &Findings) -> io::Result<Findings> {
-    let has_terminal = tui_session::visit::terminals().0;
+    let has_terminal = tui_session::remote_command::terminals().0;
     let script = format!("PATH=$PATH:/usr/sbin:/sbin; {}", found.commands.join("; "));
     let sudo: &[&str] = match (found.is_root, has_terminal) {
         (true, _) => &[],

@@ -18,7 +18,7 @@ pub(crate) fn settle(
     loop {
         let imported = read(site)?;
         let Some(question) = imported.questions.first() else { return Ok(imported) };
-        if !(may_ask && tui_session::visit::terminals().0) {
+        if !(may_ask && tui_session::remote_command::terminals().0) {
             return Ok(imported);
         }
         match question {

@@ -16,7 +16,7 @@ use tui_session::{
         exit::{Exit, Failure},
         print,
     },
-    visit,
+    remote_command,
 };
 
 use crate::{build::Builder, machines::Machines, working_copy::WorkingCopy};
@@ -42,7 +42,7 @@ pub fn first_node_edit(
     counts: &BTreeMap<GroupId, u32>,
 ) -> Result<Option<Edit>, Failure> {
     let Some(live) = context.config.applied() else { return Ok(None) };
-    if live.origin().down || visit::current().is_some() {
+    if live.origin().down || remote_command::current().is_some() {
         return Ok(None);
     }
     // The driver reports an unknown group, and a count that `autoscale` forbids.

@@ -36,7 +36,7 @@ pub enum Intent<'a> {
 pub fn file_edit(context: &Context, intent: Intent<'_>) -> Result<Edit, Failure> {
     let mut edit = context.file_edit()?;
     let Edit::File { shape, .. } = &mut edit else { return Ok(edit) };
-    if let Some(sent) = tui_session::visit::current().and_then(|it| it.release.clone()) {
+    if let Some(sent) = tui_session::remote_command::current().and_then(|it| it.release.clone()) {
         **shape = sent;
         return Ok(edit);
     }

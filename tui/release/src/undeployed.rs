@@ -12,8 +12,8 @@ use crate::{build_context::BuildContext, working_copy::WorkingCopy};
 /// The groups whose working copy differs from their release. A folder that cannot be read, or a
 /// driver on another machine, gives none.
 pub fn undeployed(context: &Context) -> Vec<Undeployed> {
-    if let Some(visit) = tui_session::visit::current() {
-        return visit.undeployed.clone();
+    if let Some(command) = tui_session::remote_command::current() {
+        return command.undeployed.clone();
     }
     let Some(live) = context.config.applied().filter(|it| !it.origin().down) else {
         return Vec::new();

@@ -21,7 +21,7 @@ use tui_session::{
     context::Context,
     logging,
     output::{exit::Failure, print, style},
-    visit::{self, Visit},
+    remote_command::{self, RemoteCommand},
 };
 
 use crate::{
@@ -143,7 +143,7 @@ impl CheckoutFrontEnd for Cli<InCheckout> {
 
     fn confirm(&self, question: &str) -> Outcome<bool> {
         let mut answer = String::new();
-        let (can_prompt, _) = visit::terminals();
+        let (can_prompt, _) = remote_command::terminals();
         if can_prompt {
             print::note(format!("{question} Type yes:"));
             io::stdin().lock().read_line(&mut answer).map_err(cannot("read the confirmation"))?;
@@ -151,12 +151,12 @@ impl CheckoutFrontEnd for Cli<InCheckout> {
         Ok(answer.trim().eq_ignore_ascii_case("yes"))
     }
 
-    fn new_visit(&self) -> Visit {
-        Visit {
+    fn new_remote_command(&self) -> RemoteCommand {
+        RemoteCommand {
             typed: self.global.typed(&self.side.file),
-            terminals: visit::terminals(),
-            zone: visit::zone_of_this_machine(),
-            ..Visit::default()
+            terminals: remote_command::terminals(),
+            zone: remote_command::zone_of_this_machine(),
+            ..RemoteCommand::default()
         }
     }
 

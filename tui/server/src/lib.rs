@@ -2,7 +2,7 @@
 //! installs units for [`driver_server`], which makes all decisions.
 //!
 //! - `checkout`, `terminal`: on the person's machine.
-//! - `serve`, `visit`: on the server, in the two SSH sessions of a command.
+//! - `serve`, `remote_command`: on the server, in the two SSH sessions of a command.
 //! - `front_end`: the parts that both machines need.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-controller`, `driver-protocol`,
@@ -12,17 +12,17 @@
 
 mod checkout;
 mod front_end;
+mod remote_command;
 mod serve;
 mod terminal;
-mod visit;
 
 pub use checkout::{Checkout, Forwarded};
 pub use driver_server::{
-    Assignment, CommandLine, Deploy, Direction, Kind, ResetFlags, RunningVisit,
-    discard_ended_visits, visit::moved_to,
+    Assignment, CommandLine, Deploy, Direction, Kind, ResetFlags, RunningCommand,
+    discard_ended_commands, remote_command::moved_to,
 };
-pub use serve::serve;
-pub use visit::{
+pub use remote_command::{
     Entered, before_change, enter, is_outdated, prepare_variables, restore_images, running,
     upgrade_driver,
 };
+pub use serve::serve;

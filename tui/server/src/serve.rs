@@ -20,7 +20,7 @@ use tui_session::{
         exit::{Exit, Failure},
         print,
     },
-    visit::{self, Typed},
+    remote_command::{self, Typed},
 };
 
 use crate::front_end::{Cli, Opened};
@@ -50,12 +50,12 @@ impl ServerFrontEnd for Cli<OnServer> {
     fn open(&self, file: &Path, state: &StatePaths) -> Outcome<front_end::Context> {
         let global = Global { state_dir: Some(state.dir().to_owned()), ..self.global.clone() };
         let mut context = Context::open(&global, &self.catalogue, file)?;
-        context.hints = visit::hints(&self.side.typed);
+        context.hints = remote_command::hints(&self.side.typed);
         Ok(Box::new(Opened(context)))
     }
 
     fn command(&self, words: &str) -> String {
-        visit::hints(&self.side.typed).command(words)
+        remote_command::hints(&self.side.typed).command(words)
     }
 
     fn new_uuid(&self, run: &RunName, host_name: &str, state: &StatePaths) -> Uuid {

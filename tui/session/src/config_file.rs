@@ -27,7 +27,7 @@ use super::{
 use crate::{
     args::{global::Global, inputs::ResetFlags},
     output::exit::{Exit, Failure, chain},
-    visit,
+    remote_command,
 };
 
 /// The reason that a verb reads the file.
@@ -61,7 +61,7 @@ pub struct ConfigFile {
 impl ConfigFile {
     /// Finds the run of `file` and its inputs. Creates nothing.
     pub fn locate(global: &Global, file: &Path, purpose: Purpose) -> Self {
-        if let Some(sent) = visit::current().and_then(|visit| visit.file.clone()) {
+        if let Some(sent) = remote_command::current().and_then(|command| command.file.clone()) {
             let config = Self::of_startup(global, file, purpose, sent.startup.clone());
             return Self { resolved: Some(sent.into_resolved(file)), ..config };
         }
@@ -303,7 +303,8 @@ impl ConfigFile {
         // A credential is recorded as a marker, which differs from its value in the environment.
         let is_plain = |(name, value): &(&String, &String)| {
             let is_here = std::env::var(name).is_ok_and(|given| given == **value);
-            is_here || (visit::current().is_some() && *value != reconciler_core::redact::MARK)
+            is_here
+                || (remote_command::current().is_some() && *value != reconciler_core::redact::MARK)
         };
         let variables = self.resolved.iter().flat_map(|resolved| &resolved.variables);
         hints.applying(variables.filter(is_plain), flags.collect())
@@ -351,7 +352,7 @@ impl ConfigFile {
     pub fn notes(&self, global: &Global) -> Vec<String> {
         let mut notes = Vec::new();
         // The checkout has shown them.
-        if visit::current().is_some() {
+        if remote_command::current().is_some() {
             return notes;
         }
         if let Purpose::Apply(_) = self.purpose {

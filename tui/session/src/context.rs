@@ -33,7 +33,7 @@ use super::{
     driver_gone::{DRIVERS_TRIED, DriverError, is_gone},
     logging, ping, remote,
     remote::Remote,
-    renewal, saved, store, visit,
+    remote_command, renewal, saved, store,
 };
 use crate::{
     args::global::Global,
@@ -181,7 +181,7 @@ impl Context {
             sampler: Arc::default(),
             secret_values: None,
         };
-        context.secret_values = visit::secret_values(&context.base_dir());
+        context.secret_values = remote_command::secret_values(&context.base_dir());
         if let Err(failure) = context.refresh_shared() {
             context.config.stale = Some(failure);
         }
@@ -440,7 +440,7 @@ impl Context {
         let host = self.config.resolved.as_ref().and_then(|it| it.driver.host.as_ref());
         let why = match host.filter(|_| !self.paths.journal().exists()) {
             Some(host) => format!("the run has not been started on {host}, its `[driver] host`"),
-            None if visit::moved_path(&self.paths).exists() => {
+            None if remote_command::moved_path(&self.paths).exists() => {
                 "the driver is being moved to another machine".to_owned()
             }
             None => return Ok(()),
@@ -484,8 +484,8 @@ fn read(
 
 /// The user's name, as recorded in the journal.
 pub fn who() -> String {
-    if let Some(visit) = visit::current() {
-        return visit.who.clone();
+    if let Some(command) = remote_command::current() {
+        return command.who.clone();
     }
     let name = std::env::var("USER").or_else(|_unset| std::env::var("LOGNAME"));
     name.map_or_else(

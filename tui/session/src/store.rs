@@ -19,7 +19,7 @@ pub(super) fn configured(file: &Resolved, paths: &StatePaths) -> Result<Option<C
     {
         return Ok(None);
     }
-    let settings = file.store.settings_with(&crate::visit::secrets(&file.store.base_dir));
+    let settings = file.store.settings_with(&crate::remote_command::secrets(&file.store.base_dir));
     let open = |settings| Cluster::new(settings, file.loaded.shape.uuid, paths.dir());
     Ok(settings.map(open).transpose()?)
 }

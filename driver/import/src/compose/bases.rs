@@ -64,17 +64,17 @@ pub(super) fn service_contexts(build: &Node) -> impl Iterator<Item = (&Node, &st
 
 /// The positions `wanted` and all that they are built from, each after its bases.
 pub(super) fn with_bases(all: &[Built<'_>], wanted: impl Iterator<Item = usize>) -> Vec<usize> {
-    fn visit(all: &[Built<'_>], at: usize, seen: &mut [bool], order: &mut Vec<usize>) {
+    fn add_with_bases(all: &[Built<'_>], at: usize, seen: &mut [bool], order: &mut Vec<usize>) {
         if !std::mem::replace(&mut seen[at], true) {
             for base in &all[at].bases {
-                visit(all, *base, seen, order);
+                add_with_bases(all, *base, seen, order);
             }
             order.push(at);
         }
     }
     let mut seen = vec![false; all.len()];
     let mut order = Vec::new();
-    wanted.for_each(|at| visit(all, at, &mut seen, &mut order));
+    wanted.for_each(|at| add_with_bases(all, at, &mut seen, &mut order));
     order
 }
 

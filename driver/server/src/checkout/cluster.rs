@@ -181,7 +181,7 @@ impl Checkout {
 
     pub(super) fn link_to_pod(&self, target: &Target, options: &ProviderOptions) -> Outcome<Link> {
         if !self.start_pod(options, PodUse::Visit)? {
-            let mark = self.front_end.quoted(&crate::visit::moved_path(&self.paths));
+            let mark = self.front_end.quoted(&crate::remote_command::moved_path(&self.paths));
             let message = format!(
                 "the namespace of provider `{target}` has no driver of `{}`; nothing was changed",
                 self.run
@@ -242,7 +242,7 @@ impl Checkout {
         std::cell::Ref::filter_map(self.pods.borrow(), |pods| pods.iter().find(is_it)).ok()
     }
 
-    /// Call it after the last visit. A run that is down, or has left, needs no Pod.
+    /// Call it after the last remote command. A run that is down, or has left, needs no Pod.
     pub(super) fn remove_idle_pods(&self) -> Outcome {
         for pod in self.pods.take() {
             match self.block_on(pod.platform.remove_idle_pod(&self.run))? {

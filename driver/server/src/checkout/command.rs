@@ -21,7 +21,7 @@ use crate::{
     front_end::Streams,
     journal::host_name,
     messages::{OutputFile, Request},
-    visit::Visit,
+    remote_command::RemoteCommand,
 };
 
 /// The variables that choose the form of the output.
@@ -43,7 +43,7 @@ pub(super) fn person() -> String {
 
 impl Checkout {
     /// Sends the files that the command reads, and describes the command.
-    pub(super) fn visit(&self, server: &mut Server) -> Outcome<Visit> {
+    pub(super) fn remote_command(&self, server: &mut Server) -> Outcome<RemoteCommand> {
         if let Err(failure) = server.send_host_binaries(self) {
             // Other commands must work on a full disk.
             if matches!(self.line.kind, Kind::Deploy { .. }) {
@@ -62,13 +62,13 @@ impl Checkout {
                 Direction::Out => server.tell(&Request::ExpectArgument(path))?,
             }
         }
-        Ok(Visit {
+        Ok(RemoteCommand {
             words,
             who: format!("op:{}", person()),
             server_name: crate::hosts::name_of(&self.providers, &server.target),
             files_root: server.greeting.files.to_string_lossy().into_owned(),
             has_standbys: server.greeting.drivers.len() > 1,
-            ..self.front_end.new_visit()
+            ..self.front_end.new_remote_command()
         })
     }
 
@@ -82,10 +82,10 @@ impl Checkout {
             .iter()
             .filter_map(|name| Some(format!("{name}={}", env::var(name).ok()?)))
             .collect();
-        let visit = server.greeting.visit.to_string_lossy().into_owned();
+        let dir = server.greeting.command_dir.to_string_lossy().into_owned();
         let mut argv = vec!["env"];
         argv.extend(variables.iter().map(String::as_str));
-        argv.extend([server.program.as_str(), VERB, "--visit", &visit]);
+        argv.extend([server.program.as_str(), VERB, "--visit", &dir]);
         let has_terminal = self.front_end.has_terminal();
         let failed = cannot(format!("run the command on {}", server.target));
         let ssh = self.block_on(server.link.attach(&argv, has_terminal))?.map_err(&failed)?;
@@ -120,9 +120,10 @@ impl Checkout {
 
     fn ask(&self, host: &str) -> Outcome<Option<(String, Vec<u8>)>> {
         let mut server = self.connect(&self.providers, host)?;
-        let visit = Visit { words: self.line.words.clone(), ..self.front_end.new_visit() };
-        server.tell(&Request::Prepare(Box::new(visit)))?;
-        let dir = server.greeting.visit.to_string_lossy().into_owned();
+        let command =
+            RemoteCommand { words: self.line.words.clone(), ..self.front_end.new_remote_command() };
+        server.tell(&Request::Prepare(Box::new(command)))?;
+        let dir = server.greeting.command_dir.to_string_lossy().into_owned();
         let argv = [server.program.as_str(), VERB, "--visit", &dir];
         let failed = cannot(format!("run a command on {}", server.target));
         let mut ssh = self.block_on(server.link.attach(&argv, false))?.map_err(&failed)?;
@@ -138,8 +139,8 @@ impl Checkout {
 
     /// Runs a prepared command of our own, whose result is only its exit code and its messages.
     pub(super) fn execute_silently(&self, server: &Server) -> Outcome<ExitStatus> {
-        let visit = server.greeting.visit.to_string_lossy().into_owned();
-        let argv = [server.program.as_str(), VERB, "--visit", &visit];
+        let dir = server.greeting.command_dir.to_string_lossy().into_owned();
+        let argv = [server.program.as_str(), VERB, "--visit", &dir];
         let failed = cannot(format!("run a command on {}", server.target));
         let mut ssh = self.block_on(server.link.attach(&argv, false))?.map_err(&failed)?;
         ssh.stdin(Stdio::null()).stdout(Stdio::null()).status().map_err(failed)

@@ -23,7 +23,7 @@ use crate::{
     front_end::{Context, FrontEnd, Intent},
     hosts, inputs,
     messages::{NamedFile, Request, WantedFiles},
-    visit::Visit,
+    remote_command::RemoteCommand,
 };
 
 /// The name of the readable copy of the file on the server.
@@ -57,12 +57,12 @@ impl LocalFile {
     }
 }
 
-/// Adds the file of `context` to `visit`. With `intent`, its release goes too.
+/// Adds the file of `context` to `command`. With `intent`, its release goes too.
 pub(super) fn send(
     front_end: &dyn FrontEnd,
     context: &Context,
     server: &mut Server,
-    visit: &mut Visit,
+    command: &mut RemoteCommand,
     intent: Option<Intent<'_>>,
 ) -> Outcome {
     let Some(resolved) = context.resolved() else { return Ok(()) };
@@ -85,31 +85,31 @@ pub(super) fn send(
         file.named.insert(within_project(path)?);
     }
     let named = send_named(context, &paths, server)?;
-    let stored = variables::read(context, resolved, &server.greeting.variables, visit)?;
-    visit.file = Some(file);
+    let stored = variables::read(context, resolved, &server.greeting.variables, command)?;
+    command.file = Some(file);
     let Some(intent) = intent else { return Ok(()) };
     if !resolved.builds.is_empty() && matches!(intent, Intent::Deploy { .. }) {
-        variables::require_new_secrets(context, &visit.secrets)?;
+        variables::require_new_secrets(context, &command.secrets)?;
     }
-    visit.variables = Some(stored);
-    visit.notes.extend(super::resume::warn_of_outdated(server, &visit.secrets));
-    visit.sets.based_on.clone_from(&server.greeting.variables.id);
+    command.variables = Some(stored);
+    command.notes.extend(super::resume::warn_of_outdated(server, &command.secrets));
+    command.sets.based_on.clone_from(&server.greeting.variables.id);
     if let Some(release) = send_release(front_end, context, server, intent)? {
         let (release, _paths) = pem::moved(&release, &base, &project);
-        visit.release = Some(release);
+        command.release = Some(release);
     }
     if context.applied().is_none() {
         let also =
             if named.is_empty() { String::new() } else { format!(", with copies of {named}") };
-        visit.notes.push(format!("note: the driver runs on {}{also}", server.target));
+        command.notes.push(format!("note: the driver runs on {}{also}", server.target));
     }
     for path in resolved.driver.env_files.keys().filter(|path| !base.join(path).exists()) {
-        visit
+        command
             .notes
             .push(format!("note: this checkout has no {path}, so the server keeps its values"));
     }
     if let Some(live) = context.applied() {
-        visit.notes.extend(behind::warning(live, &context.base_dir(), &visit.who));
+        command.notes.extend(behind::warning(live, &context.base_dir(), &command.who));
     }
     Ok(())
 }

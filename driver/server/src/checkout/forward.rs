@@ -1,4 +1,4 @@
-//! Decides where a command runs, and takes it through the steps of a visit.
+//! Decides where a command runs, and takes it through its steps on the server.
 
 use std::{
     cell::{Cell, OnceCell, RefCell},
@@ -35,7 +35,7 @@ use crate::{
     hosts::{self, Providers},
     journal::{self, Standing, came_from_path, read_json, write_json},
     messages::{Greeting, Request},
-    visit::{Visit, moved_path},
+    remote_command::{RemoteCommand, moved_path},
     wire::new_runtime,
 };
 
@@ -332,7 +332,7 @@ impl Checkout {
             });
         }
         self.refuse_if_unsupervised(server, uuid)?;
-        let mut visit = self.visit(server)?;
+        let mut command = self.remote_command(server)?;
         let is_journal = matches!(kind, Kind::Journal | Kind::Restore);
         let needs_file = matches!(kind, Kind::Providers | Kind::MoveJournal)
             || (self.line.uses_volumes && !server.greeting.standing.has_run)
@@ -341,7 +341,7 @@ impl Checkout {
             let context = self.open(server, Purpose::Manage)?;
             let fleet = Fleet { checkout: self, providers: &context.loaded().providers, uuid };
             return self.conclude(server, &fleet, |server, standbys| {
-                Self::prepare(&context, server, visit, None, &fleet)?;
+                Self::prepare(&context, server, command, None, &fleet)?;
                 if matches!(kind, Kind::MoveJournal) {
                     standbys.tell_all(server, &Request::Pause);
                     server.tell(&Request::Pause)?;
@@ -356,7 +356,7 @@ impl Checkout {
         let is_needed = matches!(kind, Kind::Status) || reaches_hosts;
         let context = if is_needed { self.open_if_valid(server) } else { None };
         if matches!(kind, Kind::Status | Kind::Restart) {
-            visit.undeployed = context.as_deref().map(OpenRun::undeployed).unwrap_or_default();
+            command.undeployed = context.as_deref().map(OpenRun::undeployed).unwrap_or_default();
         }
         let providers =
             context.as_ref().map_or(&self.providers, |context| &context.loaded().providers);
@@ -366,7 +366,7 @@ impl Checkout {
         }
         let fleet = Fleet { checkout: self, providers, uuid };
         self.conclude(server, &fleet, |server, standbys| {
-            server.tell(&Request::Prepare(Box::new(visit)))?;
+            server.tell(&Request::Prepare(Box::new(command)))?;
             fleet.authorise(server, &locked_out, false)?;
             if matches!(kind, Kind::StopDrivers) && server.greeting.is_in_etcd {
                 standbys.tell_all(server, &Request::Stop);
@@ -386,7 +386,7 @@ impl Checkout {
     pub(super) fn prepare(
         context: &Context,
         server: &mut Server,
-        mut visit: Visit,
+        mut command: RemoteCommand,
         intent: Option<Intent<'_>>,
         fleet: &Fleet<'_>,
     ) -> Outcome<Option<ClusterShape>> {
@@ -400,29 +400,29 @@ impl Checkout {
                 FoundPods::OfLostClaim(_) | FoundPods::OfOtherDriver => {}
             }
         }
-        delivery::send(&*fleet.checkout.front_end, context, server, &mut visit, intent)?;
-        let release = visit.release.clone();
-        server.tell(&Request::Prepare(Box::new(visit)))?;
+        delivery::send(&*fleet.checkout.front_end, context, server, &mut command, intent)?;
+        let release = command.release.clone();
+        server.tell(&Request::Prepare(Box::new(command)))?;
         let targets = hosts::targets(fleet.providers);
         fleet.authorise(server, &targets, !matches!(intent, Some(Intent::Plan)))?;
         Ok(release)
     }
 
-    /// Runs `visit`, and ends it in order however that goes.
+    /// Runs `command`, and ends it in order however that goes.
     fn conclude(
         &self,
         server: &mut Server,
         fleet: &Fleet<'_>,
-        visit: impl FnOnce(&mut Server, &mut Standbys<'_>) -> Outcome<u8>,
+        command: impl FnOnce(&mut Server, &mut Standbys<'_>) -> Outcome<u8>,
     ) -> Outcome<Forwarded> {
         let mut standbys = Standbys::of(self, server);
-        let outcome = visit(server, &mut standbys);
+        let outcome = command(server, &mut standbys);
         let finished = standbys.retire_if_down(server).and_then(|()| fleet.finish(server));
         let finished = finished.and_then(|ending| {
             standbys.update(server, fleet, ending.is_committed).map(|()| ending)
         });
         if let Err(failure) = &finished {
-            debug!(error = failure.message, "cannot end the visit in order");
+            debug!(error = failure.message, "cannot end the remote command in order");
         }
         let code = outcome?;
         let ending = finished?;
@@ -513,8 +513,8 @@ impl Checkout {
             if how != Deploy::Plan {
                 standbys.declare(&context, server)?;
             }
-            let visit = Visit { moves_driver, ..self.visit(server)? };
-            let release = Self::prepare(&context, server, visit, Some(intent), &fleet)?;
+            let command = RemoteCommand { moves_driver, ..self.remote_command(server)? };
+            let release = Self::prepare(&context, server, command, Some(intent), &fleet)?;
             if matches!(how, Deploy::Ask { .. }) {
                 self.finish_move(server, &fleet)?;
                 server.tell(&Request::AllowUpgrade)?;
@@ -605,7 +605,7 @@ impl Checkout {
             self.finish_move_here(fleet)?;
             return Ok(Forwarded::Arrived);
         };
-        // The visit must be concluded after a failure too, so that the server loses its key.
+        // The remote command must be concluded after a failure too, so that the server loses its key.
         self.conclude(server, fleet, |server, _standbys| {
             moved?;
             self.finish_move(server, fleet)?;
@@ -622,8 +622,8 @@ impl Checkout {
         fleet: &Fleet<'_>,
     ) -> Outcome {
         if let Location::On(server) = to {
-            let visit = self.visit(server)?;
-            Self::prepare(context, server, visit, Some(intent), fleet)?;
+            let command = self.remote_command(server)?;
+            Self::prepare(context, server, command, Some(intent), fleet)?;
         }
         self.transfer(from, to).map_err(|mut failure| {
             let state = "The nodes keep running, but the run may have no driver until `levelhead \

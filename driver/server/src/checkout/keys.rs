@@ -32,11 +32,11 @@ enum Keys<'a> {
     All,
 }
 
-/// The state of a server at the end of a visit.
+/// The state of a server at the end of a remote command.
 #[derive(Clone, Copy)]
 pub(super) struct Ending {
     pub(super) has_run: bool,
-    /// True if the visit has made its file that of the run.
+    /// True if the remote command has made its file that of the run.
     pub(super) is_committed: bool,
 }
 
@@ -84,7 +84,7 @@ impl Fleet<'_> {
         server.tell(&Request::Check(added))
     }
 
-    /// Ends a visit, and removes the keys and the copies of the journal that are no longer needed.
+    /// Ends a remote command, and removes the keys and the copies of the journal that are no longer needed.
     pub(super) fn finish(&self, server: &mut Server) -> Outcome<Ending> {
         let Finished { has_run, is_committed, is_outdated, public_key, mut changes, expelled } =
             server.ask(&Request::Finish)?;

@@ -14,7 +14,7 @@ use crate::{
     hosts::{self, Host, Providers},
     journal::{self, Place, Standing},
     messages::Request,
-    visit::moved_path,
+    remote_command::moved_path,
 };
 
 /// A machine that has the run, or is to get it.

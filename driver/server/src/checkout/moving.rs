@@ -16,7 +16,7 @@ use crate::{
     front_end::{Context, Purpose},
     journal::{self, Place},
     messages::{Parcel, Request},
-    visit::moved_path,
+    remote_command::moved_path,
 };
 
 impl Checkout {

@@ -275,10 +275,10 @@ impl Checkout {
         fleet: &Fleet<'_>,
     ) -> Outcome {
         for name in hosts::ssh_providers(fleet.providers) {
-            let mut visit = self.visit(server)?;
+            let mut command = self.remote_command(server)?;
             let words = ["levelhead", "provider", "confirm", name.as_str(), "--force"];
-            visit.words = words.map(OsString::from).to_vec();
-            Self::prepare(context, server, visit, None, fleet)?;
+            command.words = words.map(OsString::from).to_vec();
+            Self::prepare(context, server, command, None, fleet)?;
             // If that has failed, the plan says which hosts are still held.
             let status = self.execute_silently(server)?;
             debug!(%status, provider = %name, "tried to free the hosts");

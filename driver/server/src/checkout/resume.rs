@@ -17,8 +17,8 @@ use crate::{
     front_end::Context,
     hosts,
     messages::Request,
+    remote_command::RemoteCommand,
     server::variables::name_of,
-    visit::Visit,
 };
 
 impl Checkout {
@@ -28,11 +28,11 @@ impl Checkout {
         server: &mut Server,
         fleet: &Fleet<'_>,
     ) -> Outcome<u8> {
-        let mut visit = self.visit(server)?;
-        delivery::send(&*self.front_end, context, server, &mut visit, None)?;
-        visit.notes.clear();
+        let mut command = self.remote_command(server)?;
+        delivery::send(&*self.front_end, context, server, &mut command, None)?;
+        command.notes.clear();
         let lacking = match &server.greeting.live {
-            Some(live) => gather(context, server, live, &mut visit)?,
+            Some(live) => gather(context, server, live, &mut command)?,
             None => BTreeSet::new(),
         };
         if let Some(live) = server.greeting.live.clone()
@@ -41,7 +41,7 @@ impl Checkout {
         {
             self.front_end.note(&format!("warning: {}", failure.message));
         }
-        server.tell(&Request::Prepare(Box::new(visit)))?;
+        server.tell(&Request::Prepare(Box::new(command)))?;
         fleet.authorise(server, &hosts::targets(fleet.providers), true)?;
         server.tell(&Request::Resume { is_whole: lacking.is_empty() })?;
         if !lacking.is_empty() {
@@ -109,16 +109,20 @@ fn restore_files(context: &Context, stored: &mut StoredVariables) -> std::io::Re
     Ok(())
 }
 
-/// Gives `visit` the secrets and variables of `live`. Returns a description of each that it lacks.
+/// Gives `command` the secrets and variables of `live`. Returns a description of each that it lacks.
 fn gather(
     context: &Context,
     server: &Server,
     live: &ClusterShape,
-    visit: &mut Visit,
+    command: &mut RemoteCommand,
 ) -> Outcome<BTreeSet<String>> {
     let Some(resolved) = context.resolved() else { return Ok(BTreeSet::new()) };
-    let mut stored =
-        variables::read(context, resolved, &server.greeting.variables, &mut Visit::default())?;
+    let mut stored = variables::read(
+        context,
+        resolved,
+        &server.greeting.variables,
+        &mut RemoteCommand::default(),
+    )?;
     let offered =
         offered(context, stored.wiring.files().into_iter().map(|(path, _)| path.to_owned()))?;
     restore_files(context, &mut stored).map_err(cannot("read an export of variables"))?;
@@ -134,10 +138,10 @@ fn gather(
     needed.extend(code::run_secrets(live).chain(stored.of_driver.iter().cloned()));
     let all: BTreeSet<_> = &code::all_secrets(live) | &needed;
     let mut own = SecretValues::read(
-        all.iter().filter(|secret| !visit.secrets.has(secret)).cloned(),
+        all.iter().filter(|secret| !command.secrets.has(secret)).cloned(),
         &context.base_dir(),
     );
-    own.update(&visit.secrets);
+    own.update(&command.secrets);
     own.update(&SecretValues::read_owned(&all, &context.base_dir(), &stored.owned()));
     let mut good = BTreeSet::new();
     for secret in all {
@@ -157,8 +161,8 @@ fn gather(
         }
     }
     own.retain(|secret| good.contains(secret));
-    visit.secrets = own;
-    visit.variables = lacking.is_empty().then_some(stored);
+    command.secrets = own;
+    command.variables = lacking.is_empty().then_some(stored);
     Ok(lacking)
 }
 

@@ -108,7 +108,7 @@ impl Server {
             run: checkout.run.clone(),
             build: build.to_string_lossy().into_owned(),
             person: super::command::person(),
-            typed: checkout.front_end.new_visit().typed,
+            typed: checkout.front_end.new_remote_command().typed,
             log_filter: checkout.front_end.log_filter(),
             is_quiet: checkout.front_end.is_quiet(),
             needs_disk: matches!(checkout.line.kind, Kind::Deploy { .. } | Kind::Restore),

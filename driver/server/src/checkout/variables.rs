@@ -16,7 +16,7 @@ use crate::{
     failure::{Exit, Failure},
     front_end::Context,
     messages::KnownVariables,
-    visit::Visit,
+    remote_command::RemoteCommand,
 };
 
 /// The run's variables for the checkout in `dir`.
@@ -37,12 +37,12 @@ pub(super) fn owned(known: &KnownVariables, dir: &Path) -> Arc<OwnedVariables> {
     Arc::new(OwnedVariables { run, checkout })
 }
 
-/// Adds the secrets of `file` to `visit`. Returns the run's variables as they are once it is deployed.
+/// Adds the secrets of `file` to `command`. Returns the run's variables as they are once it is deployed.
 pub(super) fn read(
     context: &Context,
     file: &Resolved,
     known: &KnownVariables,
-    visit: &mut Visit,
+    command: &mut RemoteCommand,
 ) -> Outcome<StoredVariables> {
     let base = context.base_dir();
     // A run that moves here from this machine has none yet.
@@ -55,21 +55,22 @@ pub(super) fn read(
         wiring: file.driver.wiring.clone(),
         of_driver,
     };
-    visit.node_secrets = &code::all_secrets(shape) - &next.of_driver;
-    visit.secrets = read_secrets(&visit.node_secrets | &next.of_driver, &base, &owner, &mut next);
+    command.node_secrets = &code::all_secrets(shape) - &next.of_driver;
+    command.secrets =
+        read_secrets(&command.node_secrets | &next.of_driver, &base, &owner, &mut next);
 
     let ignored = owner.deploy_files(&base, &next.wiring.files(), &mut next.values);
     for (path, names) in
         ignored.map_err(std::io::Error::other).map_err(cannot("read an env file"))?
     {
         if base.join(&path).exists() {
-            visit.notes.push(format!(
+            command.notes.push(format!(
                 "note: {path} differs from the run in {}; the run's state stays, and `levelhead env set` or `unset` changes it",
                 Vec::from_iter(names).join(", ")
             ));
         }
     }
-    visit.notes.extend(warn_of_first_deploy(&owner, &known.stored, &next));
+    command.notes.extend(warn_of_first_deploy(&owner, &known.stored, &next));
     let from_shell =
         context.inputs().variables.iter().filter(|(name, _)| file.variables.contains_key(*name));
     next.values.environment.retain(|name, _| file.variables.contains_key(name));

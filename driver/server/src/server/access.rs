@@ -1,4 +1,4 @@
-//! A visit's part in adding the run's SSH key to hosts, and in revoking it.
+//! A command's part in adding the run's SSH key to hosts, and in revoking it.
 
 use std::{io, os::unix::fs::FileTypeExt as _, path::Path};
 
@@ -22,10 +22,10 @@ use crate::{
     messages::{Finished, Pinned},
 };
 
-/// In a visit: the hosts that it needs the run's key for.
+/// In a command's directory: the hosts that it needs the run's key for.
 const PINNED: &str = "hosts.json";
 
-/// The checkout's progress in revoking the key at the end of its visit.
+/// The checkout's progress in revoking the key at the end of its command.
 pub(super) enum Cleanup {
     NotBegun,
     Revoking(Vec<Target>),
@@ -110,16 +110,16 @@ impl Server<'_> {
     }
 
     fn wanted_hosts(&self, is_active: bool) -> Outcome<Vec<Target>> {
-        let mut wanted = self.hosts_of_other_visits()?;
+        let mut wanted = self.hosts_of_other_commands()?;
         if is_active || self.is_driven() {
             wanted.extend(self.hosts_of_file()?);
         }
         Ok(wanted)
     }
 
-    fn hosts_of_other_visits(&self) -> Outcome<Vec<Target>> {
+    fn hosts_of_other_commands(&self) -> Outcome<Vec<Target>> {
         let mut all = Vec::new();
-        for other in self.home.other_visits(&self.dir) {
+        for other in self.home.other_commands(&self.dir) {
             all.extend(read_json::<Vec<Target>>(&other.join(PINNED))?.unwrap_or_default());
         }
         Ok(all)
@@ -151,7 +151,7 @@ impl Server<'_> {
         self.key_cleanup = Cleanup::Done;
         let _lock = self.home.lock()?;
         // Another command may have added the key again meanwhile.
-        let needed = self.hosts_of_other_visits()?;
+        let needed = self.hosts_of_other_commands()?;
         done.revoke.retain(|target| !needed.contains(target));
         self.with_access(|access| access.note(&done).and_then(|()| access.drop_unneeded_key()))
     }

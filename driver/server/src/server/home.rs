@@ -30,9 +30,9 @@ use crate::{
 };
 
 const FILES: &str = "files";
-/// In a visit that is kept in memory: a link to its home.
+/// In the directory of a command that is kept in memory: a link to its home.
 const HOME_LINK: &str = "home";
-/// Exists in a visit that may no longer move the run.
+/// Exists in the directory of a command that may no longer move the run.
 const SUPERSEDED: &str = "superseded";
 
 #[derive(Clone)]
@@ -41,24 +41,24 @@ pub(super) struct Home {
 }
 
 impl Home {
-    /// The home that has the directory `visit`.
-    pub(super) fn of_visit(visit: &Path) -> Self {
-        let usual = |_no_link| visit.ancestors().nth(2).unwrap_or(visit).to_owned();
-        Self { dir: fs::read_link(visit.join(HOME_LINK)).unwrap_or_else(usual) }
+    /// The home that has the directory `command`.
+    pub(super) fn of_command(command: &Path) -> Self {
+        let usual = |_no_link| command.ancestors().nth(2).unwrap_or(command).to_owned();
+        Self { dir: fs::read_link(command.join(HOME_LINK)).unwrap_or_else(usual) }
     }
 
     pub(super) fn state(&self) -> StatePaths {
         StatePaths::new(self.dir.join("state"))
     }
 
-    /// The state directory of the command in `visit`. The plan of a recovery has one of its own.
-    pub(super) fn state_for(&self, visit: &Path) -> StatePaths {
-        let preview = Self::preview(visit);
+    /// The state directory for the directory `command`. The plan of a recovery has one of its own.
+    pub(super) fn state_for(&self, command: &Path) -> StatePaths {
+        let preview = Self::preview(command);
         if preview.dir().exists() { preview } else { self.state() }
     }
 
-    pub(super) fn preview(visit: &Path) -> StatePaths {
-        StatePaths::new(visit.join("state"))
+    pub(super) fn preview(command: &Path) -> StatePaths {
+        StatePaths::new(command.join("state"))
     }
 
     pub(super) fn drivers(&self) -> PathBuf {
@@ -111,24 +111,24 @@ impl Home {
         lock_dir(&self.dir).map_err(failed)
     }
 
-    /// Locks the home for a step of a move by the visit `own`. Of the visits that are open, only
+    /// Locks the home for a step of a move by the command `own`. Of the commands that are open, only
     /// the first to do this may take such steps.
     pub(super) fn lock_for_move(&self, own: &Path) -> Outcome<File> {
         let lock = self.lock()?;
         if own.join(SUPERSEDED).exists() {
             return Err(MoveError::Superseded.into());
         }
-        for other in self.other_visits(own) {
-            // The visit may just have ended.
+        for other in self.other_commands(own) {
+            // The command may just have ended.
             if_found(fs::write(other.join(SUPERSEDED), "")).map_err(cannot("begin the move"))?;
         }
         Ok(lock)
     }
 
-    /// Like [`Self::open_visit`]. On a full disk, the visit is kept in memory if it can do without one.
-    pub(super) fn open_visit_for(&self, needs_disk: bool) -> Outcome<(PathBuf, File)> {
+    /// Like [`Self::open_command`]. On a full disk, the command is kept in memory if it can do without one.
+    pub(super) fn open_command_for(&self, needs_disk: bool) -> Outcome<(PathBuf, File)> {
         if needs_disk || !checkpoint::local::is_disk_full(self.state().dir()) {
-            return self.open_visit();
+            return self.open_command();
         }
         let in_memory = || {
             let private = fs::Permissions::from_mode(0o700);
@@ -140,35 +140,36 @@ impl Home {
             lock_dir(dir.path()).map(|lock| (dir.keep(), lock))
         };
         in_memory().or_else(|error| {
-            debug!(%error, "cannot keep the visit in memory");
-            self.open_visit()
+            debug!(%error, "cannot keep the command in memory");
+            self.open_command()
         })
     }
 
-    /// Creates the directory of a new visit, and removes those whose checkouts are gone.
-    pub(super) fn open_visit(&self) -> Outcome<(PathBuf, File)> {
-        let visits = self.dir.join("visits");
+    /// Creates the directory of a new command, and removes those whose checkouts are gone.
+    pub(super) fn open_command(&self) -> Outcome<(PathBuf, File)> {
+        let commands = self.dir.join("visits");
         let failed = cannot(format!("use {}", self.dir.display()));
-        create_private_dir(&visits).map_err(&failed)?;
+        create_private_dir(&commands).map_err(&failed)?;
         // Not the lock of the home, for which a command that only reads should not wait.
-        let _creating = lock_dir(&visits).map_err(&failed)?;
-        for ended in self.visits().filter(|dir| !is_locked(dir)) {
+        let _creating = lock_dir(&commands).map_err(&failed)?;
+        for ended in self.commands().filter(|dir| !is_locked(dir)) {
             discard_dir(&ended);
         }
-        if self.visits().next().is_none() {
+        if self.commands().next().is_none() {
             discard_dir(&self.dir.join(FILES));
         }
-        let dir = tempfile::Builder::new().prefix("").tempdir_in(&visits).map_err(&failed)?.keep();
+        let dir =
+            tempfile::Builder::new().prefix("").tempdir_in(&commands).map_err(&failed)?.keep();
         let lock = lock_dir(&dir).map_err(failed)?;
         Ok((dir, lock))
     }
 
-    /// The other visits whose checkouts are connected.
-    pub(super) fn other_visits(&self, own: &Path) -> Vec<PathBuf> {
-        self.visits().filter(|dir| dir != own && is_locked(dir)).collect()
+    /// The other commands whose checkouts are connected.
+    pub(super) fn other_commands(&self, own: &Path) -> Vec<PathBuf> {
+        self.commands().filter(|dir| dir != own && is_locked(dir)).collect()
     }
 
-    fn visits(&self) -> impl Iterator<Item = PathBuf> + use<> {
+    fn commands(&self) -> impl Iterator<Item = PathBuf> + use<> {
         self.dir.join("visits").read_dir().into_iter().flatten().flatten().map(|entry| entry.path())
     }
 }
@@ -177,12 +178,12 @@ impl Home {
 ///
 /// A driver calls it when it starts. It would otherwise finish a backup for a command that died with
 /// it, and report an archive that nobody receives.
-pub fn discard_ended_visits(state: &StatePaths) {
+pub fn discard_ended_commands(state: &StatePaths) {
     let Some(dir) = state.dir().parent() else { return };
     let home = Home { dir: dir.to_owned() };
     if home.state().dir() == state.dir()
         && home.delivered().is_ok_and(|file| file.is_some())
-        && let Ok((own, _lock)) = home.open_visit()
+        && let Ok((own, _lock)) = home.open_command()
     {
         discard_dir(&own);
     }
@@ -194,10 +195,10 @@ fn lock_dir(path: &Path) -> io::Result<File> {
     Ok(dir)
 }
 
-/// Removes a directory of an ended visit. If that fails, the next visit tries again.
+/// Removes a directory of an ended command. If that fails, the next command tries again.
 pub(super) fn discard_dir(dir: &Path) {
     if let Err(error) = if_found(fs::remove_dir_all(dir)) {
-        debug!(%error, dir = %dir.display(), "cannot remove the files of an ended visit");
+        debug!(%error, dir = %dir.display(), "cannot remove the files of an ended command");
     }
 }
 
@@ -211,16 +212,16 @@ mod tests {
     use super::Home;
 
     #[test]
-    fn a_visit_lasts_as_long_as_its_lock() {
+    fn a_command_lasts_as_long_as_its_lock() {
         let dir = tempfile::tempdir().unwrap();
         let home = Home { dir: dir.path().to_owned() };
-        let (ended, lock) = home.open_visit().unwrap();
-        let (open, _held) = home.open_visit().unwrap();
+        let (ended, lock) = home.open_command().unwrap();
+        let (open, _held) = home.open_command().unwrap();
         drop(lock);
-        let (own, _held) = home.open_visit().unwrap();
+        let (own, _held) = home.open_command().unwrap();
         assert!(!ended.exists());
-        assert_eq!(home.other_visits(&own), [open]);
-        assert_eq!(Home::of_visit(&own).dir, home.dir);
+        assert_eq!(home.other_commands(&own), [open]);
+        assert_eq!(Home::of_command(&own).dir, home.dir);
     }
 
     #[test]
@@ -229,17 +230,17 @@ mod tests {
         let home = Home { dir: dir.path().to_owned() };
         let own = dir.path().join("visits/own");
         std::fs::create_dir_all(&own).unwrap();
-        super::discard_ended_visits(&home.state());
+        super::discard_ended_commands(&home.state());
         assert!(own.exists());
     }
 
     #[test]
-    fn a_visit_cannot_continue_a_move_that_a_later_one_has_taken_over() {
+    fn a_command_cannot_continue_a_move_that_a_later_one_has_taken_over() {
         let dir = tempfile::tempdir().unwrap();
         let home = Home { dir: dir.path().to_owned() };
-        let (first, _held) = home.open_visit().unwrap();
+        let (first, _held) = home.open_command().unwrap();
         home.lock_for_move(&first).unwrap();
-        let (second, _also_held) = home.open_visit().unwrap();
+        let (second, _also_held) = home.open_command().unwrap();
         home.lock_for_move(&second).unwrap();
         home.lock_for_move(&first).unwrap_err();
         home.lock_for_move(&second).unwrap();

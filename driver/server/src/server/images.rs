@@ -26,7 +26,7 @@ use crate::{
     wire::Call,
 };
 
-/// In a visit: the second name of each image that it has brought.
+/// In a command's directory: the second name of each image that it has brought.
 const HELD: &str = "images.json";
 
 /// Receives `image`, unless the engine has it.
@@ -37,7 +37,7 @@ pub(super) fn receive(call: &mut Call, image: &str) -> Outcome {
     })
 }
 
-/// Gives `image` a second name for the visit in `dir`. A deploy that has its turn first removes the
+/// Gives `image` a second name for the command in `dir`. A deploy that has its turn first removes the
 /// names that it does not know.
 pub(super) fn hold(dir: &Path, image: &str) -> Outcome {
     let tag = image.rsplit_once(':').map_or(image, |(_, tag)| tag);

@@ -8,13 +8,13 @@ mod leftovers;
 mod project;
 mod purge;
 mod recovery;
+mod running_command;
 mod secrets;
 mod serve;
 mod standby;
 pub(crate) mod variables;
-mod visit;
 
-pub use home::discard_ended_visits;
+pub use home::discard_ended_commands;
+pub use running_command::RunningCommand;
 pub use serve::serve;
 pub use variables::{Assignment, VariablesChange};
-pub use visit::RunningVisit;

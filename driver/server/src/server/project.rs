@@ -1,4 +1,4 @@
-//! Puts what a visit has brought into the run's project directory.
+//! Puts what a command has brought into the run's project directory.
 //!
 //! Nothing there is replaced before a person has confirmed the plan. Nothing is deleted either,
 //! because nodes and backups may keep data there.
@@ -21,17 +21,17 @@ use crate::{
     code,
     error::{Outcome, RunError, cannot},
     journal::live_shape,
-    visit::Visit,
+    remote_command::RemoteCommand,
 };
 
-/// The folder of a visit with the files that differ from those of the project.
+/// The folder of a command with the files that differ from those of the project.
 pub(super) const NAMED: &str = "named";
-/// Exists in a visit once its file is that of the project.
+/// Exists in a command's directory once its file is that of the project.
 pub(super) const COMMITTED: &str = "committed";
 
 /// Refuses a file that would take variables from the nodes only because an env file is missing.
-pub(super) fn check_env_files(home: &Home, visit: &Visit) -> Outcome {
-    let Some(sent) = &visit.file else { return Ok(()) };
+pub(super) fn check_env_files(home: &Home, command: &RemoteCommand) -> Outcome {
+    let Some(sent) = &command.file else { return Ok(()) };
     let earlier = match home.delivered() {
         Ok(Some(earlier)) => earlier,
         Ok(None) => return Ok(()),
@@ -41,7 +41,7 @@ pub(super) fn check_env_files(home: &Home, visit: &Visit) -> Outcome {
         }
     };
     let Some((file, lost)) = sent.lost_variables(&earlier) else { return Ok(()) };
-    if visit
+    if command
         .variables
         .as_ref()
         .is_some_and(|stored| stored.values.has_file(&file.to_string_lossy()))
@@ -52,28 +52,28 @@ pub(super) fn check_env_files(home: &Home, visit: &Visit) -> Outcome {
     Err(RunError::MissingEnvFile { file: file.to_owned(), variables }.into())
 }
 
-/// Makes the file, the secrets and the named files of the visit in `dir` those of the run. The
+/// Makes the file, the secrets and the named files of the command in `dir` those of the run. The
 /// caller holds the lock of the home.
-pub(super) fn commit(dir: &Path, visit: &Visit) -> Outcome {
-    let Some(file) = &visit.file else { return Ok(()) };
-    let home = Home::of_visit(dir);
+pub(super) fn commit(dir: &Path, command: &RemoteCommand) -> Outcome {
+    let Some(file) = &command.file else { return Ok(()) };
+    let home = Home::of_command(dir);
     let project = home.project();
     let live = live_shape(home.state().dir());
-    let shapes = live.as_deref().into_iter().chain(&visit.release);
+    let shapes = live.as_deref().into_iter().chain(&command.release);
     let needed: Vec<&NodeSpec> = shapes.flat_map(code::specs).collect();
     super::secrets::settle(&home)?;
     super::secrets::prune(&home)?;
     let write = || {
         fs::write(dir.join(COMMITTED), "")?;
         let mut secrets = home.secrets();
-        secrets.update(&visit.immediate_secrets(&secrets));
-        visit.sets.keep_in(&project)?;
-        if let Some(stored) = &visit.variables {
+        secrets.update(&command.immediate_secrets(&secrets));
+        command.sets.keep_in(&project)?;
+        if let Some(stored) = &command.variables {
             write_private(&project.join(OFFERED), &stored.to_bytes())?;
         }
         // A rollback needs those of earlier releases.
         let mut used = live.as_deref().map(code::all_secrets).unwrap_or_default();
-        used.extend(visit.secrets.references().cloned());
+        used.extend(command.secrets.references().cloned());
         secrets.retain(|reference| live.is_none() || used.contains(reference));
         secrets.keep_in(&project)?;
         // This comes before the readable copy, which a driver must never apply.
@@ -98,15 +98,15 @@ pub(super) fn prune_code(home: &Home, needed: &[&NodeSpec]) {
 }
 
 /// Gives the nodes on the server itself their `boot.files`, where they expect them.
-pub(super) fn unpack_boot_files(dir: &Path, visit: &Visit, options: &Options) -> Outcome {
-    let groups = visit.release.iter().flat_map(ClusterShape::groups);
+pub(super) fn unpack_boot_files(dir: &Path, command: &RemoteCommand, options: &Options) -> Outcome {
+    let groups = command.release.iter().flat_map(ClusterShape::groups);
     let mut listing = groups.filter(|group| group.spec.files().next().is_some()).peekable();
     if listing.peek().is_none() {
         return Ok(());
     }
     let local = options.machine_local();
     let store = Store::of(options.paths.dir());
-    let project = Home::of_visit(dir).project();
+    let project = Home::of_command(dir).project();
     for group in listing.filter(|group| local.contains(&group.spec.provider)) {
         let Some(id) = id_of(&group.spec) else { continue };
         let failed = cannot(format!("write the `boot.files` of `{}`", group.group));
@@ -132,10 +132,10 @@ fn merge(from: &Path, to: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Copies the file `path` of a visit to the project if that lacks it, since a plan may need it.
+/// Copies the file `path` of a command to the project if that lacks it, since a plan may need it.
 /// Returns the copy.
 pub(super) fn lend(dir: &Path, path: &Path) -> io::Result<Option<PathBuf>> {
-    let target = Home::of_visit(dir).project().join(path);
+    let target = Home::of_command(dir).project().join(path);
     if target.symlink_metadata().is_ok() {
         return Ok(None);
     }
@@ -153,10 +153,10 @@ mod tests {
     #[test]
     fn a_plan_replaces_no_file_and_a_commit_deletes_none() {
         let home = tempfile::tempdir().unwrap();
-        let visit = home.path().join("visits/1");
+        let command = home.path().join("visits/1");
         let project = home.path().join("project");
         for (dir, names) in
-            [(visit.join(NAMED), ["cert", "new"]), (project.clone(), ["cert", "data"])]
+            [(command.join(NAMED), ["cert", "new"]), (project.clone(), ["cert", "data"])]
         {
             fs::create_dir_all(dir.join("tls")).unwrap();
             for name in names {
@@ -168,10 +168,10 @@ mod tests {
             ["cert", "new", "data"]
                 .map(|name| fs::read_to_string(project.join("tls").join(name)).unwrap())
         };
-        assert_eq!(lend(&visit, Path::new("tls/cert")).unwrap(), None);
-        assert!(lend(&visit, Path::new("tls/new")).unwrap().is_some());
+        assert_eq!(lend(&command, Path::new("tls/cert")).unwrap(), None);
+        assert!(lend(&command, Path::new("tls/new")).unwrap().is_some());
         assert_eq!(read(), ["project", "named", "project"]);
-        merge(&visit.join(NAMED), &project).unwrap();
+        merge(&command.join(NAMED), &project).unwrap();
         assert_eq!(read(), ["named", "named", "project"]);
     }
 }

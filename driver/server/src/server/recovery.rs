@@ -23,7 +23,7 @@ use crate::{
     front_end::Control,
     journal::{self, Place, Standing, read_json, write_json},
     messages::Retirement,
-    visit::moved_path,
+    remote_command::moved_path,
     wire::Call,
 };
 

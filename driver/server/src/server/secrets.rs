@@ -18,7 +18,7 @@ use crate::{
     error::{Outcome, cannot},
     front_end::ServerFrontEnd,
     journal::{self, live_shape, read_json, write_json},
-    visit::{NewSets, Visit},
+    remote_command::{NewSets, RemoteCommand},
 };
 
 /// The values of the last deploy that succeeded.
@@ -51,19 +51,25 @@ pub(super) fn settle(home: &Home) -> Outcome {
     values.keep_in(&home.project()).map_err(cannot("keep the secrets"))
 }
 
-/// Gives the release of `visit` its variables, and a set of secrets if any differ. Adds the notes about those.
-pub(super) fn stage(front_end: &dyn ServerFrontEnd, home: &Home, visit: &mut Visit) -> Outcome {
-    visit.notes.extend(notes(front_end, home, visit, &current(home)?));
-    let Some(release) = &mut visit.release else { return Ok(()) };
-    visit.notes.extend(variables::warn_of_unfinished(home)?);
+/// Gives the release of `remote_command` its variables, and a set of secrets if any differ. Adds the notes about those.
+pub(super) fn stage(
+    front_end: &dyn ServerFrontEnd,
+    home: &Home,
+    remote_command: &mut RemoteCommand,
+) -> Outcome {
+    remote_command.notes.extend(notes(front_end, home, remote_command, &current(home)?));
+    let Some(release) = &mut remote_command.release else { return Ok(()) };
+    remote_command.notes.extend(variables::warn_of_unfinished(home)?);
     let mut origin = release.origin().clone();
     let values = &mut origin.options.release.values;
     let belongs = |secret: &SecretRef| {
-        visit.node_secrets.contains(secret) || visit.secrets.references().all(|sent| sent != secret)
+        remote_command.node_secrets.contains(secret)
+            || remote_command.secrets.references().all(|sent| sent != secret)
     };
-    visit.staged = stage_set(home, &visit.secrets, belongs, values, &mut visit.sets)?;
-    if let Some(stored) = &visit.variables {
-        variables::stage(home, stored, values, &mut visit.sets)?;
+    remote_command.staged =
+        stage_set(home, &remote_command.secrets, belongs, values, &mut remote_command.sets)?;
+    if let Some(stored) = &remote_command.variables {
+        variables::stage(home, stored, values, &mut remote_command.sets)?;
     }
     *release = release.with_origin(origin);
     Ok(())
@@ -126,9 +132,9 @@ pub(super) fn salt(home: &Home) -> Outcome<[u8; 32]> {
 }
 
 /// Makes the staged values those of all nodes.
-pub(super) fn give_to_all(home: &Home, visit: &Visit) -> Outcome {
+pub(super) fn give_to_all(home: &Home, remote_command: &RemoteCommand) -> Outcome {
     let mut values = home.secrets();
-    values.update(&visit.staged);
+    values.update(&remote_command.staged);
     values.keep_in(&home.project()).map_err(cannot("keep the secrets"))
 }
 
@@ -136,10 +142,10 @@ pub(super) fn give_to_all(home: &Home, visit: &Visit) -> Outcome {
 fn notes(
     front_end: &dyn ServerFrontEnd,
     home: &Home,
-    visit: &Visit,
+    remote_command: &RemoteCommand,
     kept: &SecretValues,
 ) -> Vec<String> {
-    let sent = &visit.secrets;
+    let sent = &remote_command.secrets;
     let mut notes = Vec::new();
     // The file and the nodes have different references to one variable.
     let read = sent.references().filter(|secret| sent.has(secret));
@@ -177,7 +183,7 @@ fn notes(
         }
     }
 
-    let groups = unchanged_services_using(home, visit, &changed).join(" ");
+    let groups = unchanged_services_using(home, remote_command, &changed).join(" ");
     if !groups.is_empty() {
         let command = front_end.command(&format!("restart --rolling {groups}"));
         notes.push(format!("note: for nodes that keep running, then run: {command}"));
@@ -186,9 +192,13 @@ fn notes(
 }
 
 /// The services whose nodes keep running with the old values of `secrets`.
-fn unchanged_services_using(home: &Home, visit: &Visit, secrets: &[&SecretRef]) -> Vec<String> {
+fn unchanged_services_using(
+    home: &Home,
+    remote_command: &RemoteCommand,
+    secrets: &[&SecretRef],
+) -> Vec<String> {
     let Some(shape) = live_shape(home.state().dir()) else { return Vec::new() };
-    let groups = visit.release.iter().flat_map(ClusterShape::groups).filter(|group| {
+    let groups = remote_command.release.iter().flat_map(ClusterShape::groups).filter(|group| {
         group.policy.kind == GroupKind::Service
             && shape.group(&group.group).is_some_and(|live| {
                 live.spec.written_digest() == group.spec.written_digest()

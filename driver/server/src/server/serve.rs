@@ -25,8 +25,8 @@ use super::{
     home::{Home, discard_dir},
     images,
     project::{self, COMMITTED, NAMED},
+    running_command::{self, COMMAND_FILE},
     secrets, variables,
-    visit::{self, VISIT},
 };
 use crate::{
     code,
@@ -37,7 +37,7 @@ use crate::{
     messages::{
         Greeting, Hello, KnownVariables, NamedFile, OutputFile, Parcel, Request, Role, WantedFiles,
     },
-    visit::{Visit, moved_path},
+    remote_command::{RemoteCommand, moved_path},
     wire::{Call, Wire, new_runtime},
 };
 
@@ -45,7 +45,7 @@ use crate::{
 const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_PERIOD: Duration = Duration::from_millis(20);
 
-/// In a visit: the journal of a move.
+/// In a command's directory: the journal of a move.
 pub(super) const BACKUP: &str = "journal.db";
 
 pub(super) struct Server<'a> {
@@ -53,17 +53,17 @@ pub(super) struct Server<'a> {
     pub(super) runtime: Runtime,
     pub(super) hello: Hello,
     pub(super) home: Home,
-    /// The directory of this visit.
+    /// The directory of this command.
     pub(super) dir: PathBuf,
-    pub(super) visit: Option<Box<Visit>>,
-    /// The files that the project has only for this visit's plan.
+    pub(super) command: Option<Box<RemoteCommand>>,
+    /// The files that the project has only for this command's plan.
     lent: Vec<PathBuf>,
     /// The files of the command line.
     arguments: Vec<PathBuf>,
     pub(super) was_down: bool,
     /// True while [`Self::settle`] is due.
     is_open: bool,
-    /// True if the driver is to be started again when the visit ends.
+    /// True if the driver is to be started again when the command ends.
     pub(super) is_paused: bool,
     pub(super) key_cleanup: access::Cleanup,
 }
@@ -75,11 +75,11 @@ pub fn serve(front_end: &mut dyn ServerFrontEnd) -> Outcome {
     // Whatever is printed as data must not get between the messages.
     let null = File::create("/dev/null").map_err(&failed)?;
     rustix::stdio::dup2_stdout(null).map_err(|error| failed(error.into()))?;
-    let mut call = wire.next_call().ok_or(ServerError::VisitEnded)?;
+    let mut call = wire.next_call().ok_or(ServerError::CommandEnded)?;
     let hello: Hello = call.receive()?;
     front_end.begin(&hello);
     let home = Home { dir: hello.root.join("drivers").join(hello.run.as_str()) };
-    let (dir, _open) = match home.open_visit_for(hello.needs_disk) {
+    let (dir, _open) = match home.open_command_for(hello.needs_disk) {
         Ok(opened) => opened,
         Err(failure) => {
             call.end(Err(failure));
@@ -95,7 +95,7 @@ pub fn serve(front_end: &mut dyn ServerFrontEnd) -> Outcome {
         hello,
         home,
         dir,
-        visit: None,
+        command: None,
         lent: Vec::new(),
         arguments: Vec::new(),
         is_open: false,
@@ -113,7 +113,7 @@ pub fn serve(front_end: &mut dyn ServerFrontEnd) -> Outcome {
 }
 
 impl Server<'_> {
-    /// Ends the visit, once the checkout is gone.
+    /// Ends the command, once the checkout is gone.
     fn close(&mut self) {
         self.stop_command();
         // A change that was accepted needs its driver, although nobody waits for it any more.
@@ -129,12 +129,12 @@ impl Server<'_> {
             debug!(error = failure.message, "cannot revoke the run's key");
         }
         let mut unneeded = self.arguments.clone();
-        if !self.dir.join(COMMITTED).exists() && self.home.other_visits(&self.dir).is_empty() {
+        if !self.dir.join(COMMITTED).exists() && self.home.other_commands(&self.dir).is_empty() {
             unneeded.append(&mut self.lent);
         }
         for file in unneeded {
             if let Err(failure) = journal::remove(&file) {
-                debug!(error = failure.message, "a file of the visit stays");
+                debug!(error = failure.message, "a file of the command stays");
             }
         }
         images::release(&self.dir);
@@ -143,11 +143,11 @@ impl Server<'_> {
 
     #[expect(clippy::disallowed_methods, reason = "this process has no event loop")]
     fn stop_command(&self) {
-        if !visit::signal(&self.dir, Signal::TERM) {
+        if !running_command::signal(&self.dir, Signal::TERM) {
             return;
         }
         let deadline = Instant::now() + STOP_TIMEOUT;
-        while visit::is_running(&self.dir) {
+        while running_command::is_running(&self.dir) {
             if Instant::now() >= deadline {
                 debug!("the command has not ended after SIGTERM");
                 return;
@@ -180,10 +180,10 @@ impl Server<'_> {
             Request::Check(targets) => self.check(&targets),
             Request::AllowUpgrade => self.allow_upgrade(),
             Request::BeginAbove { uuid, fence } => journal::begin_above(&state, uuid, fence),
-            Request::Prepare(visit) => self.prepare(visit),
+            Request::Prepare(command) => self.prepare(command),
             Request::Signal(number) => {
                 if let Some(signal) = Signal::from_named_raw(number) {
-                    visit::signal(&self.dir, signal);
+                    running_command::signal(&self.dir, signal);
                 }
                 Ok(())
             }
@@ -268,7 +268,7 @@ impl Server<'_> {
             locked_out: if is_locked_out { self.hosts_of_file()? } else { Vec::new() },
             live: if standing.has_run { live.or(file.map(|file| file.shape)) } else { None },
             standing,
-            visit: self.dir.clone(),
+            command_dir: self.dir.clone(),
             project: self.home.project(),
             files: self.home.files(&self.hello.person),
             ssh: self.home.ssh(),
@@ -310,9 +310,9 @@ impl Server<'_> {
     /// A running driver waits before it tries a host again that has refused it.
     pub(super) fn note_new_access(&mut self) -> Outcome {
         let was_driven = self.is_driven();
-        let Some(visit) = &mut self.visit else { return Ok(()) };
-        visit.has_new_access = was_driven;
-        write_json(&self.dir.join(VISIT), visit)
+        let Some(command) = &mut self.command else { return Ok(()) };
+        command.has_new_access = was_driven;
+        write_json(&self.dir.join(COMMAND_FILE), command)
     }
 
     fn send_argument(&self, path: &Path, call: &mut Call) -> Outcome {
@@ -337,9 +337,9 @@ impl Server<'_> {
         Ok(())
     }
 
-    /// The file of this visit, or else that of the last `up`.
+    /// The file of this command, or else that of the last `up`.
     pub(super) fn newest_file(&self) -> Outcome<Option<Delivered>> {
-        match self.visit.as_ref().and_then(|visit| visit.file.clone()) {
+        match self.command.as_ref().and_then(|command| command.file.clone()) {
             Some(sent) => Ok(Some(sent)),
             None => self.home.delivered(),
         }
@@ -359,24 +359,24 @@ impl Server<'_> {
         }
         let is_new = !builds::known(&self.home)?.contains(&self.hello.build);
         let upgrades = is_new && self.runtime.block_on(self.context()?.is_upgrade_due())?;
-        let Some(visit) = &mut self.visit else { return Ok(()) };
-        visit.build = Some(self.hello.build.clone());
-        visit.upgrades = upgrades;
+        let Some(command) = &mut self.command else { return Ok(()) };
+        command.build = Some(self.hello.build.clone());
+        command.upgrades = upgrades;
         if upgrades {
-            visit.notes.push(
+            command.notes.push(
                 "note: confirming this plan also upgrades the driver to this program".to_owned(),
             );
         }
-        write_json(&self.dir.join(VISIT), visit)
+        write_json(&self.dir.join(COMMAND_FILE), command)
     }
 
-    fn prepare(&mut self, mut visit: Box<Visit>) -> Outcome {
-        if visit.release.is_some() {
-            project::check_env_files(&self.home, &visit)?;
-            secrets::stage(self.front_end, &self.home, &mut visit)?;
+    fn prepare(&mut self, mut command: Box<RemoteCommand>) -> Outcome {
+        if command.release.is_some() {
+            project::check_env_files(&self.home, &command)?;
+            secrets::stage(self.front_end, &self.home, &mut command)?;
         }
-        write_json(&self.dir.join(VISIT), &visit)?;
-        self.visit = Some(visit);
+        write_json(&self.dir.join(COMMAND_FILE), &command)?;
+        self.command = Some(command);
         self.key_cleanup = access::Cleanup::NotBegun;
         self.is_open = true;
         Ok(())
@@ -394,11 +394,11 @@ impl Server<'_> {
             return Ok(());
         }
         self.follow_journal()?;
-        if is_committed || self.dir.join(visit::HAS_SETS).exists() {
+        if is_committed || self.dir.join(running_command::HAS_SETS).exists() {
             let _lock = self.home.lock()?;
             secrets::settle(&self.home)?;
-            // Another visit may have written a set that the journal is about to name.
-            if self.home.other_visits(&self.dir).is_empty() {
+            // Another command may have written a set that the journal is about to name.
+            if self.home.other_commands(&self.dir).is_empty() {
                 secrets::prune(&self.home)?;
             }
         }
@@ -407,8 +407,8 @@ impl Server<'_> {
             return Ok(());
         }
         // The command that has started or stopped the run may not be done yet.
-        if self.hello.only_reads && !self.home.other_visits(&self.dir).is_empty() {
-            debug!("leaving the driver to another open visit");
+        if self.hello.only_reads && !self.home.other_commands(&self.dir).is_empty() {
+            debug!("leaving the driver to another open command");
             return Ok(());
         }
         let _lock = self.home.lock()?;
@@ -423,8 +423,8 @@ impl Server<'_> {
         }
         // Another command may be about to start the run again.
         let has_file = |dir: &PathBuf| dir.join(COMMITTED).exists();
-        if self.home.other_visits(&self.dir).iter().any(has_file) {
-            debug!("keeping the driver for another open visit");
+        if self.home.other_commands(&self.dir).iter().any(has_file) {
+            debug!("keeping the driver for another open command");
             return Ok(());
         }
         self.runtime.block_on(self.context()?.control(Control::Retire))?;
@@ -459,9 +459,9 @@ impl Server<'_> {
             self.stop_driver()?;
         }
         let lock = self.home.lock()?;
-        let visit = self.visit.as_ref().ok_or(ServerError::VisitEnded)?;
-        project::commit(&self.dir, visit)?;
-        if let Some(stored) = &visit.variables {
+        let command = self.command.as_ref().ok_or(ServerError::CommandEnded)?;
+        project::commit(&self.dir, command)?;
+        if let Some(stored) = &command.variables {
             variables::keep(&self.home, stored)?;
         }
         let state = self.home.state();
@@ -491,8 +491,8 @@ impl Server<'_> {
             variables::keep(&self.home, stored)?;
         }
         // The driver needs the file and the secrets, even if their plan is declined afterwards.
-        if let Some(visit) = &self.visit {
-            project::commit(&self.dir, visit)?;
+        if let Some(command) = &self.command {
+            project::commit(&self.dir, command)?;
         }
         journal::arrive(&state, from, &parcel, &backup)?;
         drop(lock);

@@ -26,7 +26,7 @@ use crate::{
     front_end::Control,
     journal,
     messages::{Forecast, NamedFile, WantedFiles},
-    visit::{NewSets, moved_path},
+    remote_command::{NewSets, moved_path},
     wire::Call,
 };
 
@@ -58,10 +58,11 @@ impl Server<'_> {
 
     /// After `journal move`, gives the driver the file that names the journal's new store.
     pub(super) fn follow_journal(&self) -> Outcome {
-        let Some(visit) = self.visit.as_ref().filter(|visit| visit.release.is_none()) else {
+        let Some(command) = self.command.as_ref().filter(|command| command.release.is_none())
+        else {
             return Ok(());
         };
-        let Some(sent) = &visit.file else { return Ok(()) };
+        let Some(sent) = &command.file else { return Ok(()) };
         let Some(kept) = self.home.delivered()? else { return Ok(()) };
         let Ok(location) = etcd::location(self.home.state().dir()) else { return Ok(()) };
         let fits = |file: &Delivered| {
@@ -71,22 +72,22 @@ impl Server<'_> {
             return Ok(());
         }
         let _lock = self.home.lock()?;
-        project::commit(&self.dir, visit)?;
+        project::commit(&self.dir, command)?;
         // The file has not been deployed, and its standbys must wait for that.
         journal::remove(&self.dir.join(project::COMMITTED))
     }
 
     pub(super) fn foresee(&self) -> Outcome<Forecast> {
-        let Some(visit) = &self.visit else {
+        let Some(command) = &self.command else {
             return Ok(Forecast { restarts_driver: false, sets: NewSets::default() });
         };
         let startup = |file: &Delivered| file.startup.clone();
         let kept = self.home.secrets();
-        let restarts_driver = visit.upgrades
-            || visit.has_new_access
-            || self.home.delivered()?.as_ref().map(startup) != visit.file.as_ref().map(startup)
-            || visit.immediate_secrets(&kept).differing(&kept).next().is_some();
-        Ok(Forecast { restarts_driver, sets: visit.sets.clone() })
+        let restarts_driver = command.upgrades
+            || command.has_new_access
+            || self.home.delivered()?.as_ref().map(startup) != command.file.as_ref().map(startup)
+            || command.immediate_secrets(&kept).differing(&kept).next().is_some();
+        Ok(Forecast { restarts_driver, sets: command.sets.clone() })
     }
 
     pub(super) fn keep_sets(&self, sets: &NewSets) -> Outcome {

@@ -27,12 +27,12 @@ use crate::{
     error::{Outcome, VariablesError, cannot},
     journal::{self, live_shape, read_json, write_json},
     messages::KnownVariables,
-    visit::NewSets,
+    remote_command::NewSets,
 };
 
-/// The digests of the values that `env export` has taken to another machine. A visit has it first.
+/// The digests of the values that `env export` has taken to another machine. A command has it first.
 pub(super) const EXPORTED: &str = "exported.json";
-/// Exists in a visit whose change was made for variables that are no longer the newest.
+/// Exists in the directory of a command whose change was made for variables that are no longer the newest.
 pub(super) const OUTDATED: &str = "outdated";
 
 /// The new state of one variable. It has no `Debug`.
@@ -222,7 +222,7 @@ pub(super) fn rescue(home: &Home) -> Outcome<Option<PathBuf>> {
     Ok(Some(path))
 }
 
-/// Records that the export of the visit in `dir` has arrived.
+/// Records that the export of the command in `dir` has arrived.
 pub(super) fn note_exported(home: &Home, dir: &Path) -> Outcome {
     let digests: Option<Vec<RevisionDigest>> = read_json(&dir.join(EXPORTED))?;
     digests.map_or(Ok(()), |digests| write_json(&home.dir.join(EXPORTED), &digests))

@@ -21,7 +21,7 @@ const DOWNLOADS_MAX: usize = 16;
 const PROBE_BYTES_MAX: u64 = 64 << 20;
 
 /// Receives an item, whose path is absolute, and says whether to read on.
-pub(super) type Visitor<'a> =
+pub(super) type OnItem<'a> =
     &'a mut dyn FnMut(&Item, &mut dyn Read) -> io::Result<ControlFlow<()>>;
 
 /// The path under which a file is reported.
@@ -137,8 +137,8 @@ impl<'a> Selection<'a> {
         folder.map_or(Place::File(path), Place::Folder)
     }
 
-    /// Passes the chosen items to `visit`. A break skips the rest of one download.
-    pub(super) fn read(&self, visit: Visitor<'_>) -> io::Result<()> {
+    /// Passes the chosen items to `on_item`. A break skips the rest of one download.
+    pub(super) fn read(&self, on_item: OnItem<'_>) -> io::Result<()> {
         let mut downloads: Vec<_> = self.downloads().into_iter().collect();
         // A lone database comes before a folder that may use up a limit.
         downloads.sort_by_key(|(_, paths)| paths.len());
@@ -149,7 +149,7 @@ impl<'a> Selection<'a> {
                     || (item.path.to_str().is_none() && self.layer.is_data(&item.path));
                 let is_secret = matches!(self.place(&item.path), Place::File(_) | Place::Folder(_))
                     && self.layer.may_be_secret(item);
-                let has_enough = is_chosen && !is_secret && visit(item, data)?.is_break();
+                let has_enough = is_chosen && !is_secret && on_item(item, data)?.is_break();
                 Ok(stop_if(has_enough || unread.is_empty()))
             })?;
         }
@@ -185,11 +185,11 @@ impl<'a> Selection<'a> {
         folders.last().unwrap_or(path)
     }
 
-    fn download(&self, root: &Path, visit: Visitor<'_>) -> io::Result<()> {
+    fn download(&self, root: &Path, on_item: OnItem<'_>) -> io::Result<()> {
         let parent = root.parent().unwrap_or(root);
         let mut has_stopped = false;
         let mut sink = |item: &Item, data: &mut dyn Read| {
-            has_stopped = visit(&inside(parent, item), data)?.is_break();
+            has_stopped = on_item(&inside(parent, item), data)?.is_break();
             if has_stopped { Err(io::ErrorKind::Other.into()) } else { Ok(()) }
         };
         let path = root.to_string_lossy();

@@ -20,18 +20,19 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         plan_text, print,
     },
+    remote_command,
     signals::{StopSignals, exit_of},
-    visit,
 };
 
 use super::{
     deploy::Deploy,
+    domain_checks,
     kills::Kills,
     prompt::ask,
     renew::Renewed,
     request::ChangeRequest,
     turn::{Turn, yield_to_newer},
-    visits, wait,
+    wait,
 };
 use crate::{
     other_folder, plan,
@@ -69,7 +70,7 @@ pub async fn change(
     if !request.is_step {
         deploy_text::announce(request.context);
     }
-    visit::notes().iter().for_each(print::note);
+    remote_command::notes().iter().for_each(print::note);
     let mut log = None;
     let mut turn = Turn::default();
     loop {
@@ -100,8 +101,8 @@ pub async fn change(
         other_folder::check(&request, &plan, &deletion, Some(&repeated))?;
         request.check_window(&plan).map_err(|failure| request.with_deferral(failure, &edit))?;
         let mut confirmation = request.flags.confirmation();
-        let upgrades = visit::current().is_some_and(|visit| visit.upgrades);
-        if !yes && (!plan.empty || (upgrades && visit::terminals().0)) {
+        let upgrades = remote_command::current().is_some_and(|command| command.upgrades);
+        if !yes && (!plan.empty || (upgrades && remote_command::terminals().0)) {
             turn.release();
             let started = Instant::now();
             confirmation = ask(&plan, !deletion.is_empty() || plan.deletes_volumes()).await?;
@@ -281,7 +282,7 @@ async fn execute(
         deadline.wait("the driver's response", Renewed::is_due(context, &edit)).await??;
     let mut fence = shown.fence;
     // A stale hash must not replace the files on a server either.
-    let is_delivery = visit::current().is_some() && matches!(edit, Edit::File { .. });
+    let is_delivery = remote_command::current().is_some() && matches!(edit, Edit::File { .. });
     if shown.since.is_none() && (is_outdated || is_delivery || !context.is_driven()?) {
         context.check_may_lead()?;
         // Check the hash and the guardrails before taking the lock. Taking it raises the fence,
@@ -302,7 +303,7 @@ async fn execute(
         let was_driven = context.is_driven()?;
         Box::pin(tui_server::upgrade_driver(context)).await?;
         // A new driver has another fence, which must not void the confirmation.
-        if !was_driven || visit::current().is_some_and(|visit| visit.upgrades) {
+        if !was_driven || remote_command::current().is_some_and(|command| command.upgrades) {
             shown.since = Some(shown.base);
             is_outdated = Renewed::is_due(context, &edit).await?;
         }
@@ -340,16 +341,16 @@ async fn apply_and_wait(
         }));
     }
     let kills = Kills::new();
-    let visited = Box::pin(async {
-        visits::before(&session.link, &edit).await;
+    let checked = Box::pin(async {
+        domain_checks::before(&session.link, &edit).await;
         Deploy::begin(request, &session.link, &edit).await
     });
-    let visited = tokio::select! {
+    let checked = tokio::select! {
         biased;
-        visited = deadline.wait("the driver's response", visited) => visited,
+        checked = deadline.wait("the driver's response", checked) => checked,
         reason = stops.requested() => Err(Failure::new(exit_of(reason), "interrupted; nothing was changed")),
     };
-    let mut deploy = match visited {
+    let mut deploy = match checked {
         Ok(deploy) => deploy,
         Err(failure) => return renewed.finish(context, Err(failure)).await.and(Ok(Exit::Done)),
     };

@@ -49,7 +49,7 @@ pub(super) fn check_logins(context: &Context, edit: &Edit) -> Result<(), Failure
         {
             continue;
         }
-        let secrets = tui_session::visit::secrets(&context.base_dir());
+        let secrets = tui_session::remote_command::secrets(&context.base_dir());
         if let Err(why) = driver_gateway::read_login(&secrets, reference) {
             let secret = executor_secret::written::shown(reference);
             let text = format!("cannot read `basic_auth` of service `{name}`, {secret}: {why}");

@@ -14,5 +14,5 @@ pub mod request;
 mod runs;
 mod summary;
 mod turn;
-mod visits;
+mod domain_checks;
 pub mod wait;

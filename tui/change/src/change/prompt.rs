@@ -43,7 +43,7 @@ pub async fn ask_yes(question: &str) -> Result<bool, Failure> {
 
 /// The answer to `question`, or `None` if stdin is not a terminal.
 async fn read(question: String) -> Result<Option<String>, Failure> {
-    if !tui_session::visit::terminals().0 {
+    if !tui_session::remote_command::terminals().0 {
         print::note("cannot ask for confirmation: stdin is not a terminal; use --yes or --confirm");
         return Ok(None);
     }

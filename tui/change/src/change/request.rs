@@ -83,7 +83,8 @@ impl<'c> ChangeRequest<'c> {
 
     /// Adds to the refusal of a file that its driver still applies it later.
     pub(crate) fn with_deferral(&self, mut failure: Failure, edit: &Edit) -> Failure {
-        let is_local = self.context.remote.is_none() && tui_session::visit::current().is_none();
+        let is_local =
+            self.context.remote.is_none() && tui_session::remote_command::current().is_none();
         if matches!(edit, Edit::File { .. })
             && is_local
             && self.context.is_driven().unwrap_or(false)

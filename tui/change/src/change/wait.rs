@@ -23,7 +23,7 @@ use tui_session::{
 };
 
 pub use super::summary::problem_lines;
-use super::{deploy::Deploy, kills::Kills, request::ChangeRequest, summary, visits};
+use super::{deploy::Deploy, kills::Kills, request::ChangeRequest, summary, domain_checks};
 
 /// Bounds of the poll interval. The interval is about ten times the driver's cost of building a
 /// view, so small changes finish promptly and large fleets are not polled constantly.
@@ -160,7 +160,7 @@ async fn conclude(
     if has_services && view.state == RunState::Converged {
         super::gateways::check(&session.link, edit).await?;
         tokio::select! {
-            visited = Box::pin(visits::after(&session.link, edit)) => visited?,
+            checked = Box::pin(domain_checks::after(&session.link, edit)) => checked?,
             reason = stops.requested() => return Ok(exit_of(reason)),
         }
     }

@@ -112,8 +112,8 @@ pub(crate) enum StandaloneVerb {
     #[command(hide = true)]
     ServeDriver {
         /// Run the command that is prepared in this directory.
-        #[arg(long, value_name = "DIR")]
-        visit: Option<PathBuf>,
+        #[arg(long = "visit", value_name = "DIR")]
+        command_dir: Option<PathBuf>,
     },
 
     /// Serve a tiny HTTP page, as an example workload.

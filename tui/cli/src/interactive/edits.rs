@@ -20,7 +20,7 @@ use tui_session::{
         exit::{Exit, Failure},
         print,
     },
-    visit,
+    remote_command,
 };
 
 const PAUSE_MIN: Duration = Duration::from_secs(2);
@@ -85,7 +85,7 @@ pub(super) async fn wait_for_enter() {
 
 /// True if the console runs beside the working copy.
 pub(super) fn is_here(context: &Context) -> bool {
-    context.remote.is_none() && visit::current().is_none()
+    context.remote.is_none() && remote_command::current().is_none()
 }
 
 async fn with_current<T: Send + 'static>(

@@ -37,7 +37,7 @@ impl LocalAccess {
 
     /// Like [`Self::here`], for an action that changes the cluster file.
     fn editable(&self) -> Result<&(PathBuf, StatePaths), Refusal> {
-        if tui_session::visit::current().is_some() {
+        if tui_session::remote_command::current().is_some() {
             let text = "the console runs on the driver's server, and the file is in your checkout";
             let hint =
                 "edit it there and run `levelhead up`; `levelhead export --write` saves counts";

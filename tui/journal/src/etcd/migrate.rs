@@ -40,7 +40,7 @@ pub(crate) fn run(
             ("sqlite", journal.paths.journal().display().to_string(), format!("{edit}{start}"))
         }
     };
-    let is_on_server = tui_session::visit::current().is_some();
+    let is_on_server = tui_session::remote_command::current().is_some();
     let next = if is_on_server {
         format!("with `store.kind = \"{store}\"`, run `levelhead up`")
     } else {

@@ -17,7 +17,7 @@ use reconciler_core::{
     observed::NodeRecord,
     tree::CollectTree as _,
 };
-use tui_session::{context::Context, visit};
+use tui_session::{context::Context, remote_command};
 
 use super::{
     code,
@@ -30,7 +30,7 @@ use crate::working_copy::WorkingCopy;
 /// cannot be read gives none.
 pub fn edited(context: &Context) -> Vec<Edited> {
     let Some(file) = &context.config.resolved else { return Vec::new() };
-    if visit::current().is_some() || context.remote.is_some() {
+    if remote_command::current().is_some() || context.remote.is_some() {
         return Vec::new();
     }
     let shape = &context.loaded.shape;

@@ -11,7 +11,7 @@ use tui_text::command_hint::CommandHints;
 use super::{inputs::InputFlags, values::Attach};
 use crate::{
     output::style::When,
-    visit::{self, Typed},
+    remote_command::{self, Typed},
 };
 
 #[derive(Clone, Debug, Args)]
@@ -73,8 +73,9 @@ fn format_or_file(text: &str) -> Result<OutputFormat, &'static str> {
 impl Global {
     /// Completes suggested commands with `file` and the flags that select its run.
     pub fn hints(&self, file: &Path) -> CommandHints {
-        let typed = visit::current().map_or_else(|| self.typed(file), |it| it.typed.clone());
-        visit::hints(&typed).attached(self.driver.flags())
+        let typed =
+            remote_command::current().map_or_else(|| self.typed(file), |it| it.typed.clone());
+        remote_command::hints(&typed).attached(self.driver.flags())
     }
 
     /// The options that give another `levelhead` process these settings and `file`.

@@ -12,7 +12,7 @@ use driver_protocol::{Plan, PlanGroupView, plan::config_change::ConfigChange};
 use reconciler_core::desired::{ClusterShape, GroupKind};
 
 use super::{plan_text, print};
-use crate::{context::Context, visit};
+use crate::{context::Context, remote_command};
 
 /// The most nodes or groups that a line names.
 const NAMED_MAX: usize = 8;
@@ -60,7 +60,7 @@ pub fn heading(context: &Context) -> String {
         heading = format!("{heading} on {}", listed(&places));
     }
     let declared = context.config.resolved.as_ref().and_then(|file| file.driver.host.as_ref());
-    match visit::current().map(|visit| &visit.server_name).or(declared) {
+    match remote_command::current().map(|command| &command.server_name).or(declared) {
         Some(server) => format!("{heading}, with the driver on {server}"),
         None => heading,
     }
@@ -70,7 +70,7 @@ pub fn heading(context: &Context) -> String {
 pub fn announce(context: &Context) {
     static ANNOUNCED: Once = Once::new();
     // A checkout prints it before it builds the release that it sends to the server.
-    if visit::current().is_none_or(|visit| visit.release.is_none()) {
+    if remote_command::current().is_none_or(|command| command.release.is_none()) {
         ANNOUNCED.call_once(|| print::note(heading(context)));
     }
 }

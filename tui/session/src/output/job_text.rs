@@ -12,8 +12,8 @@ pub fn lines(jobs: &[JobView]) -> Vec<String> {
         .map(|(at, slot)| format!("{slot}: the offer of its machine ends on {}", style::time(at)));
     let has_files = jobs.iter().any(|job| job.fetched.is_some_and(|fetched| fetched.files > 0));
     let mut lines: Vec<String> = jobs.iter().filter_map(line).chain(ends).collect();
-    if has_files && let Some(visit) = crate::visit::current() {
-        let server = escape::line(&visit.server_name);
+    if has_files && let Some(command) = crate::remote_command::current() {
+        let server = escape::line(&command.server_name);
         lines.push(format!(
             "the results are on the server {server}; `levelhead fetch` copies them here"
         ));

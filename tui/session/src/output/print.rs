@@ -29,7 +29,7 @@ const LOST: u8 = 2;
 
 /// Prints one line on stdout. A closed pipe is recorded, and does not end the program.
 pub fn line(text: impl AsRef<str>) {
-    let text = crate::visit::shown(text.as_ref());
+    let text = crate::remote_command::shown(text.as_ref());
     keep_progress();
     record_write(writeln!(io::stdout().lock(), "{}", escape::lines(&text)));
 }
@@ -121,7 +121,7 @@ static DRAWN: Mutex<usize> = Mutex::new(0);
 fn write_stderr(text: &str) {
     let mut drawn = locked(&DRAWN);
     let erase = erasing(std::mem::take(&mut drawn));
-    drop(writeln!(io::stderr().lock(), "{erase}{}", crate::visit::shown(text)));
+    drop(writeln!(io::stderr().lock(), "{erase}{}", crate::remote_command::shown(text)));
 }
 
 fn erasing(lines: usize) -> String {

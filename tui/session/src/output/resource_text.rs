@@ -118,7 +118,7 @@ pub fn outcome(edit: &Edit, resources: &[ResourceView]) -> Vec<String> {
         }
         let is_served = it.id.kind == ResourceKind::Service && it.status == ResourceStatus::Ready;
         // The loopback address of a server is of no use on the person's machine.
-        let is_reachable = crate::visit::current().is_none()
+        let is_reachable = crate::remote_command::current().is_none()
             || !place.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
         (is_served && is_reachable && it.domains.is_empty())
             .then(|| format!("service {name}: {place}"))

@@ -75,7 +75,7 @@ static ZONE: std::sync::OnceLock<jiff::tz::TimeZone> = std::sync::OnceLock::new(
 
 /// Shows all later times in the person's time zone.
 pub fn use_local_time() {
-    ZONE.get_or_init(|| crate::visit::now().time_zone().clone());
+    ZONE.get_or_init(|| crate::remote_command::now().time_zone().clone());
 }
 
 /// A time as RFC 3339, to the millisecond.

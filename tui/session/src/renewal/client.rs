@@ -98,11 +98,11 @@ fn inheritance(context: &Context) -> Option<Inheritance> {
         file: driver_config::absolute_path(&context.file),
         startup: context.startup()?,
         variables: Variables::of(context.config.resolved.as_ref()?),
-        secrets: crate::visit::current().map(|it| it.secrets.clone()).unwrap_or_default(),
-        node_secrets: crate::visit::current()
-            .map(|visit| visit.node_secrets.clone())
+        secrets: crate::remote_command::current().map(|it| it.secrets.clone()).unwrap_or_default(),
+        node_secrets: crate::remote_command::current()
+            .map(|remote_command| remote_command.node_secrets.clone())
             .unwrap_or_default(),
-        has_new_access: crate::visit::current().is_some_and(|it| it.has_new_access),
+        has_new_access: crate::remote_command::current().is_some_and(|it| it.has_new_access),
     })
 }
 

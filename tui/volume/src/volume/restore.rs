@@ -24,7 +24,7 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         print, style,
     },
-    visit,
+    remote_command,
 };
 use tui_text::command_hint::quoted;
 
@@ -63,7 +63,7 @@ impl RestoreArgs {
         let quote = |text: &str| quoted(Path::new(text));
         let mut words = vec![format!("volume restore {}", self.of.volume)];
         words.push(match &self.source {
-            Some(path) => quote(&visit::shown(&path.to_string_lossy())),
+            Some(path) => quote(&remote_command::shown(&path.to_string_lossy())),
             None => "--latest".to_owned(),
         });
 
@@ -110,7 +110,8 @@ pub(super) async fn run(context: &Context, args: RestoreArgs) -> Outcome {
 
     let restoring = source.action(&manifest.sha256, check_release(context, &target, &manifest)?);
     let action = target.action(context, restoring.clone());
-    let asks = !args.of.yes && args.how.confirm.is_none() && visit::terminals() == (true, true);
+    let asks =
+        !args.of.yes && args.how.confirm.is_none() && remote_command::terminals() == (true, true);
     let demand = demand(context, &target, &action, asks || args.how.dry_run)?;
 
     // Scripts of earlier releases restore without a terminal and without a flag.

@@ -9,7 +9,7 @@ use serde_json::json;
 use tui_session::{
     context::Context,
     output::{exit::Failure, style},
-    visit,
+    remote_command,
 };
 
 use super::{
@@ -75,7 +75,7 @@ impl RestorePlan {
             hash: PlanHash::of(covered.to_string().as_bytes()),
             volume: target.name.clone(),
             slot: target.slot.clone(),
-            from: visit::shown(&source.to_string_lossy()).into_owned(),
+            from: remote_command::shown(&source.to_string_lossy()).into_owned(),
             manifest: manifest.clone(),
             stop,
             location: report.location,

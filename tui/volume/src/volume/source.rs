@@ -17,7 +17,7 @@ use tui_session::{
         exit::{Exit, Failure},
         print,
     },
-    visit,
+    remote_command,
 };
 
 use super::{
@@ -71,8 +71,8 @@ impl Source {
         }
 
         let shown = snapshot_or_file(context, &target.name, &named)?;
-        if let Some(visit) = visit::current()
-            && shown.starts_with(&visit.files_root)
+        if let Some(command) = remote_command::current()
+            && shown.starts_with(&command.files_root)
         {
             return Ok(Self { shown, path: staged, origin: Origin::Sent });
         }
@@ -96,7 +96,7 @@ impl Source {
             release,
             archive: driver_data::file_path(&self.path),
             sha256: sha256.to_owned(),
-            name: visit::shown(&self.shown.to_string_lossy()).into_owned(),
+            name: remote_command::shown(&self.shown.to_string_lossy()).into_owned(),
             is_staged: !matches!(self.origin, Origin::InPlace),
         }
     }

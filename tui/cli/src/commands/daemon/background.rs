@@ -305,7 +305,7 @@ pub(super) fn replacement(context: &Context) -> Option<String> {
     }
     Some(format!(
         "the run has gone to {}, so no driver runs here",
-        tui_session::visit::moved_to(&context.paths)?
+        tui_session::remote_command::moved_to(&context.paths)?
     ))
 }
 
@@ -324,7 +324,7 @@ pub(crate) async fn start(context: &Context, pace: Duration) -> Outcome {
         if started.is_err()
             && let Some(text) = replacement(context)
         {
-            if tui_session::visit::current().is_some() || context.global.json {
+            if tui_session::remote_command::current().is_some() || context.global.json {
                 return Err(Failure::new(Exit::Refused, text).hint(
                     "set `[driver] host` to that server; if it is lost, repeat this command",
                 ));

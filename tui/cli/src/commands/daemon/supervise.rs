@@ -63,7 +63,7 @@ pub(crate) async fn run(
     if let Some(warning) = context.filesystem_warning() {
         tracing::warn!("{warning}");
     }
-    tui_server::discard_ended_visits(&context.paths);
+    tui_server::discard_ended_commands(&context.paths);
     let cluster = context.cluster()?;
     let _claim = if cluster.is_some() { Some(claim::take(&context.paths).await?) } else { None };
     // Bind before locking the run, so that a bad listener changes nothing.

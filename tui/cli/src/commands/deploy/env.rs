@@ -11,7 +11,7 @@ use driver_protocol::Edit;
 use reconciler_core::{desired::is_variable_name, redact::MARK};
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 use serde_json::json;
-use tui_server::{Assignment, RunningVisit};
+use tui_server::{Assignment, RunningCommand};
 use tui_session::{
     args::flags::ChangeFlags,
     context::Context,
@@ -102,7 +102,7 @@ pub(crate) async fn run(target: &Target<'_>, verb: EnvVerb) -> Outcome {
 
 async fn apply(
     context: &Context,
-    server: &RunningVisit,
+    server: &RunningCommand,
     assignments: &BTreeMap<String, Assignment>,
     [verb, arguments]: [&str; 2],
     flags: &ChangeFlags,
@@ -126,7 +126,7 @@ async fn apply(
 }
 
 fn has_all(
-    server: &RunningVisit,
+    server: &RunningCommand,
     assignments: &BTreeMap<String, Assignment>,
 ) -> Result<bool, Failure> {
     let rows = server.variables()?;
@@ -210,7 +210,7 @@ fn read_value(name: &str) -> io::Result<String> {
     Ok(line.unwrap_or(&value).to_owned())
 }
 
-fn list(server: &RunningVisit, is_json: bool) -> Outcome {
+fn list(server: &RunningCommand, is_json: bool) -> Outcome {
     let all = server.variables()?;
     if is_json {
         let rows = all.iter().map(|row| {
@@ -231,7 +231,7 @@ fn list(server: &RunningVisit, is_json: bool) -> Outcome {
 
 /// Warns of the values that would be lost with the driver's server. `has_copy` is true if a standby has them.
 pub(crate) fn warn_of_single_copies(context: &Context, has_copy: bool) {
-    match tui_server::running().map(RunningVisit::unexported_variables) {
+    match tui_server::running().map(RunningCommand::unexported_variables) {
         Some(Ok(names)) if !names.is_empty() && !has_copy => print::note(format!(
             "warning: only one machine, the driver's server, has the value of {}; keep a copy with `{}`",
             names.join(", "),

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::UNIX_EPOCH};
 use driver_protocol::{NodeView, query};
 use executor_secret::variables::EnvReference;
 use reconciler_core::desired::{GroupKind, RunNodeGroupSpec, SecretRef};
-use tui_session::{context::Context, output::print, visit};
+use tui_session::{context::Context, output::print, remote_command};
 
 /// Names the services that were started before a file with their secrets was last written.
 pub(crate) async fn note_old_secrets(context: &Context) {
@@ -13,7 +13,7 @@ pub(crate) async fn note_old_secrets(context: &Context) {
     let written: Vec<_> =
         services.filter_map(|group| Some((&group.group, last_written(context, group)?))).collect();
     // A server compares the values themselves, and `--attach` has other files.
-    if written.is_empty() || visit::current().is_some() || context.remote.is_some() {
+    if written.is_empty() || remote_command::current().is_some() || context.remote.is_some() {
         return;
     }
     let Ok(view) = context.query(query::Run).await else { return };

@@ -62,7 +62,7 @@ pub(crate) async fn run(
         return Err(refusal);
     }
     // A driver on the server of `[driver] host` always stays.
-    let stays = background || tui_session::visit::current().is_some();
+    let stays = background || tui_session::remote_command::current().is_some();
     if (stays || logs) && context.remote.is_none() {
         context.launcher = Some(Box::new(Launcher::new(!stays)));
     }
@@ -122,7 +122,7 @@ async fn apply(
             (Deadline::of(flags.timeout), launcher.connect_lasting(context, flags.pace));
         let (link, pid) =
             deadline.wait("the driver that will supervise the run", lasting).await??;
-        if background && tui_session::visit::current().is_none() {
+        if background && tui_session::remote_command::current().is_none() {
             announce(context, pid);
         }
         if logs { follow_through_renewals(context, link, &edit).await } else { Ok(applied) }

@@ -71,7 +71,7 @@ pub(crate) async fn run(context: &Arc<Context>, flags: &ConsoleFlags) -> Outcome
     }
 
     let mut keys = settings::read(&flags.settings.origin())?.keys;
-    if context.remote.is_some() || tui_session::visit::current().is_some() {
+    if context.remote.is_some() || tui_session::remote_command::current().is_some() {
         keys = keys.without_file();
     }
     let record = flags.record.as_deref().map(create_recording).transpose()?;

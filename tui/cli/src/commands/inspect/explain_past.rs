@@ -18,7 +18,7 @@ use tui_text::node_status::event_text;
 
 /// Parses the value of `--at`.
 pub(crate) fn moment(text: &str) -> Result<Moment, String> {
-    moment_before(text.trim(), &tui_session::visit::now())
+    moment_before(text.trim(), &tui_session::remote_command::now())
 }
 
 fn moment_before(text: &str, now: &ZonedDateTime) -> Result<Moment, String> {

@@ -68,7 +68,7 @@ pub(crate) async fn run(context: &Context, args: &StatusArgs) -> Outcome {
     }
     check_names(context, &args.selection, &status.view)?;
     let has_standby =
-        tui_session::visit::current().is_some_and(|visit| visit.has_standbys)
+        tui_session::remote_command::current().is_some_and(|command| command.has_standbys)
             && status.features.problems.iter().all(|problem| {
                 problem.kind != reconciler_core::problem::ProblemKind::StandbyMissing
             });

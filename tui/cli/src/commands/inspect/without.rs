@@ -32,7 +32,7 @@ pub(crate) fn run(context: &Context, host: &str) -> Outcome {
         )
         .hint("levelhead up"));
     }
-    let driver = tui_session::visit::current().map(|visit| visit.server_name.clone());
+    let driver = tui_session::remote_command::current().map(|command| command.server_name.clone());
     let pools = live.placement().pools.values();
     let known: BTreeSet<_> =
         pools.flat_map(|pool| pool.sites.keys()).chain(&driver).map(String::as_str).collect_tree();
@@ -63,7 +63,7 @@ fn lines(loss: &Loss, run: (&ClusterState, &ClusterShape), now: Timestamp) -> Ve
     let driver = if loss.loses_quorum {
         "stops on every server, because etcd loses its quorum"
     } else if loss.loses_driver {
-        if tui_session::visit::current().is_some_and(|visit| visit.has_standbys) {
+        if tui_session::remote_command::current().is_some_and(|command| command.has_standbys) {
             "is lost, and a standby takes over if etcd keeps its quorum"
         } else {
             "is lost; nothing moves or notifies until you change `[driver] host` and run `levelhead driver -d`"

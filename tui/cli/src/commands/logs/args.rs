@@ -89,6 +89,6 @@ fn pattern(text: &str) -> Result<String, String> {
 }
 
 fn since(text: &str) -> Result<Timestamp, &'static str> {
-    time(text.trim(), &tui_session::visit::now())
+    time(text.trim(), &tui_session::remote_command::now())
         .ok_or("expected a duration such as 10m, or a time such as 09:30 or 2026-01-31T09:30:00Z")
 }

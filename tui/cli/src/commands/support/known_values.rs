@@ -67,7 +67,7 @@ pub(super) fn gather<'a>(
     }
     search.own_keys(run);
 
-    let secrets = tui_session::visit::secrets(run.base_dir());
+    let secrets = tui_session::remote_command::secrets(run.base_dir());
     if let Ok(offline) = Offline::open(&run.paths) {
         offline.expect_secrets(&secrets);
     }

@@ -24,28 +24,29 @@ use crate::{
     error::{MoveError, Outcome, ServerError, cannot},
     failure::{Exit, Failure, chain},
     journal::{self, live_shape, read_json, write_json},
-    visit::{NewSets, Visit, moved_path},
+    remote_command::{NewSets, RemoteCommand, moved_path},
 };
 
-/// The file of a visit's directory with its [`Visit`].
-pub(super) const VISIT: &str = "visit.json";
+/// The file of a command's directory with its [`RemoteCommand`].
+pub(super) const COMMAND_FILE: &str = "visit.json";
 /// Exists once `env` has stored sets.
 pub(super) const HAS_SETS: &str = "has-sets";
 /// Has the process ID of the command, and is locked while that runs.
 const PID: &str = "pid";
 
-/// The visit that this process runs.
-pub struct RunningVisit {
+/// The command that this process runs.
+pub struct RunningCommand {
     dir: PathBuf,
     home: Home,
     _locked_pid: File,
 }
 
-impl RunningVisit {
-    /// Begins the visit that is prepared in `dir`.
-    pub fn enter(dir: &Path) -> Outcome<(Self, Visit)> {
-        let visit: Visit = read_json(&dir.join(VISIT))?.ok_or(ServerError::VisitEnded)?;
-        let home = Home::of_visit(dir);
+impl RunningCommand {
+    /// Begins the command that is prepared in `dir`.
+    pub fn enter(dir: &Path) -> Outcome<(Self, RemoteCommand)> {
+        let command: RemoteCommand =
+            read_json(&dir.join(COMMAND_FILE))?.ok_or(ServerError::CommandEnded)?;
+        let home = Home::of_command(dir);
         let begin = || {
             let mut pid = File::create(dir.join(PID))?;
             write!(pid, "{}", std::process::id())?;
@@ -57,7 +58,7 @@ impl RunningVisit {
         if Home::preview(dir).dir().exists() {
             executor_remote::tunnel::leave_tunnels_alone();
         }
-        Ok((Self { dir: dir.to_owned(), home, _locked_pid: pid }, visit))
+        Ok((Self { dir: dir.to_owned(), home, _locked_pid: pid }, command))
     }
 
     pub fn state(&self) -> StatePaths {
@@ -68,7 +69,7 @@ impl RunningVisit {
         self.home.file()
     }
 
-    /// Gives the images that the visit has brought their names back.
+    /// Gives the images that the command has brought their names back.
     pub fn restore_images(&self) {
         super::images::restore(&self.dir);
     }
@@ -147,16 +148,16 @@ impl RunningVisit {
         builds::note(&self.home, build)
     }
 
-    /// Makes the file and the secrets of `visit` those of the run, once its plan is confirmed.
-    pub fn commit(&self, visit: &Visit, options: &Options) -> Outcome {
+    /// Makes the file and the secrets of `command` those of the run, once its plan is confirmed.
+    pub fn commit(&self, command: &RemoteCommand, options: &Options) -> Outcome {
         if moved_path(&options.paths).exists() {
             return Err(MoveError::UnderWay.into());
         }
-        project::commit(&self.dir, visit)?;
+        project::commit(&self.dir, command)?;
         journal::remove(
             &options.paths.dir().join(driver_config::fingerprints::Fingerprints::FILE),
         )?;
-        project::unpack_boot_files(&self.dir, visit, options)?;
+        project::unpack_boot_files(&self.dir, command, options)?;
         make_dir(options.paths.dir()).map_err(|error| Failure::new(Exit::Journal, chain(&error)))
     }
 
@@ -171,12 +172,12 @@ impl RunningVisit {
 
     /// A driver of a release up to 0.1.2 knows no sets of secrets, so all its nodes get the new
     /// values. Those releases all report the `version` 0.1.0.
-    pub fn adapt_secrets(&self, visit: &Visit, version: &str) -> Outcome {
-        if version == "0.1.0" { secrets::give_to_all(&self.home, visit) } else { Ok(()) }
+    pub fn adapt_secrets(&self, command: &RemoteCommand, version: &str) -> Outcome {
+        if version == "0.1.0" { secrets::give_to_all(&self.home, command) } else { Ok(()) }
     }
 }
 
-/// Signals the command of the visit in `dir`. Returns false if it does not run.
+/// Signals the process of the command in `dir`. Returns false if it does not run.
 pub(super) fn signal(dir: &Path, signal: Signal) -> bool {
     if !is_running(dir) {
         return false;

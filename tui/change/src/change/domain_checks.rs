@@ -1,4 +1,4 @@
-//! Visits the site before and after a deploy, which fails if a domain no longer serves.
+//! Checks the domains before and after a deploy, which fails if a domain no longer serves.
 
 use std::time::Duration;
 
@@ -19,39 +19,39 @@ use tui_session::output::{
 const RETRY_FOR: Duration = Duration::from_secs(10);
 const PAUSE: Duration = Duration::from_millis(500);
 
-fn is_visited(edit: &Edit) -> bool {
+fn is_checked(edit: &Edit) -> bool {
     if let Edit::File { shape, .. } = edit {
         return shape.run_settings().ingress.is_some();
     }
     matches!(edit, Edit::Variables(_) | Edit::RollingRestart { .. } | Edit::Restore { .. })
 }
 
-/// Lets the gateways note the domains that serve now. A driver of an earlier release makes no visits.
+/// Lets the gateways note the domains that serve now. A driver of an earlier release makes no such checks.
 pub(super) async fn before(link: &DriverClient, edit: &Edit) {
-    if is_visited(edit) {
+    if is_checked(edit) {
         drop(link.query(Visits { ports: false }).await);
     }
 }
 
 /// Says what is not served. A rollback is not overruled, so it never fails.
 pub(super) async fn after(link: &DriverClient, edit: &Edit) -> Result<(), Failure> {
-    if !is_visited(edit) {
+    if !is_checked(edit) {
         return Ok(());
     }
     let began = Instant::now();
-    let Visited { mut visits, problems } =
+    let Visited { visits: mut checks, problems } =
         link.query(Visits { ports: true }).await.unwrap_or_default();
     problems.iter().map(problem_line).for_each(print::note);
-    while visits.iter().any(|(_, visit)| visit.is_lost) && began.elapsed() < RETRY_FOR {
+    while checks.iter().any(|(_, check)| check.is_lost) && began.elapsed() < RETRY_FOR {
         sleep(PAUSE).await;
         if let Ok(again) = link.query(Visits { ports: false }).await {
-            visits = again.visits;
+            checks = again.visits;
         }
     }
     let mut lost = Vec::new();
     let mut hint =
         "`levelhead logs` may show why; deploy a fix, or go back with `levelhead rollback`";
-    for (machine, SiteVisit { site, result, is_lost }) in visits {
+    for (machine, SiteVisit { site, result, is_lost }) in checks {
         if is_lost {
             lost.push(format!("{site} is no longer served on {machine}: {result}"));
             if result == VisitResult::NoCertificate {

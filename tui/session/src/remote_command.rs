@@ -9,11 +9,11 @@ use std::{
 
 use driver_config::delivered::SecretValues;
 pub use driver_relocation::steps::recovery::LOST_STARTS_MAX;
-pub use driver_server::visit::{Typed, Visit, Zone, moved_path, moved_to};
+pub use driver_server::remote_command::{RemoteCommand, Typed, Zone, moved_path, moved_to};
 use executor_secret::Secrets;
 use tui_text::command_hint::CommandHints;
 
-static CURRENT: OnceLock<Visit> = OnceLock::new();
+static CURRENT: OnceLock<RemoteCommand> = OnceLock::new();
 
 /// Completes suggested commands with the arguments that the person has `typed`.
 pub fn hints(typed: &Typed) -> CommandHints {
@@ -21,13 +21,13 @@ pub fn hints(typed: &Typed) -> CommandHints {
         .with_inputs(&typed.overlays, &typed.env_files)
 }
 
-/// Makes this process run `visit`.
-pub fn begin(visit: Visit) -> &'static Visit {
-    CURRENT.get_or_init(|| visit)
+/// Makes this process run `command`.
+pub fn begin(command: RemoteCommand) -> &'static RemoteCommand {
+    CURRENT.get_or_init(|| command)
 }
 
-/// The visit that this process runs, if any.
-pub fn current() -> Option<&'static Visit> {
+/// The remote command that this process runs, if any.
+pub fn current() -> Option<&'static RemoteCommand> {
     CURRENT.get()
 }
 
@@ -39,20 +39,20 @@ pub fn terminals() -> (bool, bool) {
 
 /// The lines to show with a plan of the file.
 pub fn notes() -> &'static [String] {
-    current().map_or(&[], |visit| &visit.notes)
+    current().map_or(&[], |command| &command.notes)
 }
 
 /// `text` with the paths that the files of the command line have on the person's machine.
 pub fn shown(text: &str) -> Cow<'_, str> {
-    current().map_or_else(|| text.into(), |visit| text.replace(&visit.files_root, "").into())
+    current().map_or_else(|| text.into(), |command| text.replace(&command.files_root, "").into())
 }
 
-/// The secrets that a server keeps in `base`, with those of the visit. `None` on any other machine.
+/// The secrets that a server keeps in `base`, with those of the remote command. `None` on any other machine.
 pub(crate) fn secret_values(base: &Path) -> Option<SecretValues> {
     let mut kept = SecretValues::kept_in(base).unwrap_or_else(|_| Some(SecretValues::default()));
-    if let Some(visit) = current() {
+    if let Some(command) = current() {
         let kept = kept.get_or_insert_default();
-        kept.update(&visit.immediate_secrets(kept));
+        kept.update(&command.immediate_secrets(kept));
     }
     kept
 }
@@ -69,7 +69,7 @@ pub fn zone_of_this_machine() -> Zone {
 
 /// The time on the person's clock.
 pub fn now() -> jiff::ZonedDateTime {
-    let zone = current().and_then(|Visit { zone, .. }| {
+    let zone = current().and_then(|RemoteCommand { zone, .. }| {
         let named = zone.name.as_deref().and_then(|name| jiff::tz::TimeZone::get(name).ok());
         named.or_else(|| {
             jiff::tz::Offset::from_seconds(zone.offset).ok().map(jiff::tz::TimeZone::fixed)

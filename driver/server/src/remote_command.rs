@@ -20,7 +20,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
-pub struct Visit {
+pub struct RemoteCommand {
     pub words: Vec<OsString>,
     /// The person, as the journal records them.
     pub who: String,
@@ -94,7 +94,7 @@ pub struct Typed {
     pub env_files: Vec<PathBuf>,
 }
 
-impl Visit {
+impl RemoteCommand {
     /// The secrets that the server takes at once: those of the driver, and those that `kept` lacks.
     pub fn immediate_secrets(&self, kept: &SecretValues) -> SecretValues {
         let mut secrets = self.secrets.clone();
