@@ -9,6 +9,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod compat;
+mod completion;
 pub mod message;
 pub mod model;
 pub mod runtime;

@@ -37,10 +37,18 @@ async fn play(player: &mut Player) -> Result<(), ConsoleError> {
     player.advance();
     let mut playing = false;
     loop {
+        let (at, of) = player.place();
+        let playback = view::Playback {
+            at,
+            of,
+            is_playing: playing,
+            is_cut: player.is_cut(),
+            last_event: player.last_event(),
+        };
         guarded(|| {
             screen.paint(|frame| {
                 view::draw(player.model(), frame);
-                view::replay_bar(player, playing, frame);
+                view::replay_bar(player.model(), &playback, frame);
             })
         })?;
         tokio::select! {

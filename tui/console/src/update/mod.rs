@@ -10,7 +10,5 @@ pub(crate) mod input;
 mod link;
 mod popup;
 
-pub(crate) use change::plan::bounded;
-pub(crate) use command::candidates;
 pub(crate) use dispatch::show;
 pub use dispatch::update;

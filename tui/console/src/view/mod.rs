@@ -18,6 +18,6 @@ mod trace;
 
 pub(crate) use panes::header::due as header_due;
 pub(crate) use popup::{size as popup_size, text as popup_text};
-pub(crate) use replay::bar as replay_bar;
+pub(crate) use replay::{Playback, bar as replay_bar};
 pub use screen::draw;
 pub(crate) use table::details_text;

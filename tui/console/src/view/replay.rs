@@ -3,22 +3,32 @@
 use ratatui::{Frame, layout::Rect};
 
 use super::paint::{Line, Pen, Theme, blank};
-use crate::{runtime::recording::Player, style::palette::Role};
+use crate::{model::Model, style::palette::Role};
+
+/// The state of a replay.
+pub(crate) struct Playback {
+    pub(crate) at: usize,
+    pub(crate) of: usize,
+    pub(crate) is_playing: bool,
+    /// True if the recording ends early.
+    pub(crate) is_cut: bool,
+    pub(crate) last_event: String,
+}
 
 /// Draws the playback position and key hints.
-pub(crate) fn bar(player: &Player, playing: bool, frame: &mut Frame<'_>) {
+pub(crate) fn bar(model: &Model, playback: &Playback, frame: &mut Frame<'_>) {
     let screen = frame.area();
     let row = Rect { y: screen.bottom().saturating_sub(1), height: screen.height.min(1), ..screen };
-    let theme = Theme::of(player.model());
+    let theme = Theme::of(model);
     let buf = frame.buffer_mut();
     blank(buf, row);
     let Some(mut pen) = Pen::new(buf, theme, row, 0) else { return };
-    let (at, of) = player.place();
-    let state = if playing { "playing" } else { "paused" };
-    let cut = if player.is_cut() { "TRUNCATED " } else { "" };
+    let Playback { at, of, last_event, .. } = playback;
+    let state = if playback.is_playing { "playing" } else { "paused" };
+    let cut = if playback.is_cut { "TRUNCATED " } else { "" };
     let line = Line::of(Role::Hold, format!(" REPLAY {at}/{of} {state} "))
         .and(Role::Bad, format!(" {cut}").trim_end())
-        .and(Role::Plain, format!(" {:14}", player.last_event()))
+        .and(Role::Plain, format!(" {last_event:14}"))
         .and(Role::Faint, "l next  h back  p play  g G start/end  q quit");
     pen.line(&line);
 }

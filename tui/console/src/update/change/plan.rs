@@ -1,7 +1,7 @@
 //! The plan popup: request a plan, confirm it, and show the result.
 
 use driver_protocol::{Edit, Plan, Refusal, RefusalKind};
-use reconciler_core::{id::Generation, limits::GROUP_COUNT_MAX};
+use reconciler_core::id::Generation;
 
 use crate::{
     keymap::{Intent, Response, Typing, View},
@@ -238,12 +238,6 @@ fn close(model: &mut Model) {
     if in_flight && model.is_connected() {
         model.flash("still applying; the result will appear here");
     }
-}
-
-/// Returns the count, or an error message if it exceeds the limit for a group.
-pub(crate) fn bounded(count: u64) -> Result<u32, String> {
-    let fits = u32::try_from(count).ok().filter(|count| *count <= GROUP_COUNT_MAX);
-    fits.ok_or_else(|| format!("a group can have at most {GROUP_COUNT_MAX} nodes, not {count}"))
 }
 
 /// Returns true if changes are allowed. Otherwise shows the reason in the footer.

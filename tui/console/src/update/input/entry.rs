@@ -2,14 +2,11 @@
 
 use super::logs;
 use crate::{
+    completion,
     keymap::{Intent, Response, Typing},
     message::Cmd,
-    model::{Model, filter::Filter, popup::Entry},
-    update::{
-        change::plan::{bounded, may_edit},
-        command,
-        focus::filter_by,
-    },
+    model::{Model, draft::bounded, filter::Filter, popup::Entry},
+    update::{change::plan::may_edit, command, focus::filter_by},
 };
 
 const FILTER_LEN_MAX: usize = 120;
@@ -21,7 +18,7 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
     let Some(entry) = model.entry.take() else { return Vec::new() };
     match (entry, intent) {
         (Entry::Command { text }, Intent::Text(Typing::Complete)) => {
-            model.entry = Some(Entry::Command { text: command::completed(model, &text) });
+            model.entry = Some(Entry::Command { text: completion::completed(model, &text) });
         }
         (Entry::Command { text }, Intent::Response(Response::Accept)) => {
             return command::run(model, &text);

@@ -3,14 +3,15 @@
 use ratatui::buffer::Buffer;
 
 use crate::{
-    keymap::{self, Context},
-    model::{Model, popup::Entry},
+    completion::candidates,
+    keymap,
+    keymap::Context,
+    model::{Model, draft::bounded, popup::Entry},
     style::{
         layout::{Layout, Table, Tier},
         palette::Role,
         text,
     },
-    update::{bounded, candidates},
     view::paint::{Line, Theme, lines},
 };
 
