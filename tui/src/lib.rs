@@ -3,7 +3,8 @@
 //!
 //! This crate is a facade over the internal crates in its folder.
 //!
-//! May depend on: `driver`, `executor`, `tui-cli`, `tui-console`, `tui-text`.
+//! May depend on: `driver`, `executor`, `tui-cli`, `tui-console`, `tui-kit`, `tui-model`,
+//! `tui-text`, `tui-view`.
 
 mod compat;
 
@@ -35,22 +36,37 @@ pub mod command_hint {
 
 /// The full-screen console, for watching a run and for planning and applying changes to it.
 pub mod console {
-    pub use tui_console::{Confirmed, ConfirmedRelease, ConsoleError, replay, run};
-    pub use tui_console::{key, message, model, options, runtime, update, view};
+    pub use tui_console::{ConsoleError, replay, run, update};
+    pub use tui_kit::{key, options};
+    pub use tui_model::{
+        message, model,
+        model::{confirm::Confirmed, release::ConfirmedRelease},
+    };
+
+    /// The console's event loop, and record and replay.
+    pub mod runtime {
+        pub use tui_console::runtime::*;
+        pub use tui_model::connection;
+    }
+
+    /// Renders the model at any screen size. Performs no I/O.
+    pub mod view {
+        pub use tui_view::draw;
+    }
 
     /// Key bindings. One table drives key handling, the footer hints and the help screen.
     pub mod keymap {
-        pub use tui_console::keymap::{Keymap, Remap, RemapError};
+        pub use tui_kit::keymap::{Keymap, Remap, RemapError};
     }
 
     /// Layout, colours and text.
     pub mod style {
         #[doc(hidden)]
-        pub use tui_console::style::ansi;
+        pub use tui_kit::style::ansi;
 
         /// The words and symbols for the stages of a node.
         pub mod stage {
-            pub use tui_console::style::stage::{
+            pub use tui_kit::style::stage::{
                 Place, legal, letter, letter_name, letter_of, name_of, retry_at, ribbon, track,
                 word, word_of,
             };

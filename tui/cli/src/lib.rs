@@ -9,8 +9,8 @@
 //! `driver-runtime`, `driver-sections`, `executor-agent`, `executor-files`, `executor-kit`,
 //! `executor-logs`, `executor-os`, `executor-output`, `executor-plugin`, `executor-proxy`,
 //! `executor-results`, `executor-secret`, `executor-source`, `executor-util`, `reconciler-core`,
-//! `tui-change`, `tui-console`, `tui-dev`, `tui-journal`, `tui-project`, `tui-release`, `tui-server`,
-//! `tui-session`, `tui-systemd`, `tui-text`, `tui-volume`.
+//! `tui-change`, `tui-console`, `tui-dev`, `tui-journal`, `tui-kit`, `tui-model`, `tui-project`,
+//! `tui-release`, `tui-server`, `tui-session`, `tui-systemd`, `tui-text`, `tui-volume`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod args;

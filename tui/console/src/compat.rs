@@ -1,16 +1,6 @@
 //! Methods of release 0.1 that have since been renamed.
 
-use driver_protocol::released::NodeView;
-use reconciler_core::time::Timestamp;
-
-use crate::{model::filter::Filter, runtime::recording::Player};
-
-impl Filter {
-    #[doc(hidden)]
-    pub fn lets(&self, node: &NodeView, now: Timestamp) -> bool {
-        self.matches(node, now)
-    }
-}
+use crate::runtime::recording::Player;
 
 impl Player {
     #[doc(hidden)]

@@ -5,7 +5,7 @@
 //! May depend on: `checkpoint`, `driver-api`, `driver-client`, `driver-config`, `driver-controller`,
 //! `driver-documents`, `driver-event-loop`, `driver-mailbox`, `driver-protocol`, `driver-relocation`,
 //! `driver-runtime`, `driver-sections`, `driver-server`, `executor-os`, `executor-plugin`,
-//! `executor-secret`, `executor-util`, `reconciler-core`, `tui-console`, `tui-text`.
+//! `executor-secret`, `executor-util`, `reconciler-core`, `tui-kit`, `tui-model`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod absolute_path;

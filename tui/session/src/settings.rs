@@ -14,7 +14,7 @@ use toml::{
     Spanned,
     de::{DeTable, DeValue},
 };
-use tui_console::{
+use tui_kit::{
     key::{Key, UnknownKey},
     keymap::{Keymap, Remap},
 };

@@ -63,7 +63,7 @@ pub(super) const BARRIERS: [Barrier; 8] = [
         reason: "effects reach the journal only through the driver",
     },
     Barrier {
-        from: &["tui-console", "tui-kit", "tui-text"],
+        from: &["tui-console", "tui-kit", "tui-model", "tui-text", "tui-view"],
         to: &[
             "driver-api",
             "driver-backend",

@@ -6,7 +6,7 @@
 use driver_api::RequestError;
 use driver_protocol::{Change, Consent, Edit, Frontend, Requester, RunView, query};
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines, Stdin};
-use tui_console::Confirmation;
+use tui_model::model::confirm::Confirmation;
 use tui_session::{
     context::{Context, who},
     output::{

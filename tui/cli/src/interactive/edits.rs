@@ -9,7 +9,7 @@ use tokio::{
     sync::{mpsc::UnboundedSender, watch::Receiver},
     time::{Instant, sleep, timeout},
 };
-use tui_console::model::{
+use tui_model::model::{
     external::Finished,
     facts::{Fact, Interest},
 };

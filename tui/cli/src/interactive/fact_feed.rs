@@ -11,7 +11,7 @@ use tokio::{
     sync::{mpsc::UnboundedSender, watch::Receiver},
     time::{sleep, timeout},
 };
-use tui_console::model::{
+use tui_model::model::{
     external::Finished,
     facts::{Fact, Interest, Workload},
 };

@@ -11,10 +11,8 @@ use tokio::{
     sync::{Notify, watch},
     time::{sleep, timeout},
 };
-use tui_console::{
-    Backoff,
-    runtime::connection::{Connection, Lost, Retry},
-};
+use tui_console::Backoff;
+use tui_model::connection::{Connection, Lost, Retry};
 use tui_session::output::exit::chain;
 
 use super::link::Link;

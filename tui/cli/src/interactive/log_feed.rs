@@ -9,12 +9,10 @@ use reconciler_core::{
     time::Timestamp,
 };
 use tokio::{sync::watch, task::yield_now, time::sleep};
-use tui_console::{
-    Backoff,
-    model::logs::{
-        buffer::{Buffer, Line},
-        source::{Delivery, Request, Status, Subject},
-    },
+use tui_console::Backoff;
+use tui_model::model::logs::{
+    buffer::{Buffer, Line},
+    source::{Delivery, Request, Status, Subject},
 };
 use tui_session::output::exit::chain;
 

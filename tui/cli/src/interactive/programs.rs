@@ -11,11 +11,9 @@ use tokio::{
     sync::mpsc,
     task::JoinSet,
 };
-use tui_console::{
-    model::external::{Finished, Program},
-    runtime::tools::Launch,
-    style::ansi::Styled,
-};
+use tui_console::runtime::tools::Launch;
+use tui_kit::style::ansi::Styled;
+use tui_model::model::external::{Finished, Program};
 use tui_session::{
     config_file::{ConfigFile, Purpose},
     context::Context,

@@ -1,7 +1,7 @@
 //! Supplies the console with the text of its reports.
 
 use driver_protocol::{query, status::Features};
-use tui_console::model::external::{Finished, Report};
+use tui_model::model::external::{Finished, Report};
 use tui_session::{
     context::Context,
     output::{exit::Failure, features, print, resource_text},

@@ -3,8 +3,7 @@
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use reconciler_core::time::{Millis, Timestamp};
-
-use crate::message::Moment;
+use tui_model::message::Moment;
 
 /// Reads the wall clock and the monotonic clock together.
 pub(super) struct Clock {

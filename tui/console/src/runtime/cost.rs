@@ -8,8 +8,7 @@ use driver_protocol::{
 };
 use reconciler_core::id::{Generation, PassNumber};
 use tokio::time::{Instant, sleep_until, timeout};
-
-use crate::model::Model;
+use tui_model::model::Model;
 
 const INTERVAL: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(10);

@@ -2,7 +2,6 @@
 
 pub(crate) mod backoff;
 mod clock;
-pub mod connection;
 pub(crate) mod cost;
 mod drivers;
 pub(crate) mod error;

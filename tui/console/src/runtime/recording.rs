@@ -11,14 +11,16 @@ use std::{
 
 use driver_protocol::{CostView, Difference, ResourceView, RunDelta, RunView, UsageView, diff};
 use serde::{Deserialize, Serialize};
-
-use crate::{
+use tui_kit::{
     keymap::{Keymap, Remap},
+    options::Options,
+};
+use tui_model::{
     message::Msg,
     model::{Model, external::Finished},
-    options::Options,
-    update::{change::tools, show, update},
 };
+
+use crate::update::{change::tools, show, update};
 
 /// The version of the recording format. Other versions are rejected.
 pub const TAPE_VERSION: u32 = 1;

@@ -1,19 +1,15 @@
 //! Computes when the passing of time next changes the screen, so that an idle console can sleep.
 
 use reconciler_core::time::Millis;
-
-use crate::{
-    model::{
-        Link, Model,
-        popup::{PlanStage, Popup},
-        release::ReleaseStage,
-    },
-    style::{
-        clock,
-        layout::{Pane, Tier},
-        stage,
-    },
-    view,
+use tui_kit::style::{
+    clock,
+    layout::{Pane, Tier},
+    stage,
+};
+use tui_model::model::{
+    Link, Model,
+    popup::{PlanStage, Popup},
+    release::ReleaseStage,
 };
 
 /// The time until a visible age, countdown or message changes, or `None` if there is none.
@@ -61,7 +57,7 @@ fn next_second(model: &Model) -> Millis {
 
 fn of_header(model: &Model) -> Option<Millis> {
     let view = model.shown.as_deref()?;
-    let due = view::header_due(view)?;
+    let due = tui_view::header_due(view)?;
     clock::until_left_changes(due, model.now.wall)
 }
 

@@ -3,13 +3,10 @@
 use std::time::Duration;
 
 use tokio::time::sleep;
+use tui_model::message::{Key, Msg};
 
 use super::{error::ConsoleError, recording::Player};
-use crate::{
-    message::{Key, Msg},
-    terminal::{Caught, Input, KeyEvent, Screen, Signals, guarded},
-    view,
-};
+use crate::terminal::{Caught, Input, KeyEvent, Screen, Signals, guarded};
 
 /// The delay between events during automatic playback.
 const PACE: Duration = Duration::from_millis(150);
@@ -38,7 +35,7 @@ async fn play(player: &mut Player) -> Result<(), ConsoleError> {
     let mut playing = false;
     loop {
         let (at, of) = player.place();
-        let playback = view::Playback {
+        let playback = tui_view::Playback {
             at,
             of,
             is_playing: playing,
@@ -47,8 +44,8 @@ async fn play(player: &mut Player) -> Result<(), ConsoleError> {
         };
         guarded(|| {
             screen.paint(|frame| {
-                view::draw(player.model(), frame);
-                view::replay_bar(player.model(), &playback, frame);
+                tui_view::draw(player.model(), frame);
+                tui_view::replay_bar(player.model(), &playback, frame);
             })
         })?;
         tokio::select! {

@@ -8,10 +8,20 @@ use std::{
 
 use driver_protocol::{Edit, ResourceView, UsageView};
 use tokio::{sync::watch, time::sleep};
+use tui_kit::options::Options;
+use tui_model::{
+    connection::{Ask, Connection, ConsoleLink, DriverLink, Lost, Reply, Request},
+    message::{Cmd, Farewell, Msg, Perf},
+    model::{
+        Model,
+        external::{Finished, Program},
+        facts::Fact,
+        logs::source::Status,
+    },
+};
 
 use super::{
     clock::Clock,
-    connection::{Ask, Connection, ConsoleLink, DriverLink, Lost, Reply, Request},
     error::ConsoleError,
     files,
     recording::Recorder,
@@ -20,17 +30,8 @@ use super::{
     usage::UsageFeed,
 };
 use crate::{
-    message::{Cmd, Farewell, Msg, Perf},
-    model::{
-        Model,
-        external::{Finished, Program},
-        facts::Fact,
-        logs::source::Status,
-    },
-    options::Options,
     terminal::{Caught, Input, KeyEvent, Screen, Signals, guarded},
     update::{change::tools, show, update},
-    view,
 };
 
 /// The minimum interval between frames that are not a response to the user.
@@ -420,7 +421,7 @@ impl Console {
         let (screen, model) = (&mut self.screen, &self.model);
         Screen::mouse(model.takes_mouse())?;
         let (begun, sent) = (Instant::now(), Screen::sent());
-        guarded(|| screen.paint(|frame| view::draw(model, frame)))?;
+        guarded(|| screen.paint(|frame| tui_view::draw(model, frame)))?;
         self.painted = Some(Instant::now());
         let now = self.clock.now();
         self.fold_quietly(Msg::Painted(now));

@@ -8,8 +8,7 @@ use tokio::{
     sync::{mpsc, oneshot, watch},
     time::{Instant, sleep_until},
 };
-
-use crate::model::{
+use tui_model::model::{
     confirm::Confirmed,
     external::{Finished, Program},
     facts::Interest,

@@ -7,8 +7,7 @@ use driver_protocol::{
     query::{self, Queryable},
 };
 use tokio::time::{Instant, sleep_until, timeout};
-
-use crate::model::Model;
+use tui_model::model::Model;
 
 /// The interval for a small fleet.
 const INTERVAL: Duration = Duration::from_secs(2);

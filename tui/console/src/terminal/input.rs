@@ -21,9 +21,9 @@ use rustix::{
     termios::isatty,
 };
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tui_model::message::Key;
 
 use super::guard::guarded;
-use crate::message::Key;
 
 /// An event from the input thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,8 +4,7 @@ use std::io;
 
 use rustix::process::{Signal as Number, getpid, kill_process};
 use tokio::signal::unix::{Signal, SignalKind, signal};
-
-use crate::message::Msg;
+use tui_model::message::Msg;
 
 pub(crate) struct Signals {
     term: Signal,

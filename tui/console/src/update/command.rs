@@ -2,15 +2,11 @@
 
 use driver_protocol::Edit;
 use reconciler_core::id::{GroupId, LogicalNodeId, PassNumber};
-
-use super::{
-    change::{plan, plan::may_edit, release, tools},
-    focus::{detail, filter_by, focus, resort},
-    history,
-    input::{browse, copy, logs, table},
-};
-use crate::{
+use tui_kit::{
     keymap::named,
+    style::layout::{Pane, Table},
+};
+use tui_model::{
     message::Cmd,
     model::{
         Model, RowId, action,
@@ -19,7 +15,13 @@ use crate::{
         filter::Filter,
         sort::SortKey,
     },
-    style::layout::{Pane, Table},
+};
+
+use super::{
+    change::{plan, plan::may_edit, release, tools},
+    focus::{detail, filter_by, focus, resort},
+    history,
+    input::{browse, copy, logs, table},
 };
 
 /// Runs a command line.
@@ -217,7 +219,7 @@ pub(super) fn go(model: &mut Model, name: &str) {
         model.overview = false;
         model.folded.remove(row.group());
         if matches!(row, RowId::Group(_)) {
-            model.order = crate::model::sort::Order::default();
+            model.order = tui_model::model::sort::Order::default();
         }
         model.rebuild_rows();
     }

@@ -4,6 +4,16 @@ use std::sync::Arc;
 
 use driver_protocol::{Plan, Refusal, RefusalKind, RunView, refusal::refuse, released};
 use ratatui::layout::Rect;
+use tui_kit::style::layout::Tier;
+use tui_model::{
+    connection::Reply,
+    message::{Cmd, Farewell, Moment, Msg},
+    model::{
+        Link, Model,
+        popup::{PlanStage, Popup},
+        release::ReleaseStage,
+    },
+};
 
 use super::{
     change::{plan, recover, release, write_back},
@@ -11,16 +21,7 @@ use super::{
     input::{click, key},
     link,
 };
-use crate::{
-    message::{Cmd, Farewell, Moment, Msg},
-    model::{
-        Link, Model,
-        popup::{PlanStage, Popup},
-        release::ReleaseStage,
-    },
-    runtime::{connection::Reply, redraw_timer},
-    style::layout::Tier,
-};
+use crate::runtime::redraw_timer;
 
 /// Applies a message to the model, and returns the commands to perform in order.
 pub fn update(model: &mut Model, msg: Msg) -> Vec<Cmd> {

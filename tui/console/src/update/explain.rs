@@ -1,8 +1,7 @@
 //! Fetches the driver's explanation for the detail popup, and refreshes it when the node changes.
 
 use driver_protocol::{ExplainView, NodeView, Refusal};
-
-use crate::{
+use tui_model::{
     message::Cmd,
     model::{Model, popup::Popup},
 };

@@ -4,11 +4,8 @@ use std::sync::Arc;
 
 use driver_protocol::RunView;
 use reconciler_core::id::LogicalNodeId;
-
-use crate::{
-    model::{Model, filter::Filter, popup::Popup},
-    style::layout::Pane,
-};
+use tui_kit::style::layout::Pane;
+use tui_model::model::{Model, filter::Filter, popup::Popup};
 
 /// Applies a new sort order and shows the node list.
 pub(super) fn resort(model: &mut Model) {

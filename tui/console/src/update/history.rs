@@ -3,12 +3,10 @@
 use std::sync::Arc;
 
 use reconciler_core::id::PassNumber;
+use tui_kit::style::layout::Pane;
+use tui_model::model::{Model, history, popup::Popup};
 
 use super::focus::{focus, show};
-use crate::{
-    model::{Model, history, popup::Popup},
-    style::layout::Pane,
-};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Direction {

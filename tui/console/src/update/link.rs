@@ -3,18 +3,18 @@
 use std::sync::Arc;
 
 use driver_protocol::{Refusal, RefusalCode, RefusalKind, RunView};
+use tui_model::{
+    connection::Lost,
+    model::{
+        Link, Model,
+        popup::{PlanStage, Popup},
+    },
+};
 
 use super::{
     change::{recover, release},
     explain,
     focus::show,
-};
-use crate::{
-    model::{
-        Link, Model,
-        popup::{PlanStage, Popup},
-    },
-    runtime::connection::Lost,
 };
 
 /// Stores a new snapshot, and displays it unless the view is paused or in history mode.

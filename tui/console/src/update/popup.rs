@@ -1,13 +1,14 @@
 //! Handles keys in read-only popups and in the quit prompt.
 
+use tui_kit::keymap::{Intent, Response, Verb, View};
+use tui_model::{
+    message::{Cmd, Farewell},
+    model::{Model, popup::Popup},
+};
+
 use super::{
     history,
     input::{browse, copy, logs, scroll::scroll},
-};
-use crate::{
-    keymap::{Intent, Response, Verb, View},
-    message::{Cmd, Farewell},
-    model::{Model, popup::Popup},
 };
 
 /// Performs the action of a key.

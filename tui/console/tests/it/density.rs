@@ -7,11 +7,12 @@ use driver_protocol::{ChangeKind, Edit, PassView, RunState, released::RunView};
 use ratatui::style::{Color, Modifier};
 use reconciler_core::{id::PassNumber, observed::StageName, time::Timestamp};
 use serde_json::{Value, json};
-use tui_console::{
+use tui_console::runtime::recording::Player;
+use tui_kit::options::Options;
+use tui_model::{
+    connection::Reply,
     message::{Cmd, Key, Moment, Msg},
     model::RowId,
-    options::Options,
-    runtime::{connection::Reply, recording::Player},
 };
 
 use super::{
@@ -208,7 +209,7 @@ fn the_steps_of_a_successful_job_are_not_red() {
         view.nodes[1].completed = true;
         view.nodes[1].since = ago(0);
         view.nodes[1].ribbon = "BXdNLdXd".to_owned();
-        let coloured = Options { color: tui_console::options::Color::Sixteen, ..options() };
+        let coloured = Options { color: tui_kit::options::Color::Sixteen, ..options() };
         let screen = Console::with(coloured, 80, 24, view).screen(80, 24);
         let mut row = (0..80).map(|column| &screen.backend().buffer()[(column, 7)]);
         assert_eq!(row.any(|cell| cell.fg == Color::Red), is_red, "{}", screen.backend());

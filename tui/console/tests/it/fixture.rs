@@ -15,13 +15,14 @@ use reconciler_core::{
     observed::StageName,
     time::{Millis, Timestamp},
 };
-use tui_console::{
+use tui_console::update::update;
+use tui_kit::{
     keymap::Keymap,
+    options::{Color, Options},
+};
+use tui_model::{
     message::{Cmd, Key, Moment, Msg},
     model::Model,
-    options::{Color, Options},
-    update::update,
-    view,
 };
 use tui_text::command_hint::CommandHints;
 
@@ -393,7 +394,7 @@ impl Console {
 
     pub(crate) fn screen(&self, width: u16, height: u16) -> Terminal<TestBackend> {
         let mut terminal = Terminal::new(TestBackend::new(width, height)).unwrap();
-        terminal.draw(|frame| view::draw(&self.model, frame)).unwrap();
+        terminal.draw(|frame| tui_view::draw(&self.model, frame)).unwrap();
         terminal
     }
 }

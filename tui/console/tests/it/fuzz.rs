@@ -12,11 +12,10 @@ use reconciler_core::{
     id::{Generation, PlanHash},
     time::{Millis, Timestamp},
 };
-use tui_console::{
+use tui_model::{
+    connection::{Lost, Reply},
     message::{Cmd, Key, Moment, Msg},
     model::RowId,
-    runtime::connection::{Lost, Reply},
-    view,
 };
 
 use super::{
@@ -96,7 +95,7 @@ fn every_state_can_be_painted_at_every_size() {
         for (width, height) in sizes.iter().filter(shown) {
             console.msg(Msg::Resize { width: *width, height: *height });
             let mut terminal = Terminal::new(TestBackend::new(*width, *height)).unwrap();
-            terminal.draw(|frame| view::draw(&console.model, frame)).unwrap();
+            terminal.draw(|frame| tui_view::draw(&console.model, frame)).unwrap();
         }
         // A frame may be painted before its resize message arrives.
         console.msg(Msg::Resize { width: 200, height: 100 });

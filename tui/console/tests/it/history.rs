@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use driver_protocol::released::RunView;
 use reconciler_core::id::PassNumber;
-use tui_console::message::{Key, Msg};
+use tui_model::message::{Key, Msg};
 
 use super::fixture::{Console, run_view};
 

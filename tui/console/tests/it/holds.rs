@@ -9,10 +9,10 @@ use reconciler_core::{
     id::{Fence, OperationId, PlanHash},
     time::Timestamp,
 };
-use tui_console::{
+use tui_kit::options::Options;
+use tui_model::{
+    connection::{Ask, Lost, Reply},
     message::{Cmd, Key, Msg},
-    options::Options,
-    runtime::connection::{Ask, Lost, Reply},
 };
 
 use super::fixture::{Console, options, plan, run_view};

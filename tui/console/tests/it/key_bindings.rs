@@ -2,15 +2,14 @@
 
 use driver_protocol::{ChangeKind, DemandView};
 use ratatui::{Terminal, backend::TestBackend};
-use tui_console::{
+use tui_console::runtime::recording::{Player, Recorder};
+use tui_kit::{
     keymap::{Keymap, Remap},
-    message::{Cmd, Key, Msg, Perf},
     options::Options,
-    runtime::{
-        connection::{Ask, Reply},
-        recording::{Player, Recorder},
-    },
-    view,
+};
+use tui_model::{
+    connection::{Ask, Reply},
+    message::{Cmd, Key, Msg, Perf},
 };
 
 use super::fixture::{Console, options, plan, run_view};
@@ -138,7 +137,7 @@ fn recording_keeps_its_key_bindings() {
     let mut player = Player::read(read.as_slice(), options(), (120, 36)).unwrap();
     while player.forward() {}
     let mut terminal = Terminal::new(TestBackend::new(120, 36)).unwrap();
-    terminal.draw(|frame| view::draw(player.model(), frame)).unwrap();
+    terminal.draw(|frame| tui_view::draw(player.model(), frame)).unwrap();
     assert!(terminal.backend().to_string().contains("problems  2/9"));
 }
 

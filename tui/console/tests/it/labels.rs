@@ -2,10 +2,8 @@
 
 use driver_protocol::released::NodeView;
 use reconciler_core::{hold::HoldCode, observed::StageName};
-use tui_console::{
-    model::filter::{Filter, is_problem},
-    style::stage::{Place, legal, letter, ribbon, track, word},
-};
+use tui_kit::style::stage::{Place, legal, letter, ribbon, track, word};
+use tui_model::model::filter::{Filter, is_problem};
 
 use super::fixture::{ago, node, run_view};
 

@@ -6,9 +6,9 @@ use driver_protocol::{
     BlockerView, FactValue, FactView, RefusalKind,
     released::{ExplainView, Refusal},
 };
-use tui_console::{
+use tui_model::{
+    connection::{Lost, Reply},
     message::{Cmd, Key, Msg},
-    runtime::connection::{Lost, Reply},
 };
 
 use super::fixture::{Console, run_view};

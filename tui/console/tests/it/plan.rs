@@ -7,11 +7,11 @@ use driver_protocol::{
     released::{Edit, PlanView, Refusal, RunView},
 };
 use reconciler_core::{id::Generation, time::Timestamp};
-use tui_console::{
-    Confirmed,
+use tui_kit::options::Options;
+use tui_model::{
+    connection::{Ask, Lost, Reply},
     message::{Cmd, Key, Msg},
-    options::Options,
-    runtime::connection::{Ask, Lost, Reply},
+    model::confirm::Confirmed,
 };
 
 use super::fixture::{Console, options, plan, run_view};

@@ -12,21 +12,20 @@ use reconciler_core::{
     time::Timestamp,
 };
 use tui_console::{
+    runtime::recording::{Player, Recorder, TapeError},
+    update::update,
+};
+use tui_model::{
+    connection::Lost,
     message::{Key, Msg},
     model::Model,
-    runtime::{
-        connection::Lost,
-        recording::{Player, Recorder, TapeError},
-    },
-    update::update,
-    view,
 };
 
 use super::fixture::{Console, options, run_view};
 
 fn shot(model: &Model) -> String {
     let mut terminal = Terminal::new(TestBackend::new(120, 36)).unwrap();
-    terminal.draw(|frame| view::draw(model, frame)).unwrap();
+    terminal.draw(|frame| tui_view::draw(model, frame)).unwrap();
     terminal.backend().to_string()
 }
 

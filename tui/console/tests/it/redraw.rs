@@ -2,7 +2,7 @@
 
 use driver_protocol::{RunState, released::RunView};
 use reconciler_core::time::{Millis, Timestamp};
-use tui_console::message::{Moment, Msg};
+use tui_model::message::{Moment, Msg};
 
 use super::fixture::{AT, Console, node, options, run_view};
 

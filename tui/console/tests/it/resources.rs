@@ -5,10 +5,10 @@ use driver_protocol::{
     released::{PlanView, RunView},
 };
 use serde_json::{Value, json};
-use tui_console::{
+use tui_kit::options::Options;
+use tui_model::{
+    connection::Reply,
     message::{Cmd, Key, Msg},
-    options::Options,
-    runtime::connection::Reply,
 };
 
 use super::{

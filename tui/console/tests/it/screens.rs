@@ -9,10 +9,10 @@ use driver_protocol::{
 use insta::assert_snapshot;
 use ratatui::style::Modifier;
 use reconciler_core::time::Timestamp;
-use tui_console::{
+use tui_kit::options::{Color, Options};
+use tui_model::{
+    connection::{Lost, Reply, Retry},
     message::{Cmd, Key, Msg},
-    options::{Color, Options},
-    runtime::connection::{Lost, Reply, Retry},
 };
 
 use super::{
@@ -325,7 +325,7 @@ fn hostile_text_never_reaches_the_screen() {
 
 #[test]
 fn placeholder_is_shown_before_the_first_snapshot() {
-    let model = tui_console::model::Model::new(options(), 80, 24);
+    let model = tui_model::model::Model::new(options(), 80, 24);
     let console = Console { model, ms: 0 };
     let screen = console.screen(80, 24).backend().to_string();
     assert!(screen.contains("CONNECTING"));

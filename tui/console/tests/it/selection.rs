@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use driver_protocol::released::RunView;
-use tui_console::{
+use tui_kit::options::Options;
+use tui_model::{
     message::{Cmd, Farewell, Key, Msg},
     model::{Pane, RowId},
-    options::Options,
 };
 
 use super::fixture::{Console, node, options, run_view};

@@ -5,7 +5,7 @@ use driver_protocol::{
     released::{NodeView, RunView},
 };
 use serde_json::json;
-use tui_console::{message::Key, model::RowId};
+use tui_model::{message::Key, model::RowId};
 
 use super::fixture::{Console, group, node, options};
 

@@ -4,11 +4,11 @@ use driver_protocol::{
     ChangeKind,
     released::{Edit, FileView, NodeView, RunView},
 };
-use tui_console::{
+use tui_kit::options::Options;
+use tui_model::{
+    connection::Reply,
     message::{Cmd, Key, Msg},
     model::RowId,
-    options::Options,
-    runtime::connection::Reply,
 };
 
 use super::fixture::{Console, group, node, options, plan, run_view};
@@ -236,7 +236,7 @@ fn live_counts_are_saved_after_confirmation() {
 #[test]
 fn colour_blind_palette_has_no_red_or_green() {
     use ratatui::style::Color as Ansi;
-    let blind = Options { color: tui_console::options::Color::Blind, ..options() };
+    let blind = Options { color: tui_kit::options::Color::Blind, ..options() };
     let console = Console::with(blind, 120, 36, run_view());
     let terminal = console.screen(120, 36);
     let cells = terminal.backend().buffer().content();

@@ -15,7 +15,7 @@ use reconciler_core::{
     reconcile::{ErrorComparison, ErrorVerdict},
     supply::ImageVerdict,
 };
-use tui_console::model::external::Brief;
+use tui_model::model::external::Brief;
 use tui_text::{quotes, report};
 
 use super::{escape, style};

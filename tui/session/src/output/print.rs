@@ -11,7 +11,7 @@ use std::{
 use executor_util::mutex::locked;
 use reconciler_core::redact::excerpt;
 use serde::Serialize;
-use tui_console::style::ansi::Styled;
+use tui_kit::style::ansi::Styled;
 use tui_text::quotes::Quotes;
 
 use super::{

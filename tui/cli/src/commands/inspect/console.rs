@@ -19,18 +19,23 @@ use reconciler_core::id::{Generation, LogicalNodeId};
 use rustix::process::Signal;
 use tokio::sync::{Notify, mpsc, watch};
 use tui_console::{
-    Confirmed, ConsoleError,
-    keymap::Keymap,
-    model::{
-        external::{Finished, is_deploy},
-        facts::Fact,
-    },
-    options::{Color, Options, ascii_from_locale},
+    ConsoleError,
     runtime::{
-        connection::{Ask, Connection, DriverLink, Reply, Request},
         recording::{Player, TapeError},
         tools::{ToolServer, Tools},
         usage::UsageFeed,
+    },
+};
+use tui_kit::{
+    keymap::Keymap,
+    options::{Color, Options, ascii_from_locale},
+};
+use tui_model::{
+    connection::{Ask, Connection, DriverLink, Reply, Request},
+    model::{
+        confirm::Confirmed,
+        external::{Finished, is_deploy},
+        facts::Fact,
     },
 };
 use tui_session::{

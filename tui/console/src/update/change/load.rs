@@ -2,12 +2,12 @@
 
 use driver_protocol::{Edit, FileView, history::PendingEdits};
 use reconciler_core::id::GroupId;
-
-use super::plan::{self, may_edit};
-use crate::{
+use tui_model::{
     message::Cmd,
     model::{Model, external::Program, facts::Fact},
 };
+
+use super::plan::{self, may_edit};
 
 #[derive(Debug, PartialEq, Eq)]
 enum Load {

@@ -2,9 +2,11 @@
 
 use driver_protocol::{Edit, Plan, Refusal, RefusalKind};
 use reconciler_core::id::Generation;
-
-use crate::{
+use tui_kit::{
     keymap::{Intent, Response, Typing, View},
+    style::layout::Tier,
+};
+use tui_model::{
     message::{Cmd, Moment},
     model::{
         Model, action,
@@ -12,9 +14,9 @@ use crate::{
         external::{Program, is_deploy},
         popup::{Pending, PlanStage, Popup},
     },
-    style::layout::Tier,
-    update::input::{copy, scroll::scroll},
 };
+
+use crate::update::input::{copy, scroll::scroll};
 
 const NAME_LEN_MAX: usize = 63;
 

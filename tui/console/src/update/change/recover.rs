@@ -1,17 +1,17 @@
 //! The open operations popup. Choosing a recovery action leads to a plan to confirm.
 
 use driver_protocol::{Edit, RecoveryOperationView, Refusal};
-
-use super::plan::{self, may_edit};
-use crate::{
-    keymap::{Intent, Response},
+use tui_kit::keymap::{Intent, Response};
+use tui_model::{
     message::Cmd,
     model::{
         Model,
         popup::{Operations, Popup},
     },
-    update::input::scroll::moved,
 };
+
+use super::plan::{self, may_edit};
+use crate::update::input::scroll::moved;
 
 /// The number of entries that Page Up and Page Down move by.
 const PAGE: usize = 8;

@@ -1,19 +1,21 @@
 //! The release popup: inspect a held subject, then confirm by typing its name.
 
 use driver_protocol::{Refusal, ReleaseView};
-
-use super::plan::may_edit;
-use crate::{
+use tui_kit::{
     keymap::{Intent, Response, Typing},
+    style::layout::Tier,
+};
+use tui_model::{
     message::{Cmd, Moment},
     model::{
         Model,
         popup::Popup,
         release::{ReleasePrompt, ReleaseStage},
     },
-    style::layout::Tier,
-    update::input::scroll::scroll,
 };
+
+use super::plan::may_edit;
+use crate::update::input::scroll::scroll;
 
 const SUBJECT_LEN_MAX: usize = 80;
 

@@ -2,12 +2,8 @@
 
 use driver_protocol::{EventView, GroupView, HoldView, NodeView, PassView, RunView};
 use reconciler_core::time::Timestamp;
-
-use crate::{
-    message::Cmd,
-    model::Model,
-    style::{badge::Badge, layout::Pane, text},
-};
+use tui_kit::style::{badge::Badge, layout::Pane, text};
+use tui_model::{message::Cmd, model::Model};
 
 /// Exports the displayed snapshot.
 pub(crate) fn shown(model: &mut Model) -> Vec<Cmd> {

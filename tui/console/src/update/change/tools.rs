@@ -1,12 +1,7 @@
 //! Restarts, stops and starts the selection, and handles the shell and the editor.
 
 use driver_protocol::Edit;
-
-use super::{
-    load,
-    plan::{self, may_edit},
-};
-use crate::{
+use tui_model::{
     message::Cmd,
     model::{
         Model,
@@ -14,6 +9,11 @@ use crate::{
         facts::Fact,
         popup::Popup,
     },
+};
+
+use super::{
+    load,
+    plan::{self, may_edit},
 };
 
 /// The name of the selected node or group. Shows a message if there is none.

@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use driver_protocol::Refusal;
 use reconciler_core::{id::GroupId, tree::CollectTree as _};
-
-use super::plan::may_edit;
-use crate::{
-    keymap::{Intent, Response},
+use tui_kit::keymap::{Intent, Response};
+use tui_model::{
     message::Cmd,
     model::{Model, popup::Popup},
 };
+
+use super::plan::may_edit;
 
 /// Opens the prompt if the file's counts differ from the live ones.
 pub(crate) fn begin(model: &mut Model) {

@@ -5,10 +5,11 @@ use reconciler_core::{
     id::{GroupId, LogicalNodeId},
     limits::GROUP_COUNT_MAX,
 };
-
-use super::{copy, logs, scroll::moved, table};
-use crate::{
+use tui_kit::{
     keymap::{Intent, Response, Verb, View},
+    style::layout::{Pane, Table},
+};
+use tui_model::{
     message::{Cmd, Perf},
     model::{
         Model, RowId,
@@ -17,16 +18,14 @@ use crate::{
         popup::{Entry, Popup},
         rows::Row,
     },
-    style::layout::{Pane, Table},
-    update::{
-        change::{
-            plan::{self, may_edit},
-            recover, release, save, tools, write_back,
-        },
-        command,
-        focus::{detail, focus, resort, show},
-        history, popup,
-    },
+};
+
+use super::{copy, logs, scroll::moved, table};
+use crate::update::{
+    change::{plan, plan::may_edit, recover, release, save, tools, write_back},
+    command,
+    focus::{detail, focus, resort, show},
+    history, popup,
 };
 
 /// Performs the action of a key.

@@ -1,12 +1,10 @@
 //! Handles mouse clicks.
 
 use ratatui::layout::Position;
+use tui_kit::style::{layout, layout::Pane};
+use tui_model::model::Model;
 
-use crate::{
-    model::Model,
-    style::layout::{self, Pane},
-    update::focus::{focus, leave_logs},
-};
+use crate::update::focus::{focus, leave_logs};
 
 /// Focuses the pane and selects the row under the pointer. Popups ignore the mouse.
 pub(crate) fn on(model: &mut Model, column: u16, row: u16) {

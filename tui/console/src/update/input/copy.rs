@@ -1,16 +1,15 @@
 //! Copies the selection to the clipboard.
 
-use crate::{
+use tui_kit::style::layout::Pane;
+use tui_model::{
     message::Cmd,
     model::{
         Model, RowId,
         popup::{PlanStage, Popup},
     },
-    style::layout::Pane,
-    terminal::COPY_MAX,
-    update::change::save,
-    view,
 };
+
+use crate::{terminal::COPY_MAX, update::change::save};
 
 /// Copies the selected row of the focused pane.
 pub(crate) fn selected(model: &mut Model) -> Vec<Cmd> {
@@ -54,7 +53,7 @@ pub(crate) fn of_popup(model: &mut Model) -> Vec<Cmd> {
                         | Popup::Pass { .. }
                 )
             );
-            reads.then(|| view::popup_text(model))
+            reads.then(|| tui_view::popup_text(model))
         }
     };
     copied(model, text)

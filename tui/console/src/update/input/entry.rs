@@ -1,13 +1,14 @@
 //! Handles keys while the footer's text field has focus.
 
-use super::logs;
-use crate::{
+use tui_kit::keymap::{Intent, Response, Typing};
+use tui_model::{
     completion,
-    keymap::{Intent, Response, Typing},
     message::Cmd,
     model::{Model, draft::bounded, filter::Filter, popup::Entry},
-    update::{change::plan::may_edit, command, focus::filter_by},
 };
+
+use super::logs;
+use crate::update::{change::plan::may_edit, command, focus::filter_by};
 
 const FILTER_LEN_MAX: usize = 120;
 /// Longer than any valid count, so that an oversized count is rejected instead of truncated.

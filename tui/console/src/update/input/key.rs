@@ -1,16 +1,16 @@
 //! Looks up a key's action and routes it to the focused part of the screen.
 
 use reconciler_core::time::Millis;
-
-use super::{browse, entry, logs, table};
-use crate::{
-    keymap::{App, Context, Intent, Response},
+use tui_kit::keymap::{App, Context, Intent, Response};
+use tui_model::{
     message::{Cmd, Farewell, Key, Moment},
     model::{Model, popup::Popup},
-    update::{
-        change::{plan, recover, release, write_back},
-        popup,
-    },
+};
+
+use super::{browse, entry, logs, table};
+use crate::update::{
+    change::{plan, recover, release, write_back},
+    popup,
 };
 
 /// The time within which a key must be repeated to confirm it.

@@ -1,16 +1,19 @@
 //! Handles the keys of the log pane. The pane keys for searching, following and wrapping apply to
 //! the logs while they have focus.
 
-use super::{browse, copy, scroll::moved};
-use crate::{
+use tui_kit::{
     keymap::{Intent, Log, Move, Response, View},
+    style::layout::{Below, Pane},
+};
+use tui_model::{
     message::Cmd,
     model::{Model, logs::buffer::Line, popup::Entry},
-    style::layout::{Below, Pane},
-    update::{
-        command::go,
-        focus::{focus, leave_logs},
-    },
+};
+
+use super::{browse, copy, scroll::moved};
+use crate::update::{
+    command::go,
+    focus::{focus, leave_logs},
 };
 
 /// Performs the action of a key while the logs have focus.

@@ -1,10 +1,7 @@
 //! Cursor movement in lists and scrolling in popups.
 
-use crate::{
-    keymap::{Intent, Move},
-    model::{Model, popup::Popup},
-    view,
-};
+use tui_kit::keymap::{Intent, Move};
+use tui_model::model::{Model, popup::Popup};
 
 /// The index reached by moving from `at` in a list of `len` items.
 pub(crate) fn moved(by: Move, at: usize, page: usize, len: usize) -> usize {
@@ -35,7 +32,7 @@ pub(crate) fn scroll(model: &mut Model, intent: Intent) {
             return;
         }
     }
-    let (lines, page) = view::popup_size(model);
+    let (lines, page) = tui_view::popup_size(model);
     let positions = lines.saturating_sub(page).saturating_add(1);
     if let Some(top) = model.popup.as_mut().and_then(Popup::top_mut) {
         *top = moved(by, (*top).min(positions.saturating_sub(1)), page, positions);

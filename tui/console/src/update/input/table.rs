@@ -2,20 +2,21 @@
 
 use driver_protocol::{Edit, HostAction};
 use reconciler_core::id::ResourceName;
-
-use super::{browse, copy, logs, scroll::moved};
-use crate::{
+use tui_kit::{
     keymap::{Intent, Response, Verb, View},
+    style::layout::Table,
+};
+use tui_model::{
     message::Cmd,
     model::{Model, RowId, action, cursor::Cursor, external::Program, popup::Popup, table::Item},
-    style::layout::Table,
-    update::{
-        change::plan::{self, may_edit},
-        command,
-        focus::focus,
-        history,
-    },
-    view,
+};
+
+use super::{browse, copy, logs, scroll::moved};
+use crate::update::{
+    change::{plan, plan::may_edit},
+    command,
+    focus::focus,
+    history,
 };
 
 pub(crate) fn open(model: &mut Model, table: Table) {
@@ -27,7 +28,7 @@ pub(crate) fn open(model: &mut Model, table: Table) {
         history::leave(model);
     }
     if model.table != Some(table) {
-        model.table_cursor = Cursor::new();
+        model.table_cursor = Cursor::default();
     }
     model.table = Some(table);
     model.logs.all = false;
@@ -82,7 +83,7 @@ fn show(model: &mut Model, item: &Item) {
     model.popup = Some(if matches!(item, Item::Job(group) if model.facts.is_job(group)) {
         Popup::Jobs { top: 0 }
     } else {
-        Popup::Report { title: item.name(), lines: view::details_text(model, item), top: 0 }
+        Popup::Report { title: item.name(), lines: tui_view::details_text(model, item), top: 0 }
     });
 }
 

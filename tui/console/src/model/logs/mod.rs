@@ -1,8 +1,0 @@
-//! State of the log pane.
-
-#[doc(hidden)]
-pub mod buffer;
-pub(crate) mod pane;
-mod record;
-#[doc(hidden)]
-pub mod source;

@@ -1,0 +1,120 @@
+//! The help popup, with a page of everyday keys and then all bindings, those of the focused pane
+//! first.
+
+use tui_kit::{
+    keymap::{Context, Scope},
+    style::{layout::Pane, palette::Role, text},
+};
+use tui_model::model::Model;
+
+use super::{
+    paint::Line,
+    popup::{Content, keys},
+};
+
+pub(super) fn content(model: &Model) -> Content {
+    let here = model.pane_context().scopes();
+    let rest = Scope::ALL.iter().filter(|scope| !here.contains(scope));
+    // The first page has the position of this line.
+    let mut body = Vec::from_iter(model.options.keys.has_tools().then(Line::default));
+    let mut before = "";
+    for (index, scope) in here.iter().chain(rest).enumerate() {
+        if index == here.len() {
+            body.extend(legend());
+        }
+        let bound = model.options.keys.bindings(*scope, model.options.read_only);
+        let mut shown = bound.filter(|bound| !bound.of.what.is_empty()).peekable();
+        if shown.peek().is_none() {
+            continue;
+        }
+        if scope.title() != before {
+            before = scope.title();
+            body.push(Line::of(Role::Strong, before));
+        }
+        for binding in shown {
+            body.push(row(&binding.shown, binding.of.what));
+        }
+    }
+    let focus = match model.table {
+        _ if model.logs.focused => "Logs",
+        Some(table) => table.title(),
+        None => model.pane.title(),
+    };
+    Content {
+        title: format!("Help: {focus}"),
+        body,
+        foot: keys(model, &[("?", "close"), ("j k", "scroll")]),
+    }
+}
+
+/// The default keys of the first page, with their descriptions.
+const LOOK: &[(&str, &str)] = &[
+    ("j k", "select a row"),
+    ("Enter", "show its details"),
+    ("L", "go to its logs"),
+    ("/", "filter the nodes, or search the logs"),
+    ("6 7 8 9", "services, hosts, volumes, jobs"),
+    ("H 0", "releases, problems"),
+    ("Esc", "go back"),
+    ("q", "quit"),
+];
+const CHANGE: &[(&str, &str)] = &[
+    ("+ -", "edit the count of the selected group"),
+    ("p", "show the plan for that, and apply it"),
+    ("r", "restart the selection, after a plan"),
+    ("B", "roll back a deploy, after a plan"),
+];
+
+pub(super) fn first_page(model: &Model) -> Content {
+    let changes = if model.options.read_only { &[] } else { CHANGE };
+    let rows = changes.iter().chain(LOOK).map(|(usual, what)| {
+        let key = model.options.keys.label(Context::Browse(Pane::Fleet), usual);
+        Line::of(Role::Strong, text::cell(&key, 10)).and(Role::Plain, *what)
+    });
+    Content {
+        title: "Help".to_owned(),
+        body: rows.collect(),
+        foot: keys(model, &[("?", "close"), ("j", "all keys, filters and the legend")]),
+    }
+}
+
+const STATUSES: &[(&str, &str)] = &[
+    ("Pending", "waiting for its machine or a dependency"),
+    ("Starting", "the workload is starting"),
+    ("Running", "running and ready"),
+    ("NotReady", "running, but the readiness probe does not pass"),
+    ("Completed", "the job exited successfully"),
+    ("Stopped", "stopped on request"),
+    ("Backoff", "failed, and will be retried automatically"),
+    ("Failed", "failed, and is not retried"),
+    ("Unreachable", "its host cannot be reached"),
+    ("Held", "needs an operator (see pane 5)"),
+    ("Terminating", "being stopped or deleted"),
+];
+
+const FILTERS: &[(&str, &str)] = &[
+    ("TEXT re:REGEX", "search names, statuses, reasons and errors"),
+    ("status:held", "by status; also group:web stage:boot hold:yes"),
+    ("age>5m age<30s", "by time since the node started"),
+    ("!TERM", "exclude matches"),
+];
+
+const STAGES: &[(&str, &str)] = &[
+    ("while moving", "five steps: new, lease, endpoint, bootstrap, handoff"),
+    ("", "and one stage letter per pass, newest last:"),
+    ("", "N new  L lease  E endpoint  B starting  H running"),
+    ("", "d stable  F failed  ? held  X deleting"),
+    ("", ". absent; an unexpected transition is underlined"),
+];
+
+fn legend() -> impl Iterator<Item = Line> {
+    let sections = [("Node status", STATUSES), ("Filters", FILTERS), ("Stages", STAGES)];
+    sections.into_iter().flat_map(|(title, rows)| {
+        let rows = rows.iter().map(|(label, description)| row(label, description));
+        std::iter::once(Line::of(Role::Strong, title)).chain(rows)
+    })
+}
+
+fn row(label: &str, description: &str) -> Line {
+    Line::of(Role::Strong, format!("  {} ", text::cell(label, 14))).and(Role::Plain, description)
+}

@@ -1,0 +1,28 @@
+//! Everything that needs a person.
+
+use reconciler_core::redact::LINE_BREAK;
+use tui_kit::style::palette::Role;
+use tui_model::model::{Model, table::Item};
+use tui_text::quotes::brief;
+
+use super::columns::{Column, left, plain};
+use crate::paint::Line;
+
+pub(super) const COLUMNS: &[Column] = &[left("SUBJECT", 0), left("PROBLEM", 0)];
+
+pub(super) fn cells(model: &Model, item: &Item) -> Option<Vec<Line>> {
+    let problem = model.problem(item)?;
+    Some(vec![Line::of(Role::Bad, item.name()), plain(brief(&problem.text))])
+}
+
+pub(super) fn details(model: &Model, item: &Item) -> Option<Vec<(Role, String)>> {
+    let problem = model.problem(item)?;
+    let hints = &model.options.place;
+    let text = hints.text(&problem.text);
+    let mut details: Vec<_> =
+        text.split(LINE_BREAK).map(|line| (Role::Plain, line.to_owned())).collect();
+    details.extend(
+        problem.next.iter().map(|next| (Role::Strong, format!("next: {}", hints.command(next)))),
+    );
+    Some(details)
+}
