@@ -11,6 +11,8 @@ use clap::{FromArgMatches as _, error::ErrorKind};
 use driver_config::stand_in;
 use driver_sections::ProviderRegistry;
 use reconciler_core::{id::GroupId, redact::excerpt};
+use tui_daemon::agent;
+use tui_inspect::{export, port::Port};
 use tui_project::{import, init, lookup};
 use tui_server::{Checkout, CommandLine, Forwarded};
 use tui_session::{
@@ -21,6 +23,7 @@ use tui_session::{
         print, style,
     },
     remote_command,
+    target::Target,
 };
 use tui_text::command_hint::CommandHints;
 
@@ -30,15 +33,14 @@ use super::{
         file_option, forwarding, habits, help,
     },
     commands::{
-        daemon::agent,
         default,
         deploy::{node, validate},
-        exec, fetch,
-        inspect::{InspectVerb, export, port::Port},
+        fetch,
         setup::{completions, config, file, man, version},
     },
-    verbs::{change::ChangeVerb, manage::ManageVerb, target::Target},
+    verbs::{change::ChangeVerb, manage::ManageVerb},
 };
+use crate::verbs::inspect::InspectVerb;
 
 /// Serves a driver on an SSH host. The caller supplies it, so that this crate links no provider.
 pub type ServeHost = fn() -> std::io::Result<()>;
@@ -184,7 +186,7 @@ fn forward(
     let found = |line| Checkout::find(&cli.global, catalogue, file, line);
     let Some(checkout) = line.filter(|_| has_run).and_then(found) else { return Ok(None) };
     tui_session::background::launcher::withhold_descriptors();
-    executor_util::upload::report_to(super::change::pulls::report_upload);
+    executor_util::upload::report_to(tui_change::change::pulls::report_upload);
     let forwarded = checkout.forward();
     match forwarded.map_err(|failure| failure.with_run_flags(&cli.global.hints(file)))? {
         Forwarded::Ended(code) => return Ok(Some(code.into())),
@@ -280,12 +282,10 @@ fn run(verb: Verb, target: &Target<'_>, serve_host: ServeHost) -> Result<ExitCod
         // The agent exits with its workload's status.
         Verb::Agent { below: Some(agent), command } => Err(agent::below(agent, &command)),
         Verb::Agent { below: None, command } => agent::run(&command),
-        Verb::InDriverPod(args) => Ok(exec::driver_pod::run(&args, target.catalogue).into()),
+        Verb::InDriverPod(args) => Ok(tui_exec::driver_pod::run(&args, target.catalogue).into()),
         Verb::Standalone(verb) => standalone(verb, target, serve_host).map(print::code),
-        Verb::Run(_) if super::commands::daemon::pid1::is_init() => {
-            super::commands::daemon::pid1::run()
-                .map_err(|error| Failure::internal("cannot run as process 1", &error))
-        }
+        Verb::Run(_) if tui_daemon::pid1::is_init() => tui_daemon::pid1::run()
+            .map_err(|error| Failure::internal("cannot run as process 1", &error)),
         Verb::Run(verb) => on_run(verb, target),
     }
 }
@@ -311,9 +311,9 @@ fn standalone(verb: StandaloneVerb, target: &Target<'_>, serve_host: ServeHost) 
             Ok(Exit::Done)
         }
         StandaloneVerb::Man { dir } => man::run(dir.as_deref()),
-        StandaloneVerb::Relay(args) => super::commands::daemon::relay::run(args),
-        StandaloneVerb::ServeFiles(args) => super::commands::daemon::serve_files::run(&args),
-        StandaloneVerb::OnNode(verb) => exec::on_node::run(&verb),
+        StandaloneVerb::Relay(args) => tui_daemon::relay::run(args),
+        StandaloneVerb::ServeFiles(args) => tui_daemon::serve_files::run(&args),
+        StandaloneVerb::OnNode(verb) => tui_exec::on_node::run(&verb),
         StandaloneVerb::Version => version::run(global.json),
         StandaloneVerb::ServeHost => serve_host()
             .map(|()| Exit::Done)
@@ -329,7 +329,7 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
     let has_own_output = matches!(&verb, RunVerb::Inspect(InspectVerb::Console { .. }))
         || matches!(&verb, RunVerb::Manage(verb) if verb.logs_json());
     if !has_own_output {
-        executor_util::upload::report_to(super::change::pulls::report_upload);
+        executor_util::upload::report_to(tui_change::change::pulls::report_upload);
     }
     let may_leave_run = match &verb {
         RunVerb::Change(_) => true,
@@ -347,16 +347,16 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
         }
         // With `--exec`, it exits with its command's status.
         RunVerb::Change(ChangeVerb::Dev(args)) => {
-            runtime.block_on(Box::pin(super::commands::dev::run(target, &args))).map(ExitCode::from)
+            runtime.block_on(Box::pin(tui_dev::run(target, &args))).map(ExitCode::from)
         }
         RunVerb::Change(verb) => runtime.block_on(verb.run(target)).map(print::code),
         RunVerb::Inspect(InspectVerb::Port(Port { name, number: Some(port), .. })) => {
             let options = target.global.to_options(target.file);
-            exec::forward::run(&name, port, &options, target.global.json).map(ExitCode::from)
+            tui_exec::forward::run(&name, port, &options, target.global.json).map(ExitCode::from)
         }
         RunVerb::Inspect(verb) => runtime.block_on(verb.run(target)).map(print::code),
         RunVerb::Cp(args) => {
-            exec::copy::run(&args, &target.global.to_options(target.file)).map(ExitCode::from)
+            tui_exec::copy::run(&args, &target.global.to_options(target.file)).map(ExitCode::from)
         }
         RunVerb::Fetch(args) => {
             let options = target.global.to_options(target.file);
@@ -366,11 +366,11 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
                 .map(ExitCode::from)
         }
         RunVerb::Attach(args) => runtime
-            .block_on(async { exec::attach::run(&target.lenient()?, &args).await })
+            .block_on(async { tui_exec::attach::run(&target.lenient()?, &args).await })
             .map(ExitCode::from),
         // It exits with its command's status.
         RunVerb::Exec(args) => runtime
-            .block_on(async { exec::run(&target.lenient()?, &args).await })
+            .block_on(async { tui_exec::run(&target.lenient()?, &args).await })
             .map(ExitCode::from),
         RunVerb::Manage(verb) => runtime.block_on(verb.run(target)).map(print::code),
     };

@@ -1,5 +1,6 @@
-//! Internal: the parts of `levelhead dev`. The command line ties them together.
+//! Internal: `levelhead dev`, which loads each save into the running project.
 //!
+//! - `command` is the verb, a client of the ordinary driver. It ties the other parts together.
 //! - `project` is the file that runs, `selection` the groups to start, and `checkouts` refuses to start
 //!   them on the data of another folder.
 //! - `index` knows the watched files, and `watcher` reports each save of them once.
@@ -9,13 +10,15 @@
 //! - `database`, `addresses` and `settings` read the variables and programs of groups.
 //! - `report` prints what happens.
 //!
-//! May depend on: `checkpoint`, `driver-api`, `driver-client`, `driver-config`, `driver-event-loop`,
-//! `driver-protocol`, `driver-sections`, `executor-plugin`, `executor-proxy`, `executor-source`,
-//! `executor-util`, `reconciler-core`, `tui-change`, `tui-release`, `tui-session`, `tui-text`.
+//! May depend on: `checkpoint`, `driver-api`, `driver-client`, `driver-config`, `driver-controller`,
+//! `driver-event-loop`, `driver-protocol`, `driver-sections`, `executor-plugin`, `executor-proxy`,
+//! `executor-secret`, `executor-source`, `executor-util`, `reconciler-core`, `tui-change`,
+//! `tui-inspect`, `tui-project`, `tui-release`, `tui-session`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod addresses;
 pub mod checkouts;
+mod command;
 pub mod containers;
 pub mod database;
 mod entry;
@@ -31,5 +34,6 @@ pub mod sync;
 mod tests;
 mod watcher;
 
+pub use command::{Dev, run};
 pub use index::{Paths, Scope};
 pub use watcher::{WatchError, Watcher};

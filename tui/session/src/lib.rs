@@ -30,4 +30,6 @@ mod shared;
 pub mod signals;
 pub mod store;
 pub mod systemd;
+pub mod target;
+pub mod token_error;
 pub mod version;

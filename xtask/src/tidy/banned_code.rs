@@ -128,7 +128,7 @@ const BANS: [Ban; 14] = [
             "driver/data/",
             "driver/doctor/",
             "tui/change/src/data_task.rs",
-            "tui/cli/src/commands/inspect/provider_test.rs",
+            "tui/inspect/src/provider_test.rs",
         ],
         tests_too: false,
         patterns: &["run_without_journal"],

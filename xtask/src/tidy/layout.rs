@@ -12,8 +12,6 @@ use super::{
 /// Lines of code in a file.
 const LINES_MAX: usize = 700;
 const FILES_PER_FOLDER_MAX: usize = 24;
-/// This `mod.rs` also declares the verb of each module, so that a new verb is listed in one file.
-const VERB_INDEX: &str = "tui/cli/src/commands/inspect/mod.rs";
 /// Lines of code in a crate. At the limit, cut the crate along its folders.
 const CRATE_LINES_MAX: usize = 13_500;
 
@@ -33,7 +31,7 @@ pub(super) fn check(files: &[File]) -> Vec<String> {
         if !text.starts_with("//! ") {
             findings.push(format!("{path}: start with a `//!` comment that says what it does"));
         }
-        if name == "mod.rs" && path != VERB_INDEX && !syntax.items.iter().all(is_declaration) {
+        if name == "mod.rs" && !syntax.items.iter().all(is_declaration) {
             findings.push(format!("{path}: keep only `mod` and `use` declarations here"));
         }
     }

@@ -12,11 +12,8 @@ use tui_session::args::{
 };
 
 use crate::{
-    commands::{
-        inspect::InspectVerb,
-        setup::{config::ConfigVerb, file::FileVerb},
-    },
-    verbs::{change::ChangeVerb, manage::ManageVerb},
+    commands::setup::{config::ConfigVerb, file::FileVerb},
+    verbs::{change::ChangeVerb, inspect::InspectVerb, manage::ManageVerb},
 };
 
 /// Run processes and containers declared in one TOML file, and keep them running.
@@ -38,7 +35,7 @@ pub(crate) enum Verb {
     Standalone(StandaloneVerb),
     /// Run a command in the Pod of a driver. A checkout uses this in place of SSH.
     #[command(hide = true)]
-    InDriverPod(crate::commands::exec::driver_pod::InDriverPod),
+    InDriverPod(tui_exec::driver_pod::InDriverPod),
     #[command(flatten)]
     Run(RunVerb),
     /// Run a workload on a node and report its health to the driver.
@@ -96,15 +93,15 @@ pub(crate) enum StandaloneVerb {
         dir: Option<PathBuf>,
     },
     /// Serve a folder of static files, as the command of a group.
-    ServeFiles(crate::commands::daemon::serve_files::ServeFiles),
+    ServeFiles(tui_daemon::serve_files::ServeFiles),
     /// Print the version.
     Version,
     /// Do a driver's work in a node.
     #[command(hide = true, subcommand)]
-    OnNode(crate::commands::exec::on_node::OnNode),
+    OnNode(tui_exec::on_node::OnNode),
     /// Pass connections on to an SSH tunnel.
     #[command(hide = true)]
-    Relay(crate::commands::daemon::relay::Relay),
+    Relay(tui_daemon::relay::Relay),
     /// Run a driver's nodes on this machine. The driver starts this over SSH.
     #[command(hide = true)]
     ServeHost,
@@ -133,11 +130,11 @@ pub(crate) enum RunVerb {
     #[command(flatten)]
     Inspect(InspectVerb),
     /// Run a command or open a shell in a node.
-    Exec(crate::commands::exec::Exec),
+    Exec(tui_exec::Exec),
     /// Connect to the terminal of a node, such as for a debugger.
-    Attach(crate::commands::exec::attach::Attach),
+    Attach(tui_exec::attach::Attach),
     /// Copy files to or from a node.
-    Cp(crate::commands::exec::copy::Cp),
+    Cp(tui_exec::copy::Cp),
     /// Copy the results of jobs from the driver's server.
     Fetch(crate::commands::fetch::Fetch),
     #[command(flatten)]

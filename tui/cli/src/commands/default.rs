@@ -5,6 +5,7 @@ use std::path::Path;
 use driver_client::Offline;
 use driver_protocol::{RunState, RunView};
 use driver_sections::ProviderRegistry;
+use tui_inspect::status;
 use tui_session::{
     args::global::Global,
     config_file::{ConfigFile, Purpose},
@@ -14,8 +15,6 @@ use tui_session::{
         print,
     },
 };
-
-use super::inspect::status;
 
 /// Suggests the next command. A missing or invalid file is reported, but is not a failure.
 pub(crate) fn run(global: &Global, catalogue: &ProviderRegistry, file: &Path) -> Outcome {

@@ -13,8 +13,7 @@ use std::{
 
 use driver_config::Source;
 use rustix::fs::{Access, access};
-
-use crate::commands::inspect::export;
+use tui_inspect::export;
 
 pub(crate) struct FileCopy {
     file: PathBuf,

@@ -6,13 +6,13 @@ use checkpoint::local::paths::StatePaths;
 use driver_client::Offline;
 use driver_protocol::{RecoveryOperationView, Refusal, RefusalCode, RefusalKind, refusal::refuse};
 use reconciler_core::id::GroupId;
+use tui_inspect::export;
 use tui_session::{
     context::Context,
     output::exit::{Exit, Failure, chain},
 };
 
 use super::file_copy::FileCopy;
-use crate::commands::inspect::export;
 
 /// The paths of the cluster file and the state directory, if the run is local.
 #[derive(Clone, Debug)]

@@ -1,6 +1,7 @@
 //! Connects the command line to the console.
 
 pub(crate) mod accessible;
+pub(crate) mod console;
 pub(crate) mod edits;
 pub(crate) mod fact_feed;
 pub(crate) mod feed;

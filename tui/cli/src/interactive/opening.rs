@@ -51,7 +51,7 @@ impl Offer {
 pub(crate) async fn open(context: &Context, pace: Duration) -> Result<Opening, Failure> {
     context.check_driver_belongs_here()?;
     context.migrate_journal()?;
-    crate::commands::repair::provider::check(context).await?;
+    tui_change::provider::check(context).await?;
 
     let offline = Offline::open(&context.paths)?;
     let file = &context.loaded.shape;

@@ -12,6 +12,7 @@ use tokio::{
     task::JoinSet,
 };
 use tui_console::runtime::tools::Launch;
+use tui_inspect::trace;
 use tui_kit::style::ansi::Styled;
 use tui_model::model::external::{Finished, Program};
 use tui_session::{
@@ -19,11 +20,11 @@ use tui_session::{
     context::Context,
     output::{exit::Failure, print},
 };
+use tui_volume::volume;
 
 use super::{
     edits, file_copy::FileCopy, line_diff, link::Link, local_access::LocalAccess, reports,
 };
-use crate::commands::{exec, inspect::trace, volume};
 
 /// Runs the console's programs one at a time. Dropping the future ends the current one.
 pub(crate) async fn serve(
@@ -90,7 +91,7 @@ fn backup_result(result: Result<String, Failure>) -> Finished {
 
 async fn shell(context: &Context, link: &Link, name: &str) -> String {
     print::note(format!("Shell in {name}. Exit it to return to the console."));
-    match async { exec::shell(&link.require_driver()?, name).await }.await {
+    match async { tui_exec::shell(&link.require_driver()?, name).await }.await {
         Ok(0) => format!("left the shell in {name}"),
         Ok(code) => format!("the shell in {name} exited with {code}"),
         Err(Failure { message, hint: None, .. }) => message,

@@ -1,6 +1,7 @@
 //! Supplies the console with the text of its reports.
 
 use driver_protocol::{query, status::Features};
+use tui_inspect::support;
 use tui_model::model::external::{Finished, Report};
 use tui_session::{
     context::Context,
@@ -8,7 +9,7 @@ use tui_session::{
 };
 
 use super::link::Link;
-use crate::commands::{image, maintenance, supply, support};
+use crate::commands::{image, maintenance, supply};
 
 pub(super) async fn read(
     context: &Context,

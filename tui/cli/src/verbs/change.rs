@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::Subcommand;
 use reconciler_core::id::GroupId;
+use tui_change::plan;
 use tui_session::{
     args::{
         flags::{ApplyFlags, ChangeFlags, ConfirmFlags, FileArg, UpdateArgs, Volumes},
@@ -12,13 +13,11 @@ use tui_session::{
         values::{UpdateAction, count},
     },
     output::exit::Outcome,
+    target::Target,
 };
 
-use super::target::Target;
 use crate::commands::deploy::{
-    apply, down, env, migrate, plan, scale,
-    start_stop::{self, Action},
-    up, update,
+    apply, down, env, migrate, scale, start_stop, start_stop::Action, up, update,
 };
 
 #[derive(Debug, Subcommand)]
@@ -71,7 +70,7 @@ pub(crate) enum ChangeVerb {
         flags: ApplyFlags,
     },
     /// Run the project in the foreground, and reload it when you save.
-    Dev(crate::commands::dev::Dev),
+    Dev(tui_dev::Dev),
     /// Stop and remove all nodes, keeping their data.
     Down(down::Down),
     /// Change the number of nodes in a group.
@@ -113,7 +112,7 @@ pub(crate) enum ChangeVerb {
         #[command(flatten)]
         change: ChangeFlags,
         #[command(flatten)]
-        one_off: crate::commands::exec::one_off::OneOff,
+        one_off: tui_exec::one_off::OneOff,
     },
     /// Remove groups and all their nodes.
     Rm {
@@ -149,10 +148,9 @@ impl ChangeVerb {
             async |action, how| Box::pin(start_stop::run(&target.open()?, action, &how)).await;
         let update = async |what, args| Box::pin(update::run(&target.open()?, what, args)).await;
         match self {
-            Self::Plan { without: Some(host), .. } => crate::commands::inspect::without::run(
-                &target.local("plan --without")?.lenient()?,
-                &host,
-            ),
+            Self::Plan { without: Some(host), .. } => {
+                tui_inspect::without::run(&target.local("plan --without")?.lenient()?, &host)
+            }
             Self::Plan { offline, detailed_exitcode, reset, .. } => {
                 let target = target.local_if(offline, "plan --offline")?;
                 plan::run(&target.applying(reset)?, offline, detailed_exitcode).await

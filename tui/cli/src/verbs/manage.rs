@@ -3,6 +3,9 @@
 use std::time::Duration;
 
 use clap::Subcommand;
+use tui_change::provider;
+use tui_daemon::{background, hand_over, supervise};
+use tui_inspect::{doctor, support, support::SupportVerb};
 use tui_session::{
     args::{
         flags::{FileArg, FileFlag},
@@ -11,28 +14,22 @@ use tui_session::{
         values::{ListenFlags, LogFormat, duration},
     },
     output::exit::Outcome,
+    target::Target,
 };
 use tui_systemd::SystemdVerb;
+use tui_volume::{volume, volume::VolumeVerb};
 
-use super::target::Target;
 use crate::{
     args::recovery::RecoveryCommand,
     commands::{
         budget::BudgetVerb,
-        daemon::{background, hand_over, supervise},
         host::HostVerb,
         image::ImageVerb,
-        inspect::doctor,
         maintenance::MaintenanceVerb,
         orphans::OrphansVerb,
-        repair::{
-            ownership::{self, OwnershipVerb},
-            provider, recovery, release,
-        },
-        setup::token::{self, TokenVerb},
+        repair::{ownership, ownership::OwnershipVerb, recovery, release},
+        setup::{token, token::TokenVerb},
         supply::SupplyVerb,
-        support::{self, SupportVerb},
-        volume::{self, VolumeVerb},
     },
 };
 

@@ -3,6 +3,7 @@
 use clap::Subcommand;
 use driver_protocol::Edit;
 use reconciler_core::id::GroupId;
+use tui_change::change::entry;
 use tui_session::{
     args::flags::{ChangeFlags, FileFlag},
     context::Context,
@@ -10,7 +11,6 @@ use tui_session::{
 };
 
 use super::status;
-use crate::change::entry;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BudgetVerb {

@@ -7,6 +7,7 @@ use std::{
 };
 
 use driver_protocol::{Plan, VIEW_SCHEMA};
+use tui_change::change::{apply, entry, request::ChangeRequest};
 use tui_release::Intent;
 use tui_session::{
     args::{
@@ -16,8 +17,6 @@ use tui_session::{
     context::Context,
     output::exit::{Exit, Failure, Outcome, chain},
 };
-
-use crate::change::{apply, entry, request::ChangeRequest};
 
 /// Size limit for a saved plan, enough for several hundred thousand steps.
 const PLAN_BYTES_MAX: u64 = 256 << 20;

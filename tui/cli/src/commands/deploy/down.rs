@@ -2,16 +2,14 @@
 
 use clap::Args;
 use driver_protocol::Edit;
+use tui_change::change::entry;
+use tui_daemon::background;
 use tui_session::{
     args::flags::{ApplyFlags, ConfirmFlags, FileArg, Volumes},
     context::Context,
     output::exit::{Exit, Outcome},
 };
-
-use crate::{
-    change::entry,
-    commands::{daemon::background, volume},
-};
+use tui_volume::volume;
 
 #[derive(Debug, Args)]
 pub(crate) struct Down {

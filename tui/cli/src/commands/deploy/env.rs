@@ -11,6 +11,7 @@ use driver_protocol::Edit;
 use reconciler_core::{desired::is_variable_name, redact::MARK};
 use rustix::termios::{LocalModes, OptionalActions, SpecialCodeIndex, tcgetattr, tcsetattr};
 use serde_json::json;
+use tui_change::change::entry;
 use tui_server::{Assignment, RunningCommand};
 use tui_session::{
     args::flags::ChangeFlags,
@@ -22,9 +23,8 @@ use tui_session::{
         print,
         table::table,
     },
+    target::Target,
 };
-
-use crate::{change::entry, verbs::target::Target};
 
 /// The most bytes of a value.
 const VALUE_MAX: usize = 64 << 10;
@@ -227,17 +227,4 @@ fn list(server: &RunningCommand, is_json: bool) -> Outcome {
     });
     table("NAME FROM VALUE", rows).iter().for_each(print::line);
     Ok(Exit::Done)
-}
-
-/// Warns of the values that would be lost with the driver's server. `has_copy` is true if a standby has them.
-pub(crate) fn warn_of_single_copies(context: &Context, has_copy: bool) {
-    match tui_server::running().map(RunningCommand::unexported_variables) {
-        Some(Ok(names)) if !names.is_empty() && !has_copy => print::note(format!(
-            "warning: only one machine, the driver's server, has the value of {}; keep a copy with `{}`",
-            names.join(", "),
-            context.command("env export FILE")
-        )),
-        Some(Err(failure)) => print::note(format!("warning: {}", failure.message)),
-        Some(Ok(_)) | None => {}
-    }
 }

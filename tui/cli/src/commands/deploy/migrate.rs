@@ -6,13 +6,12 @@ use reconciler_core::{
     desired::ClusterShape,
     id::{GroupId, ProviderName},
 };
+use tui_change::change::entry;
 use tui_session::{
     args::flags::ChangeFlags,
     context::Context,
     output::exit::{Exit, Failure, Outcome},
 };
-
-use crate::change::entry;
 
 #[derive(Debug, Args)]
 pub(crate) struct Migrate {

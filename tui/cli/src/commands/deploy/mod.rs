@@ -13,5 +13,3 @@ pub(crate) mod up;
 pub(crate) mod update;
 pub(crate) mod validate;
 pub(crate) mod wait;
-
-pub(crate) use tui_change::plan;

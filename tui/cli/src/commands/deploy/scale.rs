@@ -2,13 +2,12 @@
 
 use driver_protocol::Edit;
 use reconciler_core::{id::GroupId, tree::CollectTree as _};
+use tui_change::change::entry;
 use tui_session::{
     args::flags::{ChangeFlags, Volumes},
     context::Context,
     output::exit::{Exit, Failure, Outcome},
 };
-
-use crate::change::entry;
 
 pub(crate) async fn run(
     context: &Context,

@@ -3,6 +3,8 @@
 use clap::Args;
 use driver_protocol::{Edit, GroupView};
 use reconciler_core::id::GroupId;
+use tui_change::change::entry;
+use tui_inspect::status;
 use tui_session::{
     args::flags::{ChangeFlags, Volumes},
     context::Context,
@@ -13,7 +15,7 @@ use tui_session::{
 };
 
 use super::old_code::note_for_restart;
-use crate::{args::habits::COMMAND_AFTER_DASHES, change::entry, commands::inspect::status};
+use crate::args::habits::COMMAND_AFTER_DASHES;
 
 /// The groups and nodes that `stop`, `start` and `restart` act on.
 #[derive(Debug, Args)]

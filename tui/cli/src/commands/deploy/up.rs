@@ -6,6 +6,9 @@ use clap::Args;
 use driver_api::Update;
 use driver_client::DriverClient;
 use driver_protocol::{Edit, RunState};
+use tui_change::change::{deadline::Deadline, entry, wait};
+use tui_daemon::{background, background::announce};
+use tui_inspect::logs;
 use tui_release::Intent;
 use tui_session::{
     args::flags::{ApplyFlags, ConfirmFlags},
@@ -21,14 +24,6 @@ use tui_session::{
     signals::{StopSignals, exit_of},
 };
 use tui_text::command_hint::quoted;
-
-use crate::{
-    change::{deadline::Deadline, entry, wait},
-    commands::{
-        daemon::background::{self, announce},
-        logs,
-    },
-};
 
 /// How the run is supervised once it is up.
 #[derive(Clone, Copy, Debug, Args)]

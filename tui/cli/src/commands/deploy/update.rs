@@ -3,6 +3,7 @@
 use clap::Args;
 use driver_protocol::{Edit, query};
 use reconciler_core::id::GroupId;
+use tui_change::change::entry;
 use tui_session::{
     args::{
         flags::{ChangeFlags, UpdateArgs},
@@ -11,8 +12,6 @@ use tui_session::{
     context::Context,
     output::exit::Outcome,
 };
-
-use crate::change::entry;
 
 pub(crate) async fn run(
     context: &Context,

@@ -6,6 +6,8 @@ use driver_api::Update;
 use driver_client::DriverClient;
 use driver_protocol::{OutstandingView, RunState, RunView, WaitsForView};
 use tokio::time::{sleep, sleep_until, timeout_at};
+use tui_change::change::{deadline::Deadline, wait::show_jobs};
+use tui_inspect::status;
 use tui_session::{
     args::values::WaitCondition,
     context::Context,
@@ -16,11 +18,6 @@ use tui_session::{
         progress::Progress,
     },
     signals::{StopSignals, exit_of},
-};
-
-use crate::{
-    change::{deadline::Deadline, wait::show_jobs},
-    commands::inspect::status,
 };
 
 /// Interval between attempts to reach the driver.
@@ -158,7 +155,7 @@ fn held(view: &RunView) -> Failure {
     let retries = view
         .holds
         .iter()
-        .filter_map(|hold| crate::commands::inspect::status_text::retry_line(view, &hold.subject));
+        .filter_map(|hold| tui_change::status_text::retry_line(view, &hold.subject));
     let details = waiting.iter().map(|one| one.line()).chain(retries).collect();
     let way_out = waiting.iter().find_map(|one| one.way_out.as_deref());
     let hint = way_out.unwrap_or("levelhead status").to_owned();

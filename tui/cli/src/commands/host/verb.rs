@@ -4,15 +4,16 @@ use std::time::{Duration, Instant};
 
 use clap::{Args, Subcommand};
 use driver_protocol::{Edit, HostAction};
+use tui_change::change::entry;
 use tui_project::host_setup::{self, HostSetup};
 use tui_session::{
     args::flags::{ChangeFlags, FileFlag},
     output::exit::{Exit, Outcome},
+    target::Target,
 };
 use tui_text::command_hint::quoted;
 
 use super::list;
-use crate::{change::entry, verbs::target::Target};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum HostVerb {

@@ -10,8 +10,7 @@ use tui_session::{
         table::table,
     },
 };
-
-use crate::commands::volume::size;
+use tui_volume::volume::size;
 
 /// The most users in a row of the table.
 const USERS_SHOWN: usize = 3;

@@ -7,6 +7,7 @@ use driver_mailbox::message::StopReason;
 use driver_protocol::{ImageView, ImagesView, PrunedView};
 use reconciler_core::id::PlanHash;
 use serde_json::json;
+use tui_change::change::prompt;
 use tui_session::{
     args::flags::ConfirmFlags,
     attach::Session,
@@ -16,9 +17,9 @@ use tui_session::{
         print,
     },
 };
+use tui_volume::volume::size;
 
 use super::list::{read, shortened, size_of_image};
-use crate::{change::prompt, commands::volume::size};
 
 pub(super) async fn run(context: &Context, how: &ConfirmFlags, yes: bool) -> Outcome {
     let view = read(context).await?;

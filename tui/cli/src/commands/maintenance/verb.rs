@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Subcommand;
 use driver_protocol::{Edit, query};
+use tui_change::change::{apply, request::ChangeRequest};
 use tui_session::{
     args::flags::{ApplyFlags, FileFlag},
     context::Context,
@@ -14,7 +15,6 @@ use tui_session::{
 };
 
 use super::status;
-use crate::change::{apply, request::ChangeRequest};
 
 /// The longest wait for the driver to accept a cancellation.
 const TIMEOUT: Duration = Duration::from_mins(2);

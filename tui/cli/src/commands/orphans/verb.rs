@@ -3,6 +3,7 @@
 use clap::{Args, Subcommand};
 use driver_protocol::Edit;
 use reconciler_core::orphan::OrphanAction;
+use tui_change::change::entry;
 use tui_session::{
     args::flags::{ChangeFlags, FileFlag},
     context::Context,
@@ -11,7 +12,6 @@ use tui_session::{
 use tui_text::command_hint::quoted;
 
 use super::list;
-use crate::change::entry;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum OrphansVerb {

@@ -3,5 +3,3 @@
 pub(crate) mod ownership;
 pub(crate) mod recovery;
 pub(crate) mod release;
-
-pub(crate) use tui_change::provider;

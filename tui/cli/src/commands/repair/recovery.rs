@@ -7,6 +7,7 @@ use driver_protocol::{
 };
 use reconciler_core::id::OperationId;
 use serde_json::{Value, json};
+use tui_change::change::entry;
 use tui_session::{
     args::flags::ChangeFlags,
     context::Context,
@@ -16,7 +17,7 @@ use tui_session::{
     },
 };
 
-use crate::{args::recovery::RecoveryCommand, change::entry};
+use crate::args::recovery::RecoveryCommand;
 
 /// Runs the subcommand, or lists the operations if there is none.
 pub(crate) async fn run(context: &Context, verb: Option<RecoveryCommand>) -> Outcome {

@@ -5,6 +5,7 @@ use std::path::Path;
 use clap::Subcommand;
 use driver_config::{Inputs, Source, UpgradeError};
 use driver_sections::ProviderRegistry;
+use tui_inspect::export;
 use tui_session::{
     args::{flags::FileArg, global::Global, inputs::ResetFlags},
     config_file::{ConfigFile, Purpose},
@@ -13,8 +14,6 @@ use tui_session::{
         print,
     },
 };
-
-use crate::commands::inspect::export;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum FileVerb {

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use driver_client::Offline;
+use tui_inspect::status;
 use tui_session::{
     args::values::NameKind,
     context::Context,
@@ -11,8 +12,6 @@ use tui_session::{
         print,
     },
 };
-
-use crate::commands::inspect::status;
 
 /// Short, because the user is waiting after pressing Tab.
 const TIMEOUT: Duration = Duration::from_millis(500);

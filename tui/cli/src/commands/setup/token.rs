@@ -1,18 +1,19 @@
 //! `levelhead token`: manages access tokens for the network API.
 
-use std::{collections::BTreeSet, io::ErrorKind, path::PathBuf};
+use std::{collections::BTreeSet, path::PathBuf};
 
 use clap::Subcommand;
-use driver_api::{Grant, Token, TokenError, Tokens};
+use driver_api::{Grant, Token, Tokens};
 use driver_controller::system_clock;
 use reconciler_core::tree::CollectTree as _;
 use tui_session::{
     args::flags::FileFlag,
     context::Context,
     output::{
-        exit::{DISK_HINT, Exit, Failure, Outcome, chain, open_error_hint},
+        exit::{Exit, Failure, Outcome},
         print, style,
     },
+    token_error::failure,
 };
 
 #[derive(Debug, Subcommand)]
@@ -160,29 +161,4 @@ fn words(grants: &BTreeSet<Grant>) -> String {
 /// A new token with 244 random bits.
 fn secret() -> String {
     format!("lh_{}{}", uuid::Uuid::new_v4().simple(), uuid::Uuid::new_v4().simple())
-}
-
-pub(crate) fn failure(error: &TokenError) -> Failure {
-    let message = format!("{}; nothing was changed", chain(error));
-    let TokenError::File { source, path } = error else {
-        return Failure::new(Exit::Invalid, message)
-            .hint("`levelhead token list` shows the tokens");
-    };
-    if Exit::of_document(source) == Exit::Unavailable {
-        let hint = "check the result with `levelhead token list`, and try again";
-        return Failure::new(Exit::Unavailable, chain(error)).hint(hint);
-    }
-    let hint = match source.get_ref().and_then(|cause| cause.downcast_ref()) {
-        Some(of_directory) => open_error_hint(of_directory),
-        None if matches!(source.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof) => {
-            let hint = if path.extension().is_some_and(|extension| extension == "json") {
-                "remove that file, and check with `levelhead token list` which tokens are left"
-            } else {
-                "run `levelhead journal forget tokens.json`, which revokes all tokens, and add them again"
-            };
-            hint.to_owned()
-        }
-        None => DISK_HINT.to_owned(),
-    };
-    Failure::new(Exit::Journal, message).hint(hint)
 }
