@@ -19,11 +19,13 @@ use rusqlite::{Connection, OpenFlags, TransactionBehavior};
 use super::{
     open::BUSY,
     open_read_only::open_reading,
-    replica::position,
-    rows::document::{self, failure},
+    rows::{document, document::failure},
     write::thread::{DocumentJob, Request, Shared},
 };
-use crate::local::{paths::StatePaths, permissions::check_files};
+use crate::{
+    local::{paths::StatePaths, permissions::check_files},
+    position,
+};
 
 /// The longest wait for the writer thread.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);

@@ -26,11 +26,13 @@ use super::{
     maintenance::swap,
     open::open_existing,
     open_error::{schema_error, sql_error},
-    replica::position,
     rows::{event, operation_lease, owner, ownership},
     schema,
 };
-use crate::local::{check_modes, operation_lock::OperationLock, paths::StatePaths, this_machine};
+use crate::{
+    local::{check_modes, operation_lock::OperationLock, paths::StatePaths, this_machine},
+    position,
+};
 
 /// How long to wait for the operation's effects in flight.
 const LOCK_TIMEOUT: Duration = Duration::from_secs(5);

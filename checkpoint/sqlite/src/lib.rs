@@ -23,6 +23,7 @@ pub mod maintenance;
 mod open;
 mod open_error;
 mod open_read_only;
+pub mod position;
 pub mod reader;
 pub mod replica;
 mod rows;

@@ -16,7 +16,7 @@ use rusqlite::{Connection, TransactionBehavior};
 use super::{
     empty_journal::NoJournal,
     open_error::{schema_error, sql_error},
-    replica::{capture, capture::Replication, position},
+    replica::{capture, capture::Replication},
     rows::{
         ledger, operation_lease, operation_lease::Holder, owner, ownership, recovered, resource,
     },
@@ -24,7 +24,7 @@ use super::{
     schema::SchemaError,
     write::event_dedup::EventDedup,
 };
-use crate::local::paths::StatePaths;
+use crate::{local::paths::StatePaths, position};
 
 pub(super) struct Taken {
     /// The journal's state, with the new owner's fence.

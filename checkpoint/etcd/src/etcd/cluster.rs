@@ -18,9 +18,9 @@ use super::{
 };
 use crate::{
     local::paths::StatePaths,
-    sqlite::replica::{
-        copy::{self, Local},
+    sqlite::{
         position::Position,
+        replica::{copy, copy::Local},
     },
     store::OpenError,
 };

@@ -17,7 +17,7 @@ use crate::{
     local::paths::StatePaths,
     open_error::{schema_error, sql_error},
     open_read_only::open_reading,
-    replica::position,
+    position,
     rows::document,
     schema,
 };

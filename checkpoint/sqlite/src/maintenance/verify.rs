@@ -155,7 +155,7 @@ fn objects(conn: &Connection, findings: &mut Vec<Finding>) -> Result<(), schema:
     let found = schema::objects(conn)?;
     let is_known = |name: &str| {
         name == "manifest"
-            || name == crate::replica::position::TABLE
+            || name == crate::position::TABLE
             || expected.iter().any(|(known, _)| known == name)
     };
     let missing = expected

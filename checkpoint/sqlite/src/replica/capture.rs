@@ -7,10 +7,8 @@ use std::sync::{Arc, atomic::AtomicBool};
 use reconciler_model::id::Fence;
 use rusqlite::{Connection, params_from_iter, types::ToSqlOutput};
 
-use super::{
-    position::{self, Position},
-    rows::{Changes, by_key, tables},
-};
+use super::rows::{Changes, by_key, tables};
+use crate::{position, position::Position};
 
 /// The log that decides whether a transaction of the leader's copy has happened.
 #[doc(hidden)]

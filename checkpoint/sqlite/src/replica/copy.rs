@@ -9,15 +9,14 @@ use checkpoint_journal::{model::owner::OwnerRecord, store::OpenError};
 use reconciler_model::id::Fence;
 use rusqlite::{Connection, TransactionBehavior, config::DbConfig};
 
-use super::{
-    position::{self, Position},
-    rows,
-};
+use super::rows;
 use crate::{
     local::{make_dir, paths::StatePaths},
     open::{open_existing, open_replica},
     open_error::{schema_error, sql_error},
     open_read_only::open_reading,
+    position,
+    position::Position,
     rows::owner,
     schema,
     schema::SchemaError,

@@ -4,7 +4,6 @@ use std::{fs, io, path::PathBuf, time::SystemTime};
 
 use checkpoint_journal::store::OpenError;
 
-use super::position;
 use crate::{
     journal::lock,
     local::{
@@ -15,6 +14,7 @@ use crate::{
     open::open_writing,
     open_error::sql_error,
     open_read_only::open_reading,
+    position,
 };
 
 /// Writes the copy in `from` to `to`, without its mark.

@@ -6,5 +6,4 @@
 pub mod capture;
 pub mod copy;
 pub mod detach;
-pub mod position;
 pub mod rows;

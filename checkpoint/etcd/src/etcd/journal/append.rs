@@ -14,7 +14,7 @@ use crate::{
         gateway::wire::{Bytes, Compare, Op, Txn},
         keys,
     },
-    sqlite::replica::{capture::Log, position::Position},
+    sqlite::{position::Position, replica::capture::Log},
 };
 
 /// The pause before a failed write is read back and retried.

@@ -8,9 +8,9 @@ use crate::{
         gateway::wire::{Int, KeyValue, Range},
         keys,
     },
-    sqlite::replica::{
-        copy::{self, Update},
+    sqlite::{
         position::Position,
+        replica::{copy, copy::Update},
     },
 };
 

@@ -8,7 +8,7 @@ use super::replace::Kept;
 use crate::{
     etcd::{cluster::Cluster, error::EtcdError, keys::Stage},
     local::paths::StatePaths,
-    sqlite::replica::{detach, position::Position},
+    sqlite::{position::Position, replica::detach},
 };
 
 /// A restore of etcd that an operator has yet to accept.

@@ -11,15 +11,17 @@ use crate::{
         election::{Leadership, Writer},
         error::EtcdError,
         gateway::wire::{Op, Range},
-        keys::{self, FORMAT, RunRecord, Stage},
+        keys,
+        keys::{FORMAT, RunRecord, Stage},
     },
     local::paths::StatePaths,
     sqlite::{
         finish_swap,
         journal::lock,
+        position::Position,
         replica::{
-            copy::{self, Local, Update},
-            position::Position,
+            copy,
+            copy::{Local, Update},
         },
     },
 };

@@ -13,7 +13,7 @@ use crate::{
         gateway::wire::{Compaction, Empty, Int, Op, Range},
         keys,
     },
-    sqlite::replica::{copy, position::Position},
+    sqlite::{position::Position, replica::copy},
 };
 
 /// The log grows to this many bytes, or to twice the snapshot, before the next snapshot.
