@@ -76,7 +76,6 @@ impl Node {
             return None;
         }
 
-        // tidy: reads the status text of the Docker Engine
         let is_unhealthy = container.runs && status.contains("(unhealthy)");
         Some(Self { container, identity, image_id, is_unhealthy })
     }
