@@ -145,7 +145,7 @@ impl Client {
     }
 
     pub(crate) async fn visit(&self, services: Vec<String>) -> Result<Reply, CallError> {
-        self.send(None, Request::Visit(self.member(), services)).await
+        self.send(None, Request::CheckDomains(self.member(), services)).await
     }
 
     pub(crate) async fn report(&self) -> Result<Reply, CallError> {

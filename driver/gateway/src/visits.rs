@@ -64,7 +64,7 @@ pub async fn visit(
             .await;
     let mut visits = Vec::new();
     for (Client { machine, .. }, reply) in clients.iter().zip(replies) {
-        let Ok(Ok(Reply::Visited(results))) = reply else {
+        let Ok(Ok(Reply::DomainsChecked(results))) = reply else {
             tracing::debug!(?reply, "cannot visit the site through {machine}");
             continue;
         };

@@ -20,12 +20,12 @@ use reconciler_model::id::Uuid;
 use tokio::time::{sleep, timeout};
 
 use crate::{
+    domain_check,
     entry::GATEWAY,
     http::access,
     protocol::{LEVEL, NEXT_SOCKET, Obstacle, Reply, Request},
     running,
     state::Stored,
-    visit,
 };
 
 /// How long a gateway may take to start and to answer.
@@ -119,10 +119,10 @@ async fn send_once(dir: &Path, request: &Request) -> io::Result<Reply> {
         return Ok(if dial(address).await { Reply::Done } else { Reply::Absent });
     }
     if let Request::IsOpen(port) = request {
-        return Ok(if visit::is_open(*port).await { Reply::Done } else { Reply::Absent });
+        return Ok(if domain_check::is_open(*port).await { Reply::Done } else { Reply::Absent });
     }
-    if let Request::Visit(member, services) = request {
-        return Ok(visit::all(dir, member, services).await);
+    if let Request::CheckDomains(member, services) = request {
+        return Ok(domain_check::all(dir, member, services).await);
     }
     if let Request::AccessLog { run, after, limit } = *request {
         let dir = dir.to_owned();
@@ -162,7 +162,7 @@ async fn send_once(dir: &Path, request: &Request) -> io::Result<Reply> {
         | Request::AccessLog { .. }
         | Request::Dial(_)
         | Request::IsOpen(_)
-        | Request::Visit(..)
+        | Request::CheckDomains(..)
         | Request::Build
         | Request::HandOver => Ok(Reply::Absent),
     }

@@ -18,6 +18,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod client;
+mod domain_check;
 mod entry;
 mod expelled;
 mod http;
@@ -32,7 +33,6 @@ mod server;
 mod share;
 mod state;
 mod tls;
-mod visit;
 
 pub use client::{dial, has_entry, local_root, remove_host, revive, send, send_encoded};
 pub use entry::run_if_daemon;

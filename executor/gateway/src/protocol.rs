@@ -209,7 +209,8 @@ pub enum Request {
     /// Replies `Done` if this port is open on an address of this machine that others may reach.
     IsOpen(u16),
     /// Requests the front page of these services from the gateway's ports, as a visitor would.
-    Visit(Member, Vec<String>),
+    #[serde(rename = "visit")]
+    CheckDomains(Member, Vec<String>),
     /// The last `limit` lines of a run's access log that are later than `after`, in microseconds.
     AccessLog {
         run: Uuid,
@@ -234,7 +235,8 @@ pub enum Reply {
     Drained(usize),
     Refused(Obstacle),
     AccessLog(Vec<Access>),
-    Visited(Vec<SiteVisit>),
+    #[serde(rename = "visited")]
+    DomainsChecked(Vec<SiteVisit>),
     /// The level, and the device and inode of the executable.
     Build(u32, (u64, u64)),
 }

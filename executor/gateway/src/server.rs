@@ -162,7 +162,7 @@ impl Server {
             Request::AccessLog { .. }
             | Request::Dial(_)
             | Request::IsOpen(_)
-            | Request::Visit(..)
+            | Request::CheckDomains(..)
             | Request::Build => Reply::Absent,
         };
         stream.write_all(&serde_json::to_vec(&reply)?).await

@@ -96,12 +96,12 @@ impl Stored {
     }
 
     /// The file with the domains that have served.
-    pub(crate) fn visits_path(dir: &Path, member: &Member) -> PathBuf {
+    pub(crate) fn domain_checks_path(dir: &Path, member: &Member) -> PathBuf {
         dir.join(format!("visits-{}.json", member.run))
     }
 
     pub(crate) fn remove(dir: &Path, member: &Member) -> io::Result<()> {
-        if_found(fs::remove_file(Self::visits_path(dir, member)))?;
+        if_found(fs::remove_file(Self::domain_checks_path(dir, member)))?;
         if_found(fs::remove_file(Self::path(dir, member))).map(drop)
     }
 

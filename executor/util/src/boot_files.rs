@@ -28,7 +28,7 @@ struct Walk<'a> {
 
 impl Walk<'_> {
     /// Only a link that is itself listed is followed.
-    fn visit(&mut self, path: &Path, is_listed: bool) -> io::Result<()> {
+    fn add_tree(&mut self, path: &Path, is_listed: bool) -> io::Result<()> {
         let full = self.base.join(path);
         let at = |error: io::Error| {
             io::Error::new(error.kind(), format!("cannot read {}: {error}", path.display()))
@@ -53,7 +53,7 @@ impl Walk<'_> {
         let mut names = entries.map(|it| Ok(it?.file_name())).collect::<io::Result<Vec<_>>>()?;
         names.retain(|name| !SKIPPED.iter().any(|skipped| name == skipped));
         names.sort();
-        names.iter().try_for_each(|name| self.visit(&path.join(name), false))
+        names.iter().try_for_each(|name| self.add_tree(&path.join(name), false))
     }
 
     fn add(
@@ -90,7 +90,7 @@ fn short(hasher: Sha256) -> String {
 /// Fails if something cannot be read, or with the kind `FileTooLarge`.
 pub fn digest(base: &Path, path: &str) -> io::Result<(String, u64)> {
     let mut walk = Walk { base, hasher: Sha256::new(), bytes: 0 };
-    walk.visit(Path::new(path), true)?;
+    walk.add_tree(Path::new(path), true)?;
     Ok((short(walk.hasher), walk.bytes))
 }
 

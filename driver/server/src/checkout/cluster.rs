@@ -126,7 +126,7 @@ impl Checkout {
     /// Returns false if the cluster has no installation, and `purpose` makes none.
     fn start_pod(&self, options: &ProviderOptions, purpose: PodUse) -> Outcome<bool> {
         let options = of_provider(options);
-        if purpose == PodUse::Visit && self.pods.borrow().iter().any(|pod| pod.options == options) {
+        if purpose == PodUse::Start && self.pods.borrow().iter().any(|pod| pod.options == options) {
             return Ok(true);
         }
         let factory =
@@ -174,13 +174,13 @@ impl Checkout {
         } else if deploys {
             PodUse::Update
         } else {
-            PodUse::Visit
+            PodUse::Start
         };
         self.start_pod(&options, purpose)
     }
 
     pub(super) fn link_to_pod(&self, target: &Target, options: &ProviderOptions) -> Outcome<Link> {
-        if !self.start_pod(options, PodUse::Visit)? {
+        if !self.start_pod(options, PodUse::Start)? {
             let mark = self.front_end.quoted(&crate::remote_command::moved_path(&self.paths));
             let message = format!(
                 "the namespace of provider `{target}` has no driver of `{}`; nothing was changed",

@@ -136,7 +136,7 @@ fn answer(sim: &mut Simulation, host: &str, request: Request) -> Reply {
         | Request::Check(..)
         | Request::AccessLog { .. }
         | Request::IsOpen(_)
-        | Request::Visit(..)
+        | Request::CheckDomains(..)
         | Request::Build
         | Request::HandOver => Reply::Absent,
     }

@@ -21,8 +21,7 @@ const DOWNLOADS_MAX: usize = 16;
 const PROBE_BYTES_MAX: u64 = 64 << 20;
 
 /// Receives an item, whose path is absolute, and says whether to read on.
-pub(super) type OnItem<'a> =
-    &'a mut dyn FnMut(&Item, &mut dyn Read) -> io::Result<ControlFlow<()>>;
+pub(super) type OnItem<'a> = &'a mut dyn FnMut(&Item, &mut dyn Read) -> io::Result<ControlFlow<()>>;
 
 /// The path under which a file is reported.
 #[derive(Clone, Copy)]

@@ -101,16 +101,16 @@ impl<'a> DriverPod<'a> {
                         .to_owned(),
                 ),
                 (None, PodUse::Install) => {}
-                (Some(uuid), PodUse::Visit) if self.has_objects(uuid).await? => {
+                (Some(uuid), PodUse::Start) if self.has_objects(uuid).await? => {
                     return Err(PodError::Unsupervised);
                 }
-                (_, PodUse::Update | PodUse::Visit) => {
+                (_, PodUse::Update | PodUse::Start) => {
                     note(format!("note: {} has no driver of `{}`", api.target, self.run));
                     return Ok(false);
                 }
             }
         }
-        if purpose != PodUse::Visit
+        if purpose != PodUse::Start
             && let Some(wrong) = claim.take_if(|claim| self.is_mistake(claim))
         {
             self.discard(&wrong).await?;
@@ -138,10 +138,10 @@ impl<'a> DriverPod<'a> {
                 self.delete(STATEFUL_SETS, &self.name).await?;
                 self.create(&claim).await?;
             }
-            Some(set) if purpose != PodUse::Visit => self.update(&set, note).await?,
+            Some(set) if purpose != PodUse::Start => self.update(&set, note).await?,
             Some(_) => {}
         }
-        if purpose != PodUse::Visit
+        if purpose != PodUse::Start
             && let Some(size) = &options.driver_size
             && let Err(error) = claims::grow(self.cluster, &claim, size, Resize::Apply).await
         {
@@ -154,7 +154,7 @@ impl<'a> DriverPod<'a> {
                 name: self.name.clone(),
             });
         }
-        if purpose != PodUse::Visit && !self.send_authorities().await? {
+        if purpose != PodUse::Start && !self.send_authorities().await? {
             note(
                 "warning: cannot give the driver this machine's certificate authorities, which it \
                  needs for HTTPS"

@@ -25,7 +25,7 @@ pub enum PodUse {
     /// The same, but only where the run has been before.
     Update,
     /// Only start it, if it has a disk.
-    Visit,
+    Start,
 }
 
 #[derive(Clone, Debug, Default)]

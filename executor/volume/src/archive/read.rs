@@ -21,7 +21,7 @@ use super::{
 use crate::error::VolumeError;
 
 /// Receives an item of a slot, or with `None` of the volume.
-type Visit<'a> = &'a mut dyn FnMut(Option<&LogicalNodeId>, &Item, &mut dyn Read) -> io::Result<()>;
+type OnItem<'a> = &'a mut dyn FnMut(Option<&LogicalNodeId>, &Item, &mut dyn Read) -> io::Result<()>;
 
 /// A verified archive.
 pub(crate) struct Archive<'a> {
@@ -68,21 +68,21 @@ impl<'a> Archive<'a> {
         self.scan(&mut |of, item, data| if of == slot { sink(item, data) } else { Ok(()) })
     }
 
-    fn scan(&self, visit: Visit<'_>) -> io::Result<()> {
+    fn scan(&self, on_item: OnItem<'_>) -> io::Result<()> {
         let mut file = BufReader::with_capacity(BUFFER, &self.file);
         file.rewind()?;
         Manifest::read(&mut file)?;
         let (mut body, mut seen) = (Digesting::new(file, self.cancelled), Seen::default());
-        let mut visit_failed = false;
+        let mut caller_failed = false;
         let mut sink = |entry: &Item, data: &mut dyn Read| {
             let slot = slot_of(&entry.path, self.manifest.per_slot)?;
             let item = entry.below(&root_of(slot.as_ref()))?;
             seen.add(entry, item.path.as_os_str().is_empty())?;
-            visit(slot.as_ref(), &item, data).inspect_err(|_| visit_failed = true)
+            on_item(slot.as_ref(), &item, data).inspect_err(|_| caller_failed = true)
         };
         let read =
             read_tar(&mut body, &mut sink, |path| Err(invalid(path, "has an unsupported type")));
-        if visit_failed {
+        if caller_failed {
             return read;
         }
         // Damage explains a malformed entry better than the entry does.

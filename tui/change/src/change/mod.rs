@@ -3,6 +3,7 @@
 pub mod apply;
 pub mod deadline;
 mod deploy;
+mod domain_checks;
 pub mod entry;
 mod gateways;
 pub(crate) mod kills;
@@ -14,5 +15,4 @@ pub mod request;
 mod runs;
 mod summary;
 mod turn;
-mod domain_checks;
 pub mod wait;

@@ -23,7 +23,7 @@ use tui_session::{
 };
 
 pub use super::summary::problem_lines;
-use super::{deploy::Deploy, kills::Kills, request::ChangeRequest, summary, domain_checks};
+use super::{deploy::Deploy, domain_checks, kills::Kills, request::ChangeRequest, summary};
 
 /// Bounds of the poll interval. The interval is about ten times the driver's cost of building a
 /// view, so small changes finish promptly and large fleets are not polled constantly.

@@ -63,7 +63,7 @@ impl Served {
     }
 }
 
-/// Visits each domain and path that the stored table of `member` has for these services.
+/// Requests each domain and path that the stored table of `member` has for these services.
 pub(crate) async fn all(dir: &Path, member: &Member, services: &[String]) -> Reply {
     let Some(stored) = Stored::all(dir).into_iter().find(|stored| stored.member == *member) else {
         return Reply::Absent;
@@ -71,13 +71,13 @@ pub(crate) async fn all(dir: &Path, member: &Member, services: &[String]) -> Rep
     let Some(ingress) = stored.served() else { return Reply::Absent };
     let rules: Vec<_> =
         ingress.all_rules().filter(|rule| services.contains(&rule.service)).collect();
-    let results = join_all(rules.iter().map(|rule| visit(ingress, rule))).await;
-    let file = Stored::visits_path(dir, member);
+    let results = join_all(rules.iter().map(|rule| check(ingress, rule))).await;
+    let file = Stored::domain_checks_path(dir, member);
     let mut served: BTreeMap<String, Served> =
         serde_json::from_slice(&fs::read(&file).unwrap_or_default()).unwrap_or_default();
     let site_of = |rule: &Rule| format!("{}{}", rule.domain, rule.path);
     served.retain(|site, _| ingress.all_rules().any(|rule| site_of(rule) == *site));
-    let mut visits = Vec::new();
+    let mut checks = Vec::new();
     for (rule, result) in rules.into_iter().zip(results) {
         let site = site_of(rule);
         let lineup = stored.entry.lineups.get(&rule.service).into_iter();
@@ -87,14 +87,14 @@ pub(crate) async fn all(dir: &Path, member: &Member, services: &[String]) -> Rep
         if !is_lost && result.is_served() {
             served.insert(site.clone(), Served { result: result.clone(), lost_by: None });
         }
-        visits.push(SiteVisit { site, result, is_lost });
+        checks.push(SiteVisit { site, result, is_lost });
     }
     // On a full disk, the earlier results still hold.
     drop(atomic_file::replace_unsynced(&file, &serde_json::to_vec(&served).unwrap_or_default()));
-    Reply::Visited(visits)
+    Reply::DomainsChecked(checks)
 }
 
-async fn visit(ingress: &Ingress, rule: &Rule) -> VisitResult {
+async fn check(ingress: &Ingress, rule: &Rule) -> VisitResult {
     if rule.has_tls && tls::has_expired(ingress.certified_until(&rule.domain)) {
         let is_plain =
             ingress.still_plain.contains(&rule.domain) && !ingress.protected_rules.contains(rule);
