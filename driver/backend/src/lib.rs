@@ -1,4 +1,4 @@
-//! Internal: the options of a driver, and its providers, each tied to the backend of its leases.
+//! Internal: what a driver is started with, above all its providers, each tied to the backend of its leases.
 //!
 //! May depend on: `checkpoint`, `driver-config`, `driver-documents`, `driver-protocol`,
 //! `driver-sections`, `executor-plugin`, `executor-secret`, `executor-util`, `reconciler-core`.

@@ -1,4 +1,4 @@
-//! Internal: keeps a run's documents, such as image locks and token hashes, in its journal.
+//! Internal: keeps a run's documents, such as image locks or token hashes, in its journal.
 //!
 //! Providers and the driver use [`Documents`]. The store behind it depends on the process:
 //!

@@ -1,4 +1,4 @@
-//! Internal: the requests and views that pass between the front ends and the driver.
+//! Internal: the messages that a front end exchanges with a driver.
 //!
 //! They are plain data with stable JSON names. Free text in them is already redacted.
 //!

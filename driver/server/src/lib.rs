@@ -1,4 +1,4 @@
-//! Internal: `[driver] host`, which keeps a run's driver and journal on a server.
+//! Internal: `[driver] host`, which keeps a run's driver, with its journal, on a server.
 //!
 //! A command in a checkout opens two SSH sessions there. On the first, `levelhead serve-driver`
 //! receives what the command needs. The second runs the command line itself, as a *remote command*.

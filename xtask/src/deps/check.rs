@@ -56,6 +56,10 @@ fn check_header(source: &str, is_nested: bool, used: &BTreeSet<&str>) -> Vec<Str
         problems.push(format!("start its root file with `{INTERNAL_PREFIX}` and its purpose"));
     }
     let header: Vec<&str> = source.lines().map_while(|line| line.strip_prefix("//!")).collect();
+    if is_nested && has_two_subjects(&header.concat()) {
+        problems.push("describe it in one sentence without \"and\", or split it".to_owned());
+    }
+
     let mut paragraphs = header.split(|line| line.is_empty()).map(<[&str]>::concat);
     let Some(list) = paragraphs.find(|text| text.trim_start().starts_with(LIST_PREFIX)) else {
         problems.push(format!("add a paragraph `{LIST_PREFIX} …` to its first doc comment"));
@@ -69,6 +73,12 @@ fn check_header(source: &str, is_nested: bool, used: &BTreeSet<&str>) -> Vec<Str
         problems.push(format!("remove `{dep}` from its first doc comment; it is not used"));
     }
     problems
+}
+
+fn has_two_subjects(header: &str) -> bool {
+    // tidy: reads a doc comment
+    let first_sentence = header.split(". ").next().unwrap_or(header);
+    first_sentence.split_whitespace().any(|word| word == "and")
 }
 
 fn crossed_barriers(graph: &Graph<'_>) -> Vec<String> {
@@ -130,6 +140,16 @@ mod tests {
         assert_eq!(count(source, &["b", "c", "d"]), 1);
         assert_eq!(count(source, &["b"]), 1);
         assert_eq!(count("//! A.\n", &[]), 2);
+    }
+
+    #[test]
+    fn first_sentence_has_one_subject() {
+        for (purpose, expected) in
+            [("a. It has b and c.", 0), ("a and b.", 1), ("a,\n//! and b.", 1)]
+        {
+            let source = format!("//! Internal: {purpose}\n//!\n//! May depend on: nothing.\n");
+            assert_eq!(check_header(&source, true, &[].into()).len(), expected, "{purpose}");
+        }
     }
 
     #[test]

@@ -12,8 +12,8 @@ use super::{
 /// Lines of code in a file.
 const LINES_MAX: usize = 700;
 const FILES_PER_FOLDER_MAX: usize = 24;
-/// Lines of code in a crate. At the limit, cut the crate along its folders.
-const CRATE_LINES_MAX: usize = 13_500;
+/// Lines of code in a crate. At the limit, cut the crate by subject.
+const CRATE_LINES_MAX: usize = 8_000;
 
 pub(super) fn check(files: &[File]) -> Vec<String> {
     let mut findings = Vec::new();
