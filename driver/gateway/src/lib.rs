@@ -8,7 +8,7 @@
 //! - `stored` loads and writes the state that outlives a driver, through `storage`.
 //! - `progress` lets starts and drains of nodes wait for the tables.
 //! - `status` sums up for `levelhead status`, and `requests` serves plans and `logs`.
-//! - `visits` checks a site from outside.
+//! - `domain_checks` checks a site from outside.
 //!
 //! May depend on: `driver-controller`, `driver-event-loop`, `driver-protocol`, `driver-work`,
 //! `executor-gateway`, `executor-plugin`, `executor-proxy`, `executor-secret`, `executor-util`,
@@ -16,6 +16,7 @@
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 mod certificates;
+mod domain_checks;
 pub mod feature;
 mod hub;
 mod layout;
@@ -28,15 +29,14 @@ mod status;
 mod storage;
 mod stored;
 mod tables;
-mod visits;
 mod witnesses;
 
 pub use certificates::{
     Advice, Authority, Certificate, CertificateError, Failures, StoredCertificate,
 };
+pub use domain_checks::{check_domains, guarded_ports, open_ports};
 pub use hub::{Hub, Surroundings};
 pub use logins::{LoginError, read_login};
 pub use progress::Challenges;
 pub use requests::{access_log, check, inspect, leave_this_machine};
 pub use storage::{Addresses, Storage};
-pub use visits::{guarded_ports, open_ports, visit};

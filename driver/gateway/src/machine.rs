@@ -144,7 +144,7 @@ impl Client {
         Ok(matches!(self.send(None, Request::IsOpen(port)).await?, Reply::Done))
     }
 
-    pub(crate) async fn visit(&self, services: Vec<String>) -> Result<Reply, CallError> {
+    pub(crate) async fn check_domains(&self, services: Vec<String>) -> Result<Reply, CallError> {
         self.send(None, Request::CheckDomains(self.member(), services)).await
     }
 

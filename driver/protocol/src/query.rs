@@ -9,7 +9,7 @@ use executor_plugin::{BoxFuture, PullProgress};
 use reconciler_core::{
     id::{LogicalNodeId, PassNumber},
     image::ImageLease,
-    observed::gateways::{Machine, SiteVisit},
+    observed::gateways::{DomainCheck, Machine},
     problem::Problem,
     supply::ImageVerdict,
     time::Timestamp,
@@ -397,22 +397,23 @@ impl Query for AccessLog {
     const PATH: &'static str = "/v1/query/access";
 }
 
-/// Visits each domain through each gateway, except those of stopped or sleeping groups.
+/// Requests each domain through each gateway, except those of stopped or sleeping groups.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Visits {
+pub struct CheckDomains {
     /// Also checks whether the nodes can be reached around the gateways.
     pub ports: bool,
 }
 
-/// The answer to [`Visits`]. A gateway whose machine does not answer is left out.
+/// The answer to [`CheckDomains`]. A gateway whose machine does not answer is left out.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Visited {
-    pub visits: Vec<(Machine, SiteVisit)>,
+pub struct CheckedDomains {
+    #[serde(rename = "visits")]
+    pub checks: Vec<(Machine, DomainCheck)>,
     pub problems: Vec<Problem>,
 }
 
-impl Query for Visits {
-    type Answer = Visited;
+impl Query for CheckDomains {
+    type Answer = CheckedDomains;
     const PATH: &'static str = "/v1/query/visits";
 }

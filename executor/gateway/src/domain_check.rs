@@ -22,7 +22,7 @@ use hyper::{
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use reconciler_model::{
     id::RevisionDigest,
-    observed::gateways::{SiteVisit, VisitResult},
+    observed::gateways::{DomainAnswer, DomainCheck},
 };
 use serde::{Deserialize, Serialize};
 use tokio::{net::TcpStream, time::timeout};
@@ -47,18 +47,18 @@ pub(crate) async fn is_open(port: u16) -> bool {
 /// The record of a domain that has served, so that a repeated `up` fails like the first.
 #[derive(Serialize, Deserialize)]
 struct Served {
-    result: VisitResult,
+    result: DomainAnswer,
     /// The revisions that have lost its front page. If later ones lack it too, that is taken as meant.
     lost_by: Option<BTreeSet<RevisionDigest>>,
 }
 
 impl Served {
-    fn is_lost(&mut self, result: &VisitResult, revisions: &BTreeSet<RevisionDigest>) -> bool {
+    fn is_lost(&mut self, result: &DomainAnswer, revisions: &BTreeSet<RevisionDigest>) -> bool {
         match (&self.result, result) {
-            (VisitResult::Status(..400), VisitResult::Status(400 | 403 | 404)) => {
+            (DomainAnswer::Status(..400), DomainAnswer::Status(400 | 403 | 404)) => {
                 !self.lost_by.get_or_insert_with(|| revisions.clone()).is_disjoint(revisions)
             }
-            _ => !result.is_served() && *result != VisitResult::StillPlain,
+            _ => !result.is_served() && *result != DomainAnswer::StillPlain,
         }
     }
 }
@@ -87,24 +87,24 @@ pub(crate) async fn all(dir: &Path, member: &Member, services: &[String]) -> Rep
         if !is_lost && result.is_served() {
             served.insert(site.clone(), Served { result: result.clone(), lost_by: None });
         }
-        checks.push(SiteVisit { site, result, is_lost });
+        checks.push(DomainCheck { site, result, is_lost });
     }
     // On a full disk, the earlier results still hold.
     drop(atomic_file::replace_unsynced(&file, &serde_json::to_vec(&served).unwrap_or_default()));
     Reply::DomainsChecked(checks)
 }
 
-async fn check(ingress: &Ingress, rule: &Rule) -> VisitResult {
+async fn check(ingress: &Ingress, rule: &Rule) -> DomainAnswer {
     if rule.has_tls && tls::has_expired(ingress.certified_until(&rule.domain)) {
         let is_plain =
             ingress.still_plain.contains(&rule.domain) && !ingress.protected_rules.contains(rule);
-        return if is_plain { VisitResult::StillPlain } else { VisitResult::NoCertificate };
+        return if is_plain { DomainAnswer::StillPlain } else { DomainAnswer::NoCertificate };
     }
     match timeout(ANSWER_MAX, status(ingress, rule)).await {
-        Ok(Ok(status)) => VisitResult::Status(status.as_u16()),
-        Ok(Err(error)) => VisitResult::Failed(error.to_string()),
+        Ok(Ok(status)) => DomainAnswer::Status(status.as_u16()),
+        Ok(Err(error)) => DomainAnswer::Failed(error.to_string()),
         Err(_elapsed) => {
-            VisitResult::Failed(format!("no answer within {} s", ANSWER_MAX.as_secs()))
+            DomainAnswer::Failed(format!("no answer within {} s", ANSWER_MAX.as_secs()))
         }
     }
 }

@@ -18,7 +18,7 @@ use reconciler_model::{
     id::{Fence, GroupId, PlanHash, RevisionDigest, Uuid},
     observed::{
         answers::{Answers, Update},
-        gateways::SiteVisit,
+        gateways::DomainCheck,
         pages::{Backend, Figures, Judging},
     },
     run_record::Expulsions,
@@ -236,7 +236,7 @@ pub enum Reply {
     Refused(Obstacle),
     AccessLog(Vec<Access>),
     #[serde(rename = "visited")]
-    DomainsChecked(Vec<SiteVisit>),
+    DomainsChecked(Vec<DomainCheck>),
     /// The level, and the device and inode of the executable.
     Build(u32, (u64, u64)),
 }

@@ -79,10 +79,10 @@ fn release_of(live: &ClusterShape, job: &GroupId) -> u64 {
 /// The volumes of `job`, and of the groups that it waits for or calls.
 fn volumes_behind(live: &ClusterShape, job: &RunNodeGroupSpec) -> BTreeSet<ResourceName> {
     let mut volumes = BTreeSet::new();
-    let mut visited = BTreeSet::new();
+    let mut seen = BTreeSet::new();
     let mut open = Vec::from([&job.group]);
     while let Some(name) = open.pop() {
-        if visited.insert(name)
+        if seen.insert(name)
             && let Some(group) = live.group(name)
         {
             volumes.extend(group.spec.volume_mounts().into_iter().map(|mount| mount.name));

@@ -55,7 +55,7 @@ pub(crate) fn routes() -> Vec<Route> {
         route::<query::Trace>(),
         route::<query::TraceExport>(),
         route::<query::Usage>(),
-        route::<query::Visits>(),
+        route::<query::CheckDomains>(),
     ]
 }
 
@@ -263,7 +263,7 @@ impl Answer for query::AccessLog {
     }
 }
 
-impl Answer for query::Visits {
+impl Answer for query::CheckDomains {
     async fn answer<S: Source>(self, source: &S) -> Answered<Self, S> {
         let (snapshot, providers) = source.providers().await?;
         let (observed, shape) = (snapshot.cluster(), snapshot.shape());
@@ -272,12 +272,12 @@ impl Answer for query::Visits {
         } else {
             Vec::new()
         };
-        let (visits, open) = tokio::join!(
-            driver_gateway::visit(observed, shape, &providers),
+        let (checks, open) = tokio::join!(
+            driver_gateway::check_domains(observed, shape, &providers),
             driver_gateway::open_ports(ports, shape, &providers),
         );
-        Ok(query::Visited {
-            visits,
+        Ok(query::CheckedDomains {
+            checks,
             problems: problem::exposures(shape, &open.unwrap_or_default()),
         })
     }

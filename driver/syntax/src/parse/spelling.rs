@@ -40,39 +40,39 @@ const QUOTED_MAX: usize = 200;
 /// Rewrites `root` in place, and reports the command strings that cannot be split.
 pub fn normalize(root: &mut DeTable<'_>, version: FileVersion, out: &mut Report) {
     if let Some(providers) = root.get_mut("provider") {
-        visit(providers, &["*", "program"], &mut |value| command(value, version, out));
+        edit_at(providers, &["*", "program"], &mut |value| command(value, version, out));
     }
     if let Some(notify) = root.get_mut("notify") {
-        visit(notify, &["command"], &mut |value| command(value, version, out));
+        edit_at(notify, &["command"], &mut |value| command(value, version, out));
     }
     if let Some(volumes) = root.get_mut("volume") {
         for key in ["before", "after"] {
-            visit(volumes, &["*", "backup", key], &mut |value| command(value, version, out));
+            edit_at(volumes, &["*", "backup", key], &mut |value| command(value, version, out));
         }
     }
     let Some(groups) = root.get_mut("group") else { return };
-    visit(groups, &["*"], &mut |group| {
+    edit_at(groups, &["*"], &mut |group| {
         for path in COMMANDS {
-            visit(group, path, &mut |value| command(value, version, out));
+            edit_at(group, path, &mut |value| command(value, version, out));
         }
         // As in a Dockerfile, a health check that is a string runs in a shell, so it stays whole.
-        visit(group, &["boot", "healthcheck", "command", "*"], &mut to_text);
+        edit_at(group, &["boot", "healthcheck", "command", "*"], &mut to_text);
         for path in TEXTS {
-            visit(group, path, &mut |table| {
+            edit_at(group, path, &mut |table| {
                 join_dotted_keys(table, out);
-                visit(table, &["*"], &mut to_text);
+                edit_at(table, &["*"], &mut to_text);
             });
         }
     });
 }
 
-fn visit<'d>(value: &mut Value<'d>, path: &[&str], edit: &mut dyn FnMut(&mut Value<'d>)) {
+fn edit_at<'d>(value: &mut Value<'d>, path: &[&str], edit: &mut dyn FnMut(&mut Value<'d>)) {
     let Some((step, rest)) = path.split_first() else { return edit(value) };
     if let DeValue::Table(table) = value.get_mut() {
         let members = table.iter_mut().filter(|(key, _)| *step == "*" || key.get_ref() == step);
-        members.for_each(|(_, member)| visit(member, rest, edit));
+        members.for_each(|(_, member)| edit_at(member, rest, edit));
     } else if let (DeValue::Array(items), "*") = (value.get_mut(), *step) {
-        items.iter_mut().for_each(|item| visit(item, rest, edit));
+        items.iter_mut().for_each(|item| edit_at(item, rest, edit));
     }
 }
 
@@ -109,7 +109,7 @@ fn to_text(value: &mut Value<'_>) {
 
 fn command(value: &mut Value<'_>, version: FileVersion, out: &mut Report) {
     if value.get_ref().is_array() {
-        return visit(value, &["*"], &mut to_text);
+        return edit_at(value, &["*"], &mut to_text);
     }
     let Some(line) = value.get_ref().as_str() else { return };
     let words = if line.contains('\0') {

@@ -192,11 +192,10 @@ pub(super) fn changing(
     desired: &ClusterShape,
     spec: &RunNodeGroupSpec,
 ) -> Arc<[Lack]> {
-    let (mut open, mut visited): (Vec<_>, _) =
-        (spec.policy.after.iter().collect(), BTreeSet::new());
+    let (mut open, mut seen): (Vec<_>, _) = (spec.policy.after.iter().collect(), BTreeSet::new());
     let mut lacks = Vec::new();
     while let Some((name, condition)) = open.pop() {
-        let Some(wanted) = desired.group(name).filter(|_| visited.insert(name)) else { continue };
+        let Some(wanted) = desired.group(name).filter(|_| seen.insert(name)) else { continue };
         open.extend(&wanted.policy.after);
         let Some(seen) = observed.group(name).filter(|_| wanted.count_on() > 0) else { continue };
         if seen.hold().is_some()
@@ -313,14 +312,14 @@ pub fn held_dependency(
     group: &GroupId,
 ) -> Option<GroupId> {
     let mut open = Vec::from([live.group(group)?]);
-    let mut visited = BTreeSet::new();
+    let mut seen = BTreeSet::new();
     while let Some(waiting) = open.pop() {
         for lack in &*lacks(observed, live, waiting) {
             let has_hold = observed.group(&lack.group).is_some_and(|seen| seen.hold().is_some());
             if lack.held > 0 || has_hold {
                 return Some(lack.group.clone());
             }
-            if visited.insert(lack.group.clone()) {
+            if seen.insert(lack.group.clone()) {
                 open.extend(live.group(&lack.group));
             }
         }

@@ -37,10 +37,10 @@ impl<'a> Dependents<'a> {
         group: &GroupId,
         counts: impl Fn(&GroupId) -> bool,
     ) -> BTreeSet<&'a GroupId> {
-        let (mut found, mut visited, mut open) =
+        let (mut found, mut seen, mut open) =
             (BTreeSet::new(), BTreeSet::from([group]), vec![group]);
         while let Some(on) = open.pop() {
-            for &name in self.0.get(on).into_iter().flatten().filter(|name| visited.insert(name)) {
+            for &name in self.0.get(on).into_iter().flatten().filter(|name| seen.insert(name)) {
                 if counts(name) {
                     found.insert(name);
                 } else {

@@ -46,7 +46,7 @@ pub enum Health {
 /// The result of a request for a domain's front page, at a gateway's own port.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum VisitResult {
+pub enum DomainAnswer {
     Status(u16),
     NoCertificate,
     /// It has none yet, and is served over HTTP as before.
@@ -55,22 +55,22 @@ pub enum VisitResult {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct SiteVisit {
+pub struct DomainCheck {
     /// The domain and the path.
     pub site: String,
-    pub result: VisitResult,
+    pub result: DomainAnswer,
     /// True if it served before, and no longer does.
     pub is_lost: bool,
 }
 
-impl VisitResult {
+impl DomainAnswer {
     /// An API may have no front page, so a 404 counts.
     pub const fn is_served(&self) -> bool {
         matches!(self, Self::Status(..500))
     }
 }
 
-impl fmt::Display for VisitResult {
+impl fmt::Display for DomainAnswer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Status(508) => f.write_str("it redirects in a loop"),

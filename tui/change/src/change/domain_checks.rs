@@ -5,9 +5,9 @@ use std::time::Duration;
 use driver_client::DriverClient;
 use driver_protocol::{
     Edit,
-    query::{Visited, Visits},
+    query::{CheckDomains, CheckedDomains},
 };
-use reconciler_core::observed::gateways::{SiteVisit, VisitResult};
+use reconciler_core::observed::gateways::{DomainAnswer, DomainCheck};
 use tokio::time::{Instant, sleep};
 use tui_session::output::{
     exit::{Exit, Failure},
@@ -29,7 +29,7 @@ fn is_checked(edit: &Edit) -> bool {
 /// Lets the gateways note the domains that serve now. A driver of an earlier release makes no such checks.
 pub(super) async fn before(link: &DriverClient, edit: &Edit) {
     if is_checked(edit) {
-        drop(link.query(Visits { ports: false }).await);
+        drop(link.query(CheckDomains { ports: false }).await);
     }
 }
 
@@ -39,27 +39,27 @@ pub(super) async fn after(link: &DriverClient, edit: &Edit) -> Result<(), Failur
         return Ok(());
     }
     let began = Instant::now();
-    let Visited { visits: mut checks, problems } =
-        link.query(Visits { ports: true }).await.unwrap_or_default();
+    let CheckedDomains { mut checks, problems } =
+        link.query(CheckDomains { ports: true }).await.unwrap_or_default();
     problems.iter().map(problem_line).for_each(print::note);
     while checks.iter().any(|(_, check)| check.is_lost) && began.elapsed() < RETRY_FOR {
         sleep(PAUSE).await;
-        if let Ok(again) = link.query(Visits { ports: false }).await {
-            checks = again.visits;
+        if let Ok(again) = link.query(CheckDomains { ports: false }).await {
+            checks = again.checks;
         }
     }
     let mut lost = Vec::new();
     let mut hint =
         "`levelhead logs` may show why; deploy a fix, or go back with `levelhead rollback`";
-    for (machine, SiteVisit { site, result, is_lost }) in checks {
+    for (machine, DomainCheck { site, result, is_lost }) in checks {
         if is_lost {
             lost.push(format!("{site} is no longer served on {machine}: {result}"));
-            if result == VisitResult::NoCertificate {
+            if result == DomainAnswer::NoCertificate {
                 hint = "`levelhead status` says why the order has failed; fix that, and run `up` again";
             }
         } else if !result.is_served() {
             print::note(format!("warning: {site} is not served yet on {machine}: {result}"));
-        } else if let VisitResult::Status(400 | 403 | 404) = result {
+        } else if let DomainAnswer::Status(400 | 403 | 404) = result {
             print::note(format!("note: {site} has no front page on {machine}: {result}"));
         }
     }

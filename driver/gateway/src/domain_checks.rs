@@ -10,7 +10,7 @@ use reconciler_core::{
     observed::{
         ClusterState,
         conditions::NodePort,
-        gateways::{Health, SiteVisit},
+        gateways::{DomainCheck, Health},
     },
     problem::{guarded_services, watched_machines},
     reconcile::serving,
@@ -40,11 +40,11 @@ fn is_lost(observed: &ClusterState, machine: &Machine) -> bool {
 }
 
 /// Requests each front page through each gateway. A group without a ready node would wake or make it wait.
-pub async fn visit(
+pub async fn check_domains(
     observed: &ClusterState,
     shape: &ClusterShape,
     providers: &Providers,
-) -> Vec<(Machine, SiteVisit)> {
+) -> Vec<(Machine, DomainCheck)> {
     let running = routed(shape, providers).filter(|(_, spec, _)| {
         // A server that has exited with 0 counts as ready.
         serving(observed, &spec.group).next().is_some()
@@ -59,18 +59,19 @@ pub async fn visit(
         .filter(|machine| !is_lost(observed, machine))
         .map(|machine| client(machine, shape, providers))
         .collect();
-    let replies =
-        join_all(clients.iter().map(|client| timeout(ASK_MAX, client.visit(services.clone()))))
-            .await;
-    let mut visits = Vec::new();
+    let replies = join_all(
+        clients.iter().map(|client| timeout(ASK_MAX, client.check_domains(services.clone()))),
+    )
+    .await;
+    let mut checks = Vec::new();
     for (Client { machine, .. }, reply) in clients.iter().zip(replies) {
         let Ok(Ok(Reply::DomainsChecked(results))) = reply else {
-            tracing::debug!(?reply, "cannot visit the site through {machine}");
+            tracing::debug!(?reply, "cannot check the domains through {machine}");
             continue;
         };
-        visits.extend(results.into_iter().map(|visit| (machine.clone(), visit)));
+        checks.extend(results.into_iter().map(|check| (machine.clone(), check)));
     }
-    visits
+    checks
 }
 
 /// The port of one node on each machine, for the services with TLS or a login.
