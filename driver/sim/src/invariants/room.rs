@@ -131,7 +131,10 @@ impl<'a> Room<'a> {
     /// The host that has the data of `slot`.
     fn home(&self, slot: &LogicalNodeId) -> Option<&'a str> {
         if self.setup.writer.as_deref() == Some(slot.group.as_str()) {
-            return Some("a");
+            // An operator may have moved the volume since the file declared it.
+            let resources = self.sim.disk.shape()?.shape.resources().values();
+            let mut volumes = resources.filter_map(|spec| spec.as_volume());
+            return volumes.find(|volume| volume.copy_of.is_none())?.site.as_deref();
         }
         if !self.setup.has_files(slot) {
             return None;
