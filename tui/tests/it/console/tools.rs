@@ -99,9 +99,6 @@ fn say(world: &World) -> String {
 #[test]
 fn edit_is_planned_before_it_reaches_the_file_and_is_never_lost() {
     let world = World::new(&servers("web", 1).replace("30m", "${STABLE_FOR:-30m}"));
-    world.write_raw(
-        &fs::read_to_string(world.file()).unwrap().replace("version = 1", "version = 2"),
-    );
     let original = fs::read_to_string(world.file()).unwrap();
     let file = || fs::read_to_string(world.file()).unwrap();
     let script = world.dir().join("edit.sed");

@@ -66,7 +66,7 @@ fn node_without_a_command_runs_the_entrypoint_and_cmd_of_its_image() {
 
 #[test]
 fn failing_healthcheck_is_shown_until_it_passes() {
-    let Some(mut fleet) = Fleet::new("") else { return };
+    let Some(mut fleet) = Fleet::of_version_1("") else { return };
     let healthcheck = Some(HealthConfig {
         test: Some(words(&["CMD", "cat", "/tmp/well"])),
         interval: Some(300_000_000),
@@ -93,7 +93,7 @@ fn failing_healthcheck_is_shown_until_it_passes() {
 
 #[test]
 fn up_rolls_out_a_rebuilt_image_and_a_broken_one_is_rolled_back() {
-    let Some(mut fleet) = Fleet::new("") else { return };
+    let Some(mut fleet) = Fleet::of_version_1("") else { return };
     let running = |argv: &[&str]| ContainerConfig { cmd: Some(words(argv)), ..Default::default() };
     let (image, _) = build(&fleet, running(&["sleep", "3600"]));
     let file = sleepers(1).replace(IMAGE, &image).replace(COMMAND, "");
@@ -123,7 +123,7 @@ fn up_rolls_out_a_rebuilt_image_and_a_broken_one_is_rolled_back() {
 
 #[test]
 fn moved_tag_is_reported_and_the_old_image_is_kept_until_it_is_rolled_out() {
-    let Some(mut fleet) = Fleet::new("") else { return };
+    let Some(mut fleet) = Fleet::of_version_1("") else { return };
     let (image, old) = build(&fleet, ContainerConfig::default());
     let file = sleepers(1).replace(IMAGE, &image);
     fleet.world.write(&file);
@@ -197,7 +197,7 @@ fn image_of_another_architecture_is_refused_at_the_plan() {
 
 #[test]
 fn a_one_off_command_runs_the_locked_image_after_its_tag_has_moved() {
-    let Some(fleet) = Fleet::new("") else { return };
+    let Some(fleet) = Fleet::of_version_1("") else { return };
     let version = |number: u32| {
         let (env, entrypoint) = (Some(vec![format!("VERSION={number}")]), Some(words(&["false"])));
         build(&fleet, ContainerConfig { env, entrypoint, ..Default::default() })

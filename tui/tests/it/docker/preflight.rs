@@ -15,7 +15,7 @@ const DOWN: [&str; 3] = ["down", "FILE", "--yes"];
 #[test]
 fn missing_image_is_refused_before_any_change() {
     let file = sleepers(2) + "update = { mode = \"recreate\" }\n";
-    let Some(mut fleet) = Fleet::new(&file) else { return };
+    let Some(mut fleet) = Fleet::of_version_1(&file) else { return };
     fleet.world.expect(0, &UP);
     let before = fleet.ids();
     let typo = file.replace(IMAGE, "127.0.0.1:1/typo:1");
@@ -37,7 +37,7 @@ fn missing_image_is_refused_before_any_change() {
 /// it.
 #[test]
 fn image_is_locked_from_the_plan_until_nothing_runs_it() {
-    let Some(fleet) = Fleet::new("") else { return };
+    let Some(fleet) = Fleet::of_version_1("") else { return };
     let (repo, other) = ("levelhead-test/moving", "levelhead-test/busybox:2");
     if fleet.ask(fleet.docker.inspect_image(other)).is_err() {
         fleet.ask(load(&fleet.docker, other)).unwrap();

@@ -50,7 +50,7 @@ fn delete_all(fleet: &Fleet, image: &str) -> String {
 
 #[test]
 fn data_directory_survives_a_crash_and_a_surge_sets_it_aside() {
-    let Some(fleet) = Fleet::new("") else { return };
+    let Some(fleet) = Fleet::of_version_1("") else { return };
     up(&fleet, IMAGE, "{data}", "a", "");
     until_rows(&fleet, "/levelhead/data", "a");
     kill(&fleet);

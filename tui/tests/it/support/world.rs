@@ -66,6 +66,8 @@ impl Done {
 pub(crate) struct World {
     drivers: Vec<Child>,
     uuid: String,
+    /// The version in the header of the config file.
+    version: u8,
     state: PathBuf,
     /// The config file that is passed to commands.
     named: PathBuf,
@@ -126,19 +128,28 @@ impl World {
         Self::at(dir, state, body)
     }
 
+    /// A run whose file has version 1, for a test of what that version does.
+    pub(crate) fn of_version_1(body: &str) -> Self {
+        let mut world = Self::new(body);
+        world.version = 1;
+        world.write(body);
+        world
+    }
+
     /// A run that keeps its state in `state`.
     pub(crate) fn at(dir: TempDir, state: PathBuf, body: &str) -> Self {
         let uuid = uuid::Uuid::new_v4().to_string();
         let named = dir.path().join("cluster.toml");
         watchdog::register(&uuid, &state);
-        let world = Self { drivers: Vec::new(), uuid, state, named, prefix: Vec::new(), dir };
+        let world =
+            Self { drivers: Vec::new(), uuid, version: 2, state, named, prefix: Vec::new(), dir };
         world.write(body);
         world
     }
 
     /// Replaces the config file atomically with a header and `body`.
     pub(crate) fn write(&self, body: &str) {
-        let head = format!("version = 1\nrun = \"it\"\nuuid = \"{}\"\n", self.uuid);
+        let head = format!("version = {}\nrun = \"it\"\nuuid = \"{}\"\n", self.version, self.uuid);
         self.write_raw(&format!("{head}{body}"));
     }
 

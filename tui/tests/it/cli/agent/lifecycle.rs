@@ -182,7 +182,7 @@ fn exit_code_or_signal_is_reported() {
     let restart = "[group.web.policy.restart]\nattempts = 1\n";
     for (command, logged) in [
         (r#"["sh", "-c", "echo last words >&2; sleep 0.3; exit 7"]"#, "7"),
-        (r#"["sh", "-c", "echo last words >&2; sleep 0.3; kill -SEGV $$"]"#, "signal 11"),
+        (r#"["sh", "-c", "echo last words >&2; sleep 0.3; kill -SEGV $$$$"]"#, "signal 11"),
         (r#"["no-such-program-at-all"]"#, "was not found in PATH"),
     ] {
         let mut world = World::new(&web(1, command, restart));
@@ -240,8 +240,8 @@ fn stop_is_forwarded_with_its_grace_period() {
     world.expect(0, &["scale", "web=0", "--yes", "--file", "FILE"]);
     assert_eq!(fs::read_to_string(&trapped).unwrap(), "told\n");
     until_true("nothing is left", || world.alive().is_empty());
-    world.write(&web(1, r#"["sh", "-c", "trap '' TERM; while true; do sleep 0.05; done"]"#, ""));
-    until_true("the file is applied", || world.status()["want"] == 1);
+    world.write(&web(2, r#"["sh", "-c", "trap '' TERM; while true; do sleep 0.05; done"]"#, ""));
+    until_true("the file is applied", || world.status()["want"] == 2);
     world.until_state("converged");
     world.expect(0, &["scale", "web=0", "--yes", "--file", "FILE"]);
     until_true("nothing is left", || world.alive().is_empty());

@@ -8,7 +8,7 @@ use crate::support::world::{World, until_true};
 
 /// A run whose nodes keep exiting and restarting.
 fn churning() -> World {
-    let command = r#"["sh", "-c", "exec sleep 0.$(($$ % 5 + 1))"]"#;
+    let command = r#"["sh", "-c", "exec sleep 0.$(($$$$ % 5 + 1))"]"#;
     World::new(&format!(
         "[group.web]\ncount = 16\n\
          [group.web.boot]\ncommand = {command}\nsettle = \"20ms\"\n\

@@ -86,9 +86,9 @@ fn every_command_applies_the_plan_of_its_dry_run() {
     assert_eq!(world.status()["groups"].as_array().unwrap().len(), 1);
 
     let up = confirmed(&world, &["up"], &["FILE"]);
-    assert_eq!((count(&up, "create"), count(&up, "destroy")), (Some(1), Some(1)));
+    assert_eq!((count(&up, "create"), count(&up, "destroy")), (Some(1), Some(0)));
     let down = confirmed(&world, &["down"], &["FILE"]);
-    assert_eq!(count(&down, "destroy"), Some(3));
+    assert_eq!(count(&down, "destroy"), Some(4));
     assert!(world.alive().is_empty() && world.leases().is_empty());
 }
 

@@ -153,7 +153,7 @@ fn removed_group_returns_when_the_file_is_applied() {
 /// A job that exits with 0 is complete. Running it again uses a new attempt.
 #[test]
 fn completed_job_reruns_only_on_request() {
-    let mut world = World::new(&job("setup", "echo ran >> ../../../../../count"));
+    let mut world = World::new(&job("setup", "echo ran >> count"));
     let ran = |world: &World| {
         fs::read_to_string(world.dir().join("count")).unwrap_or_default().lines().count()
     };
@@ -209,8 +209,7 @@ fn failing_job_is_held() {
 /// The job keeps its lease while it is held, and a release runs it again.
 #[test]
 fn job_with_unknown_exit_status_is_held() {
-    let mut world =
-        World::new(&job("setup", "until [ -e ../../../../../go ]; do sleep 0.05; done"));
+    let mut world = World::new(&job("setup", "until [ -e go ]; do sleep 0.05; done"));
     world.drive();
     until_true("the job runs", || world.alive().len() == 1);
     until_true("it is ready", || node(&world.status(), "setup-0")["ready"] == true);

@@ -72,7 +72,7 @@ fn a_driver_without_a_confirmed_plan_changes_nothing() {
 
 #[test]
 fn up_with_logs_supervises_until_it_is_interrupted() {
-    let command = r#"["sh", "-c", "echo hello from $$; exec sleep 600"]"#;
+    let command = r#"["sh", "-c", "echo hello from $$$$; exec sleep 600"]"#;
     let world = World::new(&group("web", 1, command));
     let mut up = world.spawn("up", &["up", "FILE", "--yes", "--logs"]);
     let read = |end: &str| fs::read_to_string(world.dir().join(format!("up.{end}"))).unwrap();
@@ -86,7 +86,7 @@ fn up_with_logs_supervises_until_it_is_interrupted() {
     let scaled = world.expect(0, &["scale", "web=2", "--file", "FILE", "--yes"]);
     assert_eq!(world.paste(scaled.next().split("   ").next().unwrap()).code, 0);
     assert_eq!(world.until_state("converged")["want"], 2, "the hint keeps the live edit");
-    let mut up = world.spawn("up", &["up", "FILE", "--yes", "--logs"]);
+    let mut up = world.spawn("up", &["up", "FILE", "--yes", "--reset", "--logs"]);
     until_true("it reports convergence", || read("err").contains("converged: 1 of 1"));
     world.expect(0, &["down", "FILE", "--yes"]);
     assert_eq!(code(ended(&mut up)), 0, "{}", read("err"));

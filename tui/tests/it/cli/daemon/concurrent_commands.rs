@@ -102,7 +102,7 @@ fn stale_plan_lists_what_changed() {
     world.drive();
     world.until_state("converged");
     world.expect(0, &["scale", "web=4", "--yes", "--file", "FILE"]);
-    let kept = world.expect(0, &["plan", "FILE", "--json"]).out;
+    let kept = world.expect(0, &["plan", "FILE", "--reset", "--json"]).out;
     let path = world.dir().join("plan.json");
     std::fs::write(&path, kept).unwrap();
     let edit = ["scale", "web=3", "--file", "FILE"];
@@ -110,7 +110,7 @@ fn stale_plan_lists_what_changed() {
     world.expect(0, &["restart", "web-1", "--yes", "--file", "FILE"]);
 
     let file = path.to_str().unwrap();
-    let of_kept = world.expect(70, &["apply", "FILE", "--plan", file]);
+    let of_kept = world.expect(70, &["apply", "FILE", "--reset", "--plan", file]);
     let of_shown = world.expect(70, &[&edit[..], &["--confirm", &shown]].concat());
     for refused in [of_kept, of_shown] {
         assert!(!refused.err.contains("fence"), "{refused:?}");
@@ -119,7 +119,7 @@ fn stale_plan_lists_what_changed() {
         }
         assert!(!refused.err.contains("web-0"), "unchanged nodes are not listed: {refused:?}");
     }
-    let done = world.expect(70, &["apply", "FILE", "--plan", file, "--json"]);
+    let done = world.expect(70, &["apply", "FILE", "--reset", "--plan", file, "--json"]);
     let error: Value = serde_json::from_str(done.err.lines().last().unwrap()).unwrap();
     assert!(error["error"]["details"].to_string().contains("web-1 was restarted"), "{error}");
 }

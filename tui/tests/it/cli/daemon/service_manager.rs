@@ -113,7 +113,7 @@ fn driver_of_a_unit_starts_nodes_through_its_own_shim_and_still_replaces_an_earl
     let go = world.dir().join("go");
     let script =
         format!("until test -e {}; do sleep 0.1; done; seq 100000; exec sleep 600", go.display());
-    let script = format!("echo $$ > {}/$LEVELHEAD_SLOT; {script}", world.dir().display());
+    let script = format!("echo $$$$ > {}/$LEVELHEAD_SLOT; {script}", world.dir().display());
     world.write(&group("web", 1, &format!("['sh', '-c', '{script}']")));
     world.expect(0, &["up", "--yes"]);
     let unit = ["env", "INVOCATION_ID=0123456789abcdef0123456789abcdef", "setpriv", "--nnp"];

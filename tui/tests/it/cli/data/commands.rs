@@ -50,7 +50,7 @@ fn program_is_never_taken_from_the_data_directory() {
 
 #[test]
 fn shell_variables_and_escapes_reach_the_program_as_text() {
-    let world = World::new(
+    let world = World::of_version_1(
         "[group.app]\ncount = 1\nboot.workdir = '{data}/sub'\n\
          boot.command = ['sh', '-c', 'port=1 slot=2; echo ${port} ${slot} {{data}} {{slot}} ${PORT:-none} > ../rows; exec sleep 600']\n",
     );
@@ -75,7 +75,9 @@ fn validate_rejects_a_placeholder_that_cannot_work() {
         cases.push(("'{levelhead}'", docker.to_owned(), "not in the container"));
     }
     for (word, more, message) in cases {
-        let world = World::new(&format!("[group.a]\ncount = 1\nboot.command = [{word}]\n{more}\n"));
+        let world = World::new(&format!(
+            "placeholders = 'strict'\n[group.a]\ncount = 1\nboot.command = [{word}]\n{more}\n"
+        ));
         let done = world.expect(65, &["validate"]);
         assert!(done.err.contains(message), "{done:?}");
     }
@@ -84,7 +86,7 @@ fn validate_rejects_a_placeholder_that_cannot_work() {
 #[test]
 fn spelling_out_the_default_workdir_replaces_no_node() {
     let body = "[group.a]\ncount = 1\nboot.command = ['sleep', '600']\n";
-    let world = World::new(body);
+    let world = World::of_version_1(body);
     world.expect(0, &["up", "--yes"]);
     world.write(&format!("{body}boot.workdir = '{{data}}'\n"));
     assert_eq!(world.json(&["plan"])["replace"], 0);

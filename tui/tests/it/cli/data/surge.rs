@@ -1,4 +1,6 @@
 //! Two attempts of a slot never share a data directory.
+//!
+//! Only version 1 lets a group with slot data surge.
 
 use super::writer::{crash, rows, writers};
 use crate::support::world::{World, until_true};
@@ -7,7 +9,7 @@ const SURGE: &str = "policy.update = { max_surge = 1, observation = '0s' }";
 
 #[test]
 fn candidate_starts_empty_and_its_data_is_promoted() {
-    let world = World::new(&writers(1, "v1", "", SURGE));
+    let world = World::of_version_1(&writers(1, "v1", "", SURGE));
     world.expect(0, &["up", "FILE", "--yes"]);
     world.write(&writers(1, "v2", "", SURGE));
     let up = world.expect(0, &["up", "FILE", "--yes"]);
@@ -20,7 +22,7 @@ fn candidate_starts_empty_and_its_data_is_promoted() {
 /// `db-0` is updated. The candidate of `db-1` fails, so both are rolled back.
 #[test]
 fn failed_update_leaves_every_slot_with_its_old_data() {
-    let world = World::new(&writers(2, "v1", "", SURGE));
+    let world = World::of_version_1(&writers(2, "v1", "", SURGE));
     world.expect(0, &["up", "FILE", "--yes"]);
     world.write(&writers(2, "v2", "test {index} = 0 || exit 1;", SURGE));
     world.expect(72, &["up", "FILE", "--yes"]);
@@ -34,7 +36,7 @@ fn failed_update_leaves_every_slot_with_its_old_data() {
 #[test]
 fn down_during_a_surge_keeps_the_old_data() {
     let slow = "policy.update = { max_surge = 1, observation = '5m', progress_deadline = '30m' }";
-    let mut world = World::new(&writers(1, "v1", "", slow));
+    let mut world = World::of_version_1(&writers(1, "v1", "", slow));
     world.drive();
     world.until_state("converged");
     world.write(&writers(1, "v2", "", slow));
@@ -48,7 +50,7 @@ fn down_during_a_surge_keeps_the_old_data() {
 
 #[test]
 fn served_node_keeps_data_that_only_its_script_names() {
-    let world = World::new("");
+    let world = World::of_version_1("");
     for version in ["v1", "v2", "v3"] {
         world.write_raw(&format!(
             "run = 'it'\nuuid = '{}'\n[service.db]\n[group.db]\ncount = 1\n\

@@ -53,7 +53,7 @@ fn nodes_get_values_and_credentials_that_are_never_stored_or_shown() {
 fn upgrade_keeps_comments_and_replaces_no_node() {
     let body = "# the servers\n[group.web] # first\ncount = 2\n\
                 boot = { command = ['sh', '-c', 'exec sleep ${T:-600} # $$ {{x}}'], settle = '20ms' }\n";
-    let mut world = World::new(body);
+    let mut world = World::of_version_1(body);
     world.expect(0, &["up", "--yes", "FILE"]);
     world.drive();
     let (pids, old) = (world.pids(), fs::read_to_string(world.file()).unwrap());

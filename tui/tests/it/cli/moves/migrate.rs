@@ -119,7 +119,7 @@ fn groups_with_data_are_refused_with_the_commands_that_move_it() {
     let world = with_cloud(
         "[volume.files]\n\
          [group.db]\ncount = 1\nboot = { command = [\"sleep\", \"86391\"], volumes = [\"files\"] }\n\
-         [group.cache]\ncount = 1\nboot.command = [\"sleep\", \"86391\"]\n",
+         [group.cache]\ncount = 1\nboot.workdir = \"{data}\"\nboot.command = [\"sleep\", \"86391\"]\n",
     );
     expect(&world, 0, "up --yes");
     refused(&world, 71, "migrate db --to cloud --yes", "volume backup files files.tar");

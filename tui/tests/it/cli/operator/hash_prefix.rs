@@ -31,10 +31,10 @@ fn plans_are_confirmed(world: &World) {
     confirm(world, &scale, &scaled);
     assert_eq!(world.pids().len(), 3);
 
-    let applied = prefix(world, &["plan", "FILE"]);
-    confirm(world, &["apply", "FILE"], &applied);
+    let applied = prefix(world, &["plan", "FILE", "--reset"]);
+    confirm(world, &["apply", "FILE", "--reset"], &applied);
     assert_eq!(world.pids().len(), 1);
-    let again = world.expect(0, &["apply", "FILE", "--confirm", &applied]);
+    let again = world.expect(0, &["apply", "FILE", "--reset", "--confirm", &applied]);
     assert!(again.err.contains("already succeeded"), "{again:?}");
     let used = world.expect(70, &[&scale[..], &["--confirm", &scaled]].concat());
     assert!(used.err.contains("confirmed before"), "{used:?}");

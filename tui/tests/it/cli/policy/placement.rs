@@ -12,7 +12,8 @@ const PROVIDERS: &str = "\
 
 fn web(count: u32, keys: &str) -> String {
     let group = servers("web", count).replacen("count =", &format!("{keys}\ncount ="), 1);
-    format!("{PROVIDERS}{group}")
+    // Slot data ties a node to its place.
+    format!("{PROVIDERS}{}", group.replacen("settle =", "workdir = \"{data}\"\nsettle =", 1))
 }
 
 fn locations(world: &World) -> Value {

@@ -191,7 +191,8 @@ fn paused_update_rolls_back_immediately() {
 #[test]
 fn suggested_command_clears_a_stalled_update() {
     let update = "max_surge = 1\non_failure = \"hold\"\n";
-    let mut world = World::new(&web(BEFORE, update));
+    // In version 2 the first crash fails the update, before any slot is held.
+    let mut world = World::of_version_1(&web(BEFORE, update));
     world.drive();
     world.until_state("converged");
     world.write(&unsettled(&web(r#"["false"]"#, update)));

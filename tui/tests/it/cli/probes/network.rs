@@ -127,7 +127,7 @@ fn bad_options_are_refused_with_their_location() {
         (r#"http = "/", headers = { X-Api-Key = "hunter2" }"#, "looks like a plaintext credential"),
         (r"tcp = 80, statuses = [200]", "no effect on this kind of probe"),
     ] {
-        world.write(&server("web", "", probe));
+        world.write(&format!("credentials = \"deny\"\n{}", server("web", "", probe)));
         let refused = world.expect(65, &["validate", "FILE"]);
         assert!(refused.err.contains(message) && refused.err.contains(".toml:"), "{refused:?}");
         assert!(!refused.err.contains("hunter2"), "{refused:?}");

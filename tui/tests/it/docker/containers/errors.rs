@@ -53,7 +53,7 @@ fn invalid_settings_name_their_cause() {
 
 #[test]
 fn the_keys_for_version_1_behaviour_give_its_revision() {
-    let Some(fleet) = crate::docker::support::fleet::Fleet::new("") else { return };
+    let Some(fleet) = crate::docker::support::fleet::Fleet::of_version_1("") else { return };
     let world = &fleet.world;
     let group = sleeper("web", "count = 1\nprovider = 'docker'\nshape.on_new_image = 'report'");
     let specs = || world.json(&["plan", "FILE"])["bound"]["specs"].clone();

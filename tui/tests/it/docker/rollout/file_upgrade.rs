@@ -10,7 +10,8 @@ use crate::{
 #[test]
 fn upgrade_replaces_no_container_and_variables_then_work() {
     let command = r#"["sh", "-c", "echo \"$0\" | tr a-z A-Z; exec sleep 3600", "${DB_PASSWORD}!"]"#;
-    let Some(mut fleet) = Fleet::new(&(provider("") + &group("web", 1, command, ""))) else {
+    let Some(mut fleet) = Fleet::of_version_1(&(provider("") + &group("web", 1, command, "")))
+    else {
         return;
     };
     fleet.world.expect(0, &["up", "--yes", "FILE"]);

@@ -63,10 +63,19 @@ pub(crate) fn sleepers(count: u32) -> String {
 impl Fleet {
     /// Creates a run with this config. Returns `None` if no engine is available.
     pub(crate) fn new(body: &str) -> Option<Self> {
+        Self::with(World::new, body)
+    }
+
+    /// The same with a file of version 1, for a test of what that version does.
+    pub(crate) fn of_version_1(body: &str) -> Option<Self> {
+        Self::with(World::of_version_1, body)
+    }
+
+    fn with(world: fn(&str) -> World, body: &str) -> Option<Self> {
         let runtime = Runtime::new().unwrap();
         let docker = runtime.block_on(engine())?;
         USES_ENGINE.store(true, Ordering::Relaxed);
-        Some(Self { world: World::new(body), docker, runtime })
+        Some(Self { world: world(body), docker, runtime })
     }
 
     /// Blocks on a request to the engine.

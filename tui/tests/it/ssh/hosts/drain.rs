@@ -2,14 +2,14 @@
 
 use std::process::Command;
 
-use super::support::{STATELESS, group, listed, running_on};
+use super::support::{STATEFUL, STATELESS, group, listed, running_on};
 use crate::{ssh::support::Rig, support::world::until_true};
 
 #[test]
 fn drain_keeps_update_limits_and_leaves_data_in_place() {
     let Some(rig) = Rig::start(2) else { return };
     let surge = "policy.update = { max_surge = 1, max_unavailable = 0 }";
-    let groups = group("db", 1, "") + &group("web", 4, &format!("{STATELESS}{surge}"));
+    let groups = group("db", 1, STATEFUL) + &group("web", 4, &format!("{STATELESS}{surge}"));
     let (mut world, first) = (rig.world(&(rig.provider("own") + &groups)), Rig::address(1));
     world.drive();
     world.until_state("converged");

@@ -3,7 +3,7 @@
 use rustix::process::Signal;
 use serde_json::json;
 
-use super::support::{STATELESS, group, listed, running_on};
+use super::support::{STATEFUL, STATELESS, group, listed, running_on};
 use crate::{
     ssh::support::Rig,
     support::world::{node, until, until_true},
@@ -14,7 +14,7 @@ fn cut_link_keeps_nodes_until_replace_after_and_stops_old_copies() {
     let Some(rig) = Rig::start(2) else { return };
     let liveness =
         "policy.probes.liveness = { http = \"/\", interval = \"300ms\", timeout = \"300ms\" }";
-    let groups = group("db", 2, "") + &group("web", 4, &format!("{STATELESS}{liveness}"));
+    let groups = group("db", 2, STATEFUL) + &group("web", 4, &format!("{STATELESS}{liveness}"));
     let mut world = rig.world(&format!("{}{groups}", rig.provider("own")));
     world.drive();
     world.until_state("converged");
@@ -58,7 +58,7 @@ fn cut_link_keeps_nodes_until_replace_after_and_stops_old_copies() {
 #[test]
 fn rebooted_host_gets_its_nodes_back_and_a_changed_key_stops_nothing() {
     let Some(mut rig) = Rig::start(2) else { return };
-    let mut world = rig.world(&format!("{}{}", rig.provider("own"), group("db", 2, "")));
+    let mut world = rig.world(&format!("{}{}", rig.provider("own"), group("db", 2, STATEFUL)));
     world.drive();
     world.until_state("converged");
     let before = world.pids();

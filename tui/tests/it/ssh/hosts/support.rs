@@ -13,6 +13,7 @@ pub(super) fn group(name: &str, count: u32, more: &str) -> String {
     )
 }
 
+pub(super) const STATEFUL: &str = "boot.workdir = \"{data}\"\n";
 pub(super) const STATELESS: &str = "boot.workdir = \"/\"\n";
 
 /// The slots of the workloads that run on `host`, according to the process table.
