@@ -4,9 +4,22 @@ use crate::{
     effect::WorkloadState,
     id::SessionId,
     record::{node::NodeRecord, stage::NodeStage},
+    time::Timestamp,
 };
 
 impl NodeRecord {
+    /// The last change of stage that may have overtaken a listing.
+    ///
+    /// A node becomes stable by the clock alone. That says nothing about its lease or its workload, so
+    /// a listing that was under way then still counts.
+    #[doc(hidden)]
+    pub fn changed_at(&self) -> Timestamp {
+        if let NodeStage::Dormant { member, completed: None, .. } = &self.stage {
+            return member.ready_at.min(self.since);
+        }
+        self.since
+    }
+
     /// The next session, if the attempt has a lease but no known workload, and nothing else is
     /// pending.
     pub fn idle_before(&self) -> Option<SessionId> {

@@ -21,8 +21,8 @@ use crate::{
     support::{
         builders::{
             FENCE, ambiguity, ambiguous, at, dispatch, in_stage, inspected, lease, of, owned,
-            pending, present, provider, reported, session, shape, shape_with, slot, stage, state,
-            with,
+            pending, present, provider, reported, session, set_ready_since, shape, shape_with,
+            slot, stage, state, with,
         },
         world::GRACE,
     },
@@ -184,6 +184,32 @@ fn listing_does_not_mark_pending_or_ambiguous_attempts_missing() {
     }
 }
 
+#[test]
+fn listing_counts_for_a_node_that_became_stable_meanwhile() {
+    let stable = with(node(StageName::Dormant), |r| r.since = at(700_000));
+    let just_ready = with(node(StageName::HandedOff), |r| r.since = at(700_000));
+
+    for (record, doubted) in [(stable, 1), (just_ready, 0)] {
+        let id = record.stage.lease().unwrap().id.as_str();
+        let ended = OwnedLease { workload: exited(), ..owned(SLOT, record.attempt, id) };
+        for shown in [Vec::new(), vec![ended]] {
+            let mut state = ClusterState::restore([record.clone()], [], at(750_000));
+            let (listing, asked_at) = (Listing::Complete(shown), at(600_000));
+            let fact = Fact::Listed {
+                provider: provider(),
+                listing,
+                asked_at,
+                grace: GRACE,
+                fence: FENCE,
+            };
+            let _applied = state.fold(fact, at(800_000));
+
+            let has_failed = !of(&state, SLOT).stage.is_ready();
+            assert_eq!(state.missing().len() + usize::from(has_failed), doubted, "{record:?}");
+        }
+    }
+}
+
 /// A change between a partial and a failed listing is logged.
 #[test]
 fn repeated_listing_error_is_not_logged_again() {
@@ -246,7 +272,7 @@ fn inspection_resolves_an_ambiguous_stop_or_start() {
 }
 
 fn since(ms: u64, record: NodeRecord) -> NodeRecord {
-    with(record, |r| r.since = at(ms))
+    with(record, |r| set_ready_since(r, at(ms)))
 }
 
 #[test]

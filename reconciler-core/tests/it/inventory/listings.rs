@@ -14,8 +14,8 @@ use reconciler_core::{
 
 use crate::support::{
     builders::{
-        FENCE, at, group, in_stage, inspected, lease, member, of, owned, present, provider, shape,
-        slot, stage, state,
+        FENCE, at, group, in_stage, inspected, lease, member, of, owned, present, provider,
+        set_ready_since, shape, slot, stage, state,
     },
     world::GRACE,
 };
@@ -300,7 +300,7 @@ fn newer_fence_holds_the_slot() {
 fn stale_listing_is_ignored_for_later_changes() {
     let shape = shape(&[("web", 1)]);
     let mut record = ready(&shape, 0);
-    record.since = at(10_000);
+    set_ready_since(&mut record, at(10_000));
     let mut state = ClusterState::restore([record], [], at(20_000));
     let (provider, grace) = (provider(), Millis::ZERO);
     for asked in [9_000, 10_000] {

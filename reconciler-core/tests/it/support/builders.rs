@@ -145,6 +145,16 @@ pub(crate) fn session(id: u64) -> SessionFacts {
     }
 }
 
+/// Makes a ready node one that has become so at `time`.
+pub(crate) fn set_ready_since(record: &mut NodeRecord, time: Timestamp) {
+    record.since = time;
+    if let NodeStage::HandedOff { member, .. } | NodeStage::Dormant { member, .. } =
+        &mut record.stage
+    {
+        member.ready_at = time;
+    }
+}
+
 pub(crate) fn member() -> MemberFacts {
     MemberFacts {
         session: SessionId::new(1),

@@ -131,7 +131,7 @@ pub(crate) fn shows_exit(record: &NodeRecord, lease: &OwnedLease, asked_at: Time
         && !record.is_open()
         && !record.is_stopping()
         && record.deletion.is_none()
-        && record.since < asked_at
+        && record.changed_at() < asked_at
 }
 
 /// Marks the node as suspected, so that it is inspected by its id.

@@ -294,7 +294,7 @@ fn is_missing(record: &NodeRecord, round: &ListingContext, seen: &BTreeSet<Uuid>
     // A listing may miss a new lease for the grace period. A ready node is past that lag.
     let young = !record.stage.is_ready() && round.asked_at.since(record.since) < round.grace;
     let open = record.pending.is_some() || record.ambiguity.is_some();
-    let moving = open || record.since >= round.asked_at;
+    let moving = open || record.changed_at() >= round.asked_at;
     owns && !young && !moving && !seen.contains(&record.attempt.uuid)
 }
 

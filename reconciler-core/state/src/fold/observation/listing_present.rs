@@ -155,7 +155,7 @@ impl ClusterState {
     ) {
         let newer = lease.fence > round.fence;
         // A record change after the listing was requested is newer than the listing.
-        let fresh = record.since < round.asked_at;
+        let fresh = record.changed_at() < round.asked_at;
         // A lease that was thought to be gone or never created is adopted.
         let late = record.ambiguity.is_some() || fresh;
         let adopts = record.stage.lease().is_none() && record.pending.is_none() && late;
