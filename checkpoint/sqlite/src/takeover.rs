@@ -88,6 +88,10 @@ pub(super) fn take(
         recovered.unreadable.extend(ownership::clear(&tx, &recovered.records)?);
         ownership::fill(&tx, &recovered.records, &holder.controller, fence)?;
         let (resources, ledger) = (resource::all(&tx)?, ledger::find(&tx)?);
+        // This gives a record that release 0.1.4 has stored its own row.
+        if ledger.run_record.is_some() {
+            ledger::store(&tx, &ledger)?;
+        }
         if let Some(replication) = replication
             && !capture::ship(&tx, &mut *replication.log, &AtomicBool::new(true), &mut false)?
         {

@@ -95,10 +95,10 @@ const TABLES: [Table; 13] = [
     Table {
         name: "ledger",
         key: "id",
-        read: |row| ledger::read(row).map(drop),
+        read: ledger::check,
         bad: (
             Integrity::Degraded,
-            "the spend and each ttl count from zero again, and open restores and backups are forgotten",
+            "the spend and each ttl count from zero again, or the run forgets its open restores, backups and finished jobs",
         ),
     },
     Table { name: "event", key: "seq", read: |row| EventRow::read(row).map(drop), bad: HISTORY },

@@ -1,9 +1,17 @@
-//! The row that has the spend and the record of the run.
+//! The row of the spend, and that of the run's record.
+//!
+//! Both are in the `ledger` table, as [the data of events](super::event_data) and
+//! [documents](super::document) are. The released traits of a store pass them as one [`Ledger`].
+//!
+//! Release 0.1.4 keeps the record inside the spend. A journal that has such a copy keeps it
+//! current, because a failed upgrade or an older standby brings that release back. Without its
+//! record, it would run finished jobs again and admit expelled hosts.
 
 use std::sync::Arc;
 
 use reconciler_model::{cost::Ledger, run_record::RunRecord};
-use rusqlite::{Connection, OptionalExtension as _, Row};
+use rusqlite::{Connection, OptionalExtension as _, Row, params};
+use serde::{Serialize, de::DeserializeOwned};
 
 use super::recovered::checked_json;
 use crate::{
@@ -11,27 +19,48 @@ use crate::{
     codec::{is_row_error, why},
 };
 
-/// The key of the row. The others have [the data of events](super::event_data) and
-/// [documents](super::document).
-pub(crate) const ID: &str = "spend";
+const SPEND: &str = "spend";
+const RECORD: &str = "~run";
 
-/// The ledger. It is empty if the row is missing, as in release 0.1, or unreadable.
+/// The spend with the record. Each is empty if its row is missing, as in release 0.1, or unreadable.
 pub(crate) fn find(conn: &Connection) -> rusqlite::Result<Ledger> {
     if !conn.table_exists(None, "ledger")? {
         return Ok(Ledger::default());
     }
-    match conn.query_row("SELECT id, record, sum FROM ledger WHERE id = ?1", [ID], read).optional()
-    {
-        Err(error) if is_row_error(&error) => {
-            tracing::error!(why = why(&error), "cannot read the spend; counting from zero");
-            Ok(Ledger::default())
+
+    let mut ledger: Ledger = find_row(conn, SPEND)?.unwrap_or_default();
+
+    // A copy is never the older of the two, since a driver of release 0.1.4 updates only the copy.
+    if ledger.run_record.is_none() {
+        ledger.run_record = find_row(conn, RECORD)?;
+    }
+    Ok(ledger)
+}
+
+/// Writes the spend and the record, each only if it has changed.
+pub(crate) fn store(conn: &Connection, ledger: &Ledger) -> rusqlite::Result<()> {
+    let stored: Ledger = find_row(conn, SPEND)?.unwrap_or_default();
+    let mut spend = ledger.clone();
+    if stored.run_record.is_none() {
+        spend.run_record = None;
+    }
+    put_row(conn, SPEND, &spend)?;
+
+    match &ledger.run_record {
+        Some(record) => put_row(conn, RECORD, record),
+        None => {
+            conn.prepare_cached("DELETE FROM ledger WHERE id = ?1")?.execute([RECORD]).map(drop)
         }
-        found => found.map(Option::unwrap_or_default),
     }
 }
 
-pub(crate) fn read(row: &Row<'_>) -> rusqlite::Result<Ledger> {
-    checked_json(row, "id", "record")
+/// Fails if a row of the table is damaged.
+pub(crate) fn check(row: &Row<'_>) -> rusqlite::Result<()> {
+    if row.get_ref("id")?.as_bytes()? == RECORD.as_bytes() {
+        read::<RunRecord>(row).map(drop)
+    } else {
+        read::<Ledger>(row).map(drop)
+    }
 }
 
 /// Keeps a journal that was restored from a backup from repeating the data tasks that were open in it.
@@ -45,9 +74,33 @@ pub(crate) fn edit_record(
 ) -> rusqlite::Result<()> {
     let mut ledger = find(conn)?;
     let Some(record) = &mut ledger.run_record else { return Ok(()) };
+
     edit(Arc::make_mut(record));
-    let json = serde_json::to_vec(&ledger)
+    store(conn, &ledger)
+}
+
+fn find_row<T: DeserializeOwned>(conn: &Connection, id: &str) -> rusqlite::Result<Option<T>> {
+    let mut select = conn.prepare_cached("SELECT id, record, sum FROM ledger WHERE id = ?1")?;
+
+    match select.query_row([id], read).optional() {
+        Err(error) if is_row_error(&error) => {
+            tracing::error!(row = id, why = why(&error), "cannot read a row of the ledger table");
+            Ok(None)
+        }
+        found => found,
+    }
+}
+
+fn read<T: DeserializeOwned>(row: &Row<'_>) -> rusqlite::Result<T> {
+    checked_json(row, "id", "record")
+}
+
+/// A row that stays the same is not written, and so not replicated either.
+fn put_row(conn: &Connection, id: &str, value: &impl Serialize) -> rusqlite::Result<()> {
+    let json = serde_json::to_vec(value)
         .map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
-    let values = rusqlite::params![ID, json, sum(&[ID.as_bytes(), &json])];
-    conn.execute("UPDATE ledger SET record = ?2, sum = ?3 WHERE id = ?1", values).map(drop)
+
+    let sql = "INSERT INTO ledger VALUES (?1, ?2, ?3) \
+        ON CONFLICT DO UPDATE SET record = ?2, sum = ?3 WHERE record != ?2 OR sum != ?3";
+    conn.prepare_cached(sql)?.execute(params![id, json, sum(&[id.as_bytes(), &json])]).map(drop)
 }

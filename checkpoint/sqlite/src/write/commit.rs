@@ -121,23 +121,20 @@ impl<'a> Apply<'a> {
         Ok(())
     }
 
-    /// Writes the row of a volume, network or service, or that of the ledger.
+    /// Writes the row of a volume, network or service, or rows of the `ledger` table.
     pub(crate) fn resource(&mut self, write: &ResourceWrite) -> Applied {
-        let (table, id, json) = match write {
+        match write {
             ResourceWrite::Put(record) | ResourceWrite::Begin(record) => {
-                ("resource", record.id.to_string(), encode("a resource", record)?)
-            }
-            ResourceWrite::Ledger(spend) => {
-                ("ledger", ledger::ID.to_owned(), encode("the spend", spend)?)
+                self.put_json("resource", &record.id.to_string(), &encode("a resource", record)?)
             }
             ResourceWrite::Remove(id) => {
-                return self.run("DELETE FROM resource WHERE id = ?1", [id.to_string()]).map(drop);
+                self.run("DELETE FROM resource WHERE id = ?1", [id.to_string()]).map(drop)
             }
-            ResourceWrite::Documents(writes) => return Ok(document::write(self.conn, writes)?),
+            ResourceWrite::Ledger(ledger) => Ok(ledger::store(self.conn, ledger)?),
+            ResourceWrite::Documents(writes) => Ok(document::write(self.conn, writes)?),
             // Written with its commit.
-            ResourceWrite::EventData(_) => return Ok(()),
-        };
-        self.put_json(table, &id, &json)
+            ResourceWrite::EventData(_) => Ok(()),
+        }
     }
 
     fn put_json(&mut self, table: &str, id: &str, json: &[u8]) -> Applied {

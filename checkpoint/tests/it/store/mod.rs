@@ -6,4 +6,5 @@ mod history;
 mod memory;
 mod reader;
 mod resources;
+mod run_record;
 mod size;

@@ -20,7 +20,7 @@ pub struct Spend {
     is_unwritten: bool,
     /// The generation that the cluster's prices are for.
     priced: Option<Generation>,
-    /// The record of the run as the journal has it. It is stored with the ledger.
+    /// The record of the run as the journal has it. It travels to the store with the ledger.
     stored_record: Arc<RunRecord>,
 }
 
