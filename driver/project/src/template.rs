@@ -17,7 +17,7 @@ type Lookup<'a> = &'a dyn Fn(&str) -> Option<Rc<str>>;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Variable {
     pub name: String,
-    /// One of [`OPERATORS`], or empty.
+    /// One of `OPERATORS`, or empty.
     pub operator: &'static str,
     /// The text after the operator.
     pub argument: Template,

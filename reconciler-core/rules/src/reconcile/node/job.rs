@@ -1,6 +1,6 @@
 //! The rules for nodes that need their peers, have outputs, or are on a stopped machine.
 //!
-//! They act on what [`crate::job`] has marked in the records. A dry run makes no such marks, so it
+//! They act on what `reconciler-job` has marked in the records. A dry run makes no such marks, so it
 //! waits for none.
 #![allow(missing_docs, reason = "internal")]
 
