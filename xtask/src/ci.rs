@@ -1,6 +1,12 @@
 //! `cargo xtask ci`: runs the checks, and stops at the first failure.
 
-use std::{fs, path::Path, str::FromStr, thread, time::Instant};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+    str::FromStr,
+    thread,
+    time::Instant,
+};
 
 use anyhow::{Context as _, Result, ensure};
 use cargo_metadata::MetadataCommand;
@@ -61,7 +67,7 @@ const FULL: [(&str, Step); 5] = [
     ("determinism", test::long::determinism),
     ("an edit of every key", test::long::edits),
     ("portable back end", test::posix::run_short),
-    ("all fixed seeds", |shell| test::long::sim(shell, "--fixed", "256")),
+    ("all fixed seeds", all_fixed_seeds),
 ];
 
 pub(crate) fn run(shell: &Shell, is_full: bool, part: Option<Part>) -> Result<()> {
@@ -190,11 +196,20 @@ fn join(thread: thread::ScopedJoinHandle<'_, Result<()>>) -> Result<()> {
     thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// Uses the static binary that was built with the tests.
 fn walk_on_tested_binary(shell: &Shell) -> Result<()> {
+    walk::run_fixed(shell, &built_with_tests(shell, "levelhead")?)
+}
+
+/// For so few seeds, an optimized simulator would take longer to build than it saves.
+fn all_fixed_seeds(shell: &Shell) -> Result<()> {
+    let simulator = built_with_tests(shell, "examples/sim")?;
+    shell.run(&Cmd::new("").args([simulator.display()]).args(["--fixed", "256"]))
+}
+
+/// The path of a static program that was built with the tests.
+fn built_with_tests(shell: &Shell, program: &str) -> Result<PathBuf> {
     let metadata = MetadataCommand::new().current_dir(shell.root()).no_deps().exec()?;
-    let binary = metadata.target_directory.join(shell.host()?).join("debug/levelhead");
-    walk::run_fixed(shell, binary.as_std_path())
+    Ok(metadata.target_directory.join(shell.host()?).join("debug").join(program).into())
 }
 
 /// Checks the core alone, with no features. Where a target without an operating system is
