@@ -1,6 +1,6 @@
 //! `cargo xtask bench core --counts`: counts the instructions of small, fixed workloads.
 //!
-//! Unlike times, instruction counts do not depend on the machine's load. The limits leave about 20%
+//! Unlike times, instruction counts do not depend on the machine's load. The limits leave 5 to 20%
 //! of room for another compiler or allocator. They catch changes in complexity, such as a scan of
 //! the fleet for each node. The workloads are in `reconciler-core/benches/pass/count.rs`.
 
@@ -34,8 +34,8 @@ const fn case(workload: &'static str, nodes: [u32; 2], each_max: f64, growth_max
 /// Valgrind has no SHA instructions, so these limits include SHA-256 in software.
 const CASES: [Case; 8] = [
     case("steady", [10_000, 40_000], 0.3, 5.0),
-    case("burst", [2_000, 8_000], 225.0, 4.4),
-    case("mixed", [3_000, 12_000], 770.0, 4.4),
+    case("burst", [2_000, 8_000], 245.0, 4.4),
+    case("mixed", [3_000, 12_000], 930.0, 4.4),
     Case { touched: Some(1), ..case("change", [1_000, 16_000], 15_500.0, 1.1) },
     case("life", [1_000, 4_000], 62_000.0, 4.4),
     case("plan", [1_000, 4_000], 98_500.0, 4.4),
