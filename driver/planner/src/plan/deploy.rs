@@ -10,9 +10,13 @@ use reconciler_core::{
     id::{GroupId, LogicalNodeId, RevisionDigest},
     redact::Redacted,
     release,
+    tree::CollectTree as _,
 };
 
-use super::{edit::invalid, images};
+use super::{
+    edit::{RunStateChange, invalid, started_if_stopped},
+    images,
+};
 use crate::state::StateRef;
 
 impl StateRef<'_> {
@@ -54,7 +58,14 @@ impl StateRef<'_> {
     /// The next generation, in which an update replaces the nodes of the groups `names`.
     pub(super) fn restarted_rolling(&self, names: &[String]) -> Result<ClusterShape, Refusal> {
         let groups: Result<Vec<_>, _> = names.iter().map(|name| self.restartable(name)).collect();
-        Ok(release::restarted(self.shape, &groups?))
+        let groups = groups?;
+        self.refuse_without_nodes(names, RunStateChange::Restart)?;
+
+        let target = release::restarted(self.shape, &groups);
+        let named = target.groups().filter(|group| groups.contains(&group.group));
+        let powers =
+            named.map(|group| (group.group.clone(), started_if_stopped(&group.power, group.count)));
+        Ok(target.with_power(powers.collect_tree()).at_generation(target.generation))
     }
 
     fn restartable(&self, name: &str) -> Result<GroupId, Refusal> {

@@ -26,7 +26,7 @@ enum Subject {
 
 /// A requested change of a workload's run state.
 #[derive(Clone, Copy)]
-enum RunStateChange {
+pub(super) enum RunStateChange {
     Stop,
     Start,
     Restart,
@@ -273,6 +273,10 @@ impl StateRef<'_> {
         subjects: &[String],
         change: RunStateChange,
     ) -> Result<ClusterShape, Refusal> {
+        if !matches!(change, RunStateChange::Stop) {
+            self.refuse_without_nodes(subjects, change)?;
+        }
+
         let mut powers: BTreeMap<GroupId, DesiredRunState> = BTreeMap::new();
         for name in subjects {
             let subject = self.subject(name)?;
@@ -290,17 +294,48 @@ impl StateRef<'_> {
             *power = match (&subject, change) {
                 (Subject::Group(_), RunStateChange::Stop) => power.switched(true),
                 (Subject::Group(_), RunStateChange::Start) => power.switched(false),
-                (Subject::Group(_), RunStateChange::Restart) => power.restarted(),
+                (Subject::Group(_), RunStateChange::Restart) => {
+                    started_if_stopped(power, spec.count).restarted()
+                }
                 (Subject::Slot(slot), RunStateChange::Stop) => {
                     power.switched_slot(slot.index, true, spec.count)
                 }
                 (Subject::Slot(slot), RunStateChange::Start) => {
                     power.switched_slot(slot.index, false, spec.count)
                 }
-                (Subject::Slot(slot), RunStateChange::Restart) => power.restarted_slot(slot.index),
+                (Subject::Slot(slot), RunStateChange::Restart) => {
+                    power.switched_slot(slot.index, false, spec.count).restarted_slot(slot.index)
+                }
             };
         }
         Ok(self.shape.with_power(powers))
+    }
+
+    /// Refuses to start or restart only groups with a count of 0, since nothing would run afterwards.
+    pub(super) fn refuse_without_nodes(
+        &self,
+        subjects: &[String],
+        change: RunStateChange,
+    ) -> Result<(), Refusal> {
+        let is_empty = |name: &String| {
+            let group = name.parse().ok().and_then(|name| self.shape.group(&name));
+            // `start` lets a stopped group get nodes again, from `autoscale` for example.
+            let may_be_stopped = matches!(change, RunStateChange::Restart);
+            group.is_some_and(|group| {
+                group.count == 0 && (may_be_stopped || !group.power.is_all_off())
+            })
+        };
+        let Some(name) = subjects.first().filter(|_| subjects.iter().all(is_empty)) else {
+            return Ok(());
+        };
+
+        if self.shape.origin().down {
+            return Err(
+                refuse(RefusalKind::Invalid, "the run is down").with_hint("levelhead up -d")
+            );
+        }
+        let message = format!("group `{name}` has no nodes");
+        Err(refuse(RefusalKind::Invalid, message).with_hint(format!("levelhead scale {name}=1")))
     }
 
     /// Resolves `name` to a declared group or slot.
@@ -315,6 +350,12 @@ impl StateRef<'_> {
             Ok(_) | Err(_) => Err(self.unknown("declared slot or group", name)),
         }
     }
+}
+
+/// The run state of a group that is restarted. If some of its nodes run, the others were stopped one
+/// by one, and stay so.
+pub(super) fn started_if_stopped(power: &DesiredRunState, count: u32) -> DesiredRunState {
+    if power.off_count(count) == count { power.switched(false) } else { power.clone() }
 }
 
 /// True if going down or coming up is a change even when no count differs. Resources and

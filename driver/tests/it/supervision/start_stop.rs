@@ -188,3 +188,46 @@ fn dependents_start_when_their_job_completes() {
     run.stop();
     env.world.assert_invariants();
 }
+
+#[test]
+fn restart_starts_what_it_names_if_that_is_stopped() {
+    let env = TestEnv::new(2);
+    let run = env.up(&[("web", 2)]);
+    let running = || env.world.with(|state| state.running());
+    let stop = |name| over_the_socket(&run, &Edit::Stop { subjects: subjects(&[name]) });
+    let restart =
+        |names: &[&str]| over_the_socket(&run, &Edit::Restart { subjects: subjects(names) });
+
+    // `restart --all` names such a group, and must not start the node that was stopped.
+    stop("web-1");
+    restart(&["web"]);
+    assert_eq!(running(), ["web-0"]);
+
+    restart(&["web-1"]);
+    assert_eq!(running(), ["web-0", "web-1"]);
+
+    for names in [&["web"][..], &["--rolling", "web"]] {
+        stop("web");
+        restart(names);
+        assert_eq!(running(), ["web-0", "web-1"], "{names:?}");
+    }
+    run.stop();
+    env.world.assert_invariants();
+}
+
+#[test]
+fn start_and_restart_refuse_a_group_without_nodes() {
+    let env = TestEnv::new(1);
+    let run = env.up(&[("web", 1)]);
+    over_the_socket(&run, &Edit::Counts { counts: [(group("web"), 0)].into() });
+
+    for edit in [
+        Edit::Start { subjects: subjects(&["web"]) },
+        Edit::Restart { subjects: subjects(&["web"]) },
+        Edit::Restart { subjects: subjects(&["--rolling", "web"]) },
+    ] {
+        let refusal = run.plan(&edit).unwrap_err();
+        assert_eq!(refusal.hint.as_deref(), Some("levelhead scale web=1"), "{edit:?}");
+    }
+    run.stop();
+}
