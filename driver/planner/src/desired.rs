@@ -12,13 +12,16 @@ use checkpoint::{
     store::Commit,
 };
 use driver_operations::rollback::shape_of_row;
-use driver_protocol::{Change, Edit, requester::Requester};
+use driver_protocol::{
+    Change, Edit,
+    requester::{Frontend, Requester},
+};
 use reconciler_core::{
     desired::{ClusterShape, DeferredFile, Origin},
     id::{Generation, GroupId, PlanHash, RevisionDigest, RunName, Uuid},
     plan::DeleteVolumes,
     redact::Redacted,
-    release::{Releases, ValuesInUse, after_file},
+    release::{Kind, Releases, ValuesInUse, after_file},
     run_record::RunRecord,
     time::Timestamp,
 };
@@ -128,7 +131,7 @@ impl Desired {
     ) -> Arc<ClusterShape> {
         let digest = if let Edit::File { digest, .. } = edit { Some(digest.clone()) } else { None };
         let origin = self.origin_after(edit, target);
-        let mut target = self.keeping_failed_updates(edit, target.with_origin(origin));
+        let mut target = self.keeping_failed_updates(edit, source, target.with_origin(origin));
         if let Edit::File { shape, .. } = edit {
             target = target.with_hosts_of_file(shape);
         }
@@ -159,6 +162,13 @@ impl Desired {
     /// Adds to the origin what the options of `change` mean. `before` is the shape that it has replaced.
     pub fn note_options(&mut self, change: &Change, before: &ClusterShape, commit: &mut Commit) {
         let mut origin = self.shape.origin().clone();
+
+        // The end of `dev` is its `down`, after which nothing of a failed deploy is left to show.
+        if change.ends_dev.is_some() && self.shape.failed_updates().next().is_some() {
+            self.shape = Arc::new(ClusterShape::clone(&self.shape).with_failed_updates([]));
+            self.set_origin(origin.clone(), commit);
+        }
+
         if change.ends_dev.is_some() || origin.down {
             origin.started_by_dev = None;
         }
@@ -218,15 +228,37 @@ impl Desired {
     }
 
     /// Copies the failed updates that `edit` does not resolve to `target`.
-    fn keeping_failed_updates(&self, edit: &Edit, target: ClusterShape) -> ClusterShape {
-        // Whoever takes the whole run back accepts the groups that the driver took back before.
-        let resolves_all = matches!(edit, Edit::File { .. })
-            || matches!(edit, Edit::Restore { groups, .. } if groups.is_empty());
-        let kept = self.shape.failed_updates();
-        let kept = kept
-            .filter(|(group, _)| !resolves_all && self.shape.group(group) == target.group(group));
-        let kept: Vec<_> = kept.map(|(group, why)| (group.clone(), why.clone())).collect();
+    fn keeping_failed_updates(
+        &self,
+        edit: &Edit,
+        source: &Requester,
+        target: ClusterShape,
+    ) -> ClusterShape {
+        let mut kept = Vec::new();
+        for (name, why) in self.shape.failed_updates() {
+            // A count or a stop deploys nothing, so only the revision is compared.
+            let revision = |shape: &ClusterShape| shape.group(name).map(|group| group.revision);
+            if revision(&self.shape) == revision(&target) && !self.resolves(edit, source, name) {
+                kept.push((name.clone(), why.clone()));
+            }
+        }
         target.with_failed_updates(kept)
+    }
+
+    /// True if `edit` accepts the revision that the driver has rolled `group` back to.
+    fn resolves(&self, edit: &Edit, source: &Requester, group: &GroupId) -> bool {
+        if !matches!(edit, Edit::File { .. }) {
+            // Whoever takes the whole run back accepts the groups that the driver took back before.
+            return *edit == Edit::Down
+                || matches!(edit, Edit::Restore { groups, .. } if groups.is_empty());
+        }
+
+        // A reload of the file deploys no code, so it says nothing about a release of code alone.
+        let releases = self.shape.origin().releases.list.iter();
+        let mut deploys = releases.filter(|release| release.kind == Kind::Deploy).rev();
+        let failed = deploys.find_map(|release| release.groups.get(group));
+        let is_code_only = failed.is_some_and(|step| step.files.is_some() && step.keys.len() == 1);
+        !(is_code_only && source.face == Frontend::File)
     }
 
     /// Adds `failed` to the live shape, and to the row in `commit` that journals the rollback.
