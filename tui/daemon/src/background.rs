@@ -78,7 +78,7 @@ pub async fn run(context: &Context, flags: BackgroundFlags, pace: Duration) -> O
         Parent { is_waiting: true, is_tied: flags.tied, wants_notice: flags.may_stand_by }
     };
     let guard = logging::start(&context.paths, &context.loaded.shape, None)?;
-    let stops = StopSignals::listen()?;
+    let stops = StopSignals::listen_with_hangup()?;
     let mut process =
         Background { context, stops, requests: None, parent, stop: None, restart: None };
     let reason = Box::pin(supervise(&mut process, flags, pace)).await?;

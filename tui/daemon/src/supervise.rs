@@ -1,5 +1,5 @@
-//! `levelhead driver`: supervises the run without a screen until SIGINT or SIGTERM. It behaves the
-//! same in a terminal and under systemd.
+//! `levelhead driver`: supervises the run without a screen until SIGINT, SIGTERM or SIGHUP. It
+//! behaves the same in a terminal and under systemd.
 
 use std::{sync::Arc, time::Duration};
 
@@ -44,7 +44,8 @@ pub async fn run(
     copy_logs: bool,
     listening: &ListenFlags,
 ) -> Outcome {
-    let mut stops = StopSignals::listen()?;
+    let log_format = if context.global.json { LogFormat::Json } else { log_format };
+    let mut stops = StopSignals::listen_with_hangup()?;
     let mut notifier = Notifier::from_env()
         .map_err(|error| Failure::internal("cannot use NOTIFY_SOCKET", &error))?;
     // After a failure, systemd would start it again for ever.
@@ -155,7 +156,7 @@ impl Supervisor<'_> {
     /// Adds the network listener and the copy of the nodes' output.
     fn equip(&self, driver: Driver) -> Result<Driver, Failure> {
         if let Some(format) = self.copy_logs {
-            spawn_log_copy(driver.handle(), self.context, format);
+            spawn_log_copy(driver.handle(), format);
         }
         let Some(listen) = self.listener()? else { return Ok(driver) };
         Ok(driver.listening(listen))
@@ -231,8 +232,8 @@ impl Process for Supervisor<'_> {
 }
 
 /// Copies the output of nodes to stdout until the driver stops.
-fn spawn_log_copy(handle: Handle, context: &Context, format: LogFormat) {
-    let json = context.global.json || matches!(format, LogFormat::Json);
+fn spawn_log_copy(handle: Handle, format: LogFormat) {
+    let json = matches!(format, LogFormat::Json);
     let copy =
         tui_inspect::logs::copy_from_now(driver_client::DriverClient::Embedded(handle), json);
     drop(task::spawn(async move {

@@ -28,4 +28,4 @@ pub use helper::{
 };
 pub use poller::{Poller, poller};
 pub(crate) use reactor::watchable;
-pub use signals::{block_signals, ignore_hangup, signal_from, unblock_signals};
+pub use signals::{block_signals, ignore_hangup, ignores_hangup, signal_from, unblock_signals};

@@ -79,6 +79,16 @@ pub fn ignore_hangup() {
     unsafe { libc::signal(libc::SIGHUP, libc::SIG_IGN) };
 }
 
+/// True if this process ignores SIGHUP, as it does under `nohup`.
+pub fn ignores_hangup() -> bool {
+    // SAFETY: all zeroes are a valid `sigaction`, and without a new action the call only reads.
+    unsafe {
+        let mut action: libc::sigaction = mem::zeroed();
+        libc::sigaction(libc::SIGHUP, ptr::null(), &raw mut action);
+        action.sa_sigaction == libc::SIG_IGN
+    }
+}
+
 /// Unblocks every signal, for a child that is about to execute its program.
 pub fn unblock_signals() {
     let mut set = MaybeUninit::uninit();
