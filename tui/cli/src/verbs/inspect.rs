@@ -37,8 +37,12 @@ pub(crate) enum InspectVerb {
     },
     /// Wait until the run matches its desired state.
     Wait {
+        /// Wait only until the nodes of these groups are ready. A word with `/` or `.`, or the name of
+        /// an existing file, is the cluster file.
+        #[arg(id = "names_or_file", value_name = "GROUP|FILE", conflicts_with = "what")]
+        groups: Vec<reconciler_core::id::GroupId>,
         #[command(flatten)]
-        file: FileArg,
+        file: FileFlag,
         /// Condition to wait for: `converged`, `generation=N`, `ready=GROUP` or `driver`.
         #[arg(long = "for", value_name = "CONDITION", default_value = "converged", value_parser = wait_condition)]
         what: WaitCondition,
@@ -111,7 +115,10 @@ impl InspectVerb {
             Self::History(_) => tui_release::history::run(&target.lenient()?).await,
             Self::Events(args) => events::run(&target.lenient()?, &args).await,
             Self::Watch { .. } => watch::run(&target.lenient()?).await,
-            Self::Wait { what, timeout, .. } => wait::run(&target.lenient()?, &what, timeout).await,
+            Self::Wait { groups, what, timeout, .. } => {
+                let what = if groups.is_empty() { what } else { WaitCondition::Ready(groups) };
+                wait::run(&target.lenient()?, &what, timeout).await
+            }
             Self::Explain { subject, short, at: Some(moment), .. } => {
                 explain_past::run(&target.lenient()?, &subject, moment, short).await
             }

@@ -129,8 +129,8 @@ pub enum WaitCondition {
     Converged,
     /// The run has converged at this generation.
     Generation(Generation),
-    /// Every node of the group that is not stopped is ready.
-    Ready(GroupId),
+    /// Every node of these groups that is not stopped is ready.
+    Ready(Vec<GroupId>),
     /// A driver is running and has inspected every provider.
     Driver,
 }
@@ -144,7 +144,8 @@ pub fn wait_condition(text: &str) -> Result<WaitCondition, String> {
             Ok(WaitCondition::Generation(Generation::new(n)))
         }
         Some(("ready", group)) => {
-            group.parse().map(WaitCondition::Ready).map_err(|error: IdError| error.to_string())
+            let group = group.parse().map_err(|error: IdError| error.to_string())?;
+            Ok(WaitCondition::Ready(vec![group]))
         }
         _ => Err("expected converged, generation=N, ready=GROUP or driver".to_owned()),
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use driver_api::Update;
 use driver_client::DriverClient;
 use driver_protocol::{OutstandingView, RunState, RunView, WaitsForView};
+use reconciler_core::id::GroupId;
 use tokio::time::{sleep, sleep_until, timeout_at};
 use tui_change::change::{deadline::Deadline, wait::show_jobs};
 use tui_inspect::status;
@@ -119,20 +120,30 @@ fn verdict(context: &Context, condition: &WaitCondition, view: &RunView) -> Opti
             return Some(Err(Failure::new(Exit::NotConverged, text).hint("levelhead status")));
         }
         WaitCondition::Generation(wanted) => converged && view.generation == *wanted,
-        WaitCondition::Ready(name) => {
-            let Some(group) = view.groups.iter().find(|group| group.group == *name) else {
-                let text = format!("there is no group `{name}`");
-                return Some(Err(Failure::new(Exit::Invalid, text).hint("levelhead status")));
-            };
-            group.ready.max(group.completed.unwrap_or(0)) >= group.want.saturating_sub(group.off)
-                || view.awaits_schedule(group)
-        }
+        WaitCondition::Ready(names) => match are_ready(names, view) {
+            Ok(are_ready) => are_ready,
+            Err(failure) => return Some(Err(failure)),
+        },
     };
     if done {
         return Some(report(context, view));
     }
     let old = matches!(condition, WaitCondition::Generation(wanted) if view.generation < *wanted);
     (view.state == RunState::Held && !old).then(|| Err(held(view)))
+}
+
+fn are_ready(names: &[GroupId], view: &RunView) -> Result<bool, Failure> {
+    let mut are_ready = true;
+    for name in names {
+        let Some(group) = view.groups.iter().find(|group| group.group == *name) else {
+            let text = format!("there is no group `{name}`");
+            return Err(Failure::new(Exit::Invalid, text).hint("levelhead status"));
+        };
+
+        let done = group.ready.max(group.completed.unwrap_or(0));
+        are_ready &= done >= group.want.saturating_sub(group.off) || view.awaits_schedule(group);
+    }
+    Ok(are_ready)
 }
 
 fn report(context: &Context, view: &RunView) -> Outcome {
