@@ -71,7 +71,7 @@ enum ConnectionError {
     Closed,
     #[error("the driver did not respond in time")]
     TimedOut,
-    #[error("the driver is stale: its fence {theirs} is lower than {seen}")]
+    #[error("the driver is stale: it is driver {theirs}, and the newest is {seen}")]
     Stale { theirs: Fence, seen: Fence },
     #[error("the driver rejected the agent: {0}")]
     Refused(String),

@@ -74,8 +74,7 @@ async fn inspect(
 fn fenced(shared: &Shared, intent: &Intent) -> Option<EffectFailure> {
     let (now, expected) = ((shared.fence)(), intent.fence);
     (now != expected).then(|| {
-        let text =
-            format!("the step was written under fence {expected}, but the fence is now {now}");
+        let text = format!("driver {expected} wrote the step, but driver {now} has taken over");
         definite(FailureClass::Fenced, &text)
     })
 }

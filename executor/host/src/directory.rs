@@ -129,8 +129,8 @@ impl Directory {
         }
         let path = self.root.join(FENCE);
         let why = format!(
-            "fence {fence} is older than {seen}: a newer driver has taken over; if the run's state \
-             was lost instead, delete {} on the host",
+            "a newer driver has taken over (this is driver {fence}, the newest is {seen}); if the \
+             run's state was lost instead, delete {} on the host",
             path.display()
         );
         Err(not_begun(FailureClass::Fenced, why))

@@ -25,7 +25,7 @@ const DIGITS: usize = 20;
 
 /// A newer driver has taken over the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("fence {given} is older than {seen}: a newer driver has taken over")]
+#[error("a newer driver has taken over (this is driver {given}, the newest is {seen})")]
 pub struct StaleFence {
     given: Fence,
     seen: Fence,

@@ -43,7 +43,7 @@ pub async fn run(context: &Context, verb: &ProviderVerb) -> Outcome {
     if context.global.json {
         print::json(&done)?;
     } else if done.changed {
-        print::line(format!("provider `{name}` now uses {backend}, as generation {generation}"));
+        print::line(format!("provider `{name}` now uses {backend} (version {generation})"));
     } else {
         print::line(format!("provider `{name}` already uses {backend}; nothing to confirm"));
     }

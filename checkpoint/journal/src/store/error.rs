@@ -33,9 +33,7 @@ pub struct Shortfall {
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum StoreError {
     /// Another driver took over the run, so this one must stop.
-    #[error(
-        "another driver took over the run (this driver has fence {mine}, the journal {present})"
-    )]
+    #[error("another driver took over the run (this is driver {mine}, the journal has {present})")]
     Fenced {
         /// The fence of this store.
         mine: Fence,

@@ -46,7 +46,7 @@ impl Controller {
         })?;
         let (old, mut commit) = (Arc::clone(self.shape()), Commit { at: now, ..Commit::default() });
         let next = remember_data(old.scaled(&scaling), &old, &self.cluster);
-        let text = format!("{scaling} (generation {})", next.generation);
+        let text = format!("{scaling} (change {})", next.generation);
         self.recorder.record(Subject::Group(scaling.group), EVENT, &text, now, &mut commit);
         self.desired.set_aside(next, &mut commit);
         self.schedule_resources(false, now);

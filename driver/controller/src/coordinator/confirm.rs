@@ -194,8 +194,7 @@ impl Controller {
             commit.used_plan = Some(self.planner.consume(plan.hash));
         }
         if from != to {
-            let text =
-                format!("generation {from} -> {to} by {}, plan {}", source.who, plan.hash.short());
+            let text = format!("change {to} by {}, plan {}", source.who, plan.hash.short());
             self.recorder.record(Subject::Run, "shape", &text, now, &mut commit);
         }
         self.recorder.notifications.add_edit(edit, &source.who, now);

@@ -34,7 +34,7 @@ impl Controller {
         let Some(outside) = self.outside_window(change, now) else { return Ok(None) };
         let reason = reason.ok_or_else(|| Refusal::from(&outside))?;
         let (kinds, from) = (Disruption::list(&outside.kinds), self.shape().generation);
-        Ok(Some(format!("overridden by {who} at generation {from} ({kinds}): {reason}")))
+        Ok(Some(format!("overridden by {who} after change {from} ({kinds}): {reason}")))
     }
 
     /// Adds the override and the cancellation of a confirmed command to its commit.

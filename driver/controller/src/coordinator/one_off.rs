@@ -58,7 +58,7 @@ impl Controller {
 
     fn change_aside(&mut self, next: ClusterShape, why: &str, now: Timestamp) -> Commit {
         let (old, mut commit) = (self.shape().clone(), Commit { at: now, ..Commit::default() });
-        let text = format!("generation {} -> {} {why}", old.generation, next.generation);
+        let text = format!("change {} {why}", next.generation);
         self.recorder.record(Subject::Run, "shape", &text, now, &mut commit);
         self.desired.set_aside(next, &mut commit);
         self.schedule_resources(false, now);

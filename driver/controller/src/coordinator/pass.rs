@@ -210,7 +210,8 @@ impl Controller {
             let pauses = completes_canary(&self.cluster, self.desired.shape(), &group, &change);
             self.fold(Fact::Rollout { group: group.clone(), change }, now);
             if pauses {
-                let text = format!("the canary is ready; `levelhead resume {group}` continues");
+                let text =
+                    format!("the canary is ready; `levelhead update {group} --resume` continues");
                 self.recorder.record(About::Group(group.clone()), "update", &text, now, commit);
                 self.fold(Fact::Paused(group, true), now);
             }

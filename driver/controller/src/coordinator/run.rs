@@ -63,9 +63,8 @@ impl Controller {
                 continue;
             };
             self.desired.commit_migration(&group, generation, commit);
-            let text = format!(
-                "the migration to provider {provider} is committed; provider generation {generation}"
-            );
+            let text =
+                format!("the migration to provider {provider} is committed (version {generation})");
             self.recorder.record(Subject::Group(group), "migration", &text, commit.at, commit);
         }
     }
@@ -118,8 +117,7 @@ impl Controller {
         let plan = self.planner.plan_slots(self.state(), &slots, target, now);
         let hash = plan.as_ref().map_or_else(|_| PlanHash::of(b"expiry"), |plan| plan.hash);
         let who = "the driver (a ttl or max_total was reached)".to_owned();
-        let text =
-            format!("generation {} -> {} by {who}", self.shape().generation, target.generation);
+        let text = format!("change {} by {who}", target.generation);
         self.recorder.record(Subject::Run, "shape", &text, now, &mut commit);
         let source = Requester { face: Frontend::Driver, who, typed: None };
         let old = self.desired.replace(&Edit::None, target, hash, &source, &mut commit);

@@ -24,11 +24,8 @@ pub(super) fn add(plan: &mut Plan, decisions: &[RunDecision]) {
                     format!("It has reached {limit}, so a driver destroys its nodes at once."),
                 );
             }
-        } else if let RunDecision::CommitMigration { group, generation, .. } = decision {
-            let note = format!(
-                "Provider generation {generation} is committed once the old nodes are gone."
-            );
-            add(group, note);
+        } else if let RunDecision::CommitMigration { group, .. } = decision {
+            add(group, "The migration is committed once the old nodes are gone.".to_owned());
         } else if let RunDecision::DestroyOrphans(orphans) = decision {
             for (provider, orphan) in orphans {
                 let note = format!(

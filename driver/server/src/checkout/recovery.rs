@@ -196,7 +196,7 @@ impl Checkout {
         for FoundCopy { host, info } in self.probe(self.hosts_at(targets))?.copies {
             if info.server == Some(lost.target.to_string()) && info.generation > used {
                 self.front_end.note(&format!(
-                    "warning: {} has generation {} of the journal, but the run was recovered from {used}; \
+                    "warning: {} has the journal up to change {}, but the run was recovered from change {used}; \
                      repeat the changes in between, and check whether that host has newer volumes",
                     host.target, info.generation
                 ));
@@ -244,7 +244,7 @@ impl Checkout {
         let age = self.front_end.length(system_clock()().since(info.made_at));
         self.front_end.note(&format!(
             "note: `{verb}` recovers `{run}` on {to} from the copy of its journal on {}, which has \
-             generation {} and was renewed {age} ago",
+             change {} and was renewed {age} ago",
             host.target, info.generation
         ));
         let old = info.server.as_deref().unwrap_or("the old server");

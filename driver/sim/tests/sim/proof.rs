@@ -66,7 +66,7 @@ fn an_edit_of_the_file_is_applied_once_its_provider_can_be_listed() {
     let steps = json!([[20, failed_listing()], [21, {"file": ["web", 3]}], end()]);
     let trace = trace_of(&script(&json!({"count": 2}), &json!({}), &steps));
     let (_, later) = trace.split_once("which cannot be listed").expect("a refusal");
-    assert!(later.contains("generation 1 -> 2 by the config file"), "{trace}");
+    assert!(later.contains("change 2 by the config file"), "{trace}");
 }
 
 #[test]

@@ -92,7 +92,7 @@ fn commands_need_a_window_or_an_override() {
     assert_eq!(apply(&run, Edit::Down, Some(" ")).unwrap_err().kind, RefusalKind::Invalid);
     apply(&run, counts(&[("web", 2)]), Some("too expensive")).unwrap();
     run.converged();
-    let overridden = "overridden by an operator at generation 2 (remove): too expensive";
+    let overridden = "overridden by an operator after change 2 (remove): too expensive";
     assert_eq!(events(&env, &run), [overridden]);
 
     let starts = env.world.with(|state| state.count(CommandKind::StartBootstrap));

@@ -157,7 +157,7 @@ fn a_group_migrates_unless_a_verify_command_uses_its_data() {
         run.block(run.handle.plan_change(change.into()))
     };
     let notes = migrate("/srv").unwrap().notes(&web());
-    let commit = "Provider generation 2 is committed once the old nodes are gone.".to_owned();
+    let commit = "The migration is committed once the old nodes are gone.".to_owned();
     assert!(notes.contains(&commit), "{notes:?}");
 
     let refusal = migrate("{data}").unwrap_err();

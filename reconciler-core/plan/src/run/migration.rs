@@ -41,11 +41,9 @@ pub(super) fn predict(mut after: ClusterState, desired: &ClusterShape) -> Vec<Ru
 }
 
 pub(super) fn explain(desired: &ClusterShape, slot: &LogicalNodeId) -> Option<String> {
-    let (group, generation) =
-        desired.open_migrations().find(|(group, _)| group.group == slot.group)?;
+    let (group, _) = desired.open_migrations().find(|(group, _)| group.group == slot.group)?;
     Some(format!(
-        "provider generation {generation} is committed once the nodes on {} are verified and the \
-         old ones are gone",
+        "it is committed once the nodes on {} are verified and the old ones are gone",
         group.spec.provider
     ))
 }

@@ -56,8 +56,8 @@ fn only_an_open_migration_without_old_nodes_is_committed() {
         let state = state([ready(first, "web-0"), ready(second, "web-1")]);
         assert_eq!(decide(&state, desired), Vec::from_iter(commits.then(commit)), "row {row}");
     }
-    let line = "migration: provider generation 2 is committed once the nodes on other are \
-                verified and the old ones are gone";
+    let line =
+        "migration: it is committed once the nodes on other are verified and the old ones are gone";
     assert_eq!(explained(&state([]), &new, "web-0"), [line]);
     assert_eq!(explained(&state([]), &committed, "web-0"), [""; 0]);
 }

@@ -391,9 +391,9 @@ async fn apply_and_wait(
     }
     if flags.detach {
         print::note(if matches!(edit, Edit::Resume { .. }) {
-            format!("accepted; the update continues at generation {generation}")
+            format!("accepted as change {generation}; the update continues")
         } else {
-            format!("accepted as generation {generation}")
+            format!("accepted as change {generation}")
         });
         return Ok(Exit::Done);
     }

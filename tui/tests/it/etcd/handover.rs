@@ -89,9 +89,7 @@ fn a_host_that_no_driver_reaches_is_reported_by_each_and_moves_nothing() {
         fs::write(machine.dir().join("ssh"), "ProxyCommand false\n").unwrap();
     }
     a.start(&[]);
-    until_true("the file is applied", || {
-        a.run(&["events", "FILE"]).out.contains("generation 0 -> 1")
-    });
+    until_true("the file is applied", || a.run(&["events", "FILE"]).out.contains("change 1 by"));
     b.start(&[]);
     until_shown(&b, "; it cannot reach host `own/h1`");
     until_shown(&b, "; can take over in part: it cannot reach host `own/h1`");

@@ -60,7 +60,7 @@ fn group_migrates_to_rented_machines_and_back_across_driver_kills() {
     assert_eq!(killed("vast", &|| !vast.live().is_empty()), (0, 1));
     let is_back = || world.alive().values().flatten().any(|it| vast.rig.host_of(*it).is_some());
     assert_eq!(killed("own", &is_back), (1, 0));
-    shows(&world, 0, "events --limit 1000", "own is committed; provider generation 3");
+    shows(&world, 0, "events --limit 1000", "own is committed (version 3)");
 }
 
 #[test]

@@ -5,4 +5,4 @@
 {"at":60000,"input":{"revise":["db",2]}}
 {"action":[120000,{"host-up":"b"}]}
 {"expect":"host a is unreachable"}
-{"expect":"generation 1 -> 2"}
+{"expect":"change 2 by"}

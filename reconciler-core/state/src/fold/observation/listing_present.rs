@@ -170,11 +170,8 @@ impl ClusterState {
         }
         let _applied = self.with(&lease.slot.clone(), record.attempt, now, |f| {
             if newer && f.record.blocking_hold().is_none() {
-                let text = format!(
-                    "its lease has fence {}, which is newer than this driver's fence {}",
-                    lease.fence, round.fence
-                );
-                classify::hold(f, HoldCode::NewerFence, &Redacted::new(&text));
+                let text = Redacted::new("a newer driver than this one has created its lease");
+                classify::hold(f, HoldCode::NewerFence, &text);
                 return Verdict::Applied;
             }
             let workload = if !suspected && (ended || cleared_by_run || adopts) {

@@ -129,7 +129,7 @@ fn agent_rejects_a_stale_driver() {
     rename("state", "new");
     rename("old", "state");
     world.drive();
-    let older = "is stale: its fence 2 is lower than 3";
+    let older = "is stale: it is driver 2, and the newest is 3";
     until_true("it is left untouched", || agent_log(&world, "new").contains(older));
     assert_eq!(pairs(&world, &["web-0"]), before);
     world.end_driver(Signal::KILL);

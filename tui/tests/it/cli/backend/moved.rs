@@ -44,7 +44,7 @@ fn suggested_command_confirms_a_renamed_backend() {
     fs::rename(&first.0, &renamed.0).unwrap();
     world.write(&file("renamed", "web"));
     let confirm = world.paste(world.expect(71, &UP).next());
-    assert!(confirm.code == 0 && confirm.out.contains("generation 2"), "{confirm:?}");
+    assert!(confirm.code == 0 && confirm.out.contains("(version 2)"), "{confirm:?}");
     world.expect(0, &UP);
     assert_eq!(renamed.requests("create-lease").len(), 2, "no node was replaced");
     world.expect(0, &DOWN);

@@ -26,7 +26,7 @@ fn yes_succeeds_while_nodes_churn() {
     for count in [20, 14, 18, 12] {
         let count = format!("web={count}");
         let scaled = world.expect(0, &["scale", &count, "--yes", "--detach", "--file", "FILE"]);
-        assert!(scaled.err.contains("accepted as generation"), "{scaled:?}");
+        assert!(scaled.err.contains("accepted as change"), "{scaled:?}");
         instead += u32::from(scaled.err.contains("applying this plan instead:\n~ group web"));
     }
     assert!(instead > 0, "no plan was superseded, so the test showed nothing");

@@ -90,7 +90,7 @@ fn superseded_plan_is_refused() {
     world.expect(0, &["scale", "web=2", "--yes", "--file", "FILE"]);
     let (pids, written) = (world.pids(), counters(&world));
     let refused = world.expect(70, &["scale", "web=4", "--confirm", &stale, "--file", "FILE"]);
-    assert!(refused.err.contains("recent event: run: shape: generation 1 -> 2"), "{refused:?}");
+    assert!(refused.err.contains("recent event: run: shape: change 2 by"), "{refused:?}");
     assert_eq!(world.pids(), pids);
     assert_eq!(counters(&world), written);
 }

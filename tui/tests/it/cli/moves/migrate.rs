@@ -50,7 +50,7 @@ fn migration_outlasts_the_file_until_that_names_another_provider() {
     assert!(plan.contains("2 to replace") && plan.contains("The file is not edited"), "{plan}");
     expect(&world, 0, "migrate web --to cloud --yes");
     assert_on(&world, "cloud");
-    assert!(commits(&world)[0].contains("provider generation 2"));
+    assert!(commits(&world)[0].contains("(version 2)"));
 
     assert_eq!(world.json(&words("plan"))["empty"], true);
     world.write(&web(&world, "role = \"edge\""));
@@ -81,7 +81,7 @@ fn failed_migration_rolls_back_and_keeps_the_generation() {
     fs::remove_file(world.dir().join("broken")).unwrap();
     expect(&world, 0, "migrate web --to process --yes");
     assert_on(&world, "process");
-    assert!(commits(&world)[0].contains("provider generation 2"));
+    assert!(commits(&world)[0].contains("(version 2)"));
 }
 
 #[test]
@@ -97,7 +97,7 @@ fn killed_migration_resumes_or_rolls_back() {
         assert_on(&world, to);
         let commits = commits(&world);
         assert_eq!(commits.len(), generation - 1, "{commits:?}");
-        assert!(commits[generation - 2].contains(&format!("generation {generation}")));
+        assert!(commits[generation - 2].contains(&format!("(version {generation})")));
     }
 
     // The observation window holds the migration open.

@@ -35,7 +35,7 @@ fn a_failure_is_explained_afterwards_until_its_events_are_deleted() {
     assert!(reason(&world, "web", &time.to_string()).starts_with("it had failed"));
     let words = ["explain", "web-0", "--at", &failed];
     let text = world.expect(0, &words).out;
-    assert!(text.contains("last failure") && text.contains("generation 0 -> 1"), "{text}");
+    assert!(text.contains("last failure") && text.contains("change 1 by"), "{text}");
     let socket = world.state().join("control.sock").display().to_string();
     assert_eq!(world.expect(0, &[&words[..], &["--attach", &socket]].concat()).out, text);
     assert!(world.expect(65, &["explain", "web-0", "--at", "9999"]).err.contains("last pass"));
