@@ -3,23 +3,36 @@
 use std::sync::OnceLock;
 
 use checkpoint::model::event::EventWrite;
+use driver_protocol::stage_text;
 use reconciler_core::{fold::EventKind, observed::StageName, redact::Redacted};
-use tracing::Level;
 
 /// An event to log.
 pub struct LogEvent {
-    pub(crate) level: Level,
     pub event: EventWrite,
+    /// The fact behind it, if it comes from the fold.
+    pub(crate) what: Option<EventKind>,
 }
 
 impl LogEvent {
     pub fn log(self) {
         let EventWrite { subject, kind, text, .. } = self.event;
         let kind = kind.as_ref();
-        if self.level == Level::DEBUG {
-            tracing::debug!(%subject, kind, "{text}");
-        } else {
-            tracing::info!(%subject, kind, "{text}");
+
+        let (attempt, what) = match &self.what {
+            Some(EventKind::Beside(ordinal, what)) => {
+                (format!("attempt {ordinal}: "), Some(&**what))
+            }
+            what => (String::new(), what.as_ref()),
+        };
+        match what {
+            // The journal's text names stages as JSON does.
+            Some(EventKind::Stage { from, to }) => {
+                tracing::info!(%subject, kind, "{attempt}{}", stage_text(*from, *to));
+            }
+            Some(EventKind::Failure { .. } | EventKind::Held(..)) => {
+                tracing::warn!(%subject, kind, "{text}");
+            }
+            _ => tracing::info!(%subject, kind, "{text}"),
         }
     }
 }

@@ -23,7 +23,6 @@ use reconciler_core::{
     time::Timestamp,
     tree::CollectTree as _,
 };
-use tracing::Level;
 
 use super::{
     event_data,
@@ -177,11 +176,7 @@ impl Recorder {
             let data = event_data::of(&about, &what, cluster);
             let (subject, kind, text) = (subject(about), what.word().into(), event_text(&what));
             let event = EventWrite { subject, kind, text, at: now, pass };
-            if matches!(what, EventKind::Stage { .. } | EventKind::Reaped) {
-                self.record_stage_change(event, commit);
-            } else {
-                self.record_event(event, commit);
-            }
+            self.record_event(event, Some(what), commit);
             if let Some(data) = data {
                 self.attach(data, commit);
             }
@@ -207,8 +202,7 @@ impl Recorder {
         {
             // The pass number keeps this event from being counted as a repeat of the previous one.
             let pass = self.last_pass.next();
-            let text =
-                format!("{ready} of {want} nodes ready, generation {generation}, pass {pass}");
+            let text = format!("{ready} of {want} nodes ready, change {generation}, pass {pass}");
             self.record(Subject::Run, "converged", &text, commit.at, commit);
         }
     }
@@ -247,21 +241,19 @@ impl Recorder {
         commit: &mut Commit,
     ) {
         let (text, pass) = (Redacted::new(text), self.last_pass.next());
-        self.record_event(EventWrite { subject, kind: kind.into(), text, at: now, pass }, commit);
+        let event = EventWrite { subject, kind: kind.into(), text, at: now, pass };
+        self.record_event(event, None, commit);
     }
 
-    fn record_event(&mut self, event: EventWrite, commit: &mut Commit) {
-        self.history.push_event(event.clone());
-        self.log_events.push(LogEvent { level: Level::INFO, event: event.clone() });
-        commit.events.push(event);
-    }
-
-    /// Records a stage change. It is never a repeat, and is logged only at debug level.
-    fn record_stage_change(&mut self, event: EventWrite, commit: &mut Commit) {
-        self.history.push_new(event.clone());
-        if tracing::enabled!(Level::DEBUG) {
-            self.log_events.push(LogEvent { level: Level::DEBUG, event: event.clone() });
+    fn record_event(&mut self, event: EventWrite, what: Option<EventKind>, commit: &mut Commit) {
+        // A stage change is never a repeat, which saves the search for one.
+        if matches!(what, Some(EventKind::Stage { .. } | EventKind::Reaped)) {
+            self.history.push_new(event.clone());
+        } else {
+            self.history.push_event(event.clone());
         }
+
+        self.log_events.push(LogEvent { event: event.clone(), what });
         commit.events.push(event);
     }
 }

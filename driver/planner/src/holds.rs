@@ -90,7 +90,7 @@ impl StateRef<'_> {
                 (None, Some(_)) => ", exited according to the last listing",
                 (None, None) => "",
             };
-            Some(format!("{slot}: {}, {lease}{suspicion}", record.stage.name().as_str()))
+            Some(format!("{slot}: {}, {lease}{suspicion}", record.stage.name().word()))
         };
         self.release_inspections(subject).iter().filter_map(line).collect()
     }

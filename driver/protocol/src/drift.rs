@@ -38,8 +38,13 @@ impl DriftView {
     /// Formats the drift on one line.
     pub fn line(&self) -> String {
         let Self { subject, kind, severity, expected, found, reason, .. } = self;
-        let (severity, kind) = (severity.as_str(), kind.as_str());
-        format!("{severity} {subject}: {kind}: {reason} (expected {expected}; found {found})")
+        let line = format!("{} {subject}: {}: {reason}", severity.as_str(), kind.as_str());
+
+        // The values of these two only repeat the reason, with the stage as JSON names it.
+        if matches!(kind, DriftKind::Missing | DriftKind::Unwanted) {
+            return line;
+        }
+        format!("{line} (expected {expected}; found {found})")
     }
 }
 

@@ -77,6 +77,6 @@ pub use requester::{Frontend, Requester};
 pub use resource::{DomainView, ResourceView, ServiceNodesView};
 pub use run::{
     DriverView, EventView, FileProblemKind, FileView, GroupView, HoldView, NodeView, OrphanView,
-    OutstandingKind, OutstandingView, PassView, ProviderView, RunState, RunView, SurgeView,
-    UnreachableHost, UpdateView, VIEW_SCHEMA, WaitsForView, utc_second,
+    OutstandingKind, OutstandingView, PassView, ProviderView, RollbackReleases, RunState, RunView,
+    SurgeView, UnreachableHost, UpdateView, VIEW_SCHEMA, WaitsForView, stage_text, utc_second,
 };

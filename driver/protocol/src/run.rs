@@ -4,7 +4,7 @@ use std::fmt;
 
 use reconciler_core::{
     desired::Gates,
-    effect::ActionKind,
+    effect::{ActionKind, ExitStatus},
     hold::HoldCode,
     id::{Fence, Generation, GroupId, LogicalNodeId, PassNumber, ProviderName, RunName, Uuid},
     observed::StageName,
@@ -13,7 +13,7 @@ use reconciler_core::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::drift::DriftView;
+use super::{drift::DriftView, legacy::ROLLBACK_ADVICE};
 
 /// The version of the JSON format. Adding fields does not change it.
 pub const VIEW_SCHEMA: u32 = 1;
@@ -221,6 +221,12 @@ pub struct NodeView {
     pub location: Option<String>,
     /// The last error, redacted.
     pub last_error: Option<String>,
+    /// The exit of its workload, if that is the last error. It stays until a retry is ready.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub exit: Option<ExitStatus>,
+    /// The workload's process ID on the node's machine, if the provider reports one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pid: Option<u32>,
     /// The node's address, as `host:port` with named ports.
     pub endpoint: Option<String>,
     /// The addresses on which a container's host listens for it, if they reach beyond that host and
@@ -349,13 +355,24 @@ pub struct OutstandingView {
     pub waits_for: WaitsForView,
     /// The command that resolves it, if there is one.
     pub way_out: Option<String>,
+    /// For a group that was rolled back, the releases involved. Drivers up to 0.1.4 send none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub releases: Option<RollbackReleases>,
+}
+
+/// The two releases of an automatic rollback.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RollbackReleases {
+    pub failed: u64,
+    /// The release that the group went back to. A group that the failed release added has none.
+    pub restored: Option<u64>,
 }
 
 impl OutstandingView {
     /// An item about a whole group or run that only an operator can resolve.
     pub const fn for_operator(subject: String, kind: OutstandingKind, why: String) -> Self {
         let waits_for = WaitsForView::Person;
-        Self { subject, count: 1, kind, wait: None, why, waits_for, way_out: None }
+        Self { subject, count: 1, kind, wait: None, why, waits_for, way_out: None, releases: None }
     }
 
     /// Returns true if the group was rolled back after a failed update.
@@ -378,9 +395,11 @@ impl OutstandingView {
         if self.kind == OutstandingKind::Orphans { "orphaned" } else { "outstanding" }
     }
 
-    /// Formats the item on one line.
+    /// Formats the item on one line. The caller gives the advice, once for all items.
     pub fn line(&self) -> String {
         let Self { subject, count, why, .. } = self;
+        // tidy: reads the sentence that is sent for the clients of release 0.1.1
+        let why = why.strip_suffix(ROLLBACK_ADVICE).unwrap_or(why);
         match count.saturating_sub(1) {
             0 => format!("{subject}: {why}"),
             _ if self.kind == OutstandingKind::Orphans => {
@@ -429,6 +448,23 @@ pub struct EventView {
     pub text: String,
     /// The number of times that it happened.
     pub count: u64,
+}
+
+/// Describes a change of stage for people, as events and the driver's log show it.
+///
+/// A node that moves along its track gets the stage's word alone. Any other move is explained.
+pub fn stage_text(from: Option<StageName>, to: StageName) -> String {
+    use StageName as S;
+
+    let remark = match (from, to) {
+        (Some(S::Destroyed), S::New) => " (next attempt)",
+        (Some(S::LeaseRequested), S::New) => " (no lease was created)",
+        (Some(_), S::New) => " (cleaned up)",
+        (Some(from), S::LeaseCreated | S::EndpointKnown) if from > to => " (stopped)",
+        (Some(from), S::Dormant) if from != S::HandedOff => " (finished)",
+        _ => "",
+    };
+    format!("{}{remark}", to.word())
 }
 
 /// A provider resource that belongs to the run but has no record in the journal.

@@ -43,6 +43,9 @@ pub struct NodeUsage {
     pub restarts: u64,
     /// The time since the workload started. `None` if it is not running.
     pub uptime_ms: Option<u64>,
+    /// The process ID of its running workload on the node's machine, if the provider reports one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pid: Option<u32>,
     /// True if its host cannot be reached, so that nothing is known about it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub unreachable: bool,

@@ -19,7 +19,12 @@ pub(crate) fn describe_exit(status: &ExitStatus) -> String {
 /// The failure message for the exit of a workload.
 pub(crate) fn of_workload(record: &NodeRecord, status: &ExitStatus, tail: &Redacted) -> Redacted {
     let hint = input_hint(record, status, tail).unwrap_or_default();
-    with_output(&format!("the workload {}{hint}", describe_exit(status)), tail)
+
+    // Status 0 reads as a success, so say why it is a failure.
+    let is_unwanted = *status == ExitStatus::Code(0) && !record.may_complete();
+    let objection = if is_unwanted { ", but should keep running" } else { "" };
+
+    with_output(&format!("the workload {}{objection}{hint}", describe_exit(status)), tail)
 }
 
 /// Advice for a workload that may have exited because its input is closed, as asset watchers and

@@ -14,16 +14,19 @@ use reconciler_core::{
     id::{GroupId, PlanHash},
     leadership::is_older,
     observed::StageName,
+    time::Timestamp,
 };
 use tui_session::{
     context::Context,
     output::{
-        cost_text, escape, exit::Failure, features, print, progress, resource_text, style,
-        table::table,
+        cost_text, escape, exit::Failure, features, print, resource_text, style, table::table,
     },
     remote_command,
 };
-use tui_text::node_status::NodeStatus;
+use tui_text::{
+    headline::{Condition, Headline, failed_migrations},
+    node_status::{self, NodeStatus},
+};
 
 /// Chooses the rows and columns.
 #[derive(Clone, Copy)]
@@ -37,6 +40,7 @@ pub struct Layout {
 
 pub fn show(context: &Context, status: &Status, layout: Layout) {
     let Status { view, resources, .. } = status;
+    let headline = Headline::of(view, &status.features);
     let drivers = status.drivers.as_ref().map(Ok).or(status.drivers_problem.as_ref().map(Err));
     let is_leaderless = matches!(drivers, Some(Ok(it)) if it.leader.is_none());
     let obstacle =
@@ -50,13 +54,10 @@ pub fn show(context: &Context, status: &Status, layout: Layout) {
         Some(Ok(_)) | None => None,
     };
     let driver = view.driver.as_ref().map_or_else(
-        || absence.unwrap_or(unsupervised(view)).to_owned(),
+        || absence.unwrap_or(unsupervised(&headline)).to_owned(),
         |driver| format!("driver pid {} since {}", driver.pid, style::time(driver.since)),
     );
-    print::line(format!(
-        "{}  generation {}  pass {}  {driver}",
-        view.run, view.generation, view.pass
-    ));
+    print::line(format!("{}  pass {}  {driver}", view.run, view.pass));
     match drivers {
         Some(Ok(drivers)) => features::driver_lines(drivers).into_iter().for_each(print::line),
         Some(Err(why)) => print::line(format!("leader and standbys: unknown; {why}")),
@@ -80,7 +81,7 @@ pub fn show(context: &Context, status: &Status, layout: Layout) {
         .chain(features::lines(&status.features))
         .chain(features::denial_lines(status.etcd_denies))
         .for_each(print::line);
-    print_summary(status, layout);
+    print_summary(status, &headline, layout);
     // An expired run without nodes needs no driver, and its next step is shown above.
     let is_expired = view.outstanding.iter().any(OutstandingView::is_expiry);
     let needs_driver = absence.is_none() && !(is_expired && view.nodes.is_empty());
@@ -91,25 +92,15 @@ pub fn show(context: &Context, status: &Status, layout: Layout) {
     }
 }
 
-fn print_summary(status: &Status, layout: Layout) {
-    let view = &status.view;
-    let word = match view.state {
-        RunState::Converged => "converged",
-        RunState::Converging => "converging",
-        RunState::Held => "held",
-        RunState::Unattended => "unattended",
-    };
+fn print_summary(status: &Status, headline: &Headline, layout: Layout) {
     let scope = if layout.is_part { " in the whole run" } else { "" };
     let doubt =
         (!status.stale.is_empty()).then(|| format!(" ({} not inspected)", status.stale.len()));
-    let doubt = doubt.unwrap_or_default();
-    let outcome = progress::outcome(view, view.state == RunState::Held);
-    let site = if status.features.is_site_down { "; the site is down" } else { "" };
-    print::line(format!("{word}: {outcome}{scope}{doubt}{site}"));
+    print::line(format!("{headline}{scope}{}", doubt.unwrap_or_default()));
 }
 
-fn unsupervised(view: &RunView) -> &'static str {
-    if view.nodes.is_empty() && view.orphans.is_empty() && !view.has_work() {
+fn unsupervised(headline: &Headline) -> &'static str {
+    if headline.condition == Condition::Down {
         "no driver is running; the run is down"
     } else {
         "no driver is running; the nodes are not supervised"
@@ -224,9 +215,16 @@ fn print_nodes(view: &RunView, layout: Layout) {
     }
     let or_dash = |text: &Option<String>| text.as_deref().unwrap_or("-").to_owned();
     let is_placed = nodes.iter().any(|node| node.location.as_deref().is_some());
+    let has_pids = nodes.iter().any(|node| node.pid.is_some());
     let row = |node: &&NodeView| {
-        let (name, status) = (node.slot.to_string(), NodeStatus::of(node).as_str().to_owned());
-        let mut row = vec![name, status, node.attempt.to_string(), or_dash(&node.addresses())];
+        let mut row = vec![
+            node.slot.to_string(),
+            NodeStatus::of(node).to_string(),
+            node.stage.word().to_owned(),
+            node.attempt.to_string(),
+        ];
+        row.extend(has_pids.then(|| or_dash(&node.pid.map(|pid| pid.to_string()))));
+        row.push(or_dash(&node.addresses()));
         row.extend(is_placed.then(|| node.location.as_deref().unwrap_or("-").to_owned()));
         if layout.wide {
             let since = style::length(view.at.since(node.since).get());
@@ -237,7 +235,8 @@ fn print_nodes(view: &RunView, layout: Layout) {
     };
     let more = if layout.wide { " >FAILURES >SINCE LEASE" } else { "" };
     let location = if is_placed { " LOCATION" } else { "" };
-    let heading = format!("NODE STATUS >ATTEMPT ENDPOINT{location}{more} REASON");
+    let pid = if has_pids { " >PID" } else { "" };
+    let heading = format!("NODE STATUS STAGE >ATTEMPT{pid} ENDPOINT{location}{more} REASON");
     print::forget_quotes();
     let mut lines = table(&heading, nodes.iter().map(row)).into_iter();
     print::line("");
@@ -251,32 +250,21 @@ fn print_nodes(view: &RunView, layout: Layout) {
 }
 
 fn reason(view: &RunView, node: &NodeView) -> String {
-    let left = node.due.map(|at| style::length(at.since(view.at).get()));
-    if let (Some(_), Some(left), Some(error)) = (next_retry(node), &left, &node.last_error) {
-        let next = if node.unsupervised {
-            "no driver to retry it".to_owned()
-        } else {
-            format!("retry in {left}")
-        };
-        return format!("crash loop, {next}: {error}");
+    let left = |at: Timestamp| style::length(at.since(view.at).get());
+    let reason = node_status::failure(node, left).unwrap_or_else(|| {
+        // A machine that boots is only asked again by then.
+        let due = node.due.filter(|_| node.stage != StageName::LeaseCreated);
+        let wait = due.map(|at| format!(" ({} left)", left(at)));
+        format!("{}{}", node.bare_reason(), wait.unwrap_or_default())
+    });
+
+    // Without a driver no event reports the exit, so the row also quotes the last output.
+    match &node.last_error {
+        Some(error) if node.unsupervised && node.exit.is_some() && node.hold.is_none() => {
+            format!("{reason} ({error})")
+        }
+        Some(_) | None => reason,
     }
-    // A machine that boots is only asked again by then.
-    let wait = left
-        .filter(|_| node.stage != StageName::LeaseCreated)
-        .map(|left| format!(" ({left} left)"));
-
-    // Without a driver no event reports the failure, so show its cause here.
-    let is_dead = node.hold.is_none()
-        && (NodeStatus::of(node) == NodeStatus::Failed
-            || (node.unsupervised && node.stage == StageName::Failed));
-    let cause = node.last_error.as_ref().filter(|_| is_dead).map(|cause| format!(" ({cause})"));
-    format!("{}{}", node.bare_reason(), cause.or(wait).unwrap_or_default())
-}
-
-/// The time of the next retry of a node in a crash loop.
-fn next_retry(node: &NodeView) -> Option<reconciler_core::time::Timestamp> {
-    let is_looping = node.hold.is_some() && node.blocked_by == Some(HoldCode::CrashLoop);
-    if is_looping && !NodeStatus::keeps_machine(node) { node.due } else { None }
 }
 
 /// Describes the next retry of a held node, or the time for which it keeps its machine.
@@ -289,8 +277,10 @@ pub fn retry_line(view: &RunView, subject: &str) -> Option<String> {
             "{subject} keeps its machine for {left}, for `exec` and the next run; a release rents another"
         ));
     }
-    next_retry(node)?;
-    Some(format!("{subject} is retried in {left} if a driver is running; release it to retry now"))
+    let is_looping = node.blocked_by == Some(HoldCode::CrashLoop);
+    is_looping.then(|| {
+        format!("{subject} is retried in {left} if a driver is running; release it to retry now")
+    })
 }
 
 /// The ways out of a hold. `command` has the whole hash, which only programs need.
@@ -301,7 +291,7 @@ pub(crate) fn hold_advice(
     command: &str,
 ) -> Vec<String> {
     // Ending its hold would run the migration of the failed release under the old code.
-    if progress::failed_migrations(view).any(|job| Some(job) == hold.group().as_ref()) {
+    if failed_migrations(view).any(|job| Some(job) == hold.group().as_ref()) {
         return fix_and_deploy(context);
     }
     let may_be_code = [HoldCode::CrashLoop, HoldCode::Refused].contains(&hold.code);
@@ -363,6 +353,19 @@ fn migration(context: &Context, group: &GroupId, path: &str) -> Option<String> {
     })
 }
 
+/// The groups that were rolled back, and then the advice for all of them.
+fn rollback_lines(context: &Context, view: &RunView) -> Vec<String> {
+    let rolled_back = view.outstanding.iter().filter(|one| one.is_rollback());
+    let mut lines: Vec<_> = rolled_back.map(OutstandingView::line).collect();
+
+    // The hold of a failed migration comes with the same advice.
+    if !lines.is_empty() && failed_migrations(view).next().is_none() {
+        let up = context.command("up -d");
+        lines.push(format!("Fix or revert the file, code or image, then run `{up}`"));
+    }
+    lines
+}
+
 /// The lines below the tables: updates, drift, holds and differences from the file.
 fn remarks(context: &Context, view: &RunView) -> Vec<String> {
     let updates = view.groups.iter().filter_map(|group| Some((group, group.update.as_ref()?)));
@@ -394,8 +397,7 @@ fn remarks(context: &Context, view: &RunView) -> Vec<String> {
     let hosts = view.providers.iter().flat_map(|provider| &provider.unreachable_hosts);
     lines.extend(hosts.map(ToString::to_string));
     lines.extend(gated(view));
-    lines
-        .extend(view.outstanding.iter().filter(|one| one.is_rollback()).map(OutstandingView::line));
+    lines.extend(rollback_lines(context, view));
     for hold in &view.holds {
         lines.push(format!("hold {}: {}: {}", hold.subject, hold.code.as_str(), hold.text));
         lines.extend(retry_line(view, &hold.subject));

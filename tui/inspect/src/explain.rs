@@ -69,6 +69,7 @@ fn lines(view: &ExplainView) -> Vec<String> {
     }
     add("ready", if node.ready { "yes" } else { "no" });
     let extra = [
+        ("pid", node.pid.map(|pid| pid.to_string())),
         ("endpoint", node.addresses()),
         ("last error", node.last_error.clone()),
         ("due", node.due.map(style::time)),

@@ -66,7 +66,7 @@ pub async fn run(context: &Context, subject: &str, moment: Moment, short: bool) 
 
 fn details(view: &PastView) -> Vec<String> {
     let since = view.since.map(|at| format!(", since {}", style::time(at))).unwrap_or_default();
-    let stage = view.stage.map(|stage| format!("  {:<13} {}{since}", "stage", stage.as_str()));
+    let stage = view.stage.map(|stage| format!("  {:<13} {}{since}", "stage", stage.word()));
     let mut lines: Vec<_> = stage.into_iter().collect();
     let sections = [
         ("problem", view.problems.as_slice()),

@@ -36,6 +36,9 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// The file in a state directory that names the generation at which the run is left out.
 const UNLISTED: &str = "unlisted";
 
+/// The state in JSON of a run without a driver.
+const UNATTENDED: &str = "unattended";
+
 /// The state of a run on a server that was not asked.
 const ELSEWHERE: &str = "elsewhere";
 
@@ -197,7 +200,7 @@ async fn line(paths: &StatePaths) -> Line {
         RunState::Unattended if stopped => "stopped",
         // The driver holds the lock, but does not respond on its socket.
         RunState::Unattended if driven => "silent",
-        RunState::Unattended => "unattended",
+        RunState::Unattended => UNATTENDED,
     };
     Line {
         run: run.to_string(),
@@ -275,7 +278,11 @@ impl Line {
         );
         let run = &self.run;
         let dir = self.server.as_ref().map_or(self.dir.clone(), |server| format!("on {server}"));
-        let state = if self.down_at.is_some() { "down" } else { &self.state };
+        let state = match self.state.as_str() {
+            _ if self.down_at.is_some() => "down",
+            UNATTENDED => "unsupervised",
+            state => state,
+        };
         format!("{run:<20} {uuid:<10} {driver:>8} {state:<12} {ready:>11} {held:>6}  {dir}")
     }
 

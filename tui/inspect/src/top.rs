@@ -122,6 +122,7 @@ struct Row {
     gpu: (Option<f64>, Option<u64>),
     restarts: u64,
     uptime: Option<u64>,
+    pid: Option<u32>,
 }
 
 /// The rows of the two tables, each with its title.
@@ -134,6 +135,7 @@ fn rows(view: &UsageView) -> [(&'static str, Vec<Row>); 2] {
         gpu: (it.gpu_percent, it.gpu_memory_bytes),
         restarts: it.restarts,
         uptime: it.uptime_ms,
+        pid: None,
     });
     let nodes = view.nodes.iter().map(|it| Row {
         name: it.slot.to_string(),
@@ -148,6 +150,7 @@ fn rows(view: &UsageView) -> [(&'static str, Vec<Row>); 2] {
         gpu: (it.gpu_percent, it.gpu_memory_bytes),
         restarts: it.restarts,
         uptime: it.uptime_ms,
+        pid: it.pid,
     });
     [("GROUP", groups.collect()), ("NODE", nodes.collect())]
 }
@@ -176,13 +179,18 @@ fn tables(view: &UsageView, order: Order) -> Vec<String> {
             Order::Restarts => rows.sort_by_key(|row| Reverse(row.restarts)),
         }
         lines.extend((!lines.is_empty()).then(String::new));
-        lines.push(line([title, "RUNNING", "CPU", "MEMORY", "GPU", "VRAM", "RESTARTS", "UPTIME"]));
+        let has_pids = rows.iter().any(|row| row.pid.is_some());
+        let last = |pid: &str| if has_pids { format!("  {pid:>7}") } else { String::new() };
+        let titles = [title, "RUNNING", "CPU", "MEMORY", "GPU", "VRAM", "RESTARTS", "UPTIME"];
+        lines.push(line(titles) + &last("PID"));
         lines.extend(rows.iter().map(|row| {
             let (cpu, memory) = (usage_text::cpu(row.cpu), usage_text::memory(row.memory));
             let uptime = row.uptime.map_or_else(|| "-".to_owned(), style::length);
             let (gpu, vram) = (usage_text::cpu(row.gpu.0), usage_text::memory(row.gpu.1));
             let restarts = row.restarts.to_string();
+            let pid = row.pid.map_or_else(|| "-".to_owned(), |pid| pid.to_string());
             line([&row.name, &row.running, &cpu, &memory, &gpu, &vram, &restarts, &uptime])
+                + &last(&pid)
         }));
     }
     lines

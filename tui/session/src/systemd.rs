@@ -177,7 +177,7 @@ fn line(RunSummary { state, counts: (ready, want, held), retry }: RunSummary) ->
         RunState::Converged => "converged",
         RunState::Converging => "converging",
         RunState::Held => "held, needs an operator",
-        RunState::Unattended => "unattended",
+        RunState::Unattended => "unsupervised",
     };
     let held = if held > 0 { format!(", {held} held") } else { String::new() };
     let retry = retry.filter(|_| state != RunState::Converged);

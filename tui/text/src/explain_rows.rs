@@ -1,6 +1,6 @@
 //! Formats a node's explanation as label and value pairs, for both `explain` and the console.
 
-use driver_protocol::{ExplainView, FactValue};
+use driver_protocol::{ExplainView, FactValue, FactView};
 use reconciler_core::time::Timestamp;
 
 /// Pairs of a fact's stable name and its label in text, where the two differ.
@@ -24,13 +24,16 @@ fn label(name: &str) -> &str {
 
 /// The rule that matched and the facts it used. `time` formats timestamps.
 pub fn facts(view: &ExplainView, time: impl Fn(Timestamp) -> String) -> Vec<(&str, String)> {
-    let value = |value: &FactValue| match value {
-        FactValue::Text(text) => text.clone(),
-        FactValue::Count(count) => count.to_string(),
-        FactValue::At(at) => time(*at),
+    let value = |fact: &FactView| match (&fact.value, fact.name.as_str(), &view.node.second) {
+        // The facts name stages as JSON does.
+        (_, "stage", _) => view.node.stage.word().to_owned(),
+        (_, "beside", Some(second)) => second.stage.word().to_owned(),
+        (FactValue::Text(text), ..) => text.clone(),
+        (FactValue::Count(count), ..) => count.to_string(),
+        (FactValue::At(at), ..) => time(*at),
     };
     let rule = std::iter::once(("rule", view.rung.clone()));
-    rule.chain(view.facts.iter().map(|fact| (label(&fact.name), value(&fact.value)))).collect()
+    rule.chain(view.facts.iter().map(|fact| (label(&fact.name), value(fact)))).collect()
 }
 
 /// The node's blockers, each with the command that resolves it, followed by any drift.

@@ -5,6 +5,7 @@
 
 pub mod command_hint;
 pub mod explain_rows;
+pub mod headline;
 pub mod help;
 pub mod node_status;
 pub mod quotes;

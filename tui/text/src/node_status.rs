@@ -2,13 +2,16 @@
 
 use std::fmt;
 
-use driver_protocol::{EventView, NodeView};
+use driver_protocol::{EventView, NodeView, stage_text};
 use reconciler_core::{
     desired::HookPoint,
-    effect::{ActionKind, CommandKind},
+    effect::{ActionKind, CommandKind, ExitStatus},
     hold::HoldCode,
     observed::StageName,
+    time::Timestamp,
 };
+
+use crate::quotes::brief;
 
 /// The status of a node, as shown to people. JSON output has the underlying stage instead.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -154,30 +157,53 @@ impl fmt::Display for NodeStatus {
     }
 }
 
-/// The text of an event for people. A change of stage says what happened to the node.
+/// The text of an event for people. The event itself names stages as JSON does.
 pub fn event_text(event: &EventView) -> String {
-    use StageName as S;
-    let Some((attempt, from, to)) = driver_protocol::legacy::stage_change(event) else {
-        return event.text.clone();
+    match driver_protocol::legacy::stage_change(event) {
+        Some((attempt, from, to)) => format!("{attempt}{}", stage_text(from, to)),
+        None => event.text.clone(),
+    }
+}
+
+/// The cause of a node's failure and what happens next, as in `exit 3; retry in 34s`.
+///
+/// Returns `None` for a node that is not failing. `left` formats the time until a timestamp.
+pub fn failure(node: &NodeView, left: impl Fn(Timestamp) -> String) -> Option<String> {
+    let status = NodeStatus::of(node);
+    let has_given_up = status == NodeStatus::Held && node.hold == Some(HoldCode::CrashLoop);
+    if !has_given_up && !matches!(status, NodeStatus::Backoff | NodeStatus::Failed) {
+        return None;
+    }
+
+    let cause = match node.exit {
+        Some(ExitStatus::Code(0)) => "exited, but should keep running".to_owned(),
+        Some(ExitStatus::Code(code)) => format!("exit {code}"),
+        Some(ExitStatus::Signal(signal)) => format!("signal {signal}"),
+        Some(ExitStatus::Unknown) | None => brief(node.last_error.as_ref()?),
     };
-    let what = match (from, to) {
-        (None, S::New) => "added",
-        (Some(S::Destroyed), S::New) => "new attempt",
-        (Some(S::LeaseRequested), S::New) => "not created",
-        (_, S::New) => "cleaned up",
-        (_, S::LeaseRequested) => "creating",
-        (None | Some(S::New | S::LeaseRequested), S::LeaseCreated | S::EndpointKnown) => "created",
-        (Some(S::LeaseCreated), S::EndpointKnown) => "got an address",
-        (_, S::LeaseCreated | S::EndpointKnown) => "stopped",
-        (_, S::BootstrapRunning) => "starting",
-        (_, S::SwactorJoined) => "started",
-        (_, S::HandedOff) => "running",
-        (Some(S::HandedOff), S::Dormant) => "stable",
-        (_, S::Dormant) => "finished",
-        (_, S::Failed) => "failed",
-        (_, S::Destroyed) => "attempt ended",
+
+    let next = if has_given_up {
+        let noun = if node.failures == 1 { "failure" } else { "failures" };
+        format!("held after {} {noun}", node.failures)
+    } else if let Some(at) = next_retry(node) {
+        if node.unsupervised {
+            "no driver to retry it".to_owned()
+        } else {
+            format!("retry in {}", left(at))
+        }
+    } else {
+        node.bare_reason().to_owned()
     };
-    format!("{attempt}{what}")
+
+    Some(format!("{cause}; {next}"))
+}
+
+/// The time of a failing node's next try. Its `due` can also be the deadline of a step, the end of a
+/// wait, or a timer of the retry that is running.
+pub fn next_retry(node: &NodeView) -> Option<Timestamp> {
+    let is_running = (StageName::BootstrapRunning..=StageName::Dormant).contains(&node.stage);
+    let is_busy = is_running || node.pending.is_some() || node.wait.is_some();
+    if is_busy || NodeStatus::keeps_machine(node) { None } else { node.due }
 }
 
 /// True if the node waits on its own or its group's hold, and no retry is scheduled.
@@ -210,6 +236,62 @@ mod tests {
         });
         node.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
         serde_json::from_value(node).unwrap()
+    }
+
+    #[test]
+    fn a_failing_node_gives_its_cause_first() {
+        let looping = HoldCode::CrashLoop;
+        let destroy = ActionKind::Command(CommandKind::DestroyLease);
+        let cases = [
+            ("destroyed", json!({"due": 34}), "exit 3; retry in 34"),
+            ("destroyed", json!({"due": 9, "exit": {"signal": 9}}), "signal 9; retry in 9"),
+            (
+                "destroyed",
+                json!({"due": 9, "exit": {"code": 0}}),
+                "exited, but should keep running; retry in 9",
+            ),
+            ("new", json!({"due": 9, "exit": null, "last_error": "quota"}), "quota; retry in 9"),
+            ("destroyed", json!({"due": 9, "unsupervised": true}), "exit 3; no driver to retry it"),
+            (
+                "destroyed",
+                json!({"hold": looping, "blocked_by": looping}),
+                "exit 3; held after 2 failures",
+            ),
+            // These timers are no retries.
+            ("failed", json!({"due": 300, "pending": destroy}), "exit 3; the reason"),
+            ("bootstrap-running", json!({"due": 1, "hold": looping}), "exit 3; the reason"),
+        ];
+        let left = |at: Timestamp| at.as_millis().to_string();
+
+        for (stage, fields, expected) in cases {
+            let mut all =
+                json!({"wait": null, "failures": 2, "exit": {"code": 3}, "reason": "the reason"});
+            all.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+            assert_eq!(failure(&node(stage, &all), left).as_deref(), Some(expected), "{fields}");
+        }
+
+        let recovered = json!({"ready": true, "hold": looping, "last_error": "quota"});
+        assert_eq!(failure(&node("handed-off", &recovered), left), None);
+    }
+
+    #[test]
+    fn events_have_one_word_for_each_stage() {
+        let shown = |text: &str| {
+            let event = json!({
+                "seq": 1, "at": 0, "pass": 1, "subject": "web-0", "kind": "stage", "text": text,
+                "count": 1,
+            });
+            event_text(&serde_json::from_value(event).unwrap())
+        };
+
+        let steps = StageName::ALL.windows(2);
+        let words: Vec<_> = steps
+            .map(|step| shown(&format!("{} -> {}", step[0].as_str(), step[1].as_str())))
+            .collect();
+        let track = "leasing leased located starting joined running stable failed destroyed";
+        assert_eq!(words.join(" "), track);
+        assert_eq!(shown("attempt 2: created in stage new"), "attempt 2: new");
+        assert_eq!(shown("dormant -> endpoint-known"), "located (stopped)");
     }
 
     #[test]

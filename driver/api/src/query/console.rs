@@ -48,7 +48,7 @@ impl Workloads {
             Some(WorkloadView {
                 attempt: record.attempt.ordinal.get(),
                 release: shape.origin().releases.number_of(&slot.group, record.revision, u64::MAX),
-                pid: record.stage.workload().and_then(|workload| workload.get("pid")?.parse().ok()),
+                pid: record.pid(),
                 slot,
             })
         });

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use driver_operations::history::{Ribbons, letter};
 use driver_protocol::{NodeView, SurgeView};
+use executor_util::placeholder::uses_port;
 use reconciler_core::{
+    desired::ProbeCheck,
     hold::HoldCode,
     id::LogicalNodeId,
     observed::{
@@ -72,6 +74,8 @@ pub(crate) fn absent(snapshot: &Snapshot, slot: &LogicalNodeId, ribbon: String) 
         unsupervised: snapshot.driver.is_none(),
         location: None,
         last_error: None,
+        exit: None,
+        pid: None,
         endpoint: None,
         published: None,
         lease: None,
@@ -130,6 +134,7 @@ fn node(
         .or_else(|| left_dead(snapshot, record, rule))
         .unwrap_or_else(|| describe_rule(snapshot, rule.unwrap_or(&Rule::at_rest(record)), wait));
     let attempts = used_attempts(record, rule).unwrap_or_default();
+    let hint = port_hint(record, rule).unwrap_or_default();
     let is_silent = record.misses_agent() && record.outage().is_none();
     let doubt = if is_silent { "suspect: its agent is not responding; " } else { "" };
     NodeView {
@@ -153,18 +158,39 @@ fn node(
                     || record.outage().is_some()
             })
             .and_then(|reason| reason.until),
-        reason: format!("{}{doubt}{why}{attempts}", NodeView::reason_prefix(location.as_deref())),
+        reason: format!(
+            "{}{doubt}{why}{hint}{attempts}",
+            NodeView::reason_prefix(location.as_deref())
+        ),
         wait: wait.map(Wait::code),
         blocked_by: rule.and_then(blocking_hold),
         unsupervised: snapshot.driver.is_none(),
         location,
         last_error: last_error(record),
+        exit: record.failing_exit().cloned(),
+        pid: record.pid(),
         endpoint: record.stage.endpoint().map(endpoint),
         published: published(record),
         lease: record.stage.lease().map(|lease| lease.id.to_string()),
         second: None,
         ribbon,
     }
+}
+
+/// Advice for a node whose TCP probe fails, if only `$PORT` tells its program the port.
+fn port_hint(record: &NodeRecord, rule: Option<&Rule>) -> Option<&'static str> {
+    let Some(Rule::AwaitProbe(kind, _, error)) = rule else { return None };
+    let ProbeCheck::Tcp { port } = &record.policy.probes.of(*kind)?.check else { return None };
+    let boot = &record.spec.boot;
+    if error.as_str().is_empty() || boot.ports.len() > 1 || record.spec.port(port).port.is_some() {
+        return None;
+    }
+
+    // tidy: reads the command and the variables that the user has written
+    let names_port = |text: &String| text.contains("PORT") || uses_port(text);
+    let variables = boot.env.iter().filter(|(name, _)| *name != "PORT").map(|(_, value)| value);
+    let is_passed = boot.command.iter().chain(variables).any(names_port);
+    (!is_passed).then_some("; it must listen on the port in $PORT")
 }
 
 /// The end of the reason of a job that has failed before. A hold or a backoff gives the count itself.

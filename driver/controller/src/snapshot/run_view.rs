@@ -282,6 +282,7 @@ fn outstanding(snapshot: &Snapshot, waits: &Waits, one: &Outstanding) -> Outstan
         why,
         waits_for: party(one.waits_for),
         way_out: one.way_out.clone(),
+        releases: None,
     }
 }
 
@@ -296,6 +297,7 @@ fn outstanding_resource(one: OutstandingResource) -> OutstandingView {
         why: one.why,
         waits_for,
         way_out: one.way_out,
+        releases: None,
     }
 }
 

@@ -80,6 +80,7 @@ impl Round {
                 .reduce(u64::saturating_add),
             restarts: record.restarts().into(),
             uptime_ms,
+            pid: uptime_ms.and(record.pid()),
             unreachable: record.outage().is_some(),
             non_exhaustive: (),
         }

@@ -1,12 +1,12 @@
 //! Keeps a failed update visible after the driver has rolled it back.
 //!
 //! The nodes then match the live shape, but not what the user declared. The shape records this for
-//! each group until a file is applied or an edit changes that group.
+//! each group until a file is applied or the group gets another revision.
 
 use std::sync::Arc;
 
 use checkpoint::model::record::{ShapeRow, ShapeSource};
-use driver_protocol::{OutstandingKind, OutstandingView, legacy};
+use driver_protocol::{OutstandingKind, OutstandingView, RollbackReleases, legacy};
 use reconciler_core::{
     desired::ClusterShape,
     id::GroupId,
@@ -16,24 +16,37 @@ use reconciler_core::{
 /// One outstanding item for each group that was rolled back.
 pub fn rows(shape: &ClusterShape) -> impl Iterator<Item = OutstandingView> {
     shape.failed_updates().map(|(group, why)| {
-        let state = state_of(shape, group);
+        let releases = releases_of(shape, group);
+        let state = state_of(shape, group, releases);
         let rest = left_updated(shape, group).unwrap_or_default();
-        // Clients of release 0c5449bb recognise the last sentence.
-        let advice = "Fix or revert the file, code or image, then apply the file";
-        let why = format!("{state}: {why}{rest}. {advice}");
-        OutstandingView::for_operator(group.to_string(), OutstandingKind::RolledBack, why)
+        let why = format!("{state}: {why}{rest}{}", legacy::ROLLBACK_ADVICE);
+
+        let kind = OutstandingKind::RolledBack;
+        OutstandingView { releases, ..OutstandingView::for_operator(group.to_string(), kind, why) }
     })
 }
 
-fn state_of(shape: &ClusterShape, name: &GroupId) -> String {
-    let Some(group) = shape.group(name) else { return "was removed again".to_owned() };
+/// `None` if the update was no release, as in a journal of 0.1.1.
+fn releases_of(shape: &ClusterShape, name: &GroupId) -> Option<RollbackReleases> {
     let releases = &shape.origin().releases;
-    if releases.last_of(name).is_some_and(|(last, _)| last.end.is_some()) {
+    let mut deploys = releases.list.iter().filter(|release| release.kind == Kind::Deploy);
+    let failed = deploys.rfind(|release| release.groups.contains_key(name))?.number;
+
+    // A migration keeps the revision that has failed, since going back would run the old one again.
+    let live = shape.group(name).and_then(|group| releases.number_of(name, group.revision, failed));
+    Some(RollbackReleases { failed, restored: live.filter(|number| *number != failed) })
+}
+
+fn state_of(shape: &ClusterShape, name: &GroupId, releases: Option<RollbackReleases>) -> String {
+    let Some(group) = shape.group(name) else { return "was removed again".to_owned() };
+    if shape.origin().releases.last_of(name).is_some_and(|(last, _)| last.end.is_some()) {
         return "has failed, so its release was undone".to_owned();
     }
-    let release = releases.number_of(name, group.revision, u64::MAX);
-    let runs = release.map_or_else(|| group.revision.short(), |number| format!("release {number}"));
-    format!("runs {runs} and not the declared revision")
+
+    if let Some(RollbackReleases { failed, restored: Some(restored) }) = releases {
+        return format!("still runs release {restored}, because release {failed} failed");
+    }
+    format!("still runs revision {}, because its update failed", group.revision.short())
 }
 
 /// A sentence about the groups whose part of the last deploy succeeded, if `failed` was in it too.

@@ -13,3 +13,4 @@ pub(crate) mod run;
 
 pub use event::{event_data, failed_update, stage_change};
 pub use quotes::QUOTED_OUTPUT;
+pub use run::ROLLBACK_ADVICE;

@@ -7,6 +7,10 @@ use reconciler_core::{hold::HoldCode, reconcile::WaitCode, time::Timestamp};
 use super::event::hold_code;
 use crate::{FileProblemKind, OutstandingKind, UnreachableHost};
 
+/// The end of the `why` of a group that was rolled back. Clients of release 0c5449bb recognise the
+/// rollback by it, so drivers still send it.
+pub const ROLLBACK_ADVICE: &str = ". Fix or revert the file, code or image, then apply the file";
+
 const UNREACHABLE_SINCE: &str = " is unreachable since ";
 
 /// Splits `on LOCATION: REST`.
@@ -51,7 +55,7 @@ pub(crate) fn blocked_by(reason: &str) -> Option<HoldCode> {
 
 pub(crate) fn outstanding_kind(why: &str) -> OutstandingKind {
     let orphans = ["has orphaned resources; see `levelhead orphans list`", "end it there by hand"];
-    if why.ends_with(". Fix or revert the file, code or image, then apply the file") {
+    if why.ends_with(ROLLBACK_ADVICE) {
         OutstandingKind::RolledBack
     } else if why.starts_with("expired: ") {
         OutstandingKind::Expired

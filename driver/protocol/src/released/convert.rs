@@ -5,9 +5,12 @@
 
 use serde::{Deserialize, Deserializer};
 
-use reconciler_core::{hold::HoldCode, reconcile::WaitCode, time::Timestamp};
+use reconciler_core::{effect::ExitStatus, hold::HoldCode, reconcile::WaitCode, time::Timestamp};
 
-use crate::{FileProblemKind, OutstandingKind, UnreachableHost, legacy::run as legacy, released};
+use crate::{
+    FileProblemKind, OutstandingKind, RollbackReleases, UnreachableHost, legacy::run as legacy,
+    released,
+};
 
 fn each<A, B: From<A>>(items: Vec<A>) -> Vec<B> {
     items.into_iter().map(B::from).collect()
@@ -80,6 +83,8 @@ impl From<released::NodeView> for crate::NodeView {
             unsupervised: false,
             running_since: None,
             published: None,
+            exit: None,
+            pid: None,
             slot: view.slot,
             stage: view.stage,
             reached: view.reached,
@@ -120,6 +125,7 @@ impl From<released::OutstandingView> for crate::OutstandingView {
         Self {
             kind: legacy::outstanding_kind(&view.why),
             wait: legacy::wait(&view.why),
+            releases: None,
             subject: view.subject,
             count: view.count,
             why: view.why,
@@ -326,6 +332,8 @@ struct AnyNode {
     unsupervised: bool,
     published: Option<String>,
     running_since: Option<Timestamp>,
+    exit: Option<ExitStatus>,
+    pid: Option<u32>,
     location: Option<String>,
     #[serde(flatten)]
     released: released::NodeView,
@@ -339,12 +347,16 @@ impl<'de> Deserialize<'de> for crate::NodeView {
             unsupervised,
             published,
             running_since,
+            exit,
+            pid,
             location,
             released,
         } = AnyNode::deserialize(json)?;
         Ok(match wait {
             Some(wait) => Self {
                 running_since,
+                exit,
+                pid,
                 wait,
                 blocked_by,
                 unsupervised,
@@ -361,15 +373,16 @@ impl<'de> Deserialize<'de> for crate::NodeView {
 struct AnyOutstanding {
     kind: Option<OutstandingKind>,
     wait: Option<WaitCode>,
+    releases: Option<RollbackReleases>,
     #[serde(flatten)]
     released: released::OutstandingView,
 }
 
 impl<'de> Deserialize<'de> for crate::OutstandingView {
     fn deserialize<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
-        let AnyOutstanding { kind, wait, released } = AnyOutstanding::deserialize(json)?;
+        let AnyOutstanding { kind, wait, releases, released } = AnyOutstanding::deserialize(json)?;
         Ok(match kind {
-            Some(kind) => Self { kind, wait, ..released.into() },
+            Some(kind) => Self { kind, wait, releases, ..released.into() },
             None => released.into(),
         })
     }

@@ -122,5 +122,5 @@ fn each_convergence_is_one_event() {
     let mut events = env.journal().events(None, 1_000).unwrap();
     events.retain(|event| event.kind == "converged");
     assert_eq!(events.iter().map(|event| event.count).collect::<Vec<_>>(), [1, 1], "{events:#?}");
-    assert!(events[1].text.as_str().starts_with("2 of 2 nodes ready, generation 1"));
+    assert!(events[1].text.as_str().starts_with("2 of 2 nodes ready, change 1"));
 }

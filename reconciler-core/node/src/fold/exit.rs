@@ -55,6 +55,9 @@ pub fn ended(f: &mut NodeUpdate<'_>, lease: LeaseFacts, status: &ExitStatus, mes
             } else {
                 in_place::restart_or_fail(f, facts, Remains::Lease { lease });
             }
+            if let Some(retries) = &mut f.record.retries {
+                retries.exit = Some(status.clone());
+            }
         }
     }
 }

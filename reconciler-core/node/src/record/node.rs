@@ -224,6 +224,14 @@ impl NodeRecord {
         }
     }
 
+    /// The workload's process ID on the node's machine, if the provider reports one.
+    #[doc(hidden)]
+    pub fn pid(&self) -> Option<u32> {
+        // The ID of a process that has exited may belong to another one by now.
+        self.running_since()?;
+        self.stage.workload()?.get("pid")?.parse().ok()
+    }
+
     /// Whether the record is stable and needs no action.
     #[doc(hidden)]
     pub fn is_settled(&self) -> bool {

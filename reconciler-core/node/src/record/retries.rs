@@ -8,7 +8,7 @@ use crate::{
     desired::{
         GroupKind, LivenessBudget, Policy, ProbeKind, RestartPolicy, compact_serde::is_default,
     },
-    effect::FailureClass,
+    effect::{ExitStatus, FailureClass},
     hold::{Hold, HoldCode},
     id::{AttemptId, ProviderName},
     limits,
@@ -44,6 +44,9 @@ pub struct Retries {
     /// True if the create request with an unknown outcome reported an outage.
     #[serde(skip_serializing_if = "is_default")]
     pub(crate) outage_reported: bool,
+    /// The workload's exit, if that was the last failure. It is only displayed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) exit: Option<ExitStatus>,
 }
 
 /// The `nth` backoff delay, counted from 0.
@@ -173,6 +176,26 @@ impl NodeRecord {
         let hold = self.hold.as_deref()?;
         let ambiguous = hold.code == HoldCode::Implausible && self.ambiguity.is_some();
         if ambiguous { Some(hold) } else { self.retried_cleanup() }
+    }
+
+    /// The exit of the workload, if it is the slot's most recent error.
+    #[doc(hidden)]
+    pub fn failing_exit(&self) -> Option<&ExitStatus> {
+        let retries = self.retries.as_deref()?;
+
+        // A refusal ends an attempt, and a provider call fails, without touching the retry facts.
+        let has_later_error = if let NodeStage::Failed { failure, .. }
+        | NodeStage::Destroyed { failure: Some(failure), .. } = &self.stage
+        {
+            failure.at > retries.failed_at
+        } else {
+            self.retry.is_some() && !self.awaits_restart_in_place()
+        };
+        if has_later_error || self.is_ready() {
+            return None;
+        }
+
+        retries.exit.as_ref()
     }
 
     /// Resets the count of consecutive failures.

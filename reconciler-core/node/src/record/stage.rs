@@ -191,6 +191,23 @@ impl StageName {
 }
 
 impl StageName {
+    /// The stage's name in text for people. JSON and the journal have [`Self::as_str`].
+    #[doc(hidden)]
+    pub const fn word(self) -> &'static str {
+        match self {
+            Self::New => "new",
+            Self::LeaseRequested => "leasing",
+            Self::LeaseCreated => "leased",
+            Self::EndpointKnown => "located",
+            Self::BootstrapRunning => "starting",
+            Self::SwactorJoined => "joined",
+            Self::HandedOff => "running",
+            Self::Dormant => "stable",
+            Self::Failed => "failed",
+            Self::Destroyed => "destroyed",
+        }
+    }
+
     /// The stage as a plan records it. Becoming stable changes no step, so it must not make a plan
     /// stale.
     #[doc(hidden)]

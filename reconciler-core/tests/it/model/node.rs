@@ -246,7 +246,7 @@ pub(super) fn forbidden(record: &NodeRecord) -> Option<Answer> {
     let lost = is_in(record, &[StageName::LeaseRequested]) && !sent && !unknown;
     let dead = is_destroyed(record) && (sent || is_deleting(record));
     (lost || dead || (sent && unknown)).then(|| {
-        let name = record.stage.name().as_str();
+        let name = record.stage.name().word();
         let text = Redacted::new(&format!("the node's record is inconsistent in stage {name}"));
         act(Rule::Held(HoldCode::Unrecognised, text))
     })

@@ -19,8 +19,8 @@ use reconciler_core::{
     release::{Kind, Outcome},
 };
 use tokio::time::Instant;
-use tui_session::output::{deploy_text::listed, exit::Failure, print, progress::failed_migrations};
-use tui_text::quotes::brief;
+use tui_session::output::{deploy_text::listed, exit::Failure, print};
+use tui_text::{headline::failed_migrations, quotes::brief};
 
 use super::{
     output::{Output, Source},

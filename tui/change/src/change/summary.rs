@@ -1,8 +1,9 @@
 //! Prints the result of a change that has converged or is held.
 
 use driver_protocol::{
-    Edit, FileProblemKind, OutstandingKind, OutstandingView, ResourceView, RunState, RunView,
-    UpdateView, status::Status,
+    Edit, FileProblemKind, GroupView, OutstandingKind, OutstandingView, Plan, ResourceView,
+    RunState, RunView, UpdateView,
+    status::{Features, Status},
 };
 use reconciler_core::{drift::DriftKind, id::GroupId, resource::ResourceStatus};
 use tui_session::{
@@ -10,10 +11,13 @@ use tui_session::{
     context::Context,
     output::{
         exit::{Exit, Outcome},
-        print, progress, resource_text,
+        print, resource_text,
     },
 };
-use tui_text::quotes::brief;
+use tui_text::{
+    headline::{Headline, failed_migrations},
+    quotes::brief,
+};
 
 use super::{deploy::Deploy, wait::is_rolled_back};
 use crate::status_text::{fix_and_deploy, hold_advice, retry_line, warn_of_old_driver};
@@ -33,6 +37,49 @@ fn is_done_in_pause(edit: &Edit, view: &RunView) -> bool {
     ) && view.state == RunState::Held
         && view.holds.is_empty()
         && view.outstanding.iter().all(|one| one.kind == OutstandingKind::UpdatePaused)
+}
+
+/// True if an edit that deploys nothing has finished, and only an earlier failed deploy remains.
+fn is_done_after_failed_deploy(edit: &Edit, view: &RunView, is_empty: bool) -> bool {
+    let deploys_nothing = matches!(
+        edit,
+        Edit::Counts { .. }
+            | Edit::Stop { .. }
+            | Edit::Start { .. }
+            | Edit::Restart { .. }
+            | Edit::Remove { .. }
+            | Edit::Hosts { .. }
+            | Edit::MoveVolume(_)
+            | Edit::Orphans { .. }
+            | Edit::ClearExpiry { .. }
+    );
+
+    // A rollback that came after the edit may have undone it.
+    let is_earlier = is_empty || !is_rolled_back(view);
+
+    let migrations: Vec<_> = failed_migrations(view).cloned().collect();
+    let is_of_deploy = |one: &OutstandingView| {
+        one.is_rollback() || one.group().is_some_and(|group| migrations.contains(&group))
+    };
+    deploys_nothing
+        && is_earlier
+        && view.outstanding.iter().any(OutstandingView::is_rollback)
+        && view.outstanding.iter().all(is_of_deploy)
+}
+
+/// The reason that a `stop` or a `start` found nothing to do.
+fn why_unchanged(context: &Context, edit: &Edit, view: &RunView) -> Option<String> {
+    if let Edit::Stop { subjects } = edit {
+        return Some(format!("already stopped: {}", subjects.join(", ")));
+    }
+    let Edit::Start { subjects } = edit else { return None };
+
+    let is_named = |group: &&GroupView| subjects.iter().any(|name| name == group.group.as_str());
+    let job = view.groups.iter().filter(is_named).find(|group| group.completed.is_some());
+    let advice = job.map(|job| {
+        format!("; to run the job again: {}", context.command(&format!("run {}", job.group)))
+    });
+    Some(format!("not stopped: {}{}", subjects.join(", "), advice.unwrap_or_default()))
 }
 
 /// The jobs on hold, if a rollback has finished and nothing else remains. It leaves jobs alone.
@@ -81,6 +128,7 @@ pub(super) async fn show(
     context: &Context,
     session: &Session,
     edit: &Edit,
+    plan: Option<&Plan>,
     view: &RunView,
     resources: &[ResourceView],
     deploy: Option<&Deploy>,
@@ -90,17 +138,21 @@ pub(super) async fn show(
     } else {
         warn_of_old_driver(view);
     }
+
+    let is_empty = plan.is_some_and(|plan| plan.empty);
     let left = jobs_left_by_rollback(edit, view);
-    let done = is_done_in_pause(edit, view) || left.is_some();
+    let done = is_done_in_pause(edit, view)
+        || is_done_after_failed_deploy(edit, view, is_empty)
+        || left.is_some();
     let held = view.state == RunState::Held && !done;
-    let word = if held {
-        "held"
-    } else if done {
-        "done"
-    } else {
-        "converged"
-    };
-    print::note(format!("{word}: {}", progress::outcome(view, held)));
+
+    let headline = Headline::of(view, &Features::default());
+    print::note(match why_unchanged(context, edit, view) {
+        Some(why) if is_empty && !held => format!("nothing to do; {why}"),
+        _ if done => format!("done: {}", headline.counts),
+        _ => headline.to_string(),
+    });
+
     warn_of_unused_file(context, edit, view);
     let mut ending = Vec::new();
     if let Some(deploy) = deploy {
@@ -197,7 +249,7 @@ fn obstacles(context: &Context, view: &RunView, shown: &[GroupId]) -> Vec<Obstac
         let advice = hold_advice(context, view, hold, &context.command(&hold.way_out));
         all.push(Obstacle { cause, advice });
     }
-    let has_failed_migration = progress::failed_migrations(view).next().is_some();
+    let has_failed_migration = failed_migrations(view).next().is_some();
     let is_explained = |one: &&OutstandingView| {
         if one.is_rollback() {
             has_failed_migration

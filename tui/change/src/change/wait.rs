@@ -131,7 +131,8 @@ pub(super) async fn run(
                     progress.show(&view);
                 }
                 drop(progress);
-                let concluding = conclude(request, session, edit, &view, stops, deploy.as_ref());
+                let concluding =
+                    conclude(request, session, edit, plan, &view, stops, deploy.as_ref());
                 return Box::pin(concluding).await;
             }
             // A pending inspection can leave the run held without another pass, so do not wait for
@@ -148,6 +149,7 @@ async fn conclude(
     ChangeRequest { context, deadline, .. }: &ChangeRequest<'_>,
     session: &Session,
     edit: &Edit,
+    plan: Option<&Plan>,
     view: &RunView,
     stops: &mut StopSignals,
     deploy: Option<&Deploy>,
@@ -171,7 +173,8 @@ async fn conclude(
         check_provider_tests(context, session).await?;
     }
     show_jobs(context, &session.link, view).await;
-    summary::show(context, session, edit, view, &context.hints.resources(resources), deploy).await
+    let resources = context.hints.resources(resources);
+    summary::show(context, session, edit, plan, view, &resources, deploy).await
 }
 
 /// Fails if machines that `doctor` rented may still be billed.

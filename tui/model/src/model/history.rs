@@ -99,6 +99,8 @@ fn node_as_of(node: &NodeView, age: usize) -> Option<NodeView> {
         unsupervised: false,
         location: None,
         last_error: None,
+        exit: None,
+        pid: None,
         endpoint: None,
         published: None,
         lease: None,

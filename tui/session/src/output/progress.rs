@@ -6,8 +6,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use driver_protocol::{GroupView, NodeView, OutstandingKind, OutstandingView, RunState, RunView};
-use reconciler_core::{id::GroupId, tree::CollectTree as _};
+use driver_protocol::{GroupView, NodeView, RunState, RunView};
+use reconciler_core::id::GroupId;
 use tui_text::{command_hint::CommandHints, node_status::NodeStatus};
 
 use super::{escape, print, setbacks::Setbacks};
@@ -173,46 +173,4 @@ fn done(group: &GroupView) -> u32 {
 /// The number of nodes that should be running.
 const fn running_target(group: &GroupView) -> u32 {
     group.want.saturating_sub(group.off)
-}
-
-/// The text after `converged:` or `held:`. A held run may have all its nodes, so the cause comes first.
-pub fn outcome(view: &RunView, is_held: bool) -> String {
-    if is_held && let Some(jobs) = names(failed_migrations(view).map(ToString::to_string)) {
-        return format!("the job {jobs} failed, and the deploy was rolled back");
-    }
-    let mut counts = format!("{} of {} nodes ready", view.ready, view.want);
-    let scheduled = view.groups.iter().filter(|job| view.want == 0 && view.awaits_schedule(job));
-    if let Some(jobs) = names(scheduled.map(|job| job.group.to_string())) {
-        counts = format!("{counts}; scheduled: {jobs}");
-    }
-    let of_kind = |kind| view.outstanding.iter().filter(move |one| one.kind == kind);
-    let groups = |kind| names(of_kind(kind).filter_map(|one| Some(one.group()?.to_string())));
-    let held = names(view.holds.iter().map(|hold| hold.subject.clone()));
-    let causes = [
-        groups(OutstandingKind::RolledBack)
-            .map(|it| format!("the update of {it} failed and was rolled back")),
-        groups(OutstandingKind::UpdatePaused).map(|it| format!("the update of {it} is paused")),
-        groups(OutstandingKind::Expired).map(|it| format!("{it} reached a time or cost limit")),
-        held.map(|it| format!("{it} cannot go on")),
-    ];
-    causes.into_iter().flatten().filter(|_| is_held).chain([counts]).collect::<Vec<_>>().join("; ")
-}
-
-/// The jobs that are on hold after a deploy was rolled back, if other groups depend on them.
-pub fn failed_migrations(view: &RunView) -> impl Iterator<Item = &GroupId> {
-    let rolled_back = view.outstanding.iter().filter(|one| one.is_rollback());
-    let rolled_back: Vec<_> = rolled_back.filter_map(OutstandingView::group).collect();
-    let held = view.groups.iter().filter(|job| job.completed.is_some() && job.held > 0);
-    held.map(|job| &job.group).filter(move |job| {
-        let mut groups = view.groups.iter();
-        groups.any(|group| group.after.contains_key(*job) && rolled_back.contains(&group.group))
-    })
-}
-
-/// The first few of `all`, and the number of the others.
-fn names(all: impl Iterator<Item = String>) -> Option<String> {
-    const SHOWN: usize = 4;
-    let mut all = all.collect_tree::<BTreeSet<_>>().into_iter();
-    let first = all.by_ref().take(SHOWN).reduce(|list, name| list + ", " + &name)?;
-    Some(if all.len() == 0 { first } else { format!("{first} and {} more", all.len()) })
 }

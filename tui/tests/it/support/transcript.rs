@@ -10,7 +10,7 @@ use regex::Regex;
 const GAP: &str = "...";
 
 /// The values that differ between two correct runs, each with the word that replaces it.
-const VARYING: [(&str, &str); 13] = [
+const VARYING: [(&str, &str); 15] = [
     (r"\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b", "UUID"),
     (r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d)?(\.\d+)?|\d{8}T\d{6}", "TIME"),
     (r"\b(Mon|Tue|Wed|Thu|Fri|Sat|Sun) TIME [A-Z]+", "TIME"),
@@ -24,6 +24,9 @@ const VARYING: [(&str, &str); 13] = [
     (r":\d{5}\b", ":PORT"),
     (r"\$\d+\.\d+ spent", "AMOUNT spent"),
     (r"ready; waiting for the stable interval \(DURATION left\)", "steady"),
+    // A node's row in `status` has its stage, its attempt and its pid.
+    (r"\b(running|stable)( +\d+ )", "STAGE$2"),
+    (r"(STAGE +\d+) +\d+ ", "$1 PID "),
     // In the access log, any server and node may have answered.
     (r"^web@web\d(.*) HTTP/\S+ (.*) web-\d$", "SERVER $1 $2 NODE"),
     // A longer value widens its column.

@@ -36,6 +36,7 @@ pub(crate) fn note_failure(f: &mut NodeUpdate<'_>, class: FailureClass, leased: 
         retries.outages = retries.outages.saturating_add(1);
     }
     (retries.failed_at, retries.running) = (now, false);
+    retries.exit = None;
 }
 
 /// Records an outage that left the outcome of a create request unknown. It counts as one if no

@@ -227,8 +227,7 @@ pub(crate) fn forbidden(record: &NodeRecord) -> Option<Decision> {
 
 #[cold]
 fn hold_inconsistent(record: &NodeRecord) -> Decision {
-    let text =
-        format!("the node's record is inconsistent in stage {}", record.stage.name().as_str());
+    let text = format!("the node's record is inconsistent in stage {}", record.stage.name().word());
     let hold =
         Hold { code: HoldCode::Unrecognised, text: Redacted::new(&text), since: record.since };
     Decision::Move(Transition::Hold(hold))

@@ -77,6 +77,8 @@ fn stopped_group_stays_stopped_until_started() {
     world.end_driver(Signal::TERM);
     world.expect(0, &["start", "web", "--yes", "--file", "FILE"]);
     assert_eq!(world.pids().keys().collect::<Vec<_>>(), ["web-0", "web-1"]);
+    let again = world.expect(0, &["start", "web", "--yes", "--file", "FILE"]).err;
+    assert!(again.contains("not stopped: web") && !again.contains("converged"), "{again}");
     assert_eq!((ports(&world.status()), world.leases()), (ports_before, leases));
     let view = world.status();
     assert!(["web-0", "web-1"].iter().all(|slot| node(&view, slot)["attempt"] == 1), "{view}");

@@ -1,9 +1,13 @@
 //! The headless driver: shutdown, restart and config reloads.
 
+use std::fs;
+
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::support::world::{World, kill, node, servers, until, until_true};
+use crate::support::world::{
+    World, code, ended, group, kill, node, send, servers, until, until_true,
+};
 
 #[test]
 fn nodes_survive_driver_shutdown_and_are_adopted() {
@@ -28,6 +32,62 @@ fn nodes_survive_driver_shutdown_and_are_adopted() {
     });
     assert_eq!(node(&view, "web-1")["attempt"], 1);
     assert_eq!(world.pids()["web-1"], pids["web-1"]);
+}
+
+#[test]
+fn json_log_has_each_stage_and_warns_of_a_crash() {
+    let crashing = group("bad", 1, r#"["sh", "-c", "exit 3"]"#);
+    let world = World::new(&(servers("web", 1) + &crashing));
+    let mut driver = world.spawn("driver", &["driver", "--json", "FILE"]);
+    world.expect(0, &["wait", "--for", "driver", "FILE"]);
+    world.expect(0, &["wait", "web", "FILE"]);
+    until("a row gives the cause", || {
+        world.expect(0, &["status", "bad"]).out.contains("  exit 3; ").then_some(())
+    });
+
+    send(&driver, Signal::HUP);
+    assert_eq!(code(ended(&mut driver)), 143);
+
+    let log = fs::read_to_string(world.dir().join("driver.err")).unwrap();
+    let lines: Vec<Value> = log.lines().map(|line| line.parse().expect(line)).collect();
+    let of = |subject: &'static str, kind: &'static str| {
+        lines.iter().filter(move |line| {
+            line["fields"]["subject"] == subject && line["fields"]["kind"] == kind
+        })
+    };
+    let stages: Vec<_> =
+        of("web-0", "stage").filter_map(|line| line["fields"]["message"].as_str()).collect();
+    assert!(stages.join(" ").starts_with("new leasing leased starting joined running"), "{log}");
+    assert_eq!(of("bad-0", "failure").next().expect(&log)["level"], "WARN");
+}
+
+#[test]
+fn driver_under_nohup_ignores_a_hangup() {
+    let mut world = World::new(&servers("web", 1));
+    world.run_under(vec!["nohup".to_owned()]);
+    let mut driver = world.spawn("driver", &["driver", "FILE"]);
+    world.expect(0, &["wait", "--for", "driver", "FILE"]);
+
+    send(&driver, Signal::HUP);
+    world.expect(0, &["scale", "web=2", "--yes", "--detach"]);
+    world.expect(0, &["wait", "web"]);
+
+    send(&driver, Signal::INT);
+    assert_eq!(code(ended(&mut driver)), 130);
+}
+
+#[test]
+fn status_and_top_give_the_pid_of_a_process() {
+    let world = World::new(&servers("web", 1));
+    world.expect(0, &["up", "--yes", "FILE"]);
+    let pid = world.pids()["web-0"];
+
+    for verb in ["status", "top"] {
+        assert_eq!(node(&world.json(&[verb]), "web-0")["pid"], pid, "{verb}");
+        let table = world.expect(0, &[verb]).out;
+        let row = table.lines().find(|row| row.starts_with("web-0")).unwrap();
+        assert!(row.split_whitespace().any(|cell| cell == pid.to_string()), "{table}");
+    }
 }
 
 #[test]

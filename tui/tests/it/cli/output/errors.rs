@@ -77,7 +77,7 @@ fn readers_wait_for_an_exiting_driver() {
         assert_eq!(code(ended(&mut reader)), 0);
     }
     let reported = fs::read_to_string(world.dir().join("status.out")).unwrap();
-    assert!(reported.contains("unattended"), "{reported}");
+    assert!(reported.contains("unsupervised: "), "{reported}");
 }
 
 /// Covers a missing driver, a missing run, and wrong names, hashes and files.

@@ -11,6 +11,25 @@ fn web(command: &str) -> String {
 }
 
 #[test]
+fn a_count_edit_succeeds_and_keeps_the_failed_deploy_in_status() {
+    let world = World::new(&web(GOOD));
+    world.expect(0, &["up", "--yes", "FILE"]);
+    world.write(&unsettled(&web(r#"["false"]"#)));
+    world.expect(72, &["up", "--yes", "FILE"]);
+
+    // The first of these changes nothing.
+    for count in ["web=1", "web=2"] {
+        let scaled = world.expect(0, &["scale", count, "--yes", "--file", "FILE"]);
+        assert!(scaled.err.contains("done: "), "{scaled:?}");
+    }
+
+    let status = world.expect(0, &["status", "FILE"]).out;
+    assert!(status.contains("web: still runs release 1, because release 2 failed"), "{status}");
+    assert!(status.contains("release 2 failed, 1 is serving; 2 of 2 nodes ready"), "{status}");
+    assert_eq!(status.matches("Fix or revert").count(), 1, "{status}");
+}
+
+#[test]
 fn wait_exits_72_after_a_rollback_until_the_file_is_fixed() {
     let mut world = World::new(&web(GOOD));
     world.expect(0, &["up", "--yes", "FILE"]);

@@ -103,13 +103,13 @@ fn failed_update_is_rolled_back() {
     let reported: Value = serde_json::from_str(&done.out).unwrap();
     assert_eq!((&reported["state"], &reported["changed_by"]), (&json!("held"), &json!("driver")));
     let lacks = reported["outstanding"][0]["why"].as_str().unwrap();
-    assert!(lacks.contains("and not") && lacks.contains(failed), "{lacks}");
+    assert!(lacks.starts_with("still runs release 1") && lacks.contains(failed), "{lacks}");
     assert_eq!(world.pids(), before);
     let again = world.expect(72, &["up", "--yes", "FILE"]);
-    let line = again.err.lines().find(|line| line.starts_with("outstanding: web: runs "));
+    let line = again.err.lines().find(|line| line.starts_with("outstanding: web: still runs "));
     assert!(line.is_some_and(|line| line.contains(failed)), "{again:?}");
     assert!(
-        again.err.contains("held: the update of web failed and was rolled back; 3 of 3"),
+        again.err.contains("held: rolled back: release 4 failed, 1 is serving; 3 of 3"),
         "{again:?}"
     );
     let reported = until("the failed update is reported", || {
