@@ -20,7 +20,7 @@ use tui_server::RunningCommand;
 use tui_session::{
     args::{flags::FileFlag, global::OutputFormat, selection::Selection},
     context::Context,
-    driver_gone::is_gone,
+    driver_gone::{is_gone, watch_failure},
     output::{
         exit::{Exit, Failure, Outcome},
         print,
@@ -139,11 +139,15 @@ async fn watch(context: &Context, args: &StatusArgs) -> Outcome {
     let mut is_first = true;
     loop {
         let seen = tokio::select! {
-            seen = updates.next_update() => seen?,
+            seen = updates.next_update() => seen,
             reason = stops.requested() => return Ok(exit_of(reason)),
         };
-        // Only the current state matters, so skip notices of missed updates.
-        let Update::View(_) = seen else { continue };
+        match seen {
+            Ok(Update::View(_)) => {}
+            // Only the current state matters, so skip notices of missed updates.
+            Ok(Update::Gap(_) | Update::Failover | Update::Alive) => continue,
+            Err(error) => return Err(watch_failure(context, error).await),
+        }
         // The stream has only the nodes and resources.
         let status = match link.query(query::Status).await {
             // The stream reports why the driver has gone.

@@ -8,6 +8,7 @@ use driver_protocol::{NodeView, ResourceView, RunState};
 use reconciler_core::id::LogicalNodeId;
 use tui_session::{
     context::Context,
+    driver_gone::watch_failure,
     output::{
         exit::{Exit, Failure, Outcome},
         print,
@@ -37,17 +38,18 @@ pub async fn follow(context: &Context, link: &DriverClient) -> Outcome {
     let (mut pass, mut state) = (0, None);
     loop {
         let seen = tokio::select! {
-            seen = watcher.next_update() => seen?,
+            seen = watcher.next_update() => seen,
             reason = stops.requested() => return Ok(exit_of(reason)),
         };
         let view = match seen {
-            Update::View(view) => view,
-            Update::Alive => continue,
-            Update::Failover => {
+            Err(error) => return Err(watch_failure(context, error).await),
+            Ok(Update::View(view)) => view,
+            Ok(Update::Alive) => continue,
+            Ok(Update::Failover) => {
                 print_change(context, pass, "run", "gap", Update::FAILOVER)?;
                 continue;
             }
-            Update::Gap(why) => {
+            Ok(Update::Gap(why)) => {
                 print_change(context, pass, "run", "gap", &why)?;
                 continue;
             }

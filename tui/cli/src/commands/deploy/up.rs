@@ -14,7 +14,7 @@ use tui_session::{
     args::flags::{ApplyFlags, ConfirmFlags},
     background::{claim, launcher::Launcher},
     context::Context,
-    driver_gone::is_gone,
+    driver_gone::{is_gone, watch_failure},
     output::{
         deploy_text,
         exit::{Exit, Failure, Outcome},
@@ -173,9 +173,8 @@ async fn report_states(context: &Context, link: &DriverClient, edit: &Edit) -> O
         let view = match watcher.next_update().await {
             Ok(Update::View(view)) => view,
             Ok(Update::Gap(_) | Update::Failover | Update::Alive) => continue,
-            Err(error) if !is_gone(&error) => return Err(error.into()),
-            Err(_gone) if is_down => return Ok(Exit::Done),
-            Err(_gone) => return Err(driver_stopped()),
+            Err(error) if is_down && is_gone(&error) => return Ok(Exit::Done),
+            Err(error) => return Err(watch_failure(context, error).await),
         };
         is_down = !view.has_work();
         let word = match view.state {

@@ -60,6 +60,7 @@ async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadli
     };
     let mut watcher = link.watch();
     let mut last = None;
+    let mut has_lost_driver = false;
     let mut progress = Progress::new(&context.hints);
     loop {
         let seen = tokio::select! {
@@ -92,7 +93,15 @@ async fn wait_for(context: &Context, condition: &WaitCondition, deadline: Deadli
                 }
             }
             // The driver may be restarting.
-            Err(error) if is_gone(&error) => sleep(RETRY_PERIOD).await,
+            Err(error) if is_gone(&error) => {
+                if !std::mem::replace(&mut has_lost_driver, true) {
+                    let start = context.command("driver -d");
+                    print::note(format!(
+                        "lost the driver; waiting for one, which `{start}` starts"
+                    ));
+                }
+                sleep(RETRY_PERIOD).await;
+            }
             Err(error) => return Err(error.into()),
         }
     }

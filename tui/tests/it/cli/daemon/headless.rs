@@ -77,6 +77,20 @@ fn driver_under_nohup_ignores_a_hangup() {
 }
 
 #[test]
+fn watch_says_that_the_run_is_unsupervised_once_its_driver_is_killed() {
+    let mut world = World::new(&servers("web", 1));
+    world.drive();
+    let mut watch = world.spawn("watch", &["watch"]);
+    let printed = |name: &str| fs::read_to_string(world.dir().join(name)).unwrap();
+    until_true("it watches", || printed("watch.out").contains("run converged"));
+
+    world.end_driver(Signal::KILL);
+    assert_eq!(code(ended(&mut watch)), 69);
+    let error = fs::read_to_string(world.dir().join("watch.err")).unwrap();
+    assert!(error.contains("unsupervised") && error.contains("levelhead driver -d"), "{error}");
+}
+
+#[test]
 fn status_and_top_give_the_pid_of_a_process() {
     let world = World::new(&servers("web", 1));
     world.expect(0, &["up", "--yes", "FILE"]);
