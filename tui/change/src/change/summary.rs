@@ -15,7 +15,7 @@ use tui_session::{
     },
 };
 use tui_text::{
-    headline::{Headline, failed_migrations},
+    headline::{Condition, Headline, failed_migrations},
     quotes::brief,
 };
 
@@ -67,10 +67,20 @@ fn is_done_after_failed_deploy(edit: &Edit, view: &RunView, is_empty: bool) -> b
         && view.outstanding.iter().all(is_of_deploy)
 }
 
-/// The reason that a `stop` or a `start` found nothing to do.
+/// The reason that `edit` had nothing to do, given that its plan was empty. `None` for an edit that
+/// declares a state, which is met, and for one that has effects outside its plan.
 fn why_unchanged(context: &Context, edit: &Edit, view: &RunView) -> Option<String> {
     if let Edit::Stop { subjects } = edit {
         return Some(format!("already stopped: {}", subjects.join(", ")));
+    }
+    if let Edit::Migrate { group, to } = edit {
+        return Some(format!("{group} is already on provider {to}"));
+    }
+    if let Edit::ClearExpiry { reset: false, .. } = edit {
+        return Some("no limit has been reached".to_owned());
+    }
+    if *edit == Edit::None {
+        return Some("nothing was changed".to_owned());
     }
     let Edit::Start { subjects } = edit else { return None };
 
@@ -141,9 +151,8 @@ pub(super) async fn show(
 
     let is_empty = plan.is_some_and(|plan| plan.empty);
     let left = jobs_left_by_rollback(edit, view);
-    let done = is_done_in_pause(edit, view)
-        || is_done_after_failed_deploy(edit, view, is_empty)
-        || left.is_some();
+    let is_after_failure = is_done_after_failed_deploy(edit, view, is_empty);
+    let done = is_done_in_pause(edit, view) || is_after_failure || left.is_some();
     let held = view.state == RunState::Held && !done;
 
     let headline = Headline::of(view, &Features::default());
@@ -161,8 +170,10 @@ pub(super) async fn show(
     if matches!(edit, Edit::File { .. }) {
         ending.extend(outdated_options(context, view));
     }
-    // A `down` that is held cannot know yet which volumes will be left.
-    let resources = if held && *edit == Edit::Down { &[] } else { resources };
+    // A `down` that is held cannot know yet which volumes will be left. After a rollback the addresses
+    // are as they were, and would push the cause off the screen.
+    let is_news = !(held && (*edit == Edit::Down || headline.condition == Condition::RolledBack));
+    let resources = if is_news { resources } else { &[] };
     ending.extend(resource_text::outcome(edit, resources));
     let has_kept = resources.iter().any(|it| it.status == ResourceStatus::Kept);
     if has_kept && matches!(edit, Edit::Down | Edit::File { .. }) {
@@ -174,6 +185,10 @@ pub(super) async fn show(
             "on hold until you deploy a fix, because a rollback runs no job: {}",
             jobs.join(", ")
         ));
+    } else if is_after_failure {
+        let status = context.command("status");
+        let causes = headline.causes.join("; ");
+        print::note(format!("warning: still rolled back: {causes}; `{status}` has the cause"));
     } else {
         let obstacles = obstacles(context, view, deploy.map_or(&[], |deploy| &deploy.shown));
         obstacles.iter().flat_map(|obstacle| &obstacle.cause).for_each(print::note);
