@@ -58,7 +58,7 @@ pub fn title(trace: &TraceView) -> String {
 /// than `width`.
 pub fn lines(trace: &TraceView, started: &str, width: usize) -> Vec<(Option<Mark>, String)> {
     let goal = trace.goal.split(' ').map(short_digest).collect::<Vec<_>>().join(" ");
-    // tidy: reads the goal, whose wording is a released JSON value
+    // The stored wording is a released JSON value, so it is changed only here.
     let goal = goal.replace("at generation", "at change");
     let head = [
         format!("goal:     {goal}"),

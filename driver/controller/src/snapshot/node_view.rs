@@ -186,7 +186,7 @@ fn port_hint(record: &NodeRecord, rule: Option<&Rule>) -> Option<&'static str> {
         return None;
     }
 
-    // tidy: reads the command and the variables that the user has written
+    // A program that is given its port in another way does not need the variable.
     let names_port = |text: &String| text.contains("PORT") || uses_port(text);
     let variables = boot.env.iter().filter(|(name, _)| *name != "PORT").map(|(_, value)| value);
     let is_passed = boot.command.iter().chain(variables).any(names_port);

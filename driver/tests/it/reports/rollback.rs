@@ -1,6 +1,6 @@
 //! A rollback checks the restored nodes, and its run stays held until the user settles it.
 
-use driver::StartMode;
+use driver::{StartMode, view::Edit};
 use reconciler_core::{desired::ProbeKind, hold::HoldCode};
 
 use super::support::{fail_update, held, operation_reaches, probe};
@@ -87,18 +87,24 @@ fn held_rollback_repairs_its_nodes_and_finishes_once_they_pass() {
 }
 
 #[test]
-fn only_the_file_or_an_edit_of_the_group_settles_a_rollback() {
+fn only_the_file_or_down_settles_a_rollback() {
     for by_file in [true, false] {
         let env = update_env();
         let run = env.up(&[("web", 2)]);
         fail_update(&env, &run);
         run.rolled_back();
         run.stop();
+
+        // Neither a new driver nor an edit that deploys nothing settles it.
         let run = env.drive(StartMode::Driving);
-        // Neither a new driver nor an edit that leaves the group alone settles it.
-        run.edit(&counts(&[("web", 2)]));
+        run.edit(&counts(&[("web", 1)]));
+        run.until("one node is left", |view| view.nodes.len() == 1);
         run.rolled_back();
-        run.edit(&if by_file { env.declare(&[("web", 2)]) } else { counts(&[("web", 1)]) });
+        run.edit(&Edit::Stop { subjects: vec!["web".to_owned()] });
+        run.until("it is stopped", |view| view.nodes.iter().all(|node| node.off && !node.ready));
+        run.rolled_back();
+
+        run.edit(&if by_file { env.declare(&[("web", 2)]) } else { Edit::Down });
         run.converged();
         run.stop();
         let run = env.drive(StartMode::Driving);

@@ -1,7 +1,7 @@
 //! Rolling updates: the next driver finishes an interrupted update, and a failed update is rolled
 //! back automatically.
 
-use driver::{StartMode, view::Edit};
+use driver::StartMode;
 use reconciler_core::effect::{CommandKind, FailureClass};
 
 use crate::support::{
@@ -81,28 +81,4 @@ fn failed_update_is_rolled_back_by_the_driver() {
     run.stop();
     env.world.assert_invariants();
     assert_eq!(env.world.with(|state| state.leases.len()), 2);
-}
-
-#[test]
-fn failed_update_outlasts_a_count_edit_and_a_stop_but_not_down() {
-    let env = update_env();
-    let run = env.up(&[("web", 2)]);
-    let fails = Fault::Fail(FailureClass::Workload);
-    env.world.script(CommandKind::StartBootstrap, Some("web-0"), 50, fails);
-    run.edit(&with_command(&env, "broken"));
-    run.rolled_back();
-    env.world.clear_faults();
-
-    run.edit(&Edit::Counts { counts: [("web".parse().unwrap(), 1)].into() });
-    run.until("one node is left", |view| view.nodes.len() == 1);
-    run.rolled_back();
-
-    run.edit(&Edit::Stop { subjects: vec!["web".to_owned()] });
-    run.until("it is stopped", |view| view.nodes.iter().all(|node| node.off && !node.ready));
-    run.rolled_back();
-
-    run.edit(&Edit::Down);
-    run.until("the run is down", |view| view.nodes.is_empty());
-    run.converged();
-    run.stop();
 }

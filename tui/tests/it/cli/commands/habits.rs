@@ -96,7 +96,7 @@ fn spellings_of_other_tools_work_or_lead_to_the_right_command() {
     assert!(listed(&["status", "--all"]));
     assert!(!listed(&["status", "--all", "--prune"]) && !listed(&["status", "--all"]));
     let events = world.expect(0, &["events", "web-2"]).out;
-    assert!(events.contains(" stopped\n") && !events.contains("->"), "{events}");
+    assert!(events.contains(" located (stopped)\n") && !events.contains("->"), "{events}");
     world.expect(0, &["up", "--yes"]);
     assert!(listed(&["status", "--all"]));
 }

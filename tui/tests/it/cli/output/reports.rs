@@ -85,6 +85,6 @@ fn failed_deploy_names_the_groups_that_kept_it() {
     world.expect(0, &["up", "--yes"]);
     world.write(&file(2));
     let said = world.expect(72, &["up", "--yes"]).err;
-    assert!(said.contains("web: runs release 1"), "{said}");
+    assert!(said.contains("web: still runs release 1"), "{said}");
     assert!(said.contains("Release 2 still runs in worker; `levelhead rollback"), "{said}");
 }
