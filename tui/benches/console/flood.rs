@@ -63,7 +63,7 @@ fn number_after(screen: &str, label: &str) -> Option<f64> {
 /// The console is also the driver, so its process reads and merges the logs too.
 fn watch(home: &Path) -> io::Result<()> {
     let mut pty = Pty::start(levelhead(home, &["console", "--ascii"]), 120, 36)?;
-    pty.until(|screen| screen.contains("ready 100/100"))?;
+    pty.until(|screen| screen.contains("100 of 100 nodes ready"))?;
     pty.press(":perf\rF")?;
     pty.until(|screen| screen.contains("GET /items") && screen.contains(" frame "))?;
     pty.within(Duration::from_secs(2));

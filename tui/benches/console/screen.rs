@@ -18,9 +18,9 @@ const HEIGHT: u16 = 36;
 const KEYS: usize = 200;
 const SPAN: Duration = Duration::from_secs(5);
 
-/// The selected row of the fleet. The border to its left may have a scroll mark.
+/// The selected row of the fleet.
 fn selected(screen: &str) -> Option<&str> {
-    screen.lines().find_map(|line| Some(line.get(1..)?.split_once("|>")?.1))
+    screen.lines().find_map(|line| line.strip_prefix('>'))
 }
 
 /// Measures a console attached to a synthetic fleet of `nodes` nodes.
@@ -32,7 +32,7 @@ pub(crate) fn measure(nodes: usize) -> io::Result<()> {
     command.current_dir(home.path()).env("LC_ALL", "C.UTF-8").env_remove("NO_COLOR");
     let begun = Instant::now();
     let mut pty = Pty::start(command, WIDTH, HEIGHT)?;
-    let first = pty.until(|screen| screen.contains("levelhead"))?;
+    let first = pty.until(|screen| screen.contains("1:Nodes"))?;
     report("start to the first frame, attached", ms(first - begun), "ms", Some(100.0))?;
     pty.until(|screen| screen.contains("CONVERGED"))?;
     let case = |what: &str| format!("{what}, {nodes} nodes");
@@ -65,7 +65,7 @@ pub(crate) fn measure(nodes: usize) -> io::Result<()> {
 /// Measures an idle console. Ages change once a minute, so the list is scrolled to where none is
 /// due.
 fn idle(pty: &mut Pty) -> io::Result<()> {
-    pty.press("5")?;
+    pty.press("0")?;
     pty.within(Duration::from_secs(2));
     let (spent, woken) = (cpu_seconds(pty.pid())?, wakeups(pty.pid())?);
     let (bytes, _) = pty.within(SPAN);
@@ -75,7 +75,7 @@ fn idle(pty: &mut Pty) -> io::Result<()> {
     report("CPU while idle", used, "%", Some(0.1))?;
     report("wake-ups in 5 s while idle", woken, "", Some(3.0))?;
     report("bytes in 5 s while idle", figure(bytes), "B", Some(0.0))?;
-    pty.press("2")
+    pty.press("1")
 }
 
 /// Measures the latency from a key press to the output that reflects it.

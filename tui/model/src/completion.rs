@@ -1,6 +1,6 @@
 //! Completes `:` commands.
 
-use tui_kit::keymap::{COMMANDS, COUNT, GROUP, ROLLBACK, SUBJECT, UPDATE, named};
+use tui_kit::keymap::{COMMANDS, COUNT, GROUP, Intent, ROLLBACK, SUBJECT, UPDATE, View, named};
 
 use crate::model::{Model, action::UPDATE_ACTIONS};
 
@@ -10,7 +10,10 @@ const SHOWN_MAX: usize = 12;
 /// The possible completions of `text`.
 pub fn candidates(model: &Model, text: &str) -> Vec<String> {
     let Some((name, rest)) = text.split_once(' ') else {
-        let names = COMMANDS.iter().map(|command| command.name);
+        let offered = COMMANDS
+            .iter()
+            .filter(|command| !matches!(command.bare, Some(Intent::View(View::Alias(..)))));
+        let names = offered.map(|command| command.name);
         return names.filter(|name| name.starts_with(text)).map(str::to_owned).collect();
     };
     let Some(command) = named(name) else { return Vec::new() };

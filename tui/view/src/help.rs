@@ -1,9 +1,9 @@
-//! The help popup, with a page of everyday keys and then all bindings, those of the focused pane
+//! The help popup, with a page of everyday keys and then all bindings, those of the open tab
 //! first.
 
 use tui_kit::{
-    keymap::{Context, Scope},
-    style::{layout::Pane, palette::Role, text},
+    keymap::Scope,
+    style::{palette::Role, text},
 };
 use tui_model::model::Model;
 
@@ -35,11 +35,7 @@ pub(super) fn content(model: &Model) -> Content {
             body.push(row(&binding.shown, binding.of.what));
         }
     }
-    let focus = match model.table {
-        _ if model.logs.focused => "Logs",
-        Some(table) => table.title(),
-        None => model.pane.title(),
-    };
+    let focus = if model.logs.focused { "Logs" } else { model.tab.title() };
     Content {
         title: format!("Help: {focus}"),
         body,
@@ -53,14 +49,14 @@ const LOOK: &[(&str, &str)] = &[
     ("Enter", "show its details"),
     ("L", "go to its logs"),
     ("/", "filter the nodes, or search the logs"),
-    ("6 7 8 9", "services, hosts, volumes, jobs"),
-    ("H 0", "releases, problems"),
-    ("Esc", "go back"),
+    ("Tab", "go to the next tab; or press its number, or click it"),
+    ("space", "pause the view; [ and ] then move it by one pass"),
+    ("Esc", "cancel, or go back"),
     ("q", "quit"),
 ];
 const CHANGE: &[(&str, &str)] = &[
-    ("+ -", "edit the count of the selected group"),
-    ("p", "show the plan for that, and apply it"),
+    ("+ -", "edit the count of the selected group; Enter applies it"),
+    ("p", "show the plan in full"),
     ("r", "restart the selection, after a plan"),
     ("B", "roll back a deploy, after a plan"),
 ];
@@ -68,7 +64,7 @@ const CHANGE: &[(&str, &str)] = &[
 pub(super) fn first_page(model: &Model) -> Content {
     let changes = if model.options.read_only { &[] } else { CHANGE };
     let rows = changes.iter().chain(LOOK).map(|(usual, what)| {
-        let key = model.options.keys.label(Context::Browse(Pane::Fleet), usual);
+        let key = model.keys(usual);
         Line::of(Role::Strong, text::cell(&key, 10)).and(Role::Plain, *what)
     });
     Content {
@@ -88,27 +84,33 @@ const STATUSES: &[(&str, &str)] = &[
     ("Backoff", "failed, and will be retried automatically"),
     ("Failed", "failed, and is not retried"),
     ("Unreachable", "its host cannot be reached"),
-    ("Held", "needs an operator (see pane 5)"),
+    ("Held", "needs an operator; see the problems"),
     ("Terminating", "being stopped or deleted"),
 ];
 
 const FILTERS: &[(&str, &str)] = &[
     ("TEXT re:REGEX", "search names, statuses, reasons and errors"),
-    ("status:held", "by status; also group:web stage:boot hold:yes"),
+    ("status:held", "by status; also group:web stage:leased hold:yes"),
     ("age>5m age<30s", "by time since the node started"),
     ("!TERM", "exclude matches"),
 ];
 
 const STAGES: &[(&str, &str)] = &[
-    ("while moving", "five steps: new, lease, endpoint, bootstrap, handoff"),
-    ("", "and one stage letter per pass, newest last:"),
-    ("", "N new  L lease  E endpoint  B starting  H running"),
-    ("", "d stable  F failed  ? held  X deleting"),
-    ("", ". absent; an unexpected transition is underlined"),
+    ("new", "wanted, and has no machine yet"),
+    ("leasing", "its machine, container or process slot was requested"),
+    ("leased", "it has that"),
+    ("located", "its address is known"),
+    ("starting", "the workload is starting"),
+    ("joined", "the workload has started"),
+    ("running", "the workload is up"),
+    ("stable", "it has stayed up, and no step is left"),
+    ("failed", "the attempt has failed at the marked dot"),
+    ("destroyed", "the attempt is gone"),
 ];
 
 fn legend() -> impl Iterator<Item = Line> {
-    let sections = [("Node status", STATUSES), ("Filters", FILTERS), ("Stages", STAGES)];
+    let sections =
+        [("Node status", STATUSES), ("Filters", FILTERS), ("Stages, one for each dot", STAGES)];
     sections.into_iter().flat_map(|(title, rows)| {
         let rows = rows.iter().map(|(label, description)| row(label, description));
         std::iter::once(Line::of(Role::Strong, title)).chain(rows)

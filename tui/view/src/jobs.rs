@@ -70,7 +70,8 @@ pub(super) fn content(model: &Model, width: usize) -> Content {
     for group in groups(model) {
         body.extend((!body.is_empty()).then(Line::default));
         body.push(summary(model, group));
-        let nodes = model.shown.as_deref().map(|view| nodes_of(view, group)).unwrap_or_default();
+        let nodes =
+            model.shown.as_deref().map(|view| nodes_of(view, &group.group)).unwrap_or_default();
         body.extend(nodes.iter().take(NODES_MAX).flat_map(|node| rows(model, node, width)));
         if let more @ 1.. = nodes.len().saturating_sub(NODES_MAX) {
             body.push(Line::of(Role::Faint, format!("  and {more} more; :info lists all")));
@@ -85,7 +86,7 @@ pub(super) fn content(model: &Model, width: usize) -> Content {
 
 /// A node with its machine, and below it its outputs and its problem.
 fn rows(model: &Model, node: &NodeView, width: usize) -> Vec<Line> {
-    let (badge, job) = (Badge::of(node, model.past.is_some()), model.facts.jobs.get(&node.slot));
+    let (badge, job) = (Badge::of(node), model.facts.jobs.get(&node.slot));
     let rank =
         model.facts.rank(&node.slot).map(|rank| format!("rank {rank}  ")).unwrap_or_default();
     let head =

@@ -5,8 +5,8 @@
 //! May depend on: `driver-protocol`, `reconciler-core`, `tui-kit`, `tui-model`, `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
+mod draft;
 mod help;
-mod holds;
 mod jobs;
 mod operations;
 mod outcome;
@@ -21,7 +21,7 @@ mod screen;
 mod table;
 mod trace;
 
-pub use panes::header::due as header_due;
+pub use panes::{fleet::count_button_at, tabs::tab_at};
 pub use popup::{size as popup_size, text as popup_text};
 pub use replay::{Playback, bar as replay_bar};
 pub use screen::draw;

@@ -1,6 +1,6 @@
 //! Popups for the progress and result of a request.
 
-use driver_protocol::Refusal;
+use driver_protocol::{Refusal, RefusalKind};
 use tui_kit::style::{clock, palette::Role, text, time::Moment};
 use tui_model::model::Model;
 
@@ -10,40 +10,22 @@ use super::{
 };
 
 /// A request is in flight.
-pub(super) fn busy(model: &Model, what: &str, since: Moment) -> Content {
+pub(super) fn busy(model: &Model, title: &str, what: &str, since: Moment) -> Content {
     let age = clock::length(model.now.wall.since(since.wall));
     Content {
-        title: String::new(),
+        title: title.to_owned(),
         body: vec![Line::of(Role::Busy, format!("{what}, {age}"))],
-        foot: keys(model, &[("Esc", "close (the request continues)")]),
+        foot: keys(model, &[("Esc", "close")]),
     }
 }
 
-/// A plan was requested.
-pub(super) fn planning(model: &Model, since: Moment) -> Content {
-    let age = clock::length(model.now.wall.since(since.wall));
-    Content {
-        title: "Plan".to_owned(),
-        body: vec![Line::of(Role::Busy, format!("planning, {age}"))],
-        foot: keys(model, &[("Esc", "cancel")]),
+/// The title for a refused plan.
+pub(super) const fn title(refusal: &Refusal) -> &'static str {
+    match refusal.kind {
+        RefusalKind::Stale => "Stale",
+        RefusalKind::Invalid | RefusalKind::Forbidden => "Refused",
+        RefusalKind::Journal | RefusalKind::Unavailable | RefusalKind::Busy => "Failed",
     }
-}
-
-/// An apply is in flight.
-pub(super) fn waiting(model: &Model, since: Moment) -> Content {
-    let age = clock::length(model.now.wall.since(since.wall));
-    Content {
-        title: "Applying".to_owned(),
-        body: vec![Line::of(Role::Busy, format!("sent to the driver, {age}"))],
-        foot: keys(model, &[("Esc", "close (the apply continues)")]),
-    }
-}
-
-/// The plan is out of date.
-pub(super) fn stale(model: &Model, refusal: &Refusal, width: usize) -> Content {
-    let mut content = refused(model, "Stale", refusal, width);
-    content.foot = keys(model, &[("r", "plan again"), ("Esc", "close")]);
-    content
 }
 
 /// The request was refused or failed.
@@ -65,7 +47,7 @@ pub(super) fn refused(model: &Model, title: &str, refusal: &Refusal, width: usiz
 pub(super) fn unknown(model: &Model, why: &str, width: usize) -> Content {
     let theme = Theme::of(model);
     let advice = "The driver may or may not have accepted the request. Do not repeat it yet: wait for \
-        the console to reconnect, then check the generation and holds in the header.";
+        the console to reconnect, then check the events and the problems.";
     let mut body = wrapped(theme, Role::Bad, &format!("outcome unknown: {why}"), width);
     body.extend(wrapped(theme, Role::Plain, advice, width));
     Content { title: "Outcome unknown".to_owned(), body, foot: keys(model, &[("Esc", "close")]) }

@@ -3,11 +3,10 @@
 use ratatui::{
     buffer::Buffer,
     layout::Rect,
-    style::{Color, Modifier, Style},
+    style::{Color, Style},
     widgets::{Block, Widget},
 };
 use tui_kit::style::{
-    badge::Badge,
     glyphs::Glyphs,
     palette::{Palette, Role},
     text,
@@ -50,6 +49,11 @@ impl Line {
         self.0.iter().map(|(_, span)| text::columns(span)).sum()
     }
 
+    /// The text without its styles.
+    pub(super) fn text(&self) -> String {
+        self.0.iter().map(|(_, span)| span.as_str()).collect()
+    }
+
     /// Appends a span.
     pub(super) fn and(mut self, role: Role, text: impl Into<String>) -> Self {
         self.0.push((role, text.into()));
@@ -88,10 +92,6 @@ impl<'a> Pen<'a> {
         self.styled(self.theme.style(role), content);
     }
 
-    pub(super) fn underlined(&mut self, role: Role, content: &str) {
-        self.styled(self.theme.style(role).add_modifier(Modifier::UNDERLINED), content);
-    }
-
     pub(super) fn styled(&mut self, style: Style, content: &str) {
         let shown = text::fit(&self.theme.clean(content), self.room());
         let (x, _) = self.buf.set_stringn(self.x, self.row.y, shown, self.room(), style);
@@ -112,20 +112,17 @@ impl<'a> Pen<'a> {
         self.put(Role::Plain, " ");
     }
 
-    /// Writes node counts such as `1 Held  3 Running`.
-    pub(super) fn counts(&mut self, counts: &[(Badge, usize)]) {
-        for (index, (badge, count)) in counts.iter().enumerate() {
-            if index > 0 {
-                self.put(Role::Plain, "  ");
-            }
-            self.put(badge.role, &format!("{count} {}", badge.name));
-        }
-    }
-
     pub(super) fn line(&mut self, line: &Line) {
         for (role, content) in &line.0 {
             self.put(*role, content);
         }
+    }
+
+    /// Writes a line, and then spaces up to `width` columns and one more.
+    pub(super) fn padded(&mut self, line: &Line, width: usize) {
+        self.line(line);
+        let missing = width.saturating_add(1).saturating_sub(line.width());
+        self.put(Role::Plain, &" ".repeat(missing.min(self.room())));
     }
 
     /// Applies a style to the whole row, in place of its colours.
@@ -144,41 +141,47 @@ pub(super) fn lines(buf: &mut Buffer, theme: Theme, area: Rect, lines: &[Line]) 
 }
 
 /// Draws a border with a title.
-pub(super) fn frame(buf: &mut Buffer, theme: Theme, area: Rect, title: &str, focused: bool) {
+pub(super) fn frame(buf: &mut Buffer, theme: Theme, area: Rect, title: &str) {
     let area = area.intersection(buf.area);
     if area.is_empty() {
         return;
     }
-    let role = if focused { Role::Focus } else { Role::Plain };
     let room = usize::from(area.width).saturating_sub(4);
     let title = text::fit(&theme.clean(title), room);
     Block::bordered()
         .border_set(theme.glyphs.frame)
-        .border_style(theme.style(role))
+        .border_style(theme.style(Role::Focus))
         .title(title)
-        .title_style(theme.style(role))
+        .title_style(theme.style(Role::Focus))
         .render(area, buf);
 }
 
-/// Marks that there is more above or below `list`: on the right border of `frame`, or without a
-/// border at the end of its first row.
+/// Draws a horizontal line with a title on the first row of `area`.
+pub(super) fn rule(buf: &mut Buffer, theme: Theme, area: Rect, role: Role, title: &str) {
+    let Some(mut pen) = Pen::new(buf, theme, area, 0) else { return };
+    let dash = theme.glyphs.frame.horizontal_top;
+
+    pen.put(Role::Faint, dash);
+    pen.put(role, &format!(" {title} "));
+    pen.put(Role::Faint, &dash.repeat(pen.room()));
+}
+
+/// Marks in the last column that there is more above or below the rows which follow the first of
+/// `area`.
 pub(super) fn scroll_marks(
     buf: &mut Buffer,
     theme: Theme,
-    frame: Rect,
-    list: Rect,
+    area: Rect,
     (above, below): (bool, bool),
 ) {
     let (up, down) = if theme.glyphs.ascii { ("^", "v") } else { ("▲", "▼") };
-    let edge = frame.right().saturating_sub(1);
-    let (top, bottom) = if list.right() < frame.right() {
-        ((edge, list.y), (edge, list.bottom().saturating_sub(1)))
-    } else {
-        ((edge.saturating_sub(1), frame.y), (edge, frame.y))
-    };
-    for (is_shown, mark, (x, y)) in [(above, up, top), (below, down, bottom)] {
+    let edge = area.right().saturating_sub(1);
+    let marks =
+        [(above, up, area.y.saturating_add(1)), (below, down, area.bottom().saturating_sub(1))];
+
+    for (is_shown, mark, y) in marks {
         if is_shown {
-            lines(buf, theme, Rect::new(x, y, 1, 1), &[Line::of(Role::Busy, mark)]);
+            lines(buf, theme, Rect::new(edge, y, 1, 1), &[Line::of(Role::Busy, mark)]);
         }
     }
 }

@@ -2,16 +2,18 @@
 
 use driver_protocol::{ChangeKind, ChangeView, Edit, Plan, PlanGroupView, ResourceChangeView};
 use reconciler_core::plan::ResourceChangeKind;
-use tui_kit::style::{ansi::Styled, layout::Tier, palette::Role, text};
+use tui_kit::style::{ansi::Styled, palette::Role, text};
 use tui_model::model::{
     Model, action,
-    confirm::{Button, Confirmation, Prompt},
+    confirm::{Confirmation, Prompt},
     external::is_deploy,
 };
 
 use super::{
+    draft,
+    outcome::wrapped,
     paint::{Line, Theme},
-    popup::Content,
+    popup::{Content, keys},
 };
 
 /// The maximum number of changes listed. The rest are only counted.
@@ -23,7 +25,6 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
     let mut body = summary(plan, width);
     let cost = plan.cost.map(|cost| text::wrap(&cost.to_string(), width)).unwrap_or_default();
     body.extend(cost.into_iter().map(|line| Line::of(Role::Strong, line)));
-    body.extend(identity(model, plan, width));
     if model.is_unsupervised() && prompt.confirmation != Confirmation::Nothing {
         let note = text::wrap("This console then supervises the run until you quit.", width);
         body.extend(note.into_iter().map(|line| Line::of(Role::Plain, line)));
@@ -63,6 +64,8 @@ pub(super) fn content(model: &Model, prompt: &Prompt, width: usize) -> Content {
         }
         room = room.saturating_sub(group.changes.len());
     }
+    body.push(Line::default());
+    body.extend(wrapped(theme, Role::Faint, &format!("plan {}", plan.hash), width));
     Content { title: title(model, prompt), body, foot: foot(model, prompt, width) }
 }
 
@@ -104,25 +107,11 @@ fn title(model: &Model, prompt: &Prompt) -> String {
     }
     let plan = &prompt.plan;
     let counts = plan.groups.iter().filter(|group| group.from != group.to);
-    let edits: Vec<String> =
-        counts.map(|group| format!("{} {}->{}", group.group, group.from, group.to)).collect();
+    let arrow = model.glyphs().arrow;
+    let edits: Vec<String> = counts
+        .map(|group| format!("{} {} {arrow} {}", group.group, group.from, group.to))
+        .collect();
     format!("Apply plan?  {}", edits.join(", "))
-}
-
-fn identity(model: &Model, plan: &Plan, width: usize) -> Vec<Line> {
-    let view = model.live.as_deref();
-    let run = view.map(|view| view.run.to_string()).unwrap_or_default();
-    let seen = view.map(|view| view.pass.get()).unwrap_or_default();
-    let head = format!(
-        "run {run}   gen {} -> {}   pass {seen}   {} steps",
-        plan.base,
-        plan.target,
-        plan.steps.len()
-    );
-    let mut out = vec![Line::of(Role::Plain, head)];
-    let hash = text::wrap(&format!("plan sha256:{}", plan.hash), width);
-    out.extend(hash.into_iter().map(|line| Line::of(Role::Strong, line)));
-    out
 }
 
 /// The number of changes of each kind, wrapped to `width`.
@@ -220,114 +209,46 @@ fn change(theme: Theme, change: &ChangeView, width: usize) -> Line {
         .and(Role::Faint, format!("  {}", text::fit(&theme.clean(&change.why), room)))
 }
 
-/// The confirmation prompt and buttons. Kept short, because it is always visible.
+/// The consequence of the plan, and the keys. Kept short, because it is always visible.
 fn foot(model: &Model, prompt: &Prompt, width: usize) -> Vec<Line> {
-    let base = prompt.plan.base;
-    let live = model
-        .live
-        .as_ref()
-        .filter(|run| prompt.plan.is_superseded_in(run))
-        .map(|run| run.generation);
-    let mut out = if model.layout().tier == Tier::Minimal { vec![] } else { vec![Line::default()] };
-    if let Some(live) = live {
-        let key = key_of(model, if prompt.wants_name() { "Ctrl-R" } else { "r" });
-        let text =
-            format!("STALE: the run changed from gen {base} to {live}. Press {key} to plan again.");
-        out.extend(text::wrap(&text, width).into_iter().map(|line| Line::of(Role::Bad, line)));
-        return out;
+    let theme = Theme::of(model);
+    if model.is_stale(prompt) {
+        let again = if prompt.wants_name() { "Ctrl-R" } else { "r" };
+        let mut foot = wrapped(theme, Role::Bad, "The run has changed since this plan.", width);
+        foot.extend(keys(model, &[(again, "plans again"), ("Esc", "cancels")]).pop());
+        return foot;
     }
-    let demand = text::wrap(&demand(model, prompt), width);
-    out.extend(demand.into_iter().map(|line| Line::of(Role::Strong, line)));
+
+    let mut foot = wrapped(theme, Role::Strong, &consequence(model, prompt), width);
     if let Confirmation::Name(name) = &prompt.confirmation {
         let shown = text::cell(&format!("{}_", prompt.typed), name.len().saturating_add(1));
         let field = Line::of(Role::Plain, "Type ").and(Role::Strong, name).and(Role::Plain, ": [");
-        out.push(field.and(Role::Draft, shown).and(Role::Plain, "]"));
+        foot.push(field.and(Role::Draft, shown).and(Role::Plain, "]"));
     }
-    out.push(buttons(model, prompt));
-    out
-}
 
-fn key_of(model: &Model, usual: &str) -> String {
-    model.options.keys.label(model.key_context(), usual)
-}
-
-fn demand(model: &Model, prompt: &Prompt) -> String {
-    let plan = &prompt.plan;
-    let (apply, yes) = (key_of(model, "a"), key_of(model, "y"));
-    let changes = plan.groups.iter().flat_map(|group| &group.changes);
-    let ready = changes.filter(|it| it.kind == ChangeKind::Destroy && it.ready).count();
-    match &prompt.confirmation {
-        Confirmation::Nothing => {
-            "No changes. The run already matches the desired state.".to_owned()
-        }
-        Confirmation::Press if plan.empty && model.is_unsupervised() => {
-            format!("Changes no node. Press {apply} to supervise the run.")
-        }
-        Confirmation::Press if plan.empty => {
-            format!("Changes no node. Press {apply} to save the file.")
-        }
-        Confirmation::Press => format!("Destroys nothing. Press {apply} to apply."),
-        Confirmation::Yes if plan.stop > 0 || plan.restart > 0 => {
-            format!("{} Press {yes} to apply.", disruption(plan, ready))
-        }
-        Confirmation::Yes if plan.destroy == 0 => {
-            format!("A guardrail requires confirmation. Press {yes} to apply.")
-        }
-        Confirmation::Yes => {
-            format!("Destroys {}, none of them ready. Press {yes} to apply.", plan.destroy)
-        }
-        Confirmation::Name(_) => disruption(plan, ready),
-    }
-}
-
-/// Summarises the disruption that a plan causes.
-fn disruption(plan: &Plan, ready: usize) -> String {
-    let mut parts = Vec::new();
-    if plan.destroy > 0 {
-        parts.push(format!("destroys {} ({ready} ready)", plan.destroy));
-    }
-    for (verb, count) in
-        [("replaces", plan.replace), ("stops", plan.stop), ("restarts", plan.restart)]
-    {
-        if count > 0 {
-            parts.push(format!("{verb} {count}"));
-        }
-    }
-    let resources = &plan.resources;
-    let deleted = resources.iter().filter(|change| change.is_deletion());
-    parts.extend(deleted.map(|change| format!("deletes {}", change.id)));
-    if parts.is_empty() && plan.demand.is_some() {
-        return "A guardrail requires confirmation by name.".to_owned();
-    }
-    if parts.is_empty() {
-        let empties = plan.groups.iter().any(|group| group.to == 0 && group.from > 0);
-        return if empties { "Scales a group to zero." } else { "Removes resources." }.to_owned();
-    }
-    let end = if plan.destroy > 0 || plan.deletes_volumes() {
-        "this cannot be undone"
-    } else if plan.replace > 0 {
-        "new nodes take their place"
+    let hints: &[_] = if prompt.confirmation == Confirmation::Nothing {
+        &[("Esc", "closes")]
     } else {
-        "data is kept"
+        &[("Enter", "applies"), ("Esc", "cancels")]
     };
-    let text = format!("{}; {end}.", parts.join(", "));
-    let mut chars = text.chars();
-    chars.next().map_or(String::new(), |first| first.to_uppercase().chain(chars).collect())
+    foot.extend(keys(model, hints).pop());
+    foot
 }
 
-fn buttons(model: &Model, prompt: &Prompt) -> Line {
-    let cancel = key_of(model, "Esc");
-    let mark = |here: bool| if here { "*" } else { " " };
-    let (key, ready) = match &prompt.confirmation {
-        Confirmation::Nothing => return Line::of(Role::Strong, format!("[ Close {cancel} ]")),
-        Confirmation::Press => ("a", true),
-        Confirmation::Yes => ("y", true),
-        Confirmation::Name(name) => ("Enter", prompt.typed == *name),
-    };
-    let on_apply = if prompt.wants_name() { ready } else { prompt.button == Button::Apply };
-    let role = if ready { Role::Strong } else { Role::Faint };
-    let disabled = if ready { "" } else { "(disabled)" };
-    let key = key_of(model, key);
-    Line::of(Role::Strong, format!("[ Cancel {cancel} ]{} ", mark(!on_apply)))
-        .and(role, format!("[ Apply {key} ]{}{disabled}", mark(on_apply)))
+/// The part of a plan that must not scroll out of view.
+fn consequence(model: &Model, prompt: &Prompt) -> String {
+    let plan = &prompt.plan;
+    if prompt.confirmation == Confirmation::Nothing {
+        return "No changes. The run already matches the desired state.".to_owned();
+    }
+    if plan.empty {
+        let effect = if model.is_unsupervised() { "supervises the run" } else { "saves the file" };
+        return format!("Changes no node, and {effect}.");
+    }
+
+    let deleted = plan.resources.iter().filter(|change| change.is_deletion());
+    let mut parts: Vec<_> =
+        deleted.map(|change| format!("deletes {} and its data", change.id)).collect();
+    parts.push(draft::actions(plan));
+    format!("This {}.", parts.join("; "))
 }

@@ -30,7 +30,7 @@ pub fn size(model: &Model) -> (usize, usize) {
 pub(super) fn draw(model: &Model, buf: &mut Buffer, theme: Theme, screen: Rect) {
     let Some((content, area)) = lay_out(model, screen) else { return };
     blank(buf, area);
-    frame(buf, theme, area, &content.title, true);
+    frame(buf, theme, area, &content.title);
     let (body, foot) = parts(area, &content);
     let height = usize::from(body.height);
     let wanted = scrolled(model, usize::from(body.width), height);
@@ -71,8 +71,7 @@ fn scrolled(model: &Model, width: usize, height: usize) -> usize {
 /// The body of the open popup as plain text.
 pub fn text(model: &Model) -> String {
     let Some((content, _)) = lay_out(model, model.screen) else { return String::new() };
-    let line = |line: &Line| line.0.iter().map(|(_, text)| text.as_str()).collect::<String>();
-    let lines: Vec<String> = content.body.iter().map(line).collect();
+    let lines: Vec<String> = content.body.iter().map(Line::text).collect();
     lines.join("\n")
 }
 
@@ -136,14 +135,19 @@ fn content(model: &Model, popup: &Popup, width: usize) -> Content {
         Popup::Jobs { .. } => jobs::content(model, width),
         Popup::WriteBack => write_back(model, width),
         Popup::Quit => quit(model, width),
-        Popup::Plan { stage, .. } => match stage.as_ref() {
-            PlanStage::Prompt(prompt) => plan::content(model, prompt, width),
-            PlanStage::Requested { since, .. } => outcome::planning(model, *since),
-            PlanStage::Waiting { since, .. } => outcome::waiting(model, *since),
-            PlanStage::Stale(refusal) => outcome::stale(model, refusal, width),
-            PlanStage::Refused(refusal) => outcome::refused(model, "Refused", refusal, width),
-            PlanStage::Failed(refusal) => outcome::refused(model, "Failed", refusal, width),
-            PlanStage::Unknown { why, .. } => outcome::unknown(model, why, width),
+        Popup::Plan { .. } => match &model.plan {
+            Some(PlanStage::Prompt(prompt)) => plan::content(model, prompt, width),
+            Some(PlanStage::Requested { since, .. }) => {
+                outcome::busy(model, "Plan", "planning", *since)
+            }
+            Some(PlanStage::Waiting { since, .. }) => {
+                outcome::busy(model, "Applying", "sent to the driver", *since)
+            }
+            Some(PlanStage::Refused(refusal)) => {
+                outcome::refused(model, outcome::title(refusal), refusal, width)
+            }
+            Some(PlanStage::Unknown { why, .. }) => outcome::unknown(model, why, width),
+            None => Content::default(),
         },
     }
 }
@@ -185,7 +189,7 @@ fn write_back(model: &Model, width: usize) -> Content {
     Content {
         title: "Save the live counts to the cluster file?".to_owned(),
         body,
-        foot: keys(model, &[("y", "write"), ("Esc", "cancel")]),
+        foot: keys(model, &[("Enter", "saves"), ("Esc", "cancels")]),
     }
 }
 
@@ -213,7 +217,7 @@ fn back_up(model: &Model, volume: &ResourceName, width: usize) -> Content {
     Content {
         title: format!("Back up volume {volume}?"),
         body: body.collect(),
-        foot: keys(model, &[("y", "back up"), ("Esc", "cancel")]),
+        foot: keys(model, &[("Enter", "backs up"), ("Esc", "cancels")]),
     }
 }
 
@@ -222,8 +226,8 @@ fn quit(model: &Model, width: usize) -> Content {
         Run `levelhead up -d` to supervise them in the background.";
     let applying = "An apply is in progress. It continues after you quit.";
     let edits: Vec<String> =
-        model.draft.iter().map(|(group, it)| format!("{group} {}->{}", it.base, it.want)).collect();
-    let draft = format!("The draft will be discarded: {}.", edits.join(", "));
+        model.draft.iter().map(|(group, want)| format!("{group}={want}")).collect();
+    let draft = format!("Not applied: {}.", edits.join(", "));
     let notes = [
         (Role::Plain, model.options.embedded, embedded),
         (Role::Plain, model.is_applying(), applying),
@@ -236,10 +240,11 @@ fn quit(model: &Model, width: usize) -> Content {
     Content {
         title: "Quit?".to_owned(),
         body: body.collect(),
-        foot: keys(model, &[("y", "quit"), ("Esc", "cancel")]),
+        foot: keys(model, &[("Enter", "quits"), ("Esc", "cancels")]),
     }
 }
 
+#[derive(Default)]
 pub(crate) struct Content {
     pub(super) title: String,
     /// The scrollable lines.

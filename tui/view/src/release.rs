@@ -1,13 +1,8 @@
 //! The popup for releasing a hold.
 
-use tui_kit::{
-    keymap::Context,
-    style::{layout::Tier, palette::Role, text},
-};
-use tui_model::model::{
-    Model,
-    release::{ReleasePrompt, ReleaseStage},
-};
+use driver_protocol::ReleaseView;
+use tui_kit::style::{palette::Role, text};
+use tui_model::model::{Model, release::ReleaseStage};
 
 use super::{
     outcome,
@@ -19,11 +14,11 @@ pub(super) fn content(model: &Model, subject: &str, stage: &ReleaseStage, width:
     let title = format!("Release {subject}?");
     match stage {
         ReleaseStage::Inspecting { since, .. } => {
-            Content { title, ..outcome::busy(model, "inspecting", *since) }
+            outcome::busy(model, &title, "inspecting", *since)
         }
-        ReleaseStage::Prompt(prompt) => prompted(model, prompt, title, width),
+        ReleaseStage::Prompt(view) => prompted(model, view, title, width),
         ReleaseStage::Waiting { since, .. } => {
-            Content { title, ..outcome::busy(model, "sent to the driver", *since) }
+            outcome::busy(model, &title, "sent to the driver", *since)
         }
         ReleaseStage::Refused(refusal) => {
             let foot = keys(model, &[("r", "inspect again"), ("Esc", "close")]);
@@ -36,9 +31,8 @@ pub(super) fn content(model: &Model, subject: &str, stage: &ReleaseStage, width:
     }
 }
 
-fn prompted(model: &Model, prompt: &ReleasePrompt, title: String, width: usize) -> Content {
+fn prompted(model: &Model, view: &ReleaseView, title: String, width: usize) -> Content {
     let theme = Theme::of(model);
-    let view = &prompt.view;
     let mut body = Vec::new();
     let mut add = |role: Role, name: &str, value: &str| {
         let lines = text::wrap(&theme.clean(value), width.saturating_sub(6));
@@ -49,29 +43,8 @@ fn prompted(model: &Model, prompt: &ReleasePrompt, title: String, width: usize) 
     };
     view.holds.iter().for_each(|hold| add(Role::Bad, "hold", hold));
     view.seen.iter().for_each(|seen| add(Role::Plain, "found", seen));
-    add(Role::Strong, "hash", &format!("sha256:{}", view.hash));
-    let mut foot =
-        if model.layout().tier == Tier::Minimal { vec![] } else { vec![Line::default()] };
-    let note = "This releases the hold. The driver continues from the state shown above.";
-    foot.extend(text::wrap(note, width).into_iter().map(|line| Line::of(Role::Strong, line)));
-    let subject = theme.clean(&view.subject);
-    let shown =
-        text::cell(&format!("{}_", prompt.typed), text::columns(&subject).saturating_add(1));
-    let ready = prompt.typed == view.subject;
-    foot.push(
-        Line::of(Role::Plain, "Type ")
-            .and(Role::Strong, subject)
-            .and(Role::Plain, ": [")
-            .and(Role::Draft, shown)
-            .and(Role::Plain, "]"),
-    );
-    let role = if ready { Role::Strong } else { Role::Faint };
-    let state = if ready { "*" } else { " (disabled)" };
-    let cancel = if ready { " " } else { "*" };
-    let key = |usual| model.options.keys.label(Context::Typed, usual);
-    foot.push(
-        Line::of(Role::Strong, format!("[ Cancel {} ]{cancel} ", key("Esc")))
-            .and(role, format!("[ Release {} ]{state}", key("Enter"))),
-    );
-    Content { title, body, foot }
+
+    let note = "The driver continues from the state shown above.";
+    body.extend(outcome::wrapped(theme, Role::Strong, note, width));
+    Content { title, body, foot: keys(model, &[("Enter", "releases"), ("Esc", "cancels")]) }
 }

@@ -205,11 +205,10 @@ impl Menu<'_> {
         }
         let response = match &confirmation {
             Confirmation::Nothing if !starts_driver => return Ok(()),
-            Confirmation::Nothing | Confirmation::Press => {
+            Confirmation::Nothing | Confirmation::Enter => {
                 (self.choice("Apply this plan?", &["apply", "cancel"]).await == Some(0))
                     .then(|| "yes".to_owned())
             }
-            Confirmation::Yes => self.typed("yes").await,
             Confirmation::Name(name) => self.typed(name).await,
         };
         let Some(response) = response else {

@@ -20,7 +20,7 @@ use tui_session::{attach::Session, context::Context, output::exit::Failure};
 
 use super::{edits, local_access::refused};
 
-/// How often a console that began without a driver looks for one.
+/// How often the console checks whether the run has a driver.
 const SEARCH_PERIOD: Duration = Duration::from_millis(500);
 
 #[derive(Clone)]
@@ -73,9 +73,10 @@ impl Link {
         self.driver.subscribe()
     }
 
-    /// Follows the drivers of other commands. A console that began with a driver keeps that one.
+    /// Follows the drivers of other commands, so that a run whose driver was killed is shown as
+    /// unsupervised. With `--attach`, the console cannot tell that from a lost connection.
     pub(crate) async fn search(&self) -> Infallible {
-        if self.driver().is_some() {
+        if self.context.remote.is_some() || self.has_own_driver() {
             return std::future::pending().await;
         }
 

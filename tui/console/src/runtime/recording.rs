@@ -44,12 +44,6 @@ enum Line {
         /// True if the console had a log pane and the keys of the tools.
         #[serde(default)]
         tools: bool,
-        /// True if a group of one node had one row. The recorded keys move over the same rows.
-        #[serde(default)]
-        lone_rows: bool,
-        /// True if a compact screen had the logs below the fleet, which shortens a page.
-        #[serde(default)]
-        stacks_logs: bool,
     },
     /// The end of a shell or an editor.
     Finished {
@@ -123,8 +117,6 @@ impl Recorder {
             read_only,
             keys,
             tools,
-            lone_rows: true,
-            stacks_logs: true,
         })?;
         Ok(recorder)
     }
@@ -217,16 +209,8 @@ impl Player {
             }
             text.clear();
         }
-        let Some(Line::Begin {
-            version: TAPE_VERSION,
-            embedded,
-            read_only,
-            keys,
-            tools,
-            lone_rows,
-            stacks_logs,
-            ..
-        }) = lines.first()
+        let Some(Line::Begin { version: TAPE_VERSION, embedded, read_only, keys, tools, .. }) =
+            lines.first()
         else {
             return Err(TapeError::Unknown);
         };
@@ -234,11 +218,7 @@ impl Player {
         let keys = if *tools { keys } else { keys.without_tools() };
         // These options affect how keys are handled, so they must match the recording.
         let options = Options { embedded: *embedded, read_only: *read_only, keys, ..options };
-        let model = Model {
-            lone_rows: *lone_rows,
-            stacks_logs: *stacks_logs,
-            ..Model::new(options.clone(), screen.0, screen.1)
-        };
+        let model = Model::new(options.clone(), screen.0, screen.1);
         Ok(Self { lines, options, screen, at: 1, cut, last: None, model })
     }
 
@@ -319,12 +299,7 @@ impl Player {
         if to < self.at {
             self.at = 1;
             self.last = None;
-            let fresh = Model::new(self.options.clone(), self.screen.0, self.screen.1);
-            self.model = Model {
-                lone_rows: self.model.lone_rows,
-                stacks_logs: self.model.stacks_logs,
-                ..fresh
-            };
+            self.model = Model::new(self.options.clone(), self.screen.0, self.screen.1);
         }
         while self.at < to && self.forward() {}
     }

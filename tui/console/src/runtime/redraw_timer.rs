@@ -1,11 +1,7 @@
 //! Computes when the passing of time next changes the screen, so that an idle console can sleep.
 
 use reconciler_core::time::Millis;
-use tui_kit::style::{
-    clock,
-    layout::{Pane, Tier},
-    stage,
-};
+use tui_kit::style::{clock, columns::AGE_FROM, layout::Tab};
 use tui_model::model::{
     Link, Model,
     popup::{PlanStage, Popup},
@@ -28,71 +24,42 @@ pub(crate) fn next_wake(model: &Model) -> Option<Millis> {
         Link::Connecting | Link::Live => None,
     };
     let rows = model.rows_due.map(|due| due.since(now.wall));
-    let has_events = !model.paused && model.past.is_none() && model.layout().tier == Tier::Full;
-    let quiet = model.events_until().filter(|_| has_events).map(|until| until.since(now.wall));
-    [
-        flash,
-        link,
-        rows,
-        quiet,
-        of_table(model),
-        of_header(model),
-        of_fleet(model),
-        of_holds(model),
-        of_popup(model),
-    ]
-    .into_iter()
-    .flatten()
-    .min()
+    [flash, link, rows, of_list(model), of_popup(model)].into_iter().flatten().min()
 }
 
-/// Every table has ages or countdowns.
-fn of_table(model: &Model) -> Option<Millis> {
-    model.layout().table().map(|_| next_second(model))
+fn of_list(model: &Model) -> Option<Millis> {
+    if model.layout().list.is_empty() {
+        return None;
+    }
+    match model.tab {
+        Tab::Nodes => of_nodes(model),
+        Tab::Events | Tab::Problems => None,
+        // These have ages or countdowns.
+        Tab::Services | Tab::Hosts | Tab::Volumes | Tab::Jobs | Tab::Releases => {
+            Some(next_second(model))
+        }
+    }
 }
 
 fn next_second(model: &Model) -> Millis {
     Millis::new(1_000 - model.now.wall.as_millis() % 1_000)
 }
 
-fn of_header(model: &Model) -> Option<Millis> {
-    let view = model.shown.as_deref()?;
-    let due = tui_view::header_due(view)?;
-    clock::until_left_changes(due, model.now.wall)
-}
-
-fn of_fleet(model: &Model) -> Option<Millis> {
-    let layout = model.layout();
-    layout.pane(Pane::Fleet, model.pane)?;
-    let height = layout.list_height(Pane::Fleet, model.pane);
-    if model.overview || model.past.is_some() {
+fn of_nodes(model: &Model) -> Option<Millis> {
+    if model.past.is_some() {
         return None;
     }
-    let ages = layout.tier == Tier::Full;
-    let nodes = model.visible_nodes(height).into_iter();
     let now = model.now.wall;
-    nodes
-        .flat_map(|node| {
-            let age = ages.then(|| clock::until_age_changes(model.ages.start_of(node), now));
-            let due = stage::Shown::of(node).retry_at();
-            let rest =
-                model.rests_from(node).filter(|from| *from > now).map(|from| from.since(now));
-            [age, rest, due.and_then(|due| clock::until_left_changes(due, now))]
-        })
-        .flatten()
-        .min()
-}
+    let has_ages = usize::from(model.screen.width) >= AGE_FROM;
 
-fn of_holds(model: &Model) -> Option<Millis> {
-    let layout = model.layout();
-    layout.pane(Pane::Holds, model.pane)?;
-    let height = layout.list_height(Pane::Holds, model.pane);
-    let holds = model.shown.as_deref()?.holds.iter();
-    holds
-        .skip(model.holds.top())
-        .take(height)
-        .map(|hold| clock::until_age_changes(hold.since, model.now.wall))
-        .min()
+    let mut changes = vec![model.tracks.until_next(model.now.mono)];
+    for node in model.visible_nodes(model.layout().page) {
+        let age = has_ages.then(|| clock::until_age_changes(model.ages.start_of(node), now));
+        let rest = model.rests_from(node).filter(|from| *from > now).map(|from| from.since(now));
+        let retry = node.due.filter(|_| !node.ready && node.last_error.is_some());
+        changes.extend([age, rest, retry.and_then(|due| clock::until_left_changes(due, now))]);
+    }
+    changes.into_iter().flatten().min()
 }
 
 fn of_popup(model: &Model) -> Option<Millis> {
@@ -119,15 +86,11 @@ fn of_popup(model: &Model) -> Option<Millis> {
             let due = node.due.and_then(|due| clock::until_left_changes(due, model.now.wall));
             Some(due.map_or(age, |due| due.min(age)))
         }
-        Popup::Plan { stage, .. } => match stage.as_ref() {
+        Popup::Plan { .. } => match model.plan.as_ref()? {
             PlanStage::Requested { since, .. } | PlanStage::Waiting { since, .. } => {
                 Some(clock::until_age_changes(since.wall, model.now.wall))
             }
-            PlanStage::Prompt(_)
-            | PlanStage::Stale(_)
-            | PlanStage::Refused(_)
-            | PlanStage::Failed(_)
-            | PlanStage::Unknown { .. } => None,
+            PlanStage::Prompt(_) | PlanStage::Refused(_) | PlanStage::Unknown { .. } => None,
         },
     }
 }

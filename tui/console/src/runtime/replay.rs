@@ -64,7 +64,7 @@ async fn play(player: &mut Player) -> Result<(), ConsoleError> {
                         return Ok(());
                     }
                 }
-                Some(KeyEvent::Click(..)) => {}
+                Some(KeyEvent::Click(..) | KeyEvent::Paste(_)) => {}
                 Some(KeyEvent::Hangup) | None => return Err(ConsoleError::HungUp),
             },
             () = sleep(PACE), if playing => playing = player.advance(),

@@ -11,7 +11,7 @@ use tokio::{sync::watch, time::sleep};
 use tui_kit::options::Options;
 use tui_model::{
     connection::{Ask, Connection, ConsoleLink, DriverLink, Lost, Reply, Request},
-    message::{Cmd, Farewell, Msg, Perf},
+    message::{Cmd, Farewell, Key, Msg, Perf},
     model::{
         Model,
         external::{Finished, Program},
@@ -36,6 +36,8 @@ use crate::{
 
 /// The minimum interval between frames that are not a response to the user.
 const FRAME: Duration = Duration::from_millis(16);
+/// More characters than any field takes.
+const PASTE_MAX: usize = 256;
 
 /// Runs the console until the user quits, and records the session to `record` if given. The
 /// terminal is always restored before this returns.
@@ -250,7 +252,7 @@ impl Console {
                 }
             }
             Woken::Drivers(drivers) => self.model.show_drivers(drivers),
-            Woken::Key(key) => self.keys(key, &mut batch),
+            Woken::Key(key) => return self.keys(key),
             Woken::Reply(Some(reply)) => {
                 self.urgent = true;
                 batch.push(Msg::Reply(reply));
@@ -275,6 +277,10 @@ impl Console {
             }
             Woken::Signal(Caught::Resized) => batch.push(self.resize_message()?),
         }
+        self.fold_all(batch)
+    }
+
+    fn fold_all(&mut self, batch: Vec<Msg>) -> Result<Option<Farewell>, ConsoleError> {
         for msg in batch {
             if let Some(exit) = self.fold(msg)? {
                 return Ok(Some(exit));
@@ -283,18 +289,35 @@ impl Console {
         Ok(None)
     }
 
-    /// Adds all queued input to `batch`. A closed input channel counts as a hangup.
-    fn keys(&mut self, first: Option<KeyEvent>, batch: &mut Vec<Msg>) {
+    /// Handles all queued input. A closed input channel counts as a hangup.
+    fn keys(&mut self, first: Option<KeyEvent>) -> Result<Option<Farewell>, ConsoleError> {
+        self.urgent = true;
+        let mut exit = self.fold(Msg::Tick(self.clock.now()))?;
+
         let mut next = Some(first.unwrap_or(KeyEvent::Hangup));
-        while let Some(event) = next {
-            batch.push(match event {
-                KeyEvent::Key(key, read) => Msg::Key(key, self.clock.at(read)),
-                KeyEvent::Click(column, row) => Msg::Click { column, row },
-                KeyEvent::Hangup => Msg::Hangup,
-            });
+        while exit.is_none()
+            && let Some(event) = next
+        {
+            exit = match event {
+                KeyEvent::Key(key, read) => self.fold(Msg::Key(key, self.clock.at(read)))?,
+                KeyEvent::Paste(text) => self.paste(&text)?,
+                KeyEvent::Click(column, row) => self.fold(Msg::Click { column, row })?,
+                KeyEvent::Hangup => self.fold(Msg::Hangup)?,
+            };
             next = self.input.waiting();
         }
-        self.urgent = true;
+        Ok(exit)
+    }
+
+    /// Types the first line of `text` into the open field. Pasted text never acts as keys.
+    fn paste(&mut self, text: &str) -> Result<Option<Farewell>, ConsoleError> {
+        if !self.model.key_context().takes_text() {
+            return self.finish(Finished::Message("ignored the pasted text".to_owned()));
+        }
+
+        let now = self.clock.now();
+        let line = text.trim().chars().take_while(|c| !c.is_control()).take(PASTE_MAX);
+        self.fold_all(line.map(|c| Msg::Key(Key::Char(c), now)).collect())
     }
 
     fn resize_message(&mut self) -> Result<Msg, ConsoleError> {
@@ -424,7 +447,7 @@ impl Console {
         guarded(|| screen.paint(|frame| tui_view::draw(model, frame)))?;
         self.painted = Some(Instant::now());
         let now = self.clock.now();
-        self.fold_quietly(Msg::Painted(now));
+        self.fold(Msg::Painted(now))?;
         if self.model.perf.is_some() {
             let micros = u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX);
             let (keys, replies) = (self.input.len(), self.link.replies.len());

@@ -15,7 +15,7 @@ use std::{
 
 use crossterm::{
     cursor::{Hide, Show},
-    event::{DisableMouseCapture, EnableMouseCapture},
+    event::{DisableBracketedPaste, DisableMouseCapture, EnableBracketedPaste, EnableMouseCapture},
     execute, queue,
     style::force_color_output,
     terminal::{
@@ -79,7 +79,7 @@ impl Screen {
     pub(crate) fn enter(&mut self) -> io::Result<()> {
         ACTIVE.store(true, Ordering::SeqCst);
         enable_raw_mode()?;
-        execute!(io::stdout(), EnterAlternateScreen, Hide)?;
+        execute!(io::stdout(), EnterAlternateScreen, Hide, EnableBracketedPaste)?;
         self.clear()
     }
 
@@ -158,7 +158,7 @@ fn restore() -> io::Result<()> {
     } else {
         Ok(())
     };
-    let shown = execute!(io::stdout(), LeaveAlternateScreen, Show);
+    let shown = execute!(io::stdout(), DisableBracketedPaste, LeaveAlternateScreen, Show);
     disable_raw_mode().and(ended).and(shown).and(mouse)
 }
 
@@ -249,6 +249,7 @@ mod tests {
             ("\u{1b}[?1049h", "\u{1b}[?1049l"),
             ("\u{1b}[?25l", "\u{1b}[?25h"),
             ("?1003h", "?1003l"),
+            ("?2004h", "?2004l"),
         ] {
             let at =
                 |what: &str| text.find(what).unwrap_or_else(|| panic!("no {what:?} in {text}"));

@@ -26,10 +26,11 @@ use tui_model::message::Key;
 use super::guard::guarded;
 
 /// An event from the input thread.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum KeyEvent {
     /// A key press, and the time it was read.
     Key(Key, Instant),
+    Paste(String),
     /// A click, as column and row.
     Click(u16, u16),
     /// The terminal was closed. This is the last event.
@@ -182,6 +183,10 @@ fn drain(sender: &UnboundedSender<KeyEvent>) -> io::Result<bool> {
 
 /// Converts a crossterm event. The mouse wheel acts as the arrow keys.
 fn convert(event: &Event) -> Option<KeyEvent> {
+    if let Event::Paste(text) = event {
+        return Some(KeyEvent::Paste(text.clone()));
+    }
+
     let pressed = |key| KeyEvent::Key(key, Instant::now());
     let Event::Mouse(mouse) = event else { return key(event).map(pressed) };
     match mouse.kind {

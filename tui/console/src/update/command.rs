@@ -2,10 +2,7 @@
 
 use driver_protocol::Edit;
 use reconciler_core::id::{GroupId, LogicalNodeId, PassNumber};
-use tui_kit::{
-    keymap::named,
-    style::layout::{Pane, Table},
-};
+use tui_kit::{keymap::named, style::layout::Tab};
 use tui_model::{
     message::Cmd,
     model::{
@@ -21,8 +18,11 @@ use super::{
     change::{plan, plan::may_edit, release, tools},
     focus::{detail, filter_by, focus, resort},
     history,
-    input::{browse, copy, logs, table},
+    input::{browse, copy, logs},
 };
+
+/// The flag of `:restart` that stands for every group that is running.
+const ALL: &str = "--all";
 
 /// Runs a command line.
 pub(super) fn run(model: &mut Model, text: &str) -> Vec<Cmd> {
@@ -97,7 +97,7 @@ fn run_with_args(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
                 model.flash(problem.to_owned());
                 return Vec::new();
             }
-            focus(model, Pane::Fleet);
+            focus(model, Tab::Nodes);
             filter_by(model, filter);
         }
         "sort" => match SortKey::ALL.into_iter().find(|key| key.name() == rest) {
@@ -110,12 +110,15 @@ fn run_with_args(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
             }
         },
         "pass" => match rest.parse() {
-            Ok(pass) => history::enter(model, PassNumber::new(pass)),
+            Ok(pass) => {
+                focus(model, Tab::Nodes);
+                history::enter(model, PassNumber::new(pass));
+            }
             Err(_) => model.flash("usage: pass N"),
         },
         "go" => go(model, rest),
         "logs" if rest == "--access" => {
-            table::open(model, Table::Services);
+            focus(model, Tab::Services);
             logs::open(model);
         }
         "logs" => {
@@ -131,9 +134,24 @@ fn run_with_args(model: &mut Model, name: &str, rest: &str) -> Vec<Cmd> {
         "edit" if rest == "fresh" => tools::launch(model, Program::Editor { fresh: true }),
         "release" => return release::inspect(model, rest.to_owned()),
         "explain" => explain(model, rest),
+        "restart" if rest.split(' ').any(|word| word == ALL) => return restart_all(model, rest),
         verb => return request(model, verb, rest),
     }
     Vec::new()
+}
+
+/// As on the command line, this leaves out jobs, which would run again, and stopped groups.
+fn restart_all(model: &mut Model, rest: &str) -> Vec<Cmd> {
+    let groups = model.live.iter().flat_map(|view| &view.groups);
+    let serving = groups.filter(|group| group.completed.is_none() && group.off < group.want);
+    let names: Vec<&str> = serving.map(|group| group.group.as_str()).collect();
+    if names.is_empty() {
+        model.flash("no group is running");
+        return Vec::new();
+    }
+
+    let names = names.join(" ");
+    request(model, "restart", &rest.replace(ALL, &names))
 }
 
 /// Requests a plan for a command such as `:stop web`.
@@ -187,8 +205,6 @@ fn scale(model: &mut Model, rest: &str) {
     };
     if may_edit(model) {
         model.draft.set(&group, live, want);
-        let key = model.keys("p");
-        model.flash(format!("draft: {group} {live}->{want}; press {key} to preview and apply"));
     }
 }
 
@@ -224,5 +240,5 @@ pub(super) fn go(model: &mut Model, name: &str) {
         model.rebuild_rows();
     }
     model.fleet.pick(row);
-    focus(model, Pane::Fleet);
+    focus(model, Tab::Nodes);
 }

@@ -4,15 +4,10 @@ use std::sync::Arc;
 
 use driver_protocol::{Plan, Refusal, RefusalKind, RunView, refusal::refuse, released};
 use ratatui::layout::Rect;
-use tui_kit::style::layout::Tier;
 use tui_model::{
     connection::Reply,
     message::{Cmd, Farewell, Moment, Msg},
-    model::{
-        Link, Model,
-        popup::{PlanStage, Popup},
-        release::ReleaseStage,
-    },
+    model::{Link, Model},
 };
 
 use super::{
@@ -36,6 +31,7 @@ pub(crate) fn show(model: &mut Model, view: Arc<RunView>) -> Vec<Cmd> {
 }
 
 fn follow_up(model: &mut Model, mut cmds: Vec<Cmd>) -> Vec<Cmd> {
+    cmds.extend(plan::due(model));
     cmds.extend(explain::due(model));
     model.sync_logs();
     cmds
@@ -44,7 +40,7 @@ fn follow_up(model: &mut Model, mut cmds: Vec<Cmd>) -> Vec<Cmd> {
 fn dispatch(model: &mut Model, msg: Msg) -> Vec<Cmd> {
     match msg {
         Msg::Tick(now) => tick(model, now),
-        Msg::Painted(now) => painted(model, now),
+        Msg::Painted(now) => model.note_frame(now),
         Msg::Key(key, at) => {
             // The key may have been read before the last tick; time must not go backwards.
             if at.mono > model.now.mono {
@@ -55,7 +51,7 @@ fn dispatch(model: &mut Model, msg: Msg) -> Vec<Cmd> {
         }
         Msg::Click { column, row } => {
             model.dirty = true;
-            click::on(model, column, row);
+            return click::on(model, column, row);
         }
         Msg::Saved(saved) => {
             model.dirty = true;
@@ -125,23 +121,6 @@ fn tick(model: &mut Model, now: Moment) {
         model.dirty = true;
     }
     model.dirty |= stale;
-}
-
-/// Tells an open prompt that it has been drawn, unless the screen is too small to show it.
-fn painted(model: &mut Model, now: Moment) {
-    if model.layout().tier == Tier::TooSmall {
-        return;
-    }
-    if let Some(Popup::Plan { stage, .. }) = &mut model.popup
-        && let PlanStage::Prompt(prompt) = stage.as_mut()
-    {
-        prompt.painted(now.mono);
-    }
-    if let Some(Popup::Release { stage, .. }) = &mut model.popup
-        && let ReleaseStage::Prompt(prompt) = stage.as_mut()
-    {
-        prompt.painted(now.mono);
-    }
 }
 
 /// Fails for a damaged plan, which would be shown without the volumes that it deletes.

@@ -2,22 +2,19 @@
 
 use std::sync::Arc;
 
-use driver_protocol::{Refusal, RefusalCode, RefusalKind, RunView};
+use driver_protocol::{RefusalKind, RunView, refusal::refuse};
 use tui_model::{
     connection::Lost,
-    model::{
-        Link, Model,
-        popup::{PlanStage, Popup},
-    },
+    model::{Link, Model, popup::PlanStage},
 };
 
 use super::{
-    change::{recover, release},
+    change::{plan, recover, release},
     explain,
     focus::show,
 };
 
-/// Stores a new snapshot, and displays it unless the view is paused or in history mode.
+/// Stores a new snapshot, and displays it unless the view is paused.
 pub(super) fn snapshot(model: &mut Model, view: Arc<RunView>) {
     model.link = Link::Live;
     model.dirty = true;
@@ -25,7 +22,8 @@ pub(super) fn snapshot(model: &mut Model, view: Arc<RunView>) {
     if other_run {
         model.draft.clear();
         model.past = None;
-        model.flash("connected to a different run; the draft was discarded");
+        model.paused = false;
+        model.flash("connected to a different run");
     }
     if let Some(pid) = takeover(model, &view) {
         model.flash(format!("another driver took over: pid {pid}"));
@@ -39,14 +37,13 @@ pub(super) fn snapshot(model: &mut Model, view: Arc<RunView>) {
     model.skipped = model.skipped.saturating_add(apart.saturating_sub(1));
     let gone = model.draft.follow(&view);
     if let Some(group) = gone.first() {
-        model.flash(format!("group {group} was removed; its draft was discarded"));
+        model.flash(format!("group {group} was removed, so its count was not changed"));
     }
     let same_run = if other_run { None } else { model.live.as_deref() };
     model.live_ages = Arc::new(model.live_ages.next(same_run, &view));
-    model.live_tracks = Arc::new(model.live_tracks.next(same_run, &view));
+    model.tracks.follow(same_run, &view, model.now.mono);
     model.live = Some(view);
-    let frozen = model.paused || model.past.is_some();
-    if !frozen || model.shown.is_none() {
+    if !model.paused || model.shown.is_none() {
         show(model, model.live.clone());
     }
 }
@@ -71,31 +68,21 @@ pub(super) fn lost(model: &mut Model, lost: Lost) {
     model.link = Link::Lost(lost);
 }
 
-/// Updates the plan popup when its request can no longer be answered.
+/// Updates the plan when its request can no longer be answered.
 fn interrupt(model: &mut Model, why: &str) {
-    let detached = model.is_applying();
-    let Some(Popup::Plan { stage, .. }) = &mut model.popup else {
-        if detached {
-            model.flash("lost the driver during an apply; its outcome is unknown");
-        }
-        return;
-    };
-    let next = match stage.as_ref() {
-        PlanStage::Requested { .. } => Some(PlanStage::Failed(Refusal {
-            kind: RefusalKind::Unavailable,
-            code: RefusalCode::Other,
-            message: format!("cannot get a plan: {why}"),
-            moved: Vec::new(),
-            hint: None,
-        })),
-        PlanStage::Waiting { id, .. } => Some(PlanStage::Unknown { id: *id, why: why.to_owned() }),
-        PlanStage::Prompt(_)
-        | PlanStage::Stale(_)
-        | PlanStage::Refused(_)
-        | PlanStage::Failed(_)
-        | PlanStage::Unknown { .. } => None,
-    };
-    if let Some(next) = next {
-        **stage = next;
+    let is_open = plan::is_open(model);
+    if model.is_applying() && !is_open {
+        model.flash("lost the driver during an apply; its outcome is unknown");
     }
+
+    model.plan = match model.plan.take() {
+        Some(PlanStage::Waiting { id, .. }) => Some(PlanStage::Unknown { id, why: why.to_owned() }),
+        // The next driver plans the draft again.
+        _ if !is_open => None,
+        Some(PlanStage::Requested { .. }) => {
+            let message = format!("cannot get a plan: {why}");
+            Some(PlanStage::Refused(refuse(RefusalKind::Unavailable, message)))
+        }
+        unaffected => unaffected,
+    };
 }

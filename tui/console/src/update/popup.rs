@@ -7,23 +7,25 @@ use tui_model::{
 };
 
 use super::{
-    history,
+    history::{Direction, next_to},
     input::{browse, copy, logs, scroll::scroll},
 };
 
 /// Performs the action of a key.
 pub(super) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
     match (&model.popup, intent) {
-        (Some(Popup::Quit), Intent::Response(Response::Yes)) => {
+        (Some(Popup::Quit), Intent::Response(response)) if response.confirms() => {
             return vec![Cmd::Quit(Farewell::Asked)];
         }
         (_, Intent::Response(Response::Back)) => model.popup = None,
-        (_, Intent::View(View::Copy)) => return copy::of_popup(model),
+        (_, Intent::View(View::Copy)) => {
+            return copy::copied(model, Some(tui_view::popup_text(model)));
+        }
         (Some(Popup::Pass { .. }), Intent::View(View::Backward)) => {
-            history::step(model, history::Direction::Backward);
+            turn_pass(model, Direction::Backward);
         }
         (Some(Popup::Pass { .. }), Intent::View(View::Forward)) => {
-            history::step(model, history::Direction::Forward);
+            turn_pass(model, Direction::Forward);
         }
         (Some(Popup::Detail { .. }), Intent::View(View::Raw)) => toggle_raw(model),
         (_, Intent::View(View::Log(_))) => {
@@ -40,6 +42,16 @@ pub(super) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
         (_, _) => scroll(model, intent),
     }
     Vec::new()
+}
+
+/// Shows the next or the previous pass in its popup.
+fn turn_pass(model: &mut Model, direction: Direction) {
+    if let (Some(Popup::Pass { pass, top }), Some(live)) = (&mut model.popup, &model.live)
+        && let Some(next) = next_to(&live.passes, *pass, direction)
+    {
+        *pass = next;
+        *top = 0;
+    }
 }
 
 /// Toggles between a node's details and its raw record.

@@ -3,15 +3,14 @@
 
 use std::sync::Arc;
 
-use driver_protocol::{ChangeKind, Edit, PassView, RunState, released::RunView};
-use ratatui::style::{Color, Modifier};
-use reconciler_core::{id::PassNumber, observed::StageName, time::Timestamp};
+use driver_protocol::{ChangeKind, Edit, RunState, released::RunView};
+use ratatui::style::Color;
+use reconciler_core::observed::StageName;
 use serde_json::{Value, json};
-use tui_console::runtime::recording::Player;
 use tui_kit::options::Options;
 use tui_model::{
     connection::Reply,
-    message::{Cmd, Key, Moment, Msg},
+    message::{Cmd, Key, Msg},
     model::RowId,
 };
 
@@ -80,17 +79,9 @@ fn text(console: &Console) -> String {
     console.screen(120, 36).backend().to_string()
 }
 
-/// Sets the clock to `seconds` after the snapshot. Returns true if that needs a redraw.
-fn advance(console: &mut Console, seconds: u64) -> bool {
-    console.model.take_dirty();
-    let wall = Timestamp::from_millis(AT + seconds * 1_000);
-    console.msg(Msg::Tick(Moment { wall, ..console.now() }));
-    console.model.take_dirty()
-}
-
 #[test]
 fn groups_releases_and_jobs() {
-    for (name, keys) in [("site", ""), ("releases", "Hj"), ("jobs", "Oj"), ("job_details", "Oj\n")]
+    for (name, keys) in [("site", ""), ("releases", "6j"), ("jobs", "5j"), ("job_details", "5j\n")]
     {
         for (width, height) in [(120, 36), (80, 24), (40, 10)] {
             let mut console = with_facts(options(), width, height);
@@ -110,52 +101,15 @@ fn the_row_of_a_single_node_stands_for_its_group() {
     console.key(Key::Enter);
     console.type_in("oo+");
     assert_eq!(console.model.selected(), Some(&RowId::Node("db-0".parse().unwrap())));
-    assert!(text(&console).contains("want 1 (draft 2)"));
+    console.assert_shows(&[">db-0       Running      [-] 2 [+]"]);
     let counts = [("db".parse().unwrap(), 2)].into();
     assert_eq!(Edit::from(console.ask("").1), Edit::Counts { counts });
 }
 
 #[test]
-fn an_earlier_recording_selects_the_same_rows_as_it_did() {
-    let begin = json!({
-        "line": "begin", "version": 1, "width": 80, "height": 24, "embedded": false, "read_only": false,
-    });
-    let messages = [Msg::Snapshot(Arc::new(site())), Msg::Key(Key::Down, Moment::default())];
-    let [first, second] = messages.map(|msg| json!({ "line": "msg", "msg": msg }));
-    let tape = format!("{begin}\n{first}\n{second}\n");
-    let mut player = Player::read(tape.as_bytes(), options(), (80, 24)).unwrap();
-    player.seek(usize::MAX);
-    assert_eq!(player.model().selected(), Some(&RowId::Node("api-0".parse().unwrap())));
-}
-
-#[test]
-fn the_ribbon_leaves_soon_after_the_last_step_unless_the_view_is_paused() {
-    let mut view = site();
-    let api = &mut view.nodes[0];
-    (api.stage, api.since, api.ribbon) = (StageName::HandedOff, ago(0), "NLEBH".to_owned());
-    for (keys, stays) in [("", false), (" ", true)] {
-        let mut console = Console::with(options(), 80, 24, view.clone());
-        console.type_in(keys);
-        assert!(!advance(&mut console, 9) && text(&console).contains("NLEBH"));
-        assert!(advance(&mut console, 10));
-        assert_eq!(text(&console).contains("NLEBH"), stays);
-    }
-}
-
-#[test]
-fn quiet_events_leave_the_full_width_to_the_logs() {
-    let view = RunView { events: run_view().events, ..site() };
-    let mut console = Console::with(options(), 120, 36, view);
-    assert!(!advance(&mut console, 17) && text(&console).contains("[4] Events"));
-    assert!(advance(&mut console, 18) && !text(&console).contains("[4] Events"));
-    console.key_without_frame(Key::Char('4'));
-    assert!(text(&console).contains("quota exceeded"));
-}
-
-#[test]
 fn a_list_is_marked_on_each_side_that_has_more() {
     let mut console = Console::with(Options { ascii: false, ..options() }, 60, 16, fleet(12));
-    for (keys, expected) in [("", "▼"), ("jjjjjjjj", "▲▼"), ("G", "▲"), ("g", "▼"), ("3", "")]
+    for (keys, expected) in [("", "▼"), ("jjjjjjjj", "▲▼"), ("G", "▲"), ("g", "▼"), ("7", "")]
     {
         console.type_in(keys);
         let screen = console.screen(60, 16).backend().to_string();
@@ -172,8 +126,7 @@ fn a_chosen_release_is_restored_only_after_its_plan_is_confirmed() {
     let [Cmd::Plan { id, .. }] = console.key(Key::Enter)[..] else { panic!("no plan request") };
     let shown = plan(&[("web", 1, 1, &[("web-0", ChangeKind::Replace, true)])]);
     console.msg(Msg::Reply(Reply::Plan(id, Ok(Box::new(shown)))));
-    assert!(console.key(Key::Enter).is_empty());
-    console.type_in("web");
+    assert!(console.key_without_frame(Key::Enter).is_empty(), "a second Enter confirms nothing");
     let Some(Cmd::Apply(confirmed)) = console.key(Key::Enter).pop() else { panic!("not applied") };
     assert_eq!(confirmed.into_change().0.edit, Edit::Restore { groups: Vec::new(), to: Some(2) });
 }
@@ -187,33 +140,16 @@ fn a_read_only_console_lists_releases_but_does_not_roll_back() {
 }
 
 #[test]
-fn the_takeover_by_a_replacement_is_not_marked_as_a_skipped_step() {
-    for (ribbon, marked) in [("dddH", 0), ("NNNH", 2)] {
-        let mut view = site();
-        let api = &mut view.nodes[0];
-        (api.stage, api.since, api.ribbon) = (StageName::HandedOff, ago(0), ribbon.to_owned());
-        let screen = Console::with(options(), 80, 24, view).screen(80, 24);
-        let cells = screen.backend().buffer().content().iter();
-        assert_eq!(
-            cells.filter(|cell| cell.modifier.contains(Modifier::UNDERLINED)).count(),
-            marked
-        );
-    }
-}
+fn neither_a_finished_job_nor_a_node_that_is_removed_in_order_is_drawn_as_failed() {
+    let mut view = site();
+    view.groups[1].completed = Some(1);
+    view.nodes[1].completed = true;
+    view.nodes[2].deleting = true;
 
-#[test]
-fn the_steps_of_a_successful_job_are_not_red() {
-    for (completed, is_red) in [(Some(1), false), (None, true)] {
-        let mut view = site();
-        view.groups[1].completed = completed;
-        view.nodes[1].completed = true;
-        view.nodes[1].since = ago(0);
-        view.nodes[1].ribbon = "BXdNLdXd".to_owned();
-        let coloured = Options { color: tui_kit::options::Color::Sixteen, ..options() };
-        let screen = Console::with(coloured, 80, 24, view).screen(80, 24);
-        let mut row = (0..80).map(|column| &screen.backend().buffer()[(column, 7)]);
-        assert_eq!(row.any(|cell| cell.fg == Color::Red), is_red, "{}", screen.backend());
-    }
+    let coloured = Options { color: tui_kit::options::Color::Sixteen, ..options() };
+    let screen = Console::with(coloured, 80, 24, view).screen(80, 24);
+    let cells = screen.backend().buffer().content();
+    assert!(cells.iter().all(|cell| cell.fg != Color::Red), "{}", screen.backend());
 }
 
 #[test]
@@ -251,37 +187,8 @@ fn a_changing_node_and_the_count_keys_are_in_view_at_every_size() {
     for (width, height) in [(40, 10), (60, 16), (80, 24), (160, 45)] {
         let console = Console::with(options(), width, height, view.clone());
         let screen = console.screen(width, height).backend().to_string();
-        for part in ["web-70 ", "web-0 ", " + - scale  p plan "] {
+        for part in ["web-70 ", "[-] 100 [+]", " + - scale "] {
             assert!(screen.contains(part), "no {part:?} in {screen}");
         }
     }
-}
-
-#[test]
-fn the_whole_track_of_a_fast_start_stays_after_its_passes_have_left_the_snapshot() {
-    let mut console = Console::with(options(), 80, 24, site());
-    let template = run_view().passes[0].clone();
-    let first = site().pass.get();
-    for (passes, ribbon) in [(7, format!("{:.>32}", "NNLBBBH")), (47, "H".repeat(32))] {
-        let mut view = site();
-        view.pass = PassNumber::new(first + passes);
-        let numbers = (first..=first + passes).rev().map(PassNumber::new);
-        view.passes = numbers.map(|pass| PassView { pass, ..template.clone() }).collect();
-        view.nodes[0].stage = StageName::HandedOff;
-        view.nodes[0].since = ago(0);
-        view.nodes[0].ribbon = ribbon;
-        console.msg(Msg::Snapshot(Arc::new(view)));
-        let screen = console.screen(80, 24).backend().to_string();
-        assert!(screen.contains(".NNLBBBH"), "{screen}");
-    }
-}
-
-#[test]
-fn a_node_that_is_removed_in_order_is_not_drawn_as_failed() {
-    let mut view = site();
-    view.nodes[0].deleting = true;
-    view.nodes[0].ribbon = "dddX".to_owned();
-    let screen = Console::with(options(), 80, 24, view).screen(80, 24).backend().to_string();
-    let row = screen.lines().find(|line| line.contains("api-0")).unwrap();
-    assert!(row.contains("dddX") && !row.contains("-x "), "{screen}");
 }

@@ -21,6 +21,7 @@ use tui_kit::{
     options::{Color, Options},
 };
 use tui_model::{
+    connection::Reply,
     message::{Cmd, Key, Moment, Msg},
     model::Model,
 };
@@ -177,7 +178,7 @@ fn groups() -> Vec<GroupView> {
     ]
 }
 
-fn event(seq: u64, secs: u64, subject: &str, kind: &str, text: &str) -> EventView {
+pub(crate) fn event(seq: u64, secs: u64, subject: &str, kind: &str, text: &str) -> EventView {
     EventView {
         seq,
         at: ago(secs),
@@ -245,7 +246,7 @@ pub(crate) fn run_view() -> RunView {
         events: vec![
             event(18, 2, "gpu-workers-10", "effect", "StartBootstrap sent"),
             event(16, 6, "gpu-workers-11", "failure", "CreateLease: quota exceeded"),
-            event(14, 10, "", "shape", "generation 41 to 42 by op:alice"),
+            event(14, 10, "", "shape", "changed by op:alice"),
             event(2, 192, "db-replica-0", "hold", "restart.crash-loop"),
         ],
         orphans: Vec::new(),
@@ -383,13 +384,41 @@ impl Console {
         text.chars().flat_map(|c| self.key(Key::Char(c))).collect()
     }
 
-    /// Types `keys` to make a draft, requests its plan, and returns the request.
+    /// Types `keys` to make a draft, opens its full plan, and returns that request.
     pub(crate) fn ask(&mut self, keys: &str) -> (u64, Edit) {
         self.type_in(keys);
         match self.key(Key::Char('p')).as_slice() {
             [Cmd::Plan { id, edit }] => (*id, edit.clone()),
             other => panic!("p must ask for a plan, not {other:?}"),
         }
+    }
+
+    /// Answers the one plan request among `cmds` with `plan`.
+    pub(crate) fn answer(&mut self, cmds: &[Cmd], plan: PlanView) -> Vec<Cmd> {
+        let [Cmd::Plan { id, .. }] = cmds else { panic!("no plan request in {cmds:?}") };
+        self.msg(Msg::Reply(Reply::Plan(*id, Ok(Box::new(plan)))))
+    }
+
+    /// The text of the screen at the console's own size.
+    pub(crate) fn text(&self) -> String {
+        self.screen(self.model.screen.width, self.model.screen.height).backend().to_string()
+    }
+
+    #[track_caller]
+    pub(crate) fn assert_shows(&self, parts: &[&str]) {
+        let screen = self.text();
+        for part in parts {
+            assert!(screen.contains(part), "no {part:?} in\n{screen}");
+        }
+    }
+
+    /// Clicks the first character of `text` on the screen, which must be ASCII.
+    pub(crate) fn click(&mut self, text: &str) -> Vec<Cmd> {
+        let screen = self.text();
+        let mut rows = screen.lines().map(|line| line.trim_matches('"')).zip(0..);
+        let found = rows.find_map(|(line, row)| Some((line.find(text)?, row)));
+        let (column, row) = found.unwrap_or_else(|| panic!("no {text:?} in\n{screen}"));
+        self.msg(Msg::Click { column: column.try_into().unwrap(), row })
     }
 
     pub(crate) fn screen(&self, width: u16, height: u16) -> Terminal<TestBackend> {

@@ -27,7 +27,7 @@ use super::{
 fn consoles() -> Vec<Console> {
     let mut all = Vec::new();
     for keys in [
-        "1", "2j+", "3", "4", "5", "?", "jjjj\n", "/gpu", "=1", "x", "o", "s", "S", "[[", "3\n",
+        "2", "1j+", "3", "7", "0", "?", "jjjj\n", "/gpu", "=1", "x", "o", "s", "S", "[[", "7\n",
         ":sc", "L", "FwT", "L/a",
     ] {
         let mut console = Console::new(120, 36);
@@ -50,7 +50,7 @@ fn consoles() -> Vec<Console> {
         all.push(console);
     }
     let mut listed = Console::new(120, 36);
-    let ordered = listed.type_in("5v");
+    let ordered = listed.type_in("0v");
     if let [Cmd::Operations { id }] = ordered.as_slice() {
         all.push(clone(&listed));
         listed.msg(Msg::Reply(Reply::Operations(*id, Ok(vec![operation()]))));
@@ -109,6 +109,7 @@ fn every_state_can_be_painted_at_every_size() {
 enum Act {
     Key(Key),
     Type(&'static str),
+    Click(u16, u16),
     Paint,
     Wait(u64),
     Resize(u16, u16),
@@ -124,7 +125,7 @@ enum Act {
 fn key() -> impl Strategy<Value = Key> {
     prop_oneof![
         proptest::char::range(' ', '~').prop_map(Key::Char),
-        proptest::sample::select("+-<>=pay12345jkGgux/ qrU[]oOsSvcW:".chars().collect::<Vec<_>>())
+        proptest::sample::select("+-<>=pay12370jkGgux/ qrU[]oOsSvcW:".chars().collect::<Vec<_>>())
             .prop_map(Key::Char),
         proptest::sample::select(vec![
             Key::Enter,
@@ -148,7 +149,8 @@ fn key() -> impl Strategy<Value = Key> {
 fn act() -> impl Strategy<Value = Act> {
     prop_oneof![
         6 => key().prop_map(Act::Key),
-        2 => proptest::sample::select(vec!["cpu-batch", "prod-eu1", "+p", "a", "y", "db-replica-0", "5r", "5v", ":sc", "[["]).prop_map(Act::Type),
+        2 => proptest::sample::select(vec!["cpu-batch", "prod-eu1", "+p", "a", "y", "db-replica-0", "0r", "0v", ":sc", "[["]).prop_map(Act::Type),
+        1 => (0..60_u16, 0..12_u16).prop_map(|(column, row)| Act::Click(column, row)),
         3 => Just(Act::Paint),
         2 => (0..400_u64).prop_map(Act::Wait),
         1 => (0..130_u16, 0..40_u16).prop_map(|(w, h)| Act::Resize(w, h)),
@@ -218,6 +220,11 @@ impl Play {
         }
     }
 
+    fn msg(&mut self, msg: Msg) {
+        let cmds = self.console.msg(msg);
+        self.take(cmds);
+    }
+
     fn act(&mut self, act: &Act) {
         match act {
             Act::Key(key) => {
@@ -230,6 +237,7 @@ impl Play {
                     self.take(cmds);
                 }
             }
+            Act::Click(column, row) => self.msg(Msg::Click { column: *column, row: *row }),
             Act::Paint => self.console.paint(),
             Act::Wait(ms) => {
                 self.console.ms += ms;
@@ -237,7 +245,7 @@ impl Play {
                     wall: Timestamp::from_millis(AT + self.console.ms),
                     mono: Millis::new(self.console.ms),
                 };
-                self.console.msg(Msg::Tick(now));
+                self.msg(Msg::Tick(now));
             }
             Act::Resize(width, height) => {
                 self.console.msg(Msg::Resize { width: *width, height: *height });
@@ -248,7 +256,7 @@ impl Play {
             Act::Applied(well) => {
                 let answer = if *well { Ok(Generation::new(43)) } else { Err(refusal()) };
                 if let Some(id) = self.sent.pop() {
-                    self.console.msg(Msg::Reply(Reply::Applied(id, answer)));
+                    self.msg(Msg::Reply(Reply::Applied(id, answer)));
                 }
             }
             Act::Looked(well) => {
@@ -257,17 +265,17 @@ impl Play {
                     if *well {
                         self.shown.insert(release(false).hash);
                     }
-                    self.console.msg(Msg::Reply(Reply::Release(id, answer)));
+                    self.msg(Msg::Reply(Reply::Release(id, answer)));
                 }
             }
             Act::Listed => {
                 if let Some(id) = self.listed.pop() {
-                    self.console.msg(Msg::Reply(Reply::Operations(id, Ok(vec![operation()]))));
+                    self.msg(Msg::Reply(Reply::Operations(id, Ok(vec![operation()]))));
                 }
             }
             Act::Told => {
                 if let Some(id) = self.reported.pop() {
-                    self.console.msg(Msg::Reply(Reply::Explained(id, Err(refusal()))));
+                    self.msg(Msg::Reply(Reply::Explained(id, Err(refusal()))));
                 }
             }
             Act::Lost => {
@@ -285,7 +293,7 @@ impl Play {
             Some(RowId::Group(_)) => true,
             None => false,
         };
-        self.console.msg(Msg::Snapshot(Arc::new(view)));
+        self.msg(Msg::Snapshot(Arc::new(view)));
         if stays && self.console.screen(120, 36).backend().to_string().contains("9/9") {
             assert_eq!(self.console.model.selected(), before.as_ref());
         }
@@ -297,7 +305,7 @@ impl Play {
         if let Ok(plan) = &answer {
             self.shown.insert(plan.hash);
         }
-        self.console.msg(Msg::Reply(Reply::Plan(id, answer.map(Box::new))));
+        self.msg(Msg::Reply(Reply::Plan(id, answer.map(Box::new))));
     }
 }
 

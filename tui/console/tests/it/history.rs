@@ -26,17 +26,17 @@ fn stepping_back_shows_earlier_stages() {
     assert!(row(&console, "gpu-workers-10").unwrap().contains("Starting"));
     console.key(Key::Char('['));
     let shown = text(&console);
-    assert!(shown.contains("HISTORY pass 417, 1 back"), "{shown}");
-    assert!(!shown.contains("LIVE") && !shown.contains("CONVERGING"), "{shown}");
+    assert!(shown.contains("PAUSED at pass 417   1 behind"), "{shown}");
+    assert!(!shown.contains("CONVERGING"), "{shown}");
     let row = row(&console, "gpu-workers-10").unwrap();
-    assert!(row.contains("created") && row.contains("#-@-.-.-."), "{row}");
+    assert!(row.contains("##@..... leased") && !row.contains("Starting"), "{row}");
     console.key(Key::Char('['));
-    assert!(text(&console).contains("HISTORY pass 416"));
+    assert!(text(&console).contains("PAUSED at pass 416"));
     console.key(Key::Char('['));
     assert!(text(&console).contains("no earlier history is available"));
-    console.type_in("]]");
+    console.type_in("]] ");
     let shown = text(&console);
-    assert!(shown.contains("LIVE") && !shown.contains("HISTORY pass"), "{shown}");
+    assert!(shown.contains("CONVERGING") && !shown.contains("PAUSED"), "{shown}");
 }
 
 #[test]
@@ -46,7 +46,7 @@ fn node_is_hidden_before_it_existed() {
     node.ribbon = "............NN".to_owned();
     let mut console = Console::with(super::fixture::options(), 120, 36, view);
     console.type_in("[");
-    assert!(row(&console, "gpu-workers-10").unwrap().contains("absent -> new"));
+    assert!(row(&console, "gpu-workers-10").unwrap().contains("@....... new"));
     console.type_in("[");
     assert!(row(&console, "gpu-workers-10").is_none());
 }
@@ -56,16 +56,16 @@ fn node_is_hidden_before_it_existed() {
 fn history_view_is_read_only() {
     let mut console = Console::new(120, 36);
     console.type_in("[");
-    for keys in ["+", "-", "=", "p", "W", "U", "5r", "5v"] {
+    for keys in ["+", "-", "=", "p", "W", "U", "r", "B"] {
         let ordered = console.type_in(keys);
         assert!(ordered.is_empty(), "{keys} ordered {ordered:?}");
         assert!(!console.model.has_popup(), "{keys} opened a view");
-        assert!(text(&console).contains("while viewing history"), "{keys}");
+        assert!(text(&console).contains("while viewing an earlier pass"), "{keys}");
     }
     console.key(Key::Esc);
-    assert!(text(&console).contains("LIVE"));
-    console.type_in("2+");
-    assert!(text(&console).contains("2>3*"), "a draft can be made in the present");
+    assert!(text(&console).contains("CONVERGING"));
+    console.type_in("+");
+    assert!(text(&console).contains("[-] 3 [+]"), "a draft can be made in the present");
 }
 
 #[test]
@@ -83,32 +83,22 @@ fn history_view_stays_put_while_the_run_continues() {
     }
     console.msg(Msg::Snapshot(Arc::new(later)));
     assert_eq!(row(&console, "gpu-workers-10"), before);
-    assert!(text(&console).contains("HISTORY pass 417, 2 back"));
+    assert!(text(&console).contains("PAUSED at pass 417   2 behind"));
     console.type_in("]");
-    assert!(text(&console).contains("HISTORY pass 418"), "one forward is the pass after");
+    assert!(text(&console).contains("PAUSED at pass 418"), "one forward is the pass after");
     console.key(Key::Esc);
     assert!(row(&console, "gpu-workers-10").is_some());
     assert!(text(&console).contains("pass 419"));
 }
 
 #[test]
-fn pass_view_lists_its_changes() {
+fn an_event_leads_to_its_pass() {
     let mut console = Console::new(120, 36);
-    console.type_in("3");
+    console.type_in("7");
     console.key(Key::Enter);
-    let shown = text(&console);
-    for reported in
-        ["Pass 418", "trigger: observation", "gpu-workers-10  lease-created -> endpoint-known"]
-    {
-        assert!(shown.contains(reported), "{reported} in {shown}");
-    }
-    assert!(shown.contains("StartBootstrap sent"), "{shown}");
+    console.assert_shows(&["Pass 418", "trigger: observation", "effect: StartBootstrap sent"]);
     console.type_in("[");
-    assert!(text(&console).contains("Pass 417"));
-    console.key(Key::Esc);
-    assert!(text(&console).contains("HISTORY pass 417"), "the fleet behind it is as of then");
-    console.key(Key::Esc);
-    assert!(text(&console).contains("LIVE"));
+    console.assert_shows(&["Pass 417", "trigger: tick"]);
 }
 
 #[test]
@@ -116,19 +106,20 @@ fn command_jumps_to_a_pass_or_reports_it_missing() {
     let mut console = Console::new(120, 36);
     console.type_in(":pass 416");
     console.key(Key::Enter);
-    assert!(text(&console).contains("HISTORY pass 416"));
+    assert!(text(&console).contains("PAUSED at pass 416"));
     console.type_in(":pass 7");
     console.key(Key::Enter);
     assert!(text(&console).contains("pass 7 is not in the history"));
     console.type_in(":present");
     console.key(Key::Enter);
-    assert!(text(&console).contains("LIVE"));
+    assert!(text(&console).contains("CONVERGING"));
 }
 
 #[test]
 fn any_ribbon_can_be_stepped_through() {
     for ribbon in ["", "N", "?", "日本", "dddddddddddddddddddddddddddddddddd", "XF.N?LEBHd"] {
         let mut view: RunView = run_view();
+        view.pass = PassNumber::new(40);
         view.ribbon_len = 40;
         view.passes = (1..=40)
             .rev()
@@ -148,6 +139,6 @@ fn any_ribbon_can_be_stepped_through() {
         for _ in 0..45 {
             console.key_without_frame(Key::Char(']'));
         }
-        assert!(console.screen(80, 24).backend().to_string().contains("LIVE"));
+        console.assert_shows(&["PAUSED at pass 40 "]);
     }
 }

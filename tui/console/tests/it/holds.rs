@@ -65,7 +65,7 @@ pub(crate) fn inspecting(width: u16, height: u16) -> (Console, u64) {
 
 /// Makes the console request a new inspection of the hold. Returns the request id.
 pub(crate) fn inspect_hold(console: &mut Console) -> u64 {
-    match console.type_in("5r").as_slice() {
+    match console.type_in("0r").as_slice() {
         [Cmd::Survey { id, subject }] if subject == "db-replica-0" => *id,
         other => panic!("r must request an inspection, not {other:?}"),
     }
@@ -82,13 +82,9 @@ fn has(console: &Console, text: &str) -> bool {
 }
 
 #[test]
-fn hold_is_released_after_typing_its_name() {
+fn hold_is_released_by_the_hash_of_its_inspection() {
     let mut console = prompted();
     assert!(has(&console, "no lease of db-replica-0 is listed"));
-    assert!(console.key(Key::Enter).is_empty(), "nothing was typed");
-    assert!(console.type_in("db-replica-").is_empty());
-    assert!(console.key(Key::Enter).is_empty(), "that is another name");
-    console.type_in("0");
     let ordered = console.key(Key::Enter);
     let [Cmd::Release(confirmed)] = ordered.as_slice() else { panic!("{ordered:?}") };
     assert_eq!(confirmed.hash(), release(false).hash);
@@ -100,17 +96,14 @@ fn hold_is_released_after_typing_its_name() {
     assert!(!console.model.has_popup() && has(&console, "released db-replica-0"));
 }
 
-/// A name typed before the inspection result was visible confirms nothing.
 #[test]
 fn typeahead_releases_nothing() {
     let mut console = prompted();
-    for c in "db-replica-0".chars() {
-        assert!(console.key_without_frame(Key::Char(c)).is_empty());
-    }
+    console.ms += 1_000;
     assert!(console.key_without_frame(Key::Enter).is_empty());
     console.paint();
+    console.ms += 100;
     assert!(console.key_without_frame(Key::Enter).is_empty(), "the frame has only just come");
-    assert!(console.key(Key::Enter).is_empty(), "typeahead is discarded");
 }
 
 #[test]
@@ -130,7 +123,6 @@ fn refused_release_shows_why_and_inspects_again() {
 #[test]
 fn disconnect_leaves_the_release_outcome_unknown() {
     let mut console = prompted();
-    console.type_in("db-replica-0");
     assert!(matches!(console.key(Key::Enter).as_slice(), [Cmd::Release(_)]));
     console.msg(Msg::LinkLost(Lost::new(Timestamp::ZERO, "gone")));
     assert!(has(&console, "outcome unknown"));
@@ -139,7 +131,7 @@ fn disconnect_leaves_the_release_outcome_unknown() {
 #[test]
 fn open_operation_leads_to_a_normal_plan() {
     let mut console = Console::new(120, 36);
-    let ordered = console.type_in("5v");
+    let ordered = console.type_in("0v");
     let [Cmd::Operations { id }] = ordered.as_slice() else { panic!("{ordered:?}") };
     console.msg(Msg::Reply(Reply::Operations(*id, Ok(vec![operation()]))));
     assert!(
@@ -162,6 +154,6 @@ fn open_operation_leads_to_a_normal_plan() {
 fn read_only_console_offers_no_release() {
     let read_only = Options { read_only: true, ..options() };
     let mut console = Console::with(read_only, 120, 36, run_view());
-    assert!(console.type_in("5rv").is_empty());
+    assert!(console.type_in("0rv").is_empty());
     assert!(!console.model.has_popup());
 }

@@ -55,23 +55,21 @@ fn count_over_the_limit_is_refused() {
         let reported = shown(&console);
         assert!(reported.contains("a group can have at most 100000 nodes"), "{reported}");
         console.key(Key::Esc);
-        assert!(shown(&console).contains("no draft"), "{}", shown(&console));
+        assert!(shown(&console).contains("[-] 2 [+]"), "{}", shown(&console));
 
         console.key(Key::Char(':'));
         format!("scale cpu-batch {digits}").chars().for_each(|c| drop(console.key(Key::Char(c))));
         console.key(Key::Enter);
         assert!(shown(&console).contains("a group can have at most 100000 nodes"), "{digits}");
-        assert!(shown(&console).contains("no draft"), "{}", shown(&console));
+        assert!(shown(&console).contains("[-] 2 [+]"), "{}", shown(&console));
     }
 }
 
 #[test]
 fn footer_help_and_popups_show_the_current_bindings() {
     let mut console = remapped();
-    let footer = shown(&console);
-    assert!(footer.contains("Ctrl-P plan"), "{footer}");
     console.key(Key::Char('+'));
-    assert!(shown(&console).contains("Press Ctrl-P to preview"), "{}", shown(&console));
+    assert!(shown(&console).contains("Ctrl-P shows it in full"), "{}", shown(&console));
     console.key(Key::Char('?'));
     let help = shown(&console);
     assert!(help.contains("Ctrl-P    show the plan"), "{help}");
@@ -96,7 +94,7 @@ fn users_binding_wins_over_the_default_of_a_tool() {
     let mut console = Console::with(options, 120, 36, run_view());
     assert!(console.key(Key::Char('r')).is_empty());
     assert!(shown(&console).contains("problems  2/9"), "{}", shown(&console));
-    assert!(shown(&console).contains("[:logs] Logs"), "{}", shown(&console));
+    assert!(shown(&console).contains(":logs logs"), "{}", shown(&console));
     assert!(matches!(console.key(Key::Char('X')).as_slice(), [Cmd::Plan { .. }]));
 }
 
@@ -172,7 +170,7 @@ fn invalid_filter_is_reported_in_the_input_line() {
     console.type_in("/re:(");
     let text = shown(&console);
     assert!(text.contains("re:( is not a valid regex: unclosed group"), "{text}");
-    assert!(text.contains("Fleet 9"), "nothing is hidden: {text}");
+    assert!(text.contains("cpu-batch-1"), "nothing is hidden: {text}");
     console.key(Key::Enter);
     assert!(shown(&console).contains("/re:(_"), "the input stays editable");
     console.key(Key::Esc);

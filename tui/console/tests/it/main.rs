@@ -1,9 +1,11 @@
 //! Tests of the console, without a terminal or a driver.
 #![cfg(test)]
 
+mod counts;
 mod density;
 mod fixture;
 mod fuzz;
+mod header;
 mod history;
 mod holds;
 mod key_bindings;
@@ -15,5 +17,6 @@ mod redraw;
 mod resources;
 mod screens;
 mod selection;
+mod stages;
 mod usage;
 mod views;

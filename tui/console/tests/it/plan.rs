@@ -1,4 +1,4 @@
-//! From draft to applied plan: nothing changes until it was shown and confirmed.
+//! The full plan: nothing changes until it was shown and confirmed.
 
 use std::sync::Arc;
 
@@ -22,6 +22,10 @@ fn create() -> PlanView {
 
 fn destroy(ready: bool) -> PlanView {
     plan(&[("cpu-batch", 2, 1, &[("cpu-batch-1", ChangeKind::Destroy, ready)])])
+}
+
+fn emptied() -> PlanView {
+    plan(&[("cpu-batch", 2, 0, &[("cpu-batch-1", ChangeKind::Destroy, true)])])
 }
 
 fn applied(cmds: &[Cmd]) -> Option<&Confirmed> {
@@ -48,7 +52,7 @@ fn refusal(kind: RefusalKind) -> Refusal {
     Refusal {
         kind,
         message: "the shape moved".to_owned(),
-        moved: vec!["gen 42 -> 43 by op:bob".to_owned()],
+        moved: vec!["changed by op:bob".to_owned()],
         hint: Some("plan again".to_owned()),
     }
 }
@@ -63,36 +67,24 @@ fn plan_request_has_the_draft_counts_or_none() {
 }
 
 #[test]
-fn create_only_plan_is_applied_by_a_or_tab_and_enter() {
-    let mut console = prompted(&create());
-    let cmds = console.key(Key::Char('a'));
-    let confirmed = applied(&cmds).expect("a applies");
-    assert_eq!(confirmed.hash(), create().hash);
-    assert!(
-        matches!(confirmed.clone().into_request().ask, Ask::Apply { hash, .. } if hash == create().hash)
-    );
+fn enter_and_the_released_keys_apply_any_plan_that_needs_no_name() {
+    let replace = plan(&[("cpu-batch", 2, 2, &[("cpu-batch-1", ChangeKind::Replace, true)])]);
+    for shown in [create(), destroy(false), destroy(true), replace] {
+        for key in [Key::Enter, Key::Char('a'), Key::Char('y')] {
+            let cmds = prompted(&shown).key(key);
+            let request = applied(&cmds).expect("it applies").clone().into_request();
+            assert!(matches!(request.ask, Ask::Apply { hash, .. } if hash == shown.hash));
+        }
 
-    let mut console = prompted(&create());
-    console.key(Key::Tab);
-    assert!(applied(&console.key(Key::Enter)).is_some());
-
-    let mut console = prompted(&create());
-    assert!(applied(&console.key(Key::Enter)).is_none(), "cancel has the focus at first");
-    assert!(!console.model.has_popup());
+        let mut console = prompted(&shown);
+        assert!(console.key(Key::Esc).is_empty() && !console.model.has_popup());
+        assert!(has(&console, "[-] 2 [+]"), "the edit is cancelled");
+    }
 }
 
 #[test]
-fn destroying_unready_nodes_requires_y() {
-    let mut console = prompted(&destroy(false));
-    assert!(applied(&console.key(Key::Char('a'))).is_none());
-    console.key(Key::Tab);
-    assert!(applied(&console.key(Key::Enter)).is_none());
-    assert!(applied(&console.key(Key::Char('y'))).is_some());
-}
-
-#[test]
-fn destroying_ready_nodes_requires_the_group_name() {
-    let mut console = prompted(&destroy(true));
+fn the_last_node_goes_only_with_the_name_of_its_group_or_else_of_the_run() {
+    let mut console = prompted(&emptied());
     assert!(applied(&console.type_in("y")).is_none());
     assert!(applied(&console.key(Key::Enter)).is_none());
     console.key(Key::Backspace);
@@ -100,17 +92,7 @@ fn destroying_ready_nodes_requires_the_group_name() {
     assert!(applied(&console.key(Key::Enter)).is_none());
     console.type_in("h");
     assert!(applied(&console.key(Key::Enter)).is_some());
-}
 
-#[test]
-fn replacing_or_emptying_requires_the_group_or_run_name() {
-    let replace = plan(&[("cpu-batch", 2, 2, &[("cpu-batch-1", ChangeKind::Replace, false)])]);
-    let empty = plan(&[("cpu-batch", 2, 0, &[("cpu-batch-1", ChangeKind::Destroy, false)])]);
-    for shown in [replace, empty] {
-        let mut console = prompted(&shown);
-        console.type_in("cpu-batch");
-        assert!(applied(&console.key(Key::Enter)).is_some());
-    }
     let both = plan(&[
         ("cpu-batch", 2, 0, &[("cpu-batch-1", ChangeKind::Destroy, true)]),
         ("db-replica", 2, 0, &[("db-replica-1", ChangeKind::Destroy, true)]),
@@ -122,9 +104,9 @@ fn replacing_or_emptying_requires_the_group_or_run_name() {
 
 #[test]
 fn empty_plan_cannot_be_applied() {
-    let mut console = prompted(&plan(&[("cpu-batch", 2, 2, &[])]));
-    for key in [Key::Char('a'), Key::Char('y'), Key::Tab, Key::Enter] {
-        assert!(applied(&console.key(key)).is_none());
+    for key in [Key::Char('a'), Key::Char('y'), Key::Enter] {
+        let cmds = prompted(&plan(&[("cpu-batch", 2, 2, &[])])).key(key);
+        assert!(!cmds.iter().any(|cmd| matches!(cmd, Cmd::Apply(_))), "{key}");
     }
 }
 
@@ -144,7 +126,7 @@ fn typeahead_confirms_nothing() {
     console.ms += 150;
     assert!(applied(&console.key_without_frame(Key::Char('a'))).is_some());
 
-    let mut console = prompted(&destroy(true));
+    let mut console = prompted(&emptied());
     for c in "cpu-batch".chars() {
         console.key_without_frame(Key::Char(c));
     }
@@ -177,7 +159,7 @@ fn pasted_keys_confirm_nothing() {
     console.ms += 50;
     assert!(applied(&console.key_without_frame(Key::Char('y'))).is_some());
 
-    let mut console = seen(&destroy(true));
+    let mut console = seen(&emptied());
     let name: Vec<Key> = "cpu-batch".chars().map(Key::Char).chain([Key::Enter]).collect();
     paste(&mut console, &name);
     console.ms += 50;
@@ -206,7 +188,7 @@ fn stale_plan_must_be_made_again() {
     let moved = RunView { generation: Generation::new(43), ..run_view() };
     console.msg(Msg::Snapshot(Arc::new(moved)));
     assert!(applied(&console.key(Key::Char('a'))).is_none());
-    assert!(has(&console, "the run changed from gen 42 to 43"));
+    assert!(has(&console, "The run has changed since this plan"));
     assert!(matches!(console.key(Key::Char('r')).as_slice(), [Cmd::Plan { .. }]));
 }
 
@@ -229,15 +211,15 @@ fn each_outcome_is_shown_differently() {
         assert!(has(&console, "Nothing was applied."));
         assert!(has(&console, "op:bob"));
         console.key(Key::Esc);
-        assert!(has(&console, "2>3*"), "the draft is kept");
+        assert!(has(&console, "[-] 3 [+]"), "the draft is kept");
     }
     let mut console = prompted(&create());
     let cmds = console.key(Key::Char('a'));
     let id = applied(&cmds).expect("a applies").id();
     console.msg(Msg::Reply(Reply::Applied(id, Ok(Generation::new(43)))));
-    assert!(has(&console, "accepted as generation 43"));
+    assert!(has(&console, "has accepted the change"));
     console.key(Key::Esc);
-    assert!(!has(&console, "2>3*"), "an applied draft is no draft");
+    assert!(!has(&console, "[-] 3 [+]"), "an applied draft is no draft");
 }
 
 #[test]
@@ -249,7 +231,7 @@ fn disconnect_leaves_the_apply_unknown_until_a_response() {
     console.msg(lost);
     assert!(has(&console, "outcome unknown: connection reset"));
     console.msg(Msg::Reply(Reply::Applied(id, Ok(Generation::new(43)))));
-    assert!(has(&console, "accepted as generation 43"));
+    assert!(has(&console, "has accepted the change"));
 }
 
 #[test]
@@ -284,7 +266,7 @@ fn leaving_the_popup_cancels_nothing() {
     assert!(console.key(Key::Char('q')).is_empty(), "it asks while an apply is under way");
     console.key(Key::Esc);
     console.msg(Msg::Reply(Reply::Applied(id, Ok(Generation::new(43)))));
-    assert!(has(&console, "applied: generation 43"));
+    assert!(has(&console, "has accepted the change"));
 }
 
 #[test]
@@ -301,23 +283,6 @@ fn response_to_an_older_request_is_ignored() {
 }
 
 #[test]
-fn live_count_change_under_a_draft_is_a_conflict() {
-    let mut console = Console::new(120, 36);
-    console.type_in("+");
-    assert!(has(&console, "2>3*"));
-    let mut moved = run_view();
-    moved.groups[0].want = 5;
-    console.msg(Msg::Snapshot(Arc::new(moved)));
-    assert!(has(&console, "cpu-batch conflict 2->3 (now 5)"));
-    assert!(has(&console, "5>3!"));
-    let (id, _) = console.ask("");
-    let shown = plan(&[("cpu-batch", 5, 3, &[("cpu-batch-4", ChangeKind::Destroy, true)])]);
-    console.msg(Msg::Reply(Reply::Plan(id, Ok(shown.into()))));
-    console.key(Key::Esc);
-    assert!(has(&console, "cpu-batch 5->3"));
-}
-
-#[test]
 fn read_only_console_hides_its_actions() {
     let options = Options { read_only: true, ..options() };
     let mut console = Console::with(options, 120, 36, run_view());
@@ -330,23 +295,13 @@ fn read_only_console_hides_its_actions() {
 }
 
 #[test]
-fn drafts_are_kept_while_disconnected() {
-    let mut console = Console::new(120, 36);
-    console.type_in("+");
-    console.msg(Msg::LinkLost(Lost::new(Timestamp::ZERO, "connection refused")));
-    assert!(has(&console, "DISCONNECTED  connection refused"));
-    assert!(console.key(Key::Char('p')).is_empty());
-    assert!(has(&console, "2>3*"), "the draft is kept");
-}
-
-#[test]
 fn count_is_typed_in_a_field_and_undone_by_u() {
     let mut console = Console::new(120, 36);
     console.type_in("=12x");
     console.key(Key::Enter);
-    assert!(has(&console, "2>12*"));
+    assert!(has(&console, "[-] 12 [+]"));
     console.type_in("u");
-    assert!(!has(&console, "2>12*"));
+    assert!(!has(&console, "[-] 12 [+]"));
 }
 
 #[test]

@@ -84,7 +84,7 @@ fn text(console: &Console) -> String {
 
 #[test]
 fn tables_of_a_site_in_trouble() {
-    for (name, keys) in [("services", "6"), ("hosts", "7j"), ("volumes", "8"), ("problems", "0")] {
+    for (name, keys) in [("services", "2"), ("hosts", "3j"), ("volumes", "4"), ("problems", "0")] {
         for (width, height) in [(120, 36), (80, 24), (40, 10)] {
             let mut console = troubled(options(), width, height);
             console.type_in(keys);
@@ -96,9 +96,26 @@ fn tables_of_a_site_in_trouble() {
 #[test]
 fn trouble_shows_without_opening_a_table() {
     let screen = text(&troubled(options(), 80, 24));
-    for part in ["web: 25% errors", "6:Services!", "7:Hosts!", "8:Volumes!", "0:Problems! 3"] {
+    for part in ["web: 25% errors", "2:Service!", "3:Hosts!", "4:Volumes!", "0:Problem!"] {
         assert!(screen.contains(part), "no {part:?} in {screen}");
     }
+}
+
+#[test]
+fn the_header_has_the_url_and_a_service_takes_the_count_keys() {
+    let mut console = troubled(options(), 120, 36);
+    assert!(console.text().lines().next().unwrap().contains("https://example.com"));
+    console.type_in("2+");
+    console.assert_shows(&["web 2 -> 3: planning"]);
+}
+
+#[test]
+fn a_service_that_may_not_speak_http_has_its_address_in_the_header() {
+    let mut web = resource("service.web", "ready", "");
+    web["spec"]["port"] = "main".into();
+    let mut console = Console::new(80, 24);
+    console.model.show_resources(&[serde_json::from_value(web).unwrap()]);
+    console.assert_shows(&["nodes ready  web at 127.0.0.1:8080"]);
 }
 
 #[test]
@@ -109,21 +126,19 @@ fn a_driver_without_a_report_still_has_its_resources_listed() {
         serde_json::from_value(volumes.chain([failing]).collect()).unwrap();
     let mut console = Console::new(80, 24);
     assert!(console.model.show_resources(&all));
-    console.type_in("8G");
+    console.type_in("4G");
     assert!(text(&console).contains(">data19 "), "{}", text(&console));
     console.type_in("0");
     assert!(text(&console).contains("failing: no addresses left"), "{}", text(&console));
-    assert!(console.type_in("q").is_empty() && text(&console).contains("[2] Fleet"));
+    assert!(console.key(Key::Esc).is_empty() && text(&console).contains("[1:Nodes]"));
 }
 
 #[test]
 fn a_host_is_drained_only_after_its_plan_is_confirmed() {
     let mut console = troubled(options(), 80, 24);
-    let [Cmd::Plan { id, .. }] = console.type_in("7jd")[..] else { panic!("no plan request") };
+    let [Cmd::Plan { id, .. }] = console.type_in("3jd")[..] else { panic!("no plan request") };
     let shown = plan(&[("web", 2, 2, &[("web-1", ChangeKind::Replace, true)])]);
     console.msg(Msg::Reply(Reply::Plan(id, Ok(Box::new(shown)))));
-    assert!(console.key(Key::Enter).is_empty());
-    console.type_in("web");
     let Some(Cmd::Apply(confirmed)) = console.key(Key::Enter).pop() else { panic!("not applied") };
     let hosts = vec!["web2".to_owned()];
     let drain = Edit::Hosts { action: HostAction::Drain, hosts, abandon_data: false };
@@ -133,10 +148,9 @@ fn a_host_is_drained_only_after_its_plan_is_confirmed() {
 #[test]
 fn a_service_is_rolled_back_by_its_own_group() {
     let mut console = troubled(options(), 80, 24);
-    let [Cmd::Plan { id, .. }] = console.type_in("6B")[..] else { panic!("no plan request") };
+    let [Cmd::Plan { id, .. }] = console.type_in("2B")[..] else { panic!("no plan request") };
     let shown = plan(&[("web", 2, 2, &[("web-1", ChangeKind::Replace, true)])]);
     console.msg(Msg::Reply(Reply::Plan(id, Ok(Box::new(shown)))));
-    console.type_in("web");
     let Some(Cmd::Apply(confirmed)) = console.key(Key::Enter).pop() else { panic!("not applied") };
     let restore = Edit::Restore { groups: vec!["web".parse().unwrap()], to: None };
     assert_eq!(confirmed.into_change().0.edit, restore);
@@ -149,7 +163,7 @@ fn the_status_of_a_service_is_not_beside_a_release_that_it_has_left() {
     let features = json!({ "traffic": [traffic(6, 13, 18, 10), traffic(5, 0, 18, 0)] });
     let report = json!({ "Report": { "resources": [web], "features": features } });
     console.model.show_fact(serde_json::from_value(report).unwrap());
-    console.type_in("6");
+    console.type_in("2");
     assert!(text(&console).contains("2/2 ready    5"), "{}", text(&console));
 }
 
@@ -164,7 +178,7 @@ fn a_scheduled_backup_says_whether_it_stops_nodes() {
         console
             .model
             .show_fact(serde_json::from_value(json!({ "Schedules": [schedule] })).unwrap());
-        console.type_in("8b");
+        console.type_in("4b");
         assert_eq!(text(&console).contains("The nodes of web are stopped"), stops_nodes);
     }
 }
@@ -172,14 +186,14 @@ fn a_scheduled_backup_says_whether_it_stops_nodes() {
 #[test]
 fn a_backup_says_what_it_stops_and_a_read_only_console_acts_on_no_row() {
     let mut console = troubled(options(), 80, 24);
-    console.type_in("8b");
+    console.type_in("4b");
     assert!(text(&console).contains("The nodes of web are stopped"), "{}", text(&console));
     let mut console = troubled(Options { read_only: true, ..options() }, 80, 24);
-    assert!(console.type_in("7du8b6Br").is_empty() && !console.model.has_popup());
+    assert!(console.type_in("3du4b2Br").is_empty() && !console.model.has_popup());
 }
 
 #[test]
-fn a_plan_that_deletes_a_volume_needs_the_name_of_the_run() {
+fn a_plan_that_deletes_a_volume_needs_the_name_of_that_volume() {
     let mut shown = json!(plan(&[("cpu-batch", 2, 2, &[])]));
     shown["empty"] = false.into();
     shown["resources"] = json!([{ "id": "volume.data", "action": "delete", "why": "requested" }]);
@@ -188,7 +202,7 @@ fn a_plan_that_deletes_a_volume_needs_the_name_of_the_run() {
     let (id, _) = console.ask("+");
     console.msg(Msg::Reply(Reply::Plan(id, Ok(Box::new(shown)))));
     let screen = console.screen(80, 24).backend().to_string();
-    for part in ["delete volume.data: requested", "Deletes volume.data; this cannot", "(disabled)"]
+    for part in ["delete volume.data: requested", "deletes volume.data and its data", "Type data:"]
     {
         assert!(screen.contains(part), "no {part:?} in {screen}");
     }

@@ -91,23 +91,22 @@ fn fleet_pane() {
 }
 
 #[test]
-fn groups_pane_with_a_draft() {
-    shoot("groups", "1jjj++");
-}
-
-#[test]
-fn passes_pane() {
-    shoot("passes", "3j");
+fn count_with_its_plan() {
+    each("count", |console| {
+        let asked = console.type_in("-");
+        let fewer = plan(&[("cpu-batch", 2, 1, &[("cpu-batch-1", ChangeKind::Destroy, true)])]);
+        console.answer(&asked, fewer);
+    });
 }
 
 #[test]
 fn events_pane() {
-    shoot("events", "4");
+    shoot("events", "7");
 }
 
 #[test]
-fn holds_pane() {
-    shoot("holds", "5");
+fn hold_among_the_problems() {
+    shoot("holds", "0");
 }
 
 #[test]
@@ -123,9 +122,9 @@ fn node_detail_popup() {
 #[test]
 fn plan_confirmed_by_name() {
     each("plan", |console| {
-        let (id, _) = console.ask("-");
+        let (id, _) = console.ask("<");
         let shown = plan(&[
-            ("cpu-batch", 2, 1, &[("cpu-batch-1", ChangeKind::Destroy, true)]),
+            ("cpu-batch", 2, 0, &[("cpu-batch-1", ChangeKind::Destroy, true)]),
             (
                 "gpu-workers",
                 4,
@@ -148,7 +147,7 @@ fn history_view() {
 
 #[test]
 fn pass_popup() {
-    shoot("pass", "3\n");
+    shoot("pass", "7\n");
 }
 
 #[test]
@@ -171,14 +170,13 @@ fn release_prompt() {
     each("release", |console| {
         let id = inspect_hold(console);
         console.msg(Msg::Reply(Reply::Release(id, Ok(Box::new(release(false))))));
-        console.type_in("db-rep");
     });
 }
 
 #[test]
 fn open_operations() {
     each("operations", |console| {
-        let ordered = console.type_in("5v");
+        let ordered = console.type_in("0v");
         let [Cmd::Operations { id }] = ordered.as_slice() else { panic!("{ordered:?}") };
         console.msg(Msg::Reply(Reply::Operations(*id, Ok(vec![operation()]))));
         console.key(Key::Down);
@@ -214,7 +212,7 @@ fn quit_prompt_with_a_draft() {
 
 #[test]
 fn full_event_text() {
-    shoot("wrapped", "4jw");
+    shoot("wrapped", "7jw");
 }
 
 #[test]
@@ -222,7 +220,7 @@ fn plan_outcomes() {
     let refusal = |kind| Refusal {
         kind,
         message: "what the plan was made from has changed".to_owned(),
-        moved: vec!["the live generation is 43".to_owned()],
+        moved: vec!["cpu-batch-1 was replaced".to_owned()],
         hint: Some("make the plan again, look at it, and confirm its new hash".to_owned()),
     };
     for (name, kind) in [

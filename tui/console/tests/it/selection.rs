@@ -54,17 +54,17 @@ fn group_folds_and_unfolds() {
 }
 
 #[test]
-fn panes_are_reached_by_number_and_by_tab() {
+fn tabs_are_reached_by_number_and_by_tab() {
     let mut console = Console::new(80, 24);
-    for (key, pane) in [('1', Pane::Groups), ('5', Pane::Holds), ('3', Pane::Passes)] {
+    for (key, pane) in [('7', Pane::Events), ('1', Pane::Fleet), ('0', Pane::Holds)] {
         console.key(Key::Char(key));
         assert_eq!(console.model.pane(), pane);
     }
     console.key(Key::Tab);
-    assert_eq!(console.model.pane(), Pane::Events);
-    console.key(Key::BackTab);
-    console.key(Key::BackTab);
     assert_eq!(console.model.pane(), Pane::Fleet);
+    console.key(Key::BackTab);
+    console.key(Key::BackTab);
+    assert_eq!(console.model.pane(), Pane::Events);
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn filter_applies_while_typing_and_escape_restores_it() {
     console.type_in("/hold:yes");
     console.key(Key::Enter);
     assert!(screen(&console).contains("filter:hold:yes  1/9"));
-    assert!(screen(&console).contains("holds 1 [5]"));
+    assert!(screen(&console).contains("0:Problems!"));
     console.key(Key::Esc);
     assert!(!screen(&console).contains("1/9"));
 }
@@ -91,7 +91,7 @@ fn paused_view_freezes_and_shows_its_lag() {
         RunView { pass: reconciler_core::id::PassNumber::new(430), ..without(&["gpu-workers-9"]) };
     console.msg(Msg::Snapshot(Arc::new(later)));
     let screen = console.screen(120, 36).backend().to_string();
-    assert!(screen.contains("PAUSED -12 passes"));
+    assert!(screen.contains("12 behind"));
     assert!(screen.contains("gpu-workers-9"));
     console.type_in(" ");
     assert!(!console.screen(120, 36).backend().to_string().contains("gpu-workers-9"));
@@ -116,10 +116,11 @@ fn q_closes_the_top_view_and_asks_before_stopping_a_driver() {
 #[test]
 fn quitting_warns_about_a_draft() {
     let mut console = Console::new(120, 36);
-    assert!(console.type_in("+q").is_empty());
+    console.type_in("+");
+    assert!(console.type_in("q").is_empty());
     let shown = console.screen(120, 36).backend().to_string();
-    assert!(shown.contains("The draft will be discarded: cpu-batch 2->3"), "{shown}");
-    assert_eq!(console.type_in("y"), [Cmd::Quit(Farewell::Asked)]);
+    assert!(shown.contains("Not applied: cpu-batch=3"), "{shown}");
+    assert_eq!(console.key(Key::Enter), [Cmd::Quit(Farewell::Asked)]);
 }
 
 #[test]

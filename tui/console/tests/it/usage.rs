@@ -62,14 +62,15 @@ fn assert_shows(screen: &str, parts: &[&str]) {
 }
 
 #[test]
-fn both_usual_sizes_show_every_column_and_the_rollout() {
-    for (width, height, age) in [(80, 24, ""), (120, 36, " 2h11")] {
+fn both_usual_sizes_show_the_address_the_usage_and_the_rollout() {
+    for (width, height, figures) in [(80, 24, ""), (120, 36, " 7 2h11 - -")] {
         let mut console = shop(width, height);
         report(&mut console, &[("web-0", 12.34, 1_536, 7), ("web-1", 250.0, 512, 0)]);
-        let row = format!("Running 7{age} 127.0.0.1:41000 - - 12.3% 1.5G");
-        let rollout = "web: updating ###......... 10/40";
-        let parts = [&row, "CPU MEM", "250% 512M", "262% 2.0G", rollout];
+        let row = format!("Running ######## stable{figures} 127.0.0.1:41000 12.3% 1.5G");
+        let rollout = "updating ##...... 10/40";
+        let parts = [&row, "CPU MEM", "250% 512M", rollout];
         assert_shows(&words(&console, width, height), &parts);
+        assert!(width < 100 || words(&console, width, height).contains("262% 2.0G"));
     }
 }
 
@@ -100,15 +101,6 @@ fn the_order_follows_the_readings_and_the_detail_shows_their_history() {
     console.key(Key::Enter);
     let parts = ["Node web-39", "cpu 70.0% _=# peak 70.0%", "memory 64.0M ###", "restarts 2"];
     assert_shows(&words(&console, 80, 24), &parts);
-}
-
-#[test]
-fn the_fleet_and_the_groups_share_their_selection() {
-    let mut console = shop(120, 36);
-    console.type_in("jjj");
-    assert_shows(&words(&console, 120, 36), &["|>web 40", "group web", "update ##....... 10/40"]);
-    console.type_in("1k");
-    assert_eq!(console.model.selected(), Some(&RowId::Node("db-0".parse().unwrap())));
 }
 
 #[test]

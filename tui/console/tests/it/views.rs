@@ -21,8 +21,7 @@ fn text(console: &Console) -> String {
 fn slots(console: &Console) -> Vec<String> {
     let screen = text(console);
     let names = screen.lines().filter_map(|line| {
-        let fleet = line.split("||").nth(1)?;
-        let word = fleet.trim_start_matches(['>', ' ']).split(' ').next()?;
+        let word = line.trim_start_matches(['"', '>', ' ']).split(' ').next()?;
         word.rsplit_once('-').filter(|(_, n)| n.parse::<u32>().is_ok())?;
         Some(word.to_owned())
     });
@@ -70,7 +69,7 @@ fn overview_shows_every_node_or_the_worst_per_cell() {
     assert!(shown.contains("10000 nodes, each cell shows the worst of"), "{shown}");
     let map =
         shown.lines().skip_while(|line| !line.contains("10000 nodes")).skip(2).collect::<String>();
-    assert_eq!(map.split("[4] Events").next().unwrap().matches('?').count(), 1, "{shown}");
+    assert_eq!(map.split("+ - scale").next().unwrap().matches('?').count(), 1, "{shown}");
     console.key(Key::Enter);
     assert!(text(&console).contains("web-0"), "Enter goes into the group");
     assert_eq!(console.model.selected(), Some(&RowId::Group("web".parse().unwrap())));
@@ -110,22 +109,37 @@ fn command_leads_to_a_plan_and_keeps_the_draft() {
     console.msg(Msg::Reply(Reply::Plan(*id, Ok(stops.into()))));
     let shown = text(&console);
     assert!(shown.contains("Apply plan?  stop cpu-batch-0"), "{shown}");
-    assert!(shown.contains("Stops 1; data is kept."), "{shown}");
-    assert!(shown.contains("Press y to apply."), "{shown}");
-    assert!(console.key(Key::Char('a')).is_empty(), "stopping a node requires `y`");
+    assert!(
+        shown.contains("This stops cpu-batch-0.") && shown.contains("Enter applies"),
+        "{shown}"
+    );
     let again = console.key(Key::Char('r'));
     assert!(
         matches!(again.as_slice(), [Cmd::Plan { edit: Edit::Stop { .. }, .. }]),
         "it is planned again as it was: {again:?}"
     );
     console.key(Key::Esc);
-    assert!(text(&console).contains("2>5*"));
+    assert!(text(&console).contains("[-] 5 [+]"));
     for (line, reported) in [("update cpu-batch x", "update GROUP pause|"), ("rm", "rm GROUP")] {
         assert!(command(&mut console, line).is_empty());
         assert!(text(&console).contains(reported), "{line}");
     }
     command(&mut console, "explain gpu-workers-9");
     assert!(console.model.has_popup());
+}
+
+#[test]
+fn restart_takes_all_groups_but_jobs_and_stopped_ones() {
+    let mut view = run_view();
+    view.groups[0].completed = Some(2);
+    view.groups[1].off = 2;
+    let mut console = Console::with(options(), 120, 36, view);
+
+    let asked = command(&mut console, "restart --all");
+    let [Cmd::Plan { edit: Edit::Restart { subjects }, .. }] = asked.as_slice() else {
+        panic!("{asked:?}");
+    };
+    assert_eq!(subjects, &["gpu-workers"]);
 }
 
 fn command(console: &mut Console, line: &str) -> Vec<Cmd> {
@@ -138,11 +152,12 @@ fn command(console: &mut Console, line: &str) -> Vec<Cmd> {
 fn command_does_what_its_key_does() {
     let mut console = Console::new(120, 36);
     command(&mut console, "scale cpu-batch 5");
-    assert!(text(&console).contains("2>5*"));
+    assert!(text(&console).contains("[-] 5 [+]"));
     assert!(matches!(command(&mut console, "plan").as_slice(), [Cmd::Plan { .. }]));
     console.key(Key::Esc);
+    command(&mut console, "scale cpu-batch 5");
     command(&mut console, "undo");
-    assert!(!text(&console).contains("2>5*"));
+    assert!(!text(&console).contains("[-] 5 [+]"));
     command(&mut console, "go gpu-workers-9");
     assert_eq!(console.model.selected(), Some(&RowId::Node("gpu-workers-9".parse().unwrap())));
     command(&mut console, "filter stage:F");
@@ -172,7 +187,7 @@ fn command_is_completed_while_unambiguous() {
     assert!(text(&console).contains(":scale gpu-workers _"), "{}", text(&console));
     console.type_in("7");
     console.key(Key::Enter);
-    assert!(text(&console).contains("4>7*"));
+    assert!(text(&console).contains("[-] 7 [+]"));
 }
 
 #[test]
@@ -185,8 +200,8 @@ fn copy_takes_the_selection_or_the_hold_command() {
     console.type_in("j");
     assert_eq!(copied(console.type_in("c")), "cpu-batch-0");
     let way_out = "levelhead release db-replica-0 --file cluster.toml";
-    assert_eq!(copied(console.type_in("5c")), way_out);
-    let (id, _) = console.ask("2+");
+    assert_eq!(copied(console.type_in("0c")), way_out);
+    let (id, _) = console.ask("1+");
     let shown = super::fixture::plan(&[(
         "cpu-batch",
         2,
@@ -215,7 +230,8 @@ fn live_counts_are_saved_after_confirmation() {
     let mut console = Console::with(options(), 120, 36, followed());
     assert!(console.type_in("W").is_empty());
     assert!(text(&console).contains("cpu-batch  count = 1 -> 2"));
-    let ordered = console.type_in("y");
+    assert!(console.key_without_frame(Key::Enter).is_empty(), "the question is not drawn yet");
+    let ordered = console.key(Key::Enter);
     let [Cmd::WriteBack { id, counts }] = ordered.as_slice() else { panic!("{ordered:?}") };
     assert_eq!(counts, &[("cpu-batch".parse().unwrap(), 2)].into_iter().collect());
     console.msg(Msg::Reply(Reply::Written(*id, Ok("cluster.toml".to_owned()))));

@@ -8,7 +8,7 @@ use super::{
     Intent::{self, Edit, View as Show},
     Log, Verb, View,
 };
-use crate::style::layout::{Pane, Table};
+use crate::style::layout::Tab;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Command {
@@ -23,6 +23,11 @@ pub struct Command {
 
 const fn plain(name: &'static str, intent: Intent) -> Command {
     with(name, "", Some(intent))
+}
+
+/// A second name of a tab, which is not offered as a completion.
+const fn alias(name: &'static str, tab: Tab) -> Command {
+    plain(name, Show(View::Alias(name, tab)))
 }
 
 const fn with(name: &'static str, takes: &'static str, bare: Option<Intent>) -> Command {
@@ -59,32 +64,32 @@ const OWN: &[Command] = &[
     plain("down", Edit(Verb::Down)),
     with("drain", "HOST", Some(Edit(Verb::Drain))),
     with("edit", "fresh", Some(Edit(Verb::File))),
-    plain("events", Show(View::Pane(Pane::Events))),
+    plain("events", Show(View::Tab(Tab::Events))),
     with("explain", SUBJECT, Some(Show(View::Open))),
     plain("export", Edit(Verb::WriteBack)),
     with("filter", "WORDS", Some(Show(View::Filter))),
-    plain("fleet", Show(View::Pane(Pane::Fleet))),
+    plain("fleet", Show(View::Tab(Tab::Nodes))),
     plain("follow", Show(View::Follow)),
     plain("forward", Show(View::Forward)),
     plain("fullscreen", Show(View::Log(Log::FullScreen))),
     with("go", SUBJECT, None),
-    plain("groups", Show(View::Pane(Pane::Groups))),
+    alias("groups", Tab::Nodes),
     plain("help", Show(View::Help)),
-    plain("history", Show(View::Table(Table::Releases))),
-    plain("holds", Show(View::Pane(Pane::Holds))),
-    plain("hosts", Show(View::Table(Table::Hosts))),
+    plain("history", Show(View::Tab(Tab::Releases))),
+    plain("holds", Show(View::Tab(Tab::Problems))),
+    plain("hosts", Show(View::Tab(Tab::Hosts))),
     with("info", "", None),
-    plain("jobs", Show(View::Jobs)),
+    plain("jobs", Show(View::Tab(Tab::Jobs))),
     plain("json", Show(View::Log(Log::Json))),
-    plain("list-jobs", Show(View::Table(Table::Jobs))),
-    plain("list-problems", Show(View::Table(Table::Problems))),
+    alias("list-jobs", Tab::Jobs),
+    alias("list-problems", Tab::Problems),
     plain("load", Edit(Verb::Load)),
     with("logs", SUBJECT, Some(Show(View::Log(Log::Focus)))),
     plain("match", Show(View::NextMatch)),
     plain("mouse", Show(View::Mouse)),
     plain("overview", Show(View::Overview)),
-    with("pass", "N", Some(Show(View::Pane(Pane::Passes)))),
-    plain("passes", Show(View::Pane(Pane::Passes))),
+    with("pass", "N", Some(Show(View::Tab(Tab::Events)))),
+    alias("passes", Tab::Events),
     plain("pause", Show(View::Pause)),
     plain("perf", Show(View::Perf)),
     plain("plan", Edit(Verb::Preview)),
@@ -104,7 +109,7 @@ const OWN: &[Command] = &[
     with("run", GROUP, None),
     plain("save", Show(View::Save)),
     with("scale", COUNT, None),
-    plain("services", Show(View::Table(Table::Services))),
+    plain("services", Show(View::Tab(Tab::Services))),
     with("shell", SUBJECT, Some(Edit(Verb::Shell))),
     with(
         "sort",
@@ -119,7 +124,7 @@ const OWN: &[Command] = &[
     with("uncordon", "HOST", Some(Edit(Verb::Uncordon))),
     plain("undo", Edit(Verb::Undo)),
     with("update", UPDATE, None),
-    plain("volumes", Show(View::Table(Table::Volumes))),
+    plain("volumes", Show(View::Tab(Tab::Volumes))),
     plain("wrap", Show(View::Wrap)),
     plain("write", Edit(Verb::WriteBack)),
     plain("zone", Show(View::Zone)),
@@ -138,10 +143,7 @@ pub fn named(word: &str) -> Option<&'static Command> {
 #[cfg(test)]
 mod tests {
     use super::{COMMANDS, named};
-    use crate::{
-        keymap::{Context, Intent, Keymap, View},
-        style::layout::Pane,
-    };
+    use crate::keymap::{Context, Intent, Keymap, View};
 
     /// Every key binding of the panes has a command, so nobody has to memorise keys.
     #[test]
@@ -153,12 +155,16 @@ mod tests {
                     | Intent::App(_)
                     | Intent::Edit(super::Verb::Adjust(_) | super::Verb::Count)
                     | Intent::View(
-                        View::Command | View::Open | View::NextPane | View::PreviousPane
+                        View::Command
+                            | View::Open
+                            | View::NextTab
+                            | View::PreviousTab
+                            | View::Alias(..)
                     )
             )
         };
-        for pane in Pane::ALL {
-            for scope in Context::Browse(pane).scopes() {
+        for context in [Context::Nodes, Context::Events, Context::Problems] {
+            for scope in context.scopes() {
                 let map = Keymap::default();
                 let bound = map.bindings(*scope, false).map(|it| it.of);
                 for binding in bound.filter(|it| !by_other_means(it.intent)) {

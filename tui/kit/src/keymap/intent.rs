@@ -1,6 +1,6 @@
 //! The actions that keys can be bound to, and the contexts in which bindings apply.
 
-use crate::style::layout::{Pane, Table};
+use crate::style::layout::Tab;
 
 /// The action that a key is bound to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -34,9 +34,11 @@ pub enum Move {
 /// An action that changes only the view.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum View {
-    Pane(Pane),
-    NextPane,
-    PreviousPane,
+    Tab(Tab),
+    /// Opens a tab under another name that settings files and `:` commands may use.
+    Alias(&'static str, Tab),
+    NextTab,
+    PreviousTab,
     /// Opens the selected item.
     Open,
     Filter,
@@ -74,9 +76,6 @@ pub enum View {
     Raw,
     /// Toggles frame statistics.
     Perf,
-    Table(Table),
-    /// Opens the table of jobs, as `keys.nodes.jobs` has been released with one key.
-    Jobs,
     Log(Log),
     Help,
     Quit,
@@ -147,13 +146,19 @@ pub enum Verb {
 pub enum Response {
     Apply,
     Yes,
-    /// Enter: submits the text or presses the focused button.
+    /// Enter: submits the text, or confirms what the screen shows. The two above do the same.
     Accept,
-    /// Focuses the other button.
+    /// Does nothing. Settings files may name it.
     Switch,
     Replan,
     /// Cancels or closes.
     Back,
+}
+
+impl Response {
+    pub const fn confirms(self) -> bool {
+        matches!(self, Self::Apply | Self::Yes | Self::Accept)
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -189,15 +194,15 @@ pub enum Scope {
     Rows,
     /// The log pane.
     Logs,
-    /// The panes in which a group can be scaled.
+    /// The keys that edit a count.
     Counts,
-    /// The Holds pane.
+    /// The actions on a hold among the problems.
     Holds,
-    /// All panes.
+    /// All tabs.
     Browse,
-    /// A plan that is confirmed with one key.
+    /// A plan or release that is confirmed with one key.
     Prompt,
-    /// A plan or release that is confirmed by typing a name.
+    /// A plan that is confirmed by typing a name.
     Typed,
     /// The progress or result of a request.
     Answer,
@@ -270,11 +275,11 @@ impl Scope {
     pub const fn title(self) -> &'static str {
         match self {
             Self::Tools | Self::Nodes => "Nodes and the file",
-            Self::Tables | Self::Rows => "Tables",
+            Self::Tables | Self::Rows => "Other tabs",
             Self::Logs => "Logs",
-            Self::Counts => "Scaling (panes 1 and 2)",
-            Self::Holds => "Holds (pane 5)",
-            Self::Browse => "Panes",
+            Self::Counts => "Counts",
+            Self::Holds => "Holds, among the problems",
+            Self::Browse => "Every tab",
             Self::Prompt => "Confirming a plan",
             Self::Typed => "Confirming by name",
             Self::Answer => "Plan results",
@@ -292,7 +297,10 @@ impl Scope {
 /// The part of the screen that has keyboard focus. Variants match the [`Scope`] of the same name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Context {
-    Browse(Pane),
+    Nodes,
+    Events,
+    Problems,
+    /// Any other tab.
     Table,
     Logs,
     Entry,
@@ -306,14 +314,12 @@ pub enum Context {
 }
 
 impl Context {
-    pub(crate) const ALL: [Self; 15] = [
+    pub(crate) const ALL: [Self; 13] = [
         Self::Table,
         Self::Logs,
-        Self::Browse(Pane::Groups),
-        Self::Browse(Pane::Fleet),
-        Self::Browse(Pane::Passes),
-        Self::Browse(Pane::Events),
-        Self::Browse(Pane::Holds),
+        Self::Nodes,
+        Self::Events,
+        Self::Problems,
         Self::Entry,
         Self::Prompt,
         Self::Typed,
@@ -332,15 +338,11 @@ impl Context {
             Prompt, Quit, Reading, Rows, Scroll, Tables, Tools, Typed,
         };
         match self {
-            Self::Browse(Pane::Groups | Pane::Fleet) => {
-                &[Tools, Nodes, Counts, Browse, Tables, Letters, Scroll, Always]
-            }
+            Self::Nodes => &[Tools, Nodes, Counts, Browse, Tables, Letters, Scroll, Always],
             Self::Table => &[Rows, Tables, Tools, Nodes, Browse, Letters, Scroll, Always],
             Self::Logs => &[Logs, Tools, Nodes, Browse, Tables, Letters, Scroll, Always],
-            Self::Browse(Pane::Passes | Pane::Events) => {
-                &[Tools, Browse, Tables, Letters, Scroll, Always]
-            }
-            Self::Browse(Pane::Holds) => &[Holds, Tools, Browse, Tables, Letters, Scroll, Always],
+            Self::Events => &[Tools, Browse, Tables, Letters, Scroll, Always],
+            Self::Problems => &[Holds, Tools, Browse, Tables, Letters, Scroll, Always],
             Self::Entry => &[Entry, Always],
             Self::Prompt => &[Prompt, Letters, Scroll, Always],
             Self::Typed => &[Typed, Scroll, Always],
@@ -352,8 +354,18 @@ impl Context {
         }
     }
 
+    /// True if a tab or the logs have focus.
+    pub const fn is_browsing(self) -> bool {
+        matches!(self, Self::Nodes | Self::Events | Self::Problems | Self::Table | Self::Logs)
+    }
+
+    /// The scopes that get the keys which [`Self::scopes`] leave free, so they cannot conflict.
+    pub(crate) const fn fallbacks(self) -> &'static [Scope] {
+        if self.is_browsing() { &[Scope::Nodes, Scope::Counts] } else { &[] }
+    }
+
     /// True if printable characters are typed into a field.
-    pub(crate) const fn takes_text(self) -> bool {
+    pub const fn takes_text(self) -> bool {
         matches!(self, Self::Entry | Self::Typed)
     }
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{
-    intent::{Context, Intent, Scope, Typing, Verb},
+    intent::{Context, Intent, Response, Scope, Typing, View},
     names,
     remap::{Remap, RemapError, check, named},
     table::{Binding, TABLE},
@@ -90,10 +90,9 @@ impl Keymap {
         Self { has_file: false, ..self }
     }
 
-    /// True if the footer should offer `bound`.
     #[doc(hidden)]
-    pub fn offers(&self, bound: &Bound) -> bool {
-        !bound.of.hint.is_empty() && (self.has_file || bound.of.intent != Intent::Edit(Verb::File))
+    pub const fn has_file(&self) -> bool {
+        self.has_file
     }
 
     fn build(remaps: &[Remap], has_tools: bool) -> Self {
@@ -146,7 +145,7 @@ impl Keymap {
     /// Looks up the action of `key` in `context`.
     #[doc(hidden)]
     pub fn intent(&self, context: Context, key: Key) -> Option<Intent> {
-        let scopes = context.scopes().iter();
+        let scopes = context.scopes().iter().chain(context.fallbacks());
         let bound = scopes.flat_map(|scope| self.of_scope(*scope));
         let bound = bound.into_iter().find(|bound| bound.keys.contains(&key));
         match (bound, key) {
@@ -233,26 +232,31 @@ impl Keymap {
     }
 }
 
-/// The default keys of `binding`. A tool loses those that the user has bound in one of its contexts.
+/// The default keys of `binding`. A default that an earlier release did not have is dropped if
+/// the user has bound that key, so that every released settings file still loads.
 fn free_keys(binding: &Binding, remaps: &[Remap]) -> Vec<Key> {
     let is_tool = matches!(
         binding.scope,
         Scope::Tools | Scope::Nodes | Scope::Tables | Scope::Rows | Scope::Logs
     );
+    let is_short_answer = matches!(binding.scope, Scope::Asked | Scope::Quit)
+        && binding.intent == Intent::Response(Response::Accept);
+    let is_newer =
+        is_tool || is_short_answer || matches!(binding.intent, Intent::View(View::Tab(_)));
     let meets = |remap: &Remap| {
         let mut contexts = Context::ALL.into_iter().map(Context::scopes);
         contexts
             .any(|it| it.contains(&binding.scope) && it.iter().any(|it| it.name() == remap.scope))
     };
     let is_taken =
-        |key: &Key| is_tool && remaps.iter().any(|it| it.keys.contains(key) && meets(it));
+        |key: &Key| is_newer && remaps.iter().any(|it| it.keys.contains(key) && meets(it));
     binding.keys.iter().copied().filter(|key| !is_taken(key)).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{keymap::View, style::layout::Pane};
+    use crate::{keymap::Verb, style::layout::Tab};
 
     fn remap(scope: &str, action: &str, keys: &[Key]) -> Remap {
         Remap { scope: scope.to_owned(), action: action.to_owned(), keys: keys.to_vec() }
@@ -261,7 +265,7 @@ mod tests {
     #[test]
     fn override_replaces_the_default_key() {
         let map = Keymap::with(&[remap("panes", "problems", &[Key::Char('z')])]).unwrap();
-        let fleet = Context::Browse(Pane::Fleet);
+        let fleet = Context::Nodes;
         assert_eq!(map.intent(fleet, Key::Char('z')), Some(Intent::View(View::Problems)));
         assert_eq!(map.intent(fleet, Key::Char('x')), None);
         assert_eq!(map.label(fleet, "x j Esc"), "z j Esc");
@@ -271,6 +275,42 @@ mod tests {
             remap("panes", "zone", &[Key::Char('x')]),
         ];
         assert!(Keymap::with(&both).is_ok());
+    }
+
+    #[test]
+    fn released_settings_load_and_lead_to_the_merged_tabs() {
+        let tabs = [
+            ("panes", "groups", '1', Tab::Nodes),
+            ("panes", "fleet", '2', Tab::Nodes),
+            ("panes", "passes", '3', Tab::Events),
+            ("panes", "events", '4', Tab::Events),
+            ("panes", "holds", '5', Tab::Problems),
+            ("nodes", "services", '6', Tab::Services),
+            ("nodes", "hosts", '7', Tab::Hosts),
+            ("nodes", "list-jobs", '9', Tab::Jobs),
+            ("nodes", "jobs", 'O', Tab::Jobs),
+            ("nodes", "list-problems", '0', Tab::Problems),
+        ];
+        let remap_of = |(scope, action, key, _)| remap(scope, action, &[Key::Char(key)]);
+        for one in tabs {
+            for remaps in [vec![remap_of(one)], tabs.map(remap_of).to_vec()] {
+                let opened =
+                    Keymap::with(&remaps).unwrap().intent(Context::Nodes, Key::Char(one.2));
+                let Some(Intent::View(View::Tab(tab) | View::Alias(_, tab))) = opened else {
+                    panic!("{one:?} leads to {opened:?}");
+                };
+                assert_eq!(tab, one.3);
+            }
+        }
+
+        let map = Keymap::with(&[
+            remap("prompt", "switch", &[Key::Tab]),
+            remap("leaving", "leave", &[Key::Enter]),
+            remap("counts", "more", &[Key::Char('z')]),
+            remap("rows", "drain", &[Key::Char('z')]),
+        ]);
+        let in_table = map.unwrap().intent(Context::Table, Key::Char('z'));
+        assert_eq!(in_table, Some(Intent::Edit(Verb::Drain)));
     }
 
     #[test]

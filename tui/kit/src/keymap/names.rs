@@ -2,7 +2,7 @@
 //! same name.
 
 use super::intent::{App, Intent, Log, Move, Response, Typing, Verb, View};
-use crate::style::layout::{Pane, Table};
+use crate::style::layout::Tab;
 
 /// The action's name within its scope.
 pub(crate) const fn of(intent: Intent) -> &'static str {
@@ -41,13 +41,17 @@ const fn of_move(by: Move) -> &'static str {
 
 const fn of_view(action: View) -> &'static str {
     match action {
-        View::Pane(Pane::Groups) => "groups",
-        View::Pane(Pane::Fleet) => "fleet",
-        View::Pane(Pane::Passes) => "passes",
-        View::Pane(Pane::Events) => "events",
-        View::Pane(Pane::Holds) => "holds",
-        View::NextPane => "next-pane",
-        View::PreviousPane => "prior-pane",
+        View::Tab(Tab::Nodes) => "fleet",
+        View::Tab(Tab::Services) => "services",
+        View::Tab(Tab::Hosts) => "hosts",
+        View::Tab(Tab::Volumes) => "volumes",
+        View::Tab(Tab::Jobs) => "list-jobs",
+        View::Tab(Tab::Releases) => "history",
+        View::Tab(Tab::Events) => "events",
+        View::Tab(Tab::Problems) => "holds",
+        View::Alias(name, _) => name,
+        View::NextTab => "next-pane",
+        View::PreviousTab => "prior-pane",
         View::Open => "open",
         View::Filter => "filter",
         View::Problems => "problems",
@@ -71,13 +75,6 @@ const fn of_view(action: View) -> &'static str {
         View::Quit => "quit",
         View::Raw => "raw",
         View::Perf => "perf",
-        View::Table(Table::Services) => "services",
-        View::Table(Table::Hosts) => "hosts",
-        View::Table(Table::Volumes) => "volumes",
-        View::Table(Table::Jobs) => "list-jobs",
-        View::Jobs => "jobs",
-        View::Table(Table::Releases) => "history",
-        View::Table(Table::Problems) => "list-problems",
         View::Log(Log::All) => "all",
         View::Log(Log::Json) => "json",
         View::Log(Log::Focus) => "logs",

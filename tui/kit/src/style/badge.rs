@@ -3,9 +3,9 @@
 use driver_protocol::NodeView;
 use tui_text::node_status::NodeStatus;
 
-use super::{palette::Role, stage};
+use super::palette::Role;
 
-/// A node's status, or in history mode its stage, as it is displayed.
+/// A node's status, as it is displayed.
 #[derive(Clone, Copy, Debug)]
 pub struct Badge {
     /// The sort position, below [`Self::RANKS`]. The states that need most attention come first.
@@ -19,16 +19,8 @@ pub struct Badge {
 impl Badge {
     pub const RANKS: usize = 10;
 
-    /// Returns the badge of `node`. Past passes record only stages, so `past` selects those.
-    pub fn of(node: &NodeView, past: bool) -> Self {
-        if past {
-            Self::of_letter(stage::Shown::of(node).letter())
-        } else {
-            Self::of_status(NodeStatus::of(node))
-        }
-    }
-
-    const fn of_status(status: NodeStatus) -> Self {
+    pub fn of(node: &NodeView) -> Self {
+        let status = NodeStatus::of(node);
         let (rank, symbol, role) = match status {
             NodeStatus::Held => (0, '?', Role::Hold),
             NodeStatus::Unreachable => (1, '~', Role::Bad),
@@ -42,20 +34,5 @@ impl Badge {
             NodeStatus::Running => (9, '#', Role::Good),
         };
         Self { rank, name: status.as_str(), symbol, role }
-    }
-
-    const fn of_letter(letter: char) -> Self {
-        let (rank, role) = match letter {
-            '?' => (0, Role::Hold),
-            'F' => (1, Role::Bad),
-            'X' => (2, Role::Busy),
-            'N' => (3, Role::Busy),
-            'L' => (4, Role::Busy),
-            'E' => (5, Role::Busy),
-            'B' => (6, Role::Busy),
-            'H' => (7, Role::Good),
-            _ => (8, Role::Good),
-        };
-        Self { rank, name: stage::letter_name(letter), symbol: letter, role }
     }
 }

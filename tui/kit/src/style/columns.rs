@@ -1,84 +1,61 @@
-//! The columns of the fleet table at any width.
-
-use super::layout::Tier;
+//! The columns of the table of nodes at any width.
 
 /// Fits the longest status, `Terminating`.
-pub const STATUS: usize = 11;
-pub const TRACK: usize = 9;
-pub const CPU: usize = 5;
-pub const MEMORY: usize = 5;
-/// The width of the CPU and memory columns, with the space between them.
-pub const USAGE: usize = CPU + 1 + MEMORY;
-/// Fits a loopback address with any port.
-const ADDRESS: usize = "127.0.0.1:65535".len();
-/// Fits any process ID.
-const PID: usize = 7;
-const RELEASE: usize = "RELEASE".len();
-/// The narrowest table that has columns for restarts, CPU and memory.
+const STATUS: usize = 11;
+/// Fits the dots and the longest word of a stage.
+pub const STAGE: usize = 18;
+/// The title and the width of the optional columns before the detail, in the order of their pairs.
+pub const FIGURES: [(&str, usize); 4] = [("RST", 3), ("AGE", 4), ("REL", 3), ("PID", 7)];
+/// The same for those after it.
+pub const USAGE: [(&str, usize); 4] = [("CPU", 5), ("MEM", 5), ("GPU", 5), ("VRAM", 5)];
+/// The narrowest table that has a column for the detail.
+pub const DETAIL_FROM: usize = 60;
+/// The narrowest table that has columns for CPU and memory.
 pub const USAGE_FROM: usize = 76;
+/// The narrowest table that has columns for restarts, age and GPUs.
+pub const AGE_FROM: usize = 100;
+/// The narrowest table that has columns for the release and the pid.
+const PID_FROM: usize = 116;
 
-/// The widths that depend on the table's. A column of width zero is left out.
+/// The widths that depend on the table's.
 #[derive(Clone, Copy, Debug)]
 pub struct Columns {
     pub name: usize,
-    pub restarts: usize,
-    pub age: usize,
-    /// Holds the address, release and pid of a node at rest, or else its track, ribbon and reason.
-    pub shared: usize,
-    pub release: usize,
-    pub pid: usize,
-    pub ribbon: usize,
-    pub usage: bool,
-    /// True if the usage includes that of GPUs.
-    pub gpus: bool,
-    /// A column of its own for the reason.
-    pub info: usize,
+    pub status: usize,
+    /// The first few of [`FIGURES`].
+    pub figures: &'static [(&'static str, usize)],
+    /// Zero if the stage and the detail must share a column.
+    pub detail: usize,
+    /// The first few of [`USAGE`].
+    pub usage: &'static [(&'static str, usize)],
 }
 
 impl Columns {
-    /// Divides `width`. The required columns come first, and then each in turn may grow.
-    pub fn of(longest_name: usize, width: usize, tier: Tier, has_gpus: bool) -> Self {
-        let usage = width >= USAGE_FROM;
-        let gpus = has_gpus && width > USAGE_FROM + USAGE;
-        let name = longest_name.clamp(10, if width >= 100 { 24 } else { 17 });
-        let restarts = if usage { 3 } else { 0 };
-        let age = if tier == Tier::Full { 4 } else { 0 };
-        let figures = (usize::from(usage) + usize::from(gpus)) * (USAGE + 1);
-        // The cursor and the space after the shared columns take one column each.
-        let mut spare = width.saturating_sub(spaced(&[name, STATUS, restarts, age]) + figures + 2);
-        let mut take = |least: usize, most: usize| {
-            let taken = if spare >= least { most.min(spare) } else { 0 };
-            spare -= taken;
-            taken
+    /// Divides `width`. The detail gets what the other columns leave.
+    pub fn of(longest_name: usize, longest_status: usize, width: usize, has_gpus: bool) -> Self {
+        let name = longest_name.clamp(8, if width >= AGE_FROM { 24 } else { 17 });
+        let status = longest_status.max(STATUS);
+
+        let (figures, usage) = match width {
+            ..USAGE_FROM => (0, 0),
+            USAGE_FROM..AGE_FROM => (0, 2),
+            AGE_FROM..PID_FROM => (2, if has_gpus { 4 } else { 2 }),
+            PID_FROM.. => (4, if has_gpus { 4 } else { 2 }),
         };
-        let shared = take(0, 44);
-        let restarts = restarts + if usage { take(5, 5) } else { 0 };
-        let info = take(22, 40);
-        let shared = shared + take(0, if info == 0 { width } else { 12 });
-        let info = info + take(0, width);
-        let fits = |widths: &[usize; 2]| ADDRESS + spaced(widths) <= shared;
-        let [release, pid] =
-            [[RELEASE, PID], [4, PID], [4, 0]].into_iter().find(fits).unwrap_or_default();
-        let ribbon = match (tier, info) {
-            (Tier::Minimal | Tier::TooSmall, _) => 0,
-            (_, 0) => shared.saturating_sub(32).clamp(8, 16),
-            (_, _) => shared.saturating_sub(spaced(&[TRACK, ADDRESS])),
-        };
-        Self { name, restarts, age, shared, release, pid, ribbon, usage, gpus, info }
+        let figures = FIGURES.get(..figures).unwrap_or_default();
+        let usage = USAGE.get(..usage).unwrap_or_default();
+
+        let mut columns = Self { name, status, figures, detail: 0, usage };
+        if width >= DETAIL_FROM {
+            let optional: usize = figures.iter().chain(usage).map(|(_, width)| width + 1).sum();
+            columns.detail = width.saturating_sub(columns.stage_start() + STAGE + optional + 2);
+        }
+        columns
     }
 
-    /// The width of the address of a node at rest.
-    pub fn address(self) -> usize {
-        self.shared.saturating_sub(spaced(&[self.release, self.pid]))
+    /// The position of the stage of a node, and of the count of a group. The cursor and the space
+    /// after each cell take one column each.
+    pub const fn stage_start(self) -> usize {
+        self.name + self.status + 3
     }
-
-    /// The width that a moving node has after its ribbon.
-    pub fn note(self) -> usize {
-        self.shared.saturating_sub(spaced(&[TRACK, self.ribbon]))
-    }
-}
-
-/// The sum of the columns that are shown, each with a space.
-fn spaced(widths: &[usize]) -> usize {
-    widths.iter().filter(|width| **width > 0).map(|width| width + 1).sum()
 }

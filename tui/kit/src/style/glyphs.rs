@@ -6,9 +6,9 @@ use super::stage::Place;
 
 #[derive(Clone, Copy, Debug)]
 pub struct Glyphs {
-    /// Connects the steps of a stage track.
-    pub joint: char,
-    /// The border of a pane.
+    /// Stands between an old and a new value.
+    pub arrow: &'static str,
+    /// The border of a popup.
     pub frame: border::Set<'static>,
     /// True if only ASCII may be drawn.
     pub ascii: bool,
@@ -28,13 +28,13 @@ const ASCII_FRAME: border::Set<'static> = border::Set {
 impl Glyphs {
     pub const fn new(ascii: bool) -> Self {
         if ascii {
-            Self { joint: '-', frame: ASCII_FRAME, ascii }
+            Self { arrow: "->", frame: ASCII_FRAME, ascii }
         } else {
-            Self { joint: '\u{2500}', frame: border::PLAIN, ascii }
+            Self { arrow: "\u{2192}", frame: border::PLAIN, ascii }
         }
     }
 
-    /// The glyph for one step of a stage track.
+    /// The glyph for the dot of one stage.
     pub const fn step(&self, step: Place) -> char {
         match (self.ascii, step) {
             (true, Place::Done) => '#',
@@ -47,17 +47,5 @@ impl Glyphs {
             (false, Place::Broken) => '\u{2717}',
             (_, Place::Held) => '?',
         }
-    }
-
-    /// Renders a stage track.
-    pub fn track(&self, steps: [Place; 5]) -> String {
-        let mut out = String::new();
-        for (at, step) in steps.into_iter().enumerate() {
-            if at > 0 {
-                out.push(self.joint);
-            }
-            out.push(self.step(step));
-        }
-        out
     }
 }

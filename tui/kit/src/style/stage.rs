@@ -1,6 +1,7 @@
-//! Displays lifecycle stages as letters, short names, a five-step track and a ribbon.
+//! Displays a lifecycle stage as dots and a word.
 //!
-//! A ribbon is a node's recent history, with one stage letter per pass.
+//! A ribbon is a node's recent history in a snapshot, with one letter per pass. The console reads it
+//! to show an earlier pass. The functions that draw a ribbon or a five-step track are public API.
 
 use driver_protocol::{NodeView, released};
 use reconciler_core::{observed::StageName, time::Timestamp};
@@ -19,20 +20,9 @@ pub const fn letter(stage: StageName) -> char {
     }
 }
 
-/// The name of a stage, shortened to at most nine columns.
+/// The name of a stage, in at most nine columns.
 pub const fn word(stage: StageName) -> &'static str {
-    match stage {
-        StageName::New => "new",
-        StageName::LeaseRequested => "requested",
-        StageName::LeaseCreated => "created",
-        StageName::EndpointKnown => "endpoint",
-        StageName::BootstrapRunning => "starting",
-        StageName::SwactorJoined => "joined",
-        StageName::HandedOff => "running",
-        StageName::Dormant => "stable",
-        StageName::Failed => "FAILED",
-        StageName::Destroyed => "destroyed",
-    }
+    stage.word()
 }
 
 /// The full name of a ribbon letter.
@@ -40,8 +30,8 @@ pub const fn letter_name(letter: char) -> &'static str {
     match letter {
         '.' => "absent",
         'N' => "new",
-        'L' => "lease-created",
-        'E' => "endpoint-known",
+        'L' => "leased",
+        'E' => "located",
         'B' => "starting",
         'H' => "running",
         'd' => "stable",
@@ -65,6 +55,30 @@ pub enum Place {
     Broken,
     /// The node is held at this step.
     Held,
+}
+
+/// One dot for each stage from new to stable. A node that has failed stays at the stage that it has
+/// `reached`, and `mark` replaces the dot there.
+pub fn dots(stage: StageName, reached: StageName, mark: Option<Place>) -> [Place; 8] {
+    let here = match (mark, stage) {
+        (Some(mark), _) => mark,
+        (None, StageName::Destroyed) => return [Place::Ahead; 8],
+        (None, StageName::Failed) => Place::Broken,
+        (None, StageName::Dormant) => Place::Done,
+        (None, _) => Place::Current,
+    };
+
+    let last = if stage > StageName::Dormant { reached } else { stage };
+    let index = StageName::ALL.iter().take(8).position(|known| *known == last);
+    places(index.unwrap_or(0), here)
+}
+
+fn places<const N: usize>(index: usize, here: Place) -> [Place; N] {
+    std::array::from_fn(|at| match at.cmp(&index) {
+        std::cmp::Ordering::Less => Place::Done,
+        std::cmp::Ordering::Equal => here,
+        std::cmp::Ordering::Greater => Place::Ahead,
+    })
 }
 
 /// The facts of a node that its stage is displayed from.
@@ -122,11 +136,7 @@ impl Shown {
         } else {
             Place::Current
         };
-        std::array::from_fn(|at| match at.cmp(&far) {
-            std::cmp::Ordering::Less => Place::Done,
-            std::cmp::Ordering::Equal => here,
-            std::cmp::Ordering::Greater => Place::Ahead,
-        })
+        places(far, here)
     }
 
     pub fn retry_at(self) -> Option<Timestamp> {
@@ -180,19 +190,6 @@ pub fn legal(from: char, to: char) -> bool {
     next(from).is_some_and(|letters| from == to || letters.contains(to))
 }
 
-/// Like [`legal`], for the slot as a whole.
-///
-/// A ready replacement takes over from a stable node. A job may finish before its start is reported,
-/// and rests as `d` from the removal of one attempt to the next.
-#[doc(hidden)]
-pub fn is_one_step(from: char, to: char, is_job: bool) -> bool {
-    match (from, to) {
-        ('d', 'H') => true,
-        ('L' | 'E' | 'X', 'd') | ('d', 'N' | '.') => is_job,
-        _ => legal(from, to),
-    }
-}
-
 /// The other letters that may follow `letter`, or `None` if it is not a ribbon letter.
 const fn next(letter: char) -> Option<&'static str> {
     match letter {
@@ -213,16 +210,6 @@ const fn next(letter: char) -> Option<&'static str> {
 /// The last `width` letters of a ribbon, padded on the left with `.`. The flag is true for letters
 /// that are part of an illegal transition.
 pub fn ribbon(letters: &str, width: usize) -> Vec<(char, bool)> {
-    checked_ribbon(letters, width, legal)
-}
-
-/// Like [`ribbon`], with another rule for the transitions.
-#[doc(hidden)]
-pub fn checked_ribbon(
-    letters: &str,
-    width: usize,
-    legal: impl Fn(char, char) -> bool,
-) -> Vec<(char, bool)> {
     let all: Vec<char> = letters.chars().collect();
     let cut = all.len().saturating_sub(width);
     let tail = all.get(cut..).unwrap_or_default();
@@ -236,41 +223,4 @@ pub fn checked_ribbon(
         (*c, bad)
     });
     fill.chain(shown).collect()
-}
-
-/// Shortens a ribbon to `width` letters without losing a step, by leaving out repeated letters.
-///
-/// The time before the first step goes first, then the wait after the last, and then the longest waits.
-pub fn condensed(letters: &str, width: usize) -> String {
-    let letters: Vec<char> = letters.chars().collect();
-    let mut runs: Vec<&[char]> = letters.chunk_by(|left, right| left == right).collect();
-    let last = runs.len().saturating_sub(1);
-    for _ in width..letters.len() {
-        let is_long = |at: &usize| runs.get(*at).is_some_and(|run| run.len() > 1);
-        let longest = (0..runs.len()).max_by_key(|at| runs.get(*at).map(|run| run.len()));
-        let chosen = [0, last].into_iter().chain(longest).find(is_long);
-        let Some(run) = chosen.and_then(|at| runs.get_mut(at)) else { break };
-        *run = run.get(1..).unwrap_or_default();
-    }
-    let kept = runs.concat();
-    kept.iter().skip(kept.len().saturating_sub(width)).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::condensed;
-
-    #[test]
-    fn a_condensed_ribbon_keeps_every_step() {
-        for (letters, width, expected) in [
-            ("..NLBH", 8, "..NLBH"),
-            ("......NNLBBBHHHHHHHHHHHH", 8, ".NNLBBBH"),
-            ("..NNLBBBBBBBBBBBBBBBBBHddd", 8, ".NNLBBHd"),
-            ("NLBFNLBFNLBF", 8, "NLBFNLBF"),
-            ("dddddddddddd", 8, "dddddddd"),
-            ("", 8, ""),
-        ] {
-            assert_eq!(condensed(letters, width), expected);
-        }
-    }
 }

@@ -1,20 +1,22 @@
-//! Plan confirmation. The more destructive a plan is, the more the user must type to apply it.
+//! Confirmation. Enter confirms what the screen shows, once it has been there long enough to be
+//! read. A name is typed only for a guardrail, or if data or a group's last node goes.
 
-use driver_protocol::{
-    Change, ChangeKind, Edit, Plan, PlanGroupView, ResourceChangeView, RunView, released,
-};
+use driver_protocol::{Change, Edit, Plan, released};
 use reconciler_core::{
     id::{PlanHash, RunName},
-    plan::ResourceChangeKind,
     time::Millis,
 };
-use tui_kit::style::time::Moment;
+use tui_kit::style::{layout::is_too_small, time::Moment};
 
-use super::action;
+use super::{
+    Model, action,
+    popup::{PlanStage, Popup},
+    release::ReleaseStage,
+};
 use crate::connection::{Ask, Request};
 
-/// How long a prompt must be visible before it accepts a confirmation, to ignore type-ahead.
-pub(crate) const READ_DELAY: Millis = Millis::new(150);
+/// How long a question must be visible before it accepts an answer, to ignore type-ahead.
+const READ_DELAY: Millis = Millis::new(150);
 
 /// The input required to apply a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,109 +24,112 @@ pub(crate) const READ_DELAY: Millis = Millis::new(150);
 pub enum Confirmation {
     /// The plan is empty.
     Nothing,
-    /// The plan destroys nothing: `a`, or Enter on the Apply button.
-    Press,
-    /// The plan destroys only nodes that are not ready, or stops or restarts one node: `y`.
-    Yes,
-    /// The plan disrupts nodes or empties a group: this name must be typed.
+    Enter,
+    /// This name must be typed first.
     Name(String),
 }
 
 impl Confirmation {
-    /// Chooses the confirmation for `plan`. A disruptive plan needs the group's name, or the run's
-    /// name if it affects several groups.
+    /// Chooses the confirmation for `plan`. The name is that of the volume or group that goes, or
+    /// that of the run if several do.
     pub fn of(plan: &Plan, run: &RunName) -> Self {
         if plan.empty {
             return Self::Nothing;
         }
-        // A guardrail can only make the confirmation stricter.
         if let Some(demand) = plan.demand.as_ref().filter(|demand| demand.confirm == "name") {
             return Self::Name(demand.name.clone());
         }
-        if plan.deletes_volumes() {
-            return Self::Name(run.as_str().to_owned());
-        }
-        if stops_one_node(plan) {
-            return Self::Yes;
-        }
-        let mut disruptive = plan.groups.iter().filter(|group| is_disruptive(group));
-        match (disruptive.next(), disruptive.next()) {
-            (Some(only), None) => Self::Name(only.group.as_str().to_owned()),
+
+        let deleted = plan.resources.iter().filter(|change| change.is_deletion());
+        let emptied = plan.groups.iter().filter(|group| group.to == 0 && group.from > 0);
+        let mut names = deleted
+            .map(|volume| volume.id.name.to_string())
+            .chain(emptied.map(|group| group.group.to_string()));
+        match (names.next(), names.next()) {
+            (None, _) => Self::Enter,
+            (Some(only), None) => Self::Name(only),
             (Some(_), Some(_)) => Self::Name(run.as_str().to_owned()),
-            (None, _) if plan.replace > 0 => Self::Name(run.as_str().to_owned()),
-            (None, _) if plan.resources.iter().any(is_removal) => {
-                Self::Name(run.as_str().to_owned())
+        }
+    }
+}
+
+/// The identity of a change that the screen asks about.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Question {
+    /// A plan in the footer.
+    Count(PlanHash),
+    /// A plan or the release of a hold, in a popup.
+    Popup(PlanHash),
+    /// A backup, or a write to the file.
+    Unplanned,
+}
+
+impl Model {
+    fn question(&self) -> Option<Question> {
+        match (&self.popup, &self.plan) {
+            (Some(Popup::Plan { .. }), Some(PlanStage::Prompt(prompt))) => {
+                Some(Question::Popup(prompt.plan.hash))
             }
-            (None, _) if plan.destroy > 0 || plan.demand.is_some() => Self::Yes,
-            (None, _) => Self::Press,
+            (Some(Popup::Release { stage, .. }), _) => {
+                let ReleaseStage::Prompt(view) = stage.as_ref() else { return None };
+                Some(Question::Popup(view.hash))
+            }
+            (Some(Popup::WriteBack | Popup::BackUp(_)), _) => Some(Question::Unplanned),
+            (None, Some(PlanStage::Prompt(prompt))) if self.entry.is_none() => {
+                let is_shown = self.draft_plan().is_some() && !self.is_stale(prompt);
+                is_shown.then_some(Question::Count(prompt.plan.hash))
+            }
+            (_, _) => None,
         }
     }
-}
 
-/// True if the plan only stops or restarts a single node, which keeps its lease and its data.
-fn stops_one_node(plan: &Plan) -> bool {
-    let mut changes = plan.groups.iter().flat_map(|group| &group.changes);
-    let first = changes.next().map(|change| change.kind);
-    matches!(first, Some(ChangeKind::Stop | ChangeKind::Restart))
-        && changes.next().is_none()
-        && plan.resources.is_empty()
-}
-
-const fn is_removal(change: &ResourceChangeView) -> bool {
-    matches!(change.action, ResourceChangeKind::Remove | ResourceChangeKind::Replace)
-}
-
-fn is_disruptive(group: &PlanGroupView) -> bool {
-    let empties = group.to == 0 && group.from > 0;
-    empties
-        || group.changes.iter().any(|change| match change.kind {
-            ChangeKind::Replace | ChangeKind::Stop | ChangeKind::Restart => true,
-            ChangeKind::Destroy => change.ready,
-            ChangeKind::Create
-            | ChangeKind::Repair
-            | ChangeKind::Start
-            | ChangeKind::Waits
-            | ChangeKind::Held => false,
-        })
-}
-
-/// The focused button of a prompt.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Button {
-    Cancel,
-    Apply,
-}
-
-impl Button {
-    #[must_use]
-    pub const fn other(self) -> Self {
-        match self {
-            Self::Cancel => Self::Apply,
-            Self::Apply => Self::Cancel,
+    /// Records that a frame was drawn at `now`.
+    #[doc(hidden)]
+    pub fn note_frame(&mut self, now: Moment) {
+        let question = self.question().filter(|_| !is_too_small(self.screen));
+        if self.drawn.map(|(drawn, _)| drawn) != question {
+            self.drawn = question.map(|question| (question, now.mono));
         }
     }
-}
 
-/// The key that was pressed to confirm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Press {
-    /// `a`.
-    Apply,
-    /// `y`.
-    Yes,
-    /// Enter.
-    Enter,
-}
+    /// True if the user cannot have read the open question by the time `at`.
+    #[doc(hidden)]
+    pub fn is_question_unread(&self, at: Moment) -> bool {
+        let Some(question) = self.question() else { return false };
+        let Some((drawn, since)) = self.drawn else { return true };
 
-/// The reason a key press did not confirm the plan.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Rejection {
-    /// The key was pressed before the plan could be read.
-    Early,
-    /// The desired state has changed since the plan was made.
-    Stale,
-    /// The plan requires a stronger confirmation.
-    Insufficient,
+        drawn != question || at.since(since) < READ_DELAY || is_too_small(self.screen)
+    }
+
+    /// The plan of the counts as they are edited now.
+    #[doc(hidden)]
+    pub fn draft_plan(&self) -> Option<&PlanStage> {
+        if self.draft.is_empty() || self.last_edit != Some(self.draft.edit()) {
+            return None;
+        }
+        self.plan.as_ref()
+    }
+
+    /// True if the run has had another change than the plan knows of.
+    #[doc(hidden)]
+    pub fn is_stale(&self, prompt: &Prompt) -> bool {
+        self.live.as_ref().is_none_or(|run| prompt.plan.is_superseded_in(run))
+    }
+
+    /// True if one line says all that matters about the plan of the draft.
+    #[doc(hidden)]
+    pub fn fits_footer(&self, prompt: &Prompt) -> bool {
+        let plan = &prompt.plan;
+        let has_warning = plan.demand.is_some()
+            || plan.outside_window.is_some()
+            || plan.cost.is_some_and(|cost| cost.unpriced > 0);
+
+        prompt.confirmation == Confirmation::Enter
+            && self.draft.iter().count() == 1
+            && plan.resources.is_empty()
+            && !has_warning
+            && !self.is_unsupervised()
+    }
 }
 
 /// A displayed plan that awaits confirmation.
@@ -132,12 +137,10 @@ pub enum Rejection {
 pub struct Prompt {
     pub plan: Box<Plan>,
     pub confirmation: Confirmation,
-    pub button: Button,
     pub typed: String,
     /// The reason for overriding the maintenance windows.
     pub override_reason: Option<String>,
     edit: Edit,
-    painted: Option<Millis>,
 }
 
 impl Prompt {
@@ -147,16 +150,8 @@ impl Prompt {
         let only_saves =
             plan.empty && matches!(edit, Edit::File { .. }) && !super::external::is_deploy(&edit);
         let confirmation =
-            if only_saves { Confirmation::Press } else { Confirmation::of(&plan, run) };
-        Self {
-            plan,
-            confirmation,
-            button: Button::Cancel,
-            typed: String::new(),
-            override_reason: None,
-            edit,
-            painted: None,
-        }
+            if only_saves { Confirmation::Enter } else { Confirmation::of(&plan, run) };
+        Self { plan, confirmation, typed: String::new(), override_reason: None, edit }
     }
 
     pub const fn edit(&self) -> &Edit {
@@ -168,16 +163,6 @@ impl Prompt {
         matches!(self.confirmation, Confirmation::Name(_))
     }
 
-    /// Records when the prompt was first drawn.
-    pub fn painted(&mut self, at: Millis) {
-        self.painted.get_or_insert(at);
-    }
-
-    /// True if the prompt was visible at `at`.
-    pub fn was_visible(&self, at: Moment) -> bool {
-        self.painted.is_some_and(|painted| at.mono >= painted)
-    }
-
     /// The confirmation text to send to the driver, if a guardrail requires one.
     fn typed_for_guardrails(&self) -> Option<String> {
         let demand = self.plan.demand.as_ref()?;
@@ -185,37 +170,18 @@ impl Prompt {
         Some(if named { self.typed.clone() } else { "yes".to_owned() })
     }
 
-    /// Confirms the plan if `press` is sufficient and no other change has superseded it in the `live` run.
-    pub fn confirm(
-        &self,
-        press: Press,
-        id: u64,
-        at: Moment,
-        live: Option<&RunView>,
-    ) -> Result<Confirmed, Rejection> {
-        if !self
-            .painted
-            .is_some_and(|painted| self.was_visible(at) && at.since(painted) >= READ_DELAY)
-        {
-            return Err(Rejection::Early);
+    /// Confirms the plan, unless it is empty or its name has not been typed.
+    pub fn confirm(&self, id: u64) -> Option<Confirmed> {
+        match &self.confirmation {
+            Confirmation::Nothing => return None,
+            Confirmation::Name(name) if self.typed != *name => return None,
+            Confirmation::Enter | Confirmation::Name(_) => {}
         }
-        if live.is_none_or(|run| self.plan.is_superseded_in(run)) {
-            return Err(Rejection::Stale);
-        }
-        let on_button = press == Press::Enter && self.button == Button::Apply;
-        let enough = match &self.confirmation {
-            Confirmation::Nothing => false,
-            Confirmation::Press => press == Press::Apply || on_button,
-            Confirmation::Yes => press == Press::Yes,
-            Confirmation::Name(name) => press == Press::Enter && self.typed == *name,
-        };
-        if !enough {
-            return Err(Rejection::Insufficient);
-        }
+
         let override_maintenance = self.override_reason.clone();
         let change = Change { override_maintenance, ..self.edit.clone().into() };
         let (edit, typed) = (action::released(&self.edit), self.typed_for_guardrails());
-        Ok(Confirmed { id, change, edit, hash: self.plan.hash, typed })
+        Some(Confirmed { id, change, edit, hash: self.plan.hash, typed })
     }
 }
 

@@ -4,23 +4,15 @@
 
 use std::collections::BTreeMap;
 
-use driver_protocol::{Edit, Plan, RunView};
+use driver_protocol::{Edit, RunView};
 use reconciler_core::{id::GroupId, limits::GROUP_COUNT_MAX, tree::CollectTree as _};
 
 const UNDO_MAX: usize = 200;
 
-/// One edited count.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Entry {
-    /// The live count when the edit was made. A different live count is a conflict.
-    pub base: u32,
-    pub want: u32,
-}
-
 #[derive(Clone, Debug, Default)]
 pub struct Draft {
-    entries: BTreeMap<GroupId, Entry>,
-    undo: Vec<(GroupId, Option<Entry>)>,
+    entries: BTreeMap<GroupId, u32>,
+    undo: Vec<(GroupId, Option<u32>)>,
 }
 
 impl Draft {
@@ -28,11 +20,11 @@ impl Draft {
         self.entries.is_empty()
     }
 
-    pub fn get(&self, group: &GroupId) -> Option<Entry> {
+    pub fn get(&self, group: &GroupId) -> Option<u32> {
         self.entries.get(group).copied()
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (&GroupId, Entry)> {
+    pub fn iter(&self) -> impl Iterator<Item = (&GroupId, u32)> {
         self.entries.iter().map(|(group, entry)| (group, *entry))
     }
 
@@ -40,8 +32,7 @@ impl Draft {
     pub fn set(&mut self, group: &GroupId, live: u32, want: u32) {
         let before = self.get(group);
         let want = want.min(GROUP_COUNT_MAX);
-        let base = before.map_or(live, |entry| entry.base);
-        let after = (want != live).then_some(Entry { base, want });
+        let after = (want != live).then_some(want);
         if before == after {
             return;
         }
@@ -54,7 +45,7 @@ impl Draft {
 
     /// Adds `by` to the count of a group.
     pub fn adjust(&mut self, group: &GroupId, live: u32, by: i32) {
-        let now = self.get(group).map_or(live, |entry| entry.want);
+        let now = self.get(group).unwrap_or(live);
         self.set(group, live, now.saturating_add_signed(by));
     }
 
@@ -70,7 +61,7 @@ impl Draft {
         self.undo.clear();
     }
 
-    fn put(&mut self, group: GroupId, entry: Option<Entry>) {
+    fn put(&mut self, group: GroupId, entry: Option<u32>) {
         match entry {
             Some(entry) => drop(self.entries.insert(group, entry)),
             None => drop(self.entries.remove(&group)),
@@ -85,25 +76,16 @@ impl Draft {
         }
         let live: BTreeMap<&GroupId, u32> =
             view.groups.iter().map(|group| (&group.group, group.want)).collect_tree();
-        self.entries.retain(|group, entry| live.get(group) != Some(&entry.want));
+        self.entries.retain(|group, want| live.get(group) != Some(want));
         let gone = self.entries.keys().filter(|group| !live.contains_key(group)).cloned().collect();
         self.entries.retain(|group, _| live.contains_key(group));
         gone
     }
 
-    /// Rebases the edits on the counts in a plan that the user has seen, which clears conflicts.
-    pub fn seen(&mut self, plan: &Plan) {
-        for group in &plan.groups {
-            if let Some(entry) = self.entries.get_mut(&group.group) {
-                entry.base = group.from;
-            }
-        }
-    }
-
     /// Removes applied edits, except those changed since they were sent.
     pub fn applied(&mut self, edit: &Edit) {
         let Edit::Counts { counts } = edit else { return };
-        self.entries.retain(|group, entry| counts.get(group) != Some(&entry.want));
+        self.entries.retain(|group, want| counts.get(group) != Some(want));
         self.undo.clear();
     }
 
@@ -112,9 +94,7 @@ impl Draft {
         if self.entries.is_empty() {
             return Edit::None;
         }
-        let counts =
-            self.entries.iter().map(|(group, entry)| (group.clone(), entry.want)).collect_tree();
-        Edit::Counts { counts }
+        Edit::Counts { counts: self.entries.clone() }
     }
 }
 
@@ -136,7 +116,7 @@ mod tests {
     fn an_edit_back_to_the_live_count_is_no_edit() {
         let mut draft = Draft::default();
         draft.adjust(&web(), 3, 1);
-        assert_eq!(draft.get(&web()), Some(Entry { base: 3, want: 4 }));
+        assert_eq!(draft.get(&web()), Some(4));
         draft.adjust(&web(), 3, -1);
         assert!(draft.is_empty());
         assert_eq!(draft.edit(), Edit::None);
@@ -148,7 +128,7 @@ mod tests {
         draft.adjust(&web(), 3, 10);
         draft.set(&web(), 3, 0);
         assert!(draft.undo());
-        assert_eq!(draft.get(&web()).map(|entry| entry.want), Some(13));
+        assert_eq!(draft.get(&web()), Some(13));
         assert!(draft.undo());
         assert!(draft.is_empty());
         assert!(!draft.undo());
@@ -158,9 +138,9 @@ mod tests {
     fn a_count_stays_within_zero_and_the_limit() {
         let mut draft = Draft::default();
         draft.adjust(&web(), 3, -10);
-        assert_eq!(draft.get(&web()).map(|entry| entry.want), Some(0));
+        assert_eq!(draft.get(&web()), Some(0));
         draft.set(&web(), 3, u32::MAX);
-        assert_eq!(draft.get(&web()).map(|entry| entry.want), Some(GROUP_COUNT_MAX));
+        assert_eq!(draft.get(&web()), Some(GROUP_COUNT_MAX));
     }
 
     #[test]
@@ -170,7 +150,7 @@ mod tests {
         let sent = draft.edit();
         draft.set(&web(), 3, 6);
         draft.applied(&sent);
-        assert_eq!(draft.get(&web()).map(|entry| entry.want), Some(6));
+        assert_eq!(draft.get(&web()), Some(6));
         draft.applied(&draft.edit());
         assert!(draft.is_empty());
     }

@@ -170,7 +170,7 @@ impl Model {
     /// `None` unless the screen shows the present.
     #[doc(hidden)]
     pub fn interest(&self) -> Option<Interest> {
-        let is_live = self.is_connected() && !self.paused && self.past.is_none();
+        let is_live = self.is_connected() && !self.paused;
         let view = self.shown.as_deref().filter(|_| is_live)?;
         let count = (usize::from(self.screen.height) + ROWS_ABOVE).min(WORKLOADS_MAX);
         let listed = self.rows.nodes(view, self.fleet.top().saturating_sub(ROWS_ABOVE), count);
@@ -181,7 +181,8 @@ impl Model {
     }
 
     /// The volumes, networks and services, as `status` has them once a report has arrived.
-    pub(crate) fn reported_resources(&self) -> &[ResourceView] {
+    #[doc(hidden)]
+    pub fn reported_resources(&self) -> &[ResourceView] {
         let reported = &self.facts.report.resources;
         if reported.is_empty() { &self.resources } else { reported }
     }

@@ -1,87 +1,53 @@
 //! Reconstructs the fleet at an earlier pass from the ribbons, which record each node's stage at
-//! the end of every recent pass.
+//! the end of every recent pass. Two stages share a letter in places, and the events tell those apart.
 //!
-//! Reasons and desired counts are not recorded, so they are not available for the past.
+//! Statuses and counts are not recorded, so they are not available for the past.
 
-use driver_protocol::{GroupView, NodeView, PassView, RunView};
-use reconciler_core::{
-    id::{LogicalNodeId, PassNumber},
-    observed::StageName,
-};
+use driver_protocol::{EventView, NodeView, PassView, RunView, legacy::stage_change};
+use reconciler_core::{id::PassNumber, observed::StageName};
 use tui_kit::style::stage;
+use tui_text::node_status::event_text;
 
-/// A change of a node's ribbon letter during a pass.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StageChange {
-    pub slot: LogicalNodeId,
-    pub before: char,
-    pub after: char,
+/// The passes that the ribbons cover, newest first.
+pub fn passes(view: &RunView) -> &[PassView] {
+    let reach = usize::try_from(view.ribbon_len).unwrap_or(usize::MAX);
+    view.passes.get(..reach).unwrap_or(&view.passes)
 }
 
-/// The number of passes since `pass`, or `None` if the ribbons do not go back that far.
-pub fn age_of(view: &RunView, pass: PassNumber) -> Option<usize> {
-    let age = view.passes.iter().position(|known| known.pass == pass)?;
-    (age < reach(view)).then_some(age)
-}
-
-/// The number of passes that the ribbons cover.
-pub fn reach(view: &RunView) -> usize {
-    usize::try_from(view.ribbon_len).unwrap_or(usize::MAX).min(view.passes.len())
-}
-
-/// The pass that ran `age` passes ago.
-pub fn pass_at(view: &RunView, age: usize) -> Option<&PassView> {
-    view.passes.get(age).filter(|_| age < reach(view))
-}
-
-/// The node's letter at the end of the pass `age` passes ago.
-fn letter(node: &NodeView, age: usize) -> Option<char> {
-    node.ribbon.chars().rev().nth(age)
-}
-
-/// The stage changes in the pass `age` passes ago. Nodes removed since then are missing.
-pub fn moves(view: &RunView, age: usize) -> Vec<StageChange> {
-    let moved = view.nodes.iter().filter_map(|node| {
-        let after = letter(node, age)?;
-        let before = letter(node, age.saturating_add(1))?;
-        (before != after).then(|| StageChange { slot: node.slot.clone(), before, after })
+/// The run at the end of `pass`, or `None` if the ribbons do not cover it.
+pub fn as_of(view: &RunView, pass: PassNumber) -> Option<RunView> {
+    let (age, found) = passes(view).iter().enumerate().find(|(_, known)| known.pass == pass)?;
+    let nodes = view.nodes.iter().filter_map(|node| {
+        let letter = node.ribbon.chars().rev().nth(age).filter(|letter| *letter != '.')?;
+        Some(node_as_of(node, letter, pass, &view.events))
     });
-    moved.collect()
-}
 
-/// The run at the end of the pass `age` passes ago, or `None` if the ribbons do not cover it.
-pub fn as_of(view: &RunView, age: usize) -> Option<RunView> {
-    let pass = pass_at(view, age)?;
-    let nodes: Vec<NodeView> = view.nodes.iter().filter_map(|node| node_as_of(node, age)).collect();
-    let groups = view.groups.iter().map(|group| recount(group, &nodes)).collect();
-    let ready = nodes.iter().filter(|node| node.ready).count();
     Some(RunView {
-        pass: pass.pass,
-        at: pass.at,
-        due: None,
-        ready: u32::try_from(ready).unwrap_or(u32::MAX),
-        groups,
-        passes: view.passes.get(age..).unwrap_or_default().to_vec(),
-        events: view.events.iter().filter(|event| event.pass <= pass.pass).cloned().collect(),
-        holds: view.holds.iter().filter(|hold| hold.since <= pass.at).cloned().collect(),
-        nodes,
+        pass,
+        at: found.at,
+        events: view.events.iter().filter(|event| event.pass <= pass).cloned().collect(),
+        nodes: nodes.collect(),
         ..view.clone()
     })
 }
 
-fn node_as_of(node: &NodeView, age: usize) -> Option<NodeView> {
-    let letter = letter(node, age).filter(|letter| *letter != '.')?;
-    let kept = node.ribbon.chars().count().saturating_sub(age);
-    let reason = match self::letter(node, age.saturating_add(1)).filter(|before| *before != letter)
-    {
-        Some(before) => format!("{} -> {}", stage::letter_name(before), stage::letter_name(letter)),
-        None => String::new(),
-    };
-    let stage = stage_of(letter);
-    Some(NodeView {
+fn node_as_of(node: &NodeView, letter: char, pass: PassNumber, events: &[EventView]) -> NodeView {
+    let name = node.slot.to_string();
+    let own = || events.iter().filter(|event| event.subject == name);
+    let reason = own().find(|event| event.pass == pass).map(event_text).unwrap_or_default();
+
+    // The first change after the pass starts at the stage that the node had then.
+    let later = own().rev().filter(|event| event.pass > pass).filter_map(stage_change);
+    let mut left = later.filter(|(attempt, ..)| attempt.is_empty()).map(|(_, from, _)| from);
+    let exact = left.next().unwrap_or(Some(node.stage));
+    let stage = exact
+        .filter(|exact| matches!(letter, 'X' | '?') || stage::letter(*exact) == letter)
+        .unwrap_or_else(|| stage_of(letter));
+
+    NodeView {
         slot: node.slot.clone(),
         stage,
-        reached: if letter == stage::Shown::of(node).letter() { node.reached } else { stage },
+        reached: if stage == node.stage { node.reached } else { stage },
         ready: matches!(letter, 'H' | 'd'),
         deleting: letter == 'X',
         off: node.off,
@@ -93,7 +59,7 @@ fn node_as_of(node: &NodeView, age: usize) -> Option<NodeView> {
         pending: None,
         failures: 0,
         due: None,
-        reason: if letter == '?' && reason.is_empty() { "held".to_owned() } else { reason },
+        reason,
         wait: None,
         blocked_by: None,
         unsupervised: false,
@@ -105,8 +71,8 @@ fn node_as_of(node: &NodeView, age: usize) -> Option<NodeView> {
         published: None,
         lease: None,
         second: None,
-        ribbon: node.ribbon.chars().take(kept).collect(),
-    })
+        ribbon: String::new(),
+    }
 }
 
 const fn stage_of(letter: char) -> StageName {
@@ -118,33 +84,5 @@ const fn stage_of(letter: char) -> StageName {
         'd' => StageName::Dormant,
         'H' | 'X' => StageName::HandedOff,
         _ => StageName::Failed,
-    }
-}
-
-/// Recounts a group from `nodes`. The desired count remains the current one.
-fn recount(group: &GroupView, nodes: &[NodeView]) -> GroupView {
-    let own = || nodes.iter().filter(|node| node.slot.group == group.group);
-    let count = |of: fn(&NodeView) -> bool| {
-        u32::try_from(own().filter(|node| of(node)).count()).unwrap_or(u32::MAX)
-    };
-    let mut stages: Vec<(StageName, u32)> = Vec::new();
-    for node in own().filter(|node| !node.deleting) {
-        match stages.iter_mut().find(|(stage, _)| *stage == node.stage) {
-            Some((_, count)) => *count = count.saturating_add(1),
-            None => stages.push((node.stage, 1)),
-        }
-    }
-    stages.sort_unstable();
-    GroupView {
-        ready: count(|node| node.ready),
-        held: count(|node| node.hold.is_some()),
-        deleting: count(|node| node.deleting),
-        failing: count(|node| node.stage == StageName::Failed),
-        orphans: 0,
-        completed: None,
-        waits_for: Vec::new(),
-        stages,
-        update: None,
-        ..group.clone()
     }
 }

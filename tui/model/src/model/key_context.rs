@@ -1,6 +1,6 @@
 //! Finds the context whose key bindings apply.
 
-use tui_kit::keymap::Context;
+use tui_kit::{keymap::Context, style::layout::Tab};
 
 use super::{
     Model,
@@ -25,37 +25,32 @@ impl Model {
             Some(Popup::Operations(_)) => Context::Choice,
             Some(Popup::WriteBack | Popup::BackUp(_)) => Context::Asked,
             Some(Popup::Release { stage, .. }) => match stage.as_ref() {
-                ReleaseStage::Prompt(_) => Context::Typed,
+                ReleaseStage::Prompt(_) => Context::Prompt,
                 ReleaseStage::Inspecting { .. }
                 | ReleaseStage::Waiting { .. }
                 | ReleaseStage::Refused(_)
                 | ReleaseStage::Unknown(_) => Context::Answer,
             },
             Some(Popup::Quit) => Context::Quit,
-            Some(Popup::Plan { stage, .. }) => match stage.as_ref() {
-                PlanStage::Prompt(prompt) if prompt.wants_name() => Context::Typed,
-                PlanStage::Prompt(_) => Context::Prompt,
-                PlanStage::Requested { .. }
-                | PlanStage::Waiting { .. }
-                | PlanStage::Stale(_)
-                | PlanStage::Refused(_)
-                | PlanStage::Failed(_)
-                | PlanStage::Unknown { .. } => Context::Answer,
+            Some(Popup::Plan { .. }) => match &self.plan {
+                Some(PlanStage::Prompt(prompt)) if prompt.wants_name() => Context::Typed,
+                Some(PlanStage::Prompt(_)) => Context::Prompt,
+                Some(_) | None => Context::Answer,
             },
             None if self.entry.is_some() => Context::Entry,
             None => self.pane_context(),
         }
     }
 
-    /// Returns the context of the focused pane, whether or not a popup covers it.
+    /// Returns the context of the open tab or the logs, whether or not a popup covers it.
     #[doc(hidden)]
     pub const fn pane_context(&self) -> Context {
-        if self.logs.focused {
-            Context::Logs
-        } else if self.table.is_some() {
-            Context::Table
-        } else {
-            Context::Browse(self.pane)
+        match self.tab {
+            _ if self.logs.focused => Context::Logs,
+            Tab::Nodes => Context::Nodes,
+            Tab::Events => Context::Events,
+            Tab::Problems => Context::Problems,
+            Tab::Services | Tab::Hosts | Tab::Volumes | Tab::Jobs | Tab::Releases => Context::Table,
         }
     }
 }

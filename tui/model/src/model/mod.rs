@@ -23,12 +23,14 @@ mod motion;
 pub(crate) mod node_counts;
 #[doc(hidden)]
 pub mod popup;
-mod problems;
+#[doc(hidden)]
+pub mod problems;
 #[doc(hidden)]
 pub mod release;
 #[doc(hidden)]
 pub mod rows;
-pub(crate) mod selection;
+#[doc(hidden)]
+pub mod selection;
 #[doc(hidden)]
 pub mod sort;
 mod state;
@@ -39,3 +41,5 @@ mod tracks;
 pub mod usage;
 
 pub use state::*;
+
+pub use crate::compat::Pane;

@@ -1,4 +1,4 @@
-//! Decides which nodes are moving, keeps those in view, and whether the events are quiet.
+//! Decides which nodes are changing, and keeps those in view.
 
 use std::cmp::Reverse;
 
@@ -11,12 +11,8 @@ use tui_text::node_status::NodeStatus;
 
 use super::{Model, rows::Row};
 
-/// How long a node keeps its track and ribbon after its last step, so that they can be read.
+/// How long a node stays in view after its last step.
 const LINGER: Millis = Millis::from_secs(10);
-/// The time without an event after which the logs take the place of the events.
-const QUIET: Millis = Millis::from_secs(20);
-/// The number of events that are searched for the latest. A repeated event keeps its place.
-const RECENT_EVENTS: usize = 16;
 /// The most changing nodes that are considered for a place on the screen.
 const CHANGING_MAX: usize = 64;
 
@@ -28,7 +24,7 @@ impl Model {
             return None;
         }
         let has_arrived = match NodeStatus::of(node) {
-            // Becoming stable is not worth showing the track again.
+            // Becoming stable is not worth bringing it into view again.
             NodeStatus::Running | NodeStatus::NotReady | NodeStatus::Unreachable
                 if node.stage == StageName::Dormant =>
             {
@@ -108,14 +104,6 @@ impl Model {
         let Some(view) = self.shown.as_deref() else { return Vec::new() };
         let rows = self.visible_rows(height).into_iter();
         rows.flat_map(|(index, _)| self.rows.nodes(view, index, 1)).collect()
-    }
-
-    /// The time at which the events become quiet, or `None` if they are.
-    #[doc(hidden)]
-    pub fn events_until(&self) -> Option<Timestamp> {
-        let events = self.shown.as_deref()?.events.iter().take(RECENT_EVENTS);
-        let until = events.map(|event| event.at).max()?.after(QUIET);
-        (self.motion_time() < until).then_some(until)
     }
 
     /// Stands still during a pause, so that nothing leaves the screen.

@@ -10,11 +10,10 @@ use tui_kit::style::badge::Badge;
 pub struct NodeCounts(BTreeMap<GroupId, Vec<(Badge, usize)>>);
 
 impl NodeCounts {
-    /// Counts by status, or by stage if `view` shows a past pass.
-    pub fn new(view: &RunView, past: bool) -> Self {
+    pub fn new(view: &RunView) -> Self {
         let groups = view.nodes.chunk_by(|a, b| a.slot.group == b.slot.group).filter_map(|nodes| {
             let mut counts: [Option<(Badge, usize)>; Badge::RANKS] = [None; Badge::RANKS];
-            for badge in nodes.iter().map(|node| Badge::of(node, past)) {
+            for badge in nodes.iter().map(Badge::of) {
                 let (_, count) = counts.get_mut(badge.rank)?.get_or_insert((badge, 0));
                 *count = count.saturating_add(1);
             }

@@ -21,9 +21,8 @@ pub enum Popup {
         raw: bool,
         top: usize,
     },
-    /// A plan, from its request to its result.
+    /// The model's plan in full, from its request to its result.
     Plan {
-        stage: Box<PlanStage>,
         top: usize,
     },
     /// The release of a hold on a slot or group.
@@ -40,7 +39,7 @@ pub enum Popup {
     Jobs {
         top: usize,
     },
-    /// The stage changes and events of one pass.
+    /// The trigger and the events of one pass.
     Pass {
         pass: PassNumber,
         top: usize,
@@ -106,21 +105,17 @@ impl Operations {
     }
 }
 
-/// State of the plan popup.
+/// State of the plan that the footer or a popup shows.
 #[derive(Clone, Debug)]
 pub enum PlanStage {
     /// The plan was requested.
-    Requested { id: u64, edit: Edit, since: Moment },
+    Requested { id: u64, since: Moment },
     /// The plan awaits confirmation.
     Prompt(Box<Prompt>),
     /// The plan was confirmed and sent.
     Waiting { id: u64, since: Moment },
-    /// The plan is out of date. Nothing was changed.
-    Stale(Refusal),
-    /// The plan is not allowed. Nothing was changed.
+    /// The plan is out of date or not allowed, or the request failed.
     Refused(Refusal),
-    /// The request failed. Nothing was changed.
-    Failed(Refusal),
     /// The connection was lost during the apply, so its outcome is unknown.
     Unknown {
         /// The request id. Its reply may still arrive.

@@ -9,7 +9,7 @@ use reconciler_core::{
     reconcile::ErrorVerdict,
     time::Timestamp,
 };
-use tui_kit::style::layout::Table;
+use tui_kit::style::layout::Tab;
 use tui_text::{quotes, report};
 
 use super::table::Item;
@@ -25,17 +25,19 @@ pub struct Problem {
     /// The arguments of the command that resolves it.
     pub next: Option<String>,
     /// The other table that shows its subject.
-    pub table: Option<Table>,
+    pub table: Option<Tab>,
     pub about: Option<RowId>,
+    /// True for a hold, which the user can release.
+    pub is_hold: bool,
     /// A failed backup is in the table of jobs as well.
     is_backup: bool,
 }
 
 impl Problem {
-    pub fn marks(&self, table: Table) -> bool {
-        table == Table::Problems
+    pub fn marks(&self, table: Tab) -> bool {
+        table == Tab::Problems
             || self.table == Some(table)
-            || (self.is_backup && table == Table::Jobs)
+            || (self.is_backup && table == Tab::Jobs)
     }
 }
 
@@ -46,11 +48,12 @@ impl Model {
     /// Call this after the snapshot, the resources or a fact has changed.
     pub(crate) fn list_problems(&mut self) {
         let mut list = List::default();
-        list.add_traffic(&self.facts);
-        list.add_reported(&self.facts);
+        // Holds come first, because other problems often follow from them.
         if let Some(view) = self.shown.as_deref() {
             list.add_of_nodes(view);
         }
+        list.add_traffic(&self.facts);
+        list.add_reported(&self.facts, self.reported_resources());
         for resource in self.reported_resources() {
             list.add_of_resource(resource, self.now.wall);
         }
@@ -59,23 +62,36 @@ impl Model {
     }
 
     #[doc(hidden)]
+    pub fn selected_problem(&self) -> Option<&Problem> {
+        self.problem(self.selected_item()?)
+    }
+
+    #[doc(hidden)]
     pub fn problem(&self, item: &Item) -> Option<&Problem> {
         self.problem_list.iter().find(|problem| problem.item == *item)
     }
 }
 
-/// The node or group that a hold or an outstanding item names.
-fn row_of(subject: &str) -> Option<RowId> {
+/// The node or group that a hold, an event or an outstanding item names.
+pub(super) fn row_of(subject: &str) -> Option<RowId> {
     let slot = subject.parse::<LogicalNodeId>().ok();
     slot.map(RowId::Node).or_else(|| subject.parse().ok().map(RowId::Group))
 }
 
 impl List {
-    fn add(&mut self, subject: String, text: String, table: Option<Table>) -> &mut Problem {
+    fn add(&mut self, subject: String, text: String, table: Option<Tab>) -> &mut Problem {
         let has_subject = |known: &&Problem| matches!(&known.item, Item::Problem { subject: other, .. } if *other == subject);
         let repeat = self.0.iter().filter(has_subject).count();
         let item = Item::Problem { subject, repeat };
-        self.0.push_mut(Problem { item, text, next: None, table, about: None, is_backup: false })
+        self.0.push_mut(Problem {
+            item,
+            text,
+            next: None,
+            table,
+            about: None,
+            is_hold: false,
+            is_backup: false,
+        })
     }
 
     fn add_traffic(&mut self, facts: &Facts) {
@@ -83,7 +99,7 @@ impl List {
         for traffic in features.traffic.iter().filter(|traffic| traffic.is_failing()) {
             let text =
                 format!("{}: {}", report::answered_by(traffic), report::traffic_figures(traffic));
-            self.add(format!("service {}", traffic.service), text, Some(Table::Services));
+            self.add(format!("service {}", traffic.service), text, Some(Tab::Services));
         }
         for errors in features.update_errors.iter().filter(|one| one.verdict == ErrorVerdict::Worse)
         {
@@ -93,25 +109,31 @@ impl List {
             });
             if !is_reported {
                 let problem =
-                    self.add(errors.group.to_string(), errors.to_string(), Some(Table::Releases));
+                    self.add(errors.group.to_string(), errors.to_string(), Some(Tab::Releases));
                 problem.about = Some(RowId::Group(errors.group.clone()));
             }
         }
     }
 
-    fn add_reported(&mut self, facts: &Facts) {
+    fn add_reported(&mut self, facts: &Facts, resources: &[ResourceView]) {
         let features = &facts.report.features;
         for found in &features.problems {
             let tables = [
-                (ProblemKind::HostUnreachable, Table::Hosts),
-                (ProblemKind::HostReturned, Table::Hosts),
-                (ProblemKind::ServiceDown, Table::Services),
-                (ProblemKind::GatewayDown, Table::Services),
-                (ProblemKind::BackupFailed, Table::Volumes),
-                (ProblemKind::ReleaseFailing, Table::Releases),
+                (ProblemKind::HostUnreachable, Tab::Hosts),
+                (ProblemKind::HostReturned, Tab::Hosts),
+                (ProblemKind::ServiceDown, Tab::Services),
+                (ProblemKind::GatewayDown, Tab::Services),
+                (ProblemKind::BackupFailed, Tab::Volumes),
+                (ProblemKind::ReleaseFailing, Tab::Releases),
             ];
             let table =
                 tables.into_iter().find(|(kind, _)| *kind == found.kind).map(|(_, table)| table);
+            // The driver calls any group that should keep running a service.
+            let mut services = resources.iter().filter_map(|view| view.spec.as_service());
+            let is_unlisted = found.kind == ProblemKind::ServiceDown
+                && !services.any(|service| Some(&service.group) == found.group.as_ref());
+            let table = if is_unlisted { Some(Tab::Nodes) } else { table };
+
             let text = format!("{}: {}", found.kind.predicate(), found.message);
             let problem = self.add(found.subject.clone(), text, table);
             problem.about = found.group.clone().map(RowId::Group);
@@ -121,11 +143,11 @@ impl List {
             && let Some(Preparation::Failed { error }) = &release.preparation
         {
             let text = format!("failed before any node was changed: {}", quotes::brief(error));
-            self.add(format!("release {}", release.number), text, Some(Table::Releases));
+            self.add(format!("release {}", release.number), text, Some(Tab::Releases));
         }
         for job in &features.undone_migrations {
             let text = "a restore has undone this migration".to_owned();
-            self.add(job.clone(), text, Some(Table::Jobs)).next = Some("up".to_owned());
+            self.add(job.clone(), text, Some(Tab::Jobs)).next = Some("up".to_owned());
         }
         for brief in facts.features.iter().filter(|brief| brief.is_problem) {
             self.add("run".to_owned(), format!("{}; see :info", brief.text), None);
@@ -138,14 +160,20 @@ impl List {
             let is_job = |group: &GroupView| {
                 group.completed.is_some() && hold.group().as_ref() == Some(&group.group)
             };
-            let table = view.groups.iter().any(is_job).then_some(Table::Jobs);
-            let problem = self.add(hold.subject.clone(), format!("on hold: {}", hold.text), table);
+            let table = view.groups.iter().any(is_job).then_some(Tab::Jobs);
+            let problem = self.add(
+                hold.subject.clone(),
+                format!("on hold ({}): {}", hold.code.as_str(), hold.text),
+                table,
+            );
             problem.about = row_of(&hold.subject);
+            problem.next = Some(hold.way_out.clone());
+            problem.is_hold = true;
         }
         let open = view.outstanding.iter().filter(|one| one.waits_for == WaitsForView::Person);
         for one in open.take(OF_NODES_MAX).filter(|one| one.is_rollback() || !is_held(&one.subject))
         {
-            let table = one.is_rollback().then_some(Table::Releases);
+            let table = one.is_rollback().then_some(Tab::Releases);
             let problem = self.add(one.subject.clone(), one.why.clone(), table);
             problem.next.clone_from(&one.way_out);
             problem.about = row_of(&one.subject);
@@ -161,8 +189,7 @@ impl List {
     }
 
     fn add_of_resource(&mut self, view: &ResourceView, now: Timestamp) {
-        let tables =
-            [(ResourceKind::Service, Table::Services), (ResourceKind::Volume, Table::Volumes)];
+        let tables = [(ResourceKind::Service, Tab::Services), (ResourceKind::Volume, Tab::Volumes)];
         let table =
             tables.into_iter().find(|(kind, _)| *kind == view.id.kind).map(|(_, table)| table);
         let mut texts = Vec::new();
@@ -189,12 +216,12 @@ impl List {
             let Scheduled::Job(group) = &schedule.of else { continue };
             let last = schedule.runs.iter().find(|run| run.outcome.is_some());
             if let Some(run) = last.filter(|run| run.outcome == Some(RunOutcome::Failed)) {
-                let problem = self.add(format!("job {group}"), run.summary(), Some(Table::Jobs));
+                let problem = self.add(format!("job {group}"), run.summary(), Some(Tab::Jobs));
                 problem.about = Some(RowId::Group(group.clone()));
             }
         }
         for (slot, text) in facts.totals.values().filter_map(|job| job.problem.as_ref()) {
-            let problem = self.add(slot.to_string(), text.clone(), Some(Table::Jobs));
+            let problem = self.add(slot.to_string(), text.clone(), Some(Tab::Jobs));
             problem.about = Some(RowId::Node(slot.clone()));
         }
     }

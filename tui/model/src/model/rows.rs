@@ -78,8 +78,6 @@ pub struct Criteria<'a> {
     pub ages: &'a Ages,
     /// Show only group headings.
     pub(crate) headings: bool,
-    /// Leave out the heading of a group of one node.
-    pub lone_rows: bool,
     /// The reference time for ages.
     pub now: Timestamp,
 }
@@ -117,7 +115,7 @@ impl Rows {
         let mut group_ranges = group_ranges(&view.nodes);
         for (at, group) in view.groups.iter().enumerate() {
             let own = group_ranges.remove(&group.group).unwrap_or_default();
-            if group.want == 1 && own.len() == 1 && group.orphans == 0 && criteria.lone_rows {
+            if group.want == 1 && own.len() == 1 && group.orphans == 0 && !criteria.headings {
                 rows.lone.insert(own.start);
                 rows.add(view, own, criteria, false);
                 continue;
@@ -212,14 +210,6 @@ impl Rows {
             Row::Group(group) => view.groups.get(*group).map(|g| RowId::Group(g.group.clone())),
             Row::Node(node) => view.nodes.get(*node).map(|n| RowId::Node(n.slot.clone())),
         }
-    }
-
-    /// The index of the first row that belongs to `group`.
-    pub(crate) fn first_of(&self, view: &RunView, group: &GroupId) -> Option<usize> {
-        self.list.iter().position(|row| match row {
-            Row::Group(at) => is_group(view.groups.get(*at), group),
-            Row::Node(at) => view.nodes.get(*at).is_some_and(|node| node.slot.group == *group),
-        })
     }
 
     /// The index of the row `id`. A group of one node has the row of that node.

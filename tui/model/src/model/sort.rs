@@ -103,7 +103,7 @@ impl Order {
             SortKey::Restarts => {
                 nodes.sort_by_cached_key(|(_, it)| Reverse(usage.restarts(&it.slot)));
             }
-            SortKey::Status => nodes.sort_by_cached_key(|(_, it)| Badge::of(it, false).rank),
+            SortKey::Status => nodes.sort_by_cached_key(|(_, it)| Badge::of(it).rank),
             SortKey::Address => nodes.sort_by_key(|&(_, it)| (it.endpoint.is_none(), &it.endpoint)),
         }
         if self.reversed {
@@ -111,7 +111,7 @@ impl Order {
         }
     }
 
-    /// The order as shown in the pane's title.
+    /// The order as shown in the footer.
     pub fn title(self) -> String {
         let reversed = if self.reversed { ", reversed" } else { "" };
         format!("by {}{reversed}", self.key.name())

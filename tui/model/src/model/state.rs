@@ -5,18 +5,16 @@ use std::{collections::BTreeSet, sync::Arc};
 use driver_protocol::{CostView, Edit, GroupView, NodeView, ResourceView, RunView};
 use ratatui::layout::Rect;
 use reconciler_core::{
-    hold::HoldCode,
     id::{GroupId, LogicalNodeId, PassNumber},
     time::{Millis, Timestamp},
 };
-pub use tui_kit::style::layout::Pane;
 use tui_kit::{
     keymap::Context,
     options::Options,
     style::{
         clock::Zone,
         glyphs::Glyphs,
-        layout::{Layout, Logs, Table},
+        layout::{Below, Layout, Share, Tab},
         palette::Palette,
     },
 };
@@ -24,6 +22,7 @@ use tui_kit::{
 pub use super::rows::RowId;
 use super::{
     ages::Ages,
+    confirm::Question,
     cursor::Cursor,
     draft::Draft,
     external::Program,
@@ -64,10 +63,6 @@ pub struct Flash {
     pub until: Millis,
 }
 
-/// Identifies a hold by its subject (a slot or group) and code.
-#[doc(hidden)]
-pub type HoldId = (String, HoldCode);
-
 /// The console's state.
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
@@ -90,10 +85,7 @@ pub struct Model {
     #[doc(hidden)]
     pub ages: Arc<Ages>,
     #[doc(hidden)]
-    pub live_tracks: Arc<Tracks>,
-    /// Those of the displayed snapshot.
-    #[doc(hidden)]
-    pub tracks: Arc<Tracks>,
+    pub tracks: Tracks,
     /// The volumes, networks and services that came with the snapshot. Tables prefer those of the
     /// report, which say more.
     #[doc(hidden)]
@@ -113,19 +105,13 @@ pub struct Model {
     /// The start of the last pause.
     #[doc(hidden)]
     pub paused_at: Timestamp,
-    /// The pass being shown in history mode.
+    /// The earlier pass that a paused view shows. Only its stages are known.
     #[doc(hidden)]
     pub past: Option<PassNumber>,
     #[doc(hidden)]
     pub order: Order,
     #[doc(hidden)]
     pub overview: bool,
-    /// A group of one node has no heading. False only in a recording of an earlier release.
-    #[doc(hidden)]
-    pub lone_rows: bool,
-    /// A compact screen has the logs below the fleet. False only in such a recording, too.
-    #[doc(hidden)]
-    pub stacks_logs: bool,
     /// Show the full text of the selected event.
     #[doc(hidden)]
     pub wraps: bool,
@@ -136,10 +122,8 @@ pub struct Model {
     #[doc(hidden)]
     pub mouse: bool,
     #[doc(hidden)]
-    pub pane: Pane,
-    /// The table that is shown in place of the panes.
-    #[doc(hidden)]
-    pub table: Option<Table>,
+    pub tab: Tab,
+    /// It selects nothing while the nodes or the events are shown.
     #[doc(hidden)]
     pub table_cursor: Cursor<Item>,
     #[doc(hidden)]
@@ -148,15 +132,9 @@ pub struct Model {
     #[doc(hidden)]
     pub changing: Vec<usize>,
     #[doc(hidden)]
-    pub groups: Cursor<GroupId>,
-    #[doc(hidden)]
     pub fleet: Cursor<RowId>,
     #[doc(hidden)]
-    pub passes: Cursor<PassNumber>,
-    #[doc(hidden)]
     pub events: Cursor<u64>,
-    #[doc(hidden)]
-    pub holds: Cursor<HoldId>,
     /// Frame statistics, while they are displayed.
     #[doc(hidden)]
     pub perf: Option<Perf>,
@@ -180,6 +158,12 @@ pub struct Model {
     pub entry: Option<Entry>,
     #[doc(hidden)]
     pub draft: Draft,
+    /// The plan of `last_edit`.
+    #[doc(hidden)]
+    pub plan: Option<PlanStage>,
+    /// The question in the last frame, and since when it has been on screen.
+    #[doc(hidden)]
+    pub drawn: Option<(Question, Millis)>,
     /// The edit of the last plan request.
     #[doc(hidden)]
     pub last_edit: Option<Edit>,
@@ -227,8 +211,7 @@ impl Model {
             shown: None,
             live_ages: Arc::default(),
             ages: Arc::default(),
-            live_tracks: Arc::default(),
-            tracks: Arc::default(),
+            tracks: Tracks::default(),
             resources: Vec::new(),
             facts: Facts::default(),
             usage: Usage::default(),
@@ -239,21 +222,15 @@ impl Model {
             past: None,
             order: Order::default(),
             overview: false,
-            lone_rows: true,
-            stacks_logs: true,
             wraps: false,
             utc: false,
-            mouse: false,
-            pane: Pane::Fleet,
-            table: None,
+            mouse: true,
+            tab: Tab::Nodes,
             table_cursor: Cursor::default(),
             problem_list: Vec::new(),
             changing: Vec::new(),
-            groups: Cursor::default(),
             fleet: Cursor::default(),
-            passes: Cursor::following(),
             events: Cursor::following(),
-            holds: Cursor::default(),
             perf: None,
             skipped: 0,
             rows: Rows::default(),
@@ -264,6 +241,8 @@ impl Model {
             problems: false,
             entry: None,
             draft: Draft::default(),
+            plan: None,
+            drawn: None,
             last_edit: None,
             override_reason: None,
             file_diff: None,
@@ -298,11 +277,6 @@ impl Model {
         self.dirty = true;
     }
 
-    /// The focused pane.
-    pub const fn pane(&self) -> Pane {
-        self.pane
-    }
-
     /// The selected row of the fleet table.
     pub const fn selected(&self) -> Option<&RowId> {
         self.fleet.selected()
@@ -313,10 +287,10 @@ impl Model {
         self.popup.is_some()
     }
 
-    /// Translates default key names to the keys that are bound in the focused pane.
+    /// Translates default key names to the keys that are bound among the nodes.
     #[doc(hidden)]
     pub fn keys(&self, usual: &str) -> String {
-        self.options.keys.label(Context::Browse(self.pane), usual)
+        self.options.keys.label(Context::Nodes, usual)
     }
 
     #[doc(hidden)]
@@ -344,11 +318,11 @@ impl Model {
         if self.utc { Zone(0) } else { Zone(self.options.offset) }
     }
 
-    /// True if the mouse should be captured. Popups, events and full-screen logs leave it to the
+    /// True if the mouse should be captured. Popups and full-screen logs leave it to the
     /// terminal, so that their text can be selected.
     #[doc(hidden)]
-    pub fn takes_mouse(&self) -> bool {
-        self.mouse && self.popup.is_none() && self.pane != Pane::Events && !self.logs.full_screen
+    pub const fn takes_mouse(&self) -> bool {
+        self.mouse && self.popup.is_none() && !self.logs.full_screen
     }
 
     #[doc(hidden)]
@@ -358,25 +332,13 @@ impl Model {
 
     #[doc(hidden)]
     pub fn layout_of(&self, screen: Rect) -> Layout {
-        let logs = match (self.logs.focused, self.logs.full_screen) {
-            (true, true) => Logs::FullScreen,
-            (true, false) => Logs::Focused,
-            (false, _) if self.options.keys.has_tools() => Logs::Unfocused,
-            (false, _) => Logs::Absent,
+        let share = match (self.logs.focused, self.logs.full_screen) {
+            (true, true) => Share::PaneOnly,
+            (true, false) => Share::PaneFirst,
+            (false, _) if self.below() == Below::Nothing => Share::ListOnly,
+            (false, _) => Share::ListFirst,
         };
-        let mut layout = Layout::of(screen);
-        if self.options.keys.has_tools() {
-            layout = layout.with_table_tabs();
-        }
-        layout = layout.with_logs(logs, self.events_until().is_none());
-        if let Some(table) = self.table {
-            let rows = u16::try_from(self.items(table).len()).unwrap_or(u16::MAX);
-            layout = layout.with_table(rows, self.below_table());
-        }
-        if self.overview || !self.stacks_logs {
-            return layout;
-        }
-        layout.with_fleet(u16::try_from(self.rows.len()).unwrap_or(u16::MAX))
+        Layout::of(screen, self.position().len, share)
     }
 
     /// Displays the leader and the standbys.
@@ -394,10 +356,10 @@ impl Model {
         changes
     }
 
-    /// Displays the run's resources, unless the view is paused or in history mode. Returns true if
+    /// Displays the run's resources, unless the view is paused. Returns true if
     /// the screen changes.
     pub fn show_resources(&mut self, resources: &[ResourceView]) -> bool {
-        let changes = !self.paused && self.past.is_none() && self.resources != resources;
+        let changes = !self.paused && self.resources != resources;
         if changes {
             self.resources = resources.to_vec();
             self.dirty = true;
@@ -446,46 +408,13 @@ impl Model {
         nodes.get(at)
     }
 
-    /// The group that the scaling keys apply to.
-    #[doc(hidden)]
-    pub fn selected_group(&self) -> Option<&GroupId> {
-        match self.pane {
-            Pane::Groups => self.groups.selected(),
-            Pane::Fleet => self.fleet.selected().map(RowId::group),
-            Pane::Passes | Pane::Events | Pane::Holds => None,
-        }
-    }
-
     /// True while an apply request awaits its reply.
     #[doc(hidden)]
     pub const fn is_applying(&self) -> bool {
         !self.pending.is_empty()
     }
 
-    /// The state of the plan popup, if it is open.
-    #[doc(hidden)]
-    pub fn plan_stage(&self) -> Option<&PlanStage> {
-        match &self.popup {
-            Some(Popup::Plan { stage, .. }) => Some(stage),
-            Some(
-                Popup::Help { .. }
-                | Popup::Detail { .. }
-                | Popup::Release { .. }
-                | Popup::Operations(_)
-                | Popup::BackUp(_)
-                | Popup::Jobs { .. }
-                | Popup::Pass { .. }
-                | Popup::Trace { .. }
-                | Popup::Report { .. }
-                | Popup::Invalid { .. }
-                | Popup::WriteBack
-                | Popup::Quit,
-            )
-            | None => None,
-        }
-    }
-
-    /// The reference time for ages: now, or the time of the pass in history mode.
+    /// The reference time for ages: now, or the time of the earlier pass that is shown.
     #[doc(hidden)]
     pub fn shown_time(&self) -> Timestamp {
         let past = self.shown.as_deref().filter(|_| self.past.is_some());
@@ -504,7 +433,6 @@ impl Model {
             usage: &self.usage,
             ages: &self.ages,
             headings: self.overview,
-            lone_rows: self.lone_rows && !self.overview,
             now,
         };
         let shown = self.shown.as_deref();
@@ -512,8 +440,7 @@ impl Model {
         let next_change = shown.filter(|_| self.past.is_none());
         let next_change = next_change.and_then(|view| Rows::until_changes(view, criteria));
         self.rows_due = next_change.map(|left| now.after(left));
-        self.counts =
-            shown.map(|view| NodeCounts::new(view, self.past.is_some())).unwrap_or_default();
+        self.counts = shown.map(NodeCounts::new).unwrap_or_default();
         self.changing = self.changing_rows();
         self.list_problems();
         self.sync_cursors();

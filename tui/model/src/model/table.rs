@@ -5,7 +5,7 @@ use reconciler_core::{
     desired::{Scheduled, ServiceSpec},
     id::{GroupId, ResourceKind, ResourceName},
 };
-use tui_kit::style::layout::{Below, Table};
+use tui_kit::style::layout::{Below, Tab};
 
 use super::{Model, RowId};
 
@@ -44,12 +44,14 @@ impl Item {
 }
 
 impl Model {
+    /// The rows of the open tab. Nodes and events have lists of their own.
     #[doc(hidden)]
-    pub fn items(&self, table: Table) -> Vec<Item> {
+    pub fn items(&self) -> Vec<Item> {
         let facts = &self.facts;
         let mut items = Vec::new();
-        match table {
-            Table::Services => {
+        match self.tab {
+            Tab::Nodes | Tab::Events => {}
+            Tab::Services => {
                 let mut names: Vec<_> = self.resource_names(ResourceKind::Service).collect();
                 names.sort_by_key(|name| !self.is_site(name));
                 for name in names {
@@ -58,17 +60,17 @@ impl Model {
                         .extend((0..rows).map(|older| Item::Service { name: name.clone(), older }));
                 }
             }
-            Table::Hosts => {
+            Tab::Hosts => {
                 let hosts = facts.report.features.hosts.iter();
                 items.extend(hosts.map(|host| Item::Host(host.name.clone())));
                 // Several providers may declare one host.
                 items.sort_by_key(Item::name);
                 items.dedup();
             }
-            Table::Volumes => {
+            Tab::Volumes => {
                 items.extend(self.resource_names(ResourceKind::Volume).cloned().map(Item::Volume));
             }
-            Table::Jobs => {
+            Tab::Jobs => {
                 items.extend(self.jobs().map(|job| Item::Job(job.group.clone())));
                 for schedule in &facts.schedules {
                     if let Scheduled::Backup(volume) = &schedule.of {
@@ -76,10 +78,10 @@ impl Model {
                     }
                 }
             }
-            Table::Releases => {
+            Tab::Releases => {
                 items.extend(facts.releases.iter().map(|release| Item::Release(release.number)));
             }
-            Table::Problems => items.extend(self.problem_list.iter().map(|one| one.item.clone())),
+            Tab::Problems => items.extend(self.problem_list.iter().map(|one| one.item.clone())),
         }
         items
     }
@@ -139,14 +141,21 @@ impl Model {
 
     /// The selected row of the open table.
     #[doc(hidden)]
-    pub fn selected_item(&self) -> Option<&Item> {
-        self.table.and(self.table_cursor.selected())
+    pub const fn selected_item(&self) -> Option<&Item> {
+        self.table_cursor.selected()
     }
 
     #[doc(hidden)]
-    pub fn below_table(&self) -> Below {
-        let has_logs = matches!(self.selected_item(), Some(Item::Service { .. } | Item::Job(_)));
-        if has_logs { Below::Logs } else { Below::Details }
+    pub const fn below(&self) -> Below {
+        match (self.tab, self.selected_item()) {
+            _ if self.logs.focused => Below::Logs,
+            // Past statuses are not recorded.
+            (Tab::Nodes, _) if self.overview && self.past.is_none() => Below::Map,
+            (Tab::Nodes, _) if self.options.keys.has_tools() => Below::Logs,
+            (_, Some(Item::Service { .. } | Item::Job(_))) => Below::Logs,
+            (_, Some(_)) => Below::Details,
+            (_, None) => Below::Nothing,
+        }
     }
 
     /// The selected service, if it has an access log.

@@ -1,52 +1,75 @@
-//! The stages that nodes have just gone through.
+//! Replays the stages that nodes have just gone through.
 //!
-//! A snapshot has only the last 32 passes, and a few nodes that start together cause more than that
-//! within a second. So the ribbons of successive snapshots are joined here.
+//! A start can be over between two frames. So each stage that the driver has recorded stays on
+//! screen for a moment. This delays only the dots and their word, and never the driver.
 
 use std::collections::BTreeMap;
 
-use driver_protocol::{NodeView, RunView};
-use reconciler_core::{id::LogicalNodeId, time::Millis};
-use tui_kit::style::stage::condensed;
+use driver_protocol::{RunView, legacy::stage_change};
+use reconciler_core::{id::LogicalNodeId, observed::StageName, time::Millis};
 
-/// How long a track is kept after its last step.
-const KEPT: Millis = Millis::from_secs(60);
-/// More than the widest column shows.
-const LETTERS_MAX: usize = 64;
+/// How long each stage is shown, in milliseconds.
+const STEP: u64 = 200;
+/// The longest delay of a stage, in milliseconds. Stages that would exceed it are skipped.
+const LAG_MAX: u64 = 2_000;
 
-#[derive(Clone, Debug, Default)]
-pub struct Tracks(BTreeMap<LogicalNodeId, String>);
-
-impl Tracks {
-    /// The tracks in `view`, given that these are the tracks in `before`.
-    pub fn next(&self, before: Option<&RunView>, view: &RunView) -> Self {
-        // The ribbons of another driver do not continue these.
-        let before = before.filter(|old| old.driver == view.driver && old.pass <= view.pass);
-        let new_passes =
-            before.map(|old| view.passes.iter().take_while(|pass| pass.pass > old.pass).count());
-        let mut tracks = BTreeMap::new();
-        for node in view.nodes.iter().filter(|node| view.at.since(node.since) < KEPT) {
-            let known = self.0.get(&node.slot).zip(new_passes);
-            let track = match known {
-                Some((known, count)) => {
-                    let new = node.ribbon.get(node.ribbon.len().saturating_sub(count)..);
-                    let joined = format!("{known}{}", new.unwrap_or_default());
-                    let is_current = joined.chars().last() == node.ribbon.chars().last();
-                    if is_current { condensed(&joined, LETTERS_MAX) } else { node.ribbon.clone() }
-                }
-                None if has_step(&node.ribbon) => node.ribbon.clone(),
-                None => continue,
-            };
-            tracks.insert(node.slot.clone(), track);
-        }
-        Self(tracks)
-    }
-
-    pub fn of<'a>(&'a self, node: &'a NodeView) -> &'a str {
-        self.0.get(&node.slot).unwrap_or(&node.ribbon)
-    }
+#[derive(Clone, Copy, Debug)]
+pub struct Step {
+    pub stage: StageName,
+    /// The stage that the node has left.
+    pub before: StageName,
+    /// The time on the monotonic clock from which it is shown.
+    shown_from: u64,
 }
 
-fn has_step(ribbon: &str) -> bool {
-    ribbon.as_bytes().windows(2).any(|pair| pair.first() != pair.last())
+/// The steps of each slot that are on screen or still to come, oldest first.
+#[derive(Clone, Debug, Default)]
+pub struct Tracks(BTreeMap<LogicalNodeId, Vec<Step>>);
+
+impl Tracks {
+    /// Queues the changes of stage that `view` has and `before` had not.
+    pub fn follow(&mut self, before: Option<&RunView>, view: &RunView, now: Millis) {
+        let now = now.get();
+        // The events of another driver may be numbered differently.
+        let Some(before) = before.filter(|old| old.driver == view.driver) else {
+            return self.0.clear();
+        };
+        self.0.retain(|_, steps| {
+            steps.retain(|step| step.shown_from.saturating_add(STEP) > now);
+            !steps.is_empty()
+        });
+
+        let seen = before.events.first().map_or(0, |event| event.seq);
+        for event in view.events.iter().rev().filter(|event| event.seq > seen) {
+            let Some((attempt, from, stage)) = stage_change(event) else { continue };
+            let Ok(slot) = event.subject.parse() else { continue };
+            let before = from.unwrap_or(stage);
+            // The row keeps showing where the node failed, until its retry.
+            if before == StageName::Failed && stage == StageName::Destroyed {
+                continue;
+            }
+            // Of two attempts in a slot, the row shows the one that starts.
+            if !attempt.is_empty() && (stage < before || stage == StageName::Destroyed) {
+                continue;
+            }
+
+            let steps = self.0.entry(slot).or_default();
+            let next = steps.last().map_or(now, |last| last.shown_from.saturating_add(STEP));
+            steps.push(Step { stage, before, shown_from: next.min(now.saturating_add(LAG_MAX)) });
+        }
+    }
+
+    /// The step to show for `slot`, or `None` if the replay has caught up with the node.
+    pub fn step(&self, slot: &LogicalNodeId, now: Millis) -> Option<Step> {
+        let steps = self.0.get(slot)?;
+        let next = steps.iter().position(|step| step.shown_from > now.get())?;
+        steps.get(next.checked_sub(1)?).copied()
+    }
+
+    /// The time until the next step of any node.
+    pub fn until_next(&self, now: Millis) -> Option<Millis> {
+        let starts = self.0.values().flatten().map(|step| step.shown_from);
+        let next = starts.filter(|start| *start > now.get()).min()?;
+        Some(Millis::new(next - now.get()))
+    }
 }

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 use driver_protocol::{NodeView, UsageView};
 use reconciler_core::id::{GroupId, LogicalNodeId};
-use tui_kit::style::columns::USAGE_FROM;
+use tui_kit::style::{columns::USAGE_FROM, layout::Tab};
 use tui_text::{node_status::NodeStatus, usage_text};
 
-use super::{Model, Pane, popup::Popup, rows::Row};
+use super::{Model, popup::Popup, rows::Row};
 
 /// The number of readings kept per node.
 const HISTORY: usize = 60;
@@ -125,9 +125,9 @@ impl Usage {
 
 impl Model {
     /// Displays a new reading of the nodes' usage, or with `None` forgets the usage. It is ignored
-    /// while the view is paused or in history mode. The screen is redrawn only if it changes.
+    /// while the view is paused. The screen is redrawn only if it changes.
     pub fn show_usage(&mut self, usage: Option<&UsageView>) {
-        if self.paused || self.past.is_some() {
+        if self.paused {
             return;
         }
         let before = self.usage_on_screen();
@@ -144,37 +144,20 @@ impl Model {
     /// True if the screen has a place for usage, so that it is worth asking the driver for it.
     #[doc(hidden)]
     pub fn wants_usage(&self) -> bool {
-        let live = self.is_connected() && !self.paused && self.past.is_none();
-        let sorted = self.order.key.is_usage() && self.width_of(Pane::Fleet) > 0;
-        live && (sorted || self.has_sparklines() || self.has_usage_rows() || self.has_totals())
+        let has_rows = self.tab == Tab::Nodes && !self.layout().list.is_empty();
+        let has_use = self.order.key.is_usage() || usize::from(self.screen.width) >= USAGE_FROM;
+
+        self.is_connected() && !self.paused && (self.has_sparklines() || (has_rows && has_use))
     }
 
     const fn has_sparklines(&self) -> bool {
         matches!(self.popup, Some(Popup::Detail { raw: false, .. }))
     }
 
-    fn has_usage_rows(&self) -> bool {
-        !self.overview && self.width_of(Pane::Fleet) >= USAGE_FROM
-    }
-
-    fn has_totals(&self) -> bool {
-        self.width_of(Pane::Groups) >= USAGE_FROM
-    }
-
-    /// The width inside a pane, or zero if it is hidden.
-    fn width_of(&self, pane: Pane) -> usize {
-        let layout = self.layout();
-        layout.pane(pane, self.pane).map_or(0, |frame| usize::from(layout.inside(frame).width))
-    }
-
     /// The visible rows, with the part of their text that depends on the usage.
     fn usage_on_screen(&self) -> Vec<(Row, Option<u64>, [String; 4])> {
         let Some(view) = self.shown.as_deref() else { return Vec::new() };
-        let rows = if self.has_totals() {
-            (self.groups.top()..).take(self.list_height(Pane::Groups)).map(Row::Group).collect()
-        } else {
-            self.rows.window(self.fleet.top(), self.list_height(Pane::Fleet)).to_vec()
-        };
+        let rows = self.visible_rows(self.layout().page).into_iter().map(|(_, row)| row);
         let cells = |row: Row| {
             let (restarts, reading) = match row {
                 Row::Group(at) => (None, self.usage.of_group(&view.groups.get(at)?.group)),
@@ -185,6 +168,6 @@ impl Model {
             };
             Some((row, restarts, reading.cells()))
         };
-        rows.into_iter().filter_map(cells).collect()
+        rows.filter_map(cells).collect()
     }
 }

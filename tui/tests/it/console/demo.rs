@@ -21,7 +21,7 @@ fn the_demo_leaves_nothing_after_a_quit_or_a_closed_terminal() {
             "HOME=$PWD/t TMPDIR=$PWD/t LEVELHEAD_FILE=$PWD/cluster.toml {script} {binary}; \
              echo ended=$?"
         ));
-        terminal.shows(&["CONVERGED", "ready 5/5"]);
+        terminal.shows(&["CONVERGED", "5 of 5 nodes ready"]);
         assert!(mentioning(&scratch).len() > 5);
         if quits {
             terminal.leave();

@@ -18,7 +18,7 @@ fn hang_up_exits_the_console_and_keeps_nodes() {
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     terminal.console(&world, "--ascii");
-    terminal.shows(&["CONVERGED", "ready 1/1"]);
+    terminal.shows(&["CONVERGED", "1 of 1 nodes ready"]);
     let nodes = world.pids();
     let pid = pid_of(&world);
     drop(terminal);
@@ -28,7 +28,7 @@ fn hang_up_exits_the_console_and_keeps_nodes() {
     assert_eq!(world.pids(), nodes);
     let again = Terminal::open(&world, 100, 30).unwrap();
     again.console(&world, "--ascii");
-    again.shows(&["CONVERGED", "ready 1/1"]);
+    again.shows(&["CONVERGED", "1 of 1 nodes ready"]);
     kill_process(pid_of(&world), Signal::HUP).unwrap();
     again.shows(&["ended=143"]);
     again.is_clean();
@@ -40,7 +40,7 @@ fn large_paste_does_not_stall_the_console() {
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     terminal.console(&world, "--ascii");
-    terminal.shows(&["CONVERGED", "ready 1/1"]);
+    terminal.shows(&["CONVERGED", "1 of 1 nodes ready"]);
     let paste = format!("/{}", "jk".repeat(1_536));
     terminal.type_in(&paste);
     terminal.shows(&["/jkjk"]);
@@ -53,17 +53,17 @@ fn large_paste_does_not_stall_the_console() {
     terminal.press(&["Escape"]);
     // A key sent right after it would be read as Alt plus that key.
     terminal.shows(&["web-0", "CONVERGED"]);
-    // A paste cannot confirm a prompt either.
-    terminal.press(&["+", "p"]);
-    terminal.shows(&["Apply plan?", "create   web-1"]);
-    until_true("the plan was seen and its keys count", || {
-        terminal.type_in("jka");
-        terminal.screen().contains("press a again")
-    });
-    terminal.press(&["Escape"]);
-    until_true("the question is gone", || !terminal.screen().contains("Apply plan?"));
-    terminal.press(&["U"]);
-    terminal.shows(&["web-0", "CONVERGED"]);
+    // A paste cannot confirm a plan either, whether or not the terminal marks it.
+    terminal.press(&["+"]);
+    terminal.shows(&["web 1 -> 2: starts web-1"]);
+    terminal.type_in("jk\r");
+    terminal.shows(&["press Enter again"]);
+    terminal.paste("\n+\nq");
+    terminal.shows(&["ignored the pasted text", "web 1 -> 2: starts web-1"]);
+    terminal.press(&["U", "/"]);
+    terminal.paste("web-0\n");
+    terminal.shows(&["/web-0_"]);
+    terminal.press(&["Enter"]);
     terminal.leave();
     assert_eq!(world.status()["generation"], 1);
 }
@@ -73,19 +73,18 @@ fn rapid_resizes_end_at_the_last_size() {
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "--ascii");
-    terminal.shows(&["[1] Groups", "CONVERGED"]);
+    terminal.shows(&["PID", "CONVERGED"]);
     for n in 0..60_u16 {
         terminal.resize(1 + n * 7 % 130, 1 + n * 5 % 40);
     }
     terminal.resize(36, 9);
     terminal.shows(&["36x9 is too small"]);
     terminal.resize(80, 24);
-    terminal.shows(&["[2 Fleet]", "web-0"]);
+    terminal.shows(&["[1:Nodes]", "web-0"]);
     terminal.leave();
 }
 
-/// The console reports the disconnect, keeps its last state and the draft, and reconnects to the
-/// next driver.
+/// The console says that the run is unsupervised, keeps the edited count, and follows the next driver.
 #[test]
 fn driver_crash_keeps_the_screen_and_the_draft() {
     let mut world = World::new(&servers("web", 1));
@@ -93,18 +92,16 @@ fn driver_crash_keeps_the_screen_and_the_draft() {
     world.until_state("converged");
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     terminal.console(&world, "--ascii");
-    terminal.shows(&["LIVE", "ready 1/1"]);
+    terminal.shows(&["CONVERGED", "1 of 1 nodes ready"]);
     terminal.press(&["+"]);
-    terminal.shows(&["draft: web 1->2"]);
+    terminal.shows(&["web 1 -> 2: starts web-1"]);
     world.end_driver(Signal::KILL);
-    terminal.shows(&["STALE", "DISCONNECTED", "web-0", "draft: web 1->2"]);
-    terminal.press(&["p"]);
-    terminal.shows(&["not connected to the driver"]);
+    terminal.shows(&["UNSUPERVISED", "run levelhead driver -d", "web-0", "web 1 -> 2"]);
     world.drive();
-    terminal.shows(&["LIVE", "draft: web 1->2"]);
-    // Another client changes the same count, so the draft shows a conflict.
+    terminal.shows(&["CONVERGED", "web 1 -> 2"]);
+    // Another client changes the same count, so the plan is not offered any more.
     world.expect(0, &["scale", "web=3", "--yes", "--detach", "--file", "FILE"]);
-    terminal.shows(&["conflict 1->2 (now 3)"]);
+    terminal.shows(&["web 3 -> 2"]);
     terminal.press(&["U", "q"]);
     terminal.shows(&["ended=0"]);
     terminal.is_clean();
@@ -118,9 +115,9 @@ fn recording_can_be_replayed() {
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     let record = world.dir().join("record");
     terminal.console(&world, &format!("--ascii --record {}", record.display()));
-    terminal.shows(&["CONVERGED", "ready 1/1"]);
+    terminal.shows(&["CONVERGED", "1 of 1 nodes ready"]);
     terminal.press(&["+"]);
-    terminal.shows(&["draft: web 1->2"]);
+    terminal.shows(&["web 1 -> 2"]);
     terminal.leave();
     let mode = std::fs::metadata(&record).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
@@ -134,7 +131,7 @@ fn recording_can_be_replayed() {
     let first = terminal.shows(&["REPLAY"]);
     assert!(!first.contains("CONVERGED"), "{first}");
     terminal.press(&["G"]);
-    terminal.shows(&["draft: web 1->2", "Quit?"]);
+    terminal.shows(&["Not applied: web=2", "Quit?"]);
     terminal.press(&["g"]);
     terminal.shows(&["waiting for the first snapshot"]);
     terminal.press(&["q"]);

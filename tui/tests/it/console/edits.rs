@@ -43,14 +43,10 @@ fn a_small_console_loads_both_kinds_of_edit_and_attaches() {
     let world = running_old_code();
     let Some(terminal) = Terminal::open(&world, 80, 24) else { return };
     terminal.console(&world, "--ascii");
-    terminal.shows(&["zip-0", "|first", "D loads: web (app/lib.sh)"]);
+    terminal.shows(&["zip-0", "\nfirst", "D loads: web (app/lib.sh)"]);
     terminal.press(&["D"]);
-    terminal.shows(&["Apply plan?  restart web"]);
-    until_true("the plan is confirmed", || {
-        terminal.press(&["y"]);
-        !terminal.screen().contains("Apply plan?")
-    });
-    terminal.shows(&["|second", "D loads: zip", "ready 3/3"]);
+    terminal.confirm(&["Apply plan?  restart web"]);
+    terminal.shows(&["\nsecond", "D loads: zip", "3 of 3 nodes ready"]);
 
     terminal.press(&["i"]);
     terminal.shows(&["Attached to web-0"]);
@@ -60,8 +56,7 @@ fn a_small_console_loads_both_kinds_of_edit_and_attaches() {
     terminal.shows(&["detached from web-0"]);
 
     terminal.press(&["D"]);
-    terminal.shows(&["Apply plan?  up", "Type zip:"]);
-    terminal.confirm_by_name("zip");
+    terminal.confirm(&["Apply plan?  up"]);
     until_true("the edit is deployed", || world.run(&["logs", "zip"]).out.contains("second"));
     until_true("no edit is left", || !terminal.screen().contains("D loads"));
 }

@@ -14,7 +14,7 @@ fn a_run_without_them_shows_none() {
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "");
-    terminal.shows(&["ready 1/1"]);
+    terminal.shows(&["1 of 1 nodes ready"]);
     terminal.press(&[":"]);
     terminal.enter("info");
     assert!(!terminal.shows(&["none is in use"]).contains(" :info  "));

@@ -9,14 +9,6 @@ use crate::{
     support::world::{World, kill, servers, until_true},
 };
 
-fn apply(terminal: &Terminal) {
-    terminal.shows(&["[ Apply a ]"]);
-    until_true("the plan is applied", || {
-        terminal.press(&["a"]);
-        !terminal.screen().contains("[ Apply a ]")
-    });
-}
-
 #[test]
 fn machines_are_rented_only_for_a_confirmed_plan() {
     let world = with_cloud(&rented(1));
@@ -27,8 +19,8 @@ fn machines_are_rented_only_for_a_confirmed_plan() {
         terminal.shows(&["Apply plan?", change]);
         assert_eq!((machines(&world), world.status()["driver"].is_null()), (0, true));
 
-        apply(&terminal);
-        terminal.shows(&["CONVERGED", "ready 1/1"]);
+        terminal.confirm(&["Apply plan?"]);
+        terminal.shows(&["CONVERGED", "1 of 1 nodes ready"]);
         assert_eq!(machines(&world), 1);
         terminal.leave();
     };
@@ -50,8 +42,8 @@ fn a_run_on_other_machines_is_supervised_on_request() {
     assert!(world.status()["driver"].is_null());
 
     terminal.press(&["p"]);
-    apply(&terminal);
-    terminal.shows(&["CONVERGED", "driver pid"]);
+    terminal.confirm(&["Apply plan?"]);
+    terminal.shows(&["CONVERGED"]);
     terminal.leave();
 }
 
@@ -67,7 +59,7 @@ fn a_local_run_keeps_its_stored_shape_whenever_the_file_is_edited() {
     terminal.console(&world, "--ascii");
     terminal.shows(&["Apply plan?", "create   web-1"]);
     terminal.press(&["Escape"]);
-    terminal.shows(&["CONVERGED", "ready 1/1"]);
+    terminal.shows(&["CONVERGED", "1 of 1 nodes ready"]);
     assert_ne!(world.pids()["web-0"], first);
 
     world.write(&servers("web", 3));
@@ -75,8 +67,8 @@ fn a_local_run_keeps_its_stored_shape_whenever_the_file_is_edited() {
     assert_eq!(world.status()["want"], 1);
 
     terminal.press(&["D"]);
-    apply(&terminal);
-    terminal.shows(&["ready 3/3"]);
+    terminal.confirm(&["Apply plan?"]);
+    terminal.shows(&["3 of 3 nodes ready"]);
     terminal.leave();
 }
 
@@ -89,13 +81,13 @@ fn a_read_only_console_starts_no_driver_and_follows_that_of_another_command() {
 
     let Some(terminal) = Terminal::open(&world, 80, 24) else { return };
     terminal.console(&world, "--ascii --read-only");
-    terminal.shows(&["UNSUPERVISED", "ready 1/1", "no driver"]);
+    terminal.shows(&["UNSUPERVISED", "1 of 1 nodes ready", "No driver runs"]);
     assert_eq!(counters(&world), before);
 
     world.drive();
-    terminal.shows(&["CONVERGED", "ready 2/2"]);
+    terminal.shows(&["CONVERGED", "2 of 2 nodes ready"]);
     world.stop_drivers();
-    terminal.shows(&["UNSUPERVISED", "ready 2/2"]);
+    terminal.shows(&["UNSUPERVISED", "2 of 2 nodes ready"]);
     terminal.press(&["q"]);
     terminal.shows(&["ended=0"]);
 }

@@ -37,12 +37,12 @@ fn console_is_suspended_and_resumed() {
     let (program, state) = (env!("CARGO_BIN_EXE_levelhead"), world.state().display());
     let file = world.file().display().to_string();
     terminal.enter(&format!("{program} --state-dir {state} console {file} --ascii"));
-    terminal.shows(&["LIVE", "ready 2/2"]);
+    terminal.shows(&["CONVERGED", "2 of 2 nodes ready"]);
     terminal.press(&["+", "C-z"]);
     terminal.shows(&["Stopped", "prompt>"]);
     terminal.is_clean();
     terminal.enter("clear; fg");
-    terminal.shows(&["LIVE", "web-1", "draft: web 2->3"]);
+    terminal.shows(&["CONVERGED", "web-1", "web 2 -> 3"]);
     terminal.press(&["U", "q"]);
     until_true("the console has left", || terminal.screen().trim_end().ends_with("prompt>"));
     terminal.is_clean();
@@ -55,7 +55,7 @@ fn copy_reaches_the_clipboard() {
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     terminal.tmux(&["set-option", "-s", "set-clipboard", "on"]);
     terminal.console(&world, "--ascii");
-    terminal.shows(&["LIVE", "ready 2/2"]);
+    terminal.shows(&["CONVERGED", "2 of 2 nodes ready"]);
     terminal.press(&["G", "c"]);
     terminal.shows(&["sent to clipboard: web-1"]);
     until_true("the clipboard has it", || {
@@ -72,7 +72,7 @@ fn silent_driver_is_shown_as_lagging() {
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     let fake = FakeDriver::sending(world.dir(), snapshot(|_| {}));
     attach(&terminal, &fake);
-    terminal.shows(&["LIVE", "gpu-workers-9", "[RO]"]);
+    terminal.shows(&["CONVERGING", "gpu-workers-9", "[RO]"]);
     terminal.shows(&["LAGGING", "gpu-workers-9"]);
     terminal.press(&["q"]);
     terminal.shows(&["ended=0"]);
@@ -95,10 +95,11 @@ fn driver_with_another_schema_is_shown_as_incompatible() {
 fn lost_driver_is_retried_with_backoff_or_on_request() {
     let mut world = driven();
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
-    terminal.console(&world, "--ascii");
-    terminal.shows(&["LIVE", "ready 2/2"]);
+    let socket = world.state().join("control.sock");
+    terminal.console(&world, &format!("--ascii --attach {}", socket.display()));
+    terminal.shows(&["CONVERGED", "2 of 2 nodes ready"]);
     world.end_driver(rustix::process::Signal::KILL);
-    terminal.shows(&["STALE", "DISCONNECTED", "(R now)"]);
+    terminal.shows(&["DISCONNECTED", "(R now)"]);
     // By now the next retry is seconds away.
     let tries = |screen: &str| {
         let nth = screen.split("retry ").nth(1)?.split(' ').next()?;
@@ -109,7 +110,7 @@ fn lost_driver_is_retried_with_backoff_or_on_request() {
     until("the retry count is reset", || tries(&terminal.screen()).filter(|nth| *nth < 4));
     world.drive();
     terminal.press(&["R"]);
-    terminal.shows(&["LIVE", "ready 2/2"]);
+    terminal.shows(&["CONVERGED", "2 of 2 nodes ready"]);
     terminal.press(&["q"]);
     terminal.shows(&["ended=0"]);
 }
@@ -123,10 +124,9 @@ fn live_counts_are_saved_to_the_file() {
     world.expect(0, &["scale", "web=3", "--yes", "--detach", "--file", "FILE"]);
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "--ascii");
-    terminal.shows(&["LIVE", "web: count 2 in"]);
+    terminal.shows(&["web: count differs from the file, which has 2"]);
     terminal.press(&["W"]);
-    terminal.shows(&["Save the live counts to the cluster file?", "count = 2 -> 3"]);
-    terminal.press(&["y"]);
+    terminal.confirm(&["Save the live counts to the cluster file?", "count = 2 -> 3"]);
     terminal.shows(&["saved the live counts to"]);
     let written = fs::read_to_string(world.file()).unwrap();
     assert_eq!(written, text.replace("count = 2 #", "count = 3 #"));
@@ -141,7 +141,7 @@ fn screen_is_exported_to_files() {
     let world = driven();
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "--ascii");
-    terminal.shows(&["LIVE", "ready 2/2"]);
+    terminal.shows(&["CONVERGED", "2 of 2 nodes ready"]);
     let files = |ending: &str| {
         let all = fs::read_dir(world.dir()).unwrap().map(|file| file.unwrap().path());
         let named = |path: &std::path::PathBuf| {
@@ -162,9 +162,9 @@ fn screen_is_exported_to_files() {
     terminal.shows(&["ended=0"]);
 }
 
-/// The mouse is captured only on request, and released on exit.
+/// The mouse is released on request, and on exit.
 #[test]
-fn click_selects_when_the_mouse_is_enabled() {
+fn click_selects_unless_the_mouse_is_disabled() {
     let world = driven();
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     let takes = || {
@@ -172,18 +172,16 @@ fn click_selects_when_the_mouse_is_enabled() {
         String::from_utf8_lossy(&flag).trim() == "1"
     };
     terminal.console(&world, "--ascii");
-    terminal.shows(&["LIVE", "ready 2/2"]);
-    assert!(!takes());
+    terminal.shows(&["CONVERGED", "2 of 2 nodes ready"]);
+    assert!(takes());
     terminal.press(&["m"]);
-    until_true("the mouse is taken", takes);
-    terminal.press(&["4"]);
-    until_true("events are for the terminal to select", || !takes());
-    terminal.press(&["2"]);
+    until_true("the mouse is left to the terminal", || !takes());
+    terminal.press(&["m"]);
     until_true("the mouse is taken again", takes);
     let row = terminal.screen().lines().position(|line| line.contains("web-1")).unwrap();
     // The escape sequence for a left-button press.
     terminal.type_in(&format!("\u{1b}[<0;60;{}M", row + 1));
-    terminal.shows(&["> web-1"]);
+    terminal.shows(&[">  web-1"]);
     terminal.press(&["q"]);
     terminal.shows(&["ended=0"]);
     assert!(!takes());

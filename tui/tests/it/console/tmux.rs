@@ -11,10 +11,10 @@ use std::{
 
 use rustix::process::Signal;
 
-use crate::support::world::{POLL_INTERVAL, TIMEOUT, World, node, servers, until, until_true};
+use crate::support::world::{POLL_INTERVAL, TIMEOUT, World, node, servers, until_true};
 
 /// Longer than the time for which a new plan ignores a confirmation.
-const READ_DELAY: Duration = Duration::from_millis(200);
+const READ_DELAY: Duration = Duration::from_millis(300);
 
 /// A terminal on a private tmux server.
 pub(crate) struct Terminal {
@@ -80,20 +80,22 @@ impl Terminal {
         self.press(&["Enter"]);
     }
 
-    /// Types `name` into the open plan, and applies it.
+    /// Waits until the screen asks a question with `texts`, and confirms it.
     ///
-    /// Enter is pressed only once, because another would act on the row behind the plan.
-    pub(crate) fn confirm_by_name(&self, name: &str) {
-        let prompt = format!("Type {name}:");
-        self.shows(&[&prompt]);
-        until_true("the prompt takes keys", || {
-            self.press(&["C-w"]);
-            self.type_in(name);
-            self.screen().contains(&format!("[{name}_"))
-        });
+    /// Enter is pressed only once, because another would act on the selected row.
+    pub(crate) fn confirm(&self, texts: &[&str]) {
+        self.shows(texts);
+        self.shows(&["Esc cancels"]);
         thread::sleep(READ_DELAY);
         self.press(&["Enter"]);
-        until_true("the plan is applied", || !self.screen().contains(&prompt));
+        until_true("it is confirmed", || !self.screen().contains("Esc cancels"));
+    }
+
+    /// Sends `text` as a terminal sends a paste.
+    pub(crate) fn paste(&self, text: &str) {
+        self.tmux(&["set-buffer", "--", text]);
+        self.tmux(&["paste-buffer", "-p"]);
+        self.typed.set(Instant::now());
     }
 
     pub(crate) fn resize(&self, width: u16, height: u16) {
@@ -125,8 +127,8 @@ impl Terminal {
     /// Quits the console, and checks that the terminal was restored.
     pub(crate) fn leave(&self) {
         self.press(&["q"]);
-        self.shows(&["y quit"]);
-        self.press(&["y"]);
+        self.shows(&["Enter quits"]);
+        self.press(&["Enter"]);
         self.shows(&["ended=0"]);
         self.is_clean();
     }
@@ -151,30 +153,33 @@ impl Drop for Terminal {
 fn count_raised_in_the_console_persists() {
     let mut world = World::new(&servers("web", 2));
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
-    terminal.console(&world, "--ascii --pace 50ms");
-    terminal.shows(&["CONVERGED", "ready 2/2", "web-0", "web-1"]);
+    terminal.console(&world, "--ascii");
+    terminal.shows(&["CONVERGED", "2 of 2 nodes ready", "web-0", "web-1"]);
     terminal.press(&["+"]);
-    terminal.shows(&["2>3*"]);
-    terminal.press(&["p"]);
-    terminal.shows(&["Apply plan?", "create   web-2", "sha256:"]);
-    // A key pressed before the plan was visible is ignored.
-    until_true("the plan is applied", || {
-        terminal.press(&["a"]);
-        !terminal.screen().contains("[ Apply a ]")
-    });
-    let screen = terminal.shows(&["ready 3/3", "web-2"]);
-    assert!(screen.contains("gen 2"), "{screen}");
-    let fresh = until("the ribbon of the new node", || {
-        let screen = terminal.screen();
-        let line = screen.lines().find(|line| line.contains("web-2") && line.contains('H'));
-        line.map(ToOwned::to_owned)
-    });
-    // Each column is one pass, and no stage is skipped.
-    assert!(fresh.contains("NNL") || fresh.contains("NLB"), "{fresh}");
-    terminal.resize(80, 24);
-    terminal.shows(&["1 Groups", "[2 Fleet]", "web-2"]);
+    terminal.confirm(&["web 2 -> 3: starts web-2", "Enter applies"]);
+    terminal.shows(&["3 of 3 nodes ready", "web-2"]);
+
+    // However fast the start was, each of its passes can be looked at.
+    let mut seen = String::new();
+    while !seen.contains(" new ") {
+        terminal.press(&["["]);
+        let screen = terminal.shows(&["PAUSED"]);
+        assert!(!screen.contains("no earlier history"), "{seen}");
+        seen.extend(
+            screen.lines().find(|line| line.contains("web-2")).map(|row| format!("{row} ")),
+        );
+    }
+    terminal.press(&["Escape"]);
+    terminal.shows(&["CONVERGED"]);
+
+    terminal.resize(40, 10);
+    terminal.press(&["+"]);
+    terminal.confirm(&["web 3 -> 4: starts web-3", "Enter applies"]);
+    terminal.shows(&["4/4 ready"]);
+    terminal.press(&["-"]);
+    terminal.confirm(&["web 4 -> 3: stops web-3", "Enter applies"]);
     terminal.resize(120, 36);
-    terminal.shows(&["[1] Groups", "[4] Events", "web-2"]);
+    terminal.shows(&["CONVERGED", "3 of 3 nodes ready"]);
     terminal.leave();
     assert_eq!(node(&world.status(), "web-2")["ready"], true);
     let before = world.pids();
@@ -190,7 +195,7 @@ fn console_survives_every_size() {
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     terminal.console(&world, "");
-    terminal.shows(&["CONVERGED", "ready 1/1"]);
+    terminal.shows(&["CONVERGED", "1 of 1 nodes ready"]);
     for (width, height) in
         [(1, 1), (2, 40), (40, 2), (39, 9), (40, 10), (59, 15), (200, 60), (80, 24)]
     {
@@ -206,7 +211,7 @@ fn terminated_console_cleans_up() {
     let world = World::new(&servers("web", 1));
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     terminal.console(&world, "");
-    terminal.shows(&["CONVERGED", "ready 1/1"]);
+    terminal.shows(&["CONVERGED", "1 of 1 nodes ready"]);
     let pid = world.status()["driver"]["pid"].as_i64().and_then(|pid| i32::try_from(pid).ok());
     let pid = rustix::process::Pid::from_raw(pid.unwrap()).unwrap();
     rustix::process::kill_process(pid, Signal::TERM).unwrap();
@@ -221,7 +226,7 @@ fn read_only_console_edits_nothing() {
     world.expect(0, &["up", "--yes"]);
     let Some(terminal) = Terminal::open(&world, 100, 30) else { return };
     terminal.console(&world, "--read-only");
-    terminal.shows(&["UNSUPERVISED", "ready 1/1", "[RO]"]);
+    terminal.shows(&["UNSUPERVISED", "1 of 1 nodes ready", "[RO]"]);
     terminal.press(&["+", "p"]);
     terminal.shows(&["is read-only"]);
     terminal.press(&["q"]);

@@ -17,38 +17,34 @@ fn logs_are_followed_and_searched_and_a_node_is_entered_and_stopped() {
     fs::write(script, SCRIPT.replace("say", &say(&world))).unwrap();
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "--ascii");
-    terminal.shows(&["ready 1/1", "Logs web-0 [follow]", "|line 80.", "red end"]);
+    terminal.shows(&["1 of 1 nodes ready", "logs of web-0 [follow]", "\nline 80.", "red end"]);
     let coloured = terminal.output(&["capture-pane", "-p", "-e"]).stdout;
     let coloured = String::from_utf8_lossy(&coloured);
     assert!(["[31mred", "[38;5;1mred"].iter().any(|it| coloured.contains(it)), "{coloured}");
 
     terminal.press(&["L", "/"]);
     terminal.enter("LINE 7.");
-    terminal.shows(&["Logs web-0 [paused", "|line 7."]);
+    terminal.shows(&["logs of web-0 [paused", "\nline 7."]);
     fs::write(say(&world), "news\n").unwrap();
     terminal.press(&["x"]);
     assert!(!terminal.shows(&["[only /LINE 7.]", "line 7."]).contains("line 8."));
     terminal.press(&["Escape", "G", "F"]);
-    assert!(!terminal.shows(&["\nnews", "[follow]"]).contains("Fleet"));
+    assert!(!terminal.shows(&["\nnews", "[follow]"]).contains("Nodes"));
 
     terminal.press(&["!"]);
     terminal.shows(&["Shell in web-0"]);
     terminal.enter("exit 7");
     terminal.shows(&["the shell in web-0 exited with 7", "news"]);
     terminal.press(&["Escape", "X"]);
-    terminal.shows(&["Apply plan?"]);
-    until_true("the plan is applied", || {
-        terminal.press(&["y"]);
-        !terminal.screen().contains("Apply plan?")
-    });
+    terminal.confirm(&["Apply plan?"]);
     terminal.shows(&["Stopped"]);
     terminal.press(&[":"]);
     terminal.enter("trace 1");
     terminal.shows(&["operation 1 on web: succeeded", "web-0  create"]);
     terminal.press(&["Escape"]);
     until_true("the trace is closed", || !terminal.screen().contains("trace ID"));
-    terminal.press(&["3"]);
-    terminal.shows(&["[3] Passes"]);
+    terminal.press(&["7"]);
+    terminal.shows(&["[7:Events]", "PASS"]);
     terminal.leave();
 }
 
@@ -61,13 +57,12 @@ fn rollback_without_a_group_undoes_the_last_release() {
     world.expect(0, &["up", "--yes"]);
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "");
-    terminal.shows(&["ready 1/1"]);
+    terminal.shows(&["1 of 1 nodes ready"]);
     terminal.press(&["B"]);
-    terminal.shows(&["It goes back to release 1", "Type web:"]);
-    terminal.confirm_by_name("web");
+    terminal.confirm(&["It goes back to release 1"]);
     until_true("the first release runs", || world.status()["groups"][0]["command"][1] == "86401");
-    terminal.press(&["H"]);
-    terminal.shows(&["[H] Releases", "web: back to release 1"]);
+    terminal.press(&["6"]);
+    terminal.shows(&["[6:Releases]", "web: back to release 1"]);
 }
 
 #[test]
@@ -82,13 +77,13 @@ fn an_attached_console_shows_pids_and_the_json_logs_of_all_groups() {
     world.until_state("converged");
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.console(&world, "--ascii");
-    terminal.shows(&["Logs db-0 [follow][json]", ":07 WARN  from db"]);
+    terminal.shows(&["logs of db-0 [follow][json]", ":07 WARN  from db"]);
     let pid = fs::read_to_string(script.with_extension("sh.db")).unwrap();
-    terminal.shows(&["RELEASE PID", &format!(" 1       {} ", pid.trim())]);
+    terminal.shows(&["REL     PID", &format!(" 1 {:>7} ", pid.trim())]);
     terminal.press(&["a"]);
-    terminal.shows(&["Logs of all groups", "db-0  | WARN  from db", "web-0 | WARN  from web"]);
+    terminal.shows(&["logs of all groups", "db-0  | WARN  from db", "web-0 | WARN  from web"]);
     terminal.press(&["L", "d"]);
-    terminal.shows(&[r#"|web-0 | {"level":"warn","msg":"from web""#]);
+    terminal.shows(&[r#"web-0 | {"level":"warn","msg":"from web""#]);
 }
 
 fn say(world: &World) -> String {
@@ -105,7 +100,7 @@ fn edit_is_planned_before_it_reaches_the_file_and_is_never_lost() {
     let Some(terminal) = Terminal::open(&world, 120, 36) else { return };
     terminal.enter(&format!("export VISUAL='sed -i -f {}'", script.display()));
     terminal.console(&world, "--ascii");
-    terminal.shows(&["ready 1/1"]);
+    terminal.shows(&["1 of 1 nodes ready"]);
     let edit = |change: &str| {
         fs::write(&script, change).unwrap();
         terminal.press(&["E"]);
@@ -125,7 +120,7 @@ fn edit_is_planned_before_it_reaches_the_file_and_is_never_lost() {
     assert_eq!((file(), world.status()["want"].as_u64()), (original.clone(), Some(1)));
     edit("");
     terminal.shows(&["+ count = 2"]);
-    apply("ready 2/2");
+    apply("2 of 2 nodes ready");
     assert_eq!(file(), original.replace("count = 1", "count = 2"));
 
     // Someone else changes the file during an edit.

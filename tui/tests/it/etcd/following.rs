@@ -178,7 +178,7 @@ fn the_console_is_disconnected_while_no_driver_leads() {
     let (all, leader) = (pair.urls.join(","), format!("pid {}", pair.machines[0].pid()));
     let flags = "--ca ca --client-cert cert --client-key key";
     terminal.console(&pair.client, &format!("--ascii --attach {all} {flags}"));
-    terminal.shows(&["LIVE", &leader, "1 standby"]);
+    terminal.shows(&["CONVERGED", &leader, "1 standby"]);
 
     // The search among the standbys takes longer than a silence that counts as lag.
     pair.rig.etcd.kill(0);
@@ -186,7 +186,7 @@ fn the_console_is_disconnected_while_no_driver_leads() {
     assert!(!screen.lines().next().unwrap().contains(&leader), "{screen}");
     pair.rig.etcd.restart(0);
     terminal.press(&["R"]);
-    terminal.shows(&["LIVE"]);
+    terminal.shows(&["CONVERGED"]);
 }
 
 #[test]

@@ -1,15 +1,12 @@
 //! The popup with the details of one node.
 
-use std::collections::BTreeSet;
-
 use driver_protocol::NodeView;
-use reconciler_core::{
-    id::LogicalNodeId, observed::StageName, time::Timestamp, tree::CollectTree as _,
-};
-use tui_kit::style::{chart, clock, palette::Role, stage, text};
+use reconciler_core::{id::LogicalNodeId, time::Timestamp};
+use tui_kit::style::{chart, clock, palette::Role, text};
 use tui_model::model::{Model, popup::Explanation, usage::Reading};
 use tui_text::{explain_rows, node_status::NodeStatus};
 
+use super::fleet;
 use crate::{
     paint::{Line, Theme},
     popup::{Content, keys},
@@ -119,7 +116,6 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
     let (now, zone) = (model.now.wall, model.zone());
     let nothing = || "-".to_owned();
     let yes = |yes: bool| if yes { "yes" } else { "no" }.to_owned();
-    let track = model.glyphs().track(stage::Shown::of(node).track());
     let due = node.due.map(|due| match clock::left(due, now) {
         Some(left) => format!("{} {}, in {left}", zone.of_day(due), zone.name()),
         None if due == Timestamp::MAX => "never".to_owned(),
@@ -128,7 +124,8 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
     let mut facts = vec![
         ("status", NodeStatus::of(node).to_string()),
         ("reason", model.options.place.text(&node.reason)),
-        ("stage", format!("{track}  {}", stage_text(node))),
+        ("last error", node.last_error.clone().unwrap_or_else(nothing)),
+        ("stage", fleet::stage(model, node).text()),
         (
             "since",
             format!(
@@ -138,7 +135,6 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
                 clock::length(now.since(node.since))
             ),
         ),
-        ("passes", if is_at_rest(node) { "no change".to_owned() } else { node.ribbon.clone() }),
         ("ready", yes(node.ready)),
         ("deleting", yes(node.deleting)),
         ("hold", node.hold.map_or_else(nothing, |code| code.as_str().to_owned())),
@@ -146,12 +142,15 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
         ("pending", node.pending.map_or_else(nothing, |command| command.as_str().to_owned())),
         ("failures", node.failures.to_string()),
         ("due", due.unwrap_or_else(nothing)),
-        ("last error", node.last_error.clone().unwrap_or_else(nothing)),
         ("endpoint", node.addresses().unwrap_or_else(nothing)),
         ("lease", node.lease.clone().unwrap_or_else(nothing)),
     ];
     if let Some(restarts) = model.usage.restarts(&node.slot) {
-        facts.insert(2, ("restarts", restarts.to_string()));
+        facts.insert(3, ("restarts", restarts.to_string()));
+    }
+    if let Some(group) = model.live_group(&node.slot.group) {
+        facts.push(("provider", group.provider.to_string()));
+        facts.push(("command", group.command.join(" ")));
     }
     let workload = model.facts.workload(node);
     facts.extend(workload.release.map(|release| ("release", release.to_string())));
@@ -159,26 +158,9 @@ fn facts(model: &Model, node: &NodeView) -> Vec<(&'static str, String)> {
     facts.extend(model.facts.rank(&node.slot).map(|rank| ("rank", rank.to_string())));
     if let Some(second) = &node.second {
         let kind = if second.deleting { "being replaced" } else { "replacement" };
-        let stage = second.stage.as_str();
+        let stage = second.stage.word();
         let text = format!("attempt {} ({kind}, {stage}): {}", second.attempt, second.reason);
         facts.push(("surge", text));
     }
     facts
-}
-
-/// True if a running node has had the same stage in all recent passes.
-fn is_at_rest(node: &NodeView) -> bool {
-    let letters: BTreeSet<char> = node.ribbon.trim().chars().collect_tree();
-    node.stage == StageName::Dormant && letters.len() == 1
-}
-
-fn stage_text(node: &NodeView) -> String {
-    let stage = node.stage.as_str();
-    if node.stage != node.reached {
-        format!("{stage} (reached {})", node.reached.as_str())
-    } else if node.stage == StageName::Dormant {
-        format!("{stage} (no step is left)")
-    } else {
-        stage.to_owned()
-    }
 }

@@ -1,31 +1,25 @@
-//! The Events pane.
+//! The Events tab: each event with the pass in which it happened.
 
 use driver_protocol::{EventView, RunView};
 use ratatui::{buffer::Buffer, layout::Rect};
-use tui_kit::style::{clock::Zone, layout::Pane, palette::Role, text};
+use tui_kit::style::{clock::Zone, palette::Role, text};
 use tui_model::model::Model;
 use tui_text::node_status::event_text;
 
-use crate::paint::{Line, Pen, Theme, lines};
+use crate::paint::{Pen, Theme};
 
 /// The indentation of an event's wrapped text.
 const INDENT: usize = 4;
-/// Beside the logs, a pane of less than this width has no columns.
-const NARROW: u16 = 70;
+/// The narrowest list that has columns for the time and the kind.
+const WIDE: u16 = 60;
 
-/// Returns whether there are more events above, and whether there are more below.
-pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) -> (bool, bool) {
+pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) {
     let theme = Theme::of(model);
-    if area.width < NARROW && model.pane != Pane::Events {
-        return brief(model, view, buf, area);
-    }
+    let is_wide = area.width >= WIDE;
     if let Some(mut pen) = Pen::new(buf, theme, area, 0) {
-        pen.put(Role::Strong, " ");
-        let zone = model.zone();
-        pen.cell(Role::Strong, if zone == Zone::default() { "TIME UTC" } else { "TIME" }, 8);
-        pen.number(Role::Strong, "PASS", 6);
-        pen.cell(Role::Strong, "SUBJECT", 14);
-        pen.cell(Role::Strong, "KIND", 8);
+        let time = if model.zone() == Zone::default() { "TIME UTC" } else { "TIME" };
+        let titles = [time, "PASS", "SUBJECT", "KIND"].map(|title| (Role::Strong, title));
+        cells(&mut pen, titles, is_wide);
         pen.put(Role::Strong, "EVENT");
     }
     let height = usize::from(area.height.saturating_sub(1));
@@ -37,22 +31,19 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
     let top = model.events.top().saturating_add(pushed).min(model.events.at());
     let mut line = 1_usize;
     for (at, event) in view.events.iter().enumerate().skip(top) {
-        let Some(mut pen) = Pen::new(buf, theme, area, line) else { return (top > 0, true) };
-        row(&mut pen, event, model.zone());
+        let Some(mut pen) = Pen::new(buf, theme, area, line) else { return };
+        row(&mut pen, event, model.zone(), is_wide);
         line = line.saturating_add(1);
         if at != model.events.at() {
             continue;
         }
-        if model.pane == Pane::Events {
-            pen.cover(Role::Selected);
-        }
+        pen.cover(Role::Selected);
         for text in &full_text {
             let Some(mut pen) = Pen::new(buf, theme, area, line) else { break };
             pen.put(Role::Plain, &format!("{:INDENT$}{text}", ""));
             line = line.saturating_add(1);
         }
     }
-    (top > 0, false)
 }
 
 /// The wrapped text of the selected event, or nothing if wrapping is off.
@@ -64,22 +55,6 @@ fn full_text(model: &Model, view: &RunView, width: usize) -> Vec<String> {
     })
 }
 
-/// Shows the newest events as wrapped text.
-fn brief(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) -> (bool, bool) {
-    let (theme, width) = (Theme::of(model), usize::from(area.width).saturating_sub(10));
-    let rows = view.events.iter().flat_map(|event| {
-        let text = theme.clean(&format!("{} {}", event.subject, event_text(event)));
-        let rows = text::wrap(text.trim(), width).into_iter().take(3).enumerate();
-        rows.map(move |(nth, text)| {
-            let time = if nth == 0 { model.zone().of_day(event.at) } else { String::new() };
-            Line::of(Role::Faint, format!(" {time:8} ")).and(role(event), text)
-        })
-    });
-    let rows: Vec<_> = rows.take(usize::from(area.height) + 1).collect();
-    lines(buf, theme, area, &rows);
-    (false, rows.len() > usize::from(area.height))
-}
-
 fn role(event: &EventView) -> Role {
     match event.kind.as_str() {
         "failure" => Role::Bad,
@@ -88,13 +63,30 @@ fn role(event: &EventView) -> Role {
     }
 }
 
-fn row(pen: &mut Pen<'_>, event: &EventView, zone: Zone) {
-    let subject = if event.subject.is_empty() { "-" } else { &event.subject };
+fn cells(pen: &mut Pen<'_>, [time, pass, subject, kind]: [(Role, &str); 4], is_wide: bool) {
     pen.put(Role::Plain, " ");
-    pen.cell(Role::Faint, &zone.of_day(event.at), 8);
-    pen.number(Role::Faint, &event.pass.to_string(), 6);
-    pen.cell(Role::Plain, subject, 14);
-    pen.cell(role(event), &event.kind, 8);
+    if is_wide {
+        pen.cell(time.0, time.1, 8);
+    }
+    pen.number(pass.0, pass.1, if is_wide { 6 } else { 4 });
+    pen.cell(subject.0, subject.1, if is_wide { 14 } else { 10 });
+    if is_wide {
+        pen.cell(kind.0, kind.1, 8);
+    }
+}
+
+fn row(pen: &mut Pen<'_>, event: &EventView, zone: Zone, is_wide: bool) {
+    let time = zone.of_day(event.at);
+    let pass = event.pass.to_string();
+    let subject = if event.subject.is_empty() { "-" } else { &event.subject };
+    let row = [
+        (Role::Faint, time.as_str()),
+        (Role::Faint, pass.as_str()),
+        (Role::Plain, subject),
+        (role(event), event.kind.as_str()),
+    ];
+    cells(pen, row, is_wide);
+
     pen.put(Role::Plain, &event_text(event));
     if event.count > 1 {
         pen.put(Role::Faint, &format!(" (x{})", event.count));

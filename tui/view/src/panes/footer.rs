@@ -1,79 +1,130 @@
-//! The footer: a line for text input or messages, and a line of key hints.
+//! The footer: a line for text input, a plan or a message, and a line of key hints.
 
-use ratatui::buffer::Buffer;
+use ratatui::{buffer::Buffer, layout::Rect};
 use tui_kit::{
     keymap,
     keymap::Context,
     style::{
-        layout::{Layout, Table, Tier},
+        layout::{Below, Tab},
         palette::Role,
         text,
     },
 };
 use tui_model::{
     completion::candidates,
-    model::{Model, draft::bounded, popup::Entry},
+    model::{Link, Model, draft::bounded, popup::Entry},
 };
 
-use crate::paint::{Line, Theme, lines};
+use crate::{
+    draft,
+    paint::{Line, Theme, lines},
+    table,
+};
 
-/// Draws the footer. If it has only one line, a message replaces the key hints.
-pub(crate) fn draw(model: &Model, buf: &mut Buffer, theme: Theme, layout: &Layout) {
-    let mut message = message(model);
-    // A lasting remark must not hide the keys.
-    if layout.tier != Tier::Minimal {
-        message = message
-            .or_else(|| unsupervised(model))
-            .or_else(|| pending_edits(model))
-            .or_else(|| differences(model));
-    }
-    let keys = keys(model, usize::from(layout.footer.width));
-    let shown = match (layout.tier, message) {
-        (Tier::Minimal, Some(message)) => vec![message],
-        (Tier::Minimal, None) => vec![keys],
-        (Tier::Full | Tier::Compact | Tier::TooSmall, message) => {
-            vec![message.unwrap_or_default(), keys]
-        }
+pub(crate) fn draw(model: &Model, buf: &mut Buffer, area: Rect) {
+    let width = usize::from(area.width);
+    let flash = model.flash.as_ref().map(|flash| Line::of(Role::Draft, format!(" {}", flash.text)));
+
+    let shown = if model.popup.is_some() {
+        // A popup lists its own keys, and may cover the first line.
+        [Line::default(), flash.unwrap_or_default()]
+    } else if let Some(entry) = &model.entry {
+        let hints = labelled(model, Context::Entry, &[("Enter", "accept"), ("Esc", "cancel")]);
+        [typed(model, entry), flash.unwrap_or_else(|| keys(hints, width))]
+    } else if model.draft.is_empty() {
+        let message = flash.or_else(|| remark(model)).unwrap_or_default();
+        [message, keys(labelled(model, model.pane_context(), &hints(model)), width)]
+    } else {
+        // Enter applies this plan, so no message may hide it.
+        let (plan, enter) = draft::summary(model);
+        let mut hints = labelled(model, Context::Prompt, &[("Enter", enter)]);
+        hints.extend(labelled(
+            model,
+            Context::Nodes,
+            &[("Esc", "cancels"), ("p", "shows it in full")],
+        ));
+        hints.retain(|(_, hint)| !hint.is_empty());
+        [plan, flash.unwrap_or_else(|| keys(hints, width))]
     };
-    lines(buf, theme, layout.footer, &shown);
+    lines(buf, Theme::of(model), area, &shown);
 }
 
-fn message(model: &Model) -> Option<Line> {
-    // An open text field takes precedence over messages.
-    match &model.entry {
-        Some(Entry::Filter { text, .. }) => {
-            let line = Line::of(Role::Strong, format!(" /{text}_"));
-            let problem = model.filter.problem().map(|it| format!("  {it}")).unwrap_or_default();
-            return Some(line.and(Role::Bad, problem));
+fn typed(model: &Model, entry: &Entry) -> Line {
+    let (field, problem) = match entry {
+        Entry::Command { text } => return command(model, text),
+        Entry::Filter { text, .. } => {
+            (format!("/{text}"), model.filter.problem().map(str::to_owned))
         }
-        Some(Entry::Search { text, .. }) => {
+        Entry::Search { text, .. } => {
             let is_invalid =
                 model.logs.pattern().is_none() && !["", "re:"].contains(&text.as_str());
-            let problem = if is_invalid { "  not a valid regular expression" } else { "" };
-            return Some(
-                Line::of(Role::Strong, format!(" search: {text}_")).and(Role::Bad, problem),
-            );
+            let problem = is_invalid.then(|| "not a valid regular expression".to_owned());
+            (format!("search: {text}"), problem)
         }
-        Some(Entry::Command { text }) => return Some(command(model, text)),
-        Some(Entry::Count { group, text }) => {
-            let line = Line::of(Role::Strong, format!(" scale {group} to: {text}_"));
-            let error = text.parse().ok().and_then(|count| bounded(count).err());
-            let problem = error.map(|it| format!("  {it}")).unwrap_or_default();
-            return Some(line.and(Role::Bad, problem));
+        Entry::Count { group, text } => {
+            let problem = text.parse().ok().and_then(|count| bounded(count).err());
+            (format!("scale {group} to: {text}"), problem)
         }
-        None => {}
+    };
+    let line = Line::of(Role::Strong, format!(" {field}_  "));
+    match (problem, entry, model.shown.as_deref()) {
+        (Some(problem), ..) => line.and(Role::Bad, problem),
+        (None, Entry::Filter { .. }, Some(view)) => {
+            line.and(Role::Faint, format!("{}/{}", model.rows.matching(), view.nodes.len()))
+        }
+        (None, ..) => line,
     }
-    let flash = model.flash.as_ref();
-    let flash_line = flash.map(|flash| Line::of(Role::Draft, format!(" {}", flash.text)));
-    flash_line
-        .or_else(|| perf(model))
-        .or_else(|| draft(model))
-        .or_else(|| kept_edit(model))
-        .or_else(|| file_problem(model))
+}
+
+/// The most important of the things that stay true until the user acts.
+fn remark(model: &Model) -> Option<Line> {
+    let remarks = [
+        perf,
+        lost,
+        kept_edit,
+        file_problem,
+        selection,
+        first_detail,
+        unsupervised,
+        pending_edits,
+        differences,
+    ];
+    remarks.into_iter().find_map(|remark| remark(model))
+}
+
+fn lost(model: &Model) -> Option<Line> {
+    let Link::Lost(lost) = &model.link else { return None };
+    Some(Line::of(Role::Bad, format!(" {}", lost.why)))
+}
+
+/// Says how the nodes are sorted and filtered, if they are.
+fn selection(model: &Model) -> Option<Line> {
+    let view = model.shown.as_deref().filter(|_| model.tab == Tab::Nodes)?;
+    let mut parts = Vec::new();
+    if model.problems {
+        parts.push("problems".to_owned());
+    }
+    if !model.filter.is_empty() {
+        parts.push(format!("filter:{}", model.filter.as_str()));
+    }
+    if !parts.is_empty() {
+        parts.push(format!("{}/{}", model.rows.matching(), view.nodes.len()));
+    }
+    if !model.order.is_grouped() {
+        parts.push(model.order.title());
+    }
+    (!parts.is_empty()).then(|| Line::of(Role::Draft, format!(" {}", parts.join("  "))))
+}
+
+/// The first detail of a row that has its logs below it.
+fn first_detail(model: &Model) -> Option<Line> {
+    let item = model.selected_item().filter(|_| model.below() == Below::Logs)?;
+    let (role, text) = table::details(model, item).into_iter().next()?;
+    Some(Line::of(role, format!(" {text}")))
 }
 
 fn kept_edit(model: &Model) -> Option<Line> {
-    model.file_diff.as_ref().filter(|_| model.popup.is_none())?;
+    model.file_diff.as_ref()?;
     let key = model.options.keys.label_of_tool("E");
     let text = format!(" Your edit is not applied. {key} continues it; :edit fresh starts over.");
     Some(Line::of(Role::Draft, text))
@@ -105,30 +156,6 @@ fn perf(model: &Model) -> Option<Line> {
     Some(Line::of(Role::Faint, text))
 }
 
-fn draft(model: &Model) -> Option<Line> {
-    if model.draft.is_empty() {
-        return None;
-    }
-    let mut parts = Vec::new();
-    for (group, entry) in model.draft.iter() {
-        let live = model.live_group(group).map_or(entry.base, |view| view.want);
-        let (base, want) = (entry.base, entry.want);
-        parts.push(if live == base {
-            format!("{group} {base}->{want}")
-        } else {
-            format!("{group} conflict {base}->{want} (now {live})")
-        });
-    }
-    let key = model.keys("p");
-    let advice = if model.popup.is_none() {
-        format!(" Press {key} to preview and apply.")
-    } else {
-        String::new()
-    };
-    let text = format!(" draft: {}.{advice}", parts.join(", "));
-    Some(Line::of(Role::Draft, text))
-}
-
 fn file_problem(model: &Model) -> Option<Line> {
     let file = model.shown.as_deref()?.file.as_ref()?;
     let problem = model.options.place.text(file.problem.as_ref()?);
@@ -137,7 +164,7 @@ fn file_problem(model: &Model) -> Option<Line> {
 
 /// Says how to start a driver, if the run has none.
 fn unsupervised(model: &Model) -> Option<Line> {
-    if !model.is_unsupervised() || model.popup.is_some() {
+    if !model.is_unsupervised() {
         return None;
     }
 
@@ -152,7 +179,7 @@ fn unsupervised(model: &Model) -> Option<Line> {
         }
         (false, true) => " Nothing is running.".to_owned(),
         (false, false) => {
-            format!(" Nothing is running. {load} or `levelhead up` shows the plan to start it.")
+            format!(" Nothing is running. {load} shows the plan to start it.")
         }
     };
     Some(Line::of(Role::Draft, text))
@@ -176,28 +203,32 @@ fn pending_edits(model: &Model) -> Option<Line> {
 
 fn differences(model: &Model) -> Option<Line> {
     let file = model.shown.as_deref()?.file.as_ref()?;
-    let counts = file
-        .differs
-        .iter()
-        .map(|(group, in_file, live)| (group, format!("count {in_file}"), live.to_string()));
-    let revisions = file
-        .revised
-        .iter()
-        .map(|(group, in_file, live)| (group, format!("revision {in_file}"), live.clone()));
-    let mut differ = counts.chain(revisions);
-    let (group, in_file, live) = differ.next()?;
-    let more = match differ.count() {
+    let counted = file.differs.iter().map(|(group, ..)| group);
+    let revised = file.revised.iter().map(|(group, ..)| group);
+    let mut groups: Vec<_> = counted.chain(revised.clone()).collect();
+    groups.sort_unstable();
+    groups.dedup();
+
+    let group = *groups.first()?;
+    let in_file = file.differs.iter().find(|(name, ..)| name == group).map(|(_, count, _)| count);
+    let what = match (in_file, revised.clone().any(|name| name == group)) {
+        (Some(count), false) => format!("count differs from the file, which has {count}"),
+        (Some(_), true) => "count and settings differ from the file".to_owned(),
+        (None, _) => "settings differ from the file".to_owned(),
+    };
+    let more = match groups.len() - 1 {
         0 => String::new(),
         1 => "; 1 more group differs".to_owned(),
         more => format!("; {more} more groups differ"),
     };
-    let name = file.path.rsplit('/').next().unwrap_or_default();
-    let text = format!(" {group}: {in_file} in {name}, {live} live{more}");
-    Some(Line::of(Role::Faint, text))
+    Some(Line::of(Role::Faint, format!(" {group}: {what}{more}")))
 }
 
+/// A default key, and what it does.
+type Hint = (&'static str, &'static str);
+
 /// The hints of the log pane, where several keys have their own meaning.
-const LOG_HINTS: &[(&str, &str)] = &[
+const LOG_HINTS: &[Hint] = &[
     ("Esc", "back"),
     ("/", "search"),
     ("f", "follow"),
@@ -210,70 +241,90 @@ const LOG_HINTS: &[(&str, &str)] = &[
     ("J K", "node"),
     ("c", "copy"),
     ("e", "export"),
-    ("?", "help"),
-    ("q", "quit"),
 ];
-const SEARCH_HINTS: &[(&str, &str)] = &[
+const SEARCH_HINTS: &[Hint] = &[
     ("n N", "older, newer"),
     ("x", "only matches"),
     ("Esc", "clear"),
     ("f", "follow"),
     ("w", "wrap"),
-    ("?", "help"),
-    ("q", "quit"),
 ];
 
-type Hints = &'static [(&'static str, &'static str)];
+const PAUSE_HINTS: &[Hint] = &[("[ ]", "step"), ("space", "resume")];
 
-/// The hints of a table: those that change something, and those that only show something.
-const fn table_hints(table: Table) -> (Hints, Hints) {
-    match table {
-        Table::Services => (&[("B", "roll back"), ("r", "restart")], &[("Enter", "access log")]),
-        Table::Hosts => (&[("d", "drain"), ("u", "uncordon")], &[("Enter", "details")]),
-        Table::Volumes => (&[("b", "back up")], &[("Enter", "details")]),
-        Table::Jobs => (&[("r", "run now"), ("X", "stop")], &[("Enter", "details"), ("L", "logs")]),
-        Table::Releases => (&[("Enter", "roll back to it")], &[]),
-        Table::Problems => (&[], &[("Enter", "details"), ("L", "logs")]),
+/// The hints of a tab: those that change something, and those that only show something.
+const fn tab_hints(tab: Tab) -> (&'static [Hint], &'static [Hint]) {
+    const DETAILS: Hint = ("Enter", "details");
+    const LOGS: Hint = ("L", "logs");
+
+    match tab {
+        Tab::Nodes => (
+            &[("+ -", "scale"), ("r", "restart"), ("B", "roll back")],
+            &[DETAILS, LOGS, ("space", "pause"), ("/", "filter")],
+        ),
+        Tab::Services => {
+            (&[("+ -", "scale"), ("B", "roll back"), ("r", "restart")], &[("Enter", "access log")])
+        }
+        Tab::Hosts => (&[("d", "drain"), ("u", "uncordon")], &[DETAILS]),
+        Tab::Volumes => (&[("b", "back up")], &[DETAILS]),
+        Tab::Jobs => (&[("r", "run now"), ("X", "stop")], &[DETAILS, LOGS]),
+        Tab::Releases => (&[("Enter", "roll back to it")], &[]),
+        Tab::Events => (&[], &[("Enter", "its pass"), LOGS, ("w", "wrap"), ("f", "follow")]),
+        Tab::Problems => (&[], &[DETAILS, LOGS, ("c", "copy")]),
     }
 }
 
-const IN_EVERY_TABLE: Hints =
-    &[("Esc", "back"), ("Tab", "next table"), ("j k", "move"), ("?", "help")];
+/// The hints for the open tab or the logs, the most useful first.
+fn hints(model: &Model) -> Vec<Hint> {
+    let keys = &model.options.keys;
+    let may_change = !model.options.read_only && model.past.is_none();
+    let (changes, views) = tab_hints(model.tab);
 
-/// The keys and their hints in the current context, the most useful first.
-fn hints(model: &Model) -> Vec<(String, &'static str)> {
-    let (keys, context) = (&model.options.keys, model.key_context());
-    if context == Context::Logs {
-        let hints = if model.logs.search().is_empty() { LOG_HINTS } else { SEARCH_HINTS };
-        return hints.iter().map(|(key, hint)| (keys.label(context, key), *hint)).collect();
+    let mut hints = Vec::new();
+    if model.logs.focused {
+        hints.extend(if model.logs.search().is_empty() { LOG_HINTS } else { SEARCH_HINTS });
+    } else {
+        if model.paused {
+            hints.extend(PAUSE_HINTS);
+        }
+        if may_change && model.selected_problem().is_some_and(|problem| problem.is_hold) {
+            hints.extend([("r", "release"), ("v", "recover")]);
+        }
+        if may_change {
+            hints.extend(changes);
+        }
+        hints.extend(views.iter().filter(|(key, _)| !(model.paused && *key == "space")));
     }
-    let read_only = model.options.read_only || model.past.is_some();
-    if let (Context::Table, Some(table)) = (context, model.table) {
-        let (changes, views) = table_hints(table);
-        let all = changes.iter().filter(|_| !read_only).chain(views).chain(IN_EVERY_TABLE);
-        return all.map(|(key, hint)| (keys.label(context, key), *hint)).collect();
+
+    if may_change && model.pane_context() == Context::Nodes {
+        hints.extend(keys.has_file().then_some(("E", "edit")));
+        hints.extend([("i", "attach"), ("!", "shell"), ("X", "stop"), ("A", "start")]);
     }
-    let bindings = context.scopes().iter().flat_map(|scope| keys.bindings(*scope, read_only));
-    let hinted = bindings.filter(|bound| keys.offers(bound));
-    let mut hints: Vec<_> = hinted.map(|bound| (bound.shown.clone(), bound.of.hint)).collect();
-    // Editing a count is the console's first job, so those keys fit at every size.
-    hints.sort_by_key(|(_, hint)| {
-        !matches!(context, Context::Browse(_))
-            || !["scale", "plan", "release", "recover"].contains(hint)
-    });
+    hints.extend([("?", "help"), ("q", "quit")]);
+
+    // A console without tools lacks some of these keys.
+    if !keys.has_tools() {
+        let is_unbound = |key| keys.intent(model.pane_context(), key).is_none();
+        hints.retain(|(key, _)| !key.parse().is_ok_and(is_unbound));
+    }
     hints
 }
 
+/// Replaces the default keys by those that are bound in `context`.
+fn labelled(model: &Model, context: Context, hints: &[Hint]) -> Vec<(String, &'static str)> {
+    hints.iter().map(|(key, hint)| (model.options.keys.label(context, key), *hint)).collect()
+}
+
 /// The line of key hints. Those that do not fit in `width` are left out, but help and quit stay.
-fn keys(model: &Model, width: usize) -> Line {
-    let is_pane =
-        matches!(model.key_context(), Context::Browse(_) | Context::Logs | Context::Table);
+fn keys(hints: Vec<(String, &str)>, width: usize) -> Line {
     let (last, mut first): (Vec<_>, Vec<_>) =
-        hints(model).into_iter().partition(|(_, hint)| is_pane && ["help", "quit"].contains(hint));
+        hints.into_iter().partition(|(_, hint)| ["help", "quit"].contains(hint));
+
     let columns = |(key, hint): &(String, &str)| text::columns(key) + hint.len() + 3;
     while first.iter().chain(&last).map(columns).sum::<usize>() > width + 1 && first.pop().is_some()
     {
     }
+
     first.into_iter().chain(last).fold(Line::default(), |line, (key, hint)| {
         let gap = if line.0.is_empty() { " " } else { "  " };
         line.and(Role::Strong, format!("{gap}{key}")).and(Role::Plain, format!(" {hint}"))

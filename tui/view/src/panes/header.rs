@@ -1,232 +1,220 @@
-//! The header: the run, its driver, its overall state and the connection state.
+//! The header: one line with the state of the run, in the words of `status`.
 
-use driver_protocol::{CostView, RunState, RunView};
-use ratatui::buffer::Buffer;
-use reconciler_core::time::Timestamp;
-use tui_kit::style::{
-    clock,
-    layout::{Layout, Tier},
-    palette::Role,
-};
+use driver_protocol::{CostView, OutstandingView, RunView};
+use reconciler_core::release::Outcome;
+use tui_kit::style::{clock, palette::Role};
 use tui_model::{
     connection::Lost,
     model::{Link, Model},
 };
-use tui_text::report::error_share;
+use tui_text::{
+    headline::{Condition, Headline, site_url},
+    report::error_share,
+};
 
-use super::groups;
-use crate::paint::{Line, Theme, lines};
+use crate::paint::Line;
 
-pub(crate) fn draw(model: &Model, buf: &mut Buffer, theme: Theme, layout: &Layout) {
-    if layout.tier == Tier::Minimal {
-        return lines(buf, theme, layout.header, &[brief(model)]);
+const GAP: &str = "  ";
+
+/// On a narrow screen, the parts that come last in this list are left out first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    /// Always shown, and cut if it must be.
+    State,
+    Warning,
+    Run,
+    Counts,
+    Url,
+    Pass,
+    Detail,
+}
+
+#[derive(Default)]
+struct Parts(Vec<(Rank, Role, String)>);
+
+impl Parts {
+    fn add(&mut self, rank: Rank, role: Role, text: impl Into<String>) {
+        self.0.push((rank, role, text.into()));
     }
-    let gap = if layout.tier == Tier::Full { "   " } else { "  " };
-    lines(buf, theme, layout.header, &[identity(model, gap), run_state(model, gap)]);
-}
 
-/// The end of the header's countdown. Unless a node is failing, the next timer is only a deadline,
-/// which would read as a delay.
-pub fn due(view: &RunView) -> Option<Timestamp> {
-    let is_failing = view.groups.iter().any(|group| group.failing > 0);
-    if view.state == RunState::Converging && is_failing { view.due } else { None }
-}
-
-fn identity(model: &Model, gap: &str) -> Line {
-    let line = Line::of(Role::Strong, " levelhead");
-    let rights = if model.options.read_only { "[RO]" } else { "[RW]" };
-    let Some(view) = model.shown.as_deref() else {
-        let (role, word) = freshness(model);
-        return line.and(role, format!("{gap}{word}")).and(Role::Plain, format!("{gap}{rights}"));
-    };
-    let led = model.drivers.as_ref().and_then(|it| Some((it.leader.as_ref()?, it.standbys.len())));
-    let is_lost = matches!(model.link, Link::Lost(_));
-    let driver = match (&view.driver, led) {
-        _ if is_lost && model.drivers.is_some() => format!("{gap}no leader reachable"),
-        (Some(driver), Some((leader, standbys))) if leader.pid == driver.pid => {
-            let plural = if standbys == 1 { "" } else { "s" };
-            format!("{gap}leader {} pid {}, {standbys} standby{plural}", leader.host, leader.pid)
-        }
-        (Some(driver), _) => format!("{gap}driver pid {}", driver.pid),
-        (None, _) => format!("{gap}no driver"),
-    };
-    let (role, word) = freshness(model);
-    let position = format!("{gap}gen {}{gap}pass {}", view.generation, view.pass);
-    let position = if model.past.is_some() { String::new() } else { position };
-    line.and(Role::Strong, format!("{gap}{}", view.run))
-        .and(Role::Strong, format!("{gap}{rights}"))
-        .and(Role::Plain, gap)
-        .and(role, word)
-        .and(Role::Plain, position)
-        .and(Role::Plain, format!("{driver}{gap}{}", model.options.who))
-}
-
-fn freshness(model: &Model) -> (Role, String) {
-    let behind = match (&model.live, &model.shown) {
-        (Some(live), Some(shown)) => live.pass.get().saturating_sub(shown.pass.get()),
-        (None | Some(_), None | Some(_)) => 0,
-    };
-    if let Some(pass) = model.past {
-        return (Role::Hold, format!(" HISTORY pass {pass}, {behind} back "));
+    fn line(&self) -> Line {
+        self.0.iter().fold(Line::default(), |line, (_, role, text)| {
+            let gap = if line.0.is_empty() { " " } else { GAP };
+            line.and(Role::Plain, gap).and(*role, text)
+        })
     }
-    match &model.link {
-        Link::Lost(lost) => {
-            let age = clock::length(model.now.wall.since(lost.since));
-            (Role::Bad, format!("STALE {age}"))
-        }
-        Link::Lagging(since) => {
+}
+
+pub(crate) fn line(model: &Model, width: u16) -> Line {
+    let mut parts = Parts::default();
+    if let Some(view) = model.shown.as_deref() {
+        parts.add(Rank::Run, Role::Strong, view.run.as_str());
+    }
+    if model.options.read_only {
+        parts.add(Rank::Counts, Role::Strong, "[RO]");
+    }
+
+    match (&model.link, model.shown.as_deref()) {
+        (Link::Lost(lost), _) => disconnected(&mut parts, model, lost),
+        (Link::Connecting, _) | (_, None) => parts.add(Rank::State, Role::Draft, "CONNECTING"),
+        (_, Some(view)) if model.paused => paused(&mut parts, model, view),
+        (Link::Lagging(since), Some(view)) => {
             let age = clock::length(model.now.wall.since(*since));
-            (Role::Draft, format!("LAGGING {age}"))
+            parts.add(Rank::State, Role::Draft, format!("LAGGING {age}"));
+            present(&mut parts, model, view);
         }
-        Link::Connecting => (Role::Draft, "CONNECTING".to_owned()),
-        Link::Live if model.paused => (Role::Draft, format!("PAUSED -{behind} passes")),
-        Link::Live => (Role::Good, "LIVE".to_owned()),
+        (Link::Live, Some(view)) => present(&mut parts, model, view),
+    }
+
+    while parts.line().width() > usize::from(width) {
+        let ranks = parts.0.iter().map(|(rank, ..)| *rank).enumerate();
+        let optional = ranks.filter(|(_, rank)| *rank != Rank::State);
+        let Some((index, _)) = optional.max_by_key(|(_, rank)| *rank) else { break };
+        parts.0.remove(index);
+    }
+    parts.line()
+}
+
+fn present(parts: &mut Parts, model: &Model, view: &RunView) {
+    let headline = Headline::of(view, &model.facts.report.features);
+    let role = match headline.condition {
+        Condition::Converged => Role::Good,
+        Condition::Converging => Role::Busy,
+        Condition::Held => Role::Hold,
+        Condition::RolledBack => Role::Bad,
+        Condition::Unsupervised | Condition::Down => Role::Draft,
+    };
+
+    let mut state = headline.condition.word().to_uppercase();
+    let mut causes = headline.causes.into_iter();
+    if let Some(first) = causes.next() {
+        state = format!("{state}: {first}");
+    }
+    parts.add(Rank::State, role, state);
+    for cause in causes {
+        parts.add(Rank::Warning, Role::Bad, cause);
+    }
+
+    // After a rollback the remedy needs a fix first, which the problem describes.
+    if let Some(remedy) = headline.remedy.filter(|_| model.is_unsupervised()) {
+        parts.add(Rank::Warning, Role::Strong, format!("run levelhead {remedy}"));
+    }
+    if headline.condition != Condition::Down {
+        // A rollback says which release is serving, and its URL is then worth more than the counts.
+        let is_rolled_back = headline.condition == Condition::RolledBack;
+        let rank = if is_rolled_back { Rank::Detail } else { Rank::Counts };
+        parts.add(rank, Role::Plain, headline.counts);
+    }
+
+    warnings(parts, model, view);
+    if let Some(cost) = &model.cost {
+        budget(parts, cost);
+    }
+    if let Some(url) = site_url(model.reported_resources()).or_else(|| address(model, view)) {
+        parts.add(Rank::Url, Role::Plain, url);
+    }
+
+    // A rollback is a release of its own, whose number would contradict the one that is serving.
+    let has_rollback = view.outstanding.iter().any(OutstandingView::is_rollback);
+    let deployed = model.facts.releases.first().filter(|newest| newest.result == Outcome::Deployed);
+    if !has_rollback && let Some(release) = deployed {
+        parts.add(Rank::Detail, Role::Plain, format!("release {}", release.number));
+    }
+    parts.add(Rank::Pass, Role::Faint, format!("pass {}", view.pass));
+
+    if let Some(drivers) = &model.drivers
+        && let Some(leader) = &drivers.leader
+        && view.driver.as_ref().is_some_and(|driver| driver.pid == leader.pid)
+    {
+        let standbys = drivers.standbys.len();
+        let plural = if standbys == 1 { "" } else { "s" };
+        let text = format!("leader {} pid {}, {standbys} standby{plural}", leader.host, leader.pid);
+        parts.add(Rank::Detail, Role::Faint, text);
     }
 }
 
-fn run_state(model: &Model, gap: &str) -> Line {
-    let Some(view) = model.shown.as_deref() else { return disconnected(model, Line::default()) };
-    let mut line = Line::of(Role::Plain, " ");
-    if matches!(model.link, Link::Lost(_)) {
-        return disconnected(model, badge(line, view, ""));
-    }
-    if model.past.is_some() {
-        return line.and(Role::Hold, as_of(model, view));
-    }
-    let (role, word) = state(model, view);
-    line =
-        line.and(role, word).and(Role::Plain, format!("{gap}ready {}/{}", view.ready, view.want));
-    line = failing_traffic(badge(line, view, gap), model, gap);
-    let sum = |of: fn(&driver_protocol::GroupView) -> u32| {
-        view.groups.iter().map(of).fold(0, u32::saturating_add)
-    };
-    let counts = [
-        (Role::Bad, "failing", sum(|group| group.failing)),
-        (Role::Busy, "deleting", sum(|group| group.deleting)),
-        (Role::Bad, "orphans", u32::try_from(view.orphans.len()).unwrap_or(u32::MAX)),
-    ];
-    for (role, name, count) in counts {
-        if count > 0 {
-            line = line.and(Role::Plain, gap).and(role, format!("{name} {count}"));
+/// The address of a service that no group waits for, which is the one that people use. It is not
+/// known to speak HTTP.
+fn address(model: &Model, view: &RunView) -> Option<String> {
+    model.reported_resources().iter().find_map(|resource| {
+        let service = resource.spec.as_service()?;
+        if view.groups.iter().any(|group| group.after.contains_key(&service.group)) {
+            return None;
         }
+        Some(format!("{} at {}", resource.id.name, resource.location.as_ref()?))
+    })
+}
+
+/// Adds the work and the troubles that leave the run's state as it is.
+fn warnings(parts: &mut Parts, model: &Model, view: &RunView) {
+    let features = &model.facts.report.features;
+    if let Some(deploying) = &features.deploying {
+        parts.add(Rank::Warning, Role::Busy, deploying.to_string());
     }
-    if let Some(cost) = &model.cost {
-        line = budget(line, cost, gap);
+
+    if let Some(failing) = features.traffic.iter().find(|traffic| traffic.is_failing()) {
+        let all = || model.traffic_of(&failing.service);
+        let errors = all().map(|traffic| traffic.errors).fold(0, u64::saturating_add);
+        let requests = all().map(|traffic| traffic.requests).fold(0, u64::saturating_add);
+        let text = format!("{}: {} errors", failing.service, error_share(errors, requests));
+        parts.add(Rank::Warning, Role::Bad, text);
     }
-    let mut updates = view.groups.iter().filter_map(|it| Some((it, groups::state(it)?)));
-    if let Some((group, (role, state))) = updates.next() {
-        line = line.and(role, format!("{gap}{}: {state} ", group.group));
-        line = groups::bar(line, model, group, 12);
-        if let more @ 1.. = updates.count() {
-            line = line.and(role, format!(" +{more} more"));
-        }
-    }
-    if let Some(left) = due(view).and_then(|due| clock::left(due, model.now.wall)) {
-        line = line.and(Role::Plain, format!("{gap}next in {left}"));
-    }
-    if view.file.as_ref().is_some_and(|file| !file.revised.is_empty()) {
-        line = line.and(Role::Draft, format!("{gap}differs from file"));
-    }
-    let troubled = view.providers.iter().filter(|provider| provider.trouble.is_some());
-    for provider in troubled {
+
+    for provider in view.providers.iter().filter(|provider| provider.trouble.is_some()) {
         let text = match provider.unreachable_hosts.as_slice() {
             [] => format!("{} unreachable", provider.name),
             [host] => host.headline(),
             hosts => format!("{} hosts of {} unreachable", hosts.len(), provider.name),
         };
-        line = line.and(Role::Bad, format!("{gap}{text}"));
+        parts.add(Rank::Warning, Role::Bad, text);
     }
-    line
-}
 
-/// Adds the share of errors of the first service that has too many, over all of its releases.
-fn failing_traffic(line: Line, model: &Model, gap: &str) -> Line {
-    let features = &model.facts.report.features;
-    if features.is_site_down {
-        return line.and(Role::Plain, gap).and(Role::Bad, "the site is down");
+    if !view.orphans.is_empty() {
+        parts.add(Rank::Warning, Role::Bad, format!("orphans {}", view.orphans.len()));
     }
-    let Some(failing) = features.traffic.iter().find(|traffic| traffic.is_failing()) else {
-        return line;
-    };
-    let all = || model.traffic_of(&failing.service);
-    let errors = all().map(|traffic| traffic.errors).fold(0, u64::saturating_add);
-    let requests = all().map(|traffic| traffic.requests).fold(0, u64::saturating_add);
-    let text = format!("{}: {} errors", failing.service, error_share(errors, requests));
-    line.and(Role::Plain, gap).and(Role::Bad, text)
 }
 
 /// Adds the hourly price, the spend, and the next or last expiry.
-fn budget(mut line: Line, cost: &CostView, gap: &str) -> Line {
+fn budget(parts: &mut Parts, cost: &CostView) {
     if cost.has_prices() {
         let limit = cost.max_total.map(|limit| format!(" of {limit}")).unwrap_or_default();
-        line = line
-            .and(Role::Plain, format!("{gap}{}/h{gap}spent {}{limit}", cost.per_hour, cost.spent));
+        let text = format!("{}/h, spent {}{limit}", cost.per_hour, cost.spent);
+        parts.add(Rank::Counts, Role::Plain, text);
     }
+
     if cost.next.is_some() {
-        return line.and(Role::Plain, gap).and(Role::Hold, "EXPIRED (budget clear)");
-    }
-    match cost.next_expiry() {
-        Some(at) => {
-            line.and(Role::Plain, format!("{gap}expires in {}", clock::length(at.since(cost.at))))
-        }
-        None => line,
+        parts.add(Rank::Warning, Role::Hold, "EXPIRED (budget clear)");
+    } else if let Some(at) = cost.next_expiry() {
+        let text = format!("expires in {}", clock::length(at.since(cost.at)));
+        parts.add(Rank::Url, Role::Plain, text);
     }
 }
 
-/// Replaces the run's state in history mode.
-fn as_of(model: &Model, view: &RunView) -> String {
-    let trigger = view.passes.first().map(|pass| format!(", trigger: {}", pass.trigger));
-    let trigger = trigger.unwrap_or_default();
-    let (time, zone) = (model.zone().of_day(view.at), model.zone().name());
-    let (step, leave) = (model.keys("[ ]"), model.keys("Esc"));
-    format!(" as of {time} {zone}{trigger}. {step} step, {leave} live view ")
-}
+fn paused(parts: &mut Parts, model: &Model, view: &RunView) {
+    parts.add(Rank::State, Role::Hold, format!(" PAUSED at pass {} ", view.pass));
 
-fn badge(line: Line, view: &RunView, gap: &str) -> Line {
-    match view.holds.len() {
-        0 => line,
-        open => line.and(Role::Plain, gap).and(Role::Hold, format!("holds {open} [5]")),
+    let newest = model.live.as_ref().map_or(view.pass, |live| live.pass);
+    if let behind @ 1.. = newest.get().saturating_sub(view.pass.get()) {
+        parts.add(Rank::Warning, Role::Draft, format!("{behind} behind"));
     }
+
+    let zone = model.zone();
+    parts.add(Rank::Counts, Role::Plain, format!("{} {}", zone.of_day(view.at), zone.name()));
 }
 
-fn disconnected(model: &Model, line: Line) -> Line {
-    let Link::Lost(Lost { why, incompatible, retry, .. }) = &model.link else { return line };
-    let word = if *incompatible { " INCOMPATIBLE" } else { " DISCONNECTED" };
-    let retry = retry.as_ref().map(|retry| match clock::left(retry.at, model.now.wall) {
-        Some(left) => format!("retry {} in {left} (R now): ", retry.nth),
-        None => format!("retry {}: ", retry.nth),
-    });
-    let retry = retry.unwrap_or_default();
-    let from = match &model.shown {
-        Some(view) => {
-            let (time, zone) = (model.zone().of_day(view.at), model.zone().name());
-            format!(". Showing data from {time} {zone}")
-        }
-        None => String::new(),
-    };
-    line.and(Role::Bad, word).and(Role::Plain, format!("  {retry}{why}{from}. The draft is kept."))
-}
+fn disconnected(parts: &mut Parts, model: &Model, lost: &Lost) {
+    let word = if lost.incompatible { "INCOMPATIBLE" } else { "DISCONNECTED" };
+    let age = clock::length(model.now.wall.since(lost.since));
+    parts.add(Rank::State, Role::Bad, format!("{word} {age}"));
 
-/// A one-line summary for small screens.
-pub(crate) fn brief(model: &Model) -> Line {
-    let (fresh, word) = freshness(model);
-    let Some(view) = model.shown.as_deref() else { return Line::of(fresh, word) };
-    if model.past.is_some() {
-        // Past run states are not recorded.
-        return badge(Line::of(fresh, word), view, " ");
+    if model.drivers.is_some() {
+        parts.add(Rank::Warning, Role::Bad, "no leader reachable");
     }
-    let (role, name) = state(model, view);
-    let line = Line::of(role, name).and(Role::Plain, format!(" {}/{}", view.ready, view.want));
-    let line = failing_traffic(badge(line, view, " "), model, " ").and(Role::Plain, " ");
-    let rights = if model.options.read_only { " [RO]" } else { "" };
-    line.and(fresh, word).and(Role::Plain, format!("{rights} {}", view.run))
-}
-
-fn state(model: &Model, view: &RunView) -> (Role, &'static str) {
-    match model.facts.report.features.run_state(view.state) {
-        RunState::Converged => (Role::Good, "CONVERGED"),
-        RunState::Converging => (Role::Busy, "CONVERGING"),
-        RunState::Held => (Role::Hold, "HELD"),
-        RunState::Unattended => (Role::Draft, "UNSUPERVISED"),
+    if let Some(retry) = lost.retry {
+        let text = match clock::left(retry.at, model.now.wall) {
+            Some(left) => format!("retry {} in {left} ({} now)", retry.nth, model.keys("R")),
+            None => format!("retry {}", retry.nth),
+        };
+        parts.add(Rank::Warning, Role::Plain, text);
     }
 }

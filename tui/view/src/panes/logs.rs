@@ -1,6 +1,6 @@
 //! The log pane: the output of the selected node or group, or of all groups.
 
-use ratatui::{buffer::Buffer, layout::Rect, style::Modifier};
+use ratatui::{buffer::Buffer, style::Modifier};
 use tui_kit::style::{
     layout::{Layout, split},
     palette::Role,
@@ -14,17 +14,17 @@ use tui_model::model::{
     },
 };
 
-use crate::paint::{Line, Pen, Theme, frame, lines, scroll_marks};
+use crate::paint::{Line, Pen, Theme, lines, rule, scroll_marks};
 
-pub(crate) fn draw(model: &Model, buf: &mut Buffer, layout: &Layout, area: Rect) {
-    let theme = Theme::of(model);
-    let inside = layout.log_text(area);
-    if inside.x > area.x {
-        frame(buf, theme, area, &title(model), model.logs.focused);
-    } else if let Some(mut pen) = Pen::new(buf, theme, area, 0) {
-        pen.put(Role::Strong, &title(model));
-        pen.cover(Role::Selected);
+pub(crate) fn draw(model: &Model, buf: &mut Buffer, layout: &Layout) {
+    if layout.below.is_empty() {
+        return;
     }
+    let theme = Theme::of(model);
+    let role = if model.logs.focused { Role::Selected } else { Role::Plain };
+    rule(buf, theme, layout.below, role, &title(model));
+
+    let inside = layout.below_text();
     let width = usize::from(inside.width);
     let problem = problem(model, width);
     let (above, below) =
@@ -41,18 +41,18 @@ pub(crate) fn draw(model: &Model, buf: &mut Buffer, layout: &Layout, area: Rect)
         content(&mut pen, theme, &model.logs, row);
     }
     lines(buf, theme, below, &problem);
-    scroll_marks(buf, theme, area, inside, model.logs.has_more(&rows, size.0));
+    scroll_marks(buf, theme, layout.below, model.logs.has_more(&rows, size.0));
 }
 
 fn title(model: &Model) -> String {
     let logs = &model.logs;
     let name = match &logs.subject {
-        Some(Subject::All) => "Logs of all groups".to_owned(),
-        Some(Subject::Row(row)) => format!("Logs {}", row.name()),
-        Some(Subject::Access(service)) => format!("Access log of {service}"),
-        None => "Logs".to_owned(),
+        Some(Subject::All) => "logs of all groups".to_owned(),
+        Some(Subject::Row(row)) => format!("logs of {}", row.name()),
+        Some(Subject::Access(service)) => format!("access log of {service}"),
+        None => "logs".to_owned(),
     };
-    let mut parts = vec![format!("[{}] {name} ", model.options.keys.label_of_tool("L"))];
+    let mut parts = vec![format!("{name} ")];
     let below = logs.lines_below();
     let marks = [
         (logs.previous, "previous".to_owned()),

@@ -1,12 +1,10 @@
-//! The panes of the main screen.
+//! The parts of the main screen.
 
 pub(crate) mod detail;
 pub(crate) mod events;
 pub(crate) mod fleet;
 pub(crate) mod footer;
-pub(crate) mod groups;
 pub(crate) mod header;
-mod legend;
 pub(crate) mod logs;
 pub(crate) mod overview;
-pub(crate) mod passes;
+pub(crate) mod tabs;

@@ -7,7 +7,7 @@ use crate::paint::Line;
 /// The space between two columns.
 pub(super) const GAP: usize = 2;
 /// The last column is cut to this width before another one is left out.
-pub(super) const LAST_COLUMN_MIN: usize = 20;
+const LAST_COLUMN_MIN: usize = 20;
 /// Any other column is cut to this width.
 const COLUMN_MAX: usize = 28;
 

@@ -1,31 +1,29 @@
-//! Draws the names of the tables, the open table, and the details of its selection.
+//! Draws the open table, and the details of its selection.
 
 use ratatui::{buffer::Buffer, layout::Rect};
-use tui_kit::{
-    keymap::Context,
-    style::{
-        layout::{Below, Layout, Table, Tier},
-        palette::Role,
-        text,
-    },
+use tui_kit::style::{
+    layout::{Layout, Tab},
+    palette::Role,
+    text,
 };
 use tui_model::model::{Model, table::Item};
 
 use super::{
-    columns::{Column, GAP, LAST_COLUMN_MIN, listed, widths},
+    columns::{Column, GAP, widths},
     hosts, jobs, problems, releases, services, volumes,
 };
-use crate::paint::{Line, Pen, Theme, frame, lines, scroll_marks};
+use crate::paint::{Line, Pen, Theme, lines, rule};
 
 /// The columns of a table, and what it says if it has no rows.
-const fn frame_of(table: Table) -> (&'static [Column], &'static str) {
-    match table {
-        Table::Services => (services::COLUMNS, "the run has no services"),
-        Table::Hosts => (hosts::COLUMNS, "the run has no SSH hosts"),
-        Table::Volumes => (volumes::COLUMNS, "the run has no volumes"),
-        Table::Jobs => (jobs::COLUMNS, "the run has no jobs and no scheduled backups"),
-        Table::Releases => (releases::COLUMNS, "the driver has reported no release"),
-        Table::Problems => (problems::COLUMNS, "nothing needs you"),
+const fn frame_of(tab: Tab) -> (&'static [Column], &'static str) {
+    match tab {
+        Tab::Nodes | Tab::Events => (&[], ""),
+        Tab::Services => (services::COLUMNS, "the run has no services"),
+        Tab::Hosts => (hosts::COLUMNS, "the run has no SSH hosts"),
+        Tab::Volumes => (volumes::COLUMNS, "the run has no volumes"),
+        Tab::Jobs => (jobs::COLUMNS, "the run has no jobs and no scheduled backups"),
+        Tab::Releases => (releases::COLUMNS, "the driver has reported no release"),
+        Tab::Problems => (problems::COLUMNS, "nothing needs you"),
     }
 }
 
@@ -42,7 +40,7 @@ fn cells(model: &Model, item: &Item) -> Vec<Line> {
     cells.unwrap_or_default()
 }
 
-fn details(model: &Model, item: &Item) -> Vec<(Role, String)> {
+pub(crate) fn details(model: &Model, item: &Item) -> Vec<(Role, String)> {
     let details = match item {
         Item::Service { name, .. } => services::details(model, name),
         Item::Host(name) => hosts::details(model, name),
@@ -59,79 +57,18 @@ pub fn details_text(model: &Model, item: &Item) -> Vec<String> {
     details(model, item).into_iter().map(|(_, text)| text).collect()
 }
 
-fn key_of(model: &Model, table: Table) -> String {
-    model.options.keys.label(Context::Table, table.key())
-}
-
-/// Draws the names of the tables, and after them the optional features that are in use.
-pub(crate) fn tabs(model: &Model, buf: &mut Buffer, area: Rect) {
-    let Some(mut pen) = Pen::new(buf, Theme::of(model), area, 0) else { return };
-    let gap = if area.width >= 80 { " " } else { "" };
-    for table in Table::ALL {
-        let problems = model.problem_list.iter();
-        let count = problems.filter(|one| one.marks(table)).count();
-        let mark = match count {
-            0 => String::new(),
-            _ if table == Table::Problems && !gap.is_empty() => format!("! {count}"),
-            _ => "!".to_owned(),
-        };
-        // With a space, `0 Problems` would read as a count.
-        let name = format!("{}:{}{mark}", key_of(model, table), table.title());
-        let is_open = model.table == Some(table);
-        let role = match (count, is_open) {
-            (1.., _) => Role::Bad,
-            (0, true) => Role::Strong,
-            (0, false) => Role::Plain,
-        };
-        pen.put(
-            role,
-            &if is_open { format!("{gap}[{name}]") } else { format!("{gap} {name}{gap}") },
-        );
-    }
-    let features = listed(model.facts.features.iter().map(|brief| &brief.text));
-    if !features.is_empty() && pen.room() > LAST_COLUMN_MIN {
-        pen.put(Role::Faint, &format!("   :info  {features}"));
-    }
-}
-
-pub(crate) fn draw(model: &Model, buf: &mut Buffer, layout: &Layout) {
-    let (Some(table), Some(area)) = (model.table, layout.table()) else { return };
+pub(crate) fn draw(model: &Model, buf: &mut Buffer, area: Rect) {
     let theme = Theme::of(model);
-    let items = model.items(table);
-    let inside = layout.inside(area);
-    if layout.tier != Tier::Minimal {
-        let title = format!("[{}] {}", key_of(model, table), table.title());
-        frame(buf, theme, area, &title, !model.logs.focused);
-    }
-    let (columns, empty) = frame_of(table);
+    let items = model.items();
+    let (columns, empty) = frame_of(model.tab);
     if items.is_empty() {
-        lines(buf, theme, inside, &[Line::of(Role::Faint, format!(" {empty}"))]);
-    } else {
-        draw_rows(model, buf, inside, columns, &items);
-        let top = model.table_cursor.top();
-        scroll_marks(
-            buf,
-            theme,
-            area,
-            inside,
-            (top > 0, top + layout.table_height() < items.len()),
-        );
+        return lines(buf, theme, area, &[Line::of(Role::Faint, format!(" {empty}"))]);
     }
-    if model.below_table() == Below::Details
-        && let Some(below) = layout.below_table()
-    {
-        draw_details(model, buf, layout, below);
-    } else if layout.tier != Tier::Minimal {
-        draw_first_detail(model, buf, inside);
-    }
-}
 
-fn draw_rows(model: &Model, buf: &mut Buffer, area: Rect, columns: &[Column], items: &[Item]) {
-    let theme = Theme::of(model);
     let top = model.table_cursor.top();
     let shown = items.iter().skip(top).take(usize::from(area.height).saturating_sub(1));
     let rows: Vec<_> = shown.map(|item| cells(model, item)).collect();
-    let widths = widths(columns, &rows, usize::from(area.width).saturating_sub(1));
+    let widths = widths(columns, &rows, usize::from(area.width).saturating_sub(2));
     let titles = columns.iter().map(|column| Line::of(Role::Strong, column.title)).collect();
     for (at, row) in std::iter::once(&titles).chain(&rows).enumerate() {
         let Some(mut pen) = Pen::new(buf, theme, area, at) else { break };
@@ -167,11 +104,12 @@ fn draw_cell(
     pen.put(Role::Plain, &" ".repeat(pen.room().min(GAP)));
 }
 
-fn draw_details(model: &Model, buf: &mut Buffer, layout: &Layout, area: Rect) {
+pub(crate) fn draw_details(model: &Model, buf: &mut Buffer, layout: &Layout) {
     let theme = Theme::of(model);
-    frame(buf, theme, area, "Details", false);
-    let inside = layout.inside(area);
-    let width = usize::from(inside.width).saturating_sub(2);
+    rule(buf, theme, layout.below, Role::Plain, "details");
+
+    let inside = layout.below_text();
+    let width = usize::from(inside.width).saturating_sub(1);
     let mut rows = Vec::new();
     for (role, detail) in model.selected_item().map(|item| details(model, item)).unwrap_or_default()
     {
@@ -179,13 +117,4 @@ fn draw_details(model: &Model, buf: &mut Buffer, layout: &Layout, area: Rect) {
         rows.extend(wrapped.map(|row| Line::of(role, format!(" {row}"))));
     }
     lines(buf, theme, inside, &rows);
-}
-
-/// Draws the first detail of the selection on the border below `inside`.
-fn draw_first_detail(model: &Model, buf: &mut Buffer, inside: Rect) {
-    let first = model.selected_item().and_then(|item| details(model, item).into_iter().next());
-    if let Some((role, detail)) = first {
-        let border = Rect { y: inside.bottom(), height: 1, ..inside };
-        lines(buf, Theme::of(model), border, &[Line::of(role, format!(" {detail} "))]);
-    }
 }

@@ -10,4 +10,4 @@ mod services;
 mod volumes;
 
 pub use draw::details_text;
-pub(super) use draw::{draw, tabs};
+pub(super) use draw::{details, draw, draw_details};

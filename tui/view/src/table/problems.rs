@@ -19,10 +19,9 @@ pub(super) fn details(model: &Model, item: &Item) -> Option<Vec<(Role, String)>>
     let problem = model.problem(item)?;
     let hints = &model.options.place;
     let text = hints.text(&problem.text);
-    let mut details: Vec<_> =
-        text.split(LINE_BREAK).map(|line| (Role::Plain, line.to_owned())).collect();
-    details.extend(
-        problem.next.iter().map(|next| (Role::Strong, format!("next: {}", hints.command(next)))),
-    );
-    Some(details)
+
+    // The command comes first, so that a long description cannot push it out of view.
+    let next =
+        problem.next.iter().map(|next| (Role::Strong, format!("next: {}", hints.command(next))));
+    Some(next.chain(text.split(LINE_BREAK).map(|line| (Role::Plain, line.to_owned()))).collect())
 }

@@ -4,7 +4,7 @@ use driver_protocol::{Edit, FileView, history::PendingEdits};
 use reconciler_core::id::GroupId;
 use tui_model::{
     message::Cmd,
-    model::{Model, external::Program, facts::Fact},
+    model::{Model, RowId, external::Program, facts::Fact},
 };
 
 use super::plan::{self, may_edit};
@@ -21,7 +21,8 @@ pub(super) fn found(model: &mut Model, edits: PendingEdits) -> Vec<Cmd> {
     let file = model.live.as_ref().and_then(|view| view.file.as_ref());
     // Without a driver, only a plan compares the file with the run.
     let may_differ = model.is_unsupervised() || file.is_some_and(is_unapplied);
-    let load = choose(&edits, model.selected_group(), may_differ);
+    let selected = model.subject();
+    let load = choose(&edits, selected.as_ref().map(RowId::group), may_differ);
     model.show_fact(Fact::Edits(edits));
     // The user may have moved on during the search.
     if model.popup.is_some() || model.entry.is_some() || !may_edit(model) {

@@ -1,13 +1,15 @@
-//! Exports the current view: the whole snapshot as JSON, and the focused pane as text.
+//! Exports the current view: the whole snapshot as JSON, and the open tab as text.
 
-use driver_protocol::{EventView, GroupView, HoldView, NodeView, PassView, RunView};
+use driver_protocol::{EventView, RunView};
 use reconciler_core::time::Timestamp;
-use tui_kit::style::{badge::Badge, layout::Pane, text};
+use tui_kit::style::{badge::Badge, layout::Tab, text};
 use tui_model::{message::Cmd, model::Model};
 
 /// Exports the displayed snapshot.
 pub(crate) fn shown(model: &mut Model) -> Vec<Cmd> {
-    let Some(view) = model.shown.clone() else {
+    // Of an earlier pass only the stages are known.
+    let whole = if model.past.is_some() { &model.live } else { &model.shown };
+    let Some(view) = whole.clone() else {
         model.flash("there is nothing to export yet");
         return Vec::new();
     };
@@ -23,53 +25,36 @@ pub(crate) fn text(model: &Model, text: String) -> Vec<Cmd> {
     vec![Cmd::Save { stem: format!("levelhead-{run}-copy"), parts: vec![("txt", text)] }]
 }
 
-/// Formats every row of the focused pane, with times in UTC.
+/// Formats the events with their times in UTC, the problems, or in any other tab the nodes.
 fn lines(model: &Model, view: &RunView) -> String {
-    let mut lines = vec![format!(
-        "{} of {} ready, generation {}, pass {}",
-        view.ready, view.want, view.generation, view.pass
-    )];
-    let rows: Vec<String> = match model.pane {
-        Pane::Groups => {
-            let row = |group: &GroupView| {
-                format!("{}  want {}  ready {}", group.group, group.want, group.ready)
-            };
-            view.groups.iter().map(row).collect()
+    let mut lines = vec![format!("{} of {} ready, pass {}", view.ready, view.want, view.pass)];
+    if model.tab == Tab::Events {
+        for event in &view.events {
+            let at = when(event.at);
+            let EventView { pass, subject, kind, text, .. } = event;
+            lines.push(format!("{at}  {pass}  {subject}  {kind}  {text}"));
         }
-        Pane::Fleet => {
-            let now = model.shown_time();
-            let row = |node: &NodeView| {
-                let word = Badge::of(node, model.past.is_some()).name;
-                format!("{}  {word}  {}  {}", node.slot, node.ribbon, node.reason)
-            };
-            view.nodes
-                .iter()
-                .filter(|node| model.filter.accepts(node, now.since(model.ages.start_of(node))))
-                .map(row)
-                .collect()
+    } else if model.tab == Tab::Problems {
+        for problem in &model.problem_list {
+            let next = problem.next.as_ref().map(|next| model.options.place.command(next));
+            let (subject, next) = (problem.item.name(), next.unwrap_or_default());
+            lines.push(format!("{subject}  {}  {next}", problem.text));
         }
-        Pane::Passes => {
-            let row = |pass: &PassView| {
-                format!("{}  {}  {}  {} us", pass.pass, when(pass.at), pass.trigger, pass.micros)
-            };
-            view.passes.iter().map(row).collect()
+    } else {
+        let now = model.shown_time();
+        for node in &view.nodes {
+            if model.filter.accepts(node, now.since(model.ages.start_of(node))) {
+                let status = Badge::of(node).name;
+                lines.push(format!(
+                    "{}  {status}  {}  {}",
+                    node.slot,
+                    node.stage.word(),
+                    node.reason
+                ));
+            }
         }
-        Pane::Events => {
-            let row = |event: &EventView| {
-                let (at, kind) = (when(event.at), &event.kind);
-                format!("{}  {at}  {}  {kind}  {}", event.seq, event.subject, event.text)
-            };
-            view.events.iter().map(row).collect()
-        }
-        Pane::Holds => {
-            let row = |hold: &HoldView| {
-                let way_out = model.options.place.command(&hold.way_out);
-                format!("{}  {}  {}  {way_out}", hold.subject, hold.code.as_str(), hold.text)
-            };
-            view.holds.iter().map(row).collect()
-        }
-    };
-    lines.extend(rows);
+    }
+
     let clean = lines.iter().map(|line| text::clean(line, false) + "\n");
     clean.collect::<Vec<_>>().concat()
 }

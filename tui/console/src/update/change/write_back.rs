@@ -31,7 +31,7 @@ pub(crate) fn begin(model: &mut Model) {
 pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
     match intent {
         Intent::Response(Response::Back) => model.popup = None,
-        Intent::Response(Response::Yes) => {
+        Intent::Response(response) if response.confirms() => {
             model.popup = None;
             if may_edit(model) {
                 return send(model);

@@ -1,13 +1,10 @@
-//! Handles keys while a pane has focus.
+//! Handles keys that work in every tab.
 
 use driver_protocol::{Edit, HostAction};
-use reconciler_core::{
-    id::{GroupId, LogicalNodeId},
-    limits::GROUP_COUNT_MAX,
-};
+use reconciler_core::{id::GroupId, limits::GROUP_COUNT_MAX};
 use tui_kit::{
     keymap::{Intent, Response, Verb, View},
-    style::layout::{Pane, Table},
+    style::layout::Tab,
 };
 use tui_model::{
     message::{Cmd, Perf},
@@ -24,7 +21,7 @@ use super::{copy, logs, scroll::moved, table};
 use crate::update::{
     change::{plan, plan::may_edit, recover, release, save, tools, write_back},
     command,
-    focus::{detail, focus, resort, show},
+    focus::{detail, focus, resort},
     history, popup,
 };
 
@@ -32,9 +29,9 @@ use crate::update::{
 pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
     match intent {
         Intent::Move(by) => {
-            let (at, len) = model.focus_position();
-            let page = model.list_height(model.pane).max(1);
-            model.move_cursor(model.pane, Some(moved(by, at, page, len)));
+            let position = model.position();
+            let page = model.layout().page.max(1);
+            model.move_cursor(Some(moved(by, position.at, page, position.len)));
         }
         Intent::View(action) => return change_view(model, action),
         Intent::Edit(Verb::Preview) => return preview(model),
@@ -78,15 +75,15 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
 
 fn change_view(model: &mut Model, action: View) -> Vec<Cmd> {
     match action {
-        View::Pane(pane) => focus(model, pane),
-        View::NextPane => focus(model, model.pane.step(1)),
-        View::PreviousPane => focus(model, model.pane.step(Pane::ALL.len().saturating_sub(1))),
+        View::Tab(tab) | View::Alias(_, tab) => focus(model, tab),
+        View::NextTab => turn_tab(model, 1),
+        View::PreviousTab => turn_tab(model, -1),
         View::Open => open(model),
         View::Filter => type_filter(model),
         View::Command => model.open_entry(Entry::Command { text: String::new() }),
         View::Copy => return copy::selected(model),
-        View::Backward => history::step(model, history::Direction::Backward),
-        View::Forward => history::step(model, history::Direction::Forward),
+        View::Backward => step(model, history::Direction::Backward),
+        View::Forward => step(model, history::Direction::Forward),
         View::Reconnect => {
             model.flash("reconnecting to the driver");
             return vec![Cmd::Reconnect];
@@ -97,7 +94,7 @@ fn change_view(model: &mut Model, action: View) -> Vec<Cmd> {
         View::PreviousMatch => select_match(model, -1),
         View::Wrap => {
             model.wraps = !model.wraps;
-            focus(model, Pane::Events);
+            focus(model, Tab::Events);
         }
         View::Zone => {
             model.utc = !model.utc;
@@ -115,19 +112,34 @@ fn change_view(model: &mut Model, action: View) -> Vec<Cmd> {
         View::Overview => toggle_overview(model),
         View::Problems => {
             model.problems = !model.problems;
+            focus(model, Tab::Nodes);
             model.rebuild_rows();
         }
-        View::Pause => pause(model),
+        View::Pause if model.paused => history::resume(model),
+        View::Pause => history::pause(model),
         // Applies only to the detail popup.
         View::Raw => {}
         View::Perf => model.perf = if model.perf.is_some() { None } else { Some(Perf::default()) },
         View::Log(action) => logs::perform(model, action),
-        View::Table(which) => table::open(model, which),
-        View::Jobs => table::open(model, Table::Jobs),
         View::Help => model.popup = Some(Popup::Help { top: 0 }),
         View::Quit => return popup::quit(model),
     }
     Vec::new()
+}
+
+fn turn_tab(model: &mut Model, by: isize) {
+    let tabs = Tab::all(model.options.keys.has_tools());
+    let here = tabs.iter().position(|tab| *tab == model.tab).unwrap_or(0);
+    let next = (here + tabs.len()).saturating_add_signed(by) % tabs.len();
+    focus(model, tabs.get(next).copied().unwrap_or(Tab::Nodes));
+}
+
+fn step(model: &mut Model, direction: history::Direction) {
+    // The other tabs show only the present.
+    if model.tab != Tab::Events && model.tab != Tab::Nodes {
+        focus(model, Tab::Nodes);
+    }
+    history::step(model, direction);
 }
 
 fn toggle_overview(model: &mut Model) {
@@ -137,7 +149,7 @@ fn toggle_overview(model: &mut Model) {
     }
     model.overview = !model.overview;
     model.rebuild_rows();
-    focus(model, Pane::Fleet);
+    focus(model, Tab::Nodes);
 }
 
 fn toggle_mouse(model: &mut Model) {
@@ -145,24 +157,14 @@ fn toggle_mouse(model: &mut Model) {
     model.flash(if model.mouse { "mouse on; Shift-drag selects text" } else { "mouse off" });
 }
 
-/// Toggles between following the newest entry and keeping the current selection.
+/// Toggles between following the newest event and keeping the current selection.
 fn follow(model: &mut Model) {
-    let view = model.shown.clone();
-    match model.pane {
-        Pane::Passes if model.passes.is_following() => {
-            if let Some(pass) = view.as_ref().and_then(|view| view.passes.first()) {
-                model.passes.pick(pass.pass);
-            }
-        }
-        Pane::Events if model.events.is_following() => {
-            if let Some(event) = view.as_ref().and_then(|view| view.events.first()) {
-                model.events.pick(event.seq);
-            }
-        }
-        Pane::Passes | Pane::Events => model.move_cursor(model.pane, Some(0)),
-        Pane::Groups | Pane::Fleet | Pane::Holds => {
-            model.flash("follow works only in the Logs, Passes and Events panes");
-        }
+    if model.tab != Tab::Events {
+        model.flash("follow works only for the logs and the events");
+    } else if !model.events.is_following() {
+        model.move_cursor(Some(0));
+    } else if let Some(seq) = model.selected_event().map(|event| event.seq) {
+        model.events.pick(seq);
     }
 }
 
@@ -172,44 +174,31 @@ fn select_match(model: &mut Model, step: isize) {
         let key = model.keys("/");
         return model.flash(format!("no filter is set; press {key} to enter one"));
     }
-    focus(model, Pane::Fleet);
+    focus(model, Tab::Nodes);
     let mut at = model.fleet.at();
     while let Some(next) = at.checked_add_signed(step).filter(|next| *next < model.rows.len()) {
         at = next;
         if let [Row::Node(_)] = model.rows.window(at, 1) {
-            return model.move_cursor(Pane::Fleet, Some(at));
+            return model.move_cursor(Some(at));
         }
     }
     model.flash("no more matches");
 }
 
 fn open(model: &mut Model) {
-    match model.pane {
-        Pane::Groups => {
-            if let Some(group) = model.groups.selected().cloned() {
-                model.fleet.pick(RowId::Group(group));
-                focus(model, Pane::Fleet);
-            }
+    if model.tab == Tab::Events {
+        model.popup = model.selected_event().map(|event| Popup::Pass { pass: event.pass, top: 0 });
+        return;
+    }
+
+    match model.subject() {
+        Some(RowId::Group(_)) if model.overview => {
+            model.overview = false;
+            model.rebuild_rows();
         }
-        Pane::Fleet => match model.fleet.selected().cloned() {
-            Some(RowId::Group(_)) if model.overview => {
-                model.overview = false;
-                model.rebuild_rows();
-            }
-            Some(RowId::Group(group)) => fold(model, group),
-            Some(RowId::Node(slot)) => detail(model, slot),
-            None => {}
-        },
-        Pane::Passes => history::open(model),
-        Pane::Events => {
-            let view = model.shown.as_deref();
-            let subject = view.and_then(|view| view.events.get(model.events.at()));
-            detail_of(model, subject.map(|event| event.subject.clone()));
-        }
-        Pane::Holds => {
-            let subject = model.holds.selected().map(|(subject, _)| subject.clone());
-            detail_of(model, subject);
-        }
+        Some(RowId::Group(group)) => fold(model, group),
+        Some(RowId::Node(slot)) => detail(model, slot),
+        None => {}
     }
 }
 
@@ -220,17 +209,12 @@ fn fold(model: &mut Model, group: GroupId) {
     model.rebuild_rows();
 }
 
-fn detail_of(model: &mut Model, subject: Option<String>) {
-    let slot = subject.and_then(|subject| subject.parse::<LogicalNodeId>().ok());
-    match slot.filter(|slot| model.node(slot).is_some()) {
-        Some(slot) => detail(model, slot),
-        None => model.flash("this entry does not refer to an existing node"),
-    }
-}
-
 fn back(model: &mut Model) {
-    if model.past.is_some() {
-        return history::leave(model);
+    if model.paused {
+        return history::resume(model);
+    }
+    if model.tab != Tab::Nodes {
+        return focus(model, Tab::Nodes);
     }
     if model.filter.is_empty() && !model.problems {
         return;
@@ -241,29 +225,25 @@ fn back(model: &mut Model) {
 }
 
 fn type_filter(model: &mut Model) {
-    focus(model, Pane::Fleet);
+    focus(model, Tab::Nodes);
     let text = model.filter.as_str().to_owned();
     model.open_entry(Entry::Filter { before: text.clone(), text });
-}
-
-fn pause(model: &mut Model) {
-    (model.paused, model.paused_at) = (!model.paused, model.now.wall);
-    if !model.paused && model.past.is_none() {
-        show(model, model.live.clone());
-    }
 }
 
 fn edit(model: &mut Model, verb: Verb) {
     if !may_edit(model) {
         return;
     }
+    // A message would hide the keys of the plan.
+    model.flash = None;
+
     match verb {
         Verb::Undo => undo(model),
-        Verb::Discard => model.draft.clear(),
+        Verb::Discard => plan::discard_draft(model),
         Verb::Adjust(by) => {
             if let Some((group, live)) = chosen(model) {
                 model.draft.adjust(&group, live, by);
-                if by > 0 && model.draft.get(&group).is_some_and(|it| it.want == GROUP_COUNT_MAX) {
+                if by > 0 && model.draft.get(&group) == Some(GROUP_COUNT_MAX) {
                     model.flash(format!("a group can have at most {GROUP_COUNT_MAX} nodes"));
                 }
             }
@@ -294,11 +274,12 @@ fn edit(model: &mut Model, verb: Verb) {
 
 /// The selected group and its live count. Shows a message if no group is selected.
 fn chosen(model: &mut Model) -> Option<(GroupId, u32)> {
-    let group = model.selected_group().cloned();
+    let group = model.subject().map(|row| row.group().clone());
     let live = group.as_ref().and_then(|group| model.live_group(group)).map(|view| view.want);
     let both = group.zip(live);
     if both.is_none() {
-        model.flash("no group is selected");
+        let key = model.keys("1");
+        model.flash(format!("this row has no group; {key} lists the groups"));
     }
     both
 }

@@ -1,54 +1,48 @@
 //! Handles mouse clicks.
 
 use ratatui::layout::Position;
-use tui_kit::style::{layout, layout::Pane};
-use tui_model::model::Model;
+use tui_kit::{
+    keymap::{Intent, Verb},
+    style::layout::Tab,
+};
+use tui_model::{message::Cmd, model::Model};
 
+use super::browse;
 use crate::update::focus::{focus, leave_logs};
 
-/// Focuses the pane and selects the row under the pointer. Popups ignore the mouse.
-pub(crate) fn on(model: &mut Model, column: u16, row: u16) {
-    if !model.takes_mouse() {
-        return;
+/// Opens the tab, or selects the row and presses the button, under the pointer. Popups and text
+/// fields ignore the mouse.
+pub(crate) fn on(model: &mut Model, column: u16, row: u16) -> Vec<Cmd> {
+    if !model.takes_mouse() || model.entry.is_some() {
+        return Vec::new();
     }
-    let (layout, at) = (model.layout(), Position { x: column, y: row });
-    if layout.logs(model.pane).is_some_and(|frame| frame.contains(at)) {
-        model.logs.focused = true;
-        return model.sync_cursors();
-    }
-    if let Some(frame) = layout.table().filter(|frame| frame.contains(at)) {
-        leave_logs(model);
-        // The first row holds the column headings.
-        let down = row.checked_sub(layout.inside(frame).y.saturating_add(1));
-        if let Some(down) = down.map(usize::from).filter(|down| *down < layout.table_height()) {
-            model.move_focus(model.table_cursor.top().saturating_add(down));
+    let layout = model.layout();
+    let at = Position { x: column, y: row };
+
+    if layout.tabs.contains(at) {
+        if let Some(tab) = tui_view::tab_at(model, column) {
+            focus(model, tab);
         }
-        return;
+    } else if layout.below.contains(at) && model.shows_logs() {
+        model.logs.focused = true;
+        model.sync_cursors();
+    } else if layout.list.contains(at) && row > layout.list.y {
+        // The first row holds the column headings.
+        return on_row(model, usize::from(row - layout.list.y - 1), column);
     }
-    let hit = Pane::ALL.into_iter().find_map(|pane| {
-        let frame = layout.pane(pane, model.pane)?;
-        frame.contains(at).then(|| (pane, layout.inside(frame)))
-    });
-    let Some((pane, inside)) = hit else { return };
-    let (list, _) = if pane == Pane::Fleet && model.overview {
-        layout::overview(inside)
+    Vec::new()
+}
+
+fn on_row(model: &mut Model, line: usize, column: u16) -> Vec<Cmd> {
+    let position = model.position();
+    let (index, button) = if model.tab == Tab::Nodes {
+        let index = model.visible_rows(model.layout().page).get(line).map(|(index, _)| *index);
+        (index, tui_view::count_button_at(model, line, column))
     } else {
-        layout::list_part(pane, inside)
+        (Some(position.top + line).filter(|index| *index < position.len), None)
     };
-    let shown = model.visible_rows(model.list_height(Pane::Fleet));
-    focus(model, pane);
-    // The first row holds the column headings.
-    let Some(down) = row.checked_sub(list.y).filter(|down| *down > 0 && *down < list.height) else {
-        return;
-    };
-    let (top, len) = model.extent(pane);
-    let down = usize::from(down).saturating_sub(1);
-    let to = if pane == Pane::Fleet && !model.overview {
-        shown.get(down).map(|(index, _)| *index)
-    } else {
-        Some(top.saturating_add(down)).filter(|to| *to < len)
-    };
-    if to.is_some() {
-        model.move_cursor(pane, to);
-    }
+
+    leave_logs(model);
+    model.move_cursor(index);
+    button.map(|by| browse::act(model, Intent::Edit(Verb::Adjust(by)))).unwrap_or_default()
 }

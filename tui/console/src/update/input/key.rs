@@ -16,15 +16,15 @@ use crate::update::{
 /// The time within which a key must be repeated to confirm it.
 const REPEAT_WINDOW: Millis = Millis::new(2_000);
 
-/// The minimum gap between a confirming key and the previous key. Pasted text arrives faster than
-/// this, so a paste cannot confirm a prompt.
+/// The minimum gap between a confirming key and the previous key. Some terminals send a paste as
+/// keys, which arrive faster than this.
 const PASTE_GAP: Millis = Millis::new(50);
 
 /// Handles a key press.
 pub(crate) fn press(model: &mut Model, key: Key, at: Moment) -> Vec<Cmd> {
     let before = model.last_key.replace(at.mono);
     let context = model.key_context();
-    let Some(intent) = model.options.keys.intent(context, key) else { return Vec::new() };
+    let Some(intent) = intent_of(model, context, key) else { return Vec::new() };
     if let Intent::App(app) = intent {
         return match app {
             App::Interrupt => interrupt(model, at),
@@ -32,18 +32,32 @@ pub(crate) fn press(model: &mut Model, key: Key, at: Moment) -> Vec<Cmd> {
             App::Redraw => vec![Cmd::Redraw],
         };
     }
-    if confirms(context, intent) && before.is_some_and(|before| at.since(before) < PASTE_GAP) {
+
+    let confirms = context != Context::Entry
+        && matches!(intent, Intent::Response(response) if response.confirms());
+    if confirms && before.is_some_and(|before| at.since(before) < PASTE_GAP) {
         model.flash(format!("ignored as possibly pasted input; press {key} again"));
         return Vec::new();
     }
-    let releases = matches!(model.popup, Some(Popup::Release { .. }));
+    // The key was meant for an earlier screen.
+    if (confirms || matches!(intent, Intent::Text(_))) && model.is_question_unread(at) {
+        return Vec::new();
+    }
+
+    let answers_draft = context.is_browsing() && !model.draft.is_empty();
     match context {
-        Context::Browse(_) => browse::act(model, intent),
-        Context::Table => table::act(model, intent),
+        _ if answers_draft && confirms => plan::accept_draft(model),
+        _ if answers_draft
+            && intent == Intent::Response(Response::Back)
+            && model.past.is_none() =>
+        {
+            plan::discard_draft(model);
+            Vec::new()
+        }
+        Context::Nodes | Context::Events => browse::act(model, intent),
+        Context::Table | Context::Problems => table::act(model, intent),
         Context::Logs => logs::act(model, intent),
         Context::Entry => entry::act(model, intent),
-        Context::Typed if releases => release::prompted(model, intent, at),
-        Context::Answer if releases => release::answered(model, intent),
         Context::Choice => recover::act(model, intent),
         Context::Asked => {
             let Some(Popup::BackUp(volume)) = &model.popup else {
@@ -52,18 +66,24 @@ pub(crate) fn press(model: &mut Model, key: Key, at: Moment) -> Vec<Cmd> {
             table::back_up(model, volume.clone(), intent);
             Vec::new()
         }
-        Context::Prompt | Context::Typed => plan::prompted(model, intent, at),
-        Context::Answer => plan::answered(model, intent),
+        Context::Prompt | Context::Typed | Context::Answer if plan::is_open(model) => {
+            plan::act(model, intent)
+        }
+        Context::Prompt | Context::Typed | Context::Answer => release::act(model, intent),
         Context::Reading | Context::Quit => popup::act(model, intent),
     }
 }
 
-/// True if the action confirms a prompt.
-const fn confirms(context: Context, intent: Intent) -> bool {
-    let typing =
-        matches!(context, Context::Browse(_) | Context::Table | Context::Logs | Context::Entry);
-    !typing
-        && matches!(intent, Intent::Response(Response::Apply | Response::Yes | Response::Accept))
+/// While the footer shows a plan, the key that confirms plans has no other meaning.
+fn intent_of(model: &Model, context: Context, key: Key) -> Option<Intent> {
+    const ACCEPT: Option<Intent> = Some(Intent::Response(Response::Accept));
+
+    let keys = &model.options.keys;
+    let has_plan = context.is_browsing() && !model.draft.is_empty();
+    if has_plan && keys.intent(Context::Prompt, key) == ACCEPT {
+        return ACCEPT;
+    }
+    keys.intent(context, key)
 }
 
 fn interrupt(model: &mut Model, at: Moment) -> Vec<Cmd> {

@@ -1,9 +1,9 @@
-//! Handles the keys of the log pane. The pane keys for searching, following and wrapping apply to
+//! Handles the keys of the log pane. The keys for searching, following and wrapping apply to
 //! the logs while they have focus.
 
 use tui_kit::{
     keymap::{Intent, Log, Move, Response, View},
-    style::layout::{Below, Pane},
+    style::layout::{Below, Tab},
 };
 use tui_model::{
     message::Cmd,
@@ -24,7 +24,7 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
             model.logs.set_search("");
             model.logs.only_matches = false;
         }
-        Intent::Response(Response::Back) | Intent::View(View::NextPane | View::PreviousPane) => {
+        Intent::Response(Response::Back) | Intent::View(View::NextTab | View::PreviousTab) => {
             leave_logs(model);
         }
         Intent::View(View::Open) => perform(model, Log::FullScreen),
@@ -60,13 +60,13 @@ pub(crate) fn perform(model: &mut Model, action: Log) {
     if action == Log::Focus && model.logs.focused {
         return leave_logs(model);
     }
-    let was_hidden = model.layout().logs(model.pane).is_none();
+    let was_hidden = !model.shows_logs();
     // A pane that is on screen needs no focus to change its subject.
     if action != Log::All || was_hidden {
         open(model);
     }
     model.logs.all &= !matches!(action, Log::Below | Log::Above);
-    let (at, len) = model.focus_position();
+    let position = model.position();
     let step = (model.log_size().0 / 2).max(1);
     let logs = &mut model.logs;
     match action {
@@ -79,39 +79,22 @@ pub(crate) fn perform(model: &mut Model, action: Log) {
         Log::Left => logs.left = logs.left.saturating_sub(step),
         Log::Right if logs.wraps => {}
         Log::Right => logs.left = logs.left.saturating_add(step),
-        Log::Below => model.move_focus(moved(Move::Down, at, 1, len)),
-        Log::Above => model.move_focus(moved(Move::Up, at, 1, len)),
+        Log::Below => model.move_cursor(Some(moved(Move::Down, position.at, 1, position.len))),
+        Log::Above => model.move_cursor(Some(moved(Move::Up, position.at, 1, position.len))),
     }
 }
 
-/// Gives the logs focus. From an event, a hold or a problem, it first selects the node concerned.
+/// Gives the logs focus. From an event or a problem, it first selects the node concerned.
 pub(crate) fn open(model: &mut Model) {
-    if model.below_table() == Below::Details {
-        if let Some(subject) = concerned(model).filter(|name| !name.is_empty()) {
-            go(model, &subject);
-            model.logs.all = false;
+    if model.tab != Tab::Nodes && model.below() != Below::Logs {
+        if let Some(subject) = model.subject() {
+            go(model, &subject.name());
         }
-        if model.table.is_some() || !matches!(model.pane, Pane::Groups | Pane::Fleet) {
-            focus(model, Pane::Fleet);
-        }
+        focus(model, Tab::Nodes);
     }
     model.logs.focused = true;
     model.sync_cursors();
     model.sync_logs();
-}
-
-/// The node or group that the selected event, hold or problem is about.
-fn concerned(model: &Model) -> Option<String> {
-    if model.table.is_some() {
-        return model.subject().map(|row| row.name());
-    }
-    match model.pane {
-        Pane::Events => {
-            Some(model.shown.as_deref()?.events.get(model.events.at())?.subject.clone())
-        }
-        Pane::Holds => model.holds.selected().map(|(subject, _)| subject.clone()),
-        Pane::Groups | Pane::Fleet | Pane::Passes => None,
-    }
 }
 
 fn scroll(model: &mut Model, by: Move) {

@@ -4,55 +4,22 @@ use driver_protocol::{Edit, HostAction};
 use reconciler_core::id::ResourceName;
 use tui_kit::{
     keymap::{Intent, Response, Verb, View},
-    style::layout::Table,
+    style::layout::Tab,
 };
 use tui_model::{
     message::Cmd,
-    model::{Model, RowId, action, cursor::Cursor, external::Program, popup::Popup, table::Item},
+    model::{Model, RowId, action, external::Program, popup::Popup, table::Item},
 };
 
-use super::{browse, copy, logs, scroll::moved};
+use super::{browse, logs};
 use crate::update::{
     change::{plan, plan::may_edit},
     command,
-    focus::focus,
-    history,
 };
-
-pub(crate) fn open(model: &mut Model, table: Table) {
-    if !model.options.keys.has_tools() {
-        return model.flash("this console has no tables; `levelhead status` shows the same");
-    }
-    // A table shows the present.
-    if model.past.is_some() {
-        history::leave(model);
-    }
-    if model.table != Some(table) {
-        model.table_cursor = Cursor::default();
-    }
-    model.table = Some(table);
-    model.logs.all = false;
-    model.logs.focused = false;
-    model.logs.full_screen = false;
-    model.sync_cursors();
-}
 
 /// Performs the action of a key.
 pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
-    let Some(table) = model.table else { return browse::act(model, intent) };
     match (intent, model.selected_item().cloned()) {
-        (Intent::Move(by), _) => {
-            let (at, len) = model.focus_position();
-            model.move_focus(moved(by, at, model.layout().table_height().max(1), len));
-        }
-        (Intent::Response(Response::Back) | Intent::View(View::Quit), _) => {
-            focus(model, model.pane);
-        }
-        (Intent::View(View::NextPane), _) => open(model, table.step(1)),
-        (Intent::View(View::PreviousPane), _) => open(model, table.step(Table::ALL.len() - 1)),
-        (Intent::View(View::Copy), item) => {
-            return copy::copied(model, item.as_ref().map(Item::name));
-        }
         (Intent::View(View::Open) | Intent::Edit(Verb::Rollback), Some(Item::Release(number))) => {
             return request(model, Edit::Restore { groups: Vec::new(), to: Some(number) });
         }
@@ -67,10 +34,6 @@ pub(crate) fn act(model: &mut Model, intent: Intent) -> Vec<Cmd> {
             return request(model, Edit::Run { groups: vec![group] });
         }
         (Intent::Edit(Verb::Restart), Some(Item::Backup(_))) => ask_to_back_up(model),
-        (Intent::View(View::Backward | View::Forward), _) => {
-            focus(model, model.pane);
-            return browse::act(model, intent);
-        }
         (_, _) => return browse::act(model, intent),
     }
     Vec::new()
@@ -96,30 +59,31 @@ pub(super) fn change_host(model: &mut Model, change: HostAction) -> Vec<Cmd> {
     if let Some(Item::Host(name)) = model.selected_item() {
         return request(model, action::hosts(change, vec![name.clone()]));
     }
-    ask_for_row(model, Table::Hosts);
+    ask_for_row(model, Tab::Hosts);
     Vec::new()
 }
 
 pub(super) fn ask_to_back_up(model: &mut Model) {
     let Some(Item::Volume(volume) | Item::Backup(volume)) = model.selected_item().cloned() else {
-        return ask_for_row(model, Table::Volumes);
+        return ask_for_row(model, Tab::Volumes);
     };
     if may_edit(model) {
         model.popup = Some(Popup::BackUp(volume));
     }
 }
 
-fn ask_for_row(model: &mut Model, table: Table) {
-    let key = model.options.keys.label_of_tool(table.key());
-    model.flash(format!("select a row of {} first; {key} opens that table", table.title()));
+fn ask_for_row(model: &mut Model, tab: Tab) {
+    let key = model.options.keys.label_of_tool(tab.key());
+    model.flash(format!("select a row of {} first; {key} opens that tab", tab.title()));
 }
 
 /// Handles a key in the prompt to back up `volume`.
 pub(super) fn back_up(model: &mut Model, volume: ResourceName, intent: Intent) {
-    if matches!(intent, Intent::Response(Response::Yes | Response::Back)) {
+    let confirms = matches!(intent, Intent::Response(response) if response.confirms());
+    if confirms || intent == Intent::Response(Response::Back) {
         model.popup = None;
     }
-    if intent == Intent::Response(Response::Yes) && may_edit(model) {
+    if confirms && may_edit(model) {
         model.flash(format!("backing up {volume}..."));
         model.program = Some(Program::BackUp(volume));
     }

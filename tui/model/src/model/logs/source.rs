@@ -1,10 +1,10 @@
 //! Decides whose logs the pane shows, and takes in their lines.
 
 use reconciler_core::id::ResourceName;
-use tui_kit::style::layout::Pane;
+use tui_kit::style::layout::{Below, Tab};
 
 use super::buffer::Buffer;
-use crate::model::{Model, RowId};
+use crate::model::{Model, RowId, problems::row_of};
 
 /// A larger group is followed only while the log pane has focus.
 pub const UNFOCUSED_NODES_MAX: usize = 200;
@@ -72,14 +72,18 @@ impl Model {
     /// The node or group that the log pane and the node keys apply to.
     #[doc(hidden)]
     pub fn subject(&self) -> Option<RowId> {
-        if self.table.is_some() {
-            return self.subject_of(self.table_cursor.selected()?);
+        if self.tab == Tab::Nodes {
+            self.fleet.selected().cloned()
+        } else if self.tab == Tab::Events {
+            row_of(&self.selected_event()?.subject)
+        } else {
+            self.subject_of(self.selected_item()?)
         }
-        match self.pane {
-            Pane::Groups => self.groups.selected().cloned().map(RowId::Group),
-            Pane::Fleet => self.fleet.selected().cloned(),
-            Pane::Passes | Pane::Events | Pane::Holds => None,
-        }
+    }
+
+    #[doc(hidden)]
+    pub fn shows_logs(&self) -> bool {
+        self.below() == Below::Logs && !self.layout().below.is_empty()
     }
 
     /// The number of nodes that `subject` covers.
@@ -104,7 +108,7 @@ impl Model {
         } else {
             self.subject().map(Subject::Row)
         };
-        let subject = subject.filter(|_| self.layout().logs(self.pane).is_some());
+        let subject = subject.filter(|_| self.shows_logs());
         if subject != self.logs.subject {
             self.logs.subject.clone_from(&subject);
             self.logs.show_attempt(false);
@@ -143,8 +147,7 @@ impl Model {
     /// The columns and rows available for log text.
     #[doc(hidden)]
     pub fn log_size(&self) -> (usize, usize) {
-        let layout = self.layout();
-        let area = layout.logs(self.pane).map(|it| layout.log_text(it)).unwrap_or_default();
+        let area = self.layout().below_text();
         let width = usize::from(area.width).saturating_sub(self.logs.prefix_width());
         (width.max(1), usize::from(area.height).max(1))
     }

@@ -64,7 +64,7 @@ fn accessible_console_uses_numbered_menus() {
     };
     say("\n", "Choose an action.");
     say("1\n", "2 of 2 nodes ready");
-    say("\n3\n1\n1\n", "Type web to apply");
+    say("\n3\n1\n0\n", "Type web to apply");
     say("no\n", "nothing was changed");
     say("\n3\n1\n3\n", "Apply this plan?");
     say("1\n", "accepted as generation 2");

@@ -71,7 +71,7 @@ fn secret_is_hidden_from_followers() {
     }
     let mut shown = String::new();
     if let Some(terminal) = &terminal {
-        for keys in [&["5"] as &[&str], &["4"], &["3"], &["2", "Enter"]] {
+        for keys in [&["0"] as &[&str], &["7"], &["Enter"], &["q", "1", "Enter"]] {
             terminal.press(keys);
             shown.push_str(&terminal.screen());
         }

@@ -79,53 +79,50 @@ fn a_failing_release_is_seen_and_rolled_back_and_the_other_tables_act() {
     let world = World::new("");
     let Some(terminal) = Terminal::open(&world, 80, 24) else { return };
     open_console(&ada, &terminal);
-    let screen = terminal.shows(&["CONVERGED", "+ - scale", "on 10.77.0.12"]);
+    terminal.shows(&["CONVERGED", "http://shop.test:8080", "+ - scale", "on 10.77.0.12"]);
+    terminal.resize(160, 24);
+    let screen = terminal.shows(&["! shell"]);
     assert!(!screen.contains("E edit"), "{screen}");
+    terminal.resize(80, 24);
     let visits = "for n in 1 2 3 4 5 6; do for path in cart ''; do \
         curl -s --noproxy '*' -H Host:shop.test http://10.77.0.11:8080/$path; done; done";
     ada.expect(0, visits);
-    terminal.shows(&["web: 50% errors", "6:Services!"]);
+    terminal.shows(&["web: 50% errors", "2:Services!"]);
     // Half of the first few requests have failed too, and the driver may know only those so far.
     let status = until("every request is counted", || {
         Some(ada.expect(0, "levelhead status").out).filter(|out| out.contains(": 12 requests"))
     });
     assert_has(&status, &["warning: traffic of web, release 2: 12 requests", "50% failed"]);
-    terminal.press(&["6"]);
-    terminal.shows(&["Access log of web", " 500 ", "GET shop.test/cart HTTP/1.1", " 50% "]);
+    terminal.press(&["2"]);
+    terminal.shows(&["access log of web", " 500 ", "GET shop.test/cart HTTP/1.1", " 50% "]);
 
-    terminal.press(&["H", "j", "Enter"]);
-    terminal.confirm_by_name("web");
+    terminal.press(&["6", "j", "Enter"]);
+    terminal.confirm(&["Apply plan?"]);
     terminal.shows(&["web: back to release 1"]);
     ada.expect(0, "levelhead wait");
 
-    terminal.press(&["8"]);
+    terminal.press(&["4"]);
     terminal.shows(&["notes", "no schedule"]);
     terminal.press(&["b"]);
-    terminal.shows(&["The nodes of db are stopped"]);
-    terminal.press(&["y"]);
+    terminal.confirm(&["The nodes of db are stopped"]);
     until_true("the snapshot exists", || {
         ada.expect(0, "levelhead volume list").out.contains("snapshot-1")
     });
     ada.expect(0, "levelhead wait");
 
-    terminal.press(&["9"]);
+    terminal.press(&["5"]);
     terminal.shows(&["not run yet"]);
     terminal.press(&["r"]);
-    terminal.shows(&["Apply plan?", "run report"]);
-    until_true("the plan is applied", || {
-        terminal.press(&["a"]);
-        !terminal.screen().contains("Apply plan?")
-    });
+    terminal.confirm(&["Apply plan?", "run report"]);
     terminal.shows(&["succeeded"]);
     // Its node is gone, and its output is read again.
-    terminal.press(&["8"]);
-    terminal.shows(&["[8:Volumes]"]);
-    terminal.press(&["9"]);
+    terminal.press(&["4"]);
+    terminal.shows(&["[4:Volumes]"]);
+    terminal.press(&["5"]);
     terminal.shows(&["report-0 | the report is done"]);
 
-    terminal.press(&["7", "j", "d"]);
-    terminal.shows(&["drain 10.77.0.12"]);
-    terminal.confirm_by_name("web");
+    terminal.press(&["3", "j", "d"]);
+    terminal.confirm(&["drain 10.77.0.12"]);
     terminal.shows(&["drained"]);
     assert_eq!(ada.json("levelhead status")["hosts"][1]["placement"], "drained");
 
