@@ -47,5 +47,4 @@ trap 'exit 130' INT
 trap 'exit 143' HUP QUIT TERM
 
 "$levelhead" init --run demo --json >/dev/null
-# The pause after each pass makes the stages slow enough to watch.
-"$levelhead" console --pace 500ms
+"$levelhead" console

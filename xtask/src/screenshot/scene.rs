@@ -1,4 +1,4 @@
-//! Records the console on the shop example, while a count is raised and the new nodes start.
+//! Records the console on the shop example, while a count is edited and the new nodes start.
 
 use std::{
     fs,
@@ -56,8 +56,8 @@ pub(crate) fn run(shell: &Shell, args: &Args) -> Result<()> {
     for frame in &frames {
         check_private(&frame.screen.contents(), dir.path())?;
     }
-    // The new nodes have passed the most stages just before the run converges.
-    let still = frames.iter().rposition(|frame| frame.screen.contents().contains("CONVERGING"));
+    // The still shows a node halfway through its stages.
+    let still = frames.iter().position(|frame| frame.screen.contents().contains("○ starting"));
     let film = Film { frames, still: still.context("no frame shows the nodes starting")? };
     let output = shell.root().join(&args.output);
     fs::write(&output, film.render())
@@ -116,7 +116,7 @@ struct Shop<'a> {
 
 impl Shop<'_> {
     fn record(&self, args: &Args) -> Result<Vec<Frame>> {
-        let console = self.words("console shop.toml --pace 800ms --color always");
+        let console = self.words("console shop.toml --color always");
         let terminal = Terminal::open(self.dir, args.columns, args.rows, &console)?;
         terminal.until("a converged run", |screen| screen.contents().contains("CONVERGED"))?;
         terminal.enter(":go web")?;
@@ -124,21 +124,24 @@ impl Shop<'_> {
             // A request fails only if the console has exited, which the wait reports.
             drop(self.visit());
             let text = screen.contents();
-            text.matches('%').count() >= 4 && !text.contains('●')
+            text.matches('%').count() >= 4 && !text.contains('○')
         })?;
         let mut camera = Camera { terminal: &terminal, frames: Vec::new() };
         camera.shoot("A database, a migration and three web nodes", "CONVERGED", PAUSE)?;
-        terminal.press('+')?;
-        camera.shoot("Press + to raise the count of web", "draft", PAUSE / 3)?;
-        terminal.press('+')?;
-        camera.shoot("Press + to raise the count of web", "draft", PAUSE)?;
-        terminal.press('p')?;
-        camera.shoot("Press p to see the plan", "web-4", PAUSE * 3 / 2)?;
-        terminal.press('a')?;
-        let caption = "Press a to apply it: each new node moves through its stages";
+        terminal.press("+")?;
+        camera.shoot("Press + to raise the count of web", "starts web-3", PAUSE / 2)?;
+        terminal.press("+")?;
+        camera.shoot("The footer shows the plan", "web-3, web-4", PAUSE)?;
+
+        terminal.press("Enter")?;
+        let caption = "Enter applies it: each new node moves through its stages";
         camera.shoot(caption, "CONVERGING", Duration::ZERO)?;
-        camera.shoot(caption, "CONVERGED", Duration::ZERO)?;
-        camera.shoot("All five web nodes are ready", "CONVERGED", PAUSE * 3 / 2)?;
+        camera.shoot(caption, "5 of 5 ready", PAUSE * 3 / 2)?;
+
+        terminal.press("-")?;
+        camera.shoot("Press - and Enter to remove one", "stops web-4", PAUSE)?;
+        terminal.press("Enter")?;
+        camera.shoot("Press - and Enter to remove one", "4 of 4 ready", PAUSE * 3 / 2)?;
         Ok(camera.frames)
     }
 

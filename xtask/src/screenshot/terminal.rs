@@ -42,12 +42,12 @@ impl<'a> Terminal<'a> {
         self.tmux(&["send-keys", "Enter"]).map(drop)
     }
 
-    /// Types one character.
-    pub(super) fn press(&self, key: char) -> Result<()> {
-        self.tmux(&["send-keys", "-l", &key.to_string()]).map(drop)
+    /// Presses one key, by its name in tmux.
+    pub(super) fn press(&self, key: &str) -> Result<()> {
+        self.tmux(&["send-keys", key]).map(drop)
     }
 
-    /// Captures the screen ten times a second, until `is_done` accepts it.
+    /// Captures the screen twenty times a second, until `is_done` accepts it.
     pub(super) fn until(&self, what: &str, mut is_done: impl FnMut(&Screen) -> bool) -> Result<()> {
         let deadline = Instant::now() + TIMEOUT;
         loop {
@@ -59,7 +59,7 @@ impl<'a> Terminal<'a> {
             }
             let text = parser.screen().contents();
             ensure!(Instant::now() < deadline, "the console did not show {what}:\n{text}");
-            sleep(Duration::from_millis(100));
+            sleep(Duration::from_millis(50));
         }
     }
 
