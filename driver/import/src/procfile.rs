@@ -9,7 +9,7 @@ use driver_config::parse::source::Source;
 use driver_project::{
     RELEASE, WEB,
     outcome::{ImportError, Note, Result},
-    shell::{own_port, variables},
+    shell::own_port,
 };
 
 use super::{
@@ -226,11 +226,6 @@ pub(super) fn groups_beside(
             let mut service = Table::new("service", WEB);
             service.set("listen", listen());
             tables.push(service);
-            if !variables(process.command).contains("PORT")
-                && port_argument(process.command).is_none()
-            {
-                note("must listen on the port in $PORT, or it never becomes ready");
-            }
         }
     }
     notes.extend(environment_notes(source, directory, purpose));

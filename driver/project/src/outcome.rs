@@ -97,7 +97,7 @@ impl ImportError {
     #[doc(hidden)]
     pub fn at(file: &Path, line: usize, message: impl fmt::Display) -> Self {
         let message = format!("{}:{line}: {message}", file.display());
-        Self { message, hint: "fix that line, then import the file again" }
+        Self { message, hint: "fix that line, and try again" }
     }
 
     #[doc(hidden)]

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     os::unix::fs::MetadataExt as _,
+    path::Path,
 };
 
 use driver_config::parse::source;
@@ -47,6 +48,12 @@ pub(super) fn write(
                 "it is empty now, so the container gets an empty file; fill it and import again",
             );
             configs.insert(target, Value::text(""));
+            continue;
+        }
+        if let Some(file) = mounted_secret(project, secret)? {
+            file.note(
+                "other users may access this secret, so it is mounted as in Compose, and logs do not hide its value; `chmod 600` makes it a real secret",
+            );
             continue;
         }
         secrets
@@ -186,13 +193,34 @@ fn is_empty(project: &Project<'_>, declared: &Node) -> Result<bool> {
     Ok(name.is_some_and(|name| project.variables.get(&name) == Some("")))
 }
 
+/// The key `file` of a declared secret that is mounted instead of read.
+///
+/// Compose mounts the file, so its mode is often 644 for the container's user. Levelhead reads no secret
+/// that others can, but on this machine a mount exposes nothing more. A server would get a copy.
+pub(super) fn mounted_secret<'a>(
+    project: &Project<'_>,
+    declared: &'a Node,
+) -> Result<Option<&'a Node>> {
+    let Some(file) = declared.get("file") else { return Ok(None) };
+    if project.target.site.is_some() || is_empty(project, declared)? {
+        return Ok(None);
+    }
+
+    let path = rebased(&project.variables.template(file)?, file);
+    Ok(is_open(&project.directory.join(path.value())).then_some(file))
+}
+
+fn is_open(secret: &Path) -> bool {
+    secret.metadata().is_ok_and(|file| file.mode() & SECRET_MODE_DENIED != 0)
+}
+
 /// The reference to the secret in `path`, which `file` names.
 pub(super) fn secret_file(project: &Project<'_>, path: &Template, file: &Node) -> Value {
     let found = project.directory.join(path.value());
     let relative = executor_source::scan::normalized(path.value().as_ref());
     if project.target.site.is_some() && project.target.tracked.contains(&relative) {
         file.note_as(Rank::Action, "git tracks this secret; before the first deploy, put a new one in an ignored file of mode 600");
-    } else if found.metadata().is_ok_and(|file| file.mode() & SECRET_MODE_DENIED != 0) {
+    } else if is_open(&found) {
         let quoted = shell_words::quote(&found.to_string_lossy()).into_owned();
         file.note_as(Rank::Action, format!("other users may access this secret, so Levelhead refuses it; run `chmod 600 {quoted}`"));
     }

@@ -79,17 +79,24 @@ impl<'a> Volumes<'a> {
         for item in service.node.items_of("configs")? {
             let (config, target) = environment::granted(self.project, item, "configs", "")?;
             if let Some(file) = config.get("file") {
-                let source = bind(self.project.variables.template(file)?, file);
-                all.push(Mount {
-                    item,
-                    source,
-                    path: Template::literal(target),
-                    read_only: true,
-                    options: Vec::new(),
-                });
+                all.push(self.of_file(item, file, target)?);
+            }
+        }
+        for item in service.node.items_of("secrets")? {
+            let (secret, target) =
+                environment::granted(self.project, item, "secrets", "/run/secrets")?;
+            if let Some(file) = environment::mounted_secret(self.project, secret)? {
+                all.push(self.of_file(item, file, target)?);
             }
         }
         Ok(last_per_path(all))
+    }
+
+    /// The mount of a config or a secret, whose key `file` has its path.
+    fn of_file(&self, item: &'a Node, file: &Node, target: String) -> Result<Mount<'a>> {
+        let source = bind(self.project.variables.template(file)?, file);
+        let path = Template::literal(target);
+        Ok(Mount { item, source, path, read_only: true, options: Vec::new() })
     }
 
     /// Replaces the mounts of local paths. `builds` has the build of each service.

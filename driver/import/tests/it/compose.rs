@@ -242,3 +242,22 @@ fn settings_and_policies_are_converted() {
         ),
     ]);
 }
+
+#[test]
+fn a_secret_that_others_can_read_is_mounted_here_and_refused_for_a_site() {
+    let project = Project::new();
+    let compose = "services: {web: {image: app, secrets: [key]}}\nsecrets: {key: {file: key.txt}}";
+    project.write(&[("compose.yaml", compose), ("key.txt", "s3cret")]);
+
+    project.set_mode("key.txt", 0o644);
+    let (text, notes) = project.valid();
+    assert_has(&text, &["./key.txt:/run/secrets/key:ro"]);
+    assert!(!text.contains("file:key.txt"), "{text}");
+    assert_has(&notes, &["logs do not hide its value"]);
+    assert_has(&project.deploy(&[]).1, &["Levelhead refuses it; run `chmod 600 "]);
+
+    project.set_mode("key.txt", 0o600);
+    let (text, _) = project.valid();
+    assert_has(&text, &[r#""/run/secrets/key" = "file:key.txt""#]);
+    assert!(!text.contains(":ro"), "{text}");
+}

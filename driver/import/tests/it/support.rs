@@ -1,6 +1,6 @@
 //! Writes input files, imports them, and validates the result.
 
-use std::{fs, sync::Arc};
+use std::{fs, os::unix::fs::PermissionsExt as _, sync::Arc};
 
 use driver_config::{Inputs, Source, resolve};
 use driver_import::{Imported, Site, Target, add_databases, find_files, import, start};
@@ -25,6 +25,10 @@ impl Project {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             fs::write(path, text).unwrap();
         }
+    }
+
+    pub(crate) fn set_mode(&self, name: &str, mode: u32) {
+        fs::set_permissions(self.0.path().join(name), fs::Permissions::from_mode(mode)).unwrap();
     }
 
     /// The imported file, which must be valid, and its notes.

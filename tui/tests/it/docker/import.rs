@@ -183,8 +183,7 @@ fn imported_containers_match_those_of_docker_compose() {
     let _run = Imported(&fleet);
     let notes = import(world, &[]).err;
     assert!(!notes.contains("not imported"), "{notes}");
-    let chmod = notes.split('`').find(|part| part.starts_with("chmod")).unwrap();
-    output(Command::new("sh").current_dir(world.dir()).args(["-c", chmod]));
+    assert!(notes.contains("it is mounted as in Compose"), "{notes}");
     world.expect(0, &["up", "--yes"]);
     let mut differences = Vec::new();
     for ((_, slot), expected) in services.iter().zip(expected) {
