@@ -36,7 +36,7 @@ pub async fn run(context: &Context, offline: bool, detailed: bool) -> Outcome {
     } else if tui_session::remote_command::current().is_some_and(|command| command.moves_driver) {
         context.command("up -d")
     } else {
-        context.command(&format!("apply {}", plan_text::confirmation(&plan)))
+        context.command(&format!("up {}", plan_text::confirmation(&plan)))
     };
     show(context, &plan, &next)?;
     if !offline {
@@ -174,7 +174,9 @@ pub(crate) fn applied_elsewhere(context: &Context) -> Option<String> {
 /// Tells the user that the run was last applied from `path`.
 pub(crate) fn path_note(context: &Context, path: &str) -> String {
     let file = std::path::absolute(&context.file).unwrap_or_else(|_| context.file.clone());
-    format!("note: this run was last applied from {path}, not from {}", file.display())
+    let file = tui_session::project_file::shown(&file);
+    let last = tui_session::project_file::shown(Path::new(path));
+    format!("note: this run was last applied from {}, not from {}", last.display(), file.display())
 }
 
 /// A plan as `--json` prints it.

@@ -410,7 +410,7 @@ fn remarks(context: &Context, view: &RunView) -> Vec<String> {
         // A server has only a copy of the file.
         let typed = remote_command::current()
             .map(|remote_command| remote_command.typed.file.display().to_string());
-        let path = typed.as_ref().unwrap_or(&file.path);
+        let path = &typed.unwrap_or_else(|| context.hints.file_name(&file.path));
         let expired = view.outstanding.iter().filter(|one| one.is_expiry());
         let is_expired = |group: &str| expired.clone().any(|one| one.subject == group);
         for (group, in_file, live) in file.differs.iter().filter(|it| !is_expired(it.0.as_str())) {

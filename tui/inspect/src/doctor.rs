@@ -108,7 +108,7 @@ fn check_environment(context: &Context) -> Outcome {
         return Ok(Exit::Done);
     }
     let offline = Offline::open(&context.paths)?;
-    print::line(format!("file      {} is valid", context.file.display()));
+    print::line(format!("file      {} is valid", context.file_name()));
     print::line(format!("state     {}", context.paths.dir().display()));
     print::line(format!(
         "journal   {}",

@@ -35,6 +35,7 @@ pub fn of_server(context: &Context, write: bool) -> Outcome {
 }
 
 fn with_counts(context: &Context, counts: &BTreeMap<GroupId, u32>, write: bool) -> Outcome {
+    tui_session::project_file::require(&context.file)?;
     let source = driver_config::read(&context.file)
         .map_err(|error| Failure::new(Exit::Invalid, chain(&error)))?;
     let text = driver_config::with_counts_for(&source, &context.config.inputs, counts)

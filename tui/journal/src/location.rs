@@ -72,7 +72,10 @@ impl JournalLocation {
             return tui_session::remote_command::hints(&command.typed)
                 .command(&format!("journal {words}"));
         }
-        let file = self.file.as_deref().map(|file| format!(" --file {}", quoted(file)));
+        let file = self
+            .file
+            .as_deref()
+            .map(|file| format!(" --file {}", quoted(&tui_session::project_file::shown(file))));
         let dir = self.global.state_dir.as_deref();
         let dir = dir.map(|dir| format!(" --state-dir {}", quoted(dir)));
         let (file, dir) = (file.unwrap_or_default(), dir.unwrap_or_default());
@@ -110,9 +113,10 @@ impl JournalLocation {
     /// The highest fence that the providers have seen.
     pub(crate) fn fence_seen(&self) -> Result<Fence, Failure> {
         highest_fence(&self.paths.providers()).map_err(|error| {
-            let message = format!("cannot read the providers' fence files: {error}");
+            let message =
+                format!("cannot read the last term that the providers have seen: {error}");
             Failure::new(Exit::Journal, message)
-                .hint("repair that file; the new journal's fence must be higher than the one in it")
+                .hint("repair that file; the new journal's term must be higher than the one in it")
         })
     }
 }

@@ -105,7 +105,7 @@ fn keep_earlier_image(context: &Context, group: &RunNodeGroupSpec) -> Result<(),
     let message = format!(
         "cannot build the image of `{}`: {} has changes that are not applied",
         group.group,
-        context.file.display()
+        context.file_name()
     );
     if group.spec.is_unbuilt() {
         let failure = Failure::new(Exit::Refused, message);

@@ -27,7 +27,7 @@ use super::{
 use crate::{
     args::{global::Global, inputs::ResetFlags},
     output::exit::{Exit, Failure, chain},
-    remote_command,
+    project_file, remote_command,
 };
 
 /// The reason that a verb reads the file.
@@ -221,7 +221,24 @@ impl ConfigFile {
             return Ok(sent.clone());
         }
         let source = self.source.clone().map_or_else(|| driver_config::stand_in::read(file), Ok)?;
-        let result = driver_config::resolve(&source, &self.inputs, catalogue);
+        let mut result = driver_config::resolve(&source, &self.inputs, catalogue);
+        if let Some(name) = project_file::of_conversion(file) {
+            match &mut result {
+                Ok(resolved) => {
+                    let path = file.to_string_lossy();
+                    let own = resolved.warnings.iter_mut().filter(|warning| warning.file == path);
+                    own.for_each(|warning| warning.file.clone_from(&name));
+                }
+                // The path identifies the run, so only a text that is refused can have another.
+                Err(error) => {
+                    let named = Source { path: name.into(), ..source.clone() };
+                    if let Err(same) = driver_config::resolve(&named, &self.inputs, catalogue) {
+                        *error = same;
+                    }
+                }
+            }
+        }
+
         if result.is_ok() || self.applied.is_none() || !matches!(self.purpose, Purpose::Manage) {
             return result;
         }

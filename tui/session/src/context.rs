@@ -31,7 +31,7 @@ use super::{
         ConfigFile, Purpose, identity_from_journal, placeholder, remote_identity, state_paths,
     },
     driver_gone::{DRIVERS_TRIED, DriverError, is_gone},
-    logging, ping, remote,
+    logging, ping, project_file, remote,
     remote::Remote,
     remote_command, renewal, saved, store,
 };
@@ -107,8 +107,7 @@ impl Context {
             || saved::driven_from(global, file).map(|it| (it.shape.run.clone(), it.shape.uuid));
         let identity = config.identity.clone().or_else(|| identity_from_journal(global));
         let Some(identity) = identity.or_else(driven) else { return Err(failure) };
-        let what = if file.exists() { "is not valid" } else { "does not exist" };
-        print::note(format!("warning: {} {what}; showing the run without it", file.display()));
+        print::note(format!("warning: {}; showing the run without it", project_file::fault(file)));
         Self::with(global, catalogue, file, config, placeholder(file, identity))
     }
 
@@ -138,8 +137,8 @@ impl Context {
             let hint = "fix the file and try again: its providers are needed to reach the nodes";
             return Err(failure.hint(hint));
         }
-        let shown = file.display();
-        print::note(format!("warning: {shown} is not valid; using the run as it was last applied"));
+        let fault = project_file::fault(file);
+        print::note(format!("warning: {fault}; using the run as it was last applied"));
         Ok(context)
     }
 
@@ -193,7 +192,7 @@ impl Context {
         let mut config = ConfigFile::locate(&self.global, &self.file, Purpose::Manage);
         let loaded = config.load(&self.file, &self.catalogue)?.loaded.clone();
         if loaded.shape.uuid != self.loaded.shape.uuid {
-            let text = format!("{} now declares another run", self.file.display());
+            let text = format!("{} now declares another run", self.file_name());
             return Err(Failure::new(Exit::Invalid, text));
         }
         Ok(Self {
@@ -209,6 +208,11 @@ impl Context {
             sampler: Arc::clone(&self.sampler),
             secret_values: self.secret_values.clone(),
         })
+    }
+
+    /// The name of the file in messages.
+    pub fn file_name(&self) -> String {
+        project_file::shown(&self.file).display().to_string()
     }
 
     /// The complete command line for `words`, a verb with its arguments.

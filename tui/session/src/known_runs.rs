@@ -17,6 +17,8 @@ use reconciler_core::{
 };
 use tui_text::command_hint::{CommandHints, quoted};
 
+use crate::project_file;
+
 /// A run that has been applied before.
 #[derive(Clone)]
 pub struct KnownRun {
@@ -94,8 +96,9 @@ impl KnownRun {
             || if has_nodes { Some("nodes") } else { self.has_data(is_new).then_some("data") };
         if self.is_from(file) {
             let overlays: Vec<_> = origin.inputs.overlays.iter().map(PathBuf::from).collect();
-            let status =
-                CommandHints::new(file, None).with_inputs(&overlays, &[]).command("status");
+            let status = CommandHints::new(&project_file::shown(file), None)
+                .with_inputs(&overlays, &[])
+                .command("status");
             return (run != name).then(left).flatten().map(|left| {
                 let how = if overlays.is_empty() {
                     format!("set `run = \"{run}\"` again to reach it")
@@ -112,7 +115,7 @@ impl KnownRun {
         let exists =
             from.exists() || (dir(from).is_some() && driver_config::stand_in::is_used(from));
         (run == name && (is_same || !exists)).then(left).flatten().map(|left| {
-            let old = CommandHints::new(file, Some(&self.dir));
+            let old = CommandHints::new(&project_file::shown(file), Some(&self.dir));
             let (down, effect) =
                 if has_nodes { ("down", "removes") } else { ("down --volumes", "deletes") };
             format!(

@@ -3,9 +3,10 @@
 //! It finds the run, reaches its driver and prints.
 //!
 //! May depend on: `checkpoint`, `driver-api`, `driver-client`, `driver-config`, `driver-controller`,
-//! `driver-documents`, `driver-event-loop`, `driver-mailbox`, `driver-protocol`, `driver-relocation`,
-//! `driver-runtime`, `driver-sections`, `driver-server`, `executor-os`, `executor-plugin`,
-//! `executor-secret`, `executor-util`, `reconciler-core`, `tui-kit`, `tui-model`, `tui-text`.
+//! `driver-documents`, `driver-event-loop`, `driver-import`, `driver-mailbox`, `driver-protocol`,
+//! `driver-relocation`, `driver-runtime`, `driver-sections`, `driver-server`, `executor-os`,
+//! `executor-plugin`, `executor-secret`, `executor-util`, `reconciler-core`, `tui-kit`, `tui-model`,
+//! `tui-text`.
 #![allow(missing_docs, clippy::missing_errors_doc, clippy::missing_panics_doc, reason = "internal")]
 
 pub mod absolute_path;
@@ -20,6 +21,7 @@ pub mod launchd;
 pub mod logging;
 pub mod output;
 pub mod ping;
+pub mod project_file;
 mod query;
 mod remote;
 pub mod remote_command;

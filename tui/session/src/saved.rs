@@ -86,9 +86,8 @@ impl Context {
             }
             return Self::open_salvaged(global, catalogue, file, failure);
         };
-        let what = if file.exists() { "is not valid" } else { "does not exist" };
-        let shown = file.display();
-        print::note(format!("warning: {shown} {what}; using the run as it was last applied"));
+        let fault = crate::project_file::fault(file);
+        print::note(format!("warning: {fault}; using the run as it was last applied"));
         let config = ConfigFile::of_startup(global, file, Purpose::Manage, saved.startup);
         Self::with_config(global, catalogue, file, config)
     }

@@ -29,6 +29,8 @@ const STANDALONE: [&str; 8] =
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CommandHints {
     file: PathBuf,
+    /// True if `file` is the Procfile or the Compose file of a project without a cluster file.
+    is_converted: bool,
     state_dir: Option<PathBuf>,
     driver: Vec<(&'static str, String)>,
     /// The flags for overlays and env files, each after a space.
@@ -42,6 +44,24 @@ impl CommandHints {
     pub fn new(file: &Path, state_dir: Option<&Path>) -> Self {
         let state_dir = state_dir.map(Path::to_owned);
         Self { file: file.to_owned(), state_dir, ..Self::default() }
+    }
+
+    /// Names `source` in place of the cluster file, which the project lacks.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn converted_from(self, source: PathBuf) -> Self {
+        Self { file: source, is_converted: true, ..self }
+    }
+
+    #[doc(hidden)]
+    pub const fn is_converted(&self) -> bool {
+        self.is_converted
+    }
+
+    /// The name to show for the cluster file, which the driver has at `path`.
+    #[doc(hidden)]
+    pub fn file_name(&self, path: &str) -> String {
+        if self.is_converted { self.file.display().to_string() } else { path.to_owned() }
     }
 
     /// Adds `--overlay` and `--env-file`.

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use driver_client::Offline;
+use driver_config::stand_in;
 use driver_protocol::{RunState, RunView};
 use driver_sections::ProviderRegistry;
 use tui_inspect::status;
@@ -14,6 +15,7 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         print,
     },
+    project_file,
 };
 
 /// Suggests the next command. A missing or invalid file is reported, but is not a failure.
@@ -31,13 +33,14 @@ fn describe(
     catalogue: &ProviderRegistry,
     file: &Path,
 ) -> Result<(String, String), Failure> {
-    let shown = file.display();
-    if !file.exists() && global.driver.attach.is_none() {
-        let next = match driver_import::find_project(file.parent().unwrap_or(Path::new(""))) {
-            Some(_) => "`levelhead dev` runs the project without one".to_owned(),
-            None => "`levelhead init` writes a starter file".to_owned(),
+    let shown = project_file::shown(file);
+    let shown = shown.display();
+    if !file.exists() && !stand_in::is_used(file) && global.driver.attach.is_none() {
+        let (situation, next) = match project_file::source(file) {
+            Some(_) => (format!("this project has {shown}"), "`levelhead dev` runs it"),
+            None => (format!("there is no {shown} here"), "`levelhead init` writes a starter file"),
         };
-        return Ok((format!("there is no {shown} here"), next));
+        return Ok((situation, next.to_owned()));
     }
     if global.driver.attach.is_none()
         && let Err(error) =

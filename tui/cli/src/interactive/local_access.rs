@@ -43,7 +43,10 @@ impl LocalAccess {
                 "edit it there and run `levelhead up`; `levelhead export --write` saves counts";
             return Err(refuse(RefusalKind::Invalid, text).with_hint(hint));
         }
-        self.here()
+
+        let here = self.here()?;
+        tui_session::project_file::require(&here.0).map_err(refused)?;
+        Ok(here)
     }
 
     pub(crate) fn file_copy(&self) -> Result<FileCopy, Refusal> {

@@ -11,6 +11,7 @@ use tui_text::command_hint::CommandHints;
 use super::{inputs::InputFlags, values::Attach};
 use crate::{
     output::style::When,
+    project_file,
     remote_command::{self, Typed},
 };
 
@@ -23,7 +24,7 @@ pub struct Global {
     /// Print JSON on stdout, and errors as JSON on stderr.
     #[arg(long, global = true)]
     pub json: bool,
-    /// Output format. `json` is the same as --json, and `wide` adds columns to `status`.
+    /// Output format. `wide` adds columns to `status`.
     #[arg(short = 'o', long = "output", global = true, value_name = "FORMAT")]
     #[arg(default_value = "text")]
     pub output_format: OutputFormat,
@@ -40,6 +41,8 @@ pub struct Global {
 pub enum OutputFormat {
     Text,
     Wide,
+    // The same as `--json`.
+    #[value(hide = true)]
     Json,
     /// Only a verb with [`OutputFile`] accepts this.
     #[value(skip)]
@@ -75,7 +78,13 @@ impl Global {
     pub fn hints(&self, file: &Path) -> CommandHints {
         let typed =
             remote_command::current().map_or_else(|| self.typed(file), |it| it.typed.clone());
-        remote_command::hints(&typed).attached(self.driver.flags())
+        let hints = remote_command::hints(&typed).attached(self.driver.flags());
+
+        // A command for a remote driver converts nothing.
+        match project_file::source(file) {
+            Some(source) if self.driver.attach.is_none() => hints.converted_from(source),
+            Some(_) | None => hints,
+        }
     }
 
     /// The options that give another `levelhead` process these settings and `file`.

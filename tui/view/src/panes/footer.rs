@@ -159,7 +159,7 @@ fn perf(model: &Model) -> Option<Line> {
 fn file_problem(model: &Model) -> Option<Line> {
     let file = model.shown.as_deref()?.file.as_ref()?;
     let problem = model.options.place.text(file.problem.as_ref()?);
-    Some(Line::of(Role::Bad, format!(" {}: {problem}", file.path)))
+    Some(Line::of(Role::Bad, format!(" {}: {problem}", model.options.place.file_name(&file.path))))
 }
 
 /// Says how to start a driver, if the run has none.

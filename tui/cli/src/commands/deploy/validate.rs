@@ -32,6 +32,7 @@ pub(crate) fn run(file: &Path, global: &Global, catalogue: &ProviderRegistry) ->
         }))?;
     } else {
         config.warnings().iter().for_each(print::note);
+        let file = tui_session::project_file::shown(file);
         print::line(format!("{} is valid (groups: {groups}, nodes: {nodes})", file.display()));
         for (group, points) in hooks {
             print::line(format!("hooks of {group}: {}", points.join(", ")));

@@ -36,7 +36,6 @@ pub(crate) enum FileVerb {
 
 pub(crate) fn run(verb: &FileVerb, global: &Global, catalogue: &ProviderRegistry) -> Outcome {
     let locate = |file| ConfigFile::locate(global, file, Purpose::Apply(ResetFlags::default()));
-    let read = |file| driver_config::read(file).map_err(driver_config::ConfigError::from);
     match verb {
         FileVerb::Render { file } => {
             let file = file.file.as_path();
@@ -59,6 +58,11 @@ pub(crate) fn run(verb: &FileVerb, global: &Global, catalogue: &ProviderRegistry
             upgrade(&source, &located.inputs, *dry_run, global, catalogue)
         }
     }
+}
+
+fn read(file: &Path) -> Result<Source, Failure> {
+    tui_session::project_file::require(file)?;
+    Ok(driver_config::read(file).map_err(driver_config::ConfigError::from)?)
 }
 
 fn show(file: &Path, text: &str, global: &Global) -> Outcome {

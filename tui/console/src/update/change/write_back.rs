@@ -19,6 +19,9 @@ pub(crate) fn begin(model: &mut Model) {
     }
     let file = model.live.as_deref().and_then(|live| live.file.as_ref());
     match file {
+        _ if model.options.place.is_converted() => {
+            model.flash("counts need a cluster file; `levelhead init --project` writes one");
+        }
         None => model.flash("the driver is not watching a cluster file"),
         Some(file) if file.differs.is_empty() => {
             model.flash("the cluster file already has the live counts");
