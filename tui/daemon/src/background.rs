@@ -39,13 +39,13 @@ use super::standby::{self, Process};
 #[expect(clippy::struct_excessive_bools, reason = "each is a separate flag")]
 pub struct BackgroundFlags {
     /// Start the driver in the background, unless one is running already.
-    #[arg(short = 'd', long, conflicts_with_all = ["listen", "log_format"])]
+    #[arg(short = 'd', long, conflicts_with_all = ["listen"])]
     pub background: bool,
     /// Stop the background driver. The nodes keep running.
-    #[arg(long, conflicts_with_all = ["listen", "pace", "log_format", "background"])]
+    #[arg(long, conflicts_with_all = ["listen", "pace", "background"])]
     pub stop: bool,
     /// Ask the leader of a run in etcd to hand over to a standby, and to stand by itself.
-    #[arg(long, conflicts_with_all = ["listen", "pace", "log_format", "logs", "background", "stop"])]
+    #[arg(long, conflicts_with_all = ["listen", "pace", "logs", "background", "stop"])]
     pub hand_over: bool,
     /// Run as the driver of the command that holds the other end of stdin.
     #[arg(long, hide = true)]

@@ -43,7 +43,7 @@ pub(crate) fn run(
         return Ok(Exit::Done);
     }
     print::line(format!(
-        "{}: run {}, generation {}, fence {}, {} records",
+        "{}: run {}, change {}, term {}, {} records",
         target.display(),
         manifest.name,
         manifest.generation,

@@ -108,7 +108,7 @@ fn replace(
     if let Some(aside) = &replaced.aside {
         print::line(format!("the old journal was moved to {}", aside.display()));
     }
-    print::line(format!("the journal now has fence {}", replaced.preview.fence));
+    print::line(format!("the journal now has term {}", replaced.preview.fence));
     journal.suggest_driver();
     Ok(Exit::Done)
 }
@@ -133,12 +133,12 @@ fn show(preview: &Preview, journal: &JournalLocation) {
     if preview.present.is_some() {
         print::line(format!("moved to  {}", journal.paths.quarantine().display()));
     }
-    print::line(format!("fence     {}, higher than any used so far", preview.fence));
+    print::line(format!("term      {}, higher than any used so far", preview.fence));
 }
 
 fn described(is: &Manifest) -> String {
     let records = is.rows.get("record").copied().unwrap_or_default();
-    format!("generation {}, fence {}, {records} records", is.generation, is.fence)
+    format!("change {}, term {}, {records} records", is.generation, is.fence)
 }
 
 fn failure(error: ReplaceError, journal: &JournalLocation, again: &str) -> Failure {

@@ -111,7 +111,7 @@ fn show(report: &Report, json: bool) -> Result<(), Failure> {
         let rows: Vec<String> =
             manifest.rows.iter().map(|(table, n)| format!("{table} {n}")).collect();
         print::line(format!(
-            "run {} ({})  schema {}  fence {}  generation {}",
+            "run {} ({})  schema {}  term {}  change {}",
             manifest.name, manifest.run, manifest.schema, manifest.fence, manifest.generation
         ));
         print::line(format!("rows: {}", rows.join(", ")));

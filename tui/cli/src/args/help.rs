@@ -20,8 +20,13 @@ Terms:
 Run `levelhead help COMMAND` for details and examples.";
 
 /// The verbs that the short help lists.
-const FIRST_VERBS: [&str; 10] =
-    ["dev", "up", "rollback", "offers", "budget", "init", "status", "logs", "console", "down"];
+const FIRST_VERBS: [&str; 14] = [
+    "init", "dev", "plan", "up", "status", "logs", "console", "scale", "restart", "exec", "env",
+    "rollback", "driver", "down",
+];
+
+/// The verbs whose job another verb or a flag does. They have their own help, but no list shows them.
+const DUPLICATES: [&str; 3] = ["apply", "resume", "version"];
 
 /// The end of the short help.
 const FIRST_STEPS: &str = "\
@@ -84,27 +89,34 @@ pub(super) fn summary(root: &Command, path: &str) -> String {
     verb.and_then(Command::get_about).map(ToString::to_string).unwrap_or_default()
 }
 
+/// False for a subcommand, and for the second name of a job.
+pub(super) fn is_listed(path: &str) -> bool {
+    !path.contains(' ') && !DUPLICATES.contains(&path)
+}
+
 /// The layout of the main help. clap itself can list subcommands under only one heading.
 fn main_template(command: &Command, listing: Listing) -> String {
     let header = command.get_styles().get_header();
     let literal = command.get_styles().get_literal();
+    let title = |heading: &str| format!("\n{header}{heading}:{header:#}");
+    let row = |verb: &str| format!("  {literal}{verb:<12}{literal:#} {}", summary(command, verb));
+
     let mut lines = vec!["{about}\n\n{usage-heading} {usage}".to_owned()];
-    for (heading, entries) in groups() {
-        let verbs = entries.map(|entry| entry.path).filter(|path| match listing {
-            Listing::Short => FIRST_VERBS.contains(path),
-            Listing::Complete => !path.contains(' '),
-        });
-        for (index, verb) in verbs.enumerate() {
-            if index == 0 {
-                lines.push(format!("\n{header}{heading}:{header:#}"));
+    match listing {
+        Listing::Short => {
+            lines.push(title("Commands"));
+            lines.extend(FIRST_VERBS.map(row));
+            lines.push(format!("\n{FIRST_STEPS}"));
+        }
+        Listing::Complete => {
+            for (heading, entries) in groups() {
+                let verbs = entries.map(|entry| entry.path).filter(|path| is_listed(path));
+                lines.push(title(heading));
+                lines.extend(verbs.map(row));
             }
-            lines.push(format!("  {literal}{verb:<12}{literal:#} {}", summary(command, verb)));
+            lines.push(format!("{}\n{{options}}{{after-help}}", title("Options")));
         }
     }
-    lines.push(match listing {
-        Listing::Short => format!("\n{FIRST_STEPS}"),
-        Listing::Complete => format!("\n{header}Options:{header:#}\n{{options}}{{after-help}}"),
-    });
     lines.join("\n")
 }
 
@@ -112,7 +124,7 @@ fn main_template(command: &Command, listing: Listing) -> String {
 mod tests {
     use clap::{Command, error::ErrorKind};
 
-    use super::{FIRST_VERBS, command, groups};
+    use super::{DUPLICATES, FIRST_VERBS, command, groups};
     use crate::args::file_option::normalize;
 
     /// Collects the visible subcommands of `parent` at any depth, with their paths.
@@ -145,7 +157,8 @@ mod tests {
 
         let main = help("help --all");
         for verb in listed.into_iter().filter(|path| !path.contains(' ')) {
-            assert!(main.contains(&format!("\n  {verb} ")), "{verb}: {main}");
+            let is_shown = main.contains(&format!("\n  {verb} "));
+            assert_eq!(is_shown, !DUPLICATES.contains(&verb), "{verb}: {main}");
         }
         assert_eq!(help("--help --all"), main);
         assert_eq!(help("--color never help --all"), main);
@@ -175,6 +188,36 @@ mod tests {
             assert_eq!(help(&format!("{path} --help")), text);
             for arg in verb.get_arguments() {
                 assert!(arg.get_help().is_some(), "{path}: {}", arg.get_id());
+            }
+        }
+    }
+
+    #[test]
+    fn a_second_spelling_works_but_is_not_shown() {
+        for (verb, hidden, line) in [
+            ("update", "--rollback", "update web --rollback"),
+            ("status", "wide, json", "status -o json"),
+            ("driver", "--log-format", "driver --log-format json"),
+            ("wait", "ready=", "wait --for ready=web"),
+            ("wait", "generation", "wait --for generation=2"),
+            (
+                "ownership handoff",
+                "--fence",
+                "ownership handoff 7 --plan 3f9a1c07be42 --fence 3 --owner op:a --until 1 --to resume",
+            ),
+        ] {
+            assert!(!help(&format!("help {verb}")).contains(hidden), "{verb}");
+            command().try_get_matches_from(format!("levelhead {line}").split(' ')).unwrap();
+        }
+    }
+
+    #[test]
+    fn no_help_has_a_term_of_the_specification() {
+        let paths = groups().flat_map(|(_, entries)| entries).map(|entry| entry.path);
+        for path in paths.chain(["--all"]) {
+            let text = help(&format!("help {path}")).to_lowercase();
+            for term in ["fence", "generation", "swactor"] {
+                assert!(!text.contains(term), "{text}");
             }
         }
     }

@@ -5,7 +5,7 @@ use std::{env, fs, path::Path};
 use clap::{Arg, Command, builder::PossibleValue};
 use tui_text::help::{Entry, groups};
 
-use super::help::{command, paragraphs, summary};
+use super::help::{command, is_listed, paragraphs, summary};
 
 const UPDATE: &str = "LEVELHEAD_UPDATE_DOCS";
 const COMMAND: &str = "LEVELHEAD_UPDATE_DOCS=1 cargo xtask test reference_page";
@@ -25,7 +25,7 @@ fn page() -> String {
         sections.push(format!("## {heading}"));
         let mut links = Vec::new();
         for entry in entries {
-            if !entry.path.contains(' ') {
+            if is_listed(entry.path) {
                 links.push(format!("[`{0}`](#levelhead-{0})", entry.path));
             }
             sections.push(section(&root, &entry));
@@ -59,10 +59,10 @@ fn section(root: &Command, entry: &Entry) -> String {
     blocks.join("\n\n")
 }
 
-/// Lists the visible arguments that `is_listed` accepts, with the positional ones first.
-fn arguments(verb: &Command, is_listed: fn(&Arg) -> bool) -> String {
+/// Lists the visible arguments that `is_wanted` accepts, with the positional ones first.
+fn arguments(verb: &Command, is_wanted: fn(&Arg) -> bool) -> String {
     let mut args: Vec<&Arg> =
-        verb.get_arguments().filter(|arg| !arg.is_hide_set() && is_listed(arg)).collect();
+        verb.get_arguments().filter(|arg| !arg.is_hide_set() && is_wanted(arg)).collect();
     args.sort_by_key(|arg| !arg.is_positional());
     args.into_iter().map(argument).collect::<Vec<_>>().join("\n")
 }

@@ -218,9 +218,8 @@ impl Menu<'_> {
         let named = plan.demand.as_ref().is_some_and(|demand| demand.confirm == "name");
         let typed = if named { response } else { "yes".to_owned() };
         let source = Requester { face: Frontend::Console, who: who(), typed: Some(typed) };
-        let generation =
-            self.link.confirm(change, Consent::to(plan.hash), source).await?.generation;
-        print::note(format!("accepted as generation {generation}"));
+        self.link.confirm(change, Consent::to(plan.hash), source).await?;
+        print::note("the change was accepted");
         Ok(())
     }
 
@@ -293,10 +292,7 @@ fn status_counts(view: &RunView) -> impl Iterator<Item = String> {
 fn summary(view: &RunView) -> String {
     let held =
         if view.holds.is_empty() { String::new() } else { format!(", {} held", view.holds.len()) };
-    format!(
-        "{} of {} nodes ready{held}, generation {}, pass {}",
-        view.ready, view.want, view.generation, view.pass
-    )
+    format!("{} of {} nodes ready{held}, pass {}", view.ready, view.want, view.pass)
 }
 
 /// Prints an error without leaving the menu.

@@ -38,7 +38,7 @@ pub(crate) enum ChangeVerb {
         #[command(flatten)]
         reset: ResetFlags,
     },
-    /// Apply the file, or a plan that you reviewed earlier.
+    /// Apply the file, as `up` does, or a saved plan.
     Apply {
         #[command(flatten)]
         file: FileArg,
@@ -124,7 +124,9 @@ pub(crate) enum ChangeVerb {
         #[command(flatten)]
         change: ChangeFlags,
     },
-    /// Pause, resume or roll back a rolling update.
+    /// Pause or resume a rolling update.
+    // The parser's own line would show a hidden flag.
+    #[command(override_usage = "levelhead update [OPTIONS] <--pause|--resume> <GROUP>...")]
     Update {
         #[command(flatten)]
         what: UpdateAction,

@@ -43,9 +43,10 @@ pub(crate) enum ManageVerb {
         #[arg(long, value_name = "TIME", default_value = "0ms", value_parser = duration)]
         pace: Duration,
         /// Format of the log on stderr.
-        #[arg(long, default_value = "text")]
+        #[arg(long, default_value = "text", hide = true)]
+        #[arg(conflicts_with_all = ["background", "stop", "hand_over"])]
         log_format: LogFormat,
-        /// Copy the output of all nodes to stdout, as JSON with `--log-format json`.
+        /// Copy the output of all nodes to stdout, as JSON with --json.
         #[arg(long, conflicts_with_all = ["background", "stop"])]
         logs: bool,
         #[command(flatten)]

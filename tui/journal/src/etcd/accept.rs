@@ -66,7 +66,7 @@ fn copy(journal: &JournalLocation) -> String {
         let reader = read_journal(journal.paths.dir()).ok()?;
         let (shape, pass) = (reader.shape().ok()??, reader.passes(1).ok()?.pop()?);
         let (generation, at) = (shape.shape.generation, style::time(pass.at));
-        Some(format!("generation {generation}, last pass {} at {at}", pass.pass))
+        Some(format!("change {generation}, last pass {} at {at}", pass.pass))
     };
     read().unwrap_or_else(|| "none".to_owned())
 }

@@ -140,14 +140,18 @@ pub fn wait_condition(text: &str) -> Result<WaitCondition, String> {
         None if text == "converged" => Ok(WaitCondition::Converged),
         None if text == "driver" => Ok(WaitCondition::Driver),
         Some(("generation", n)) => {
-            let n: u64 = n.parse().map_err(|_bad| format!("`{n}` is not a generation number"))?;
+            let n: u64 =
+                n.parse().map_err(|_bad| format!("`{n}` is not the number of a change"))?;
             Ok(WaitCondition::Generation(Generation::new(n)))
         }
         Some(("ready", group)) => {
             let group = group.parse().map_err(|error: IdError| error.to_string())?;
             Ok(WaitCondition::Ready(vec![group]))
         }
-        _ => Err("expected converged, generation=N, ready=GROUP or driver".to_owned()),
+        _ => {
+            Err("expected converged or driver; to wait for a group, name it without --for"
+                .to_owned())
+        }
     }
 }
 
@@ -161,14 +165,13 @@ pub struct UpdateAction {
     /// Continue a paused update.
     #[arg(long)]
     pub(crate) resume: bool,
-    /// Go back to the previous revision.
-    #[arg(long)]
+    /// Go back to the previous revision, as `levelhead rollback GROUP` does.
+    #[arg(long, hide = true)]
     pub rollback: bool,
 }
 
 impl UpdateAction {
     pub const RESUME: Self = Self { pause: false, resume: true, rollback: false };
-    pub const ROLLBACK: Self = Self { pause: false, resume: false, rollback: true };
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

@@ -223,13 +223,10 @@ fn no_changes(plan: &Plan) -> String {
 }
 
 fn footer(plan: &Plan) -> String {
-    let generations = format!("generation {} -> {}", plan.base, plan.target);
     if plan.offline {
-        format!(
-            "offline: based on the journal only ({generations}); the nodes were not inspected, \
-             so this plan cannot be applied"
-        )
+        "offline: based on the journal only; the nodes were not inspected, so this plan cannot be applied"
+            .to_owned()
     } else {
-        format!("plan {}  {generations}", plan.hash)
+        format!("plan {}", plan.hash)
     }
 }

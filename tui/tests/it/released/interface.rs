@@ -10,6 +10,13 @@ use serde_json::Value;
 use super::fixtures::{fixture, released_run};
 use crate::support::world::World;
 
+/// The flags that still work although the help shows another spelling, each with the words that follow it.
+const UNLISTED: [(&str, &str, &[&str]); 3] = [
+    ("update", "--rollback", &[]),
+    ("driver", "--log-format", &["json"]),
+    ("ownership handoff", "--fence", &["1"]),
+];
+
 /// Sends `METHOD PATH` with an empty body, and returns the response.
 fn request(world: &World, route: &str, is_stream: bool) -> String {
     let mut socket = UnixStream::connect(world.state().join("control.sock")).unwrap();
@@ -47,7 +54,13 @@ fn every_command_keeps_its_flags_and_variables() {
         let help = world.expect(0, &words).out;
         let named: Vec<&str> = help.split([' ', '\n', ',', '=', '[']).collect();
         for flag in flags.split(' ') {
-            assert!(named.contains(&flag), "`levelhead {verb}` has lost {flag}");
+            match UNLISTED.iter().find(|unlisted| (unlisted.0, unlisted.1) == (verb, flag)) {
+                Some((.., value)) => {
+                    let verb: Vec<&str> = verb.split(' ').collect();
+                    world.expect(0, &[&verb[..], &[flag], value, &["--help"]].concat());
+                }
+                None => assert!(named.contains(&flag), "`levelhead {verb}` has lost {flag}"),
+            }
         }
     }
 }

@@ -10,7 +10,7 @@ use tui_session::{
         values::UpdateAction,
     },
     context::Context,
-    output::exit::Outcome,
+    output::exit::{Failure, Outcome},
 };
 
 pub(crate) async fn run(
@@ -45,18 +45,23 @@ pub(crate) struct Rollback {
 
 pub(crate) async fn roll_back(context: &Context, args: Rollback) -> Outcome {
     let Rollback { groups, to, change } = args;
-    // An update in progress is reversed as an operation, which also checks the restored nodes.
-    if to.is_none() && !groups.is_empty() {
-        context.migrate_journal()?;
-        let view = context.query(query::Run).await?;
-        let is_updating =
-            |name: &GroupId| view.groups.iter().any(|it| it.group == *name && it.update.is_some());
-        if groups.iter().all(is_updating) {
-            return run(context, UpdateAction::ROLLBACK, UpdateArgs { groups, change }).await;
-        }
-    }
     let names = groups.iter().map(|group| format!(" {group}"));
     let words: String = names.chain(to.map(|number| format!(" --to {number}"))).collect();
-    let (edit, words) = (Edit::Restore { groups, to }, format!("rollback{words}"));
-    entry::run(context, edit, &words, &change.how, &change.flags).await
+
+    // An update in progress is reversed as an operation, which also checks the restored nodes.
+    let edit = if to.is_none() && !groups.is_empty() && are_updating(context, &groups).await? {
+        Edit::Rollback { groups }
+    } else {
+        Edit::Restore { groups, to }
+    };
+    entry::run(context, edit, &format!("rollback{words}"), &change.how, &change.flags).await
+}
+
+async fn are_updating(context: &Context, names: &[GroupId]) -> Result<bool, Failure> {
+    context.migrate_journal()?;
+    let view = context.query(query::Run).await?;
+    let is_updating = |name: &GroupId| {
+        view.groups.iter().any(|group| group.group == *name && group.update.is_some())
+    };
+    Ok(names.iter().all(is_updating))
 }

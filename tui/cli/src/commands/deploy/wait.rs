@@ -125,7 +125,7 @@ fn verdict(context: &Context, condition: &WaitCondition, view: &RunView) -> Opti
         WaitCondition::Driver => view.driver.is_some(),
         WaitCondition::Converged => converged,
         WaitCondition::Generation(wanted) if view.generation > *wanted => {
-            let text = format!("generation {wanted} was superseded by {}", view.generation);
+            let text = format!("change {wanted} was superseded by {}", view.generation);
             return Some(Err(Failure::new(Exit::NotConverged, text).hint("levelhead status")));
         }
         WaitCondition::Generation(wanted) => converged && view.generation == *wanted,
@@ -162,8 +162,7 @@ fn report(context: &Context, view: &RunView) -> Outcome {
             "want": view.want, "ready": view.ready,
         }))?;
     } else {
-        let RunView { generation, want, ready, .. } = view;
-        print::line(format!("generation {generation}: {ready} of {want} nodes ready"));
+        print::line(format!("{} of {} nodes ready", view.ready, view.want));
     }
     Ok(Exit::Done)
 }

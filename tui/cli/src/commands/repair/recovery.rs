@@ -89,7 +89,7 @@ fn listed(view: &RecoveryView) -> Vec<String> {
     if let Some(owner) = &view.owner {
         let drives = if owner.drives { "running since" } else { "has exited; started" };
         lines.push(format!(
-            "owner: process {} on {} {drives} {}, fence {}",
+            "owner: process {} on {} {drives} {}, term {}",
             owner.pid,
             owner.host,
             style::time(owner.since),
@@ -135,7 +135,7 @@ fn modes(modes: &[RecoveryVerb]) -> Option<String> {
 fn head(one: &RecoveryOperationView) -> Vec<String> {
     let mut lines = vec![
         format!("operation {} of {}: {}, {}", one.id, one.group, one.status, one.direction),
-        format!("  plan {}, fence {}, since {}", one.plan, one.fence, style::time(one.opened_at)),
+        format!("  plan {}, term {}, since {}", one.plan, one.fence, style::time(one.opened_at)),
         format!("  goal: {}", one.goals),
         format!("  checkpoint {}", checkpoint(&one.checkpoint)),
     ];

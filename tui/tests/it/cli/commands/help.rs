@@ -69,7 +69,7 @@ fn every_command_has_a_manual_page() {
     assert!(!named("-node").exists(), "a hidden verb has no page");
     let wait = fs::read_to_string(named("-wait")).unwrap();
     assert!(wait.contains(".SH EXAMPLES\n"), "{wait}");
-    assert!(wait.contains("generation=N") && wait.contains("timeout"), "{wait}");
+    assert!(wait.contains("converged") && wait.contains("timeout"), "{wait}");
     match Command::new("man").args(["-l", named("-wait").to_str().unwrap()]).output() {
         Ok(read) => assert!(read.status.success(), "{read:?}"),
         Err(_) => crate::skip::missing("man"),

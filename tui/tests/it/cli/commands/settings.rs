@@ -67,7 +67,7 @@ fn accessible_console_uses_numbered_menus() {
     say("\n3\n1\n0\n", "Type web to apply");
     say("no\n", "nothing was changed");
     say("\n3\n1\n3\n", "Apply this plan?");
-    say("1\n", "accepted as generation 2");
+    say("1\n", "the change was accepted");
     until_true("it is done", || world.status()["ready"] == 3);
     say("\n6\nweb-2\n", "web-2: Running: ");
     say("\n3\n9\n", "9 is not one of the choices");

@@ -30,8 +30,8 @@ pub(crate) struct HandoffArgs {
     /// Hash of the plan that started the operation (at least its first 12 digits).
     #[arg(long, value_name = "HASH")]
     pub(crate) plan: HashPrefix,
-    /// Fence number of the expired lease.
-    #[arg(long, value_name = "NUMBER")]
+    /// The term of the expired lease. Each new driver has a higher one.
+    #[arg(long = "term", alias = "fence", value_name = "NUMBER")]
     pub(crate) fence: u64,
     /// The current owner.
     #[arg(long, value_name = "CONTROLLER")]

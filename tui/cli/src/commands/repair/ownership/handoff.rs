@@ -78,7 +78,7 @@ pub(crate) fn run(context: &Context, args: &HandoffArgs) -> Outcome {
         return Ok(Exit::Done);
     }
     print::line(format!(
-        "operation {operation} now belongs to {} (fence {}, action {}), with {} attempts",
+        "operation {operation} now belongs to {} (term {}, action {}), with {} attempts",
         done.lease.owner, done.lease.fence, done.target, done.attached
     ));
     // The next driver performs the requested action.

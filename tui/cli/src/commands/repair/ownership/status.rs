@@ -68,7 +68,7 @@ fn show_unreadable(context: &Context, unreadable: &[Unreadable]) -> Result<(), F
 fn show(context: &Context, leases: &[LeaseRow], owned: &[Ownership], now: Timestamp) {
     print::line(format!(
         "{:<10} {:<20} {:<24} {:>6}  LEASE",
-        "OPERATION", "GROUP", "OWNER", "FENCE"
+        "OPERATION", "GROUP", "OWNER", "TERM"
     ));
     for row in leases {
         let left = row.lease.ends(now).since(now).get();
@@ -88,7 +88,7 @@ fn show(context: &Context, leases: &[LeaseRow], owned: &[Ownership], now: Timest
     }
     print::line(format!(
         "\n{:<20} {:>4} {:<16} {:>6} {:<24} STATE",
-        "NODE", "TRY", "PROVIDER", "FENCE", "OWNER"
+        "NODE", "TRY", "PROVIDER", "TERM", "OWNER"
     ));
     for row in owned {
         print::line(format!(
@@ -139,7 +139,7 @@ fn states(row: &Ownership) -> String {
 /// The complete command that takes the operation over.
 fn handoff(context: &Context, row: &LeaseRow, target: HandoffTarget) -> String {
     context.command(&format!(
-        "ownership handoff {} --plan {} --fence {} --owner {} --until {} --to {target}",
+        "ownership handoff {} --plan {} --term {} --owner {} --until {} --to {target}",
         row.operation,
         row.plan,
         row.lease.fence,

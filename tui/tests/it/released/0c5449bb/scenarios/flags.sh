@@ -10,6 +10,17 @@ names() {
     grep -Po '^  \K-\w(?=[, ]|$)' /mnt/tmp/help
     grep -Po 'possible values: \K[^]]+' /mnt/tmp/help | tr -d ' ' | tr , '\n'
     grep -Po '^ +- \K[\w-]+(?=:|$)' /mnt/tmp/help
+
+    # The help shows another spelling of these, so they count if the parser takes them.
+    case $* in
+    '') quietly levelhead -o json version && echo json ;;
+    driver)
+        quietly levelhead driver --log-format text --help && printf '%s\n' '--log-format <' text 'default: text'
+        quietly levelhead driver --log-format json --help && echo json
+        ;;
+    update) quietly levelhead update --rollback --help && echo --rollback ;;
+    'ownership handoff') quietly levelhead "$@" --fence 1 --help && echo '--fence <' ;;
+    esac
 }
 words levelhead names
 given man --dir man
