@@ -22,7 +22,7 @@ use tui_session::{
         exit::{Exit, Failure, Outcome},
         print, style,
     },
-    remote_command,
+    project_file, remote_command,
     target::Target,
 };
 use tui_text::command_hint::CommandHints;
@@ -40,7 +40,7 @@ use super::{
     },
     verbs::{change::ChangeVerb, manage::ManageVerb},
 };
-use crate::verbs::inspect::InspectVerb;
+use crate::{interactive::dev, verbs::inspect::InspectVerb};
 
 /// Serves a driver on an SSH host. The caller supplies it, so that this crate links no provider.
 pub type ServeHost = fn() -> std::io::Result<()>;
@@ -143,7 +143,7 @@ fn convert_project(verb: &Verb, target: &Target<'_>) -> Result<(), Failure> {
 fn advice_for_group(verb: &Verb, file: &Path) -> Option<String> {
     let group: GroupId = file.to_str()?.parse().ok()?;
     let Verb::Run(RunVerb::Change(verb)) = verb else { return None };
-    if file.is_file() || !Path::new("cluster.toml").is_file() {
+    if file.is_file() || !project_file::shown(Path::new("cluster.toml")).is_file() {
         return None;
     }
     if matches!(verb, ChangeVerb::Down(_)) {
@@ -296,7 +296,7 @@ fn standalone(verb: StandaloneVerb, target: &Target<'_>, serve_host: ServeHost) 
         StandaloneVerb::Init(args) => init::run(&args, global, catalogue),
         StandaloneVerb::Import(args) => import::run(&args, global.json, catalogue),
         StandaloneVerb::Validate { file } => {
-            let hints = CommandHints::new(&file.file, None)
+            let hints = CommandHints::new(&project_file::shown(&file.file), None)
                 .with_inputs(&global.inputs.overlay, &global.inputs.env_file);
             validate::run(&file.file, global, catalogue)
                 .map_err(|failure| failure.with_run_flags(&hints))
@@ -347,7 +347,8 @@ fn on_run(verb: RunVerb, target: &Target<'_>) -> Result<ExitCode, Failure> {
         }
         // With `--exec`, it exits with its command's status.
         RunVerb::Change(ChangeVerb::Dev(args)) => {
-            runtime.block_on(Box::pin(tui_dev::run(target, &args))).map(ExitCode::from)
+            let console = if args.console { dev::prepare(target.global)? } else { None };
+            runtime.block_on(Box::pin(tui_dev::run(target, &args, console))).map(ExitCode::from)
         }
         RunVerb::Change(verb) => runtime.block_on(verb.run(target)).map(print::code),
         RunVerb::Inspect(InspectVerb::Port(Port { name, number: Some(port), .. })) => {

@@ -34,6 +34,6 @@ pub mod sync;
 mod tests;
 mod watcher;
 
-pub use command::{Dev, run};
+pub use command::{Console, Dev, run};
 pub use index::{Paths, Scope};
 pub use watcher::{WatchError, Watcher};

@@ -14,7 +14,10 @@ use reconciler_core::{
     resource::ResourceStatus,
     tree::CollectTree as _,
 };
-use tui_session::output::{print, resource_text};
+use tui_session::output::{
+    divert::{self, Diverted},
+    print, resource_text,
+};
 use tui_text::{node_status::NodeStatus, quotes::brief};
 
 use super::{project::Project, selection::names};
@@ -93,6 +96,7 @@ fn summary(project: &Project, files: &Paths) -> String {
 }
 
 pub fn saved(project: &Project, files: &Paths, action: &str) {
+    divert::send(Diverted::Saved);
     print::note(format!("{} changed; {action}", summary(project, files)));
 }
 
@@ -188,7 +192,10 @@ impl Report {
         self.general = general.into_iter().collect_tree();
         for node in view.nodes.iter().filter(|node| project.needed.contains(&node.slot.group)) {
             if let Some(line) = self.news(node) {
-                lines.push(hints.text(&line));
+                // The console has a row for each node.
+                if !divert::is_active() {
+                    lines.push(hints.text(&line));
+                }
                 self.last_start = Some(Instant::now());
             }
         }

@@ -348,8 +348,12 @@ fn check_platform(job: &Job, image: &str, wanted: &str) -> io::Result<()> {
 
 /// Runs `command` with all its output on standard error.
 fn show(command: &mut Command) -> io::Result<()> {
-    let mut child =
-        command.stdout(io::stderr()).spawn().map_err(|error| not_started(command, &error))?;
+    match tui_session::output::divert::pipe()? {
+        Some(pipe) => command.stdout(pipe.try_clone()?).stderr(pipe),
+        None => command.stdout(io::stderr()),
+    };
+
+    let mut child = command.spawn().map_err(|error| not_started(command, &error))?;
     let _watchdog = Watchdog::of_process(child.id());
     let status = child.wait()?;
     if status.success() {

@@ -58,6 +58,7 @@ fn scrolled(model: &Model, width: usize, height: usize) -> usize {
             | Popup::Invalid { top, .. }
             | Popup::Trace { top, .. }
             | Popup::Report { top, .. }
+            | Popup::Unloaded { top, .. }
             | Popup::Pass { top, .. },
         ) => *top,
         Some(Popup::Operations(list)) => {
@@ -128,6 +129,11 @@ fn content(model: &Model, popup: &Popup, width: usize) -> Content {
         Popup::Trace { trace, .. } => super::trace::content(model, trace, width),
         Popup::Report { title, lines, .. } => Content {
             title: title.clone(),
+            body: preformatted(model, lines, width),
+            foot: keys(model, &[("Esc", "close")]),
+        },
+        Popup::Unloaded { lines, .. } => Content {
+            title: "Save not loaded".to_owned(),
             body: preformatted(model, lines, width),
             foot: keys(model, &[("Esc", "close")]),
         },

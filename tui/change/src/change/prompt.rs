@@ -4,7 +4,7 @@ use std::io::{self, BufRead as _, Write as _};
 
 use driver_protocol::Plan;
 use executor_util::task::spawn_blocking;
-use tui_session::output::{escape, exit::Failure, print};
+use tui_session::output::{divert, escape, exit::Failure, print};
 
 /// Returns the word that confirmed the plan, or `None` if the user declined or stdin is not a
 /// terminal.
@@ -43,6 +43,10 @@ pub async fn ask_yes(question: &str) -> Result<bool, Failure> {
 
 /// The answer to `question`, or `None` if stdin is not a terminal.
 async fn read(question: String) -> Result<Option<String>, Failure> {
+    if divert::is_active() {
+        print::note("cannot ask for confirmation in the console; quit, and start `dev` again");
+        return Ok(None);
+    }
     if !tui_session::remote_command::terminals().0 {
         print::note("cannot ask for confirmation: stdin is not a terminal; use --yes or --confirm");
         return Ok(None);

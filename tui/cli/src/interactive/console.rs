@@ -46,31 +46,36 @@ use tui_session::{
     },
     context::{Context, who},
     output::{
+        divert::Diverted,
         exit::{Exit, Failure, Outcome, chain},
         print,
     },
     settings,
     signals::{StopSignals, exit_of},
 };
-use tui_text::command_hint::CommandHints;
 
 use crate::interactive::{
-    accessible, edits, fact_feed,
+    accessible, dev, edits, fact_feed,
     feed::{self, Outlets},
     link::Link,
     local_access::LocalAccess,
     log_feed,
     opening::{self, Offer, Opening},
-    programs,
+    programs::{self, Owner},
 };
 
-pub(crate) async fn run(context: &Arc<Context>, flags: &ConsoleFlags) -> Outcome {
+/// `of_dev` has the messages of the `dev` whose screen this is.
+pub(crate) async fn run(
+    context: &Arc<Context>,
+    flags: &ConsoleFlags,
+    of_dev: Option<mpsc::UnboundedReceiver<Diverted>>,
+) -> Outcome {
     let read_only = flags.read_only || (context.remote.is_some() && !flags.write);
-    if flags.accessible || is_set(std::env::var_os("ACCESSIBLE")) {
+    if is_accessible(flags) {
         let talk = async |link: &Link, offer| lines(context, link, read_only, offer).await;
         return Box::pin(with_link(context, flags, talk)).await;
     }
-    if !std::io::stdout().is_terminal() || std::env::var_os("TERM").is_none_or(|t| t == "dumb") {
+    if !has_terminal() {
         let failure = Failure::new(Exit::Usage, "the console needs a terminal");
         return Err(failure.hint("`levelhead watch` prints changes as plain lines"));
     }
@@ -93,7 +98,7 @@ pub(crate) async fn run(context: &Arc<Context>, flags: &ConsoleFlags) -> Outcome
             keys,
             sync: !flags.no_sync,
         };
-        shown(context, link, options, (record, offer)).await
+        shown(context, link, options, (record, offer), of_dev).await
     };
     Box::pin(with_link(context, flags, show)).await
 }
@@ -137,9 +142,15 @@ async fn with_link(
     outcome
 }
 
-/// True if an environment variable is set to anything but the empty string or `0`.
-fn is_set(value: Option<std::ffi::OsString>) -> bool {
-    value.is_some_and(|value| !value.is_empty() && value != "0")
+pub(super) fn is_accessible(flags: &ConsoleFlags) -> bool {
+    let variable = std::env::var_os("ACCESSIBLE");
+    flags.accessible || variable.is_some_and(|value| !value.is_empty() && value != "0")
+}
+
+pub(super) fn has_terminal() -> bool {
+    let is_capable =
+        std::env::var_os("TERM").is_some_and(|term| !term.is_empty() && term != "dumb");
+    is_capable && std::io::stdout().is_terminal()
 }
 
 /// The accessible console: one line per change, and numbered menus on stdin.
@@ -202,7 +213,7 @@ pub(crate) async fn replay(
         embedded: false,
         offset: offset(),
         who: who(),
-        place: CommandHints::new(file, global.state_dir.as_deref()),
+        place: global.hints(file),
         // The recording has its own key bindings.
         keys: Keymap::default(),
         sync: !flags.no_sync,
@@ -255,6 +266,7 @@ async fn shown(
     link: &Link,
     options: Options,
     (record, offer): (Option<File>, Option<Offer>),
+    of_dev: Option<mpsc::UnboundedReceiver<Diverted>>,
 ) -> Outcome {
     let (shown, snapshots) = watch::channel(Connection::Connecting);
     let (requests, requests_rx) = mpsc::unbounded_channel();
@@ -273,6 +285,8 @@ async fn shown(
     let mut features = task::spawn(fact_feed::feed(link.clone(), interest, messages.clone()));
     let mut offering =
         task::spawn(show_offer(link.clone(), offer, snapshots.clone(), messages.clone()));
+    let owner = if of_dev.is_some() { Owner::Dev } else { Owner::Console };
+    let relay = Box::pin(dev::relay(of_dev, messages.clone()));
     let results = messages.clone();
     let local = LocalAccess::of(context);
     let mut serve = task::spawn(serve(
@@ -290,7 +304,8 @@ async fn shown(
         biased;
         ended = Box::pin(console) => ended,
         // It ends only after the console has.
-        () = Box::pin(programs::serve(context, link, launches, results)) => Ok(()),
+        () = Box::pin(programs::serve(context, link, owner, launches, results)) => Ok(()),
+        () = relay => Ok(()),
         never = search => match never {},
     };
     offering.abort();

@@ -1,8 +1,15 @@
 //! Reads the working copy for the console: finds edits that are not running yet, and prepares their
 //! deploy. That takes other threads, so that a large folder or a build delays no key or signal.
 
-use std::{convert::Infallible, io, sync::Arc, time::Duration};
+use std::{
+    convert::Infallible,
+    io,
+    path::PathBuf,
+    sync::Arc,
+    time::{Duration, SystemTime},
+};
 
+use driver_config::stand_in;
 use driver_protocol::history::PendingEdits;
 use executor_util::task::spawn_blocking;
 use tokio::{
@@ -16,6 +23,7 @@ use tui_model::model::{
 use tui_release::Intent;
 use tui_session::{
     context::Context,
+    known_runs::KnownRun,
     output::{
         exit::{Exit, Failure},
         print,
@@ -37,6 +45,7 @@ pub(crate) async fn feed(
     messages: UnboundedSender<Finished>,
 ) -> Infallible {
     let phase_of = |interest: &Option<Interest>| interest.as_ref().map(|interest| interest.phase);
+    let mut checked = SystemTime::now();
     while is_here(context) && interest.wait_for(Option::is_some).await.is_ok() {
         let phase = phase_of(&interest.borrow());
         let began = Instant::now();
@@ -45,11 +54,36 @@ pub(crate) async fn feed(
             // The footer reports an invalid file.
             Err(failure) => tracing::debug!("cannot search for edits: {}", failure.message),
         }
+        if let Some(report) = saved_source(context, checked) {
+            checked = SystemTime::now();
+            drop(messages.send(report));
+        }
+
         let pause = (began.elapsed() * PAUSE_FACTOR).clamp(PAUSE_MIN, PAUSE_MAX);
         sleep(pause / PAUSE_KEPT).await;
         drop(timeout(pause, interest.wait_for(|next| phase_of(next) != phase)).await);
     }
     std::future::pending().await
+}
+
+/// Reports a Procfile or a Compose file that was saved after `checked`. Only `dev` watches those.
+fn saved_source(context: &Context, checked: SystemTime) -> Option<Finished> {
+    if !stand_in::is_used(&context.file) {
+        return None;
+    }
+
+    let is_saved = |source: &PathBuf| {
+        let saved = source.metadata().and_then(|found| found.modified());
+        saved.is_ok_and(|saved| (checked..SystemTime::now()).contains(&saved))
+    };
+    let source = driver_import::project_files(context.file.parent()?).into_iter().find(is_saved)?;
+    if KnownRun::read(context.paths.dir())?.shape.origin().started_by_dev.is_some() {
+        return None;
+    }
+
+    let advice = "`levelhead up` applies it, and `levelhead dev --console` loads every save.";
+    let lines = vec![format!("{} has changed.", source.display()), context.hints.text(advice)];
+    Some(Finished::Report { title: "Edit not applied".to_owned(), lines })
 }
 
 pub(super) async fn find(context: &Arc<Context>) -> Result<PendingEdits, Failure> {

@@ -2,6 +2,7 @@
 
 pub(crate) mod accessible;
 pub(crate) mod console;
+pub(crate) mod dev;
 pub(crate) mod edits;
 pub(crate) mod fact_feed;
 pub(crate) mod feed;

@@ -2,7 +2,7 @@
 //!
 //! | The run | A driver starts | The console shows the plan of |
 //! |---|---|---|
-//! | New, and all on this machine | At once, and applies the file | |
+//! | New, with a cluster file, and all on this machine | At once, and applies the file | |
 //! | Up, and all on this machine | At once, for the stored shape | The file, if it was edited |
 //! | Any other | With a confirmed plan | The file if it is not applied, or else the stored shape |
 
@@ -22,6 +22,9 @@ use tui_session::{
 };
 
 use super::{edits, link::Link};
+
+const IGNORES_SAVES: &str =
+    "the console reloads nothing when you save; `levelhead dev --console` does";
 
 #[derive(Default)]
 pub(crate) struct Opening {
@@ -62,9 +65,9 @@ pub(crate) async fn open(context: &Context, pace: Duration) -> Result<Opening, F
     let reread = if edits::is_here(context) { reread(context) } else { None };
     let context = reread.as_ref().unwrap_or(context);
 
-    let is_auto = context.loaded.confirm == Confirm::Auto;
+    // Nobody wrote a Procfile for Levelhead, so opening a viewer beside one does not ask to run it.
+    let is_auto = context.loaded.confirm == Confirm::Auto && !stand_in::is_used(&context.file);
     if live.is_blank() && is_auto && is_local(context, &providers_of(&context.loaded.shape, &[])) {
-        lookup::keep_preview()?;
         let session = Session::of_viewer(context, StartMode::Driving, pace)?;
         return Ok(Opening { session: Some(session), offer: None });
     }
@@ -125,7 +128,11 @@ fn offer_of_file(context: &Context) -> Option<Offer> {
     }
 
     match tui_release::file_edit(context, Intent::Deploy { message: None }) {
-        Ok(edit) => Some(Offer { edit, remarks: tui_release::source_remarks(context) }),
+        Ok(edit) => {
+            let mut remarks = tui_release::source_remarks(context);
+            remarks.extend(stand_in::is_used(&context.file).then(|| IGNORES_SAVES.to_owned()));
+            Some(Offer { edit, remarks })
+        }
         // The run can still be looked at, and the key that loads the file reports this again.
         Err(failure) => {
             print::note(format!("warning: cannot plan the file: {}", failure.message));

@@ -19,6 +19,7 @@ use tui_session::{
     config_file::{ConfigFile, Purpose},
     context::Context,
     output::{exit::Failure, print},
+    project_file,
 };
 use tui_volume::volume;
 
@@ -26,10 +27,19 @@ use super::{
     edits, file_copy::FileCopy, line_diff, link::Link, local_access::LocalAccess, reports,
 };
 
+/// The command that the user has started.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Owner {
+    Console,
+    /// It applies the file by itself, with its own policy and only for its groups.
+    Dev,
+}
+
 /// Runs the console's programs one at a time. Dropping the future ends the current one.
 pub(crate) async fn serve(
     context: &Arc<Context>,
     link: &Link,
+    owner: Owner,
     mut launches: mpsc::UnboundedReceiver<Launch>,
     messages: mpsc::UnboundedSender<Finished>,
 ) {
@@ -42,6 +52,9 @@ pub(crate) async fn serve(
                 Ok(found) => Finished::Found(found),
                 Err(failure) => Finished::Message(failure.message),
             },
+            Program::Ship if owner == Owner::Dev => {
+                Finished::Message("`dev` applies the file each time that you save it".to_owned())
+            }
             Program::Ship => edits::ship(context)
                 .await
                 .unwrap_or_else(|failure| Finished::Message(failure.message)),
@@ -70,7 +83,7 @@ pub(crate) async fn serve(
                 }
             }
             Program::Editor { fresh } => {
-                edit(context, fresh).await.unwrap_or_else(Finished::Message)
+                edit(context, owner, fresh).await.unwrap_or_else(Finished::Message)
             }
         };
         // The console may have exited.
@@ -119,16 +132,26 @@ async fn attach(context: &Context, name: &str) -> String {
 }
 
 /// Lets the user edit a copy of the file, and loads the result. An error is a message for them.
-async fn edit(context: &Context, fresh: bool) -> Result<Finished, String> {
-    let copy = LocalAccess::of(context).file_copy().map_err(|refusal| refusal.message)?;
-    let file = context.file.display();
-    if driver_config::stand_in::is_used(&context.file) {
-        return Err(format!("there is no {file} to edit; `levelhead init --project` writes it"));
-    }
-    let aside = copy.prepare(fresh).map_err(|error| format!("cannot copy {file}: {error}"))?;
-    let aside = aside.map(|path| format!("your earlier edit is kept in {}", path.display()));
+async fn edit(context: &Context, owner: Owner, fresh: bool) -> Result<Finished, String> {
     let mut named = ["VISUAL", "EDITOR"].into_iter().filter_map(|name| std::env::var(name).ok());
     let editor = named.find(|it| !it.trim().is_empty()).unwrap_or("vi".to_owned());
+
+    // `dev` loads the save, so this needs neither a copy nor a plan.
+    if owner == Owner::Dev {
+        let status = run_editor(&editor, &project_file::shown(&context.file)).await;
+        return match status {
+            Ok(status) if status.success() => Ok(Finished::Message("left the editor".to_owned())),
+            Ok(status) => Err(format!("{editor} failed ({status})")),
+            Err(error) => Err(format!("cannot run {editor}: {error}")),
+        };
+    }
+
+    let copy = LocalAccess::of(context).file_copy().map_err(|refusal| {
+        [refusal.message].into_iter().chain(refusal.hint).collect::<Vec<_>>().join("; ")
+    })?;
+    let file = context.file.display();
+    let aside = copy.prepare(fresh).map_err(|error| format!("cannot copy {file}: {error}"))?;
+    let aside = aside.map(|path| format!("your earlier edit is kept in {}", path.display()));
     let status = run_editor(&editor, copy.path()).await;
     let status = status.map_err(|error| format!("cannot run {editor}: {error}"))?;
     let (before, after) =

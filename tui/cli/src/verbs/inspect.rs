@@ -43,7 +43,7 @@ pub(crate) enum InspectVerb {
         groups: Vec<reconciler_core::id::GroupId>,
         #[command(flatten)]
         file: FileFlag,
-        /// Condition to wait for: `converged`, `generation=N`, `ready=GROUP` or `driver`.
+        /// Condition to wait for: `converged`, or `driver` for a driver to start.
         #[arg(long = "for", value_name = "CONDITION", default_value = "converged", value_parser = wait_condition)]
         what: WaitCondition,
         /// Exit with 75 if the condition is not met within this time.
@@ -135,9 +135,9 @@ impl InspectVerb {
             Self::Console { how, .. } => match &how.replay {
                 Some(record) => console::replay(target.global, target.file, &how, record).await,
                 None if how.read_only => {
-                    Box::pin(console::run(&target.lenient()?.into(), &how)).await
+                    Box::pin(console::run(&target.lenient()?.into(), &how, None)).await
                 }
-                None => Box::pin(console::run(&target.for_console()?.into(), &how)).await,
+                None => Box::pin(console::run(&target.for_console()?.into(), &how, None)).await,
             },
             Self::Names { what, .. } => names::run(&target.lenient()?, what).await,
         }

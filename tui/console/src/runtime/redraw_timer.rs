@@ -70,6 +70,7 @@ fn of_popup(model: &Model) -> Option<Millis> {
         | Popup::Pass { .. }
         | Popup::Trace { .. }
         | Popup::Report { .. }
+        | Popup::Unloaded { .. }
         | Popup::Invalid { .. }
         | Popup::WriteBack
         | Popup::BackUp(_)

@@ -3,7 +3,7 @@
 //! If nothing else runs, the run goes down, so that its ports are free and no helper process stays.
 //! Unlike with `down`, the logs are kept and no volume is reclaimed.
 
-use std::time::Duration;
+use std::{ops::ControlFlow, time::Duration};
 
 use driver_api::Update;
 use driver_client::DriverClient;
@@ -48,9 +48,33 @@ impl Signals {
             _ = self.hangup.recv() => Exit::Terminated,
         }
     }
+
+    /// Does `work`, unless a signal comes first.
+    pub(super) async fn interrupting<T>(
+        &mut self,
+        work: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<ControlFlow<Exit, T>, Failure> {
+        let outcome = tokio::select! {
+            biased;
+            exit = self.next() => return Ok(ControlFlow::Break(exit)),
+            outcome = work => outcome,
+        };
+
+        match outcome {
+            // A setup has seen the signal first. It must not count again, as a second Ctrl-C.
+            Err(failure) if matches!(failure.exit, Exit::Interrupted | Exit::Terminated) => {
+                Ok(ControlFlow::Break(self.next().await))
+            }
+            outcome => outcome.map(ControlFlow::Continue),
+        }
+    }
 }
 
 pub(super) async fn end(session: &mut Session<'_>, signals: &mut Signals) -> Result<(), Failure> {
+    if session.is_taken_down {
+        print::note("the run was taken down by another command");
+    }
+
     // A closed terminal sends several hangups, which must not kill.
     let stops = &mut signals.stops;
     let ended = tokio::select! {

@@ -4,7 +4,9 @@ mod ending;
 mod exec;
 mod news;
 mod saves;
+mod screen;
 mod session;
 mod verb;
 
+pub use screen::Console;
 pub use verb::{Dev, run};

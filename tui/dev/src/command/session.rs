@@ -28,6 +28,7 @@ use tui_session::{
     context::{Context, who},
     known_runs::KnownRun,
     output::{
+        divert::{self, Diverted},
         exit::{Exit, Failure},
         print,
     },
@@ -71,6 +72,9 @@ pub(super) struct Session<'a> {
     pub(super) started: Groups,
     /// The groups with a save that could not be loaded.
     pub(super) unloaded: Groups,
+    pub(super) is_taken_down: bool,
+    /// The time from which the output of nodes is shown.
+    since: jiff::Timestamp,
 }
 
 pub(super) fn ships(spec: &NodeSpec) -> bool {
@@ -116,6 +120,8 @@ impl<'a> Session<'a> {
             printing: JoinSet::new(),
             started: Groups::new(),
             unloaded: Groups::new(),
+            is_taken_down: false,
+            since: jiff::Timestamp::now(),
         };
         if args.exec.is_none() {
             session.watch()?;
@@ -137,38 +143,37 @@ impl<'a> Session<'a> {
         Ok(tui_session::attach::Session::open(self.context(), begin, Duration::ZERO).await?.link)
     }
 
-    /// Returns the exit code once the command of `--exec` has ended, the run was taken down from outside,
-    /// or nobody reads the output.
-    pub(super) async fn run(&mut self) -> Result<u8, Failure> {
-        let mut since = jiff::Timestamp::now();
+    /// Applies the file, and starts the groups.
+    pub(super) async fn start(&mut self) -> Result<DriverClient, Failure> {
         let edited = tui_release::edited(self.context());
         Box::pin(self.apply(None)).await.map_err(|failure| self.with_port_advice(failure))?;
-        let mut link = self.connect(StartMode::Driving).await?;
+
+        let link = self.connect(StartMode::Driving).await?;
         self.start_stopped(&link).await?;
         self.loops.note_reload(Instant::now());
         self.load_earlier_edits(&link, edited).await?;
+        Ok(link)
+    }
+
+    /// Returns the exit code once the command of `--exec` has ended, the run was taken down from outside,
+    /// or nobody reads the output.
+    pub(super) async fn follow(&mut self, mut link: DriverClient) -> Result<u8, Failure> {
+        // The console shows the output itself.
+        let prints_output = !divert::is_active();
         loop {
-            let mut query = LogQuery::default();
-            query.since = Some(since.as_microsecond());
-            if !self.args.names_or_file.is_empty() {
-                query.subjects = names(&self.project.needed);
+            if prints_output {
+                self.print_output(&link);
             }
-            self.printing = JoinSet::new();
-            self.printing.spawn_boxed(logs::follow(
-                link.clone(),
-                query,
-                self.context().global.json,
-            ));
             if let Some(command) = &self.args.exec {
                 return Box::pin(self.exec(&link, command)).await;
             }
-            since = Box::pin(self.serve(&link)).await?;
+            self.since = Box::pin(self.serve(&link)).await?;
             if print::is_stdout_closed() {
                 return Ok(0);
             }
             tokio::time::sleep(RECONNECT_PAUSE).await;
             if self.live().is_none_or(|live| live.origin().down) {
-                print::note("the run was taken down by another command");
+                self.is_taken_down = true;
                 self.started.clear();
                 return Ok(0);
             }
@@ -177,6 +182,17 @@ impl<'a> Session<'a> {
             }
             link = self.connect(StartMode::Driving).await?;
         }
+    }
+
+    fn print_output(&mut self, link: &DriverClient) {
+        let mut query = LogQuery::default();
+        query.since = Some(self.since.as_microsecond());
+        if !self.args.names_or_file.is_empty() {
+            query.subjects = names(&self.project.needed);
+        }
+
+        self.printing = JoinSet::new();
+        self.printing.spawn_boxed(logs::follow(link.clone(), query, self.context().global.json));
     }
 
     /// Loads saves and reports events until the output has to be opened again. Returns the time from
@@ -227,6 +243,7 @@ impl<'a> Session<'a> {
             if let Err(failure) = loaded {
                 print::failure(&self.target.with_hints(failure), self.context().global.json);
                 print::note("this save was not loaded; the next one tries again");
+                divert::send(Diverted::NotLoaded);
             }
             let follows_others =
                 !self.args.names_or_file.is_empty() && followed != self.project.needed;

@@ -1,15 +1,18 @@
 //! The arguments of `dev`, and its course from the start to Ctrl-C.
 
+use std::ops::ControlFlow::{Break, Continue};
+
 use reconciler_core::id::GroupId;
 use tui_project::lookup;
 use tui_session::{
     args::{flags::FileFlag, inputs::ResetFlags},
-    output::exit::{Exit, Failure},
+    output::exit::Failure,
     target::Target,
 };
 
 use super::{
     ending::{self, Signals},
+    screen::{self, Console},
     session::Session,
 };
 use crate::{checkouts, project::Project};
@@ -27,6 +30,9 @@ pub struct Dev {
     /// Run this shell command once everything is ready, then stop, and exit with its status.
     #[arg(long, value_name = "COMMAND")]
     pub(super) exec: Option<String>,
+    /// Show the console in place of the output. Quitting it does what Ctrl-C does.
+    #[arg(long, conflicts_with = "exec")]
+    pub console: bool,
     /// Start even if a volume or an address leads to the data of another checkout.
     #[arg(long)]
     force: bool,
@@ -45,22 +51,35 @@ impl Dev {
 }
 
 /// Returns the exit code.
-pub async fn run(target: &Target<'_>, args: &Dev) -> Result<u8, Failure> {
+pub async fn run(target: &Target<'_>, args: &Dev, console: Option<Console>) -> Result<u8, Failure> {
     lookup::announce(target.local("dev")?.file);
     let project = args.open(target)?;
     let _lock = project.lock()?;
     let _log = project.context.log()?;
     let mut signals = Signals::listen()?;
     let mut session = Session::new(target, project, args)?;
-    let outcome = tokio::select! {
-        biased;
-        exit = signals.next() => Ok(exit as u8),
-        outcome = Box::pin(session.run()) => match outcome {
-            // A setup has seen the signal first. It must not count again, as a second Ctrl-C.
-            Err(failure) if matches!(failure.exit, Exit::Interrupted | Exit::Terminated) => Ok(signals.next().await as u8),
-            outcome => outcome,
-        },
-    };
+
+    let outcome = Box::pin(develop(&mut session, &mut signals, console)).await;
     let ended = Box::pin(ending::end(&mut session, &mut signals)).await;
     ended.and(outcome)
+}
+
+async fn develop(
+    session: &mut Session<'_>,
+    signals: &mut Signals,
+    console: Option<Console>,
+) -> Result<u8, Failure> {
+    // The console opens afterwards, so that the start can show its builds and ask its questions.
+    let link = match signals.interrupting(Box::pin(session.start())).await? {
+        Continue(link) => link,
+        Break(exit) => return Ok(exit as u8),
+    };
+    if let Some(console) = console {
+        return screen::show(session, link, signals, console).await;
+    }
+
+    match signals.interrupting(Box::pin(session.follow(link))).await? {
+        Continue(code) => Ok(code),
+        Break(exit) => Ok(exit as u8),
+    }
 }

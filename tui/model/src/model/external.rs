@@ -87,6 +87,8 @@ pub enum Finished {
         /// The lines that `up` prints before its plan.
         remarks: Vec<String>,
     },
+    /// The lines in which `dev` says why it has not loaded a save. There are none at the next save.
+    Unloaded(#[serde(skip)] Vec<String>),
     /// The edited file has these errors.
     Invalid(#[serde(skip)] Vec<String>),
     /// The edited file is valid.

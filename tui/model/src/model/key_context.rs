@@ -20,6 +20,7 @@ impl Model {
                 | Popup::Pass { .. }
                 | Popup::Trace { .. }
                 | Popup::Report { .. }
+                | Popup::Unloaded { .. }
                 | Popup::Invalid { .. },
             ) => Context::Reading,
             Some(Popup::Operations(_)) => Context::Choice,

@@ -55,6 +55,11 @@ pub enum Popup {
         lines: Vec<String>,
         top: usize,
     },
+    /// The reason why `dev` has not loaded the last save.
+    Unloaded {
+        lines: Vec<String>,
+        top: usize,
+    },
     /// The errors in the edited cluster file.
     Invalid {
         errors: Vec<String>,
@@ -160,6 +165,7 @@ impl Popup {
             | Self::Invalid { top, .. }
             | Self::Trace { top, .. }
             | Self::Report { top, .. }
+            | Self::Unloaded { top, .. }
             | Self::Pass { top, .. } => Some(top),
             Self::Operations(_) | Self::BackUp(_) | Self::WriteBack | Self::Quit => None,
         }

@@ -2,6 +2,7 @@
 
 pub mod cost_text;
 pub mod deploy_text;
+pub mod divert;
 pub mod escape;
 mod etcd_error;
 pub mod exit;

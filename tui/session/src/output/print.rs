@@ -15,6 +15,7 @@ use tui_kit::style::ansi::Styled;
 use tui_text::quotes::Quotes;
 
 use super::{
+    divert::{self, Diverted},
     escape,
     exit::{Exit, Failure},
 };
@@ -73,6 +74,11 @@ pub fn output(source: &str, text: &str) {
     }
 }
 
+/// Prints a line of a child process that would otherwise write to stderr itself.
+pub(super) fn relay(text: &str) {
+    write_stderr(&escape::lines(&escape::short(Styled::parse(text).text())));
+}
+
 static QUOTES: Mutex<Quotes> = Mutex::new(Quotes::new());
 
 /// Prints a message on stdout, with any output that it quotes on further lines.
@@ -119,6 +125,10 @@ static DRAWN: Mutex<usize> = Mutex::new(0);
 
 /// The text takes the place of any progress, which is drawn below it the next time.
 fn write_stderr(text: &str) {
+    if divert::is_active() {
+        return divert::send(Diverted::Text(text.to_owned()));
+    }
+
     let mut drawn = locked(&DRAWN);
     let erase = erasing(std::mem::take(&mut drawn));
     drop(writeln!(io::stderr().lock(), "{erase}{}", crate::remote_command::shown(text)));

@@ -36,7 +36,8 @@ impl Progress {
     pub fn new(hints: &CommandHints) -> Self {
         let dumb = std::env::var_os("TERM").is_none_or(|term| term == "dumb");
         let ci = std::env::var_os("CI").is_some();
-        let terminal = io::stderr().is_terminal() && !dumb && !ci && !print::is_quiet();
+        let is_free = !print::is_quiet() && !super::divert::is_active();
+        let terminal = io::stderr().is_terminal() && !dumb && !ci && is_free;
         Self {
             terminal,
             active: BTreeSet::new(),

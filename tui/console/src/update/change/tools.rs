@@ -47,6 +47,18 @@ pub(crate) fn launch(model: &mut Model, program: Program) {
     }
 }
 
+/// Shows why `dev` has not loaded a save, until the next one. Without `lines`, that has come.
+fn show_unloaded(model: &mut Model, lines: Vec<String>) {
+    if lines.is_empty() {
+        model.popup.take_if(|popup| matches!(popup, Popup::Unloaded { .. }));
+        return;
+    }
+
+    // It replaces any other popup, or the user would take the old code for the new. The error comes last.
+    let top = lines.len().saturating_sub(usize::from(model.screen.height) / 2);
+    model.popup = Some(Popup::Unloaded { lines, top });
+}
+
 /// Handles the result of a program.
 pub(crate) fn finished(model: &mut Model, result: Finished) -> Vec<Cmd> {
     model.dirty = true;
@@ -69,6 +81,7 @@ pub(crate) fn finished(model: &mut Model, result: Finished) -> Vec<Cmd> {
             model.deploy_remarks = remarks;
             return plan::request_for(model, edit.map_or(Edit::None, |edit| *edit));
         }
+        Finished::Unloaded(lines) => show_unloaded(model, lines),
         Finished::Invalid(errors) => {
             model.file_diff = Some(Vec::new());
             model.popup = Some(Popup::Invalid { errors, top: 0 });

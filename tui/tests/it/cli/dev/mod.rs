@@ -1,6 +1,7 @@
 //! `levelhead dev`, and several checkouts of one project.
 
 mod checkouts;
+mod console;
 mod projects;
 mod saves;
 mod stops;

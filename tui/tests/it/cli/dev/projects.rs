@@ -3,7 +3,7 @@
 use super::support::Laptop;
 use crate::support::world::until_true;
 
-fn with_procfile(lines: &str) -> Laptop {
+pub(super) fn with_procfile(lines: &str) -> Laptop {
     let laptop = Laptop::new("");
     laptop.expect(0, "rm cluster.toml");
     laptop.write("Procfile", lines);
@@ -140,4 +140,22 @@ fn a_preview_of_an_edited_procfile_reaches_no_driver() {
     laptop.expect(0, "levelhead driver -d; levelhead wait");
     assert_eq!(laptop.ready(), "worker-0");
     laptop.expect(0, "$(levelhead plan | sed -n 's/^next: //p'); levelhead status | grep other-0");
+}
+
+#[test]
+fn messages_name_the_procfile_and_their_commands_work() {
+    let laptop = with_procfile("worker: sleep 600\n");
+    let all = "levelhead; levelhead validate; levelhead plan; $(levelhead plan | sed -n 's/^next: //p'); \
+               levelhead; levelhead driver -d; levelhead scale worker=2 --yes; levelhead status; \
+               levelhead doctor; levelhead explain worker; (mkdir src; cd src; levelhead down --dry-run); \
+               for words in 'export --write' 'file render' 'up worker' 'stop other'; do ! levelhead $words; done";
+    let text = laptop.expect(0, all);
+    assert!(!text.contains("cluster.toml"), "{text}");
+    for part in ["Procfile is valid", "count 1 in Procfile", " ../Procfile", "init --project"] {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+
+    laptop.write(".env", "A='\n");
+    let text = laptop.expect(65, "levelhead validate");
+    assert!(!text.contains("cluster.toml"), "{text}");
 }

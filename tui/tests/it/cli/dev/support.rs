@@ -54,6 +54,13 @@ impl Laptop {
         shell
     }
 
+    /// The line that gives an interactive shell the folder and the variables of `main`.
+    pub(crate) fn login(&self) -> String {
+        let binary = PathBuf::from(env!("CARGO_BIN_EXE_levelhead"));
+        let (programs, home) = (binary.parent().unwrap().display(), self.0.path().display());
+        format!("export PATH={programs}:$PATH XDG_STATE_HOME={home}; cd {home}/main; clear")
+    }
+
     /// Runs `script` in `main`, checks its exit code, and returns its output.
     pub(crate) fn expect(&self, expected: i32, script: &str) -> String {
         let output = self.shell(script).output().unwrap();
