@@ -63,6 +63,22 @@ fn tutorial_shows_the_whole_example_file() {
 }
 
 #[test]
+fn tutorials_procfile_works_as_printed() {
+    let Some(site) = Site::with_file(0, "cluster.toml") else { return };
+    let world = &site.world;
+    let Some(terminal) = Terminal::open(world, 200, 200) else { return };
+    let folder = world.dir().join("first");
+    fs::create_dir(&folder).unwrap();
+    fs::write(folder.join("Procfile"), blocks(TUTORIAL, "procfile")[0]).unwrap();
+
+    open_window(&terminal, world, "first", &folder);
+    terminal.enter(blocks(TUTORIAL, "sh")[0].trim());
+    terminal.shows(&["service web: 127.0.0.1:5000", "web-0 is running"]);
+    assert!(shell(world, "curl -fs 127.0.0.1:5000/Procfile").output().unwrap().status.success());
+    interrupt(&terminal, "first");
+}
+
+#[test]
 fn tutorial_works_as_printed() {
     let Some(site) = Site::with_file(0, "cluster.toml") else { return };
     let world = &site.world;
