@@ -97,7 +97,7 @@ pub enum HolderLife {
 
 /// Another controller holds the lease, and it has not expired.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{owner} holds it under fence {fence} for another {left} ms", left = .left.get())]
+#[error("{owner} holds it in term {fence} for another {left} ms", left = .left.get())]
 pub struct LeaseConflict {
     /// The holder.
     pub owner: ControllerId,

@@ -108,7 +108,7 @@ pub enum HandoffRefusal {
     #[error("its lease has not expired: {0}")]
     Held(#[from] LeaseConflict),
     /// The new fence is not higher than the current one.
-    #[error("fence {given} is not higher than the current fence {present}")]
+    #[error("term {given} is not higher than the current term {present}")]
     Fence {
         /// The new fence.
         given: Fence,

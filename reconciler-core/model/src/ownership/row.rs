@@ -100,9 +100,7 @@ pub enum OwnershipError {
         part: &'static str,
     },
     /// The controller's fence is older than the owner's.
-    #[error(
-        "cannot change {slot} under fence {found}: it is owned under the newer fence {present}"
-    )]
+    #[error("cannot change {slot} in term {found}: it is owned in the later term {present}")]
     Fence {
         /// The slot.
         slot: LogicalNodeId,

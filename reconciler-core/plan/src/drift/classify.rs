@@ -214,8 +214,13 @@ fn unaccounted(
         }
         if fence.is_some_and(|ours| owned.fence > ours) {
             let ours = fence.map(|fence| fence.to_string()).unwrap_or_default();
-            let both =
-                (format!("fence {ours} at most"), found.and(&format!(", fence {}", owned.fence)));
+            let expected =
+                Value::reworded(format!("term {ours} at most"), format!("fence {ours} at most"));
+            let theirs = owned.fence;
+            let both = (
+                expected,
+                found.and_reworded(&format!(", term {theirs}"), &format!(", fence {theirs}")),
+            );
             let reason = "a driver that this journal does not know created the node; check that \
                 the state directory, and any [store] and its prefix, are those of the run";
             out.push(Drift::new(subject, DriftKind::Fence, both, reason));

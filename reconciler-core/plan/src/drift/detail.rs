@@ -17,12 +17,14 @@ impl Value {
     }
 
     /// Adds `suffix` to both wordings.
-    pub(super) fn and(mut self, suffix: &str) -> Self {
-        self.text.push_str(suffix);
-        if let Some(stable) = &mut self.stable {
-            stable.push_str(suffix);
-        }
-        self
+    pub(super) fn and(self, suffix: &str) -> Self {
+        self.and_reworded(suffix, suffix)
+    }
+
+    /// Adds `text` for people, and `stable` in `detail`.
+    pub(super) fn and_reworded(self, text: &str, stable: &str) -> Self {
+        let before = self.stable.as_ref().unwrap_or(&self.text);
+        Self::reworded(format!("{}{text}", self.text), format!("{before}{stable}"))
     }
 
     /// The names of the parts of a spec or policy that differ.

@@ -36,7 +36,7 @@ pub(super) fn forbidden(record: &NodeRecord) -> Option<Drift> {
         ),
         HoldCode::NewerFence => (
             DriftKind::Fence,
-            Value::reworded("this driver's fence or an older one", "no newer fence than ours"),
+            Value::reworded("this driver's term or an earlier one", "no newer fence than ours"),
             "a newer driver may own the node",
         ),
         HoldCode::DuplicateIdentity => (

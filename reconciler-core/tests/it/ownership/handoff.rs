@@ -91,10 +91,7 @@ fn lease_cannot_be_taken_before_it_expires() {
     }
     let refused =
         handed(&claim(), 4, at(899_000)).expect_err("the lease has not expired").to_string();
-    assert_eq!(
-        refused,
-        "its lease has not expired: 1@here holds it under fence 3 for another 1000 ms"
-    );
+    assert_eq!(refused, "its lease has not expired: 1@here holds it in term 3 for another 1000 ms");
 }
 
 #[test]

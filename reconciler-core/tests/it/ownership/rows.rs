@@ -146,7 +146,7 @@ fn effect_with_a_wrong_identity_or_older_fence_is_refused() {
         (
             looks_up(2),
             OwnershipError::Fence { slot: slot("web-0"), found, present },
-            "cannot change web-0 under fence 2: it is owned under the newer fence 3",
+            "cannot change web-0 in term 2: it is owned in the later term 3",
         ),
     ];
     for (intent, error, message) in rows {
