@@ -62,9 +62,9 @@ impl StateRef<'_> {
         self.refuse_without_nodes(names, RunStateChange::Restart)?;
 
         let target = release::restarted(self.shape, &groups);
-        let named = target.groups().filter(|group| groups.contains(&group.group));
-        let powers =
-            named.map(|group| (group.group.clone(), started_if_stopped(&group.power, group.count)));
+        let restarted = target.groups().filter(|group| groups.contains(&group.group));
+        let powers = restarted
+            .map(|group| (group.group.clone(), started_if_stopped(&group.power, group.count)));
         Ok(target.with_power(powers.collect_tree()).at_generation(target.generation))
     }
 

@@ -355,12 +355,12 @@ impl<'de> Deserialize<'de> for crate::NodeView {
         Ok(match wait {
             Some(wait) => Self {
                 running_since,
-                exit,
-                pid,
                 wait,
                 blocked_by,
                 unsupervised,
                 location,
+                exit,
+                pid,
                 published,
                 ..released.into()
             },
