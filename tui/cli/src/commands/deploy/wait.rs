@@ -135,7 +135,7 @@ fn verdict(context: &Context, condition: &WaitCondition, view: &RunView) -> Opti
         },
     };
     if done {
-        return Some(report(context, view));
+        return Some(report(context, condition, view));
     }
     let old = matches!(condition, WaitCondition::Generation(wanted) if view.generation < *wanted);
     (view.state == RunState::Held && !old).then(|| Err(held(view)))
@@ -149,18 +149,29 @@ fn are_ready(names: &[GroupId], view: &RunView) -> Result<bool, Failure> {
             return Err(Failure::new(Exit::Invalid, text).hint("levelhead status"));
         };
 
+        // Its nodes will not become ready by themselves.
+        if group.want > 0 && group.off >= group.want {
+            let text = format!("group `{name}` is stopped");
+            return Err(Failure::new(Exit::Partial, text).hint(format!("levelhead start {name}")));
+        }
+
         let done = group.ready.max(group.completed.unwrap_or(0));
         are_ready &= done >= group.want.saturating_sub(group.off) || view.awaits_schedule(group);
     }
     Ok(are_ready)
 }
 
-fn report(context: &Context, view: &RunView) -> Outcome {
+fn report(context: &Context, condition: &WaitCondition, view: &RunView) -> Outcome {
     if context.global.json {
         print::json(&serde_json::json!({
             "state": view.state, "generation": view.generation, "pass": view.pass,
             "want": view.want, "ready": view.ready,
         }))?;
+    } else if let WaitCondition::Ready(names) = condition {
+        for group in view.groups.iter().filter(|group| names.contains(&group.group)) {
+            let done = group.ready.max(group.completed.unwrap_or(0));
+            print::line(format!("{}: {done} of {} nodes ready", group.group, group.want));
+        }
     } else {
         print::line(format!("{} of {} nodes ready", view.ready, view.want));
     }

@@ -62,6 +62,18 @@ fn json_log_has_each_stage_and_warns_of_a_crash() {
 }
 
 #[test]
+fn wait_for_a_stopped_group_fails_and_names_the_command_that_starts_it() {
+    let mut world = World::new(&(servers("web", 2) + &servers("db", 1)));
+    world.drive();
+    world.until_state("converged");
+    world.expect(0, &["stop", "web", "--yes"]);
+
+    assert_eq!(world.expect(0, &["wait", "db"]).out, "db: 1 of 1 nodes ready\n");
+    let refused = world.expect(72, &["wait", "web"]);
+    assert!(refused.next().starts_with("levelhead start web"), "{refused:?}");
+}
+
+#[test]
 fn driver_under_nohup_ignores_a_hangup() {
     let mut world = World::new(&servers("web", 1));
     world.run_under(vec!["nohup".to_owned()]);
