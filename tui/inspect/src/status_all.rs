@@ -67,7 +67,11 @@ fn state_dirs() -> Result<Vec<PathBuf>, Failure> {
     }
     let home = StatePaths::home().map_err(|error| Failure::new(Exit::Journal, chain(&error)))?;
     match fs::read_dir(&home) {
-        Ok(dirs) => Ok(dirs.filter_map(Result::ok).map(|dir| dir.path()).collect()),
+        Ok(dirs) => {
+            // A hidden folder, such as that of converted Procfiles, is not a run.
+            let is_run = |dir: &fs::DirEntry| !dir.file_name().to_string_lossy().starts_with('.');
+            Ok(dirs.filter_map(Result::ok).filter(is_run).map(|dir| dir.path()).collect())
+        }
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
         Err(error) => {
             Err(Failure::new(Exit::Journal, format!("cannot read {}: {error}", home.display())))

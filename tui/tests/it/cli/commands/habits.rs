@@ -92,6 +92,10 @@ fn spellings_of_other_tools_work_or_lead_to_the_right_command() {
     assert_eq!(world.pids().len(), 3);
     assert!(listed(&["status", "--all", "--prune"]), "a run with nodes stays listed");
 
+    fs::create_dir(home.path().join("levelhead/.converted")).unwrap();
+    let all = world.command(&["status", "--all"]).env("XDG_STATE_HOME", home.path()).output();
+    assert!(!String::from_utf8(all.unwrap().stdout).unwrap().contains(".converted"));
+
     world.expect(0, &["down", "-v", "--yes"]);
     assert!(listed(&["status", "--all"]));
     assert!(!listed(&["status", "--all", "--prune"]) && !listed(&["status", "--all"]));
