@@ -36,6 +36,14 @@ LATER_RELEASES = ["0.1.3", "0.1.4"]
 VERSION = re.findall(r'^version = "(.+)"', (HERE.parents[4] / "Cargo.toml").read_text(), re.M)[0]
 Steps = dict[str, tuple[str, Json]]
 
+# The default keys that changed when the console got one row of tabs. Settings that name them still load.
+REBOUND = {
+    *(f"keys.panes.{name}" for name in ("groups", "fleet", "passes", "events", "holds")),
+    *(f"keys.nodes.{name}" for name in ("services", "hosts", "volumes", "history")),
+    *(f"keys.nodes.list-{name}" for name in ("jobs", "problems")),
+    "keys.prompt.switch",
+}
+
 
 def read_output(file: Path) -> str:
     """The text of a file, with the recorded version in place of a later one."""
@@ -137,7 +145,8 @@ def matches(steps: Steps, script: Path, expected: Path) -> bool:
     if "config show" in patterns:
         # It prints a list, which gains an entry with each new key binding.
         for step in (patterns["config show"], steps["config show"][1]):
-            step["out"] = {"$includes": step["out"]}
+            kept = [row for row in step["out"] if row.get("setting") not in REBOUND]
+            step["out"] = {"$includes": kept}
     broken = 0
     for name, pattern in patterns.items():
         for difference in compare(pattern, steps[name][1] if name in steps else "missing"):
