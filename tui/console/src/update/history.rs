@@ -35,6 +35,12 @@ pub(super) fn step(model: &mut Model, direction: Direction) {
     match (next_to(history::passes(live), shown.pass, direction), direction) {
         (Some(pass), _) => enter(model, pass),
         (None, Direction::Backward) => model.flash("no earlier history is available"),
+        // The passes since then have changed nothing, and so are not recorded.
+        (None, Direction::Forward) if shown.pass < live.pass => {
+            let newest = Arc::clone(live);
+            model.past = None;
+            show(model, Some(newest));
+        }
         (None, Direction::Forward) => model.flash("already at the latest pass"),
     }
 }

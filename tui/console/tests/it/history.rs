@@ -92,6 +92,20 @@ fn history_view_stays_put_while_the_run_continues() {
 }
 
 #[test]
+fn paused_view_catches_up_with_a_pass_that_was_not_recorded() {
+    let mut console = Console::new(120, 36);
+    console.type_in(" ");
+    let mut later = run_view();
+    later.pass = PassNumber::new(419);
+    console.msg(Msg::Snapshot(Arc::new(later)));
+    console.assert_shows(&["PAUSED at pass 418", "1 behind"]);
+
+    console.type_in("]");
+    console.assert_shows(&["PAUSED at pass 419"]);
+    assert!(!text(&console).contains("behind"));
+}
+
+#[test]
 fn an_event_leads_to_its_pass() {
     let mut console = Console::new(120, 36);
     console.type_in("7");
