@@ -55,7 +55,7 @@ const LOOK: &[(&str, &str)] = &[
     ("q", "quit"),
 ];
 const CHANGE: &[(&str, &str)] = &[
-    ("+ -", "edit the count of the selected group; Enter applies it"),
+    ("+ -", "scale; then Enter applies it"),
     ("p", "show the plan in full"),
     ("r", "restart the selection, after a plan"),
     ("B", "roll back a deploy, after a plan"),
@@ -65,7 +65,7 @@ pub(super) fn first_page(model: &Model) -> Content {
     let changes = if model.options.read_only { &[] } else { CHANGE };
     let rows = changes.iter().chain(LOOK).map(|(usual, what)| {
         let key = model.keys(usual);
-        Line::of(Role::Strong, text::cell(&key, 10)).and(Role::Plain, *what)
+        Line::of(Role::Strong, text::cell(&key, 8)).and(Role::Plain, *what)
     });
     Content {
         title: "Help".to_owned(),

@@ -29,7 +29,7 @@ pub(super) fn content(model: &Model, operations: &Operations, width: usize) -> C
             Content { title, body, foot: close() }
         }
         Operations::Choice { list, at } => {
-            let foot = keys(model, &[("j k", "choose"), ("Enter", "preview"), ("Esc", "close")]);
+            let foot = keys(model, &[("Esc", "close"), ("Enter", "preview"), ("j k", "choose")]);
             Content { title, body: listed(theme, list, *at, width), foot }
         }
     }

@@ -21,7 +21,7 @@ pub(super) fn content(model: &Model, number: PassNumber, width: usize) -> Conten
         let zone = model.zone();
         let when = format!("{} {}, trigger: {}", zone.of_day(pass.at), zone.name(), pass.trigger);
         let counts = format!(
-            "{} observations, {} transitions, {} effects, {} failures, {}.{:03} ms",
+            "observations: {}, transitions: {}, effects: {}, failures: {}, time: {}.{:03} ms",
             pass.facts,
             pass.transitions,
             pass.effects,
@@ -38,6 +38,6 @@ pub(super) fn content(model: &Model, number: PassNumber, width: usize) -> Conten
         body.extend(wrapped(theme, Role::Plain, entry.trim_start(), width));
     }
 
-    let foot = keys(model, &[("[ ]", "previous / next pass"), ("c", "copy"), ("Esc", "close")]);
+    let foot = keys(model, &[("Esc", "close"), ("[ ]", "previous / next pass"), ("c", "copy")]);
     Content { title: format!("Pass {number}"), body, foot }
 }

@@ -41,7 +41,7 @@ pub(super) fn draw(model: &Model, buf: &mut Buffer, theme: Theme, screen: Rect) 
     if (more > 0 || top > 0)
         && let Some(mut pen) = Pen::new(buf, theme, edge(area), 0)
     {
-        let label = if more == 0 { " end ".to_owned() } else { format!(" {more} more ") };
+        let label = if more == 0 { " end ".to_owned() } else { format!(" {more} more: PgDn ") };
         pen.put(Role::Strong, &label);
     }
 }

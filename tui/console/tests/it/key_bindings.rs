@@ -72,7 +72,7 @@ fn footer_help_and_popups_show_the_current_bindings() {
     assert!(shown(&console).contains("Ctrl-P shows it in full"), "{}", shown(&console));
     console.key(Key::Char('?'));
     let help = shown(&console);
-    assert!(help.contains("Ctrl-P    show the plan"), "{help}");
+    assert!(help.contains("Ctrl-P  show the plan"), "{help}");
     assert!(help.contains(". close"), "the popup footer shows it too: {help}");
     console.key(Key::Esc);
     assert!(console.model.has_popup(), "Esc no longer closes it");

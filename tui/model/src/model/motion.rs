@@ -55,16 +55,27 @@ impl Model {
     /// The node of row `index`, if it is moving and does not wait for an operator or a lost host.
     fn changing_node(&self, index: usize) -> Option<&NodeView> {
         let node = self.rows.nodes(self.shown.as_deref()?, index, 1).next()?;
-        let is_stuck = node.hold.is_some() || node.is_unreachable();
-        (self.past.is_none() && !is_stuck && self.is_moving(node)).then_some(node)
+        (self.past.is_none() && !is_stuck(node) && self.is_moving(node)).then_some(node)
     }
 
+    /// True if the row may give its place to a changing node.
+    fn is_steady(&self, index: usize) -> bool {
+        let Some(view) = self.shown.as_deref() else { return true };
+        let has_trouble = self.rows.nodes(view, index, 1).any(is_stuck);
+        !has_trouble && self.changing_node(index).is_none()
+    }
+
+    /// Failing nodes come first, and then those that changed last.
     pub(super) fn changing_rows(&self) -> Vec<usize> {
-        let mut rows: Vec<_> = (0..self.rows.len())
-            .filter_map(|index| Some((Reverse(self.changing_node(index)?.since), index)))
-            .collect();
+        let mut rows = Vec::new();
+        for index in 0..self.rows.len() {
+            if let Some(node) = self.changing_node(index) {
+                rows.push((node.last_error.is_none(), Reverse(node.since), index));
+            }
+        }
+
         rows.sort_unstable();
-        rows.into_iter().take(CHANGING_MAX).map(|(_, index)| index).collect()
+        rows.into_iter().take(CHANGING_MAX).map(|(.., index)| index).collect()
     }
 
     /// The rows of a fleet table with room for `height`, each with its index.
@@ -84,7 +95,7 @@ impl Model {
         }
         let cursor = self.fleet.at();
         let mut steady: Vec<usize> =
-            window.clone().filter(|index| *index != cursor && !is_changing(index)).collect();
+            window.clone().filter(|index| *index != cursor && self.is_steady(*index)).collect();
         steady.sort_by_key(|index| Reverse(index.abs_diff(cursor)));
         let count = hidden.len().min(steady.len()).min(height / 2);
         steady.truncate(count);
@@ -110,4 +121,8 @@ impl Model {
     fn motion_time(&self) -> Timestamp {
         if self.paused { self.paused_at } else { self.shown_time() }
     }
+}
+
+fn is_stuck(node: &NodeView) -> bool {
+    node.hold.is_some() || node.is_unreachable()
 }

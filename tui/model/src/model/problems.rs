@@ -10,7 +10,7 @@ use reconciler_core::{
     time::Timestamp,
 };
 use tui_kit::style::layout::Tab;
-use tui_text::{quotes, report};
+use tui_text::{node_status, quotes, report};
 
 use super::table::Item;
 use crate::model::{Model, RowId, facts::Facts};
@@ -161,11 +161,14 @@ impl List {
                 group.completed.is_some() && hold.group().as_ref() == Some(&group.group)
             };
             let table = view.groups.iter().any(is_job).then_some(Tab::Jobs);
-            let problem = self.add(
-                hold.subject.clone(),
-                format!("on hold ({}): {}", hold.code.as_str(), hold.text),
-                table,
-            );
+
+            // A narrow screen cuts the line, so the cause comes first. A held node has no next retry.
+            let node = view.nodes.iter().find(|node| node.slot.to_string() == hold.subject);
+            let cause = node.and_then(|node| node_status::failure(node, |_| String::new()));
+            let cause = cause.as_deref().unwrap_or("on hold");
+            let text = format!("{cause} ({}): {}", hold.code.as_str(), hold.text);
+
+            let problem = self.add(hold.subject.clone(), text, table);
             problem.about = row_of(&hold.subject);
             problem.next = Some(hold.way_out.clone());
             problem.is_hold = true;

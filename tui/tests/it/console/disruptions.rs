@@ -49,7 +49,7 @@ fn large_paste_does_not_stall_the_console() {
     // Outside a field, the same paste only moves the selection. The key after it still works.
     terminal.type_in(&paste[1..]);
     terminal.press(&["?"]);
-    terminal.shows(&["edit the count of the selected group"]);
+    terminal.shows(&["scale; then Enter applies it"]);
     terminal.press(&["Escape"]);
     // A key sent right after it would be read as Alt plus that key.
     terminal.shows(&["web-0", "CONVERGED"]);

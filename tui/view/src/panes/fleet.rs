@@ -33,6 +33,7 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
         heading(&mut pen, columns);
     }
 
+    let mut heading_above = None;
     for (at, (index, row)) in rows.iter().enumerate() {
         let Some(mut pen) = Pen::new(buf, theme, area, at.saturating_add(1)) else { break };
         let is_selected = *index == model.fleet.at();
@@ -43,10 +44,13 @@ pub(crate) fn draw(model: &Model, view: &RunView, buf: &mut Buffer, area: Rect) 
             Row::Group(at) => {
                 let Some(group) = view.groups.get(*at) else { continue };
                 group_row(&mut pen, model, view, group, columns, count);
+                heading_above = Some(&group.group);
             }
             Row::Node(at) => {
                 let Some(node) = view.nodes.get(*at) else { continue };
-                name(&mut pen, node, columns, model.rows.is_lone(*at));
+                // A changing node may be shown without its heading, and must not look like another group's.
+                let is_astray = heading_above.is_some_and(|group| *group != node.slot.group);
+                name(&mut pen, node, columns, is_astray || model.rows.is_lone(*at));
                 node_row(&mut pen, model, node, columns, count);
             }
         }

@@ -277,7 +277,8 @@ const fn tab_hints(tab: Tab) -> (&'static [Hint], &'static [Hint]) {
 /// The hints for the open tab or the logs, the most useful first.
 fn hints(model: &Model) -> Vec<Hint> {
     let keys = &model.options.keys;
-    let may_change = !model.options.read_only && model.past.is_none();
+    let is_connected = !matches!(model.link, Link::Lost(_));
+    let may_change = is_connected && !model.options.read_only && model.past.is_none();
     let (changes, views) = tab_hints(model.tab);
 
     let mut hints = Vec::new();
