@@ -165,7 +165,7 @@ fn intent_with_a_wrong_identity_or_older_fence_is_refused() {
     assert!(
         refused(&Intent { attempt: elsewhere.attempt, ..destroys(2, fence) }).contains("attempt")
     );
-    assert!(refused(&destroys(2, Fence::new(0))).contains("newer fence"));
+    assert!(refused(&destroys(2, Fence::new(0))).contains("later term"));
     row.intended(&destroys(2, fence), &owner).unwrap();
 }
 
