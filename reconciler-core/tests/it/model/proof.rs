@@ -71,7 +71,13 @@ impl<'a> GroupView<'a> {
             let end = ready_since(r).map(|at| at.after(spec.policy.update.observation));
             r.revision == spec.revision && end > Some(update.since)
         };
-        self.lacking_proof().filter(is_new).collect()
+        // An edit that leaves nothing to prove counts at once, and not only when the node has its new policy.
+        let needs_none = spec.policy.update.observation.get() == 0
+            && spec.policy.probes.is_empty()
+            && update.since >= self.state.watched_since();
+        let is_excused = |r: &&NodeRecord| needs_none && r.policy != spec.policy;
+
+        self.lacking_proof().filter(is_new).filter(|r| !is_excused(r)).collect()
     }
 
     /// The nodes that lack proof, and that the move of a ready node waits for.

@@ -224,6 +224,37 @@ fn recreate_after_a_failed_rollback_waits_for_its_check() {
     assert!(waits.iter().any(|(.., wait)| *wait == Wait::SupplyCheck));
 }
 
+/// The world compares each pass with the reference model.
+#[test]
+fn observation_that_is_set_to_zero_during_an_update_ends_at_once() {
+    let mut world = begin();
+    world.settle().expect("the first nodes start");
+    world.checks.is_on = true;
+    let inputs = [
+        (Input::ListEnded(1), 2, None),
+        (Input::Shape(4, 0, true, 4), 1, Some(true)),
+        (Input::Pass(usize::MAX), 0, None),
+        (Input::SetRunState(0, RunRequest::On), 2, None),
+        (Input::Tick(1), 3, None),
+        (Input::Shape(3, 0, true, 0), 0, None),
+    ];
+    for (input, seconds, is_allowed) in inputs {
+        apply(&mut world, &input);
+        run(&mut world, seconds, |_, _| Fate::Succeed);
+        if let Some(is_allowed) = is_allowed {
+            world.end_checks(is_allowed);
+        }
+    }
+
+    for _ in 0..2 {
+        world.release_all();
+        world.advance(Millis::from_secs(3_600));
+        world.follow_checks();
+        world.end_checks(true);
+    }
+    run(&mut world, 3, |_, _| Fate::Succeed);
+}
+
 proptest! {
     #![proptest_config(config(32))]
 
