@@ -75,7 +75,7 @@ fn job_goes_back_when_the_update_of_its_release_fails() {
     deploy(0, 1);
     deploy(72, 2);
     let shown = world.expect(0, &["status"]).out;
-    let job = shown.lines().find(|line| line.starts_with("tick: runs "));
+    let job = shown.lines().find(|line| line.starts_with("tick: still runs "));
     assert!(job.is_some_and(|line| line.contains("together with `web`")), "{shown}");
     assert!(shown.contains("has failed") && !shown.contains("rolling back"), "{shown}");
     world.expect(0, &["run", "tick", "--yes"]);
