@@ -145,7 +145,7 @@ fn escape_cancels() {
     assert!(console.key(Key::Esc).is_empty());
     console.assert_shows(&["[-] 2 [+]", "+ - scale"]);
     assert!(console.key(Key::Enter).is_empty());
-    assert_eq!(counts_in(&console.type_in("+"))[0].1, 3, "it is planned anew");
+    assert_eq!(counts_in(&console.type_in("+"))[0].1, 3, "it is planned again");
 }
 
 #[test]
