@@ -29,7 +29,7 @@ pub const PATH_LEN_MAX: usize = 4_096;
 pub const HANDLE_FACTS_MAX: usize = 32;
 /// The highest `parallelism` that a file may give a provider or the whole run.
 pub const PROVIDER_PARALLELISM_MAX: u32 = 1_024;
-/// Most effects in flight at once: the specification's limit for a wave.
+/// An earlier limit on the effects in flight at once. [`PROVIDER_PARALLELISM_MAX`] has replaced it.
 pub const PARALLELISM_MAX: u32 = 32;
 /// The default number of effects in flight at once.
 pub const PARALLELISM_DEFAULT: u32 = 16;

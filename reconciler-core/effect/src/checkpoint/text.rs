@@ -14,7 +14,7 @@ use super::{
 };
 use crate::redact::Redacted;
 
-/// The maximum length of a checkpoint in bytes, as set by the specification.
+/// The maximum length of a checkpoint in bytes. A longer text is refused as damaged.
 pub const CHECKPOINT_LEN_MAX: usize = 255;
 
 /// A text is not a valid checkpoint.

@@ -14,7 +14,7 @@ use crate::{
     time::Millis,
 };
 
-/// A lifecycle command for one node. The specification defines exactly these six.
+/// A lifecycle command for one node. There are exactly these six, and hooks are not among them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum NodeManagerCommand {
     /// Allocate the node's resources without starting anything.

@@ -1,4 +1,4 @@
-//! `NodeManager` and `expand_node_group`, the per-node API of the cluster specification.
+//! `NodeManager` and `expand_node_group`, the API for a single node.
 
 use std::sync::Arc;
 

@@ -13,7 +13,7 @@ use reconciler_core::{
     fold::StepEnd,
 };
 
-/// The 27 checkpoints of the specification.
+/// Every checkpoint, with its class and lane.
 const ROWS: [(&str, Class, Lane); 27] = [
     ("intent-persisted", Class::Intent, Lane::Resume),
     ("web-0:effect-pending", Class::ForwardEffect, Lane::Reobserve),

@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn no_help_has_a_term_of_the_specification() {
+    fn no_help_has_an_internal_term() {
         let paths = groups().flat_map(|(_, entries)| entries).map(|entry| entry.path);
         for path in paths.chain(["--all"]) {
             let text = help(&format!("help {path}")).to_lowercase();

@@ -1,4 +1,4 @@
-//! Settings of nodes, groups and the cluster that are stored outside the specification's types.
+//! Settings of nodes, groups and the cluster that have no field in the released types.
 
 pub(crate) mod attachments;
 pub(crate) mod autoscale;
