@@ -53,3 +53,22 @@ impl Pacer {
         is_due
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::{AUDIT_AFTER_CHANGE, AUDIT_IDLE, Duration, Instant, Pacer};
+
+    #[test]
+    fn an_audit_repeats_and_comes_sooner_after_a_change() {
+        let mut pacer = Pacer::new(Duration::ZERO);
+        assert!(!pacer.take_audit());
+
+        pacer.audit_at = Instant::now();
+        assert!(pacer.take_audit());
+        assert!(!pacer.take_audit());
+        assert!(pacer.audit_at() <= Instant::now() + AUDIT_IDLE);
+
+        pacer.note_commit();
+        assert!(pacer.audit_at() <= Instant::now() + AUDIT_AFTER_CHANGE);
+    }
+}

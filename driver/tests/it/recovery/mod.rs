@@ -2,6 +2,7 @@
 
 mod crashes;
 mod handoff;
+mod intents;
 mod lanes;
 mod operations;
 mod shutdown;

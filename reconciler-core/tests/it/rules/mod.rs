@@ -5,6 +5,7 @@ mod brake_signals;
 mod brakes;
 mod cases;
 mod clock;
+mod inputs;
 mod jobs;
 mod large_fleets;
 mod run_state_table;
