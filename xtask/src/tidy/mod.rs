@@ -4,6 +4,7 @@ mod banned_code;
 mod banned_text;
 mod cycles;
 mod files;
+mod guarantees;
 mod layout;
 mod linux_only;
 mod own_text;

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 
-use super::{banned_code, banned_text, cycles, files, layout, linux_only, own_text};
+use super::{banned_code, banned_text, cycles, files, guarantees, layout, linux_only, own_text};
 use crate::{finding, shell::Shell};
 
 pub(crate) fn run(shell: &Shell) -> Result<()> {
@@ -14,6 +14,7 @@ pub(crate) fn run(shell: &Shell) -> Result<()> {
         cycles::check,
         own_text::check,
         linux_only::check,
+        guarantees::check,
     ];
     finding::report("tidy", rules.iter().flat_map(|rule| rule(&files)).collect())
 }
