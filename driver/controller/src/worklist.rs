@@ -1,4 +1,17 @@
 //! Tracks which slots need a decision, so that a pass costs only as much as what changed.
+//!
+//! A slot goes on the list when the observed state marks it as dirty, because its record changed or
+//! its timer expired. After its decision it leaves the list, unless it has to wait:
+//!
+//! | It waits for | It is kept in | It is decided again |
+//! |---|---|---|
+//! | A permit | `queued` | When a permit for its provider is free |
+//! | Capacity | `shortages` | After the next change of any slot |
+//! | Other slots | `parked` | When its condition is met |
+//! | Anything else outside its record | `work` | In every pass, and at `requeue_at` |
+//!
+//! Deciding these slots gives the same result as deciding all, provided that every change marks the
+//! slots that it affects. The event loop's periodic audit marks all slots, in case one was missed.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -90,6 +103,8 @@ impl Worklist {
         now: Timestamp,
     ) -> Option<(ReconcilePlan, Admissions)> {
         let StateRef { cluster, shape, providers, .. } = state;
+
+        // A slot that is decided now gets a new shortage below, if it still has one.
         let mut slots = std::mem::take(&mut self.work);
         for slot in slots.iter() {
             self.shortages.remove(&slot);
@@ -97,8 +112,10 @@ impl Worklist {
         self.parked.release(cluster, shape, &mut slots);
         self.queued.pop_into(&mut slots, permits);
         if slots.is_empty() {
+            tracing::trace!("not deciding: no slot is due");
             return None;
         }
+
         let mut plan = if let Some(shutdown) = &self.shutdown {
             shutdown.decide(cluster, shape, now, &slots)
         } else {
@@ -106,18 +123,32 @@ impl Worklist {
             self.probes = pass.probes;
             pass.plan
         };
+
+        // `admit` adds the slots that it refuses to `plan.waiting`. Take them out again: deciding
+        // them in every pass would make a burst cost the square of its size.
         let already_waiting = plan.waiting.len();
         let mut gate = CapacityGate::new(providers.declared(), cluster, &plan, now);
         let refused = self.queued.admit(&mut plan, cluster, &mut gate, permits);
         let (admissions, mut shortages) = gate.finish();
         plan.waiting.truncate(already_waiting);
-        for attempt in refused.into_iter().filter(|it| !shortages.contains_key(&it.slot)) {
+
+        for attempt in refused {
+            // A free permit is of no use to a slot that lacks capacity.
+            if shortages.contains_key(&attempt.slot) {
+                tracing::trace!(slot = %attempt.slot, "a command waits for capacity");
+                continue;
+            }
+
+            tracing::trace!(slot = %attempt.slot, "a command waits for a permit");
             self.queued.push(attempt);
         }
         self.shortages.append(&mut shortages);
+
         self.work = plan.waiting.drain(..).collect();
         self.parked.park(&mut plan.parked);
-        self.requeue_at = plan.requeue_at.filter(|_| !self.work.is_empty());
+        // The observed state keeps the timers of records. This one is for the slots that stay here.
+        self.requeue_at = if self.work.is_empty() { None } else { plan.requeue_at };
+
         Some((plan, admissions))
     }
 }
@@ -127,15 +158,21 @@ pub(crate) fn mark_changed(cluster: &mut ClusterState, shape: &ClusterShape, old
     let names: BTreeSet<GroupId> =
         old.groups().chain(shape.groups()).map(|group| group.group.clone()).collect_tree();
     let has_new_placement = old.placement() != shape.placement();
+
     for name in names {
-        let (before, after) = (old.group(&name), shape.group(&name));
-        let is_placed = |it: &ClusterShape| {
-            it.group(&name).is_some_and(|group| it.placement().places(&name, &group.spec))
-        };
-        if before != after || (has_new_placement && (is_placed(old) || is_placed(shape))) {
-            cluster.mark_group(&name, after.map_or(0, |group| group.count));
+        let wanted = shape.group(&name);
+
+        // Placement is declared outside the group, so an equal group can still be affected.
+        let may_move = has_new_placement && (is_placed(old, &name) || is_placed(shape, &name));
+        if may_move || old.group(&name) != wanted {
+            cluster.mark_group(&name, wanted.map_or(0, |group| group.count));
         }
     }
+}
+
+/// True if `shape` has the group `name`, and its placement applies to that group.
+fn is_placed(shape: &ClusterShape, name: &GroupId) -> bool {
+    shape.group(name).is_some_and(|group| shape.placement().places(name, &group.spec))
 }
 
 /// Marks every existing or declared slot as dirty.
@@ -144,6 +181,8 @@ pub(crate) fn mark_all(cluster: &mut ClusterState, shape: &ClusterShape) {
     for name in known {
         cluster.mark_group(&name, 0);
     }
+
+    // A declared slot may have no record yet.
     for group in shape.groups() {
         cluster.mark_group(&group.group, group.count);
     }

@@ -1,5 +1,13 @@
 //! Submits commits to the journal, and holds back the permits, replies and log lines that depend
 //! on them.
+//!
+//! 1. `submit` hands a commit to the store, and returns its ticket without waiting.
+//! 2. `flush` starts one sync for everything that was submitted.
+//! 3. `poll` takes the result of a commit, and sends the replies that waited for it.
+//! 4. `complete` returns that commit's intents, which are now durable, and lifts its barrier.
+//!
+//! So no intent, permit, confirmation or logged event gets ahead of the journal. This assumes that
+//! the store returns one result for each commit, in the order of submission.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -106,11 +114,13 @@ impl JournalWriter {
         resources: Vec<ResourceWrite>,
         events: Vec<LogEvent>,
     ) -> Ticket {
+        // The time in which the store had nothing to do must not count as a stall.
         if self.is_idle() {
             self.progressed = Instant::now();
         }
         self.open_commits += 1;
         self.submitted.0 += 1;
+
         // A schedule that fires also writes the shape, under the same generation.
         if let Some(row) = &commit.shape
             && self.generation != Some(row.shape.generation)
@@ -118,9 +128,10 @@ impl JournalWriter {
             self.generation = Some(row.shape.generation);
             self.shape = self.submitted;
         }
-        let ticket = match self.store.resources().filter(|_| !resources.is_empty()) {
-            Some(store) => store.submit_with(commit, resources),
-            None => self.store.submit(commit),
+
+        let ticket = match self.store.resources() {
+            Some(store) if !resources.is_empty() => store.submit_with(commit, resources),
+            Some(_) | None => self.store.submit(commit),
         };
         self.log.wait(ticket, events);
         ticket
@@ -212,19 +223,27 @@ impl JournalWriter {
         let committed = self.store.poll()?;
         self.progressed = Instant::now();
         self.open_commits = self.open_commits.saturating_sub(1);
-        while self.replies.0.front().is_some_and(|(ticket, _)| *ticket <= committed.ticket) {
-            let Some((_, reply)) = self.replies.0.pop_front() else { break };
-            reply(match &committed.result {
-                Ok(_) => Ok(()),
-                Err(error @ StoreError::PlanUsed(_)) => {
-                    Err(refuse(RefusalKind::Stale, error.to_string()))
-                }
-                Err(error) if error.is_refusal() => Err(journal_refusal(error)),
-                Err(error) => Err(self.failure(error)),
-            });
+
+        let last = committed.ticket;
+        while let Some((_, reply)) = self.replies.0.pop_front_if(|(ticket, _)| *ticket <= last) {
+            reply(self.answer_for(&committed));
         }
+
         self.log.settle(committed.ticket, committed.result.is_ok());
         Some(committed)
+    }
+
+    /// The answer to a client whose change was in `committed`.
+    fn answer_for(&self, committed: &Committed) -> Result<(), Refusal> {
+        match &committed.result {
+            Ok(_) => Ok(()),
+            // A plan is confirmed only once. The journal is sound, and the client needs a new plan.
+            Err(error @ StoreError::PlanUsed(_)) => {
+                Err(refuse(RefusalKind::Stale, error.to_string()))
+            }
+            Err(error) if error.is_refusal() => Err(journal_refusal(error)),
+            Err(error) => Err(self.failure(error)),
+        }
     }
 
     /// Returns the intents of a durable commit, and lifts its barrier.
@@ -236,14 +255,18 @@ impl JournalWriter {
         committed: Committed,
     ) -> Result<Vec<Durable<Intent>>, StoreError> {
         let is_barrier = self.barrier == Some(committed.ticket);
+
         let intents = match committed.result {
             Ok(intents) => intents,
+            // The store goes on after a refusal. The driver can too, unless later passes would build
+            // on steps that the journal does not have.
             Err(error) if error.is_refusal() && !is_barrier => {
                 tracing::error!(%error, "the journal refused a commit");
                 Vec::new()
             }
             Err(error) => return Err(error),
         };
+
         self.settled.0 += 1;
         if is_barrier {
             self.barrier = None;
@@ -278,6 +301,8 @@ impl JournalWriter {
         if !self.store.is_in_doubt() {
             return refusal;
         }
+
+        // The commit was sent to another machine, so the next leader may still carry it out.
         let is_fenced = matches!(error, StoreError::Fenced { .. });
         let cause = if is_fenced { "the driver has lost the lead" } else { &refusal.message };
         // Released clients take `Unavailable` for an exiting driver, and would repeat the change.

@@ -45,6 +45,8 @@ impl Operations {
 
     /// Turns a command or a hook into the intent of a step, and marks the step as pending in its
     /// record.
+    ///
+    /// Returns `None` if the step cannot begin. Nothing is changed then, and nothing may be sent.
     pub fn begin_step(
         &mut self,
         cx: &mut OperationContext<'_>,
@@ -53,26 +55,37 @@ impl Operations {
         admission: Option<Box<Admission>>,
         now: Timestamp,
     ) -> Option<Intent> {
-        let operation = self.of(&slot.group)?;
+        // Without an operation, no plan covers the step.
+        let Some(operation) = self.of(&slot.group) else {
+            tracing::debug!(%slot, "not starting a step: its group has no open operation");
+            return None;
+        };
+
         let record = cx.cluster.record(&slot)?.side(side)?;
-        let kind = action.kind();
-        let (attempt, provider) = (record.attempt, record.spec.provider.clone());
-        let timeout = action.timeout(&record.policy);
+        let attempt = record.attempt;
+        let provider = record.spec.provider.clone();
         let key = action.idempotency_key(attempt.uuid);
         let step = self.next_step;
         let fence = self.fence;
+
         // Leave time for the journal sync, the dispatcher's queue, and the drain before a stop.
-        let drains = cx.shape.services().filter(|_| action.stops_workload());
-        let drain = drains.map(|(_, service)| service.drain_limit()).max().unwrap_or(Millis::ZERO);
+        let timeout = action.timeout(&record.policy);
+        let drain = if action.stops_workload() { longest_drain(cx.shape) } else { Millis::ZERO };
         let deadline = now.after(timeout).after(QUEUE_SLACK).after(drain);
-        let pending = Pending { operation, step, command: kind, key, fence, deadline };
+
+        // A result counts only for the step that is pending in the record, so a step that the fold
+        // rejects must not be sent.
+        let pending = Pending { operation, step, command: action.kind(), key, fence, deadline };
         let sent = Fact::Dispatched { slot: slot.clone(), attempt, pending: pending.clone() };
         if !fold(cx.cluster, sent, now) {
+            tracing::debug!(%slot, "not starting a step: its record does not accept it");
             return None;
         }
+
         let is_inverse = self.get(&slot.group).is_some_and(Operation::goes_back);
         self.sent.note(&slot, &pending, is_inverse);
         self.next_step = step.next();
+
         Some(Intent {
             operation,
             step,
@@ -194,6 +207,11 @@ impl Operations {
             }
         }
     }
+}
+
+/// The longest time for which any service may drain a node.
+fn longest_drain(shape: &ClusterShape) -> Millis {
+    shape.services().map(|(_, service)| service.drain_limit()).max().unwrap_or(Millis::ZERO)
 }
 
 /// Describes the goal of an operation on `group`, for the journal.

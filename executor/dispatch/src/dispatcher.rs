@@ -1,7 +1,21 @@
 //! The dispatcher, which queues durable intents and starts each when its provider's limits allow.
 //!
-//! `perform` runs one effect, `inspect` runs one inspection or listing, and `observe` has the
-//! methods that request those.
+//! ```text
+//! dispatch ─▶ gate ─▶ provider's queue ─▶ rate limit ─▶ permit ─▶ perform ─▶ finish ─▶ Report
+//! ```
+//!
+//! 1. `dispatch` looks the step up in `dedup`. Only a new step goes on.
+//! 2. `gate` holds it back while its node drains, or while the nodes that it lists have no address.
+//! 3. `run_queue` waits for the provider's rate limit and a permit, and spawns a task for it.
+//! 4. `perform` calls the provider, and inspects the node afterwards.
+//! 5. `finish` keeps the result for a repeated dispatch, and reports it.
+//!
+//! A step that is rejected on the way ends in `finish` too. The dispatcher never retries a failed
+//! step: the reconciler decides what follows. It assumes that step ids rise, because it remembers only
+//! the latest results.
+//!
+//! Inspections and listings have a queue of their own. `inspect` runs one, and `observe` has the
+//! methods that request them.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -85,16 +99,18 @@ impl Dispatcher {
     ) -> Self {
         // Cached now, before an upgrade can move the binary.
         drop(executor_kit::executable::path());
+
         let most = usize::try_from(limits::PROVIDER_PARALLELISM_MAX).unwrap_or(usize::MAX);
         let parallelism = settings.parallelism.clamp(1, most);
         let permits = Permits::new(parallelism, providers.len());
         let providers = providers
             .into_iter()
             .enumerate()
-            .map(|(at, (name, provider))| {
-                (name.clone(), Arc::new(ThrottledProvider::new(name, provider, at)))
+            .map(|(index, (name, provider))| {
+                (name.clone(), Arc::new(ThrottledProvider::new(name, provider, index)))
             })
             .collect_tree();
+
         let secrets = settings.secrets.clone();
         let shared = Shared {
             run: settings.run,
@@ -133,12 +149,19 @@ impl Dispatcher {
         let proven = (intent.operation(), intent.step(), intent.fence());
         let intent = Arc::new(intent.redeem());
         let claimed = (intent.operation, intent.step, intent.fence);
+
         let identity = Identity::of(&intent);
         let shared = &self.shared;
         let admission = shared.ledger().admit(&identity);
         let failure = match admission {
-            Admission::InFlight => return,
+            // The first dispatch will report it.
+            Admission::InFlight => {
+                tracing::debug!(step = %identity.step, "not performing a step: it is in flight");
+                return;
+            }
+            // Like `reject`, this reports from a new task.
             Admission::Done(report) => {
+                tracing::debug!(step = %identity.step, "not performing a step: it has a result");
                 let shared = Arc::clone(shared);
                 task::spawn(async move { (shared.report)(Report::Effect(*report)) });
                 return;
@@ -147,10 +170,12 @@ impl Dispatcher {
                 FailureClass::Invalid,
                 &format!("step {} was already dispatched with a different request", identity.step),
             ),
+            // An ambiguous failure makes the driver inspect the node before it tries again.
             Admission::Forgotten => ambiguous(
                 FailureClass::Unavailable,
                 &format!("step {} is too old to tell whether it was performed", identity.step),
             ),
+            // The journal vouches only for the step that it has sealed.
             Admission::Fresh if proven != claimed => {
                 definite(FailureClass::Invalid, "the journaled intent belongs to a different step")
             }
@@ -159,6 +184,8 @@ impl Dispatcher {
                 return shared.queue_after_gate(intent);
             }
         };
+
+        // A rejected step counts as in flight too, until `finish` has reported it.
         shared.count_in_flight(&identity.provider);
         shared.reject(identity, failure);
     }
@@ -177,6 +204,7 @@ impl Dispatcher {
     pub fn available_permits_under(&self, limits: &EffectLimits) -> AvailablePermits {
         let own = |name| limits.providers.get(name).map(|limit| *limit as usize);
         self.shared.permits.set_own(self.shared.providers.keys().map(own).collect());
+
         let providers = self.shared.providers.iter();
         let busy = providers.map(|(name, at)| (name.clone(), at.in_flight.load(Ordering::SeqCst)));
         AvailablePermits::with_limits(self.shared.parallelism, busy.collect_tree(), limits)
@@ -191,18 +219,10 @@ impl Dispatcher {
         self.shared.closed.store(true, Ordering::SeqCst);
         self.shared.closing.notify_waiters();
         self.shared.reject_queued();
-        let idle = async {
-            loop {
-                let mut settled = std::pin::pin!(self.shared.settled.notified());
-                settled.as_mut().enable();
-                if self.in_flight() == 0 {
-                    return;
-                }
-                settled.await;
-            }
-        };
+
+        // No call may follow a provider's `close`, so the effects end first.
         let closed = async {
-            idle.await;
+            self.until_idle().await;
             for throttled in self.shared.providers.values() {
                 throttled.provider.close().await;
             }
@@ -212,24 +232,40 @@ impl Dispatcher {
             Err(_elapsed) => self.in_flight(),
         }
     }
+
+    /// Waits until every effect has been reported.
+    async fn until_idle(&self) {
+        loop {
+            // Register before the check, or the last effect could end unnoticed in between.
+            let mut settled = std::pin::pin!(self.shared.settled.notified());
+            settled.as_mut().enable();
+            if self.in_flight() == 0 {
+                return;
+            }
+            settled.await;
+        }
+    }
 }
 
 impl Shared {
-    /// Adds `job` to the matching queue of `throttled`.
+    /// Adds `job` to the matching queue of `throttled`, and starts that queue's worker if it has none.
     pub(super) fn enqueue(self: &Arc<Self>, throttled: &Arc<ThrottledProvider>, job: Job) {
         let kind = job.queue_kind();
         if throttled.queue(kind).push(job) {
-            let (shared, throttled) = (Arc::clone(self), Arc::clone(throttled));
+            let shared = Arc::clone(self);
+            let throttled = Arc::clone(throttled);
             task::spawn(async move { shared.run_queue(&throttled, kind).await });
         }
     }
 
+    /// Queues an effect that has passed the gate and counts as in flight.
     pub(super) fn queue_effect(self: &Arc<Self>, intent: Arc<Intent>) {
         let Some(throttled) = self.providers.get(&intent.provider) else {
             let message = format!("provider `{}` does not exist", intent.provider);
             let failure = definite(FailureClass::Invalid, &message);
             return self.reject(Identity::of(&intent), failure);
         };
+
         self.enqueue(throttled, Job::Effect(intent));
         if self.is_closed() {
             // This also covers a job that was queued just after shutdown drained the queues.
@@ -242,10 +278,14 @@ impl Shared {
         while throttled.queue(kind).keep_working() {
             throttled.rate_limit.take().await;
             let permits = self.permit(throttled, kind).await;
+
             // The provider may have requested a pause while this waited for the permit.
             if throttled.rate_limit.is_paused() {
+                tracing::debug!(provider = %throttled.name, "not starting a call during a pause");
                 continue;
             }
+
+            // The job stays queued until now, so that a shutdown can still withdraw it.
             if let Some(job) = throttled.queue(kind).pop() {
                 Arc::clone(self).start(Arc::clone(throttled), job, permits);
             }
@@ -289,6 +329,7 @@ impl Shared {
         };
     }
 
+    /// Empties all queues. Only effects must be reported, so the other jobs are dropped.
     fn reject_queued(self: &Arc<Self>) {
         let jobs = self.providers.values().flat_map(|throttled| {
             QueueKind::ALL.into_iter().flat_map(|kind| throttled.queue(kind).drain())
@@ -300,6 +341,7 @@ impl Shared {
         }
     }
 
+    /// Fails an effect that has not started, because of the shutdown.
     pub(super) fn withdraw(self: &Arc<Self>, intent: &Intent) {
         let message = "not started because the driver is shutting down";
         self.reject(Identity::of(intent), definite(FailureClass::Withdrawn, message));
@@ -308,6 +350,8 @@ impl Shared {
     /// Fails a step without performing it. The report is sent from a new task, because the caller
     /// may hold a lock that the sink needs.
     fn reject(self: &Arc<Self>, identity: Identity, failure: EffectFailure) {
+        tracing::debug!(step = %identity.step, class = ?failure.class, "not performing a step");
+
         let shared = Arc::clone(self);
         task::spawn(async move { shared.finish(&identity, Err(failure), None) });
     }
@@ -319,17 +363,21 @@ impl Shared {
         }
     }
 
+    /// Stores and reports the result of a step that counts as in flight.
     fn finish(&self, identity: &Identity, result: EffectResult, look: Option<Inspection>) {
         let Identity { step, attempt, kind: command, .. } = *identity;
         let slot = identity.slot.clone();
         let report = EffectReport { step, slot, attempt, command, result, look };
         self.ledger().settle(identity, &report);
+
         // Free the permit before reporting: the report wakes the next pass, which must see it as
         // free.
         if let Some(throttled) = self.providers.get(&identity.provider) {
             throttled.in_flight.fetch_sub(1, Ordering::SeqCst);
         }
         (self.report)(Report::Effect(report));
+
+        // The total falls only after the report, so that a shutdown which sees zero has them all.
         if self.in_flight.fetch_sub(1, Ordering::SeqCst) == 1 {
             self.settled.notify_waiters();
         }

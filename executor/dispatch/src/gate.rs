@@ -35,19 +35,25 @@ impl Dispatcher {
 impl Shared {
     /// Queues an effect that is counted as in flight, after any wait that it needs.
     pub(super) fn queue_after_gate(self: &Arc<Self>, intent: Arc<Intent>) {
-        let wait =
-            self.services.get().and_then(|it| it.drain(&intent).or_else(|| it.peers(&intent)));
-        let Some((wait, throttled)) = wait.zip(self.providers.get(&intent.provider).cloned())
-        else {
-            return self.queue_effect(intent);
-        };
+        let Some(services) = self.services.get() else { return self.queue_effect(intent) };
+        let wait = services.drain(&intent).or_else(|| services.peers(&intent));
+        let Some(wait) = wait else { return self.queue_effect(intent) };
+
+        // `queue_effect` rejects an unknown provider.
+        let throttled = self.providers.get(&intent.provider).cloned();
+        let Some(throttled) = throttled else { return self.queue_effect(intent) };
+        tracing::debug!(slot = %intent.slot, "an effect waits for a drain or for addresses");
+
+        // Beyond `UNCOUNTED_MAX`, an effect keeps its permit while it waits.
         let uncounted = Arc::clone(&self.uncounted).try_acquire_owned().ok();
         if uncounted.is_some() {
             throttled.in_flight.fetch_sub(1, Ordering::SeqCst);
             self.has_freed_permit.store(true, Ordering::SeqCst);
         }
+
         let shared = Arc::clone(self);
         task::spawn(async move {
+            // Subscribe before the check, or a shutdown could begin unnoticed in between.
             let closing = shared.closing.notified();
             if !shared.is_closed() {
                 tokio::select! {
@@ -57,6 +63,8 @@ impl Shared {
                     () = shared.kills.requested(&intent.slot.group) => {}
                 }
             }
+
+            // Count the effect again, because `finish` takes it off.
             throttled.in_flight.fetch_add(usize::from(uncounted.is_some()), Ordering::SeqCst);
             if shared.is_closed() { shared.withdraw(&intent) } else { shared.queue_effect(intent) }
         });

@@ -1,5 +1,9 @@
 //! Performs one effect: checks the fence, runs the preflights, calls the provider, and inspects the
 //! result.
+//!
+//! There is always a result. A call that times out is an ambiguous failure, since it may still take
+//! effect, and a provider that panics fails only its step. The inspection travels in the same report
+//! as the result, so the fold sees both at once.
 
 use std::{
     sync::{Arc, Mutex},
@@ -39,19 +43,30 @@ pub(super) async fn perform(
     if let Some(refusal) = fenced(shared, intent) {
         return (Err(refusal), None);
     }
-    // A leader's lease may run out during the preflights.
-    let refusal = preflight(shared, throttled, intent).await;
-    if let Some(refusal) = refusal.or_else(|| fenced(shared, intent)) {
+
+    if let Some(refusal) = preflight(shared, throttled, intent).await {
         return (Err(refusal), None);
     }
+
+    // A leader's lease may run out during the preflights.
+    if let Some(refusal) = fenced(shared, intent) {
+        return (Err(refusal), None);
+    }
+
     let kind = intent.action.kind();
     let result = normalised(kind, effect(shared, throttled, Arc::clone(intent)).await);
+
+    // The limit is the provider's, so all of its calls pause and not only this slot's.
     if let Err(EffectFailure { class: FailureClass::RateLimited { retry_after }, .. }) = &result {
         throttled.rate_limit.pause(Duration::from_millis(retry_after.get()));
     }
+
     if !needs_inspection(kind, &result) {
+        tracing::trace!(slot = %intent.slot, ?kind, "not inspecting after an effect");
         return (result, None);
     }
+
+    // The report waits for this inspection, so it does not queue. It delays later calls instead.
     throttled.rate_limit.charge();
     let inspection = inspect(shared, throttled, Arc::clone(intent)).await;
     (result, Some(inspection))
@@ -63,7 +78,8 @@ async fn inspect(
     throttled: &ThrottledProvider,
     intent: Arc<Intent>,
 ) -> Inspection {
-    let (run, provider) = (shared.run, Arc::clone(&throttled.provider));
+    let run = shared.run;
+    let provider = Arc::clone(&throttled.provider);
     let work = async move {
         provider.inspect(run, &intent.slot, intent.attempt, intent.action.lease()).await
     };
@@ -72,11 +88,15 @@ async fn inspect(
 
 /// Reads the current fence, and returns a failure if `intent` was written under another.
 fn fenced(shared: &Shared, intent: &Intent) -> Option<EffectFailure> {
-    let (now, expected) = ((shared.fence)(), intent.fence);
-    (now != expected).then(|| {
-        let text = format!("driver {expected} wrote the step, but driver {now} has taken over");
-        definite(FailureClass::Fenced, &text)
-    })
+    let current = (shared.fence)();
+    let expected = intent.fence;
+    if current == expected {
+        return None;
+    }
+
+    tracing::debug!(slot = %intent.slot, %current, "not performing a step of a replaced driver");
+    let text = format!("driver {expected} wrote the step, but driver {current} has taken over");
+    Some(definite(FailureClass::Fenced, &text))
 }
 
 /// Runs the preflights in order, and returns the first failure.
@@ -98,13 +118,13 @@ async fn preflight(
     None
 }
 
+/// Calls the provider within the intent's timeout, which begins here.
 async fn effect(
     shared: &Shared,
     throttled: &ThrottledProvider,
     intent: Arc<Intent>,
 ) -> EffectResult {
     let timeout = Duration::from_millis(intent.timeout.get()).min(TIMEOUT_MAX);
-    let report = Arc::clone(&shared.report);
     let ctx = EffectContext {
         run: shared.run,
         slot: intent.slot.clone(),
@@ -115,6 +135,9 @@ async fn effect(
         fence: intent.fence,
         deadline: (tokio::time::Instant::now() + timeout).into_std(),
     };
+
+    // The call owns all that it uses, because it may outlive its timeout.
+    let report = Arc::clone(&shared.report);
     let provider = Arc::clone(&throttled.provider);
     let notices = Arc::clone(&shared.notices);
     let kills = shared.kills.clone();
@@ -131,6 +154,7 @@ async fn effect(
         let action = filled.as_ref().unwrap_or(&intent.action);
         call(provider.as_ref(), &ctx, action, report, &notices, &kills).await
     };
+
     match within(timeout, work).await {
         Finish::Done(result) => result,
         Finish::TimedOut(rest) => {
@@ -140,12 +164,14 @@ async fn effect(
             let text = format!("timed out after {}", executor_util::duration::shown(timeout));
             Err(ambiguous(FailureClass::TimedOut, &text))
         }
+        // An inspection follows. If that fails too, the fold treats the outcome as unknown.
         Finish::Crashed(message) => {
             Err(definite(FailureClass::Crashed, &format!("the provider crashed: {message}")))
         }
     }
 }
 
+/// Calls the provider's method for `action`.
 async fn call(
     provider: &dyn Provider,
     ctx: &EffectContext,
@@ -161,6 +187,7 @@ async fn call(
             return Ok(EffectOutcome::Hooked(run.point));
         }
     };
+
     match command {
         NodeManagerCommand::CreateLease(request) => {
             let leased = provider.create_lease(ctx, request).await?;
@@ -204,6 +231,7 @@ async fn call(
 fn normalised(kind: ActionKind, result: EffectResult) -> EffectResult {
     let ActionKind::Command(command) = kind else { return result };
     let Err(EffectFailure { class: FailureClass::NotFound, .. }) = result else { return result };
+
     match command {
         CommandKind::DestroyLease => Ok(EffectOutcome::Released),
         CommandKind::CancelBootstrap => Ok(EffectOutcome::Cancelled),
@@ -221,6 +249,8 @@ fn needs_inspection(kind: ActionKind, result: &EffectResult) -> bool {
         // An endpoint lookup is itself an observation, and a hook's exit status is its only
         // evidence.
         Ok(outcome) => !matches!(outcome, EffectOutcome::Endpoint(_) | EffectOutcome::Hooked(_)),
+        // A definite failure changed nothing. But only an inspection shows whether a lease is gone,
+        // and a provider that crashed may have got part of the way.
         Err(failure) => {
             kind == CommandKind::DestroyLease
                 || failure.certainty == Certainty::Ambiguous
@@ -230,7 +260,8 @@ fn needs_inspection(kind: ActionKind, result: &EffectResult) -> bool {
 }
 
 fn session_sink(report: ReportSink, ctx: &EffectContext, session: SessionId) -> SessionSink {
-    let (slot, attempt) = (ctx.slot.clone(), ctx.attempt);
+    let slot = ctx.slot.clone();
+    let attempt = ctx.attempt;
     Arc::new(move |observation| {
         report(Report::Session { slot: slot.clone(), attempt, session, observation });
     })

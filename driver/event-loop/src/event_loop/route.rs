@@ -1,4 +1,16 @@
 //! Routes each message to the component that handles it.
+//!
+//! A report about a node becomes a fact in the queue, here or in the inventory or the probes. The
+//! next pass folds it, so the order of reports is kept and none of them causes a decision directly.
+//!
+//! A client's request goes through up to three stages, and may wait after each of the first two:
+//!
+//! ```text
+//! handle_request ─▶ refresh_for ─▶ observe_for ─▶ resume ─▶ answer
+//!                   (backends)     (providers)
+//! ```
+//!
+//! No handler waits. One that needs I/O starts it, and a later message or step continues the request.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -10,6 +22,7 @@ use driver_protocol::{
     requester::{Consent, Requester},
 };
 use executor_dispatch::Report;
+use executor_plugin::{Exit, SessionObservation};
 use reconciler_core::{fold::Fact, id::GroupId, observed::LoadReading, tree::CollectTree as _};
 use tokio::time::Instant;
 
@@ -42,7 +55,11 @@ impl EventLoop {
             Message::Request(request) if self.first_round_over() => {
                 self.handle_request(request);
             }
-            Message::Request(request) => self.requests.postpone(request),
+            // An answer from the journal's records alone could be out of date.
+            Message::Request(request) => {
+                tracing::debug!("postponing a request until the first listings have arrived");
+                self.requests.postpone(request);
+            }
             Message::Refreshed(request) => self.observe_for(Waiter::Client(request)),
             Message::Surveyed(found, request) => {
                 self.gpus.handle_result(&mut self.cx, found);
@@ -126,10 +143,12 @@ impl EventLoop {
                 cx.facts.push(Fact::Reported(report));
             }
             Report::Session { slot, attempt, session, observation } => {
-                if let Some(line) = &observation.line {
-                    tracing::info!(%slot, stage = ?observation.stage, "{line}");
+                let SessionObservation { seq, stage, line } = observation;
+                if let Some(line) = line {
+                    tracing::info!(%slot, ?stage, "{line}");
                 }
-                let (seq, stage) = (observation.seq, observation.stage);
+
+                // Progress changes no decision, so it can wait to share a pass.
                 cx.facts.push_batched(Fact::Session { slot, attempt, session, seq, stage });
             }
             Report::Listed { provider, listing, visibility } => {
@@ -138,11 +157,13 @@ impl EventLoop {
                 }
             }
             Report::Looked { provider: _, slot, attempt, look } => {
+                // Plans, handoffs and rollbacks may wait for this, even if it changes no record.
                 let target = (slot, attempt);
                 self.requests.note_inspection(&target);
                 if cx.controller.note_inspection(&target, &look, cx.now()) {
                     cx.facts.request_pass();
                 }
+
                 self.inventory.handle_inspection(cx, target, look);
             }
             Report::Probed { slot, attempt, session, kind, probe, answer } => {
@@ -151,29 +172,36 @@ impl EventLoop {
             Report::Said { slot, attempt, session, tail } => {
                 cx.facts.push(Fact::Said { slot, attempt, session, tail });
             }
-            Report::Exited { slot, attempt, workload, exit } => {
-                let (status, tail) = (exit.status, exit.tail);
+            Report::Exited { slot, attempt, workload, exit: Exit { status, tail } } => {
                 cx.facts.set_trigger("exit");
                 cx.facts.push(Fact::Exited { slot, attempt, workload, status, tail });
             }
         }
     }
 
-    /// Starts on a request. It goes through three stages, and may wait after each of the first two:
-    /// refreshing the backends, observing the providers, and answering.
+    /// Starts on a request. One that writes is refused if its commit could not be stored now.
     pub(super) fn handle_request(&mut self, request: Request) {
-        if let Some(outage) = self.pause.outage().filter(|_| request.writes()) {
-            return request.refuse(&outage.refusal());
+        if request.writes() {
+            if let Some(outage) = self.pause.outage() {
+                tracing::debug!("refusing a request: the journal cannot be written");
+                return request.refuse(&outage.refusal());
+            }
+
+            if let Some(mut refusal) = self.store.refusal() {
+                tracing::debug!("refusing a request: etcd stores no commits");
+                refusal.message.push_str("; nothing was changed");
+                return request.refuse(&refusal);
+            }
         }
-        if let Some(mut refusal) = self.store.refusal().filter(|_| request.writes()) {
-            refusal.message.push_str("; nothing was changed");
-            return request.refuse(&refusal);
-        }
+
+        // A request that waits for a survey of GPUs comes back in `Message::Surveyed`.
         if let Some(request) = self.gpus.before(&self.cx, request) {
             self.refresh_for(request);
         }
     }
 
+    /// Passes `request` on, unless it waits for its backends. It then comes back in
+    /// `Message::Refreshed`.
     fn refresh_for(&mut self, request: Request) {
         if let Some(request) = handlers::refresh_backends(&self.cx, request) {
             self.observe_for(Waiter::Client(request));
@@ -183,6 +211,7 @@ impl EventLoop {
     /// Starts the inspections and listings that a change needs, and answers it if there are none.
     pub(super) fn observe_for(&mut self, waiter: Waiter) {
         let Some(change) = waiter.change() else { return self.resume(waiter) };
+
         let is_driving = self.cx.controller.is_driving();
         let is_confirmation = !matches!(waiter, Waiter::Client(Request::Plan(..)));
         self.catch_up();
@@ -204,11 +233,14 @@ impl EventLoop {
             self.inventory.list_standby_if(&self.cx.controller, |name| needed.contains(name));
         }
 
+        // On an old listing, a plan could rent a second machine or destroy the last live one.
+        // A driver that only observes has just listed its providers.
         let now = Instant::now();
         let age = if is_confirmation || !is_driving { RECENT } else { Duration::ZERO };
         let since = now.checked_sub(age).unwrap_or(now);
         let refresh = Refresh::begin(&self.cx, &mut self.inventory, change, since);
 
+        // An operator may just have restored a lost volume.
         let resources = self.resources.inspect_lost_data(&self.cx);
         match self.requests.push_plan(waiter, inspections, resources, refresh) {
             Some(waiter) => self.resume(waiter),
@@ -228,6 +260,7 @@ impl EventLoop {
         }
     }
 
+    /// Answers a request that waits for no more observations.
     fn answer(&mut self, request: Request) {
         match request {
             Request::Plan(change, responder) => {
@@ -269,6 +302,7 @@ impl EventLoop {
             Request::Ping(_)
                 if self.cx.journal.has_barrier() && !self.store.is_etcd() && !self.is_paused() =>
             {
+                tracing::trace!("postponing a ping until the last commit is durable");
                 self.requests.postpone(request);
             }
             Request::Ping(responder) => drop(responder.send(Ok(()))),
@@ -281,25 +315,31 @@ impl EventLoop {
             let Some(unanswered) = feature.answer(self, request) else { return };
             request = unanswered;
         }
+
         tracing::error!("no feature answers a request");
     }
 
     /// Continues a confirmation that waited for images, secrets or its machines.
     fn handle_checked(&mut self, checked: Checked) {
+        // The migration of the last release may have begun during the setup, and this change would
+        // end it. Only the current state shows that.
         if checked.release.is_some() {
             self.catch_up();
         }
         let Some(Checked { then, mut result, release }) =
             Preparations::await_turn(&mut self.cx, checked)
         else {
+            tracing::debug!("not applying a prepared change yet: a migration is running");
             return;
         };
+
         if let Some(release) = release {
             result = Preparations::resume(&self.cx, release, result);
         }
         if let Err(refusal) = &result {
             Preparations::end(&mut self.cx, release, Some(&refusal.message));
         }
+
         match (then, result) {
             (DeferredApply::Apply { answer, .. }, Err(refusal)) => {
                 // The client may ask for the history next.
@@ -308,6 +348,7 @@ impl EventLoop {
             }
             // The client disconnected during the image pull, so do not apply its change.
             (DeferredApply::Apply { answer, .. }, Ok(_)) if answer.is_closed() => {
+                tracing::debug!("not applying a change: its client has disconnected");
                 Preparations::end(&mut self.cx, release, None);
             }
             (DeferredApply::Apply { change, consent, source, answer }, Ok(checks)) => {
@@ -320,17 +361,21 @@ impl EventLoop {
         }
     }
 
+    /// Confirms a change, or starts the checks that it needs first.
     fn apply(
         &mut self,
         change: (Change, Consent, Requester),
         checks: Checks,
         responder: Responder<Accepted>,
     ) {
+        // The pause may have begun since `handle_request` let the change through.
         if let Some(outage) = self.pause.outage() {
+            tracing::debug!("refusing a change: the journal cannot be written");
             let release = Preparations::release_of(&self.cx, &checks);
             Preparations::end(&mut self.cx, release, Some(&outage.refusal().message));
             return drop(responder.send(Err(outage.refusal())));
         }
+
         self.catch_up();
         if let Some(edit) = handlers::apply(&mut self.cx, change, checks, responder) {
             self.reload.note_confirmed(&edit);
