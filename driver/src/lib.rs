@@ -1,35 +1,29 @@
 //! The driver: the stateful loop that keeps a run at its desired shape.
 //!
-//! It connects the pure decider (`reconciler-core`) to the journal (`checkpoint`) and the providers
-//! (`executor`), and serves the result to front ends. This crate is a facade over the internal
-//! crates in its folder.
+//! <!--
 //!
 //! May depend on: `driver-api`, `driver-client`, `driver-config`, `driver-controller`,
 //! `driver-documents`, `driver-event-loop`, `driver-import`, `driver-mailbox`, `driver-project`,
 //! `driver-protocol`, `driver-runtime`, `driver-sections`, `driver-sim`.
 //!
-//! # Embedding
+//! -->
 //!
-//! Build [`Options`], [`start()`] a [`Driver`], and send it edits through a [`Handle`]. See
-//! `examples/embed.rs` for a complete program with a custom provider.
+//! Build [`Options`], [`start()`] a [`Driver`], and send it edits through a [`Handle`]. This program is
+//! `examples/embed.rs`. The front page of the `executor` crate shows its provider, `Cloud`.
 //!
-//! ```no_run
-//! # use driver::{Frontend, Options, Requester, StopReason, view::Edit};
-//! # async fn example(options: Options, edit: Edit) -> Result<(), Box<dyn std::error::Error>> {
-//! let driver = driver::start(options)?;
-//! let handle = driver.handle();
-//! let running = tokio::spawn(driver.run());
-//!
-//! let plan = handle.plan(edit.clone()).await?;
-//! let requester = Requester { face: Frontend::Cli, who: "me".to_owned(), typed: None };
-//! handle.apply(edit, plan.hash, requester).await?;
-//! handle.published().wait_for(|snapshot| snapshot.standing().converged).await?;
-//!
-//! handle.stop(StopReason::Done);
-//! running.await??;
-//! # Ok(())
-//! # }
 //! ```
+// The hidden module lets the example find its provider's file.
+#![cfg_attr(doctest, doc = concat!("# #[path = r\"", env!("CARGO_MANIFEST_DIR"), "/examples\"]"))]
+//! # mod example {
+#![cfg_attr(doc, doc = include_str!("../examples/embed.rs"))]
+//! # pub fn run() { main().unwrap() }
+//! # }
+//! # example::run();
+//! ```
+//!
+//! The driver connects the pure decider (`reconciler-core`) to the journal (`checkpoint`) and the
+//! providers (`executor`), and serves the result to front ends. This crate is a facade over the
+//! internal crates in its folder.
 //!
 //! # One pass
 //!

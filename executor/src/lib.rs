@@ -1,5 +1,42 @@
 //! Performs Levelhead's side effects: creating nodes, running workloads and inspecting them.
 //!
+//! <!--
+//!
+//! May depend on: `executor-agent`, `executor-agent-api`, `executor-dispatch`, `executor-docker`,
+//! `executor-exec`, `executor-gateway`, `executor-host`, `executor-kit`, `executor-kubernetes`,
+//! `executor-logs`, `executor-os`, `executor-output`, `executor-plugin`, `executor-process`,
+//! `executor-proxy`, `executor-secret`, `executor-ssh`, `executor-util`, `executor-vast`,
+//! `executor-volume`.
+//!
+//! -->
+//!
+//! A provider implements two traits, and the conformance suite checks it. This one is complete, and the
+//! front page of the `driver` crate runs a fleet on it.
+//!
+//! ```
+#![cfg_attr(doc, doc = include_str!("../../driver/examples/embed/cloud.rs"))]
+//!
+//! #[tokio::main(flavor = "current_thread")]
+//! async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     use std::sync::Arc;
+//!
+//!     use executor::{conformance, plugin::CompositeProvider};
+//!
+//!     let cloud = Arc::new(Cloud::default());
+//!     let provider = Arc::new(CompositeProvider::new(Arc::clone(&cloud), cloud));
+//!
+//!     // On a real backend, use a fresh UUID each time.
+//!     let run = Uuid::from_bytes([1; 16]);
+//!     let options = conformance::SuiteOptions::new("cloud".parse()?, "test".parse()?, run);
+//!
+//!     let report = conformance::run(provider, options).await;
+//!     assert!(report.passed(), "{report}");
+//!     Ok(())
+//! }
+//! ```
+//!
+//! # Overview
+//!
 //! `reconciler-core` decides what should happen, and the driver writes each decision to the journal
 //! as an *intent*. This crate takes over from there. The [`Dispatcher`](dispatch::Dispatcher) calls
 //! the right provider for each durable intent, within a deadline and a rate limit, and sends the
@@ -20,12 +57,6 @@
 //! This crate is a facade over the internal crates in its folder.
 //!
 //! The features `docker`, `kubernetes` and `vast` enable the providers of those names.
-//!
-//! May depend on: `executor-agent`, `executor-agent-api`, `executor-dispatch`, `executor-docker`,
-//! `executor-exec`, `executor-gateway`, `executor-host`, `executor-kit`, `executor-kubernetes`,
-//! `executor-logs`, `executor-os`, `executor-output`, `executor-plugin`, `executor-process`,
-//! `executor-proxy`, `executor-secret`, `executor-ssh`, `executor-util`, `executor-vast`,
-//! `executor-volume`.
 
 mod compat;
 mod internal;
