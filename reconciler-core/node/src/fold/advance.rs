@@ -1,68 +1,83 @@
-//! Folds the transitions that move one attempt to its next stage.
+//! Folds the transitions that move one attempt on without a provider: a wait has ended, a deadline
+//! has passed, or the cleanup is complete.
+//!
+//! The rules have compared the times. Here only the record is checked, and a transition that does
+//! not fit its stage is `Illegal`.
 
 use crate::{
     effect::{Certainty, FailureClass},
     exit_text,
     fold::{
-        failure::classify,
-        node_update::{NodeUpdate, ambiguity},
-        transition::Transition,
-        verdict::Verdict,
+        effect_result::mark_ambiguous, failure::classify, node_update::NodeUpdate,
+        transition::Transition, verdict::Verdict,
     },
     hold::HoldCode,
     record::{EventKind, FailureFacts, NodeStage, Remains, StepEnd},
     redact::Redacted,
 };
-use alloc::boxed::Box;
 
-pub fn advance(f: &mut NodeUpdate<'_>, transition: &Transition) -> Verdict {
-    let now = f.now;
+/// Applies `Settle`, `Rest`, `Expire`, `TimeOut` or `MarkDestroyed`.
+pub fn advance(node: &mut NodeUpdate<'_>, transition: &Transition) -> Verdict {
+    // Every node passes through these two, and they need no copy of the stage.
     if matches!(transition, Transition::Settle | Transition::Rest) {
-        return advance_by_time(f, transition);
+        return advance_by_time(node, transition);
     }
-    match (transition, f.record.stage.clone()) {
-        (Transition::Expire, _) => {
-            let Some(pending) = f.record.pending.clone() else { return Verdict::Illegal };
-            let message = Redacted::new("the provider did not respond in time");
-            classify::retry_later(f, &message);
-            let kind = (FailureClass::TimedOut, Certainty::Ambiguous);
-            f.settle_failed(StepEnd::Ambiguous, kind, message);
-            f.record.pending = None;
-            f.record.ambiguity = Some(Box::new(ambiguity(&pending, now)));
-            f.emit(EventKind::Ambiguous(pending.command));
-        }
-        (Transition::TimeOut, stage) => {
-            let (message, remains) = match stage {
-                NodeStage::LeaseCreated { lease, .. } => {
-                    (Redacted::new("timed out waiting for an endpoint"), Remains::Lease { lease })
-                }
-                NodeStage::BootstrapRunning { lease, session, .. } => {
-                    let output = f.record.said.take().unwrap_or_default();
-                    let message = exit_text::with_output("it did not join in time", &output);
-                    (message, Remains::Session { lease, session })
-                }
-                NodeStage::New
-                | NodeStage::LeaseRequested
-                | NodeStage::EndpointKnown { .. }
-                | NodeStage::SwactorJoined { .. }
-                | NodeStage::HandedOff { .. }
-                | NodeStage::Dormant { .. }
-                | NodeStage::Failed { .. }
-                | NodeStage::Destroyed { .. } => return Verdict::Illegal,
-            };
-            let failure = FailureFacts { at: now, class: FailureClass::TimedOut, message };
-            classify::fail(f, failure, remains);
-        }
-        (Transition::MarkDestroyed, stage) => return mark_destroyed(f, stage),
-        _ => return Verdict::Illegal,
+
+    match (transition, node.record.stage.clone()) {
+        (Transition::Expire, _) => expire(node),
+        (Transition::TimeOut, stage) => time_out(node, stage),
+        (Transition::MarkDestroyed, stage) => mark_destroyed(node, stage),
+        _ => Verdict::Illegal,
     }
+}
+
+/// Stops waiting for the result of the pending step. The attempt does not fail, because the effect
+/// may have happened.
+fn expire(node: &mut NodeUpdate<'_>) -> Verdict {
+    if node.record.pending.is_none() {
+        return Verdict::Illegal;
+    }
+
+    // This counts as a try, or a start that always times out would be repeated without a bound.
+    let message = Redacted::new("the provider did not respond in time");
+    classify::retry_later(node, &message);
+
+    node.settle_failed(StepEnd::Ambiguous, (FailureClass::TimedOut, Certainty::Ambiguous), message);
+    mark_ambiguous(node);
+    Verdict::Applied
+}
+
+/// Fails an attempt that got no endpoint, or did not join, in time.
+fn time_out(node: &mut NodeUpdate<'_>, stage: NodeStage) -> Verdict {
+    let (message, remains) = match stage {
+        NodeStage::LeaseCreated { lease, .. } => {
+            (Redacted::new("timed out waiting for an endpoint"), Remains::Lease { lease })
+        }
+        NodeStage::BootstrapRunning { lease, session, .. } => {
+            let output = node.record.said.take().unwrap_or_default();
+            let message = exit_text::with_output("it did not join in time", &output);
+            // The workload may still be running, so the cleanup has to stop it.
+            (message, Remains::Session { lease, session })
+        }
+        NodeStage::New
+        | NodeStage::LeaseRequested
+        | NodeStage::EndpointKnown { .. }
+        | NodeStage::SwactorJoined { .. }
+        | NodeStage::HandedOff { .. }
+        | NodeStage::Dormant { .. }
+        | NodeStage::Failed { .. }
+        | NodeStage::Destroyed { .. } => return Verdict::Illegal,
+    };
+
+    let failure = FailureFacts { at: node.now, class: FailureClass::TimedOut, message };
+    classify::fail(node, failure, remains);
     Verdict::Applied
 }
 
 /// Applies the timed transitions: joined after the settle time, stable after the stable interval.
-fn advance_by_time(f: &mut NodeUpdate<'_>, transition: &Transition) -> Verdict {
-    let now = f.now;
-    let advanced = f.advance_with(|stage, _| match (transition, stage) {
+fn advance_by_time(node: &mut NodeUpdate<'_>, transition: &Transition) -> Verdict {
+    let now = node.now;
+    let advanced = node.advance_with(|stage, _| match (transition, stage) {
         (Transition::Settle, NodeStage::BootstrapRunning { lease, endpoint, session, .. }) => {
             Ok(NodeStage::SwactorJoined { lease, endpoint, session, joined_at: now })
         }
@@ -74,17 +89,23 @@ fn advance_by_time(f: &mut NodeUpdate<'_>, transition: &Transition) -> Verdict {
     if !advanced {
         return Verdict::Illegal;
     }
+
+    // Only a stable node forgets its failures. One that crashes soon after each join keeps backing
+    // off.
     if matches!(transition, Transition::Rest) {
-        f.record.note_stable();
+        node.record.note_stable();
     }
     Verdict::Applied
 }
 
-fn mark_destroyed(f: &mut NodeUpdate<'_>, stage: NodeStage) -> Verdict {
-    if f.record.deletion.is_none() || f.record.pending.is_some() {
+/// Ends the deletion of an attempt that has nothing left at its provider.
+fn mark_destroyed(node: &mut NodeUpdate<'_>, stage: NodeStage) -> Verdict {
+    if node.record.deletion.is_none() || node.record.pending.is_some() {
         return Verdict::Illegal;
     }
+
     let failure = match stage {
+        // An attempt that has not failed returns to `New` when its lease is gone.
         NodeStage::New => None,
         NodeStage::Failed { failure, remains: Remains::Nothing } => Some(failure),
         NodeStage::LeaseRequested
@@ -97,14 +118,17 @@ fn mark_destroyed(f: &mut NodeUpdate<'_>, stage: NodeStage) -> Verdict {
         | NodeStage::Failed { .. }
         | NodeStage::Destroyed { .. } => return Verdict::Illegal,
     };
-    f.record.deletion = None;
-    f.record.retry = None;
-    if f.record.hold.as_ref().is_some_and(|hold| hold.code == HoldCode::CleanupRefused) {
-        // The cleanup is done. The slot may still be held for its failures.
-        f.record.hold = None;
-        f.emit(EventKind::Released(HoldCode::CleanupRefused));
-        classify::hold_if_used_up(f);
+
+    node.record.deletion = None;
+    node.record.retry = None;
+
+    // The cleanup is done, so its hold ends. That may have displaced a hold for the slot's
+    // failures.
+    if node.record.hold.take_if(|hold| hold.code == HoldCode::CleanupRefused).is_some() {
+        node.emit(EventKind::Released(HoldCode::CleanupRefused));
+        classify::hold_if_used_up(node);
     }
-    f.enter(NodeStage::Destroyed { at: f.now, failure });
+
+    node.enter(NodeStage::Destroyed { at: node.now, failure });
     Verdict::Applied
 }

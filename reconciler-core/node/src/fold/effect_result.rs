@@ -1,4 +1,16 @@
-//! Folds the result of an effect, for each combination of command and outcome.
+//! Folds the result of an effect into the record that sent it.
+//!
+//! [`fold_outcome`] sorts a result into one of three kinds:
+//!
+//! | Result | Function | The record |
+//! |---|---|---|
+//! | Success | `fold_success` | Enters its next stage, unless the inspection that came with the result disagrees |
+//! | A failure that may have taken effect | `fold_ambiguous` | Takes no step until an inspection shows what happened |
+//! | A failure that took no effect | `fold_definite` | Retries the step, fails the attempt, or is held |
+//!
+//! Only the result of the pending step counts, so a late or repeated report changes nothing. A
+//! failure is judged by its class and its certainty, never by the words of its message. This relies
+//! on the provider: it may call a failure definite only if it knows that the effect did not happen.
 
 use crate::{
     effect::{
@@ -13,6 +25,7 @@ use crate::{
         stages, transition,
         verdict::Verdict,
     },
+    hold::HoldCode,
     id::StepId,
     limits,
     record::{DeleteReason, EventKind, FailureFacts, NodeStage, Remains, StepEnd},
@@ -23,100 +36,121 @@ use alloc::boxed::Box;
 
 /// The range of the delay before a postponed step is repeated, whatever the restart policy says.
 const POSTPONED_MIN: Millis = Millis::from_secs(1);
-
 const POSTPONED_MAX: Millis = Millis::from_secs(15);
 
+/// Folds the `result` of `step`, and the `inspection` that followed it, if there was one.
 pub fn fold_outcome(
-    f: &mut NodeUpdate<'_>,
+    node: &mut NodeUpdate<'_>,
     step: StepId,
     command: ActionKind,
     result: Result<EffectOutcome, EffectFailure>,
     inspection: &mut Option<Inspection>,
 ) -> Verdict {
-    if f.record.pending.as_ref().is_none_or(|pending| pending.step != step) {
+    // The step has ended in another way: it timed out, say, or the workload exited first.
+    let Some(pending) = node.record.pending.as_ref().filter(|pending| pending.step == step) else {
         return Verdict::Stale;
-    }
-    let requested = f.record.pending.as_ref().map(|pending| pending.command);
+    };
+
     let inspection_failed = matches!(inspection, Some(Inspection::Unknown { .. }));
     match result {
-        Ok(outcome) if requested == Some(outcome.answers()) => fold_success(f, outcome, inspection),
+        Ok(outcome) if pending.command == outcome.answers() => {
+            fold_success(node, outcome, inspection);
+        }
+        // The answer is to another command, so nothing is known about this one.
         Ok(_) => {
             let message = Redacted::new("the provider's response does not match the request");
-            fold_ambiguous(f, FailureClass::Crashed, message, inspection.take());
+            fold_ambiguous(node, FailureClass::Crashed, message, inspection.take());
         }
         // If the provider crashed and inspection failed too, the effect may have happened.
         Err(error)
             if error.certainty == Certainty::Ambiguous
                 || (inspection_failed && error.class == FailureClass::Crashed) =>
         {
-            fold_ambiguous(f, error.class, error.message, inspection.take());
+            fold_ambiguous(node, error.class, error.message, inspection.take());
         }
-        Err(error) => fold_definite(f, command, &error, inspection.take()),
+        Err(error) => fold_definite(node, command, &error, inspection.take()),
     }
+
     Verdict::Applied
 }
 
+/// Folds a failure of the pending step that may have taken effect.
 fn fold_ambiguous(
-    f: &mut NodeUpdate<'_>,
+    node: &mut NodeUpdate<'_>,
     class: FailureClass,
     message: Redacted,
     seen: Option<Inspection>,
 ) {
-    let Some(pending) = f.record.pending.clone() else { return };
-    crash_loop::note_ambiguous(f, class);
-    classify::retry_later(f, &message);
-    f.settle_failed(StepEnd::Ambiguous, (class, Certainty::Ambiguous), message);
-    f.record.pending = None;
-    f.record.ambiguity = Some(Box::new(ambiguity(&pending, f.now)));
-    f.emit(EventKind::Ambiguous(pending.command));
+    crash_loop::note_ambiguous(node, class);
+
+    // The try is counted now. If an inspection shows that nothing happened, its delay applies.
+    classify::retry_later(node, &message);
+    node.settle_failed(StepEnd::Ambiguous, (class, Certainty::Ambiguous), message);
+    mark_ambiguous(node);
+
     // Absence proves nothing this early, because the effect may still be running.
     if let Some(seen) = seen.filter(|seen| !matches!(seen, Inspection::Absent)) {
-        let _same_record = inspection::fold_inspection(f, seen, Millis::ZERO);
+        let _same_record = inspection::fold_inspection(node, seen, Millis::ZERO);
     }
 }
 
-fn fold_success(f: &mut NodeUpdate<'_>, outcome: EffectOutcome, seen: &mut Option<Inspection>) {
+/// Turns the pending step, which the caller has settled, into an unknown outcome. It is due for an
+/// inspection at once.
+pub fn mark_ambiguous(node: &mut NodeUpdate<'_>) {
+    let Some(pending) = node.record.pending.take() else { return };
+
+    node.record.ambiguity = Some(Box::new(ambiguity(&pending, node.now)));
+    node.emit(EventKind::Ambiguous(pending.command));
+}
+
+/// Folds a success, which is checked against the inspection if there is one.
+fn fold_success(node: &mut NodeUpdate<'_>, outcome: EffectOutcome, seen: &mut Option<Inspection>) {
+    // A destroy is never taken on trust, because a forgotten lease would leak.
     if matches!(outcome, EffectOutcome::Released) {
-        return inspection::fold_released(f, seen.as_ref());
+        return inspection::fold_released(node, seen.as_ref());
     }
+
     match seen.take() {
-        Some(inspection) => verify::accepted(f, outcome, inspection),
-        None => verified(f, outcome),
+        Some(inspection) => verify::accepted(node, outcome, inspection),
+        None => verified(node, outcome),
     }
 }
 
 /// Settles the pending step as verified.
-pub fn verified(f: &mut NodeUpdate<'_>, outcome: EffectOutcome) {
-    f.settle(StepEnd::Verified, Redacted::default());
-    f.record.pending = None;
-    f.record.retry = None;
-    apply_outcome(f, outcome);
+pub fn verified(node: &mut NodeUpdate<'_>, outcome: EffectOutcome) {
+    node.settle(StepEnd::Verified, Redacted::default());
+    node.record.pending = None;
+    node.record.retry = None;
+
+    apply_outcome(node, outcome);
 }
 
 /// Moves the record to the stage that follows a successful effect.
 #[inline]
-pub(super) fn apply_outcome(f: &mut NodeUpdate<'_>, outcome: EffectOutcome) {
+pub(super) fn apply_outcome(node: &mut NodeUpdate<'_>, outcome: EffectOutcome) {
     match outcome {
-        EffectOutcome::Started { workload } => stages::started(f, workload),
-        EffectOutcome::Cancelled => stages::stopped(f, f.record.stage.clone()),
-        EffectOutcome::Hooked(point) => hooks::completed(f, point),
+        EffectOutcome::Started { workload } => stages::started(node, workload),
+        EffectOutcome::Cancelled => stages::stopped(node, node.record.stage.clone()),
+        EffectOutcome::Hooked(point) => hooks::completed(node, point),
         outcome @ (EffectOutcome::Leased { .. }
         | EffectOutcome::Endpoint(_)
         | EffectOutcome::Closed
-        | EffectOutcome::Released) => advance(f, outcome),
+        | EffectOutcome::Released) => advance(node, outcome),
     }
 }
 
 /// Enters the stage that follows `outcome`, if it is valid in the current stage.
-fn advance(f: &mut NodeUpdate<'_>, outcome: EffectOutcome) {
-    let now = f.now;
-    f.advance_with(|stage, record| match (outcome, stage) {
+fn advance(node: &mut NodeUpdate<'_>, outcome: EffectOutcome) {
+    let now = node.now;
+    node.advance_with(|stage, record| match (outcome, stage) {
         (EffectOutcome::Leased { lease, endpoint }, NodeStage::LeaseRequested) => {
             Ok(NodeStage::LeaseCreated { lease, endpoint, probe_at: None })
         }
         (EffectOutcome::Endpoint(Some(endpoint)), NodeStage::LeaseCreated { lease, .. }) => {
             Ok(NodeStage::EndpointKnown { lease, endpoint })
         }
+        // Having no endpoint yet is not a failure. The lookup is repeated until the stage times
+        // out.
         (EffectOutcome::Endpoint(None), NodeStage::LeaseCreated { lease, endpoint, .. }) => {
             let probe_at = Some(now.after(limits::ENDPOINT_PROBE));
             Ok(NodeStage::LeaseCreated { lease, endpoint, probe_at })
@@ -133,107 +167,129 @@ fn advance(f: &mut NodeUpdate<'_>, outcome: EffectOutcome) {
     });
 }
 
+/// Folds a failure that took no effect. Failures that are not the node's fault are sorted out
+/// first, so that they use up none of its attempts.
 fn fold_definite(
-    f: &mut NodeUpdate<'_>,
+    node: &mut NodeUpdate<'_>,
     kind: ActionKind,
     error: &EffectFailure,
     seen: Option<Inspection>,
 ) {
     let failure = (error.class, Certainty::Definite);
-    f.settle_failed(end_of(error.class), failure, error.message.clone());
-    f.record.pending = None;
+    node.settle_failed(end_of(error.class), failure, error.message.clone());
+    node.record.pending = None;
+
+    // A rate limit without a delay means that the provider refuses only this request, for now.
+    let is_refused = error.class == (FailureClass::RateLimited { retry_after: Millis::ZERO });
+
+    // Any other rate limit pauses the whole provider, and a withdrawn step never began. Both are
+    // simply sent again.
+    if !is_refused
+        && matches!(error.class, FailureClass::RateLimited { .. } | FailureClass::Withdrawn)
+    {
+        return forget_lease_request(node);
+    }
+
     let event = EventKind::Failure { command: Some(kind), message: error.message.clone() };
-    if error.class == (FailureClass::RateLimited { retry_after: Millis::ZERO }) {
-        if brings_node_up(f, kind) {
-            return postpone(f, event, &error.message);
-        }
-    } else if matches!(error.class, FailureClass::RateLimited { .. } | FailureClass::Withdrawn) {
-        // A rate limit or a withdrawn step is not the node's fault, so no failure is counted.
-        if matches!(f.record.stage, NodeStage::LeaseRequested) {
-            f.enter(NodeStage::New);
-        }
-        return;
+    if (is_refused || may_be_outage(node, error.class, seen.as_ref())) && brings_node_up(node, kind)
+    {
+        return postpone(node, event, &error.message);
     }
-    if may_be_outage(f, error.class, seen.as_ref()) && brings_node_up(f, kind) {
-        return postpone(f, event, &error.message);
-    }
+
+    // A newer driver owns the resource, so this one must leave it alone.
     if error.class == FailureClass::Fenced {
-        f.emit(event);
-        if matches!(f.record.stage, NodeStage::LeaseRequested) {
-            f.enter(NodeStage::New);
-        }
-        return classify::hold(f, crate::hold::HoldCode::NewerFence, &error.message);
+        node.emit(event);
+        forget_lease_request(node);
+        return classify::hold(node, HoldCode::NewerFence, &error.message);
     }
-    fail_step(f, kind, error, seen, event);
+
+    fail_step(node, kind, error, seen, event);
+}
+
+/// Takes an attempt whose create did nothing back to `New`, from where it can ask again.
+fn forget_lease_request(node: &mut NodeUpdate<'_>) {
+    if matches!(node.record.stage, NodeStage::LeaseRequested) {
+        node.enter(NodeStage::New);
+    }
 }
 
 /// Folds a failure that is the node's own.
 fn fail_step(
-    f: &mut NodeUpdate<'_>,
+    node: &mut NodeUpdate<'_>,
     kind: ActionKind,
     error: &EffectFailure,
     seen: Option<Inspection>,
     event: EventKind,
 ) {
     let gone = error.class == FailureClass::NotFound;
-    let facts = FailureFacts { at: f.now, class: error.class, message: error.message.clone() };
+    let facts = FailureFacts { at: node.now, class: error.class, message: error.message.clone() };
     let command = match kind {
-        ActionKind::Hook(point) => return hooks::failed(f, point, facts),
+        ActionKind::Hook(point) => return hooks::failed(node, point, facts),
         ActionKind::Command(command) => command,
     };
-    match (command, f.record.stage.clone()) {
-        (CommandKind::CreateLease, _) => classify::fail_create(f, facts, leftover(seen)),
-        (CommandKind::LookupEndpoint, _) if gone => classify::fail(f, facts, Remains::Nothing),
+
+    match (command, node.record.stage.clone()) {
+        (CommandKind::CreateLease, _) => classify::fail_create(node, facts, leftover(seen)),
+
+        (CommandKind::LookupEndpoint, _) if gone => classify::fail(node, facts, Remains::Nothing),
+        // If the user's input is at fault, another rented machine would fail in the same way.
         (CommandKind::LookupEndpoint, NodeStage::LeaseCreated { lease, .. })
-            if mistake::may_be_one(f.record, error.class) =>
+            if mistake::may_be_one(node.record, error.class) =>
         {
             let is_usable = error.class == FailureClass::Workload;
-            mistake::fail(f, facts, Remains::Lease { lease }, is_usable);
+            mistake::fail(node, facts, Remains::Lease { lease }, is_usable);
         }
-        (CommandKind::StartBootstrap, _) => fail_start(f, facts),
+
+        (CommandKind::StartBootstrap, _) => fail_start(node, facts),
+
+        // The workload ended before its session was closed. A short job may well have succeeded.
         (
             CommandKind::BootstrapConvergenceObserved,
             NodeStage::SwactorJoined { lease, session, .. },
         ) if gone || error.class == FailureClass::Workload => {
-            if !exit::awaits_end(f, &error.message) {
-                in_place::restart_or_fail(f, facts, Remains::Session { lease, session });
+            if !exit::awaits_end(node, &error.message) {
+                in_place::restart_or_fail(node, facts, Remains::Session { lease, session });
             }
         }
-        (CommandKind::CancelBootstrap, stage) if gone => stages::stopped(f, stage),
-        (CommandKind::DestroyLease, stage) if gone => stages::lease_gone(f, stage),
         (
             CommandKind::BootstrapConvergenceObserved,
             NodeStage::SwactorJoined { lease, session, .. },
-        ) if classify::is_last_try(f) => {
-            classify::fail(f, facts, Remains::Session { lease, session });
+        ) if classify::is_last_try(node) => {
+            classify::fail(node, facts, Remains::Session { lease, session });
         }
+
+        // A stop or a destroy that finds nothing has reached its goal.
+        (CommandKind::CancelBootstrap, stage) if gone => stages::stopped(node, stage),
+        (CommandKind::DestroyLease, stage) if gone => stages::lease_gone(node, stage),
         // Retrying cannot fix these errors, so hold the slot for an operator.
         (CommandKind::CancelBootstrap | CommandKind::DestroyLease, _)
             if matches!(error.class, FailureClass::Auth | FailureClass::Invalid) =>
         {
-            f.emit(event);
-            f.record.retry = None;
-            classify::hold(f, crate::hold::HoldCode::CleanupRefused, &error.message);
+            node.emit(event);
+            node.record.retry = None;
+            classify::hold(node, HoldCode::CleanupRefused, &error.message);
         }
+
+        // Any other failure may pass, so the same attempt repeats the step.
         _ => {
-            f.emit(event);
-            classify::retry_later(f, &error.message);
+            node.emit(event);
+            classify::retry_later(node, &error.message);
         }
     }
 }
 
-/// True if the failure may be the first sign that the node's host is down. That is reported a moment
-/// later, and must not use up the only attempt of a job.
-fn may_be_outage(f: &NodeUpdate<'_>, class: FailureClass, seen: Option<&Inspection>) -> bool {
+/// True if the failure may be the first sign that the node's host is down. That is reported a
+/// moment later, and must not use up the only attempt of a job.
+fn may_be_outage(node: &NodeUpdate<'_>, class: FailureClass, seen: Option<&Inspection>) -> bool {
     let is_silent = seen.is_none_or(|seen| matches!(seen, Inspection::Unknown { .. }));
-    let is_on_host = f.record.spec.site().is_some();
-    class == FailureClass::Unavailable && is_on_host && is_silent && !classify::is_last_try(f)
+    let is_on_host = node.record.spec.site().is_some();
+    class == FailureClass::Unavailable && is_on_host && is_silent && !classify::is_last_try(node)
 }
 
 /// True for a step whose failure would fail the attempt.
-fn brings_node_up(f: &NodeUpdate<'_>, kind: ActionKind) -> bool {
+fn brings_node_up(node: &NodeUpdate<'_>, kind: ActionKind) -> bool {
     match kind {
-        ActionKind::Hook(point) => point.is_of_start() && f.record.deletion.is_none(),
+        ActionKind::Hook(point) => point.is_of_start() && node.record.deletion.is_none(),
         ActionKind::Command(command) => {
             matches!(command, CommandKind::CreateLease | CommandKind::StartBootstrap)
         }
@@ -242,32 +298,35 @@ fn brings_node_up(f: &NodeUpdate<'_>, kind: ActionKind) -> bool {
 
 /// Repeats a step that the provider refuses for now, as under a quota. No failure is counted, and
 /// the other nodes of the provider go on. Only a new reason is an event.
-fn postpone(f: &mut NodeUpdate<'_>, event: EventKind, message: &Redacted) {
-    if f.record.retry.as_ref().is_none_or(|retry| retry.message != *message) {
-        f.emit(event);
+fn postpone(node: &mut NodeUpdate<'_>, event: EventKind, message: &Redacted) {
+    if node.record.retry.as_ref().is_none_or(|retry| retry.message != *message) {
+        node.emit(event);
     }
-    if matches!(f.record.stage, NodeStage::LeaseRequested) {
-        f.enter(NodeStage::New);
-    }
-    classify::retry_later(f, message);
-    if let Some(retry) = &mut f.record.retry {
-        retry.at = retry.at.clamp(f.now.after(POSTPONED_MIN), f.now.after(POSTPONED_MAX));
+    forget_lease_request(node);
+
+    classify::retry_later(node, message);
+    if let Some(retry) = &mut node.record.retry {
+        retry.at = retry.at.clamp(node.now.after(POSTPONED_MIN), node.now.after(POSTPONED_MAX));
     }
 }
 
 /// Fails the attempt, unless a lease that was stopped on request is gone or no longer usable, as a
 /// container with an old secret is. That node gets a new lease, and no failure is counted. A first
 /// start is never excused, so this cannot repeat.
-fn fail_start(f: &mut NodeUpdate<'_>, failure: FailureFacts) {
-    let may_have_crashed = f.record.backoff.failures > 0 && in_place::limit(f.record) > 0;
-    let was_stopped = f.record.next_session.get() > 1 && !may_have_crashed;
+fn fail_start(node: &mut NodeUpdate<'_>, failure: FailureFacts) {
+    // A lease has had an earlier session after a requested stop, but also after a crash.
+    let may_have_crashed = node.record.backoff.failures > 0 && in_place::limit(node.record) > 0;
+    let was_stopped = node.record.next_session.get() > 1 && !may_have_crashed;
     if was_stopped && failure.class == FailureClass::NotFound {
-        let _begun = transition::begin_delete(f, DeleteReason::Rerun);
+        let _begun = transition::begin_delete(node, DeleteReason::Rerun);
         return;
     }
-    let lease = f.record.stage.lease().cloned();
+
+    let lease = node.record.stage.lease().cloned();
     let remains = lease.map_or(Remains::Nothing, |lease| Remains::Lease { lease });
-    mistake::fail(f, failure, remains, true);
+    // The machine has an endpoint, so a person can still run commands on it.
+    let is_usable = true;
+    mistake::fail(node, failure, remains, is_usable);
 }
 
 /// Keeps a lease that the provider created before it failed, so that it is cleaned up.

@@ -1,6 +1,13 @@
-//! Folds the exit of a workload. A job that succeeds is complete, and so is a service that is
-//! restarted only after failures. A job with an unknown exit status is held. Any other exit is a
-//! failure.
+//! Folds the exit of a workload.
+//!
+//! | Exit | Result |
+//! |---|---|
+//! | Status 0 of a job, or of a service that is restarted only after failures | The node is complete |
+//! | Status 0 of another service that has run for a while, unless its machine is rented | It is replaced, and no failure is counted |
+//! | An unknown status of a job that cannot resume | The slot is held, because the job may have done its work |
+//! | Any other | A failure: the workload restarts on its lease, or the attempt fails |
+//!
+//! The exit may be reported, or found by an inspection. Both end in [`ended`].
 
 use crate::{
     desired::GroupKind,
@@ -9,8 +16,8 @@ use crate::{
     fold::{
         failure::{classify, crash_loop, in_place},
         node_update::NodeUpdate,
-        stages,
-        stages::without_workload,
+        stages::{self, without_workload},
+        trial,
         verdict::Verdict,
     },
     hold::HoldCode,
@@ -20,81 +27,99 @@ use crate::{
 
 /// Folds a report that `workload` exited.
 pub fn fold_exit(
-    f: &mut NodeUpdate<'_>,
+    node: &mut NodeUpdate<'_>,
     workload: &ProviderMetadata,
     status: &ExitStatus,
     tail: &Redacted,
 ) -> Verdict {
-    if !f.record.ends_by_itself() {
+    // The exit of a workload that is being stopped is no failure. The result of the stop records
+    // it.
+    if !node.record.ends_by_itself() {
         return Verdict::Unchanged;
     }
-    let Some((lease, known)) = f.record.stage.lease().zip(f.record.stage.workload()) else {
+
+    let Some((lease, known)) = node.record.stage.lease().zip(node.record.stage.workload()) else {
         return Verdict::Unchanged;
     };
+    // The report is about an earlier session of this attempt.
     if known != workload {
-        // The report is about an earlier session of this attempt.
         return Verdict::Stale;
     }
+
     let lease = lease.clone();
-    f.preempt("the workload exited before the step finished");
-    super::trial::note_exit(f, status, tail);
-    ended(f, lease, status, exit_text::of_workload(f.record, status, tail));
+    node.preempt("the workload exited before the step finished");
+    trial::note_exit(node, status, tail);
+    ended(node, lease, status, exit_text::of_workload(node.record, status, tail));
     Verdict::Applied
 }
 
 /// Applies the exit of the record's workload. `message` describes it for display.
-pub fn ended(f: &mut NodeUpdate<'_>, lease: LeaseFacts, status: &ExitStatus, message: Redacted) {
-    let job = f.record.policy.kind == GroupKind::Job;
-    match status {
-        ExitStatus::Code(0) if f.record.may_complete() => complete(f),
-        ExitStatus::Unknown if job && !f.record.is_resumable() => hold_unknown_exit(f, &message),
-        ExitStatus::Code(_) | ExitStatus::Signal(_) | ExitStatus::Unknown => {
-            let facts = FailureFacts { at: f.now, class: FailureClass::Workload, message };
-            if *status == ExitStatus::Code(0) && crash_loop::forgives_clean_exit(f) {
-                classify::restart(f, facts, Remains::Lease { lease });
-            } else {
-                in_place::restart_or_fail(f, facts, Remains::Lease { lease });
-            }
-            if let Some(retries) = &mut f.record.retries {
-                retries.exit = Some(status.clone());
-            }
-        }
+pub fn ended(node: &mut NodeUpdate<'_>, lease: LeaseFacts, status: &ExitStatus, message: Redacted) {
+    let is_success = *status == ExitStatus::Code(0);
+    if is_success && node.record.may_complete() {
+        return complete(node);
+    }
+
+    let is_job = node.record.policy.kind == GroupKind::Job;
+    if *status == ExitStatus::Unknown && is_job && !node.record.is_resumable() {
+        return hold_unknown_exit(node, &message);
+    }
+
+    // The workload is gone, so only its lease remains.
+    let facts = FailureFacts { at: node.now, class: FailureClass::Workload, message };
+    if is_success && crash_loop::forgives_clean_exit(node) {
+        classify::restart(node, facts, Remains::Lease { lease });
+    } else {
+        in_place::restart_or_fail(node, facts, Remains::Lease { lease });
+    }
+
+    // This comes last, because counting the failure clears the previous status.
+    if let Some(retries) = &mut node.record.retries {
+        retries.exit = Some(status.clone());
     }
 }
 
 /// Like [`ended`], for a workload that exited before its start was recorded.
 pub(super) fn ended_at_start(
-    f: &mut NodeUpdate<'_>,
+    node: &mut NodeUpdate<'_>,
     lease: LeaseFacts,
     status: &ExitStatus,
     message: Redacted,
 ) {
-    // The workload ran, so its session is used up. The next start counts as a restart, and one on the
-    // same lease does not repeat the request that has ended.
-    stages::started(f, ProviderMetadata::default());
-    ended(f, lease, status, message);
+    // The workload ran, so its session is used up. The next start counts as a restart, and one on
+    // the same lease does not repeat the request that has ended.
+    stages::started(node, ProviderMetadata::default());
+    ended(node, lease, status, message);
 }
 
 /// Handles a workload that is gone before its exit was reported. Returns true if the node may have
 /// completed, and so waits for the exit status.
-pub(super) fn awaits_end(f: &mut NodeUpdate<'_>, message: &Redacted) -> bool {
-    let is_service = f.record.policy.kind == GroupKind::Service;
-    if !f.record.may_complete() || (is_service && classify::is_last_try(f)) {
+pub(super) fn awaits_end(node: &mut NodeUpdate<'_>, message: &Redacted) -> bool {
+    if !node.record.may_complete() {
         return false;
     }
-    if classify::is_last_try(f) {
-        hold_unknown_exit(f, message);
-    } else {
-        classify::retry_later(f, message);
+
+    // The report of the exit may still arrive before the next try.
+    if !classify::is_last_try(node) {
+        classify::retry_later(node, message);
+        return true;
     }
+
+    // It has not come. A service can simply be started again, but a job may have done its work.
+    if node.record.policy.kind == GroupKind::Service {
+        return false;
+    }
+    hold_unknown_exit(node, message);
     true
 }
 
 /// Completes a job. The node keeps its lease, and its failures and suspicions are cleared.
-fn complete(f: &mut NodeUpdate<'_>) {
-    let now = f.now;
+fn complete(node: &mut NodeUpdate<'_>) {
+    let now = node.now;
     let completed = Some(now);
-    let next = match f.record.stage.clone() {
+
+    let next = match node.record.stage.clone() {
+        // A short job can finish before it has joined.
         NodeStage::BootstrapRunning { lease, endpoint, session, .. } => {
             let member = stages::member(session, now, now);
             NodeStage::Dormant { lease, endpoint, member, completed }
@@ -114,34 +139,41 @@ fn complete(f: &mut NodeUpdate<'_>) {
         | NodeStage::Failed { .. }
         | NodeStage::Destroyed { .. } => return,
     };
-    f.record.forget_failures();
-    f.record.retry = None;
-    f.record.missing_since = None;
-    f.record.suspect_since = None;
-    if f.quiet {
-        // A dry run assumes that the outputs arrive.
-        f.record.job = None;
+
+    node.record.forget_failures();
+    node.record.retry = None;
+    node.record.missing_since = None;
+    node.record.suspect_since = None;
+
+    // A dry run assumes that the outputs arrive.
+    if node.quiet {
+        node.record.job = None;
     }
-    f.enter(next);
-    f.record.since = now;
-    f.emit(EventKind::Completed);
+
+    node.enter(next);
+    // `enter` keeps the old time for a node that was stable already.
+    node.record.since = now;
+    node.emit(EventKind::Completed);
 }
 
 /// Holds a job whose exit status is unknown. It may have done its work, so only an operator may
 /// rerun it.
-fn hold_unknown_exit(f: &mut NodeUpdate<'_>, message: &Redacted) {
-    let stage = f.record.stage.clone();
-    f.record.retry = None;
-    f.record.missing_since = None;
-    f.record.suspect_since = None;
-    f.enter(without_workload(stage));
-    classify::hold(f, HoldCode::ExitUnknown, message);
+fn hold_unknown_exit(node: &mut NodeUpdate<'_>, message: &Redacted) {
+    let stage = node.record.stage.clone();
+    node.record.retry = None;
+    node.record.missing_since = None;
+    node.record.suspect_since = None;
+
+    node.enter(without_workload(stage));
+    classify::hold(node, HoldCode::ExitUnknown, message);
 }
 
 /// Reruns such a job as a new attempt, after its hold was released.
-pub(super) fn run_again(f: &mut NodeUpdate<'_>) {
-    let Some(lease) = f.record.stage.lease().cloned() else { return };
+pub(super) fn run_again(node: &mut NodeUpdate<'_>) {
+    let Some(lease) = node.record.stage.lease().cloned() else { return };
+
+    // A failed attempt is replaced. This bypasses `classify::fail`, which would count a failure.
     let message = Redacted::new("its exit status is unknown, and it was released to run again");
-    let failure = FailureFacts { at: f.now, class: FailureClass::Workload, message };
-    f.enter(NodeStage::Failed { failure, remains: Remains::Lease { lease } });
+    let failure = FailureFacts { at: node.now, class: FailureClass::Workload, message };
+    node.enter(NodeStage::Failed { failure, remains: Remains::Lease { lease } });
 }

@@ -1,7 +1,12 @@
-//! Folds a dispatch, the release of a hold, or the end of a session.
+//! Folds a dispatch, the release of a hold, or the progress of a session.
+//!
+//! A dispatch opens a step, and `effect_result.rs` closes it. An attempt has at most one open step.
+//!
+//! A session is one start of the workload on a lease. Its reports are numbered, so they may arrive
+//! late or twice. They matter only until the session is closed.
 
 use crate::{
-    effect::CommandKind,
+    effect::{CommandKind, FailureClass},
     fold::{
         exit,
         failure::{classify, crash_loop},
@@ -17,71 +22,91 @@ use crate::{
 };
 
 /// Records a dispatched step. Its outcome is awaited from now on.
-pub fn fold_dispatched(f: &mut NodeUpdate<'_>, pending: &Pending) -> Verdict {
-    if f.record.pending.is_some() || f.record.ambiguity.is_some() {
+pub fn fold_dispatched(node: &mut NodeUpdate<'_>, pending: &Pending) -> Verdict {
+    if node.record.is_open() {
         return Verdict::Illegal;
     }
-    if matches!(f.record.stage, NodeStage::New) {
-        f.record.begun = f.record.begun.or(Some(pending.fence));
-        crash_loop::begin_retry(f.record);
-        f.enter(NodeStage::LeaseRequested);
+
+    // The step of a new attempt is its create. From now on it may own a lease, so it counts towards
+    // the size of its group.
+    if matches!(node.record.stage, NodeStage::New) {
+        node.record.begun = node.record.begun.or(Some(pending.fence));
+        crash_loop::begin_retry(node.record);
+        node.enter(NodeStage::LeaseRequested);
     }
+
+    // The destroy may take effect at any later time, so no other attempt may get this machine.
     if pending.command == CommandKind::DestroyLease
-        && let Some(job) = &mut f.record.job
+        && let Some(job) = &mut node.record.job
     {
-        // The destroy may take effect at any later time, so no other attempt may get this machine.
         job.release = Release::Due;
     }
-    f.record.pending = Some(pending.clone());
+
+    node.record.pending = Some(pending.clone());
     Verdict::Applied
 }
 
-pub fn release(f: &mut NodeUpdate<'_>) -> Verdict {
-    let Some(hold) = f.record.hold.take() else { return Verdict::Unchanged };
-    f.record.forget_failures();
-    f.record.retry = None;
-    f.record.revived.clear();
+/// Ends the attempt's hold at an operator's word, and gives the slot all its attempts again.
+pub fn release(node: &mut NodeUpdate<'_>) -> Verdict {
+    let Some(hold) = node.record.hold.take() else { return Verdict::Unchanged };
+
+    node.record.forget_failures();
+    node.record.retry = None;
+    node.record.revived.clear();
+
+    // For these four holds, the release also says how the slot goes on.
     if hold.code == HoldCode::CrashLoop {
-        probe::allow_restart(f);
+        probe::allow_restart(node);
     }
     if hold.code == HoldCode::ExitUnknown {
-        exit::run_again(f);
-    }
-    if let Some(open) = f.record.ambiguity.as_mut().filter(|_| hold.code == HoldCode::Implausible) {
-        (open.looks, open.look_at) = (0, f.now);
+        exit::run_again(node);
     }
     if hold.code == HoldCode::HookUnknown {
-        hooks::count_as_completed(f);
+        hooks::count_as_completed(node);
     }
-    f.emit(EventKind::Released(hold.code));
+    if let (HoldCode::Implausible, Some(open)) = (hold.code, &mut node.record.ambiguity) {
+        // The outcome is still unknown, so the inspections start over.
+        open.looks = 0;
+        open.look_at = node.now;
+    }
+
+    node.emit(EventKind::Released(hold.code));
     Verdict::Applied
 }
 
+/// Folds report number `seq` of `session`, which says that the session is in `stage`.
 pub fn fold_session(
-    f: &mut NodeUpdate<'_>,
+    node: &mut NodeUpdate<'_>,
     session: SessionId,
     seq: u64,
     stage: SessionStage,
 ) -> Verdict {
     let (NodeStage::BootstrapRunning { session: known, .. }
-    | NodeStage::SwactorJoined { session: known, .. }) = &mut f.record.stage
+    | NodeStage::SwactorJoined { session: known, .. }) = &mut node.record.stage
     else {
         return Verdict::Unchanged;
     };
     if known.id != session || seq <= known.seq {
         return Verdict::Stale;
     }
+
     known.seq = seq;
     known.stage = stage;
-    let cancelled = f.record.is_under_way(CommandKind::CancelBootstrap);
-    let stopping = f.record.deletion.is_some() || cancelled;
-    let failed = !stopping && fails_attempt(&f.record.stage, stage);
-    if let (true, Some(remains)) = (failed, session_remains(&f.record.stage)) {
-        f.preempt("the session ended before the step finished");
-        let message = Redacted::new("its bootstrap session ended before it joined");
-        let class = crate::effect::FailureClass::Workload;
-        classify::fail(f, FailureFacts { at: f.now, class, message }, remains);
+
+    // The session of a workload that is being stopped is expected to end.
+    if node.record.deletion.is_some() || node.record.is_under_way(CommandKind::CancelBootstrap) {
+        return Verdict::Applied;
     }
+
+    if fails_attempt(&node.record.stage, stage)
+        && let Some(remains) = session_remains(&node.record.stage)
+    {
+        node.preempt("the session ended before the step finished");
+        let message = Redacted::new("its bootstrap session ended before it joined");
+        let failure = FailureFacts { at: node.now, class: FailureClass::Workload, message };
+        classify::fail(node, failure, remains);
+    }
+
     Verdict::Applied
 }
 
@@ -104,6 +129,7 @@ const fn fails_attempt(stage: &NodeStage, end: SessionStage) -> bool {
     }
 }
 
+/// The lease and the open session that a failure in `stage` leaves to be cleaned up.
 fn session_remains(stage: &NodeStage) -> Option<Remains> {
     let (NodeStage::BootstrapRunning { lease, session, .. }
     | NodeStage::SwactorJoined { lease, session, .. }) = stage

@@ -1,9 +1,16 @@
-//! Folds the transitions that a pass decided.
+//! Folds the transitions that a pass decided. They change records and call no provider.
+//!
+//! This file finds the attempt that a transition is for, and handles those that add or remove a
+//! slot's record. The changes within one record are in `reconciler-node`.
+//!
+//! The rules have already decided whether a transition should happen. The fold checks only that the
+//! record is in a state to take it, and returns `Illegal` otherwise.
 
 use crate::{
     desired::LogicalNodeSpec,
     effect::OwnedLease,
     fold::{EventKind, Returned, Transition, Verdict},
+    hold::Hold,
     id::{LogicalNodeId, ProviderName},
     observed::{AttemptSide, Backoff, ClusterState, LeaseId, NodeRecord, NodeStage, StageName},
     time::Timestamp,
@@ -11,6 +18,7 @@ use crate::{
 use alloc::{boxed::Box, string::ToString as _};
 use reconciler_node::fold::{
     advance::advance,
+    node_update::NodeUpdate,
     observation::common,
     transition::{
         begin_delete, delete_reappeared, promote, restart_surge, retire, retune, start_candidate,
@@ -19,6 +27,7 @@ use reconciler_node::fold::{
 };
 
 impl ClusterState {
+    /// Applies `transition` to the slot's current attempt, or with `Beside` to its surge attempt.
     pub(super) fn fold_decided(
         &mut self,
         slot: &LogicalNodeId,
@@ -30,9 +39,13 @@ impl ClusterState {
         } else {
             self.fold_on_side(slot, AttemptSide::Present, transition, now)
         };
+
+        // The transition may have put an attempt on an unreachable host, or made room to clean up
+        // one that was left behind.
         if !self.outages.is_empty() {
             self.follow_outages(slot, now);
         }
+
         verdict
     }
 
@@ -44,11 +57,9 @@ impl ClusterState {
         now: Timestamp,
     ) -> Verdict {
         match transition {
-            Transition::Insert(spec) if side == AttemptSide::Present => {
-                self.insert(*spec, Backoff::default(), now)
-            }
+            Transition::Insert(spec) if side == AttemptSide::Present => self.insert(*spec, now),
             Transition::Candidate(spec) if side == AttemptSide::Present => {
-                self.with_current(slot, now, |f| start_candidate(f, *spec))
+                self.with_current(slot, now, |node| start_candidate(node, *spec))
             }
             Transition::Promote if side == AttemptSide::Present => {
                 self.with_current(slot, now, promote)
@@ -56,47 +67,51 @@ impl ClusterState {
             Transition::ComeBack(returned) if side == AttemptSide::Present => {
                 self.record_reappeared(slot, *returned, now)
             }
-            Transition::Restart(spec) => match side {
-                AttemptSide::Present => self.restart(slot, *spec, now),
-                AttemptSide::Second => self.with_side(slot, side, now, |f| restart_surge(f, *spec)),
-            },
-            Transition::Reap => match side {
-                AttemptSide::Present => self.reap(slot, now),
-                AttemptSide::Second => {
-                    let verdict = self.with_current(slot, now, retire);
-                    self.reaped(&slot.group, now);
-                    verdict
-                }
-            },
-            Transition::BeginDelete(reason) => {
-                self.with_side(slot, side, now, |f| begin_delete(f, reason))
-            }
-            Transition::TimeOut if self.has_outage(slot, side) => {
-                self.leave_behind(slot, side, now)
-            }
-            Transition::GiveUp(kind) => self.give_up(slot, side, kind, now),
-            Transition::Retune(spec) => {
-                let verdict = self.with_side(slot, side, now, |f| retune(f, *spec, side));
-                self.reset_breaker(&slot.group, now);
-                verdict
-            }
-            Transition::Hold(hold) => self.with_side(slot, side, now, |f| {
-                f.emit(EventKind::Held(hold.code, hold.text.clone()));
-                f.record.hold = Some(Box::new(hold));
-                Verdict::Applied
-            }),
-            Transition::Settle
-            | Transition::Rest
-            | Transition::Expire
-            | Transition::TimeOut
-            | Transition::MarkDestroyed => {
-                self.with_side(slot, side, now, |f| advance(f, &transition))
-            }
+            // Those four concern the slot as a whole, and a surge attempt has no surge attempt.
             Transition::Insert(_)
             | Transition::Candidate(_)
             | Transition::Promote
             | Transition::ComeBack(_)
             | Transition::Beside(_) => Verdict::Illegal,
+
+            Transition::Restart(spec) if side == AttemptSide::Present => {
+                self.restart(slot, *spec, now)
+            }
+            Transition::Restart(spec) => {
+                self.with_side(slot, side, now, |node| restart_surge(node, *spec))
+            }
+            Transition::Reap if side == AttemptSide::Present => self.reap(slot, now),
+            Transition::Reap => {
+                // The surge attempt is stored in the current one, so it is removed from there.
+                let verdict = self.with_current(slot, now, retire);
+                self.reaped(&slot.group, now);
+                verdict
+            }
+
+            Transition::BeginDelete(reason) => {
+                self.with_side(slot, side, now, |node| begin_delete(node, reason))
+            }
+            Transition::GiveUp(kind) => self.give_up(slot, side, kind, now),
+            Transition::Retune(spec) => {
+                let verdict = self.with_side(slot, side, now, |node| retune(node, *spec, side));
+
+                // The new policy may have dropped the failing probe that the group is held for.
+                self.reset_breaker(&slot.group, now);
+                verdict
+            }
+            Transition::Hold(hold) => self.with_side(slot, side, now, |node| set_hold(node, hold)),
+
+            // Nothing can be cleaned up on an unreachable host, so the slot goes on without it.
+            Transition::TimeOut if self.has_outage(slot, side) => {
+                self.leave_behind(slot, side, now)
+            }
+            Transition::Settle
+            | Transition::Rest
+            | Transition::Expire
+            | Transition::TimeOut
+            | Transition::MarkDestroyed => {
+                self.with_side(slot, side, now, |node| advance(node, &transition))
+            }
         }
     }
 
@@ -107,8 +122,10 @@ impl ClusterState {
         returned: Returned,
         now: Timestamp,
     ) -> Verdict {
-        let (lease, provider) = (returned.lease.id.clone(), returned.spec.spec.provider.clone());
-        let verdict = self.with_current(slot, now, |f| delete_reappeared(f, returned));
+        let lease = returned.lease.id.clone();
+        let provider = returned.spec.spec.provider.clone();
+
+        let verdict = self.with_current(slot, now, |node| delete_reappeared(node, returned));
         if verdict == Verdict::Applied {
             self.account_for(slot, provider, &lease);
         }
@@ -123,10 +140,12 @@ impl ClusterState {
         lease: &LeaseId,
     ) {
         let Some(state) = self.group_mut(&slot.group) else { return };
-        if let Some(owned) = state.orphans.get_mut(&provider) {
-            owned.retain(|one| one.lease.id != *lease);
+
+        if let Some(orphans) = state.orphans.get_mut(&provider) {
+            orphans.retain(|orphan| orphan.lease.id != *lease);
         }
-        state.orphans.retain(|_, owned| !owned.is_empty());
+        state.orphans.retain(|_, orphans| !orphans.is_empty());
+
         self.emit(slot, EventKind::OrphanGone(provider, lease.to_string()));
     }
 
@@ -140,26 +159,35 @@ impl ClusterState {
         now: Timestamp,
     ) -> Verdict {
         self.account_for(slot, provider, &own.lease.id);
-        self.with_side(slot, AttemptSide::Present, now, |f| {
-            common::found(f, own.lease, own.endpoint, own.workload)
+        self.with_side(slot, AttemptSide::Present, now, |node| {
+            common::found(node, own.lease, own.endpoint, own.workload)
         })
     }
 
-    fn insert(&mut self, spec: LogicalNodeSpec, backoff: Backoff, now: Timestamp) -> Verdict {
+    /// Gives a desired slot its first record.
+    fn insert(&mut self, spec: LogicalNodeSpec, now: Timestamp) -> Verdict {
         if self.record(&spec.slot).is_some() {
             return Verdict::Illegal;
         }
+
+        // Attempt ids are derived, so a lease that the journal has forgotten can have this one's
+        // id.
         let slot = spec.slot.clone();
         let provider = &spec.spec.provider;
-        let own =
-            self.group(&slot.group).and_then(|g| g.adoptable_orphan(provider, spec.attempt.uuid));
-        let own = own.filter(|own| !own.is_other_than(spec.revision));
-        let own = own.map(|own| (provider.clone(), own.clone()));
-        self.put(NodeRecord::fresh(spec, backoff, now), now);
+        let orphan = self
+            .group(&slot.group)
+            .and_then(|group| group.adoptable_orphan(provider, spec.attempt.uuid))
+            .filter(|orphan| !orphan.is_other_than(spec.revision))
+            .map(|orphan| (provider.clone(), orphan.clone()));
+
+        self.put(NodeRecord::fresh(spec, Backoff::default(), now), now);
         self.emit(&slot, EventKind::Stage { from: None, to: StageName::New });
-        own.map_or(Verdict::Applied, |(provider, own)| self.adopt(&slot, provider, own, now))
+
+        let Some((provider, orphan)) = orphan else { return Verdict::Applied };
+        self.adopt(&slot, provider, orphan, now)
     }
 
+    /// Replaces the record of a destroyed attempt with that of the slot's next one.
     pub(super) fn restart(
         &mut self,
         slot: &LogicalNodeId,
@@ -170,6 +198,7 @@ impl ClusterState {
         if !matches!(record.stage, NodeStage::Destroyed { .. }) {
             return Verdict::Illegal;
         }
+
         let from = Some(record.stage.name());
         let next = successor(record, spec, now);
         self.put(next, now);
@@ -177,17 +206,29 @@ impl ClusterState {
         Verdict::Applied
     }
 
+    /// Removes the record of a slot that has no attempt left.
     fn reap(&mut self, slot: &LogicalNodeId, now: Timestamp) -> Verdict {
-        if !self.record(slot).is_some_and(|r| r.is_destroyed() && r.second.is_none()) {
+        let Some(record) = self.record(slot) else { return Verdict::Illegal };
+        if !record.is_destroyed() || record.second.is_some() {
             return Verdict::Illegal;
         }
+
         self.remove(slot);
+        // A listing that was requested before now may still show the slot's lease.
         self.reaped(&slot.group, now);
+
+        // A hold on a group without nodes has no purpose.
         if self.group(&slot.group).is_some_and(|group| group.is_empty()) {
-            // A hold on a group without nodes has no purpose.
             self.release_group(&slot.group);
         }
+
         self.emit(slot, EventKind::Reaped);
         Verdict::Applied
     }
+}
+
+fn set_hold(node: &mut NodeUpdate<'_>, hold: Hold) -> Verdict {
+    node.emit(EventKind::Held(hold.code, hold.text.clone()));
+    node.record.hold = Some(Box::new(hold));
+    Verdict::Applied
 }

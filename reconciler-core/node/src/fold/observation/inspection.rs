@@ -1,4 +1,16 @@
 //! Folds an inspection by id, which resolves an unknown outcome or proves an absence.
+//!
+//! [`fold_inspection`] goes by the answer, and by whether the record has a step of unknown outcome:
+//!
+//! | The attempt is | With an unknown outcome | Without |
+//! |---|---|---|
+//! | Present | `resolve` works out whether the step took effect | `present` notices an exit or a new endpoint |
+//! | Absent | `absent_after_effect` | `absent`: the lease is lost |
+//! | Unknown | It is inspected again, and held after three tries | Nothing changes |
+//!
+//! A failed inspection never counts as an absence. Nor does a miss of a lease that is so new that
+//! its provider may not show it yet. This relies on `visibility`, the longest time that a new
+//! resource stays invisible at that provider.
 
 use crate::{
     desired::HookPoint,
@@ -10,7 +22,7 @@ use crate::{
         hooks,
         node_update::{NodeUpdate, ambiguity},
         observation::{adopt_workload, common::present, verify},
-        stages,
+        stages, trial,
         verdict::Verdict,
     },
     id::SessionId,
@@ -22,168 +34,200 @@ use crate::{
 use alloc::boxed::Box;
 
 /// Folds an inspection. `idle` is the value of `NodeRecord::idle_before` when it was requested.
+///
+/// If the record had a lease without a workload for all that time, a running workload is adopted.
 pub fn fold_requested_inspection(
-    f: &mut NodeUpdate<'_>,
+    node: &mut NodeUpdate<'_>,
     inspection: Inspection,
     visibility: Millis,
     idle: Option<SessionId>,
 ) -> Verdict {
     let (Some(_), Inspection::Present { lease, workload, .. }) = (idle, &inspection) else {
-        return fold_inspection(f, inspection, visibility);
+        return fold_inspection(node, inspection, visibility);
     };
-    if idle != f.record.idle_before() {
-        // The inspection predates a start, so it says nothing about the new workload.
+
+    // The inspection predates a start, so it says nothing about the new workload.
+    if idle != node.record.idle_before() {
         let why = Redacted::new("the node changed during the inspection");
-        return fold_inspection(f, Inspection::Unknown { why }, visibility);
+        return fold_inspection(node, Inspection::Unknown { why }, visibility);
     }
-    let own = f.record.stage.lease().is_some_and(|known| known.id == lease.id);
+
+    let is_own_lease = node.record.stage.lease().is_some_and(|known| known.id == lease.id);
     let workload = workload.clone();
-    let verdict = fold_inspection(f, inspection, visibility);
-    let (true, WorkloadState::Running { workload }) = (own, workload) else { return verdict };
+    let verdict = fold_inspection(node, inspection, visibility);
+
     // This may be our own start taking effect late, so the post-start hook still has to run.
-    adopt_workload::adopt(f, workload, HookPoint::PreStart);
-    Verdict::Applied
+    if is_own_lease && let WorkloadState::Running { workload } = workload {
+        adopt_workload::adopt(node, workload, HookPoint::PreStart);
+        return Verdict::Applied;
+    }
+
+    verdict
 }
 
 /// Folds one inspection of the record's attempt.
 pub fn fold_inspection(
-    f: &mut NodeUpdate<'_>,
+    node: &mut NodeUpdate<'_>,
     inspection: Inspection,
     visibility: Millis,
 ) -> Verdict {
-    if f.record.pending.is_some() {
-        // The effect in flight will report its own result.
+    // The effect in flight will report its own result.
+    if node.record.pending.is_some() {
         return Verdict::Unchanged;
     }
-    match (f.record.ambiguity.clone(), inspection) {
+
+    match (node.record.ambiguity.clone(), inspection) {
         (Some(open), Inspection::Unknown { why }) => {
-            stalled::inspection_failed(f, *open, &why);
+            stalled::inspection_failed(node, *open, &why);
             Verdict::Applied
         }
-        (Some(open), Inspection::Absent) => absent_after_effect(f, *open, visibility),
+        (Some(open), Inspection::Absent) => absent_after_effect(node, *open, visibility),
         (Some(open), seen @ Inspection::Present { .. }) => {
+            let is_accepted = verify::is_accepted(node.record, open.command);
             match open.command {
-                action if verify::is_accepted(f.record, action) => verify::resolve(f, *open, seen),
-                ActionKind::Hook(point) => hooks::resolve(f, &open, point, seen),
-                ActionKind::Command(command) => resolve(f, &open, command, seen),
+                // The provider has reported success, and only the confirmation was missing.
+                _ if is_accepted => verify::resolve(node, *open, seen),
+                ActionKind::Hook(point) => hooks::resolve(node, &open, point, seen),
+                ActionKind::Command(command) => resolve(node, &open, command, seen),
             }
             Verdict::Applied
         }
+
         (None, Inspection::Unknown { .. }) => Verdict::Unchanged,
-        (None, Inspection::Absent) => absent(f, visibility),
+        (None, Inspection::Absent) => absent(node, visibility),
         (None, Inspection::Present { lease, endpoint, workload, hook: _ }) => {
-            present(f, lease, endpoint, workload)
+            present(node, lease, endpoint, workload)
         }
     }
 }
 
 /// Handles an absent attempt while the outcome of an effect is unknown.
-fn absent_after_effect(f: &mut NodeUpdate<'_>, mut open: Ambiguity, visibility: Millis) -> Verdict {
-    let accepted = verify::is_accepted(f.record, open.command);
-    let creates = open.command == CommandKind::CreateLease && !accepted;
-    let first = *open.first_miss.get_or_insert(f.now);
-    let young = !f.record.stage.is_ready() && f.now.since(f.record.since) < visibility;
-    if (creates || young) && f.now.since(first) < visibility {
-        // The lease may exist but not be visible yet. A second miss after the delay is proof.
-        open.look_at = first.after(visibility);
-        if accepted {
-            open.look_at = open.look_at.min(f.now.after(limits::ENDPOINT_PROBE));
+fn absent_after_effect(
+    node: &mut NodeUpdate<'_>,
+    mut open: Ambiguity,
+    visibility: Millis,
+) -> Verdict {
+    let now = node.now;
+    let is_accepted = verify::is_accepted(node.record, open.command);
+    let is_unanswered_create = open.command == CommandKind::CreateLease && !is_accepted;
+
+    // A new lease may exist but not be visible yet. A second miss after the delay is proof.
+    let first_miss = *open.first_miss.get_or_insert(now);
+    let is_young = !node.record.stage.is_ready() && now.since(node.record.since) < visibility;
+    if (is_unanswered_create || is_young) && now.since(first_miss) < visibility {
+        open.look_at = first_miss.after(visibility);
+        // After a reported success the lease is expected to show up, so it is looked for sooner.
+        if is_accepted {
+            open.look_at = open.look_at.min(now.after(limits::ENDPOINT_PROBE));
         }
-        f.record.ambiguity = Some(Box::new(open));
+        node.record.ambiguity = Some(Box::new(open));
         return Verdict::Applied;
     }
-    let stops = open.command == CommandKind::CancelBootstrap && f.record.deletion.is_none();
-    let ends =
-        open.command == CommandKind::DestroyLease || open.command == CommandKind::CancelBootstrap;
-    let cleanup = ends && !stops;
-    let message = match (creates, cleanup) {
-        (true, _) => "the lease was not created",
-        (false, true) => "",
-        (false, false) => "the lease is gone",
-    };
-    let end = match (cleanup, accepted && open.command == CommandKind::CreateLease) {
-        (true, _) => StepEnd::Verified,
-        (false, true) => StepEnd::NotDone,
-        (false, false) => StepEnd::NoEffect,
-    };
-    f.settle(end, Redacted::new(message));
-    f.record.ambiguity = None;
-    let stage = f.record.stage.clone();
-    if cleanup || f.record.deletion.is_some() {
-        stages::lease_gone(f, stage);
+
+    // The absence is proven, which is what a cleanup wanted. A stop outside a deletion is no
+    // cleanup: it was meant to keep the lease.
+    let is_deleting = node.record.deletion.is_some();
+    let is_cleanup = open.command == CommandKind::DestroyLease
+        || (open.command == CommandKind::CancelBootstrap && is_deleting);
+    let (end, message) = if is_cleanup {
+        (StepEnd::Verified, "")
+    } else if is_unanswered_create {
+        (StepEnd::NoEffect, "the lease was not created")
+    } else if open.command == CommandKind::CreateLease {
+        (StepEnd::NotDone, "the lease is gone")
     } else {
-        let lost = classify::lost(f.now, message);
-        if creates {
-            // The lease was never created, so retry with the same attempt and idempotency key.
-            f.record.retry = None;
-            classify::charge(f, &lost);
-            f.enter(NodeStage::New);
-        } else {
-            classify::fail(f, lost, Remains::Nothing);
-        }
+        (StepEnd::NoEffect, "the lease is gone")
+    };
+    node.settle(end, Redacted::new(message));
+    node.record.ambiguity = None;
+
+    if is_cleanup || is_deleting {
+        stages::lease_gone(node, node.record.stage.clone());
+    } else if is_unanswered_create {
+        // The lease was never created, so retry with the same attempt and idempotency key.
+        node.record.retry = None;
+        classify::charge(node, &classify::lost(now, message));
+        node.enter(NodeStage::New);
+    } else {
+        classify::fail(node, classify::lost(now, message), Remains::Nothing);
     }
+
     Verdict::Applied
 }
 
 /// Handles an existing attempt while the outcome of a command is unknown.
-fn resolve(f: &mut NodeUpdate<'_>, open: &Ambiguity, command: CommandKind, seen: Inspection) {
+fn resolve(node: &mut NodeUpdate<'_>, open: &Ambiguity, command: CommandKind, seen: Inspection) {
     let Inspection::Present { lease, endpoint, workload, hook: _ } = seen else { return };
-    let stage = f.record.stage.clone();
-    let is_unknown = matches!(workload, WorkloadState::Unknown);
-    let about_workload = match command {
+    let stage = node.record.stage.clone();
+
+    // Seeing the lease does not settle a command that acts on the workload.
+    let needs_workload = match command {
         CommandKind::StartBootstrap | CommandKind::CancelBootstrap => true,
         // Closing a session that has not failed yet is idempotent, so it is simply repeated.
-        CommandKind::BootstrapConvergenceObserved => f.record.retry.is_some(),
+        CommandKind::BootstrapConvergenceObserved => node.record.retry.is_some(),
         CommandKind::CreateLease | CommandKind::LookupEndpoint | CommandKind::DestroyLease => false,
     };
-    if about_workload && is_unknown {
-        return stalled::workload_unknown(f, open.clone());
+    if needs_workload && matches!(workload, WorkloadState::Unknown) {
+        return stalled::workload_unknown(node, open.clone());
     }
+
+    // The outcome is known now. A step without effect keeps its retry, and so its count of tries.
     let happened = happened(command, &workload);
-    f.settle(if happened { StepEnd::Verified } else { StepEnd::NoEffect }, Redacted::default());
-    f.record.ambiguity = None;
+    node.settle(if happened { StepEnd::Verified } else { StepEnd::NoEffect }, Redacted::default());
+    node.record.ambiguity = None;
     if happened {
-        f.record.retry = None;
-        f.emit(EventKind::Adopted(open.command));
+        node.record.retry = None;
+        node.emit(EventKind::Adopted(open.command));
     }
+
     match (command, workload) {
+        // The command took effect, so the record moves on as if its result had arrived.
         (CommandKind::CreateLease, workload) => {
-            f.enter(NodeStage::LeaseCreated { lease, endpoint, probe_at: None });
-            adopt_workload::adopt_with_lease(f, workload);
+            node.enter(NodeStage::LeaseCreated { lease, endpoint, probe_at: None });
+            adopt_workload::adopt_with_lease(node, workload);
         }
         (CommandKind::StartBootstrap, WorkloadState::Running { workload }) => {
-            stages::started(f, workload);
+            stages::started(node, workload);
         }
         (CommandKind::CancelBootstrap, WorkloadState::Absent | WorkloadState::Exited { .. }) => {
-            stages::stopped(f, stage);
+            stages::stopped(node, stage);
         }
-        (CommandKind::StartBootstrap, WorkloadState::Absent) if classify::tried_enough(f) => {
-            let message = classify::never_started(f, "the workload");
-            let facts = FailureFacts { at: f.now, class: FailureClass::Unavailable, message };
-            classify::fail(f, facts, Remains::Lease { lease });
-        }
-        (CommandKind::BootstrapConvergenceObserved, WorkloadState::Running { .. })
-            if classify::tried_enough(f) =>
-        {
-            fail_handoff(f, stage);
-        }
-        (CommandKind::LookupEndpoint | CommandKind::BootstrapConvergenceObserved, seen) => {
-            let _verdict = present(f, lease, endpoint, seen);
-        }
+
+        // The start took effect, but the workload has already ended.
         (CommandKind::StartBootstrap, WorkloadState::Exited { status, tail })
-            if f.record.deletion.is_none() =>
+            if node.record.deletion.is_none() =>
         {
             // The exit may belong to an earlier session of this attempt, so the status is unknown.
-            let again = f.record.next_session > SessionId::new(1);
-            let status = if again { ExitStatus::Unknown } else { status };
-            let message = exit_text::of_workload(f.record, &status, &tail);
-            crate::fold::trial::note_exit(f, &status, &tail);
-            exit::ended_at_start(f, lease, &status, message);
+            let has_run_before = node.record.next_session > SessionId::new(1);
+            let status = if has_run_before { ExitStatus::Unknown } else { status };
+
+            let message = exit_text::of_workload(node.record, &status, &tail);
+            trial::note_exit(node, &status, &tail);
+            exit::ended_at_start(node, lease, &status, message);
         }
         (CommandKind::StartBootstrap, WorkloadState::Exited { .. }) => {
             // The node is being deleted, but its workload has run and may have left outputs.
-            f.record.next_session = f.record.next_session.next();
+            node.record.next_session = node.record.next_session.next();
         }
+
+        // The command took no effect, and has no try left.
+        (CommandKind::StartBootstrap, WorkloadState::Absent) if classify::tried_enough(node) => {
+            let message = classify::never_started(node, "the workload");
+            let facts = FailureFacts { at: node.now, class: FailureClass::Unavailable, message };
+            classify::fail(node, facts, Remains::Lease { lease });
+        }
+        (CommandKind::BootstrapConvergenceObserved, WorkloadState::Running { .. })
+            if classify::tried_enough(node) =>
+        {
+            fail_handoff(node, stage);
+        }
+
+        // These two leave no trace, but the inspection may show the endpoint or an exit.
+        (CommandKind::LookupEndpoint | CommandKind::BootstrapConvergenceObserved, seen) => {
+            let _verdict = present(node, lease, endpoint, seen);
+        }
+
+        // The stage stays as it is, so a later pass can repeat the command.
         (
             CommandKind::StartBootstrap | CommandKind::CancelBootstrap | CommandKind::DestroyLease,
             _,
@@ -204,65 +248,71 @@ const fn happened(command: CommandKind, seen: &WorkloadState) -> bool {
 }
 
 /// Fails the attempt because all tries to close its session failed.
-fn fail_handoff(f: &mut NodeUpdate<'_>, stage: NodeStage) {
+fn fail_handoff(node: &mut NodeUpdate<'_>, stage: NodeStage) {
     let NodeStage::SwactorJoined { lease, session, .. } = stage else { return };
+
     let message = Redacted::new("its bootstrap session could not be closed in three tries");
-    let facts = FailureFacts { at: f.now, class: FailureClass::Unavailable, message };
-    classify::fail(f, facts, Remains::Session { lease, session });
+    let facts = FailureFacts { at: node.now, class: FailureClass::Unavailable, message };
+    classify::fail(node, facts, Remains::Session { lease, session });
 }
 
 /// Handles an absent attempt that has no open step.
-fn absent(f: &mut NodeUpdate<'_>, visibility: Millis) -> Verdict {
-    if f.record.stage.lease().is_none() || f.record.is_completed() {
-        // A completed job stays completed even if its lease is gone.
+fn absent(node: &mut NodeUpdate<'_>, visibility: Millis) -> Verdict {
+    // Without a lease there is nothing to lose, and a completed job stays completed.
+    if node.record.stage.lease().is_none() || node.record.is_completed() {
         return Verdict::Unchanged;
     }
-    let new = matches!(f.record.stage, NodeStage::LeaseCreated { .. });
-    if new && f.now.since(f.record.since) < visibility {
+
+    // The provider may not show a new lease yet.
+    let is_new = matches!(node.record.stage, NodeStage::LeaseCreated { .. });
+    if is_new && node.now.since(node.record.since) < visibility {
         return Verdict::Unchanged;
     }
-    f.record.retry = None;
-    if f.record.deletion.is_some() || matches!(f.record.stage, NodeStage::Failed { .. }) {
-        let stage = f.record.stage.clone();
-        stages::lease_gone(f, stage);
+
+    node.record.retry = None;
+    if node.record.deletion.is_some() || matches!(node.record.stage, NodeStage::Failed { .. }) {
+        // The lease was to be destroyed anyway, so this is no new failure.
+        stages::lease_gone(node, node.record.stage.clone());
     } else {
-        let lost = classify::lost(f.now, "the provider reports that the lease does not exist");
-        classify::fail(f, lost, Remains::Nothing);
+        let lost = classify::lost(node.now, "the provider reports that the lease does not exist");
+        classify::fail(node, lost, Remains::Nothing);
     }
+
     Verdict::Applied
 }
 
 /// Folds a successful destroy. The lease is forgotten only once an inspection shows that it is
 /// gone.
-pub fn fold_released(f: &mut NodeUpdate<'_>, seen: Option<&Inspection>) {
+pub fn fold_released(node: &mut NodeUpdate<'_>, seen: Option<&Inspection>) {
     match seen {
         Some(Inspection::Absent) => {
-            f.settle(StepEnd::Verified, Redacted::default());
-            f.record.pending = None;
-            f.record.retry = None;
-            let stage = f.record.stage.clone();
-            stages::lease_gone(f, stage);
+            node.settle(StepEnd::Verified, Redacted::default());
+            node.record.pending = None;
+            node.record.retry = None;
+            stages::lease_gone(node, node.record.stage.clone());
         }
+
+        // A destroy is idempotent, so it is simply repeated.
         Some(Inspection::Present { .. }) => {
             let message =
                 Redacted::new("the provider reported success, but the lease still exists");
-            f.settle(StepEnd::NotDone, message.clone());
-            f.record.pending = None;
-            f.emit(EventKind::Failure {
-                command: Some(CommandKind::DestroyLease.into()),
-                message: message.clone(),
-            });
-            classify::retry_later(f, &message);
+            node.settle(StepEnd::NotDone, message.clone());
+            node.record.pending = None;
+
+            let command = Some(CommandKind::DestroyLease.into());
+            node.emit(EventKind::Failure { command, message: message.clone() });
+            classify::retry_later(node, &message);
         }
+
+        // The step stays open until a later inspection answers.
         Some(Inspection::Unknown { .. }) | None => {
-            let Some(pending) = f.record.pending.take() else { return };
-            let mut open = ambiguity(&pending, f.now);
-            open.look_at = f.now.after(limits::ENDPOINT_PROBE);
-            f.record.ambiguity = Some(Box::new(open));
-            f.settle(
-                StepEnd::Ambiguous,
-                Redacted::new("no inspection has confirmed that the lease is gone"),
-            );
+            let Some(pending) = node.record.pending.take() else { return };
+            let mut open = ambiguity(&pending, node.now);
+            open.look_at = node.now.after(limits::ENDPOINT_PROBE);
+            node.record.ambiguity = Some(Box::new(open));
+
+            let message = Redacted::new("no inspection has confirmed that the lease is gone");
+            node.settle(StepEnd::Ambiguous, message);
         }
     }
 }
