@@ -1,4 +1,13 @@
 //! The decision for one slot, and the context that the slots of a group share during a pass.
+//!
+//! A rule sees one record, but some limits belong to the whole group. A pass therefore builds a
+//! `GroupContext` before it decides the group's slots, and drops it afterwards. It has three kinds
+//! of field:
+//!
+//! - Facts that do not change during the pass, such as the group's hold.
+//! - Allowances, such as `room`, which the rules use up. The observed state does not show the steps
+//!   of this pass yet, so without them every slot would take the same free place.
+//! - Caches, which the first slot that needs them fills.
 
 use alloc::{boxed::Box, collections::BTreeMap, sync::Arc, vec::Vec};
 
@@ -38,11 +47,28 @@ pub enum Decision {
     Move(Transition),
 }
 
+/// The part of a group that a pass looks at.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Scope {
+    /// Every slot that is not settled.
+    WholeGroup,
+    /// The slots that the caller has named.
+    SomeSlots,
+}
+
+/// The nodes of a dependency that can meet it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Revisions {
+    Desired,
+    Any,
+}
+
 /// The state that the slots of a group share during a pass.
 pub(crate) struct GroupContext<'a> {
     pub(crate) observed: &'a ClusterState,
     pub(crate) shape: &'a ClusterShape,
     pub(crate) name: GroupId,
+    /// The group's spec, or `None` if it is no longer declared.
     pub(crate) desired: Option<&'a Arc<RunNodeGroupSpec>>,
     /// The hold that blocks all steps in the group. The hold of a stalled update is in `freeze`
     /// instead.
@@ -57,7 +83,9 @@ pub(crate) struct GroupContext<'a> {
     pub(crate) is_scheduled: bool,
     /// The limits on the first steps of the group's update.
     pub(crate) caution: Caution,
+    /// The number of attempts that may own a lease, including surge attempts.
     pub(crate) owning: u32,
+    /// The number of leases without a record that count towards the group's size.
     pub(crate) orphans: u32,
     /// True if orphans use up the room that a successor would need.
     pub(crate) crowded: bool,
@@ -100,36 +128,46 @@ impl<'a> GroupContext<'a> {
     /// Builds the context of `group`, before any of its slots is decided.
     pub(crate) fn of(placer: &'a Placer<'a>, group: &GroupId, now: Timestamp) -> Self {
         let mut context = Self::without_placement(placer, group, now);
+
         if placer.concerns(group) {
+            // A placed node may be at another provider than the one in its group's spec.
             let mut providers = placer.observed.providers().keys();
             context.calm &= providers.all(|name| placer.observed.pause_of(name, now).is_none());
+
             context.placer = Some(placer);
             context.moves = moves::decide(&mut context);
         }
+
         context
     }
 
     fn without_placement(placer: &'a Placer<'a>, group: &GroupId, now: Timestamp) -> Self {
-        let (observed, desired) = (placer.observed, placer.shape);
+        let observed = placer.observed;
+        let desired = placer.shape;
         let state = observed.group(group);
         // The nodes of a renamed group are repaired as before, until its successor takes over.
         let spec = desired.group(group).or_else(|| Some(&desired.retiring(group)?.group));
-        let owning = state.map_or(0, |g| g.owning());
-        let seconds = state.map_or(0, |g| g.owning_seconds());
         let freeze = spec.and_then(|spec| observed.freeze(group, spec.revision));
-        let surge = spec.map_or(0, |g| g.policy.update.surge(g.count));
-        let orphans = state.map_or(0, |g| g.strays());
-        let count = spec.map_or(0, |g| g.count);
-        // Nodes that failed the checks after a rollback are still repaired.
-        let blocks = |hold: &&Hold| {
-            hold.code != HoldCode::RestoredHealthFailed && !freeze.is_some_and(Freeze::is_stalled)
-        };
+
+        let count = spec.map_or(0, |spec| spec.count);
+        let surge = spec.map_or(0, |spec| spec.policy.update.surge(spec.count));
+        let owning = state.map_or(0, |state| state.owning());
+        let seconds = state.map_or(0, |state| state.owning_seconds());
+        let orphans = state.map_or(0, |state| state.strays());
+
+        // Current attempts may have `count` leases, and surge attempts `surge`. Together they must
+        // stay within the sum of both, and orphans take room too.
+        let free = count.saturating_add(surge).saturating_sub(owning);
+        let current = owning.saturating_sub(seconds);
+        let room = count.saturating_sub(current).min(free).saturating_sub(orphans);
+        let spare = surge.saturating_sub(seconds).min(free.saturating_sub(orphans));
+
         let mut context = Self {
             observed,
             shape: desired,
             name: group.clone(),
             desired: spec,
-            hold: state.and_then(|g| g.hold()).filter(blocks),
+            hold: state.and_then(|state| state.hold()).filter(|hold| blocks_steps(hold, freeze)),
             freeze,
             withheld: observed.image_checks().withheld(desired, group),
             calm: spec.is_some_and(|spec| is_calm(observed, spec, now)),
@@ -138,10 +176,7 @@ impl<'a> GroupContext<'a> {
             owning,
             orphans,
             crowded: spec.is_some() && state.is_some_and(|state| state.excess_orphans(count) > 0),
-            room: count
-                .saturating_sub(owning.saturating_sub(seconds))
-                .min(count.saturating_add(surge).saturating_sub(owning))
-                .saturating_sub(orphans),
+            room,
             turns: serving_count::turns(state.map(AsRef::as_ref), spec.map(AsRef::as_ref), freeze),
             dependency_status: spec.map_or(DependencyStatus::Open, |spec| {
                 DependencyStatus::of(observed, desired, spec)
@@ -151,9 +186,7 @@ impl<'a> GroupContext<'a> {
             changing: None,
             resources: ResourceGate::of(observed, desired),
             dependents: None,
-            spare: surge
-                .saturating_sub(seconds)
-                .min(count.saturating_add(surge).saturating_sub(owning).saturating_sub(orphans)),
+            spare,
             returned: BTreeMap::new(),
             budget: None,
             placer: None,
@@ -163,20 +196,29 @@ impl<'a> GroupContext<'a> {
             traffic: Traffic::of(observed, desired, group),
             trials: Trials::of(observed, desired, group).map(Box::new),
         };
-        let updating = state.zip(spec).filter(|(state, spec)| state.outdated(spec.revision).0 > 0);
-        if let Some((state, spec)) = updating.filter(|_| !context.is_scheduled) {
+
+        // A scheduled job has no updates: its next run takes the new revision.
+        if !context.is_scheduled
+            && let Some((state, spec)) = state.zip(spec)
+            && state.outdated(spec.revision).0 > 0
+        {
             context.budget = Some(context.update_budget(state, spec, now));
         }
+
         // An update and a restart would each use the one node that may be unavailable.
         if context.budget.as_ref().is_some_and(Budget::moves) {
             context.turns = 0;
         }
-        if let Some(state) = state.filter(|_| context.hold.is_none()) {
+
+        // A held group destroys nothing, not even a resource that has reappeared.
+        if let (Some(state), None) = (state, context.hold) {
             context.returned = reappeared::of(state, desired.uuid);
         }
+
         context
     }
 
+    /// Works out which of the group's outdated nodes may be replaced in this pass.
     fn update_budget(
         &mut self,
         state: &GroupState,
@@ -185,32 +227,37 @@ impl<'a> GroupContext<'a> {
     ) -> Budget {
         let successor_blocked = self.successor_blocked().is_some();
         let has_gpus = assigns_gpus(self.observed, self.shape, spec);
+
         let limits = (self.shape.settings(&self.name), self.caution, has_gpus);
         let nodes = (self.observed, state);
         Budget::of(nodes, spec, limits, self.freeze, self.dependency_status, successor_blocked, now)
     }
 
-    /// The sorted slots to decide whenever their group is: those that move or have a reappeared
-    /// resource and, `with_turns`, the next ones to update.
-    pub(crate) fn extra_slots(&self, with_turns: bool) -> Vec<u32> {
-        let turns = self.budget.iter().filter(|_| with_turns).flat_map(Budget::turns);
+    /// The sorted slots that need a decision although `scope` may leave them out: those that move,
+    /// have a reappeared resource, or are the next to be updated.
+    pub(crate) fn extra_slots(&self, scope: Scope) -> Vec<u32> {
+        // An outdated node does not count as settled, so a walk of the whole group finds it anyway.
+        let budget = if scope == Scope::SomeSlots { self.budget.as_ref() } else { None };
+        let turns = budget.into_iter().flat_map(Budget::turns);
         let others = self.returned.keys().chain(self.moves.keys()).copied();
+
         let mut slots: Vec<u32> = turns.chain(others).collect();
         slots.sort_unstable();
         slots.dedup();
         slots
     }
 
+    /// The group's spec, if the slot at `index` is desired.
     pub(crate) fn wanted(&self, index: u32) -> Option<&'a Arc<RunNodeGroupSpec>> {
         self.desired.filter(|group| index < group.count)
     }
 
     /// The groups or resources that keep an attempt from getting a lease or starting, if any.
     pub(crate) fn unmet_dependencies(&mut self, record: &NodeRecord) -> Option<Obstacle> {
-        let (run, attempt) = ((self.observed, self.shape), (&record.revision, &*record.spec));
-        self.unmet_groups(record)
-            .map(Obstacle::from)
-            .or_else(|| self.resources.closed(run, attempt))
+        if let Some(rule) = self.unmet_groups(record) {
+            return Some(rule.into());
+        }
+        self.resources.closed((self.observed, self.shape), (&record.revision, &record.spec))
     }
 
     /// The wait for a resource that the desired revision lists and that is not ready, if any.
@@ -221,27 +268,42 @@ impl<'a> GroupContext<'a> {
 
     /// True if nodes of the desired revision wait for a resource.
     pub(crate) fn lacks_resources(&self) -> bool {
-        let (run, mut gate) =
-            ((self.observed, self.shape), ResourceGate::of(self.observed, self.shape));
-        self.desired.is_some_and(|it| gate.closed(run, (&it.revision, &it.spec)).is_some())
+        let Some(wanted) = self.desired else { return false };
+
+        let mut gate = ResourceGate::of(self.observed, self.shape);
+        gate.closed((self.observed, self.shape), (&wanted.revision, &wanted.spec)).is_some()
     }
 
+    /// The groups that keep an attempt from getting a lease or starting, if any.
     fn unmet_groups(&mut self, record: &NodeRecord) -> Option<Rule> {
-        let new = self.dependency_status.blocks_new_revision()
-            && self.desired?.revision == record.revision;
-        let closed = self.closed(new)?;
-        if new || !dependencies::is_repair(record) {
+        // A node of the new revision waits for the update of the groups that it depends on.
+        let status = self.dependency_status;
+        if status.blocks_new_revision() && self.desired?.revision == record.revision {
+            return self.closed(Revisions::Desired);
+        }
+
+        let closed = self.closed(Revisions::Any)?;
+        if !dependencies::is_repair(record) {
             return Some(closed);
         }
+
+        // A repair waits for no job. Once an update has removed the job's completed node, the
+        // service could otherwise replace none of the nodes that it loses.
         let lacks = self.lacks_of_any.as_deref()?.iter();
         let lacks: Arc<[Lack]> = lacks.filter(|lack| !lack.is_of_job()).cloned().collect();
         (!lacks.is_empty()).then_some(Rule::Gate(lacks))
     }
 
-    fn closed(&mut self, desired_only: bool) -> Option<Rule> {
-        let spec = self.desired.filter(|_| self.dependency_status != DependencyStatus::Open)?;
-        let known = if desired_only { &mut self.lacks } else { &mut self.lacks_of_any };
-        let lacks = known.get_or_insert_with(|| {
+    /// The wait for the dependencies that are unmet if only nodes of `revisions` count, if any.
+    fn closed(&mut self, revisions: Revisions) -> Option<Rule> {
+        if self.dependency_status == DependencyStatus::Open {
+            return None;
+        }
+        let spec = self.desired?;
+
+        let desired_only = revisions == Revisions::Desired;
+        let cache = if desired_only { &mut self.lacks } else { &mut self.lacks_of_any };
+        let lacks = cache.get_or_insert_with(|| {
             dependencies::unmet(self.observed, self.shape, spec, desired_only).collect()
         });
         (!lacks.is_empty()).then(|| Rule::Gate(Arc::clone(lacks)))
@@ -250,6 +312,7 @@ impl<'a> GroupContext<'a> {
     /// The dependencies whose restart or update a restart of this group waits for, if any.
     pub(crate) fn changing_dependencies(&mut self) -> Option<Rule> {
         let spec = self.desired.filter(|spec| !spec.policy.after.is_empty())?;
+
         let (observed, shape) = (self.observed, self.shape);
         let lacks =
             self.changing.get_or_insert_with(|| dependencies::changing(observed, shape, spec));
@@ -271,7 +334,7 @@ impl<'a> GroupContext<'a> {
     /// The reason that a node removed now would get no successor: an unmet dependency, a resource
     /// that is not ready, missing code, or no room.
     pub(crate) fn successor_blocked(&mut self) -> Option<Obstacle> {
-        self.closed(true)
+        self.closed(Revisions::Desired)
             .map(Obstacle::from)
             .or_else(|| self.missing_resource())
             .or_else(|| self.missing_code())
@@ -283,10 +346,17 @@ impl<'a> GroupContext<'a> {
         missing.contains(&self.desired?.revision).then(|| Wait::Code.into())
     }
 
+    /// The groups that must stop before this one does.
     pub(crate) fn dependents(&mut self) -> &Arc<[GroupId]> {
         let (observed, shape, name) = (self.observed, self.shape, &self.name);
         self.dependents.get_or_insert_with(|| dependencies::dependents(observed, shape, name))
     }
+}
+
+/// True if the group's `hold` blocks all of its steps. After a stalled update, or a rollback whose
+/// nodes failed their checks, lost nodes are still repaired.
+fn blocks_steps(hold: &Hold, freeze: Option<Freeze>) -> bool {
+    hold.code != HoldCode::RestoredHealthFailed && !freeze.is_some_and(Freeze::is_stalled)
 }
 
 fn is_calm(observed: &ClusterState, spec: &RunNodeGroupSpec, now: Timestamp) -> bool {
@@ -294,6 +364,7 @@ fn is_calm(observed: &ClusterState, spec: &RunNodeGroupSpec, now: Timestamp) -> 
     !held && spec.power.is_plain() && observed.pause_of(&spec.spec.provider, now).is_none()
 }
 
+/// The decision to wait for `obstacle`. With `until`, the slot is decided again at that time.
 pub(crate) fn wait(obstacle: impl Into<Obstacle>, until: Option<Timestamp>) -> Decision {
     let Obstacle { rule, wait } = obstacle.into();
     Decision::Wait(Reason { rung: rule, until }, wait)

@@ -1,6 +1,15 @@
 //! Rules for an outdated node: its replacement, and the wait until then.
 //!
-//! `budget` picks the nodes whose turn it is, and `surge` decides their candidates.
+//! A node is outdated if its revision is not its group's. `budget` picks the nodes whose turn it
+//! is, and the others wait ([`awaited`]). At its turn, [`begin`] takes one of two ways:
+//!
+//! - With surge, a candidate starts beside the node. `surge` decides it, and its promotion marks
+//!   the old node for deletion.
+//! - Without, the node is deleted first. Once it is destroyed, [`next`] gives the slot's new
+//!   attempt the desired revision.
+//!
+//! While the update cannot proceed, an old node that fails comes back at its old revision. So a
+//! paused or failed update does not spread through repairs.
 
 use alloc::{boxed::Box, sync::Arc};
 
@@ -28,14 +37,16 @@ pub(crate) fn begin(
     if record.revision == wanted.revision {
         return None;
     }
-    let off = wanted.power.is_off(record.slot.index);
-    match group.budget.as_ref().map_or(Turn::Delete, |budget| budget.turn(record, off)) {
+
+    let is_off = wanted.power.is_off(record.slot.index);
+    match group.budget.as_ref().map_or(Turn::Delete, |budget| budget.turn(record, is_off)) {
         Turn::Delete => Some(Decision::Move(Transition::BeginDelete(DeleteReason::Replaced))),
         Turn::Surge => {
             let spec =
                 group.shape.stamp(wanted, record.slot.clone(), record.born, record.next_ordinal());
             Some(Decision::Move(Transition::Candidate(Box::new(place::attempt(spec, None, group)))))
         }
+        // The other rules go on looking after the node until its turn.
         Turn::Wait => None,
     }
 }
@@ -61,6 +72,8 @@ pub(crate) fn next(
     if !group.keeps_revisions() {
         return place::attempt(spec, Some(record), group);
     }
+
+    // The old spec is taken as it was declared, because the new attempt is placed again.
     let policy = policy_for(record, wanted);
     let old =
         LogicalNodeSpec { spec: record.spec.declared(), revision: record.revision, policy, ..spec };
@@ -68,6 +81,8 @@ pub(crate) fn next(
 }
 
 /// The policy for a node: its group's, except that an outdated node keeps its own probes and hooks.
+///
+/// It could otherwise fail a probe that was written for the new workload.
 pub(crate) fn policy_for(record: &NodeRecord, wanted: &RunNodeGroupSpec) -> Arc<Policy> {
     if record.revision == wanted.revision {
         return Arc::clone(&wanted.policy);
@@ -95,12 +110,16 @@ pub(crate) fn awaits_others(
     if record.revision == wanted.revision {
         return None;
     }
-    let second = record.second.as_deref().map(|second| &second.record);
-    // A stalled update does not promote its candidate, so do not wait for it.
-    let may_promote = !group.freeze.is_some_and(Freeze::is_stalled);
-    if let Some(live) = second.filter(|second| may_promote && second.is_live()) {
-        return Some(wait(Rule::AwaitCandidate(live.attempt.ordinal), None));
+
+    // A live candidate is about to take over the slot, unless the update has stalled.
+    if let Some(second) = &record.second
+        && second.record.is_live()
+        && !group.freeze.is_some_and(Freeze::is_stalled)
+    {
+        return Some(wait(Rule::AwaitCandidate(second.record.attempt.ordinal), None));
     }
+
+    // A `recreate` update starts no new node while an old one is left.
     group.budget.as_ref().and_then(Budget::awaits_others).map(|rule| wait(rule, None))
 }
 
@@ -112,26 +131,32 @@ pub(crate) fn awaited(
     group: &mut GroupContext<'_>,
 ) -> Option<Decision> {
     let budget = group.budget.as_ref()?;
-    let idle = matches!(
-        decision,
-        Decision::Steady
-            | Decision::Wait(Reason { rung: Rule::Stabilising | Rule::Working, .. }, _)
-    );
-    let outdated = wanted.is_some_and(|wanted| wanted.revision != record.revision);
-    let waits = (idle && outdated).then(|| budget.waits())?.into();
+
     let until = match decision {
-        Decision::Wait(reason, _) => reason.until,
-        Decision::Steady
+        Decision::Steady => None,
+        // The timer is kept, so that the node still becomes stable on time.
+        Decision::Wait(Reason { rung: Rule::Stabilising | Rule::Working, until }, _) => *until,
+        Decision::Wait(..)
         | Decision::Start(_)
         | Decision::Command(_)
         | Decision::Hook(_)
-        | Decision::Move(_) => None,
+        | Decision::Move(_) => return None,
     };
-    let live = record.second.as_deref().filter(|second| second.record.is_live());
-    let obstacle = match live {
-        Some(second) => Rule::AwaitCandidate(second.record.attempt.ordinal).into(),
-        None if group.freeze.is_some() => waits,
-        None => occupied(record, group).or_else(|| group.successor_blocked()).unwrap_or(waits),
-    };
-    Some(wait(obstacle, until))
+    if wanted?.revision == record.revision {
+        return None;
+    }
+
+    if let Some(second) = record.second.as_deref().filter(|second| second.record.is_live()) {
+        return Some(wait(Rule::AwaitCandidate(second.record.attempt.ordinal), until));
+    }
+
+    // The budget of a paused or stalled update names that as the reason.
+    let turn = budget.waits();
+    if group.freeze.is_some() {
+        return Some(wait(turn, until));
+    }
+
+    // A node that would get no successor stays, and that says more than the wait for its turn.
+    let obstacle = occupied(record, group).or_else(|| group.successor_blocked());
+    Some(wait(obstacle.unwrap_or_else(|| turn.into()), until))
 }
