@@ -3,9 +3,9 @@
 //! Both are in the `ledger` table, as [the data of events](super::event_data) and
 //! [documents](super::document) are. The released traits of a store pass them as one [`Ledger`].
 //!
-//! Release 0.1.4 keeps the record inside the spend. A journal that has such a copy keeps it
-//! current, because a failed upgrade or an older standby brings that release back. Without its
-//! record, it would run finished jobs again and admit expelled hosts.
+//! Release 0.1.4 reads the record only from the row of the spend, so that row keeps a copy. A failed
+//! upgrade or an older standby can bring that release to any journal. Without the record, it would run
+//! finished jobs again and admit expelled hosts.
 
 use std::sync::Arc;
 
@@ -39,12 +39,7 @@ pub(crate) fn find(conn: &Connection) -> rusqlite::Result<Ledger> {
 
 /// Writes the spend and the record, each only if it has changed.
 pub(crate) fn store(conn: &Connection, ledger: &Ledger) -> rusqlite::Result<()> {
-    let stored: Ledger = find_row(conn, SPEND)?.unwrap_or_default();
-    let mut spend = ledger.clone();
-    if stored.run_record.is_none() {
-        spend.run_record = None;
-    }
-    put_row(conn, SPEND, &spend)?;
+    put_row(conn, SPEND, ledger)?;
 
     match &ledger.run_record {
         Some(record) => put_row(conn, RECORD, record),

@@ -1,4 +1,4 @@
-//! The row of the run's record, and the copy that release 0.1.4 keeps in the row of the spend.
+//! The row of the run's record, and the copy that release 0.1.4 reads from the row of the spend.
 
 use std::{path::Path, sync::Arc};
 
@@ -64,7 +64,7 @@ fn damage(dir: &Path, id: &str) {
 }
 
 #[test]
-fn record_is_stored_apart_from_the_spend() {
+fn record_has_its_own_row_and_a_copy_for_release_0_1_4() {
     let home = home();
     let dir = home.path().join("run");
     store(&dir, ledger(5, 1));
@@ -72,7 +72,7 @@ fn record_is_stored_apart_from_the_spend() {
 
     assert_eq!(row(&dir, "~run").unwrap()["last_task"], 2);
     assert_eq!(row(&dir, "spend").unwrap()["at"], 6);
-    assert_eq!(row(&dir, "spend").unwrap().get("run_record"), None);
+    assert_eq!(row(&dir, "spend").unwrap()["run_record"]["last_task"], 2);
     assert_eq!(Reader::open(&dir).unwrap().ledger().unwrap(), ledger(6, 2));
     assert_eq!(open(&dir).0.recovered_ledger(), ledger(6, 2));
 }
@@ -98,15 +98,15 @@ fn damage_to_the_spend_leaves_the_record() {
 }
 
 #[test]
-fn damage_to_the_record_is_found_and_leaves_the_spend() {
+fn damage_to_the_record_is_found_and_repaired_from_the_copy() {
     let home = home();
     let dir = home.path().join("run");
     store(&dir, ledger(5, 1));
     damage(&dir, "~run");
 
     assert_eq!(verify::journal(&dir).unwrap().integrity, Integrity::Degraded);
-    let spend: Ledger = serde_json::from_value(json!({"at": 5})).unwrap();
-    assert_eq!(open(&dir).0.recovered_ledger(), spend);
+    assert_eq!(open(&dir).0.recovered_ledger(), ledger(5, 1));
+    assert_eq!(verify::journal(&dir).unwrap().integrity, Integrity::Healthy);
 }
 
 #[test]
