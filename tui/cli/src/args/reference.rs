@@ -142,18 +142,18 @@ fn section(root: &Command, entry: &Entry) -> String {
 fn verb_arguments(root: &Command, verb: &Command) -> String {
     let mut lines = arguments(verb, |arg| !arg.is_global_set() && arg.get_id() != "help");
 
-    let mut links = Vec::new();
+    let mut family_links = Vec::new();
     for family in &FAMILIES {
         // Whole descriptions are compared, because a name such as `--force` has several meanings.
         let shared = family.lines(root);
         if shared.iter().all(|line| lines.contains(line)) {
             lines.retain(|line| !shared.contains(line));
-            links.push(family.link());
+            family_links.push(family.link());
         }
     }
 
-    if !links.is_empty() {
-        lines.push(format!("- Shared options: {}.", links.join("; ")));
+    if !family_links.is_empty() {
+        lines.push(format!("- Shared options: {}.", family_links.join("; ")));
     }
     lines.join("\n")
 }
