@@ -2,7 +2,10 @@
 
 use crate::{
     desired::{GroupKind, HookPoint, LogicalNodeSpec, NodeSpec, Policy, compact_serde, revision},
-    effect::{ActionKind, CommandKind, NodeRequest, lease::ProviderMetadata},
+    effect::{
+        ActionKind, CommandKind, NodeRequest,
+        lease::{Endpoint, LeaseFacts, ProviderMetadata},
+    },
     hold::{Hold, HoldCode},
     id::{
         AttemptId, AttemptOrdinal, Fence, Generation, LogicalNodeId, RevisionDigest, SessionId,
@@ -12,13 +15,14 @@ use crate::{
         agent::AgentFacts,
         deletion::Deletion,
         effects::{Ambiguity, Backoff, Pending, Retry},
+        facts::{MemberFacts, SessionFacts},
         health::Health,
         hooks::{HookFacts, HookMark},
         options::NodeOptions,
         outage::Outage,
         placing::Placing,
         retries::Retries,
-        stage::NodeStage,
+        stage::{FailureFacts, NodeStage, Remains},
     },
     redact::Redacted,
     time::Timestamp,
@@ -222,6 +226,73 @@ impl NodeRecord {
             counted: 0,
             served: false,
         }
+    }
+
+    /// The spec that this attempt implements.
+    pub fn desired(&self) -> LogicalNodeSpec {
+        LogicalNodeSpec {
+            slot: self.slot.clone(),
+            attempt: self.attempt,
+            born: self.born,
+            spec: Arc::clone(&self.spec),
+            policy: Arc::clone(&self.policy),
+            revision: self.revision,
+            round: self.round,
+        }
+    }
+
+    /// The lease, while the attempt owns one.
+    pub const fn lease(&self) -> Option<&LeaseFacts> {
+        self.stage.lease()
+    }
+
+    /// Where the node is reached, once that is known.
+    pub const fn connection(&self) -> Option<&Endpoint> {
+        self.stage.endpoint()
+    }
+
+    /// The bootstrap session, while it is open.
+    pub const fn bootstrap(&self) -> Option<&SessionFacts> {
+        let (NodeStage::BootstrapRunning { session, .. }
+        | NodeStage::SwactorJoined { session, .. }
+        | NodeStage::Failed { remains: Remains::Session { session, .. }, .. }) = &self.stage
+        else {
+            return None;
+        };
+        Some(session)
+    }
+
+    /// The workload that has joined, once its session is closed.
+    pub const fn swactor(&self) -> Option<&MemberFacts> {
+        let (NodeStage::HandedOff { member, .. } | NodeStage::Dormant { member, .. }) = &self.stage
+        else {
+            return None;
+        };
+        Some(member)
+    }
+
+    /// Why the attempt failed, if it did.
+    pub fn failed_reason(&self) -> Option<&str> {
+        self.failure_facts().map(|failure| failure.message.as_str())
+    }
+
+    /// When the attempt failed, if it did.
+    pub fn failed_at(&self) -> Option<Timestamp> {
+        self.failure_facts().map(|failure| failure.at)
+    }
+
+    const fn failure_facts(&self) -> Option<&FailureFacts> {
+        let (NodeStage::Failed { failure, .. }
+        | NodeStage::Destroyed { failure: Some(failure), .. }) = &self.stage
+        else {
+            return None;
+        };
+        Some(failure)
+    }
+
+    /// When the attempt was destroyed, if it was.
+    pub const fn destroyed_at(&self) -> Option<Timestamp> {
+        if let NodeStage::Destroyed { at, .. } = self.stage { Some(at) } else { None }
     }
 
     /// The workload's process ID on the node's machine, if the provider reports one.

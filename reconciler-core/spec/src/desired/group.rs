@@ -212,6 +212,36 @@ impl RunNodeGroupSpec {
         Self { group, count, spec, policy, revision, power: DesiredRunState::default() }
     }
 
+    /// The group's name.
+    pub const fn group_id(&self) -> &GroupId {
+        &self.group
+    }
+
+    /// The role of its nodes.
+    pub fn role(&self) -> &str {
+        &self.spec.role
+    }
+
+    /// The provider of its nodes.
+    pub fn provider(&self) -> &ProviderName {
+        &self.spec.provider
+    }
+
+    /// The resources that each node needs.
+    pub fn shape(&self) -> &DesiredNodeShape {
+        &self.spec.shape
+    }
+
+    /// How each node's workload is started.
+    pub fn boot(&self) -> &BootSpec {
+        &self.spec.boot
+    }
+
+    /// When a node counts as joined.
+    pub fn swarm_join(&self) -> JoinMode {
+        self.spec.join
+    }
+
     /// The number of nodes whose workload should run.
     pub fn count_on(&self) -> u32 {
         self.count.saturating_sub(self.power.off_count(self.count))

@@ -158,6 +158,11 @@ impl ClusterShape {
         }
     }
 
+    /// The identity of the run, which is the field `uuid`.
+    pub const fn run_id(&self) -> Uuid {
+        self.uuid
+    }
+
     /// The groups in order of their names.
     pub fn groups(&self) -> impl ExactSizeIterator<Item = &Arc<RunNodeGroupSpec>> {
         self.groups.values()
