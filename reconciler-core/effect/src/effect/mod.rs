@@ -3,6 +3,7 @@
 pub(crate) mod action;
 pub mod admission;
 pub(crate) mod command;
+pub mod follow_up;
 pub(crate) mod hook;
 pub mod idempotency;
 pub mod kind;
