@@ -1,77 +1,77 @@
-//! Converges a group of three nodes against a pretend provider, and prints each step.
-//!
-//! Run it with `cargo run -p reconciler-core --example converge`.
-#![expect(clippy::print_stdout, reason = "the output is the point of the example")]
+//! A fleet's whole life against a pretend cloud.
+#![expect(clippy::print_stdout, clippy::wildcard_imports, reason = "an example")]
+use std::{collections::BTreeMap, error::Error};
 
-use reconciler_core::{
-    desired::{ClusterShape, NodeSpec, Policy, RunNodeGroupSpec},
-    effect::{Action, EffectOutcome, EffectReport, NodeManagerCommand},
-    fold::{Fact, Verdict},
-    id::{Fence, Generation, OperationId, StepId, Uuid},
-    observed::{ClusterState, Endpoint, LeaseFacts, LeaseId, Pending, ProviderMetadata},
-    reconcile::{reconcile, standing},
-    time::Timestamp,
-};
+use reconciler_core::{desired::*, effect::*, id::*, manager::*, observed::*, time::Timestamp};
 
-const FENCE: Fence = Fence::new(1);
+/// The machines, each under the id of its attempt, with the state of its workload.
+type Cloud = BTreeMap<Uuid, WorkloadState>;
 
-fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let (shape, boot, join) = Default::default();
-    let spec = NodeSpec { role: "web".into(), provider: "pretend".parse()?, shape, boot, join };
-    let web = RunNodeGroupSpec::new("web".parse()?, 3, spec, Policy::default());
-    let run = Uuid::from_bytes([1; 16]);
-    let desired = ClusterShape::new("demo".parse()?, run, Generation::new(1), [web])?;
-    let (mut observed, mut step) = (ClusterState::default(), StepId::new(0));
+fn main() -> Result<(), Box<dyn Error>> {
+    let (mut cloud, mut now) = (Cloud::new(), Timestamp::ZERO);
+    let mut fleet = ClusterManager::new(shape(0, "web:1")?)?;
 
-    // One pass every 100 ms of pretend time. Each takes at most one step per node.
-    for now in (0..20).map(|pass| Timestamp::from_millis(pass * 100)) {
-        let mut plan = reconcile(&observed, &desired, now);
-        let decided = plan.take_transitions();
-        let mut facts: Vec<_> =
-            decided.map(|(slot, transition)| Fact::Decided { slot, transition }).collect();
-        for (slot, action) in plan.per_node {
-            let record = observed.record(&slot).ok_or("a command needs a record")?;
-            let (attempt, command, operation) =
-                (record.attempt, action.kind(), OperationId::new(1));
-            let key = action.idempotency_key(attempt.uuid);
-            let deadline = now.after(action.timeout(&record.policy));
-            step = step.next();
-            // A real driver writes this to its journal before it calls the provider.
-            let pending = Pending { operation, step, command, key, fence: FENCE, deadline };
-            facts.push(Fact::Dispatched { slot: slot.clone(), attempt, pending });
-            println!("{:>4} ms  {slot}: send {}", now.as_millis(), command.as_str());
-            let (result, look) = (Ok(provider(&action)), None);
-            facts.push(Fact::Reported(EffectReport { step, slot, attempt, command, result, look }));
+    for (count, image) in [(3, "web:1"), (3, "web:2"), (1, "web:2"), (0, "web:2")] {
+        fleet.set_shape(shape(count, image)?)?;
+
+        // The program dies with requests open. Its successor loads the state that it saved.
+        let _unanswered = fleet.poll(now);
+        fleet = serde_json::from_str(&serde_json::to_string(&fleet)?)?;
+        cloud.pop_first(); // Meanwhile, a machine has failed.
+
+        while fleet.status() == Status::Converging {
+            now = now.max(fleet.next_due().unwrap_or(now)); // A real program sleeps until then.
+            for request in fleet.poll(now) {
+                fleet.report(&request, perform(&mut cloud, &request), now);
+            }
         }
-        for fact in facts {
-            assert_eq!(observed.fold(fact, now), Verdict::Applied);
-        }
-        if standing(&observed, &desired).converged {
-            println!("{:>4} ms  converged: {} nodes are ready", now.as_millis(), observed.len());
-            return Ok(());
-        }
+
+        println!("{:>5} ms: {} nodes run {image}", now.as_millis(), cloud.len());
+        assert_eq!((fleet.status(), cloud.len()), (Status::Converged, count as usize));
     }
-    Err("the group did not converge".into())
+    Ok(())
 }
 
-/// A provider at which every command succeeds at once.
-fn provider(action: &Action) -> EffectOutcome {
-    let Action::Command(command) = action else { unreachable!("the group has no hooks") };
-    let handle = ProviderMetadata::default();
-    match command {
-        NodeManagerCommand::CreateLease(node) => {
-            let id = LeaseId::new(&node.attempt.uuid.to_string());
-            EffectOutcome::Leased { lease: LeaseFacts { id, fence: FENCE, handle }, endpoint: None }
+fn shape(count: u32, image: &str) -> Result<ClusterShape, Box<dyn Error>> {
+    let shape = DesiredNodeShape { image: Some(image.into()), ..DesiredNodeShape::default() };
+    let (boot, join) = (BootSpec::default(), JoinMode::None);
+    let spec = NodeSpec { role: "web".into(), provider: "cloud".parse()?, shape, boot, join };
+
+    let web = RunNodeGroupSpec::new("web".parse()?, count, spec, Policy::default());
+    Ok(ClusterShape::new("demo".parse()?, Uuid::from_bytes([1; 16]), Generation::new(1), [web])?)
+}
+
+fn perform(cloud: &mut Cloud, request: &Request) -> Response {
+    let (machine, handle) = (request.attempt.uuid, ProviderMetadata::default());
+    let id = LeaseId::new(&machine.to_string());
+    let lease = LeaseFacts { id, fence: Fence::new(1), handle: handle.clone() };
+
+    let Task::Run(command) = &request.task else {
+        let Some(workload) = cloud.get(&machine).cloned() else {
+            return Response::Seen(Inspection::Absent);
+        };
+        let hook = HookSight::Untold;
+        return Response::Seen(Inspection::Present { lease, endpoint: None, workload, hook });
+    };
+
+    Response::Done(match command {
+        NodeManagerCommand::CreateLease(_) => {
+            cloud.entry(machine).or_insert(WorkloadState::Absent);
+            EffectOutcome::Leased { lease, endpoint: None }
         }
         NodeManagerCommand::LookupEndpoint(_) => EffectOutcome::Endpoint(Some(Endpoint::default())),
-        NodeManagerCommand::StartBootstrap { .. } => EffectOutcome::Started { workload: handle },
+        NodeManagerCommand::StartBootstrap { .. } => {
+            cloud.insert(machine, WorkloadState::Running { workload: handle.clone() });
+            EffectOutcome::Started { workload: handle }
+        }
         NodeManagerCommand::BootstrapConvergenceObserved { .. } => EffectOutcome::Closed,
-        NodeManagerCommand::CancelBootstrap { .. } => EffectOutcome::Cancelled,
-        NodeManagerCommand::DestroyLease(_) => EffectOutcome::Released,
-    }
-}
-
-#[test]
-fn example_converges() -> Result<(), Box<dyn std::error::Error>> {
-    main()
+        NodeManagerCommand::CancelBootstrap { .. } => {
+            cloud.insert(machine, WorkloadState::Absent);
+            EffectOutcome::Cancelled
+        }
+        NodeManagerCommand::DestroyLease(_) => {
+            cloud.remove(&machine);
+            EffectOutcome::Released
+        }
+    })
 }

@@ -1,7 +1,30 @@
-//! The decision logic of Levelhead: pure functions with no I/O, no clock and no waiting.
+//! Keeps a fleet of nodes at a declared shape. This crate decides; it has no I/O, no clock and no
+//! waiting.
 //!
-//! The crate compares the fleet that was declared with the fleet that exists, and says what to do
-//! next. The caller does it and reports back:
+//! <!--
+//!
+//! May depend on: `reconciler-data`, `reconciler-effect`, `reconciler-fixture`, `reconciler-job`,
+//! `reconciler-manager`, `reconciler-model`, `reconciler-placement`, `reconciler-plan`,
+//! `reconciler-problem`, `reconciler-release`, `reconciler-rules`, `reconciler-spec`, `reconciler-state`,
+//! `reconciler-value`.
+//!
+//! -->
+//!
+//! [`ClusterManager`] runs a whole fleet. Give it a shape and the time, perform its requests, and report
+//! their results. This program grows a fleet, changes its image, shrinks it and ends with none. In each
+//! step it is interrupted, and loses a machine. It is `examples/converge.rs`, and also needs `serde_json`.
+//!
+//! ```
+#![cfg_attr(doc, doc = include_str!("../examples/converge.rs"))]
+//! ```
+//!
+//! [`Task`](manager::Task) says what a real provider must do for each request, and [`ClusterManager`] when
+//! to save. With the feature `std`, you can pass a `SystemTime` as the time. For a journal, probes, volumes
+//! and ready-made providers, use the `driver` crate.
+//!
+//! # The parts
+//!
+//! The manager and the driver are both loops around one pure function:
 //!
 //! ```text
 //! desired ---> reconcile ---> effect ---> provider
@@ -25,12 +48,6 @@
 //!
 //! Time is always an argument called `now`, so the same inputs always give the same plan.
 //!
-//! This crate is a facade over the internal crates in its folder.
-//!
-//! May depend on: `reconciler-data`, `reconciler-effect`, `reconciler-fixture`, `reconciler-job`,
-//! `reconciler-model`, `reconciler-placement`, `reconciler-plan`, `reconciler-problem`,
-//! `reconciler-release`, `reconciler-rules`, `reconciler-spec`, `reconciler-state`, `reconciler-value`.
-//!
 //! ```
 //! # use reconciler_core::{desired::*, observed::ClusterState, reconcile::*, time::Timestamp};
 //! fn pass(observed: &ClusterState, desired: &ClusterShape, now: Timestamp) -> ReconcilePlan {
@@ -49,15 +66,14 @@
 //!
 //! # Where to go next
 //!
-//! - `examples/converge.rs` runs the whole loop against a pretend provider.
-//! - [`NodeManager`](node_manager::NodeManager) wraps the loop for a single node.
+//! - [`NodeManager`](node_manager::NodeManager) is the manager's loop for a single node.
 //! - [`run`] makes the decisions about a whole run, such as expiry and orphan cleanup.
 //! - [`plan`] predicts the steps of a change, and [`drift`] lists the current differences.
 //! - [`hold`] lists the reasons for which a node or group waits for an operator.
 //! - [`checkpoint`], [`saga`] and [`ownership`] hold the rules for crash recovery and rollback.
 //!
 //! The journal, the providers and the event loop are in the `checkpoint`, `executor` and `driver`
-//! crates.
+//! crates. This one is a facade over the internal crates in its folder.
 #![no_std]
 
 #[doc(hidden)]
@@ -69,6 +85,8 @@ pub use reconciler_effect::{checkpoint, durable, resource};
 pub use reconciler_fixture::fixture;
 #[doc(hidden)]
 pub use reconciler_job as job;
+#[doc(inline)]
+pub use reconciler_manager::{manager, manager::ClusterManager, node_manager};
 #[doc(hidden)]
 pub use reconciler_model::leadership;
 #[doc(inline)]
@@ -81,10 +99,10 @@ pub use reconciler_plan::{drift, orphan, plan, run};
 pub use reconciler_problem as problem;
 #[doc(hidden)]
 pub use reconciler_release as release;
+#[doc(inline)]
+pub use reconciler_rules::cost;
 #[doc(hidden)]
 pub use reconciler_rules::standing_order;
-#[doc(inline)]
-pub use reconciler_rules::{cost, node_manager};
 #[doc(hidden)]
 pub use reconciler_state::certificate;
 #[doc(hidden)]

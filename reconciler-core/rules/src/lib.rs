@@ -13,7 +13,6 @@ extern crate alloc;
 mod compat;
 pub mod cost;
 pub mod maintenance;
-pub mod node_manager;
 pub mod reconcile;
 #[doc(hidden)]
 pub mod standing_order;

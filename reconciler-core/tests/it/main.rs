@@ -11,6 +11,7 @@ mod hosts;
 mod inventory;
 mod leadership;
 mod lifecycle;
+mod manager;
 mod model;
 mod ownership;
 mod placement;

@@ -5,7 +5,7 @@
 #![deny(clippy::indexing_slicing, clippy::arithmetic_side_effects)]
 
 extern crate alloc;
-#[cfg(test)]
+#[cfg(any(test, feature = "std"))]
 extern crate std;
 
 pub mod canonical;
@@ -14,5 +14,7 @@ pub mod id;
 pub mod limits;
 pub mod money;
 pub mod redact;
+#[cfg(feature = "std")]
+mod system_time;
 pub mod time;
 pub mod util;

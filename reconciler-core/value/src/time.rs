@@ -2,18 +2,20 @@
 //!
 //! All arithmetic saturates, so that a clock jump or a huge setting can neither panic nor wrap.
 
-use core::fmt;
+use core::{fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
 /// A point in time, in milliseconds since the Unix epoch.
+///
+/// With the feature `std`, it converts from and to `SystemTime`.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
 #[serde(transparent)]
 pub struct Timestamp(u64);
 
-/// A duration in milliseconds.
+/// A duration in milliseconds. It converts from and to [`Duration`].
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -65,6 +67,19 @@ impl Millis {
     /// The duration in milliseconds.
     pub const fn get(self) -> u64 {
         self.0
+    }
+}
+
+/// Rounds down to whole milliseconds.
+impl From<Duration> for Millis {
+    fn from(length: Duration) -> Self {
+        Self(u64::try_from(length.as_millis()).unwrap_or(u64::MAX))
+    }
+}
+
+impl From<Millis> for Duration {
+    fn from(length: Millis) -> Self {
+        Self::from_millis(length.0)
     }
 }
 

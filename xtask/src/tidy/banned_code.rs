@@ -18,7 +18,8 @@ const CORE_SOURCES: &[&str] = &["reconciler-core/", "driver/relocation/src/steps
 const BANS: [Ban; 14] = [
     Ban {
         within: CORE_SOURCES,
-        except: &[],
+        // The optional conversions of `SystemTime`.
+        except: &["reconciler-core/value/src/lib.rs", "reconciler-core/value/src/system_time.rs"],
         tests_too: false,
         patterns: &["std", "static", "async", "core::sync"],
         reason: "decisions in the core depend only on their arguments",

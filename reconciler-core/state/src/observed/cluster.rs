@@ -3,7 +3,7 @@
 //! Callers change it by folding facts into it; see [`fold`](crate::fold).
 
 use crate::{
-    desired::GroupSummary,
+    desired::{ClusterShape, GroupSummary},
     hold::Hold,
     id::{AttemptId, GroupId, LogicalNodeId, ProviderName, RevisionDigest},
     observed::{
@@ -132,6 +132,12 @@ impl ClusterState {
     #[inline]
     pub fn record(&self, slot: &LogicalNodeId) -> Option<&Shared<NodeRecord>> {
         self.groups.get(&slot.group)?.record(slot.index)
+    }
+
+    /// Every slot with its record, in order.
+    pub fn nodes(&self) -> impl Iterator<Item = (&LogicalNodeId, &NodeRecord)> {
+        let records = self.groups().flat_map(|(_, group)| group.records());
+        records.map(|record| (&record.slot, record.as_ref()))
     }
 
     /// The records of those of `slots` that have one.
@@ -295,6 +301,20 @@ impl ClusterState {
     /// Takes the groups whose update started, changed or ended since the last call.
     pub fn take_dirty_rollouts(&mut self) -> BTreeSet<GroupId> {
         core::mem::take(&mut self.dirty_rollouts)
+    }
+
+    /// Drops the change marks, and what is known of groups and attempts that are gone.
+    ///
+    /// This keeps the memory bounded for a caller that has no journal and lists no provider.
+    #[doc(hidden)]
+    pub fn compact(&mut self, desired: &ClusterShape) {
+        self.dirty.take();
+        self.dirty_groups.clear();
+        self.dirty_rollouts.clear();
+        self.migrated.clear();
+
+        self.forget_failed_inspections(&BTreeSet::new());
+        self.groups.retain(|name, group| !group.is_empty() || desired.group(name).is_some());
     }
 
     /// Rebuilds the state from journaled records and group holds.

@@ -51,6 +51,11 @@ impl ClusterState {
         })
     }
 
+    /// True if the last inspection of any attempt has failed.
+    pub fn has_failed_inspections(&self) -> bool {
+        !self.failed_inspections.is_empty()
+    }
+
     /// The providers that have yet to show what a removal has left, each with the reason.
     pub fn unconfirmed_removals(&self) -> impl Iterator<Item = (&ProviderName, Unconfirmed)> {
         self.run_record().removals.iter().map(|(provider, removal)| {

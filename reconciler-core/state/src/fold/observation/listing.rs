@@ -104,7 +104,7 @@ impl ClusterState {
     }
 
     /// Drops the failed inspections of attempts that are `listed`, or that have no record any more.
-    fn forget_failed_inspections(&mut self, listed: &BTreeSet<Uuid>) {
+    pub(crate) fn forget_failed_inspections(&mut self, listed: &BTreeSet<Uuid>) {
         if self.failed_inspections.is_empty() {
             return;
         }

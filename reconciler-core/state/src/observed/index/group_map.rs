@@ -36,7 +36,7 @@ impl FromIterator<Shared<GroupState>> for Block {
 /// All groups, in name order.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Groups {
-    /// The sorted names. They change only when a group is added.
+    /// The sorted names. They change only when a group is added or removed.
     names: Arc<Vec<GroupId>>,
     /// The states, at the positions of their names.
     blocks: Vec<Shared<Block>>,
@@ -121,10 +121,24 @@ impl Groups {
         } else {
             let mut all: Vec<_> = self.iter().map(|(_, state)| Shared::clone(state)).collect();
             all.insert(position, Shared::default());
-            let block =
-                |states: &[Shared<GroupState>]| Shared::new(states.iter().cloned().collect());
-            self.blocks = all.chunks(WIDTH).map(block).collect();
+            self.blocks = blocks_of(&all);
         }
         Arc::make_mut(&mut self.names).insert(position, group.clone());
     }
+
+    /// Removes the groups for which `keep` returns false.
+    pub(crate) fn retain(&mut self, keep: impl Fn(&GroupId, &GroupState) -> bool) {
+        if self.iter().all(|(name, state)| keep(name, state)) {
+            return;
+        }
+
+        let kept = self.iter().filter(|(name, state)| keep(name, state));
+        let (names, states): (Vec<_>, Vec<_>) =
+            kept.map(|(name, state)| (name.clone(), Shared::clone(state))).unzip();
+        *self = Self { names: Arc::new(names), blocks: blocks_of(&states), latest: 0 };
+    }
+}
+
+fn blocks_of(states: &[Shared<GroupState>]) -> Vec<Shared<Block>> {
+    states.chunks(WIDTH).map(|chunk| Shared::new(chunk.iter().cloned().collect())).collect()
 }

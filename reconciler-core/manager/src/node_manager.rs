@@ -1,15 +1,15 @@
 //! Drives a single node through its lifecycle, for programs that do not need a whole cluster.
 
-use alloc::{boxed::Box, collections::BTreeMap, sync::Arc, vec, vec::Vec};
+use alloc::{boxed::Box, collections::BTreeMap, sync::Arc, vec::Vec};
 
 use crate::{
     desired::{ClusterShape, DesiredRunState, LogicalNodeSpec, RunNodeGroupSpec, ShapeError},
-    effect::{Action, EffectReport, EffectResult, Listing, NodeManagerCommand},
-    fold::{Fact, Transition, Verdict},
+    effect::{EffectReport, EffectResult, Listing, NodeManagerCommand},
+    fold::{Fact, Transition},
     hold::Hold,
-    id::{Fence, LogicalNodeId, OperationId, RunName, StepId, Uuid},
-    observed::{ClusterState, NodeRecord, Pending, Slots},
-    reconcile::reconcile_some,
+    id::{LogicalNodeId, RunName, Uuid},
+    observed::{ClusterState, NodeRecord, Slots},
+    passes::Passes,
     time::Timestamp,
 };
 
@@ -35,10 +35,10 @@ pub enum NodeManagerError {
 /// - answers [`needs_inspection`](Self::needs_inspection) with a [`Fact::Looked`];
 /// - calls [`poll`](Self::poll) once at the start, and again at [`next_due`](Self::next_due).
 ///
-/// The rules are those of [`reconcile`](crate::reconcile::reconcile) and [`ClusterState::fold`],
-/// including timeouts, restarts with backoff, and holds. Rules that span several nodes do not
-/// apply: the spec never changes, and its dependencies on other groups are ignored. Nothing is
-/// journaled, so a manager does not survive its process.
+/// It runs the passes of [`ClusterManager`](crate::manager::ClusterManager) on one slot, including
+/// timeouts, restarts with backoff, and holds. Rules that span several nodes do not apply: the spec
+/// never changes, and its dependencies on other groups are ignored. It takes a provider's word for
+/// a result, and cannot be saved. For those, give a `ClusterManager` a group of one.
 ///
 /// ```
 /// use reconciler_core::{desired::*, effect::*, id::*, node_manager::NodeManager, time::Timestamp};
@@ -61,10 +61,7 @@ pub enum NodeManagerError {
 pub struct NodeManager {
     slot: LogicalNodeId,
     /// One group, just large enough to contain the slot. Its other slots are never decided.
-    desired: ClusterShape,
-    observed: ClusterState,
-    last_step: StepId,
-    requeue_at: Option<Timestamp>,
+    passes: Passes,
     needs_inspection: bool,
 }
 
@@ -93,21 +90,19 @@ impl NodeManager {
             revision: spec.revision,
             power: DesiredRunState::default(),
         };
-        let mut manager = Self {
-            desired: ClusterShape::new(RunName::of_group(&slot.group), run, spec.born, [group])?,
-            slot: slot.clone(),
-            observed: ClusterState::default(),
-            last_step: StepId::default(),
-            requeue_at: None,
-            needs_inspection: false,
-        };
-        manager.fold(Fact::Decided { slot, transition: Transition::Insert(Box::new(spec)) }, now);
-        Ok(manager)
+        let desired = ClusterShape::new(RunName::of_group(&slot.group), run, spec.born, [group])?;
+
+        let mut passes = Passes::new(desired, ClusterState::default());
+        passes.only = Some(Slots::from([slot.clone()]));
+
+        let transition = Transition::Insert(Box::new(spec));
+        passes.fold(Fact::Decided { slot: slot.clone(), transition }, now);
+        Ok(Self { slot, passes, needs_inspection: false })
     }
 
     /// The node's record, or `None` once [`destroy`](Self::destroy) has completed.
     pub fn record(&self) -> Option<&NodeRecord> {
-        self.observed.record(&self.slot).map(AsRef::as_ref)
+        self.passes.observed.record(&self.slot).map(AsRef::as_ref)
     }
 
     /// The hold that stops the node, if any.
@@ -115,12 +110,12 @@ impl NodeManager {
     /// [`Fact::ReleasedSlot`] ends a hold in the record, and [`Fact::ReleasedGroup`] any other.
     pub fn hold(&self) -> Option<&Hold> {
         let own = self.record().and_then(|record| record.hold.as_deref());
-        own.or_else(|| self.observed.group(&self.slot.group)?.hold())
+        own.or_else(|| self.passes.observed.group(&self.slot.group)?.hold())
     }
 
     /// When to call [`poll`](Self::poll) if nothing else happens first.
     pub fn next_due(&self) -> Option<Timestamp> {
-        self.observed.next_due().into_iter().chain(self.requeue_at).min()
+        self.passes.next_due()
     }
 
     /// Whether the outcome of a command is unknown, and the node waits for a [`Fact::Looked`].
@@ -151,7 +146,7 @@ impl NodeManager {
                 | Fact::Paused(..)
         );
         if !is_decision {
-            self.fold(fact, now);
+            self.passes.fold(fact, now);
         }
         self.poll(now)
     }
@@ -171,7 +166,7 @@ impl NodeManager {
                 result,
                 look: None,
             };
-            self.fold(Fact::Reported(report), now);
+            self.passes.fold(Fact::Reported(report), now);
         }
         self.poll(now)
     }
@@ -181,50 +176,15 @@ impl NodeManager {
     /// The record is removed once an inspection has confirmed that the lease is gone.
     #[must_use = "the commands are recorded as sent"]
     pub fn destroy(&mut self, now: Timestamp) -> Vec<NodeManagerCommand> {
-        self.desired = self.desired.emptied();
+        self.passes.desired = self.passes.desired.emptied();
         self.poll(now)
     }
 
     /// Applies the timers that have expired and returns the next commands.
     #[must_use = "the commands are recorded as sent"]
     pub fn poll(&mut self, now: Timestamp) -> Vec<NodeManagerCommand> {
-        let slots = Slots::from([self.slot.clone()]);
-        self.observed.mark_due(now);
-        loop {
-            let mut plan = reconcile_some(&self.observed, &self.desired, now, &slots);
-            (self.requeue_at, self.needs_inspection) = (plan.requeue_at, !plan.looks.is_empty());
-            if let Some((_, Action::Command(command))) = plan.per_node.pop() {
-                self.mark_sent(&command.clone().into(), now);
-                return vec![command];
-            }
-            let Some((slot, transition)) = plan.take_transitions().next() else { break };
-            if !self.fold(Fact::Decided { slot, transition }, now) {
-                break;
-            }
-        }
-        Vec::new()
-    }
-
-    fn mark_sent(&mut self, action: &Action, now: Timestamp) {
-        self.last_step = self.last_step.next();
-        let Some(record) = self.record() else { return };
-        let attempt = record.attempt;
-        let pending = Pending {
-            operation: OperationId::new(1),
-            step: self.last_step,
-            command: action.kind(),
-            key: action.idempotency_key(attempt.uuid),
-            fence: Fence::new(1),
-            deadline: now.after(action.timeout(&record.policy)),
-        };
-        self.fold(Fact::Dispatched { slot: self.slot.clone(), attempt, pending }, now);
-    }
-
-    /// Folds a fact and returns whether it changed anything.
-    fn fold(&mut self, fact: Fact, now: Timestamp) -> bool {
-        let verdict = self.observed.fold(fact, now);
-        // These are meant for a journal, and would otherwise grow without bound.
-        drop((self.observed.take_notes(), self.observed.take_settled()));
-        verdict == Verdict::Applied
+        let work = self.passes.run(now);
+        self.needs_inspection = !work.inspections.is_empty();
+        work.commands.into_iter().map(|sent| sent.command).collect()
     }
 }
