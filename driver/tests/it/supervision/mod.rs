@@ -3,6 +3,7 @@
 mod agents;
 mod ambiguity;
 mod clock_jump;
+mod differential;
 mod drift;
 mod failures;
 mod fresh_plans;

@@ -1,6 +1,7 @@
 //! Fixtures and test doubles.
 
 pub(crate) mod http;
+pub(crate) mod managed;
 pub(crate) mod provider;
 pub(crate) mod slow_journal;
 pub(crate) mod test_env;

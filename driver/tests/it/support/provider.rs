@@ -66,6 +66,11 @@ impl ProviderFactory for Factory {
     }
 }
 
+/// The provider of `world`, for a caller that is no driver.
+pub(crate) fn provider_of(world: World) -> impl Provider {
+    FakeProvider { world, name: KIND.to_owned(), capabilities: Capabilities::new(KIND) }
+}
+
 struct FakeProvider {
     world: World,
     name: String,

@@ -122,7 +122,8 @@ pub(crate) struct WorldState {
     violations: Vec<String>,
     script: Vec<Rule>,
     crash: Option<Crash>,
-    journal: PathBuf,
+    /// `None` if the caller is no driver, and so has no journal and never lists.
+    journal: Option<PathBuf>,
 }
 
 impl WorldState {
@@ -225,7 +226,7 @@ impl World {
             violations: Vec::new(),
             script: Vec::new(),
             crash: None,
-            journal,
+            journal: Some(journal),
         };
         Self(Arc::new(Shared {
             state: Mutex::new(state),
@@ -233,6 +234,13 @@ impl World {
             changes: watch::Sender::new(0),
             gate: watch::Sender::new(false),
         }))
+    }
+
+    /// An empty world for a `ClusterManager`.
+    pub(crate) fn without_driver(max_leases: usize) -> Self {
+        let world = Self::new(PathBuf::new(), max_leases);
+        world.with(|state| state.journal = None);
+        world
     }
 
     fn lock(&self) -> MutexGuard<'_, WorldState> {
@@ -327,12 +335,12 @@ impl World {
     /// was listed before, and the attempt has no other effect in flight.
     pub(crate) fn enter(&self, ctx: &EffectContext, kind: CommandKind) -> Busy {
         let journal = self.lock().journal.clone();
-        let durable = check_journaled(&journal, ctx, kind);
+        let durable = journal.as_ref().map(|journal| check_journaled(journal, ctx, kind));
         self.with(|state| {
-            if let Err(why) = durable {
+            if let Some(Err(why)) = durable {
                 state.violation(format!("{kind:?} of {} came before its intent: {why}", ctx.slot));
             }
-            if state.listings == 0 {
+            if state.listings == 0 && journal.is_some() {
                 state.violation(format!("{kind:?} of {} came before any listing", ctx.slot));
             }
             if !state.busy.insert(ctx.attempt) {
