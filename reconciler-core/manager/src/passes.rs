@@ -1,10 +1,12 @@
 //! Runs passes until every node needs its provider or has to wait. Both managers use this loop.
 
-use alloc::{sync::Arc, vec::Vec};
+use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 use core::mem::take;
 
+use serde::{Deserialize, Serialize};
+
 use crate::{
-    desired::ClusterShape,
+    desired::{ClusterShape, NodeSpec},
     effect::{Action, NodeManagerCommand},
     fold::{Fact, RolloutChange, Verdict},
     id::{AttemptId, Fence, GroupId, LogicalNodeId, OperationId, StepId},
@@ -20,9 +22,18 @@ pub(crate) struct Passes {
     pub(crate) desired: ClusterShape,
     pub(crate) observed: ClusterState,
     pub(crate) last_step: StepId,
+    /// The groups that were rolled back, and so differ from what the caller has declared.
+    pub(crate) rejected: BTreeMap<GroupId, Rejected>,
     /// The only slots that are decided, if the others belong to somebody else.
     pub(crate) only: Option<Slots>,
     requeue_at: Option<Timestamp>,
+}
+
+/// A spec whose update has failed.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Rejected {
+    pub(crate) spec: Arc<NodeSpec>,
+    pub(crate) reason: Redacted,
 }
 
 /// A command that is recorded as sent.
@@ -42,7 +53,14 @@ pub(crate) struct Work {
 
 impl Passes {
     pub(crate) fn new(desired: ClusterShape, observed: ClusterState) -> Self {
-        Self { desired, observed, last_step: StepId::default(), only: None, requeue_at: None }
+        Self {
+            desired,
+            observed,
+            last_step: StepId::default(),
+            rejected: BTreeMap::new(),
+            only: None,
+            requeue_at: None,
+        }
     }
 
     /// The record of an attempt, unless it is gone.
@@ -137,11 +155,10 @@ impl Passes {
 
     /// A rollback is a new shape, which declares the revision that served before.
     fn roll_back(&mut self, group: GroupId, prior: &Prior, reason: Redacted) {
-        let earlier = self.desired.failed_updates().map(|(name, why)| (name.clone(), why.clone()));
-        let failed = earlier.chain([(group.clone(), reason)]);
+        let Some(declared) = self.desired.group(&group) else { return };
+        self.rejected.insert(group.clone(), Rejected { spec: Arc::clone(&declared.spec), reason });
 
-        let restored = self.desired.with_specs([(group, Arc::clone(&prior.spec))]);
-        self.desired = restored.with_failed_updates(failed);
+        self.desired = self.desired.with_specs([(group, Arc::clone(&prior.spec))]);
     }
 
     /// Records a command as in flight, so that no later pass repeats it.

@@ -15,6 +15,7 @@ use reconciler_core::{
     effect::{CommandKind, FailureClass},
     id::GroupId,
     manager::Status,
+    time::Millis,
 };
 
 use crate::support::{
@@ -192,6 +193,7 @@ fn follow(env: &TestEnv, mut run: Run, managed: &Managed) -> Run {
 fn play(seed: u64) -> Vec<Status> {
     let mut dice = Dice(seed);
     let mut env = TestEnv::new(LEASES_MAX);
+    env.policy.update.observation = Millis::new(1);
     match seed % 3 {
         0 => env.policy.update.mode = UpdateMode::Recreate,
         1 => {

@@ -1,6 +1,6 @@
 //! The manager itself: takes shapes and responses, and returns requests.
 
-use alloc::vec::Vec;
+use alloc::{sync::Arc, vec::Vec};
 use core::mem::take;
 
 use super::{
@@ -32,10 +32,23 @@ const INSPECTION_PERIOD: Millis = Millis::from_secs(5);
 /// 3. Perform each request, and [`report`](Self::report) its result. [`Task`] says what each means.
 /// 4. Sleep until [`next_due`](Self::next_due), or until you have a result or a new shape.
 ///
-/// The manager scales each group both ways, replaces failed nodes with backoff, starts groups in the
-/// order of their dependencies, and rolls out a changed spec. If that update fails, it rolls back.
-/// These are the rules of the `driver` crate. Its memory depends on the size of the fleet, not on its
-/// history. The front page of `reconciler_core` has a complete program.
+/// The front page of `reconciler_core` has a complete program. Memory depends on the size of the fleet,
+/// not on its history.
+///
+/// # Rules
+///
+/// These are the rules of the `driver` crate. Each group's [`Policy`](crate::desired::Policy) sets
+/// their figures, and its defaults are given here.
+///
+/// | When | The manager |
+/// |---|---|
+/// | A count changes | Adds or removes the highest slots. A new node waits for its group's dependencies, and is ready once it has run for 250 ms. |
+/// | A node fails | Replaces it, with backoff. After five failures in a row, each before the node was stable for 10 s, the slot is [held](Status::Held) until you [`release`](Self::release) it. |
+/// | A spec changes | Replaces one node at a time. Each new one is observed for 5 s and inspected before the next old one stops. |
+/// | A new node fails during that update | [Rolls the group back](Status::RolledBack). A failure after the update has ended is only repaired. |
+///
+/// Set `update.observation` to the longest time that a bad workload takes to die. Zero stands for the
+/// five seconds, so use one millisecond for the quickest update.
 ///
 /// # Saving and loading
 ///
@@ -84,6 +97,8 @@ pub struct ClusterManager {
     is_resuming: bool,
     /// True if the last poll has not seen everything that the manager knows.
     has_news: bool,
+    /// True if that includes a change of the shape.
+    is_edited: bool,
 }
 
 impl ClusterManager {
@@ -115,6 +130,7 @@ impl ClusterManager {
             inspection_period,
             inspected_at: None,
             has_news: true,
+            is_edited: false,
         };
         manager.retry_outages();
         manager
@@ -122,26 +138,30 @@ impl ClusterManager {
 
     /// Declares what the fleet should be from now on. A group that `shape` lacks is destroyed.
     ///
-    /// The manager numbers the generations itself, so it ignores that of `shape`. Passing the current
-    /// shape changes no node. Passing one that was rolled back tries its update again.
+    /// You can pass the same shape again at any time, also after a load. A spec that was rolled back stays
+    /// rolled back until you call [`release`](Self::release), and the rest of `shape` applies. The manager
+    /// numbers the generations itself, so it ignores that of `shape`.
     ///
     /// # Errors
     ///
     /// Fails where [`new`](Self::new) would, and for a shape with another UUID. Nothing changes then.
     #[expect(clippy::needless_pass_by_value, reason = "the manager's shape replaces the caller's")]
     pub fn set_shape(&mut self, shape: ClusterShape) -> Result<(), ManagerError> {
-        let live = &self.passes.desired;
+        let Passes { desired: live, rejected, .. } = &mut self.passes;
         if shape.uuid != live.uuid {
             return Err(ShapeError::WrongRun { expected: live.uuid, found: shape.uuid }.into());
         }
+        let shape = checked(&shape)?;
 
-        // The generation is part of each attempt's id, so a slot that returns gets new ids.
-        let generation =
-            if live.same_content(&shape) { live.generation } else { live.generation.next() };
-        self.passes.desired = checked(&shape)?.at_generation(generation);
+        // Each new try of a bad spec would stop a healthy node.
+        rejected.retain(|name, bad| shape.group(name).is_some_and(|group| group.spec == bad.spec));
+        let restored = rejected.keys().filter_map(|name| live.group(name));
+        let shape =
+            shape.with_specs(restored.map(|group| (group.group.clone(), Arc::clone(&group.spec))));
 
-        self.retry_outages();
-        self.has_news = true;
+        if !live.same_content(&shape) {
+            self.replace_shape(&shape);
+        }
         Ok(())
     }
 
@@ -157,8 +177,8 @@ impl ClusterManager {
 
     /// How far the fleet is from its shape.
     pub fn status(&self) -> Status {
-        // The saved records say what was true when they were saved.
-        if self.is_resuming {
+        // Saved records say what was true back then, and a hold may end with the shape that it was for.
+        if self.is_resuming || self.is_edited {
             return Status::Converging;
         }
 
@@ -176,6 +196,7 @@ impl ClusterManager {
     pub fn poll(&mut self, now: impl Into<Timestamp>) -> Vec<Request> {
         let now = now.into();
         self.has_news = false;
+        self.is_edited = false;
         self.inspections.expire(&mut self.passes, now);
 
         if self.is_resuming {
@@ -237,17 +258,30 @@ impl ClusterManager {
         self.inspection_period = period;
     }
 
-    /// Ends the holds on `group` and on its nodes, so that the manager tries again.
+    /// Has the manager try again: ends the holds on `group` and on its nodes, and repeats an update that
+    /// was rolled back.
     pub fn release(&mut self, group: &GroupId, now: impl Into<Timestamp>) {
         let now = now.into();
-        let Some(state) = self.passes.observed.group(group) else { return };
+        if let Some(rejected) = self.passes.rejected.remove(group) {
+            self.replace_shape(&self.passes.desired.with_specs([(group.clone(), rejected.spec)]));
+        }
 
+        let Some(state) = self.passes.observed.group(group) else { return };
         let slots: Vec<_> = state.records().map(|record| record.slot.clone()).collect();
         for slot in slots {
             self.passes.fold(Fact::ReleasedSlot(slot), now);
         }
         self.passes.fold(Fact::ReleasedGroup(group.clone()), now);
         self.has_news = true;
+    }
+
+    fn replace_shape(&mut self, shape: &ClusterShape) {
+        // The generation is part of each attempt's id, so a slot that returns gets new ids.
+        self.passes.desired = shape.at_generation(self.passes.desired.generation.next());
+
+        self.retry_outages();
+        self.has_news = true;
+        self.is_edited = true;
     }
 
     /// Runs the passes. Returns their commands, and adds the inspections that are due.

@@ -55,6 +55,14 @@ pub enum Task {
     /// | `BootstrapConvergenceObserved` | Nothing, unless the start left a connection open. | `Closed` |
     /// | `CancelBootstrap` | Stop the workload and wait until it is gone. Kill it after `grace`. | `Cancelled` |
     /// | `DestroyLease` | Free everything, with a workload that still runs. | `Released` |
+    ///
+    /// The manager only passes the details of a lease or a workload back to you. Put what you need into
+    /// their `handle` and `workload`, and use `Fence::new(1)` and defaults for the rest.
+    ///
+    /// Your program can die in the middle of a command, so leave a trace that an inspection finds in the
+    /// same step as the effect. At a cloud, that is a name or label with the attempt's UUID. For a child
+    /// process, lock a file of that name before the spawn and let the child inherit it, or put the UUID
+    /// into its environment.
     Run(NodeManagerCommand),
     /// Find out what exists of the attempt, and answer with [`Response::Seen`]. Change nothing.
     ///
@@ -63,8 +71,12 @@ pub enum Task {
     /// | You find | [`Inspection`] |
     /// |---|---|
     /// | Certainly nothing | `Absent` |
-    /// | The lease | `Present`, with a workload that is `Absent`, `Running` or `Exited` |
+    /// | The lease, and its workload runs | `Present` and `Running` |
+    /// | The lease, and its workload has ended by itself | `Present` and `Exited`, with `ExitStatus::Unknown` if you did not see it end |
+    /// | The lease, and its workload was never started or was cancelled | `Present`, with the workload `Absent` |
     /// | No answer, or nothing at a provider that shows new resources late | `Unknown` |
+    ///
+    /// A manager runs no hooks, so `hook` is always `HookSight::Untold`.
     Inspect(Option<LeaseFacts>),
 }
 
@@ -75,8 +87,9 @@ pub enum Response {
     Done(EffectOutcome),
     /// The command or the inspection failed.
     ///
-    /// The class decides whether the command is retried. Use [`Certainty::Ambiguous`] if it may have
-    /// taken effect all the same, as after a timeout.
+    /// The classes `Auth` and `Invalid` put the node on hold at once, and most others are retried. Use
+    /// `Workload` for a program that cannot be started, and `Unavailable` for a provider that is down. Use
+    /// [`Certainty::Ambiguous`] if the command may have taken effect all the same, as after a timeout.
     Failed(EffectFailure),
     /// The inspection found this.
     Seen(Inspection),

@@ -14,7 +14,7 @@ use crate::{
     hold::Hold,
     id::{GroupId, StepId},
     observed::{ClusterState, NodeRecord, Rollout},
-    passes::Passes,
+    passes::{Passes, Rejected},
     time::{Millis, Timestamp},
     util::tree::CollectTree as _,
 };
@@ -32,6 +32,8 @@ struct Saved {
     nodes: Vec<NodeRecord>,
     holds: BTreeMap<GroupId, Hold>,
     updates: BTreeMap<GroupId, Rollout>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    rejected: BTreeMap<GroupId, Rejected>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -55,7 +57,7 @@ impl TryFrom<u32> for Version {
 
 impl Serialize for ClusterManager {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Passes { desired, observed, last_step, .. } = &self.passes;
+        let Passes { desired, observed, last_step, rejected, .. } = &self.passes;
         let holds = observed
             .groups()
             .filter_map(|(name, group)| Some((name.clone(), group.hold()?.clone())));
@@ -70,6 +72,7 @@ impl Serialize for ClusterManager {
             nodes: observed.nodes().map(|(_, record)| record.clone()).collect(),
             holds: holds.collect_tree(),
             updates: updates.collect_tree(),
+            rejected: rejected.clone(),
         };
         saved.serialize(serializer)
     }
@@ -79,14 +82,14 @@ impl<'de> Deserialize<'de> for ClusterManager {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let saved = Saved::deserialize(deserializer)?;
 
-        let failed = saved.shape.failed_updates().map(|(name, why)| (name.clone(), why.clone()));
-        let desired = checked(&saved.shape).map_err(D::Error::custom)?.with_failed_updates(failed);
+        let desired = checked(&saved.shape).map_err(D::Error::custom)?;
         let observed = ClusterState::restore(saved.nodes, saved.holds, saved.at)
             .with_rollouts(saved.updates, saved.at)
             .with_targets_of(Some(&saved.shape));
 
         let mut passes = Passes::new(desired, observed);
         passes.last_step = saved.last_step;
+        passes.rejected = saved.rejected;
 
         // The commands that were in flight may or may not have run.
         passes.fold(Fact::Resumed, saved.at);

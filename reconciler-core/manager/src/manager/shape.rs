@@ -1,9 +1,18 @@
-//! Refuses the parts of a shape that a manager would otherwise ignore.
+//! Prepares a shape for a manager, and refuses the parts that it would otherwise ignore.
+
+use alloc::{sync::Arc, vec::Vec};
 
 use crate::{
-    desired::{ClusterShape, JoinMode, RunNodeGroupSpec, ShapeError},
+    desired::{
+        ClusterShape, DeclaredGroup, GroupKind, JoinMode, Origin, RunNodeGroupSpec, ShapeError,
+        UpdateWatch,
+    },
     id::GroupId,
+    time::Millis,
 };
+
+/// How long each new node of an update is observed, unless its policy says.
+const OBSERVATION: Millis = Millis::from_secs(5);
 
 /// Why a [`ClusterManager`](super::ClusterManager) cannot manage a shape.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -24,7 +33,7 @@ pub enum ManagerError {
     Shape(#[from] ShapeError),
 }
 
-/// Returns `shape` with its groups alone, if it has nothing else.
+/// Returns the shape to manage, if `shape` has nothing but groups.
 pub(super) fn checked(shape: &ClusterShape) -> Result<ClusterShape, ManagerError> {
     for group in shape.groups() {
         let policy = &group.policy;
@@ -43,5 +52,33 @@ pub(super) fn checked(shape: &ClusterShape) -> Result<ClusterShape, ManagerError
     }
 
     // A group's fields are public. With a spec that was edited in place, no node would be replaced.
-    Ok(plain.redigested())
+    guarded(&plain.redigested())
+}
+
+/// Makes updates as careful as those of a cluster file: a new node that crashes early rolls them back.
+///
+/// A driver sees each exit at once, and a manager only when it inspects. So every new node gets an
+/// observation, which ends with an inspection, before the next old node is stopped.
+fn guarded(shape: &ClusterShape) -> Result<ClusterShape, ManagerError> {
+    let mut origin = Origin::default();
+    let mut groups = Vec::new();
+
+    for group in shape.groups() {
+        let mut group = RunNodeGroupSpec::clone(group);
+
+        if group.policy.kind == GroupKind::Service {
+            let mut declared = DeclaredGroup::default();
+            declared.count = group.count;
+            declared.watch = UpdateWatch::Stable;
+            origin.groups.insert(group.group.clone(), declared);
+
+            if group.policy.update.observation == Millis::ZERO {
+                Arc::make_mut(&mut group.policy).update.observation = OBSERVATION;
+            }
+        }
+        groups.push(group);
+    }
+
+    let shape = ClusterShape::new(shape.run.clone(), shape.uuid, shape.generation, groups)?;
+    Ok(shape.with_origin(origin))
 }

@@ -1,6 +1,9 @@
 //! Says in one value how far a fleet is from its shape.
 
-use crate::{hold::Hold, id::GroupId, passes::Passes, reconcile::standing, redact::Redacted};
+use crate::{
+    desired::GroupKind, hold::Hold, id::GroupId, observed::NodeRecord, passes::Passes,
+    reconcile::standing, redact::Redacted,
+};
 
 /// How far a fleet is from its shape. Keep polling in every case: nodes can fail at any time, and
 /// one group's trouble does not stop the others.
@@ -12,7 +15,8 @@ pub enum Status {
     /// Every declared node is ready, and no other exists.
     Converged,
     /// As `Converged`, but an update failed, and its group is back at the spec that served before.
-    /// This lasts until the next [`set_shape`](super::ClusterManager::set_shape).
+    /// This lasts until you declare another spec, or try again with
+    /// [`release`](super::ClusterManager::release).
     RolledBack {
         /// The first such group.
         group: GroupId,
@@ -31,10 +35,11 @@ pub enum Status {
 
 impl Status {
     pub(super) fn of(passes: &Passes) -> Self {
-        let Passes { desired, observed, .. } = passes;
+        let Passes { desired, observed, rejected, .. } = passes;
 
         for (name, group) in observed.groups() {
-            let mut nodes = group.records().flat_map(|record| record.attempts());
+            let nodes = group.records().flat_map(|record| record.attempts());
+            let mut nodes = nodes.filter(|node| !is_about_to_go(passes, node));
             let hold = group.hold().or_else(|| nodes.find_map(|node| node.hold.as_deref()));
             if let Some(hold) = hold {
                 return Self::Held { group: name.clone(), hold: hold.clone() };
@@ -53,11 +58,23 @@ impl Status {
             return Self::Converging;
         }
 
-        match desired.failed_updates().next() {
-            Some((group, reason)) => {
-                Self::RolledBack { group: group.clone(), reason: reason.clone() }
+        match rejected.first_key_value() {
+            Some((group, rejected)) => {
+                Self::RolledBack { group: group.clone(), reason: rejected.reason.clone() }
             }
             None => Self::Converged,
         }
     }
+}
+
+/// True if the node's hold needs nobody: the node is being replaced, or its update will either roll back
+/// or hold the whole group.
+fn is_about_to_go(passes: &Passes, node: &NodeRecord) -> bool {
+    if !node.is_stuck() {
+        return false;
+    }
+
+    let Some(wanted) = passes.desired.wanted(&node.slot) else { return true };
+    let is_updated = passes.observed.rollout(&wanted.group).is_some();
+    wanted.revision != node.revision || (is_updated && wanted.policy.kind == GroupKind::Service)
 }

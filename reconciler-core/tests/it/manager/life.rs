@@ -1,14 +1,16 @@
 //! Scaling, repairs, updates and holds.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use reconciler_core::{
     ClusterManager,
     desired::{Amount, GateCondition, GroupSettings, Hook, JoinMode, Policy, ShapeError},
-    effect::CommandKind,
+    effect::{
+        Certainty, CommandKind, EffectFailure, FailureClass, NodeManagerCommand, WorkloadState,
+    },
     hold::HoldCode,
     id::Uuid,
-    manager::{ManagerError, Request, Response, Status},
+    manager::{ManagerError, Request, Response, Status, Task},
     time::{Millis, Timestamp},
 };
 
@@ -147,16 +149,94 @@ fn update_with_surge_keeps_every_slot_ready() {
 }
 
 #[test]
-fn failed_update_is_rolled_back_and_reported_until_the_next_shape() {
+fn failed_update_is_rolled_back_and_reported_until_another_spec_is_declared() {
     let mut program = converged(2);
 
     let status = program.apply(web(2, BROKEN));
 
     assert!(matches!(status, Status::RolledBack { .. }), "{status:?}");
     assert_eq!(program.running(), ["web-0=v1", "web-1=v1"]);
-    assert!(program.fleet.shape().same_content(&web(2, "v1")));
+    assert_eq!(program.fleet.shape().expand()[0].spec, web(2, "v1").expand()[0].spec);
     assert_eq!(program.apply(web(2, "v1")), Status::Converged);
     assert_eq!(program.commands, []);
+}
+
+#[test]
+fn spec_that_was_rolled_back_is_tried_again_only_after_a_release() {
+    let mut program = converged(2);
+    program.apply(web(2, BROKEN));
+    program.fleet = serde_json::from_value(serde_json::to_value(&program.fleet).unwrap()).unwrap();
+
+    let status = program.apply(web(3, BROKEN));
+    assert!(matches!(status, Status::RolledBack { .. }), "{status:?}");
+    assert_eq!(program.commands.len(), 4, "only the new slot starts");
+    assert_eq!(program.running(), ["web-0=v1", "web-1=v1", "web-2=v1"]);
+
+    program.commands.clear();
+    program.fleet.release(&"web".parse().unwrap(), program.now);
+    assert!(matches!(program.settle(), Status::RolledBack { .. }));
+    assert_eq!(slots_of(&program, CommandKind::CancelBootstrap).len(), 1);
+}
+
+#[test]
+fn workload_that_dies_after_a_few_seconds_costs_one_node_and_is_rolled_back() {
+    for lifetime in [1, 3, 5].map(Millis::from_secs) {
+        let mut program = converged(3);
+        let mut started = BTreeMap::new();
+
+        // The caller declares its shape in every round, and never sees an exit by itself.
+        loop {
+            program.fleet.set_shape(web(3, "v2")).unwrap();
+            if program.fleet.status() != Status::Converging {
+                break;
+            }
+
+            let requests = program.poll();
+            for (id, machine) in &mut program.machines {
+                if machine.image == "v2"
+                    && matches!(machine.workload, WorkloadState::Running { .. })
+                {
+                    let since = *started.entry(*id).or_insert(program.now);
+                    if program.now.since(since) >= lifetime {
+                        machine.workload = exited();
+                    }
+                }
+            }
+            for request in requests {
+                program.serve(&request);
+            }
+
+            let old = program.machines.values().filter(|machine| machine.image == "v1");
+            assert!(old.count() >= 2, "after {lifetime}");
+        }
+
+        let status = program.fleet.status();
+        assert!(matches!(status, Status::RolledBack { .. }), "{lifetime}: {status:?}");
+        assert_eq!(program.running(), ["web-0=v1", "web-1=v1", "web-2=v1"]);
+    }
+}
+
+#[test]
+fn hold_that_leads_to_a_rollback_is_not_reported() {
+    let mut program = converged(2);
+    program.fleet.set_shape(web(2, "v2")).unwrap();
+
+    while program.fleet.status() == Status::Converging {
+        for request in program.poll() {
+            if let Task::Run(NodeManagerCommand::CreateLease(node)) = &request.task
+                && node.spec.shape.image.as_deref() == Some("v2")
+            {
+                let (certainty, class) = (Certainty::Definite, FailureClass::Invalid);
+                let failure = EffectFailure { certainty, class, message: "no such image".into() };
+                program.fleet.report(&request, Response::Failed(failure), program.now);
+            } else {
+                program.serve(&request);
+            }
+        }
+    }
+
+    let status = program.fleet.status();
+    assert!(matches!(status, Status::RolledBack { .. }), "{status:?}");
 }
 
 #[test]
@@ -240,27 +320,20 @@ fn shape_of_another_run_is_refused_and_changes_nothing() {
     assert_eq!(program.fleet.status(), Status::Converged);
 }
 
-struct Provider(Program);
-
-impl Provider {
-    fn perform(&mut self, request: &Request) -> Response {
-        self.0.perform(request)
-    }
-}
-
 #[test]
 fn lines_in_the_readme_create_a_node() -> Result<(), ManagerError> {
     let shape = web(1, "v1");
     let now = Timestamp::ZERO;
-    let mut provider = Provider(Program::new(shape.clone()));
+    let mut program = Program::new(shape.clone());
+    let mut your_provider = |request: &Request| program.perform(request);
 
     let mut fleet = reconciler_core::ClusterManager::new(shape)?;
     for request in fleet.poll(now) {
-        let outcome = provider.perform(&request);
-        fleet.report(&request, outcome, now);
+        let response = your_provider(&request);
+        fleet.report(&request, response, now);
     }
 
-    assert_eq!(provider.0.machines.len(), 1);
+    assert_eq!(program.machines.len(), 1);
 
     let readme = include_str!("../../../../README.md");
     let (_, block) = readme.split_once("```rust\n").expect("a block of Rust");

@@ -46,7 +46,7 @@ fn record_has_each_fact_in_the_stages_that_know_it() {
     let healthy = records("v1");
 
     let requested = at(&healthy, StageName::LeaseRequested);
-    assert_eq!(requested.desired(), web(1, "v1").expand()[0]);
+    assert_eq!(requested.desired(), Program::new(web(1, "v1")).fleet.shape().expand()[0]);
     assert_eq!((requested.lease(), requested.connection()), (None, None));
 
     let starting = at(&healthy, StageName::BootstrapRunning);
