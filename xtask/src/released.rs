@@ -30,19 +30,19 @@ const RELEASES: [Release; 5] = [
     Release {
         version: "0.1.2",
         commit: "d3b35d42",
-        upgrades: &["tokens", "site", "host-binary"],
+        upgrades: &["tokens", "site", "host-binary", "rollbacks"],
         driven: &["changes", "deploys", "routes"],
     },
     Release {
         version: "0.1.3",
         commit: "b4ef69f0",
-        upgrades: &["tokens", "site", "sweep", "host-binary"],
+        upgrades: &["tokens", "site", "sweep", "host-binary", "rollbacks"],
         driven: &["changes", "deploys", "routes"],
     },
     Release {
         version: "0.1.4",
         commit: "b57291b0",
-        upgrades: &["tokens", "site", "sweep", "host-binary", "history"],
+        upgrades: &["tokens", "site", "sweep", "host-binary", "history", "rollbacks"],
         driven: &["changes", "deploys", "routes"],
     },
 ];

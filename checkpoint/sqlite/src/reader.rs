@@ -108,7 +108,9 @@ impl Reader {
     ///
     /// Fails if the file is damaged or cannot be read.
     pub fn shape(&self) -> Result<Option<ShapeRow>, OpenError> {
-        recovered::current_shape(&self.conn).map_err(|error| self.to_error(error))
+        // The shape and its releases are in several rows.
+        let read = || recovered::current_shape(&*self.conn.unchecked_transaction()?);
+        read().map_err(|error| self.to_error(error))
     }
 
     /// Up to `limit` events in sequence order: those after `after`, or the newest if that is

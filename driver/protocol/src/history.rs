@@ -23,6 +23,18 @@ pub struct HistoryEntry {
     /// Set unless the release got past its preparation.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub preparation: Option<Preparation>,
+    /// For a rollback after which every group is as in one earlier release: that release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub restores: Option<u64>,
+    /// True for the release that the run is at. A driver before 0.1.5 marks none.
+    #[serde(default)]
+    pub serving: bool,
+}
+
+/// The release that the run is at. `history` may be in any order.
+pub fn serving(history: &[HistoryEntry]) -> Option<&HistoryEntry> {
+    let deployed = history.iter().filter(|release| release.result == Outcome::Deployed);
+    history.iter().find(|release| release.serving).or(deployed.max_by_key(|release| release.number))
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -39,7 +51,7 @@ impl HistoryEntry {
         match self.preparation {
             Some(Preparation::Running) => "preparing".to_owned(),
             Some(Preparation::Cancelled) => "cancelled".to_owned(),
-            Some(Preparation::Failed { .. }) | None => self.result.to_string(),
+            Some(Preparation::Failed { .. }) | None => self.result.text_for(self.kind).to_owned(),
         }
     }
 }
@@ -90,7 +102,7 @@ pub struct GroupChange {
     /// The keys of the file that changed.
     pub keys: Vec<String>,
     pub files: Option<FileCounts>,
-    /// For a rollback, the release that first had the revision.
+    /// For a rollback, the release that the run or else this group goes back to.
     pub restores: Option<u64>,
     /// True if this is the group's present release.
     pub current: bool,

@@ -42,9 +42,7 @@ pub(crate) fn run_secrets(shape: &ClusterShape) -> impl Iterator<Item = SecretRe
 pub(crate) fn all_secrets(shape: &ClusterShape) -> BTreeSet<SecretRef> {
     let releases = &shape.origin().releases;
     let mut all = secrets(specs(shape));
-    all.extend(
-        releases.earlier.iter().map(|earlier| &earlier.shape).chain([shape]).flat_map(run_secrets),
-    );
+    all.extend(releases.shapes.iter().map(|kept| &kept.shape).chain([shape]).flat_map(run_secrets));
     let pending = releases.pending.iter().flat_map(|pending| pending.services.values());
     all.extend(
         pending.filter_map(|spec| spec.as_service()?.http.as_ref()?.options.basic_auth.clone()),

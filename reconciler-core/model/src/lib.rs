@@ -33,6 +33,6 @@ pub mod release {
 
     pub use reconciler_spec::desired::settings::{
         code::{BUILT_REGISTRY, Install},
-        releases::{FileCounts, KEPT, KeptVariable, Offer, ValuesInUse},
+        releases::{FileCounts, KEPT, KeptVariable, Offer, Row, ValuesInUse},
     };
 }

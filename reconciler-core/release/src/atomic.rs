@@ -3,10 +3,10 @@
 use alloc::{collections::BTreeSet, vec::Vec};
 
 use super::{
-    Kept, Kind, Outcome, Refresh, deploy_jobs::last_restorable, outcome::of_caller, runs_at_deploy,
+    Kind, Outcome, Refresh, deploy_jobs::last_restorable, outcome::of_caller, runs_at_deploy,
 };
 use crate::{
-    desired::{ClusterShape, OnFailure},
+    desired::{ClusterShape, OnFailure, RunNodeGroupSpec},
     id::GroupId,
     observed::ClusterState,
     util::tree::CollectTree as _,
@@ -26,22 +26,48 @@ fn open_groups<'a>(observed: &ClusterState, live: &'a ClusterShape) -> BTreeSet<
     let deploys = releases.iter().rev().take_while(|release| {
         release.kind == Kind::Deploy && observed.result_of(release) != Some(Outcome::Deployed)
     });
-    let steps = deploys.flat_map(|release| &release.groups);
-    steps.filter(|(_, step)| step.end.is_none()).map(|(name, _)| name).collect_tree()
+    let names = deploys.flat_map(|release| release.groups.keys());
+    names.filter(|name| !live.origin().releases.cut_short.contains(*name)).collect_tree()
 }
 
 /// A job is not run again. A group on hold, or one whose hook has run, is left to an operator.
-pub fn can_go_back(observed: &ClusterState, live: &ClusterShape, group: &GroupId) -> bool {
+pub(super) fn can_go_back(observed: &ClusterState, live: &ClusterShape, group: &GroupId) -> bool {
     !runs_at_deploy(live, group)
         && observed.group(group).is_none_or(|seen| seen.hold().is_none())
         && observed.rollout(group).is_none_or(|update| update.hooked.is_none())
 }
 
 /// The revisions that return if the open release fails.
-pub fn going_back_together<'a>(observed: &ClusterState, live: &'a ClusterShape) -> Vec<&'a Kept> {
+pub fn going_back_together<'a>(
+    observed: &ClusterState,
+    live: &'a ClusterShape,
+) -> Vec<&'a RunNodeGroupSpec> {
     let groups =
         open_groups(observed, live).into_iter().filter(|name| can_go_back(observed, live, name));
     groups.filter_map(|name| last_restorable(observed, live, name)).collect()
+}
+
+/// The earlier revisions of the scheduled jobs that were deployed together with the update of `group`.
+///
+/// A deploy does not run such a job, so only the failure of that update shows that its code is bad.
+/// A job that cannot go back is left out, because it must not block the rollback of `group`.
+pub fn jobs_released_with<'a>(
+    live: &'a ClusterShape,
+    group: &GroupId,
+) -> Vec<&'a RunNodeGroupSpec> {
+    let releases = &live.origin().releases;
+    let Some(before) = releases.last_of(group).and_then(|(_, step)| releases.shape(step.parent?))
+    else {
+        return Vec::new();
+    };
+
+    let jobs = before.shape.groups().map(AsRef::as_ref).filter(|job| {
+        live.schedule(&job.group).is_some()
+            && releases.last_of(&job.group).is_some_and(|(last, _)| last.groups.contains_key(group))
+            && live.can_return_to(job)
+            && job.spec.resources().iter().all(|id| live.resources().contains_key(id))
+    });
+    jobs.collect()
 }
 
 /// A group that fails the open release although it has nothing to roll back itself: a job, a new

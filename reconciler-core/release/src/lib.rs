@@ -23,34 +23,31 @@ mod retry;
 mod rotation;
 mod routes;
 mod stage;
+mod target;
 mod turn;
-mod undo;
 mod values;
 
 pub use self::{
-    atomic::{can_go_back, failed_release, going_back_together},
+    atomic::{failed_release, going_back_together, jobs_released_with},
     migrated::{
         jobs_done_on, migrated_release, undone_by, undone_migrations, with_migrations_repeated,
     },
-    outcome::{outcome, results, settled},
+    outcome::{Pointers, is_rolling_out, outcome, pointers, results, settled},
     pending::{Conclusion, conclusion, without_pending},
     record::{Deploy, abandoned, after_deploy, after_file, preparing},
-    restore::{NoRollback, Restore, jobs_released_with, restore, rollback_number},
+    restore::{NoRollback, Rollback, Scope, restore},
     retry::retries,
-    rotation::{
-        VariablesEdit, newer_secrets, restarted, restored_revision, with_later_variables,
-        with_setups_repeated,
-    },
+    rotation::{VariablesEdit, newer_secrets, restarted, with_setups_repeated},
     routes::{loosened_login, with_logins_of},
     stage::{Course, Stage},
-    turn::{Busy, busy, newer_release},
-    undo::{Undo, course_of_rollback},
+    target::{course_of_reversal, course_of_rollback},
+    turn::{Busy, busy, is_in_effect, newer_release},
 };
 pub use crate::desired::settings::{
     code::{BUILT_REGISTRY, Install, Source, UNBUILT},
     releases::{
-        BootEdit, Earlier, End, EnvFiles, Fallback, FileCounts, KEPT, Kept, KeptVariable, Kind,
-        Outcome, Pending, Refresh, Release, ReleaseNote, Releases, Step, Values, ValuesInUse,
+        BootEdit, EnvFiles, Fallback, FileCounts, KEPT, KeptShape, KeptVariable, Kind, Outcome,
+        Pending, Refresh, Release, ReleaseNote, Releases, Step, Values, ValuesInUse,
     },
 };
 

@@ -1,13 +1,60 @@
-//! The result of a release, which is stored once it is final.
+//! The result of a release, and which release serves.
+//!
+//! A result is stored once the release has ended. After that, only a rollback changes it.
 
 use alloc::collections::{BTreeMap, BTreeSet};
 
-use super::{End, Outcome, Release, Releases, deploy_jobs, rename, values};
+use super::{Kind, Outcome, Release, Releases, deploy_jobs, rename, target, values};
 use crate::{desired::ClusterShape, id::GroupId, observed::ClusterState};
 
 /// The stored result of `release`, or else the most remarkable outcome among its groups.
 pub fn outcome(release: &Release, observed: &ClusterState, live: &ClusterShape) -> Outcome {
     Progress::of(observed, live).of_release(release)
+}
+
+/// The releases that matter to a run now. A rollback goes by the release that it has restored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Pointers {
+    pub serving: Option<u64>,
+    pub rolling_out: Option<u64>,
+    /// The release that a rollback without arguments returns to.
+    pub previous: Option<u64>,
+}
+
+pub fn pointers(observed: &ClusterState, live: &ClusterShape) -> Pointers {
+    let releases = &live.origin().releases;
+    let progress = Progress::of(observed, live);
+
+    let mut serving = releases.list.last();
+    let rolling_out = serving.filter(|last| !is_final(progress.of_release(last)));
+    if rolling_out.is_some() {
+        let mut list = releases.list.iter();
+        serving = list.rfind(|release| progress.of_release(release) == Outcome::Deployed);
+    }
+
+    let undone = target::last_in_effect(observed, live, None).ok();
+    Pointers {
+        serving: serving.and_then(|release| releases.known_as(release.number)),
+        rolling_out: rolling_out.and_then(|release| releases.known_as(release.number)),
+        previous: undone.and_then(|release| releases.known_as(release.parent?)),
+    }
+}
+
+/// True while the revision that a deploy has given `group` has yet to prove itself.
+pub fn is_rolling_out(observed: &ClusterState, releases: &Releases, group: &GroupId) -> bool {
+    let Some((release, _)) = releases.last_of(group) else { return false };
+    if release.kind != Kind::Deploy || releases.cut_short.contains(group) {
+        return false;
+    }
+
+    // The update of this group goes on if a later release has replaced only the others.
+    observed
+        .result_of(release)
+        .is_none_or(|result| result != Outcome::Deployed && observed.rollout(group).is_some())
+}
+
+const fn is_final(outcome: Outcome) -> bool {
+    !matches!(outcome, Outcome::InProgress | Outcome::Paused | Outcome::Held)
 }
 
 /// The results of all listed releases, if a further one has become final.
@@ -19,9 +66,19 @@ pub fn results(observed: &ClusterState, live: &ClusterShape) -> Option<BTreeMap<
     let progress = Progress::of(observed, live);
     let mut results = BTreeMap::new();
     for release in list {
-        let outcome = observed.result_of(release).unwrap_or_else(|| progress.of_release(release));
-        if !matches!(outcome, Outcome::InProgress | Outcome::Paused | Outcome::Held) {
-            results.insert(release.number, outcome);
+        let outcome = progress.of_release(release);
+        if !is_final(outcome) {
+            continue;
+        }
+        results.insert(release.number, outcome);
+
+        // A release that was given up is deployed again once a rollback to it has succeeded.
+        let has_just_succeeded =
+            outcome == Outcome::Deployed && observed.result_of(release).is_none();
+        if has_just_succeeded
+            && let Some(restored) = release.restores.and_then(|number| results.get_mut(&number))
+        {
+            *restored = Outcome::Deployed;
         }
     }
     (results != observed.run_record().results).then_some(results)
@@ -55,37 +112,24 @@ impl<'a> Progress<'a> {
 
     pub(super) fn of_release(&self, release: &Release) -> Outcome {
         if let Some(result) = self.observed.result_of(release) {
-            let has_end = |end| release.groups.values().any(|step| step.end == Some(end));
-            if result == Outcome::Deployed && has_end(End::Failed) {
-                return Outcome::Failed;
-            }
-            let is_undone = release.end == Some(End::Undone) || has_end(End::Undone);
-            return if is_undone { result.max(Outcome::RolledBack) } else { result };
+            return result;
         }
-        let all = release.groups.iter().map(|(name, step)| match step.end {
-            Some(End::Replaced) => Outcome::Deployed,
-            Some(End::Unfinished) => Outcome::Superseded,
-            Some(End::Failed) => Outcome::Failed,
-            Some(End::Undone) => Outcome::RolledBack,
-            // A scheduled job without new code waits for no migration.
-            None if !release.is_plain_deploy() && self.live.schedule(name).is_some() => {
-                Outcome::Deployed
-            }
-            None => self.of_group(name),
-        });
-        all.max().unwrap_or(Outcome::Deployed).max(self.of_whole(release))
-    }
 
-    fn of_whole(&self, release: &Release) -> Outcome {
-        let baseline = self.live.origin().releases.baseline();
-        let is_open = baseline.is_some_and(|earlier| earlier.until <= release.number)
-            && release.groups.values().all(|step| step.end.is_none());
-        match release.end {
-            Some(End::Undone) => Outcome::RolledBack,
-            Some(_) => Outcome::Failed,
-            None if is_open => Outcome::InProgress,
-            None => Outcome::Deployed,
-        }
+        let releases = &self.live.origin().releases;
+        let all = release.groups.keys().map(|name| {
+            // A change that replaces an unfinished update stores a result at once.
+            let is_replaced =
+                releases.last_of(name).is_some_and(|(last, _)| last.number != release.number);
+            // A scheduled job without new code waits for no migration.
+            let is_idle = !release.is_plain_deploy() && self.live.schedule(name).is_some();
+            if is_replaced || is_idle { Outcome::Deployed } else { self.of_group(name) }
+        });
+
+        let has_pending_part = releases.baseline().is_some_and(|kept| {
+            releases.split_after(kept.release).1.iter().any(|later| later.number == release.number)
+        });
+        let least = if has_pending_part { Outcome::InProgress } else { Outcome::Deployed };
+        all.fold(least, Ord::max)
     }
 
     pub(super) fn of_group(&self, name: &GroupId) -> Outcome {

@@ -71,7 +71,7 @@ fn can_stay(group: &RunNodeGroupSpec, live: &ClusterShape, target: &ClusterShape
         return false;
     }
     let baseline = live.origin().releases.baseline();
-    let is_of_open_release = baseline.is_some_and(|earlier| earlier.shape.group(name).is_none());
+    let is_of_open_release = baseline.is_some_and(|kept| kept.shape.group(name).is_none());
     let claims = live.claims_of(&group.spec);
     let of_services = target.services().map(|(_, service)| Claim::Port(service.port_spec()));
     let mut needed =
@@ -185,9 +185,6 @@ fn applied(live: &ClusterShape, pending: &Pending) -> Result<ClusterShape, Shape
 pub fn without_pending(shape: &ClusterShape) -> ClusterShape {
     let mut origin = shape.origin().clone();
     origin.releases.pending = None;
-    if !shape.keeps_earlier_shapes() {
-        origin.releases.earlier.clear();
-    }
     origin.job_runs.retain(|name, _| shape.group(name).is_some());
     shape.with_origin(origin)
 }

@@ -115,7 +115,7 @@ fn is_reported(observed: &ClusterState, group: &GroupId) -> bool {
 fn undone_with(desired: &ClusterShape, group: &GroupId) -> Option<Vec<GroupId>> {
     let releases = &desired.origin().releases;
     let (release, _) = releases.last_of(group)?;
-    let earlier = releases.earlier.iter().rfind(|earlier| earlier.until <= release.number)?;
+    let earlier = releases.shape(release.parent?).filter(|kept| !kept.has_only_code)?;
     // The secrets from before a restart or an `env set` are gone.
     if !release.is_plain_deploy()
         || desired.group(group)?.policy.update.on_failure == OnFailure::Hold

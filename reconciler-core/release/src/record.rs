@@ -7,12 +7,12 @@ use alloc::{
     vec::Vec,
 };
 
-use super::{BootEdit, Outcome, outcome::Progress, rename, restored_revision, values};
+use super::{BootEdit, Outcome, Rollback, Scope, outcome::Progress, rename, values};
 use crate::{
     desired::{
         ClusterShape, RunNodeGroupSpec,
         settings::releases::{
-            Abandoned, End, KEPT, Kept, Kind, Refresh, Release, ReleaseNote, Releases, Step,
+            Abandoned, KEPT, KeptShape, Kind, Link, Refresh, Release, ReleaseNote, Releases, Step,
         },
     },
     id::GroupId,
@@ -22,7 +22,7 @@ use crate::{
     util::tree::CollectTree as _,
 };
 
-/// The number of releases that are listed. Every stored shape has them.
+/// The number of releases that are listed.
 const LISTED: usize = 50;
 /// The number of those that are listed besides, because they ended during their preparation.
 const ABANDONED: usize = 10;
@@ -32,6 +32,8 @@ const ABANDONED: usize = 10;
 pub struct Deploy<'a> {
     pub kind: Kind,
     pub refresh: Option<Refresh>,
+    /// For a rollback that does more than reverse an update, what it restores.
+    pub rollback: Option<&'a Rollback>,
     /// True if it is a release even if no group gets another revision.
     pub reshapes: bool,
     pub at: Timestamp,
@@ -53,8 +55,14 @@ impl Deploy<'_> {
     fn release(&self, old: &ClusterShape, new: &ClusterShape) -> Release {
         let steps =
             new.groups().filter_map(|group| Some((group.group.clone(), self.step(old, group)?)));
+        let in_use = old.origin().releases.values.newest();
+        let dropped = old
+            .groups()
+            .filter(|group| self.restores_everything() && new.group(&group.group).is_none());
+
         Release {
             number: old.origin().releases.last_number().saturating_add(1),
+            variables: self.note.values.variables.clone().or_else(|| in_use.variables.clone()),
             at: self.at,
             author: Redacted::new(self.author),
             kind: self.kind,
@@ -62,25 +70,29 @@ impl Deploy<'_> {
             message: self.note.message.as_deref().map(Redacted::new),
             groups: steps.collect_tree(),
             committed_at: self.note.committed_at,
-            old_result: None,
-            setups: BTreeMap::new(),
-            removed: BTreeMap::new(),
-            parent: self.note.ancestors.get(1).cloned(),
+            removed: dropped
+                .map(|group| (group.group.clone(), group.spec.provider.clone()))
+                .collect_tree(),
+            parent_commit: self.note.ancestors.get(1).cloned(),
             refresh: self.refresh,
             reshapes: self.reshapes,
-            callers: Vec::new(),
-            unready_callers: Vec::new(),
-            end: None,
+            ..Release::default()
         }
+    }
+
+    fn restores_everything(&self) -> bool {
+        self.rollback.is_some_and(|rollback| rollback.scope == Scope::Everything)
     }
 
     fn step(&self, old: &ClusterShape, group: &RunNodeGroupSpec) -> Option<Step> {
         let before = old.group(&group.group);
         if let Some(before) = before.filter(|before| before.revision == group.revision) {
             // A revision that `down` has cut short gets another chance, in a release of its own.
-            let (_, last) = old.origin().releases.last_of(&group.group)?;
-            let is_resumed = last.end.is_some() && before.count == 0 && group.count > 0;
-            return is_resumed.then(|| Step { end: None, ..last.clone() });
+            let releases = &old.origin().releases;
+            let (_, last) = releases.last_of(&group.group)?;
+            let is_resumed =
+                releases.cut_short.contains(&group.group) && before.count == 0 && group.count > 0;
+            return is_resumed.then(|| Step { variables: None, parent: None, ..last.clone() });
         }
         // A group that had no image counts as new, because it has nothing to go back to.
         let before = before.filter(|before| !before.spec.is_unbuilt());
@@ -92,12 +104,9 @@ impl Deploy<'_> {
         };
         Some(Step {
             variables,
-            restores: if self.kind == Kind::Deploy { None } else { restored_revision(old, group) },
-            from: before.map(|before| before.revision),
-            to: group.revision,
             keys: before.map(|before| (self.keys)(before, group)).unwrap_or_default(),
             files: self.note.files.get(&group.group).copied(),
-            end: None,
+            ..Step::new(before.map(|before| before.revision), group.revision)
         })
     }
 }
@@ -126,12 +135,12 @@ pub fn abandoned(live: &ClusterShape, failure: Option<Redacted>) -> Releases {
 }
 
 /// The releases after `deploy` has replaced `old` by `new`. `None` if they stay the same.
-/// `new` has the releases so far, and `observed` is the state before the change.
+/// Their results come with them. `new` has the releases so far, and `observed` is the state before the change.
 pub fn after_deploy(
     observed: &ClusterState,
     [old, new]: [&ClusterShape; 2],
     deploy: &Deploy<'_>,
-) -> Option<Releases> {
+) -> (Option<Releases>, BTreeMap<u64, Outcome>) {
     let mut releases = new.origin().releases.clone();
     let mut release = deploy.release(old, new);
     if let Some(confirmed) = releases.preparing.take_if(|_| deploy.is_prepared) {
@@ -139,7 +148,6 @@ pub fn after_deploy(
         release.at = confirmed.at;
         releases.values.preparing = None;
     }
-    end_steps(&mut releases, &Progress::of(observed, old), new, deploy.kind);
     if deploy.kind == Kind::Deploy {
         let is_ready = |name: &GroupId| {
             observed.group(name).is_some_and(|seen| seen.ready() > seen.completed())
@@ -150,14 +158,15 @@ pub fn after_deploy(
             .unready_callers
             .retain(|name| new.services().any(|(_, service)| service.group == *name));
     }
-    if deploy.kind == Kind::Rollback {
-        end_skipped_steps(&mut releases, &release);
-    }
+
+    let before = Progress::of(observed, old);
     let is_release = !release.groups.is_empty() || deploy.reshapes;
+    note_ended_groups(&mut releases, &before, new, deploy.kind);
     if is_release {
-        releases.list.push(Arc::new(release));
+        add(&mut releases, release, &before, new, deploy);
         trim(&mut releases, new);
     }
+
     let progress = Progress::of(observed, new);
     releases.retiring = rename::after_deploy(old, &progress, deploy);
     values::follow_fallbacks(&mut releases.values, old, &progress);
@@ -171,62 +180,178 @@ pub fn after_deploy(
             values::accept(&mut releases, &progress);
         }
     }
-    (releases != new.origin().releases).then_some(releases)
+
+    let results = results_after(&before, new, &releases, deploy);
+    ((releases != new.origin().releases).then_some(releases), results)
 }
 
-/// Ends the steps of the groups that get another revision in `new`, or lose their nodes too early.
-fn end_steps(releases: &mut Releases, before: &Progress<'_>, new: &ClusterShape, by: Kind) {
-    let old = before.live;
-    let known = &old.origin().releases;
-    let results: BTreeMap<_, _> = known
-        .list
-        .iter()
-        .map(|release| (release.number, before.of_release(release)))
-        .collect_tree();
-    for group in old.groups() {
+/// The groups of `old` that get another revision in `new`, or lose their nodes.
+fn ended_groups<'a>(
+    old: &'a ClusterShape,
+    new: &'a ClusterShape,
+) -> impl Iterator<Item = &'a Arc<RunNodeGroupSpec>> {
+    old.groups().filter(|group| match new.group(&group.group) {
+        Some(next) => next.revision != group.revision || (group.count > 0 && next.count == 0),
+        None => group.count > 0,
+    })
+}
+
+/// How far the revision of `group` has come. With `atomic`, that depends on its whole release.
+fn reached(progress: &Progress<'_>, group: &GroupId) -> Outcome {
+    let releases = &progress.live.origin().releases;
+    if releases.cut_short.contains(group) {
+        return Outcome::Superseded;
+    }
+
+    let Some((release, _)) = releases.last_of(group) else { return progress.of_group(group) };
+    let whole = progress.of_release(release);
+    // A superseded release stands or falls with the one that has replaced it.
+    let is_open = progress.observed.result_of(release).is_none()
+        || releases.baseline().is_some_and(|kept| kept.release < release.number);
+    if whole == Outcome::Deployed || (is_open && progress.live.run_settings().atomic) {
+        return whole;
+    }
+    progress.of_group(group)
+}
+
+fn note_ended_groups(releases: &mut Releases, before: &Progress<'_>, new: &ClusterShape, by: Kind) {
+    for group in ended_groups(before.live, new) {
         let name = &group.group;
-        let next = new.group(name);
-        let is_replaced = next.is_some_and(|next| next.revision != group.revision);
-        let is_emptied = group.count > 0 && next.is_none_or(|next| next.count == 0);
-        if !is_replaced && !is_emptied {
+        let Some(next) = new.group(name) else { continue };
+
+        if next.revision == group.revision {
+            if !releases.goes_back(name) && reached(before, name) != Outcome::Deployed {
+                releases.cut_short.insert(name.clone());
+            }
+        } else if by == Kind::Rollback {
+            releases.undone.entry(name.clone()).or_insert_with(|| group.spec.written_digest());
+        }
+    }
+    releases.cut_short.retain(|name| new.group(name).is_some());
+}
+
+/// Lists `release`, and keeps the shape of the one that it replaces.
+fn add(
+    releases: &mut Releases,
+    release: Release,
+    before: &Progress<'_>,
+    new: &ClusterShape,
+    deploy: &Deploy<'_>,
+) {
+    let old = before.live;
+    if !old.is_blank() && releases.shape(releases.newest()).is_none() {
+        releases.shapes.push(Arc::new(KeptShape::of(releases.newest(), old)));
+    }
+    releases.cut_short.retain(|name| !release.groups.contains_key(name));
+
+    let follows_success = match releases.list.last() {
+        Some(last) => last.kind != Kind::Deploy || before.of_release(last) == Outcome::Deployed,
+        None => !old.is_blank(),
+    };
+    let target = deploy.rollback.map(|rollback| rollback.release);
+    let base = target.and_then(|number| releases.get(number)).map_or(0, |target| target.base);
+
+    // A group that was removed since returns from the target too.
+    let mut sources = BTreeMap::new();
+    if let Some(rollback) = deploy.rollback {
+        sources.extend(release.groups.keys().map(|name| (name.clone(), rollback.release)));
+        sources.extend(rollback.groups.clone());
+    }
+
+    let link = Link {
+        live: new,
+        has_served: &|name| reached(before, name) == Outcome::Deployed,
+        follows_success,
+        target,
+        sources: &sources,
+        base: deploy.restores_everything().then_some(base),
+    };
+    releases.push(release, &link);
+}
+
+/// The results once `deploy` has led to the shape `new` and the releases `listed`.
+fn results_after(
+    before: &Progress<'_>,
+    new: &ClusterShape,
+    listed: &Releases,
+    deploy: &Deploy<'_>,
+) -> BTreeMap<u64, Outcome> {
+    let Progress { observed, live: old, .. } = *before;
+    let releases = &old.origin().releases;
+    let given_up =
+        if deploy.kind == Kind::AutomaticRollback { Outcome::Failed } else { Outcome::RolledBack };
+
+    let mut ends = Vec::new();
+    for group in ended_groups(old, new) {
+        let name = &group.group;
+        let Some((last, _)) = releases.last_of(name) else { continue };
+        let is_replaced = new.group(name).is_some_and(|next| next.revision != group.revision);
+
+        if is_replaced && deploy.kind != Kind::Deploy {
+            let undone = undone_releases(observed, [releases, listed], name);
+            ends.extend(undone.into_iter().map(|number| (number, given_up)));
+        }
+        if observed.result_of(last).is_some() {
             continue;
         }
-        let outcome = match known.last_of(name).and_then(|(last, _)| results.get(&last.number)) {
-            Some(Outcome::Deployed) => Outcome::Deployed,
-            Some(whole) if old.run_settings().atomic && *whole != Outcome::RolledBack => *whole,
-            Some(_) | None => before.of_group(name),
-        };
-        if is_replaced {
-            replace(releases, group, end_of(outcome, by));
-        } else if outcome != Outcome::Deployed {
-            end_last_step(releases, name, end_of(outcome, by));
+
+        let is_given_up = deploy.kind == Kind::AutomaticRollback
+            || (deploy.kind == Kind::Rollback && last.kind == Kind::Deploy);
+        match reached(before, name) {
+            Outcome::Deployed if !(is_replaced && is_given_up) => {}
+            _ if is_given_up => ends.push((last.number, given_up)),
+            Outcome::Held | Outcome::Failed => ends.push((last.number, Outcome::Failed)),
+            Outcome::Deployed
+            | Outcome::InProgress
+            | Outcome::Paused
+            | Outcome::Superseded
+            | Outcome::RolledBack => ends.push((last.number, Outcome::Superseded)),
         }
     }
+
+    if let Some(rollback) = deploy.rollback.filter(|_| deploy.restores_everything()) {
+        let later = releases.split_after(rollback.release).1.iter();
+        let deploys = later.filter(|release| release.is_plain_deploy());
+        ends.extend(deploys.map(|release| (release.number, given_up)));
+    }
+
+    // A release that has ended badly keeps that result. Otherwise the most remarkable end counts.
+    let known = &observed.run_record().results;
+    let mut results = known.clone();
+    for (number, end) in ends {
+        if known.get(&number).is_none_or(|result| *result == Outcome::Deployed) {
+            let result = results.entry(number).or_insert(end);
+            *result = end.max(*result);
+        }
+    }
+    results
 }
 
-/// A rollback across restarts undoes the deploy before them too.
-fn end_skipped_steps(releases: &mut Releases, rollback: &Release) {
-    for (name, back) in &rollback.groups {
-        let mut deploys = releases.list.iter_mut().filter(|release| release.is_plain_deploy());
-        if let Some(deploy) = deploys.rfind(|release| release.groups.contains_key(name))
-            && let Some(step) = Arc::make_mut(deploy).groups.get_mut(name)
-            && step.from == Some(back.restores.unwrap_or(back.to))
-            && step.end == Some(End::Replaced)
-        {
-            step.end = Some(End::Undone);
-        }
+/// The deploys that `group` loses in the rollback from `old` to `new`.
+fn undone_releases(
+    observed: &ClusterState,
+    [old, new]: [&Releases; 2],
+    group: &GroupId,
+) -> Vec<u64> {
+    let Some((_, back)) = new.last_of(group) else { return Vec::new() };
+    let code = old.code_of(group);
+    if back.code != code {
+        // The later changes of `env` stay, and a return to newer code undoes nothing.
+        return old
+            .get(code)
+            .filter(|_| back.code < code)
+            .map(|deploy| deploy.number)
+            .into_iter()
+            .collect();
     }
-}
 
-fn end_last_step(releases: &mut Releases, group: &GroupId, end: End) {
-    let last = releases.list.iter_mut().rev().find(|release| release.groups.contains_key(group));
-    if let Some(step) = last.and_then(|release| Arc::make_mut(release).groups.get_mut(group)) {
-        let is_unproven = step.end.is_none() && releases.values.on_trial.contains_key(&step.to);
-        if is_unproven && matches!(end, End::Failed | End::Undone) {
-            step.variables = None;
-        }
-        step.end.get_or_insert(end);
-    }
+    // A secret that has been accepted stays in any rollback.
+    let later = old.split_after(back.brought_by).1.iter().filter(|release| {
+        let Some(step) = release.groups.get(group) else { return false };
+        let has_only_secrets = step.variables == Some(BootEdit::default());
+        release.refresh.is_some() && !(has_only_secrets && observed.result_of(release).is_some())
+    });
+    later.map(|release| release.number).collect()
 }
 
 /// The releases once the shape of a `file` is applied, apart from the release that this makes.
@@ -240,66 +365,35 @@ pub fn after_file(mut releases: Releases, file: &ClusterShape) -> Releases {
     releases
 }
 
-const fn end_of(outcome: Outcome, by: Kind) -> End {
-    match (by, outcome) {
-        (Kind::AutomaticRollback, _) | (Kind::Deploy, Outcome::Held | Outcome::Failed) => {
-            End::Failed
-        }
-        (Kind::Rollback, _) => End::Undone,
-        (Kind::Deploy, Outcome::InProgress | Outcome::Paused | Outcome::Superseded) => {
-            End::Unfinished
-        }
-        (Kind::Deploy, _) => End::Replaced,
-    }
-}
-
-/// Notes how the revision of `group` ended, and keeps it for a rollback.
-fn replace(releases: &mut Releases, group: &RunNodeGroupSpec, end: End) {
-    let name = &group.group;
-
-    // A further rollback undoes the deploy that the last one restored, and not that rollback.
-    let goes_on = end == End::Undone
-        && releases.last_of(name).is_some_and(|(last, _)| last.kind != Kind::Deploy);
-    end_last_step(releases, name, if goes_on { End::Replaced } else { end });
-    let number = releases.number_of(name, group.revision, u64::MAX).filter(|_| goes_on);
-    let deploy = releases.list.iter_mut().find(|release| Some(release.number) == number);
-    let step = deploy.and_then(|release| Arc::make_mut(release).groups.get_mut(name));
-    if let Some(step) = step.filter(|step| step.end == Some(End::Replaced)) {
-        step.end = Some(End::Undone);
-    }
-    if end == End::Undone {
-        releases.undone.entry(name.clone()).or_insert_with(|| group.spec.written_digest());
-    }
-    releases.kept.retain(|kept| kept.group != *name || kept.revision != group.revision);
-    releases.kept.push(Arc::new(Kept {
-        group: name.clone(),
-        revision: group.revision,
-        spec: Arc::clone(&group.spec),
-        probes: group.policy.probes.clone(),
-        hooks: group.policy.hooks.clone(),
-    }));
-}
-
+/// Drops the oldest releases, and the shapes that no rollback needs.
 fn trim(releases: &mut Releases, live: &ClusterShape) {
     releases.list.drain(..releases.list.len().saturating_sub(LISTED));
+
     let deploys = releases.list.iter().rev().filter(|release| release.kind == Kind::Deploy);
     let first = deploys.clone().take(KEPT).last().map_or(0, |release| release.number);
     // Restarts must not push out the deploys that a rollback can undo.
-    let plain = deploys.filter(|release| release.is_plain_deploy()).take(KEPT);
-    let recent =
-        || releases.list.iter().filter(|release| release.number >= first).chain(plain.clone());
-    // The last good revision outlasts any number of failures.
-    let whole: BTreeSet<_> = releases
-        .kept
-        .iter()
-        .filter(|kept| recent().any(|release| release.groups.contains_key(&kept.group)))
-        .filter_map(|kept| releases.last_whole(&kept.group))
+    let plain = deploys.filter(|release| release.is_plain_deploy()).take(KEPT).last();
+    let first_plain = plain.map_or(0, |release| release.number);
+
+    let mut needed: BTreeSet<_> =
+        releases.baseline().iter().map(|kept| kept.release).collect_tree();
+    let mut replaced = 0;
+    for release in &releases.list {
+        if release.number >= first || (release.is_plain_deploy() && release.number >= first_plain) {
+            needed.insert(replaced);
+            // The last good release outlasts any number of failures.
+            needed.extend(release.parent);
+            needed.extend(release.groups.values().filter_map(|step| step.parent));
+        }
+        replaced = release.number;
+    }
+    releases.shapes.retain(|kept| needed.contains(&kept.release));
+
+    let kept = releases.shapes.iter().flat_map(|kept| kept.shape.groups());
+    let images: BTreeSet<_> = live
+        .groups()
+        .chain(kept)
+        .filter_map(|group| group.spec.shape.image.as_ref())
         .collect_tree();
-    releases.kept.retain(|kept| {
-        let mut steps = recent().filter_map(|release| release.groups.get(&kept.group));
-        let is_recent = steps.any(|step| step.from == Some(kept.revision));
-        live.group(&kept.group).is_some() && (is_recent || whole.contains(&kept.revision))
-    });
-    let specs = || live.groups().map(|it| &it.spec).chain(releases.kept.iter().map(|it| &it.spec));
-    releases.contexts.retain(|image, _| specs().any(|it| it.shape.image.as_ref() == Some(image)));
+    releases.contexts.retain(|image, _| images.contains(image));
 }

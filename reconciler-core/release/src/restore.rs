@@ -1,25 +1,43 @@
-//! Decides what a rollback to an earlier release restores.
+//! Restores an earlier release, for a person or for the driver. That deletes no data and runs no job.
 
-use super::runs_at_deploy;
-use crate::{
-    desired::{
-        ClusterShape, ShapeError,
-        settings::releases::{End, KEPT, Kept, Kind, Outcome, Release, Releases},
-    },
-    id::{GroupId, ProviderName, ResourceId, RevisionDigest},
-    observed::ClusterState,
-};
 use alloc::{collections::BTreeMap, sync::Arc, vec::Vec};
 
-/// The effect of a rollback.
+use super::{
+    KEPT, Outcome, atomic::can_go_back, deploy_jobs::is_kept_volume, rotation::with_variables,
+    routes, runs_at_deploy,
+};
+use crate::{
+    desired::{ClusterShape, NodeSpec, Resources, RunNodeGroupSpec, ShapeError},
+    id::{GroupId, ProviderName, ResourceId},
+    observed::ClusterState,
+};
+
+/// The part of a release that a rollback restores.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Scope {
+    /// The revisions of groups, with their probes and hooks.
+    #[default]
+    Code,
+    /// Also the list of groups, their policies, the routes and the schedules.
+    Everything,
+}
+
+/// A return to an earlier release.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Restore<'a> {
-    /// The revisions that return.
-    pub groups: Vec<&'a Kept>,
+pub struct Rollback {
+    pub release: u64,
+    pub scope: Scope,
+    /// The groups whose code goes back, each with the release that it takes it from. That is another
+    /// one than `release` if the groups have last served in different releases.
+    pub groups: BTreeMap<GroupId, u64>,
     /// The jobs that keep their revision, because they would run again.
     pub jobs: Vec<GroupId>,
     /// The groups that stay although the earlier release did not have them.
     pub newer: Vec<GroupId>,
+    /// True if it accompanies the reversal of an open update, which returns to exactly its old nodes.
+    pub reverses_update: bool,
+    /// True if the driver undoes a release before it has succeeded, so that its logins go too.
+    pub drops_new_logins: bool,
 }
 
 /// The reason that there is no rollback.
@@ -47,221 +65,239 @@ pub enum NoRollback {
     Shape(ShapeError),
 }
 
-/// A group and the revision to go back to, if it had one.
-type Target<'a> = (&'a GroupId, Option<RevisionDigest>);
-
-/// Takes `groups`, or without names all groups, back to release `to`. Without a number, it undoes
-/// the last deploy that is still in effect.
+/// The next generation of `live`, with `rollback` applied. `base` is `live`, or has its updates reversed.
 ///
 /// # Errors
 /// Fails unless every group that would change can go back.
-pub fn restore<'a>(
-    live: &'a ClusterShape,
-    groups: &'a [GroupId],
-    to: Option<u64>,
-) -> Result<Restore<'a>, NoRollback> {
-    let releases = &live.origin().releases;
-    let targets = match to {
-        Some(number) => at_release(live, groups, number)?,
-        None if groups.is_empty() => before_last(live, None)?,
-        None => {
-            let each = groups.iter().map(|group| before_last(live, Some(group)));
-            each.collect::<Result<Vec<_>, _>>()?.concat()
+pub fn restore(
+    observed: &ClusterState,
+    [live, base]: [&ClusterShape; 2],
+    rollback: &Rollback,
+) -> Result<ClusterShape, NoRollback> {
+    let target = match rollback.scope {
+        Scope::Code => with_code(base, rollback)?,
+        Scope::Everything => {
+            let kept = live.origin().releases.shape(rollback.release);
+            let earlier = &kept.ok_or(NoRollback::NoRelease)?.shape;
+            Undo { observed, live, earlier, rollback }.applied_to(base)?
         }
     };
-    let mut restore = Restore::default();
-    for (name, revision) in targets {
-        let Some(group) = live.group(name).filter(|it| Some(it.revision) != revision) else {
-            continue;
-        };
-        let Some(revision) = revision else {
-            restore.newer.push(name.clone());
-            continue;
-        };
-        if runs_at_deploy(live, name) {
-            restore.jobs.push(name.clone());
-            continue;
-        }
-        let kept = releases.kept_of(name, revision).ok_or(NoRollback::NotKept(name.clone()))?;
-        if kept.spec.provider != group.spec.provider {
+
+    if rollback.reverses_update {
+        return Ok(target);
+    }
+    Ok(with_later_variables(observed, [live, &target], rollback))
+}
+
+/// The next generation of `live`, in which the groups have their earlier code. Counts stay.
+fn with_code(live: &ClusterShape, rollback: &Rollback) -> Result<ClusterShape, NoRollback> {
+    let mut shape = live.clone();
+    let mut specs = Vec::new();
+
+    for (name, number) in &rollback.groups {
+        let kept = live.origin().releases.shape(*number).and_then(|kept| kept.shape.group(name));
+        let kept = kept.ok_or_else(|| NoRollback::NotKept(name.clone()))?;
+
+        if live.group(name).is_some_and(|group| group.spec.provider != kept.spec.provider) {
             return Err(NoRollback::OtherProvider(name.clone(), kept.spec.provider.clone()));
         }
         let mut used = kept.spec.resources().into_iter();
         if let Some(id) = used.find(|id| !live.resources().contains_key(id)) {
             return Err(NoRollback::Undeclared(name.clone(), id));
         }
-        restore.groups.push(kept);
+
+        shape = shape.with_own(name, &kept.policy.probes, &kept.policy.hooks);
+        specs.push((name.clone(), Arc::clone(&kept.spec)));
     }
-    match (restore.jobs.first(), restore.newer.first()) {
-        _ if !restore.groups.is_empty() => Ok(restore),
-        (Some(job), _) => Err(NoRollback::OnlyJob(job.clone())),
-        (None, Some(_)) if groups.is_empty() && to.is_none() => Err(NoRollback::NoRelease),
-        (None, Some(group)) => Err(NoRollback::NoEarlier(group.clone())),
-        (None, None) => Ok(restore),
-    }
+    Ok(shape.with_specs(specs))
 }
 
-impl Restore<'_> {
-    /// The next generation of `live`, in which the groups have gone back. Counts stay.
-    pub fn applied_to(&self, live: &ClusterShape) -> ClusterShape {
-        let own =
-            |shape: ClusterShape, it: &&Kept| shape.with_own(&it.group, &it.probes, &it.hooks);
-        let specs = self.groups.iter().map(|kept| (kept.group.clone(), Arc::clone(&kept.spec)));
-        self.groups.iter().fold(live.clone(), own).with_specs(specs)
-    }
-}
-
-/// The earlier revisions of the scheduled jobs that were deployed together with the update of `group`.
+/// The `target` of a rollback, in which the old code keeps the later changes of `env`.
 ///
-/// A deploy does not run such a job, so only the failure of that update shows that its code is bad.
-/// A job that cannot go back is left out, because it must not block the rollback of `group`.
-pub fn jobs_released_with<'a>(live: &'a ClusterShape, group: &GroupId) -> Vec<&'a Kept> {
-    // The update also covers the earlier deploys that it superseded.
-    let all = live.origin().releases.list.iter().rev();
-    let steps = all.filter_map(|release| Some((release, release.groups.get(group)?.end)));
-    let deploys = steps.take_while(|(release, end)| {
-        release.kind == Kind::Deploy && matches!(end, None | Some(End::Failed | End::Unfinished))
-    });
-    let before = |job: &GroupId| {
-        let now = live.schedule(job).and(live.group(job))?.revision;
-        let steps = deploys.clone().filter_map(|(release, _)| release.groups.get(job));
-        Some(steps.fold(now, |at, step| step.from.filter(|_| step.to == at).unwrap_or(at)))
-            .filter(|revision| *revision != now)
-    };
-    let goes_back = |kept: &&Kept| {
-        before(&kept.group) == Some(kept.revision)
-            && kept.spec.resources().iter().all(|id| live.resources().contains_key(id))
-    };
-    live.restorable().filter(goes_back).collect()
-}
-
-/// The revision that each group had in release `number`, if a later one changed it.
-fn at_release<'a>(
-    live: &'a ClusterShape,
-    groups: &[GroupId],
-    number: u64,
-) -> Result<Vec<Target<'a>>, NoRollback> {
-    let list = &live.origin().releases.list;
-    if !list.iter().any(|release| release.number == number) {
-        let mut abandoned = live.origin().releases.abandoned.iter();
-        if abandoned.any(|ended| ended.release.number == number) {
-            return Err(NoRollback::Unapplied(number));
-        }
-        return Err(NoRollback::Unknown(number));
-    }
-    let names = live.groups().map(|group| &group.group);
-    let chosen = names.filter(|name| groups.is_empty() || groups.contains(name));
-    Ok(chosen.filter_map(|name| target_at(&live.origin().releases, name, number)).collect())
-}
-
-fn target_at<'a>(releases: &Releases, name: &'a GroupId, number: u64) -> Option<Target<'a>> {
-    let (earlier, later) = releases.split_after(number);
-    let next = later.iter().find_map(|release| release.groups.get(name))?;
-    // A step that `down` has cut short is repeated later, with the revision from before both.
-    let last = earlier.iter().rev().find_map(|release| release.groups.get(name));
-    let is_repeated = next.from.is_some() && last.is_some_and(|last| last.to == next.to);
-    Some((name, if is_repeated { Some(next.to) } else { next.from }))
-}
-
-/// The revisions that were replaced by the last deploy that is still in effect, for `only` or for
-/// any group.
-fn before_last<'a>(
-    live: &'a ClusterShape,
-    only: Option<&'a GroupId>,
-) -> Result<Vec<Target<'a>>, NoRollback> {
-    let (release, groups) = last_in_effect(live, only)?;
-    let releases = &live.origin().releases;
-    Ok(groups.into_iter().map(|name| (name, revision_before(releases, release, name))).collect())
-}
-
-/// That deploy, with its groups that still run it. Restarts and finished changes of variables count
-/// only if there is nothing else to undo.
-pub(super) fn last_in_effect<'a>(
-    live: &'a ClusterShape,
-    only: Option<&GroupId>,
-) -> Result<(&'a Release, Vec<&'a GroupId>), NoRollback> {
-    let releases = &live.origin().releases;
-    let concerns = |name: &GroupId| only.is_none_or(|it| it == name) && live.group(name).is_some();
-    let mut revisions: BTreeMap<_, _> =
-        live.groups().map(|group| (&group.group, group.revision)).collect();
-    let mut went_back = false;
-    let mut skipped = None;
-    for release in releases.list.iter().rev() {
-        let steps: Vec<_> = release.groups.iter().filter(|(name, _)| concerns(name)).collect();
-        let is_whole = only.is_none() && (release.reshapes || release.end.is_some());
-        if steps.is_empty() && !is_whole {
-            continue;
-        }
-        went_back |= release.kind == Kind::Rollback;
-        if release.kind != Kind::Deploy {
-            for (name, step) in steps {
-                if let Some(deployed) = step.restores
-                    && revisions.get(name) == Some(&step.to)
-                {
-                    revisions.insert(name, deployed);
-                }
-            }
-            continue;
-        }
-        let mut in_effect = steps.clone();
-        in_effect.retain(|(name, step)| revisions.get(name) == Some(&step.to));
-        // Jobs and new groups stay in a rollback, so they do not show whether there was one.
-        let has_nothing_to_undo =
-            in_effect.iter().all(|(name, step)| step.from.is_none() || runs_at_deploy(live, name));
-        let is_undone = has_nothing_to_undo
-            && (release.end.is_some() || (!is_whole && in_effect.len() < steps.len()));
-        let found = (&**release, in_effect.iter().map(|(name, _)| *name).collect());
-        let tries_variables = in_effect
-            .iter()
-            .any(|(_, step)| step.variables.is_some() && releases.is_on_trial(step));
-        if is_undone {
-            // Someone who has just seen a deploy fail does not mean the one before it.
-            let mut ends = steps.iter().map(|(_, step)| step.end).chain([release.end]);
-            let is_latest = !went_back && skipped.is_none();
-            if is_latest && ends.any(|end| end == Some(End::Failed)) {
-                return Err(NoRollback::RolledBack(release.number));
-            }
-        } else if release.refresh.is_some() && !tries_variables {
-            revisions.extend(in_effect.iter().filter_map(|(name, step)| Some((*name, step.from?))));
-            skipped.get_or_insert(found);
-        } else if releases.list.first() == Some(release) && has_nothing_to_undo {
-            return Ok(skipped.unwrap_or(found));
-        } else {
-            return Ok(found);
-        }
-    }
-    skipped.ok_or(only.map_or(NoRollback::NoRelease, |group| NoRollback::NoEarlier(group.clone())))
-}
-
-/// The number with which a later rollback of `groups` has the target that one without a number has now.
-pub fn rollback_number(
+/// Those belong to the run. Without them, old code would lose a new password, or write to a database
+/// that has moved.
+fn with_later_variables(
     observed: &ClusterState,
-    live: &ClusterShape,
-    groups: &[GroupId],
-) -> Option<u64> {
-    let (undone, _) = last_in_effect(live, groups.first()).ok()?;
-    let mut before = live.origin().releases.split_after(undone.number).0.iter().rev().skip(1);
-    let number =
-        before.find(|release| observed.result_of(release) == Some(Outcome::Deployed))?.number;
-    let by_number = restore(live, groups, Some(number)).unwrap_or_default().groups;
-    let shown = restore(live, groups, None).unwrap_or_default().groups;
-    shown.iter().all(|kept| by_number.contains(kept)).then_some(number)
+    [live, target]: [&ClusterShape; 2],
+    rollback: &Rollback,
+) -> ClusterShape {
+    let releases = &live.origin().releases;
+    let mut specs = Vec::new();
+
+    for group in target.groups() {
+        let name = &group.group;
+        let number = rollback.groups.get(name).copied().unwrap_or(rollback.release);
+        if let Some(present) = live.group(name) {
+            // With the same code, the person can only mean to undo those changes.
+            let has_same_code = releases.code_of(name) == releases.code_at(name, number);
+            if has_same_code || present.revision == group.revision {
+                continue;
+            }
+        }
+
+        let mut spec = NodeSpec::clone(&group.spec);
+        for later in releases.split_after(number).1 {
+            let is_kept =
+                matches!(observed.result_of(later), Some(Outcome::Deployed | Outcome::Superseded));
+            if is_kept
+                && let Some(edit) = later.groups.get(name).and_then(|step| step.variables.as_ref())
+            {
+                edit.apply(&mut spec);
+            }
+        }
+        if spec != *group.spec {
+            specs.push((name.clone(), Arc::new(spec)));
+        }
+    }
+    if specs.is_empty() { target.clone() } else { with_variables(target, specs) }
 }
 
-/// The last revision of `group` before `release` that was rolled out whole.
-fn revision_before(
-    releases: &Releases,
-    release: &Release,
-    group: &GroupId,
-) -> Option<RevisionDigest> {
-    let mut from = release.groups.get(group)?.from?;
-    let earlier = releases.split_after(release.number).0.iter().rev().skip(1);
-    for step in earlier.filter_map(|release| release.groups.get(group)) {
-        if step.to != from || !matches!(step.end, Some(End::Failed | End::Unfinished)) {
-            break;
+/// A return to the whole of an earlier shape.
+struct Undo<'a> {
+    observed: &'a ClusterState,
+    live: &'a ClusterShape,
+    earlier: &'a ClusterShape,
+    rollback: &'a Rollback,
+}
+
+impl Undo<'_> {
+    /// Fails if the data of a group that returns is gone, or if its dependencies cannot be restored.
+    fn applied_to(&self, base: &ClusterShape) -> Result<ClusterShape, NoRollback> {
+        let before = self.earlier;
+        let mut groups = Vec::new();
+        let mut restored = Vec::new();
+        let mut has_new_service = false;
+        for group in base.groups() {
+            let name = &group.group;
+            if group.spec.is_one_off() {
+                groups.push((**group).clone());
+            } else if runs_at_deploy(base, name) || runs_at_deploy(before, name) {
+                groups.extend(self.job(group));
+            } else if let Some(old) = before.group(name) {
+                let returned = self.returned(group, old);
+                has_new_service |= returned.is_none();
+                restored.extend(returned.is_some().then_some(name));
+                groups.push(returned.unwrap_or_else(|| (**group).clone()));
+            }
         }
-        // A group whose first release never served has nothing to go back to.
-        from = step.from?;
+        let missing = before.groups().filter(|old| base.group(&old.group).is_none());
+        let missing: Vec<_> = missing
+            .filter(|old| !old.spec.is_one_off() && !runs_at_deploy(before, &old.group))
+            .collect();
+        groups.extend(missing.iter().map(|old| (***old).clone()));
+
+        let mut shape = base.with_only_groups(groups).map_err(NoRollback::Shape)?;
+        for name in restored {
+            shape = shape.with_settings(name, before.settings(name).cloned().unwrap_or_default());
+        }
+        for old in missing {
+            shape = shape.with_rules_of(&old.group, before);
+        }
+        let resources = self.resources(&shape)?;
+        let mut shape =
+            routes::with_ingress_of(self.with_backups(shape.with_resources(resources)), before);
+        if !self.rollback.drops_new_logins || has_new_service {
+            shape = routes::with_logins_of(&shape, self.live);
+        }
+        Ok(shape.at_generation(self.live.generation.next()))
     }
-    Some(from)
+
+    /// `old` with the edits that `scale`, `stop` and `restart` have made since.
+    fn returned(
+        &self,
+        group: &RunNodeGroupSpec,
+        old: &RunNodeGroupSpec,
+    ) -> Option<RunNodeGroupSpec> {
+        let name = &group.group;
+        let origin = self.live.origin();
+        let mut returned = old.clone();
+        let was_deployed = self.rollback.groups.contains_key(name);
+        let is_left_to_operator =
+            self.rollback.reverses_update && !can_go_back(self.observed, self.live, name);
+        let went_back = self.live.group(name).is_some_and(|live| live.revision != group.revision);
+        if went_back || !was_deployed || old.spec.is_unbuilt() {
+            returned.spec = Arc::clone(&group.spec);
+            returned.revision = group.revision;
+        } else if old.revision != group.revision
+            && (old.spec.provider != group.spec.provider || is_left_to_operator)
+        {
+            return None;
+        }
+        let declared = origin.groups.get(name).zip(self.earlier.origin().groups.get(name));
+        if declared.is_none_or(|(now, then)| now.count == then.count) {
+            returned.count = group.count;
+        }
+        returned.power = if declared.is_none_or(|(now, then)| now.off == then.off) {
+            group.power.clone()
+        } else {
+            old.power.with_rounds_of(&group.power)
+        };
+        Some(returned)
+    }
+
+    /// A job that has begun stays, with its result. One that has not begun must not run any more.
+    fn job(&self, job: &RunNodeGroupSpec) -> Option<RunNodeGroupSpec> {
+        let old = self.earlier.group(&job.group);
+        let seen = self.observed.group(&job.group);
+        let mut nodes = seen.into_iter().flat_map(|seen| seen.records());
+        let has_begun = nodes.any(|node| {
+            node.revision == job.revision
+                && (node.has_run()
+                    || node.may_run()
+                    || node.hold.is_some()
+                    || node.backoff.failures > 0)
+        });
+        if has_begun || old.is_some_and(|old| old.revision == job.revision) {
+            return Some(job.clone());
+        }
+        let old = old?;
+        let has_old_result = seen.is_some_and(|seen| seen.completed_at(old.revision) >= old.count);
+        Some(if has_old_result {
+            RunNodeGroupSpec { power: job.power.clone(), ..(**old).clone() }
+        } else {
+            RunNodeGroupSpec { count: 0, ..job.clone() }
+        })
+    }
+
+    /// The earlier services. Volumes stay as they are now, since they may have moved or grown.
+    fn resources(&self, shape: &ClusterShape) -> Result<Resources, NoRollback> {
+        let mut resources = self.earlier.resources().clone();
+        resources.retain(|id, spec| {
+            spec.as_volume()
+                .is_none_or(|volume| volume.external || is_kept_volume(self.observed, id))
+        });
+        for (id, spec) in &mut resources {
+            if let Some(record) = self.observed.resource(id).filter(|record| record.holds_data()) {
+                *spec = Arc::clone(&record.spec);
+            }
+        }
+        for (id, spec) in self.live.resources() {
+            let is_used = shape.groups().any(|group| group.spec.resources().contains(id));
+            if spec.as_volume().is_some() || (spec.as_network().is_some() && is_used) {
+                resources.insert(id.clone(), Arc::clone(spec));
+            }
+        }
+        for group in shape.groups().filter(|group| self.live.group(&group.group) != Some(group)) {
+            let mut used = group.spec.resources().into_iter();
+            let lost = used.find(|id| {
+                !resources.contains_key(id)
+                    && self.observed.resource(id).is_none_or(|record| record.is_gone())
+            });
+            if let Some(id) = lost {
+                return Err(NoRollback::Undeclared(group.group.clone(), id));
+            }
+        }
+        Ok(resources)
+    }
+
+    /// A volume that is declared again gets its backups again. No backup ends.
+    fn with_backups(&self, shape: ClusterShape) -> ClusterShape {
+        let mut settings = shape.run_settings().clone();
+        for (name, backup) in &self.earlier.run_settings().backups {
+            if shape.volume(name).is_some() && self.live.volume(name).is_none() {
+                settings.backups.insert(name.clone(), backup.clone());
+            }
+        }
+        shape.with_run_settings(settings)
+    }
 }

@@ -9,10 +9,10 @@ use alloc::{
 
 use serde::{Deserialize, Serialize};
 
-use super::{BootEdit, Kind, ReleaseNote, Values, runs_at_deploy};
+use super::{BootEdit, ReleaseNote, Values, runs_at_deploy};
 use crate::{
-    desired::{ClusterShape, GroupKind, NodeSpec, RunNodeGroupSpec},
-    id::{GroupId, RevisionDigest},
+    desired::{ClusterShape, GroupKind, NodeSpec},
+    id::GroupId,
 };
 
 /// The request of `env set` or `env unset`. It has no value of a secret.
@@ -50,72 +50,11 @@ impl VariablesEdit {
     }
 }
 
-/// The `target` of a rollback, in which the old code keeps the later changes of `env`.
-///
-/// Those belong to the run. Without them, old code would lose a new password, or write to a database
-/// that has moved.
-pub fn with_later_variables(live: &ClusterShape, target: &ClusterShape) -> ClusterShape {
-    let mut specs = Vec::new();
-    for group in target.groups() {
-        let name = &group.group;
-        if live.group(name).is_none_or(|present| present.revision != group.revision)
-            && let Some(spec) = with_later_edits(live, name, group.revision, &group.spec)
-        {
-            specs.push((name.clone(), Arc::new(spec)));
-        }
-    }
-    if specs.is_empty() { target.clone() } else { with_variables(target, specs) }
-}
-
-/// The kept revision that [`with_later_variables`] has made `group` of, if no deploy had that result.
-pub fn restored_revision(live: &ClusterShape, group: &RunNodeGroupSpec) -> Option<RevisionDigest> {
-    let releases = &live.origin().releases;
-    let mut deploys = releases.list.iter().filter(|release| release.kind == Kind::Deploy);
-    if deploys.any(|release| {
-        release.groups.get(&group.group).is_some_and(|step| step.to == group.revision)
-    }) {
-        return None;
-    }
-    let mut kept = releases
-        .kept
-        .iter()
-        .filter(|kept| kept.group == group.group && kept.revision != group.revision);
-    let found = kept.find(|kept| {
-        with_later_edits(live, &kept.group, kept.revision, &kept.spec).as_ref() == Some(&group.spec)
-    })?;
-    Some(releases.deployed_revision(&group.group, found.revision))
-}
-
-/// `None` if nothing changes, or if the person can only mean to undo those edits.
-fn with_later_edits(
-    live: &ClusterShape,
-    name: &GroupId,
-    revision: RevisionDigest,
-    spec: &NodeSpec,
-) -> Option<NodeSpec> {
-    let releases = &live.origin().releases;
-    let steps: Vec<_> = releases
-        .list
-        .iter()
-        .filter_map(|release| Some((release, release.groups.get(name)?)))
-        .collect();
-    let later = steps.get(steps.iter().rposition(|(_, step)| step.from == Some(revision))?..)?;
-    if later.iter().all(|(release, _)| release.refresh.is_some()) {
-        return None;
-    }
-    let mut edited = spec.clone();
-    for (_, step) in later {
-        if let Some(edit) = &step.variables
-            && !releases.is_on_trial(step)
-        {
-            edit.apply(&mut edited);
-        }
-    }
-    (edited != *spec).then_some(edited)
-}
-
 /// The same generation with `specs`, which differ only in their variables.
-fn with_variables(shape: &ClusterShape, specs: Vec<(GroupId, Arc<NodeSpec>)>) -> ClusterShape {
+pub(super) fn with_variables(
+    shape: &ClusterShape,
+    specs: Vec<(GroupId, Arc<NodeSpec>)>,
+) -> ClusterShape {
     let mut next = shape.with_specs(specs).at_generation(shape.generation);
     // A revision that the run has never had comes without the options of its probes.
     for name in shape.groups().map(|group| &group.group) {

@@ -1,6 +1,6 @@
 //! One deploy at a time, and in the order of their commits.
 
-use super::{End, Kind, Release, Step, deploy_jobs, runs_at_deploy};
+use super::{Kind, Release, deploy_jobs, runs_at_deploy};
 use crate::{
     desired::ClusterShape,
     id::GroupId,
@@ -63,17 +63,23 @@ pub fn newer_release<'a>(live: &'a ClusterShape, file: &ClusterShape) -> Option<
     }
     let order = note.committed_at?.cmp(&last.committed_at?);
     let is_older = order.is_lt()
-        || last.parent.as_ref().is_some_and(|parent| note.ancestors.first() == Some(parent));
+        || last.parent_commit.as_ref().is_some_and(|parent| note.ancestors.first() == Some(parent));
     let is_strict = live.run_settings().strict || file.run_settings().strict;
     let is_unseen = note.known_release.is_some_and(|known| last.number > known);
     ((is_strict && is_older) || (is_unseen && (is_older || order.is_eq()))).then_some(last)
 }
 
-/// True if a group went back, and only jobs are left of the release.
 fn is_undone(live: &ClusterShape, release: &Release) -> bool {
-    let went_back = |step: &Step| matches!(step.end, Some(End::Failed | End::Undone));
-    let mut steps = release.groups.iter();
-    release.end.is_some()
-        || (release.groups.values().any(went_back)
-            && steps.all(|(name, step)| went_back(step) || runs_at_deploy(live, name)))
+    let (_, later) = live.origin().releases.split_after(release.number);
+    later.iter().any(|later| later.kind != Kind::Deploy) && !is_in_effect(live, release)
+}
+
+/// True if the run has code of the deploy `release`. Jobs that a rollback has left behind do not count.
+pub fn is_in_effect(live: &ClusterShape, release: &Release) -> bool {
+    let releases = &live.origin().releases;
+    let has_it = |name: &GroupId| releases.code_of(name) == release.number;
+    let names = || release.groups.keys().filter(|name| live.group(name).is_some());
+
+    names().any(|name| has_it(name) && !runs_at_deploy(live, name))
+        || (names().all(has_it) && !releases.is_undone_whole(release))
 }

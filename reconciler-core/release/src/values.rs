@@ -21,11 +21,7 @@ pub(super) fn has_any(shape: &ClusterShape, deploy: &Deploy<'_>) -> bool {
 /// The groups whose declared revision has yet to prove itself.
 fn unproven<'a>(releases: &Releases, progress: &Progress<'a>) -> Vec<&'a RunNodeGroupSpec> {
     let is_unproven = |group: &&RunNodeGroupSpec| {
-        let is_open = releases.last_of(&group.group).is_some_and(|(release, step)| {
-            release.kind == Kind::Deploy
-                && progress.observed.result_of(release).is_none()
-                && step.end.is_none()
-        });
+        let is_open = super::is_rolling_out(progress.observed, releases, &group.group);
         is_open || (!releases.values.is_refresh && progress.migrations.contains(&group.group))
     };
     progress.live.groups().map(AsRef::as_ref).filter(is_unproven).collect()
@@ -55,14 +51,14 @@ pub(super) fn after_deploy(releases: &mut Releases, progress: &Progress<'_>, dep
     for group in unproven(releases, progress) {
         // A deploy that returns to the code of the old nodes must not give them its values.
         let is_old = group.policy.kind == GroupKind::Service
-            && releases.last_whole(&group.group) == Some(group.revision);
+            && releases.last_served(&group.group).is_some_and(|old| old.revision == group.revision);
         if !is_old {
             releases.values.on_trial.insert(group.revision, set.clone());
         }
     }
     releases.values.on_trial.retain(|revision, _| {
-        live.groups().any(|group| group.revision == *revision)
-            || releases.kept.iter().any(|kept| kept.revision == *revision)
+        let kept = releases.shapes.iter().flat_map(|kept| kept.shape.groups());
+        live.groups().chain(kept).any(|group| group.revision == *revision)
     });
     releases.values.is_unproven = true;
     if unproven(releases, progress).is_empty() {

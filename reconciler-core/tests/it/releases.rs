@@ -1,20 +1,25 @@
 //! The history of releases, the targets of rollbacks, and the code that a reload keeps.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use reconciler_core::{
-    desired::{ClusterShape, GateCondition, GroupKind, GroupSettings, JobSchedule, NodeSpec},
+    desired::{
+        ClusterShape, GateCondition, GroupKind, GroupSettings, JobSchedule, NodeSpec,
+        settings::releases::Row,
+    },
     observed::{ClusterState, NodeStage, StageName},
     release::{
-        Deploy, Kind, NoRollback, Refresh, ReleaseNote, Source, UNBUILT, VariablesEdit,
-        after_deploy, after_file, jobs_released_with, outcome, restore, with_later_variables,
+        Deploy, Kind, NoRollback, Outcome, Pointers, Refresh, ReleaseNote, Rollback, Source,
+        UNBUILT, VariablesEdit, after_deploy, after_file, course_of_rollback, jobs_released_with,
+        outcome, pointers, restore, results,
     },
+    run_record::RunFact,
 };
 
 use crate::support::builders::{T0, gated, group, in_stage, node_spec, shape, stage, state};
 
 /// The groups `migrate`, `web` and `worker`. The image of each is its version.
-struct Run(ClusterShape);
+struct Run(ClusterShape, BTreeMap<u64, Outcome>);
 
 fn declared(image: &str) -> ClusterShape {
     let after = [("migrate", GateCondition::Completed)];
@@ -29,20 +34,25 @@ fn declared(image: &str) -> ClusterShape {
 impl Run {
     fn new() -> Self {
         let first = declared("1");
-        let mut run = Self(ClusterShape::empty(first.run.clone(), first.uuid));
+        let mut run = Self(ClusterShape::empty(first.run.clone(), first.uuid), BTreeMap::new());
         run.commit(Kind::Deploy, &first);
         run
     }
 
     fn ready(&self) -> ClusterState {
         let slots = self.0.groups().map(|group| format!("{}-0", group.group));
-        state(slots.map(|slot| {
+        let mut ready = state(slots.map(|slot| {
             let mut dormant = stage(StageName::Dormant);
             if let NodeStage::Dormant { completed, .. } = &mut dormant {
                 *completed = (slot == "migrate-0").then_some(T0);
             }
             in_stage(&self.0, &slot, dormant)
-        }))
+        }));
+        ready.fold_run_record(RunFact::Results(self.1.clone()));
+        if let Some(results) = results(&ready, &self.0) {
+            ready.fold_run_record(RunFact::Results(results));
+        }
+        ready
     }
 
     fn commit(&mut self, kind: Kind, target: &ClusterShape) {
@@ -50,13 +60,13 @@ impl Run {
     }
 
     fn commit_in(&mut self, observed: &ClusterState, kind: Kind, target: &ClusterShape) {
-        self.commit_as(observed, kind, None, target);
+        self.commit_as(observed, (kind, None), None, target);
     }
 
     fn commit_as(
         &mut self,
         observed: &ClusterState,
-        kind: Kind,
+        (kind, rollback): (Kind, Option<&Rollback>),
         refresh: Option<Refresh>,
         target: &ClusterShape,
     ) {
@@ -67,6 +77,7 @@ impl Run {
             author: "op",
             note,
             refresh,
+            rollback,
             reshapes: false,
             is_file: false,
             is_prepared: false,
@@ -76,7 +87,9 @@ impl Run {
         };
         let mut origin = self.0.origin().clone();
         let target = target.with_origin(origin.clone());
-        origin.releases = after_deploy(observed, [&self.0, &target], &deploy).expect("a release");
+        let (releases, results) = after_deploy(observed, [&self.0, &target], &deploy);
+        origin.releases = releases.expect("a release");
+        self.1 = results;
         self.0 = target.with_origin(origin);
     }
 
@@ -88,17 +101,36 @@ impl Run {
         self.commit(Kind::Deploy, &self.at(names, version));
     }
 
+    fn set_variable(&mut self, name: &str) {
+        let mut edit = VariablesEdit::default();
+        edit.groups.entry(group("web")).or_default().env.insert(name.into(), Some("new".into()));
+        let target = edit.applied_to(&self.0);
+        self.commit_as(&self.ready(), (Kind::Deploy, None), Some(Refresh::Variables), &target);
+    }
+
+    fn rollback(&self, names: &str, to: Option<u64>) -> Result<Rollback, NoRollback> {
+        let groups: Vec<_> = names.split_whitespace().map(group).collect();
+        let course = course_of_rollback(&self.ready(), &self.0, Kind::Rollback, &groups, to)?;
+        Ok(course.rollback().expect("a rollback").clone())
+    }
+
+    fn serving(&self) -> Option<u64> {
+        pointers(&self.ready(), &self.0).serving
+    }
+
     /// Returns the versions of all groups afterwards.
     fn roll_back(&mut self, names: &str, to: Option<u64>) -> Result<String, NoRollback> {
-        let groups: Vec<_> = names.split_whitespace().map(group).collect();
-        let target = restore(&self.0, &groups, to)?.applied_to(&self.0);
-        self.commit(Kind::Rollback, &with_later_variables(&self.0, &target));
+        let rollback = self.rollback(names, to)?;
+        let target = restore(&self.ready(), [&self.0, &self.0], &rollback)?;
+        self.commit_as(&self.ready(), (Kind::Rollback, Some(&rollback)), None, &target);
         Ok(self.0.groups().filter_map(|group| group.spec.shape.image.clone()).collect())
     }
 
     fn results(&self) -> String {
         let all = self.0.origin().releases.list.iter();
-        all.map(|it| outcome(it, &self.ready(), &self.0).to_string()).collect::<Vec<_>>().join(", ")
+        let words =
+            all.map(|release| outcome(release, &self.ready(), &self.0).text_for(release.kind));
+        words.collect::<Vec<_>>().join(", ")
     }
 }
 
@@ -107,13 +139,69 @@ fn each_rollback_undoes_one_more_deploy_and_runs_no_job() {
     let mut run = Run::new();
     run.deploy("migrate web worker", "2");
     run.deploy("migrate web", "3");
-    assert_eq!(restore(&run.0, &[], None).unwrap().jobs, [group("migrate")]);
+    assert_eq!(run.rollback("", None).unwrap().jobs, [group("migrate")]);
     assert_eq!(run.roll_back("", None).unwrap(), "322");
-    assert_eq!(run.results(), "deployed, deployed, rolled back, deployed");
+    assert_eq!(run.results(), "deployed, deployed, rolled back, restored");
     assert_eq!(run.roll_back("", None).unwrap(), "311");
-    assert_eq!(run.results(), "deployed, rolled back, rolled back, deployed, deployed");
+    assert_eq!(run.results(), "deployed, rolled back, rolled back, restored, restored");
     assert_eq!(run.roll_back("", None), Err(NoRollback::NoRelease));
     assert_eq!(run.roll_back("", Some(3)).unwrap(), "332");
+    assert!(run.results().starts_with("deployed, rolled back, deployed,"), "{}", run.results());
+}
+
+#[test]
+fn a_rollback_goes_by_the_whole_release_that_runs_afterwards() {
+    let mut run = Run::new();
+    run.deploy("web", "2");
+    run.deploy("worker", "3");
+    let expected = Pointers { serving: Some(3), rolling_out: None, previous: Some(2) };
+    assert_eq!(pointers(&run.ready(), &run.0), expected);
+    assert_eq!(run.roll_back("", None).unwrap(), "121");
+    assert_eq!(run.serving(), Some(2));
+
+    let before = run.ready();
+    run.deploy("worker", "5");
+    let expected = Pointers { serving: Some(2), rolling_out: Some(5), previous: Some(2) };
+    assert_eq!(pointers(&before, &run.0), expected);
+    run.commit_in(&before, Kind::AutomaticRollback, &run.at("worker", "1"));
+    assert_eq!(run.serving(), Some(2));
+
+    run.deploy("worker", "7");
+    assert_eq!(run.roll_back("web", None).unwrap(), "117");
+    assert_eq!(run.serving(), Some(8), "no earlier release had this mix");
+}
+
+#[test]
+fn no_later_change_edits_a_release_or_its_shape() {
+    let mut run = Run::new();
+    run.deploy("web", "2");
+    run.set_variable("MODE");
+    run.deploy("web worker", "4");
+    let before = run.0.origin().releases.clone();
+
+    run.roll_back("", None).unwrap();
+    run.roll_back("", None).unwrap();
+    run.deploy("web", "7");
+    let after = &run.0.origin().releases;
+    assert!(after.list.starts_with(&before.list) && after.shapes.starts_with(&before.shapes));
+}
+
+#[test]
+fn a_stored_shape_has_only_the_present_releases_and_the_code_that_may_still_run() {
+    let mut run = Run::new();
+    (2..=9).for_each(|version| run.deploy("migrate web worker", &version.to_string()));
+    let (plain, mut rows) = run.0.split_history();
+
+    let json = serde_json::to_value(&plain).unwrap();
+    let old_form = &json["origin"]["releases"];
+    assert_eq!(old_form["list"].as_array().unwrap().len(), 1);
+    let kept = old_form["kept"].as_array().unwrap().iter();
+    assert_eq!(kept.map(|kept| &kept["spec"]["shape"]["image"]).collect::<Vec<_>>(), ["8"; 3]);
+
+    rows.sort_by_key(Row::key);
+    let stored: ClusterShape = serde_json::from_value(json).unwrap();
+    assert_eq!(stored.join_history(rows), run.0);
+    assert_eq!(stored.join_history(Vec::new()).origin().releases.last_number(), 9);
 }
 
 #[test]
@@ -122,14 +210,13 @@ fn each_rollback_keeps_a_variable_that_was_set_later() {
     run.deploy("web", "2");
     run.deploy("web", "3");
     let web = group("web");
-    let mut edit = VariablesEdit::default();
-    edit.groups.entry(web.clone()).or_default().env.insert("DB_HOST".into(), Some("new".into()));
-    run.commit_as(&run.ready(), Kind::Deploy, Some(Refresh::Variables), &edit.applied_to(&run.0));
+    run.set_variable("DB_HOST");
     for (versions, release) in [("121", 2), ("111", 1)] {
         assert_eq!(run.roll_back("", None).unwrap(), versions);
         let now = run.0.group(&web).unwrap();
         assert_eq!(now.spec.boot.env["DB_HOST"], "new");
         assert_eq!(run.0.origin().releases.number_of(&web, now.revision, u64::MAX), Some(release));
+        assert_eq!(run.results().split(", ").nth(3), Some("deployed"), "the change is kept");
     }
     assert_eq!(run.roll_back("", None), Err(NoRollback::NoRelease));
 }
@@ -140,10 +227,19 @@ fn a_failure_that_a_change_of_variables_has_followed_does_not_block_a_rollback()
     run.deploy("web", "2");
     run.deploy("web", "3");
     run.commit(Kind::AutomaticRollback, &run.at("web", "2"));
-    let mut edit = VariablesEdit::default();
-    edit.groups.entry(group("web")).or_default().env.insert("MODE".into(), Some("new".into()));
-    run.commit_as(&run.ready(), Kind::Deploy, Some(Refresh::Variables), &edit.applied_to(&run.0));
+    run.set_variable("MODE");
     assert_eq!(run.roll_back("", None).unwrap(), "111");
+}
+
+#[test]
+fn only_a_number_undoes_a_finished_change_of_variables() {
+    let mut run = Run::new();
+    run.set_variable("MODE");
+    assert_eq!(run.roll_back("", None), Err(NoRollback::NoRelease));
+
+    run.roll_back("", Some(1)).unwrap();
+    assert!(!web_of(&run.0).boot.env.contains_key("MODE"));
+    assert_eq!(run.results(), "deployed, rolled back, restored");
 }
 
 #[test]
@@ -177,7 +273,7 @@ fn a_release_that_failed_or_never_finished_is_not_restored() {
     let before = run.ready();
     run.deploy("web", "5");
     run.commit_in(&before, Kind::Deploy, &run.at("web", "6"));
-    assert_eq!(run.results(), "deployed, deployed, failed, deployed, superseded, deployed");
+    assert_eq!(run.results(), "deployed, deployed, failed, restored, superseded, deployed");
     assert_eq!(run.roll_back("", None).unwrap(), "121");
 }
 
@@ -210,7 +306,7 @@ fn five_deploys_can_be_undone_and_fifty_releases_are_listed() {
     let mut run = Run::new();
     (2..=60).for_each(|version| run.deploy("web", &version.to_string()));
     let releases = &run.0.origin().releases;
-    assert_eq!((releases.list.len(), releases.kept.len()), (50, 5));
+    assert_eq!((releases.list.len(), releases.shapes.len()), (50, 5));
     assert_eq!(run.roll_back("", Some(54)), Err(NoRollback::NotKept(group("web"))));
     assert_eq!(run.roll_back("", Some(55)).unwrap(), "1551");
 }
@@ -295,7 +391,7 @@ fn only_a_group_without_nodes_may_lack_its_image_and_no_rollback_returns_to_that
     let unbuilt = node_spec("1").with_built_image(UNBUILT);
     let file = declared("1").with_specs([(group("worker"), unbuilt.into())]);
     let idle = file.with_counts(&[(group("worker"), 0)].into()).unwrap();
-    let mut run = Run(ClusterShape::empty(file.run.clone(), file.uuid));
+    let mut run = Run(ClusterShape::empty(file.run.clone(), file.uuid), BTreeMap::new());
     assert!(file.group_without_code(&run.0).is_some());
     assert!(idle.group_without_code(&run.0).is_none());
     run.commit(Kind::Deploy, &idle);

@@ -14,7 +14,7 @@ use crate::{
     codec::{decode_error, is_row_error, why},
     rows::{
         document, event_data, from_row::FromRow as _, ledger, operation_lease, owner, ownership,
-        recovered, resource, unreadable,
+        recovered, release, resource, unreadable,
     },
 };
 
@@ -146,6 +146,8 @@ pub(crate) fn check(conn: &Connection, findings: &mut Vec<Finding>) -> rusqlite:
                 (Integrity::Unrecoverable, "a driver cannot start without the current shape")
             } else if key.starts_with(event_data::PREFIX) {
                 HISTORY
+            } else if key.starts_with(release::PREFIX) {
+                (Integrity::Degraded, "a rollback cannot return to this release")
             } else if key.starts_with(document::PREFIX) {
                 DOCUMENT
             } else {

@@ -13,7 +13,7 @@ use reconciler_model::{cost::Ledger, run_record::RunRecord};
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
 use serde::{Serialize, de::DeserializeOwned};
 
-use super::recovered::checked_json;
+use super::{recovered::checked_json, release};
 use crate::{
     checksum::sum,
     codec::{is_row_error, why},
@@ -51,8 +51,11 @@ pub(crate) fn store(conn: &Connection, ledger: &Ledger) -> rusqlite::Result<()> 
 
 /// Fails if a row of the table is damaged.
 pub(crate) fn check(row: &Row<'_>) -> rusqlite::Result<()> {
-    if row.get_ref("id")?.as_bytes()? == RECORD.as_bytes() {
+    let id = row.get_ref("id")?.as_bytes()?;
+    if id == RECORD.as_bytes() {
         read::<RunRecord>(row).map(drop)
+    } else if id.starts_with(release::PREFIX.as_bytes()) {
+        release::read(row).map(drop)
     } else {
         read::<Ledger>(row).map(drop)
     }
@@ -91,7 +94,7 @@ fn read<T: DeserializeOwned>(row: &Row<'_>) -> rusqlite::Result<T> {
 }
 
 /// A row that stays the same is not written, and so not replicated either.
-fn put_row(conn: &Connection, id: &str, value: &impl Serialize) -> rusqlite::Result<()> {
+pub(super) fn put_row(conn: &Connection, id: &str, value: &impl Serialize) -> rusqlite::Result<()> {
     let json = serde_json::to_vec(value)
         .map_err(|error| rusqlite::Error::ToSqlConversionFailure(error.into()))?;
 

@@ -10,6 +10,7 @@ pub(crate) mod operation_lease;
 pub(crate) mod owner;
 pub(crate) mod ownership;
 pub(crate) mod recovered;
+pub(crate) mod release;
 pub(crate) mod resource;
 mod shape;
 pub(crate) mod step;

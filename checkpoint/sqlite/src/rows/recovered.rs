@@ -23,7 +23,7 @@ use reconciler_model::{
 use rusqlite::{Connection, OptionalExtension, Row, types::Type};
 use serde::de::DeserializeOwned;
 
-use super::{from_row::FromRow as _, operation_lease, owner, unreadable::read_all};
+use super::{from_row::FromRow as _, operation_lease, owner, release, unreadable::read_all};
 use crate::{
     checksum,
     codec::{decode_error, number, parsed},
@@ -83,6 +83,12 @@ pub(super) fn check_structure(conn: &Connection, table: &str) -> rusqlite::Resul
 
 /// The current shape. An unreadable one is an error, because nothing can be decided without it.
 pub(crate) fn current_shape(conn: &Connection) -> rusqlite::Result<Option<ShapeRow>> {
+    let Some(mut row) = shape_without_history(conn)? else { return Ok(None) };
+    row.shape = release::join(conn, &row.shape)?.into();
+    Ok(Some(row))
+}
+
+pub(crate) fn shape_without_history(conn: &Connection) -> rusqlite::Result<Option<ShapeRow>> {
     let columns = ShapeRow::COLUMNS;
     let sql = format!("SELECT {columns} FROM shape ORDER BY generation DESC LIMIT 1");
     conn.prepare_cached(&sql)?.query_row([], ShapeRow::read).optional()

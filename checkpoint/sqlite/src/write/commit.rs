@@ -28,7 +28,7 @@ use super::{
 use crate::{
     checksum::sum,
     codec::{num, time},
-    rows::{document, event_data, ledger, operation_lease::Holder, ownership, recovered},
+    rows::{document, event_data, ledger, operation_lease::Holder, ownership, recovered, release},
 };
 
 /// The initial buffer size, enough to serialise most records without reallocating.
@@ -170,14 +170,14 @@ impl CommitRows for Apply<'_> {
     }
 
     fn current_shape(&mut self) -> Result<Option<ShapeRow>, Fault> {
-        Ok(recovered::current_shape(self.conn)?)
+        Ok(recovered::shape_without_history(self.conn)?)
     }
 
     fn put_shape(&mut self, row: &ShapeRow) -> Applied {
         let sql = "INSERT OR REPLACE INTO shape (generation, shape, source, who, plan, \
                    file_digest, at, sum) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)";
         let generation = row.shape.generation.get();
-        let json = encode("the shape", &row.shape)?;
+        let json = encode("the shape", &release::store(self.conn, &row.shape)?)?;
         let values = params![
             num(generation),
             json,

@@ -90,14 +90,14 @@ impl Controller {
             }
         }
         let mut returning: Vec<_> = all.keys().cloned().collect();
-        let baseline = self.shape().origin().releases.baseline().cloned();
+        let baseline = self.shape().origin().releases.baseline().map(|kept| kept.shape.clone());
         if let Some(earlier) = &baseline {
             let together = going_back_together(&self.cluster, self.shape());
             returning.retain(|name| {
                 let has_target =
                     self.cluster.rollout(name).is_some_and(|update| update.prior.is_some())
                         || together.iter().any(|kept| kept.group == *name);
-                has_target && earlier.shape.group(name).is_some()
+                has_target && earlier.group(name).is_some()
             });
         }
         let result = self.confirm_own(&Edit::Rollback { groups: returning }.into(), who, now);

@@ -1,6 +1,6 @@
 //! Journals a release from its confirmation to its result.
 
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use checkpoint::{
     model::event::{EventData, Subject},
@@ -18,7 +18,9 @@ use reconciler_core::{
     id::LogicalNodeId,
     reconcile::standing,
     redact::Redacted,
-    release::{self, Busy, Deploy, Kept, Kind, Refresh, Release, Stage, after_deploy},
+    release::{
+        self, Busy, Deploy, KeptShape, Kind, Outcome, Refresh, Release, Stage, after_deploy,
+    },
     resource::ResourceFact,
     run_record::RunFact,
     time::Timestamp,
@@ -57,6 +59,7 @@ impl Controller {
         decide(Deploy {
             kind,
             refresh,
+            rollback: None,
             reshapes: false,
             at,
             author,
@@ -115,19 +118,25 @@ impl Controller {
     pub(super) fn settle_releases(&mut self, commit: &mut Commit) {
         let old = Arc::clone(self.shape());
         if let Some(results) = release::results(&self.cluster, &old) {
-            for release in &old.origin().releases.list {
-                if let Some(result) = results.get(&release.number)
-                    && self.cluster.result_of(release).is_none()
-                {
-                    self.report(release, &result.to_string(), commit);
-                }
-            }
-            self.cluster.fold_run_record(RunFact::Results(results));
+            self.store_results(results, commit);
             self.mark_retired(&old);
         }
         let Some(releases) = release::settled(&self.cluster, &old) else { return };
         self.desired.set_releases(releases, commit);
         self.mark_retired(&old);
+    }
+
+    /// Records `results`, with an event for each that is new.
+    fn store_results(&mut self, results: BTreeMap<u64, Outcome>, commit: &mut Commit) {
+        let live = Arc::clone(self.shape());
+        for release in &live.origin().releases.list {
+            if let Some(result) = results.get(&release.number)
+                && self.cluster.result_of(release) != Some(*result)
+            {
+                self.report(release, result.text_for(release.kind), commit);
+            }
+        }
+        self.cluster.fold_run_record(RunFact::Results(results));
     }
 
     /// Has the next pass decide the groups that were retiring in `old`.
@@ -175,42 +184,43 @@ impl Controller {
         (is_prepared, stage): (bool, Option<&Stage>),
         commit: &mut Commit,
     ) {
-        let releases = self.with_deploy(change, commit.at, |deploy| {
+        let (releases, results) = self.with_deploy(change, commit.at, |deploy| {
             let reshapes = stage.is_some_and(|stage| stage.reshapes);
-            after_deploy(
-                &self.cluster,
-                [old, self.shape()],
-                &Deploy { is_prepared, reshapes, ..deploy },
-            )
+            let rollback = stage.and_then(|stage| stage.course.rollback());
+            let deploy = Deploy { rollback, reshapes, is_prepared, ..deploy };
+            after_deploy(&self.cluster, [old, self.shape()], &deploy)
         });
-        if let Some(mut releases) = releases {
-            // A credential that was taken out of the file must not stay in every later shape.
-            let has_one = |kept: &Kept| {
-                self.shape()
-                    .group(&kept.group)
-                    .is_some_and(|it| has_credential(&(&it.spec, &it.policy)))
-            };
-            releases.kept.retain(|kept| !has_credential(kept) || has_one(kept));
+        let has_changed = releases.is_some();
+        if let Some(releases) = releases {
             self.desired.set_releases(releases, commit);
         }
+        if results != self.cluster.run_record().results {
+            self.store_results(results, commit);
+        }
+
         if let Some(stage) = stage {
-            let origin = stage.origin_after(&self.cluster, [old, self.shape()]);
+            let origin = stage.origin_after([old, self.shape()]);
             if origin != *self.shape().origin() {
                 self.desired.set_origin(origin, commit);
-                self.drop_old_credentials(commit);
             }
+        }
+        if has_changed || matches!(change.0, Edit::File { .. }) {
+            self.drop_old_credentials(commit);
         }
     }
 
-    /// Drops the earlier shapes if they have a credential that the live one has lost.
+    /// Drops the shapes that have a credential which was taken out of the file, so that it can leave the
+    /// journal. The one that an open release may need follows when that ends.
     fn drop_old_credentials(&mut self, commit: &mut Commit) {
-        let has_one = |shape: &ClusterShape| has_credential(&shape.with_origin(Origin::default()));
-        let mut releases = self.shape().origin().releases.clone();
-        if releases.baseline().is_none()
-            && releases.earlier.iter().any(|earlier| has_one(&earlier.shape))
-            && !has_one(self.shape())
-        {
-            releases.earlier.clear();
+        let live = self.shape();
+        let known = &live.origin().releases;
+        let baseline = known.baseline().map(|kept| kept.release);
+
+        let mut releases = known.clone();
+        releases
+            .shapes
+            .retain(|kept| Some(kept.release) == baseline || !has_old_credential(kept, live));
+        if releases.shapes.len() < known.shapes.len() {
             self.desired.set_releases(releases, commit);
         }
     }
@@ -242,6 +252,16 @@ impl Controller {
         }
         has_changed
     }
+}
+
+fn has_old_credential(kept: &KeptShape, live: &ClusterShape) -> bool {
+    if !has_credential(&kept.shape.with_origin(Origin::default())) {
+        return false;
+    }
+
+    let mut groups = kept.shape.groups().filter(has_credential);
+    groups.any(|old| !live.group(&old.group).is_some_and(has_credential))
+        || !has_credential(&live.with_origin(Origin::default()))
 }
 
 fn has_credential(value: &impl Serialize) -> bool {

@@ -4,7 +4,7 @@ use driver_protocol::history::{Deploying, GroupChange, HistoryEntry, Preparation
 use executor_plugin::{MissingFiles, Written};
 use reconciler_core::{
     observed::gateways::Machine,
-    release::{Kind, Outcome, Release, busy, outcome},
+    release::{Kind, Outcome, Release, busy, outcome, pointers},
 };
 
 use super::published::Snapshot;
@@ -16,6 +16,11 @@ impl Snapshot {
         let listed = self.shape.origin().releases.list.iter().map(|release| self.entry(release));
         let mut all: Vec<_> = listed.chain(self.unapplied()).collect();
         all.sort_by_key(|entry| entry.number);
+
+        let serving = pointers(&self.cluster, &self.shape).serving;
+        for entry in &mut all {
+            entry.serving = serving == Some(entry.number);
+        }
         all
     }
 
@@ -111,15 +116,24 @@ impl Snapshot {
     }
 
     fn entry(&self, release: &Release) -> HistoryEntry {
-        let (releases, goes_back) = (&self.shape.origin().releases, release.kind != Kind::Deploy);
-        let groups = release.groups.iter().map(|(name, step)| GroupChange {
-            group: name.clone(),
-            from: step.from.map(|revision| revision.short()),
-            to: step.to.short(),
-            keys: step.keys.clone(),
-            files: step.files,
-            restores: releases.number_of(name, step.to, release.number).filter(|_| goes_back),
-            current: step.end.is_none() && self.shape.group(name).is_some(),
+        let releases = &self.shape.origin().releases;
+        let groups = release.groups.iter().map(|(name, step)| {
+            let is_rollback = release.kind != Kind::Deploy;
+            let brought_by = (is_rollback && step.brought_by > 0).then_some(step.brought_by);
+            let is_last =
+                releases.last_of(name).is_some_and(|(last, _)| last.number == release.number);
+
+            GroupChange {
+                group: name.clone(),
+                from: step.from.map(|revision| revision.short()),
+                to: step.to.short(),
+                keys: step.keys.clone(),
+                files: step.files,
+                restores: release.restores.or(brought_by),
+                current: is_last
+                    && self.shape.group(name).is_some()
+                    && !releases.cut_short.contains(name),
+            }
         });
         HistoryEntry {
             number: release.number,
@@ -131,6 +145,8 @@ impl Snapshot {
             result: outcome(release, &self.cluster, &self.shape),
             groups: groups.collect(),
             preparation: None,
+            restores: release.restores,
+            serving: false,
         }
     }
 }

@@ -10,7 +10,7 @@ use driver_protocol::{OutstandingKind, OutstandingView, RollbackReleases, legacy
 use reconciler_core::{
     desired::ClusterShape,
     id::GroupId,
-    release::{Kind, restore},
+    release::{Kind, runs_at_deploy},
 };
 
 /// One outstanding item for each group that was rolled back.
@@ -34,12 +34,14 @@ fn releases_of(shape: &ClusterShape, name: &GroupId) -> Option<RollbackReleases>
 
     // A migration keeps the revision that has failed, since going back would run the old one again.
     let live = shape.group(name).and_then(|group| releases.number_of(name, group.revision, failed));
-    Some(RollbackReleases { failed, restored: live.filter(|number| *number != failed) })
+    let whole = releases.last_of(name).and_then(|(rollback, _)| rollback.restores);
+    Some(RollbackReleases { failed, restored: whole.or(live).filter(|number| *number != failed) })
 }
 
 fn state_of(shape: &ClusterShape, name: &GroupId, releases: Option<RollbackReleases>) -> String {
     let Some(group) = shape.group(name) else { return "was removed again".to_owned() };
-    if shape.origin().releases.last_of(name).is_some_and(|(last, _)| last.end.is_some()) {
+    let all = &shape.origin().releases;
+    if all.last_of(name).is_some_and(|(last, _)| all.is_undone_whole(last)) {
         return "has failed, so its release was undone".to_owned();
     }
 
@@ -53,14 +55,14 @@ fn state_of(shape: &ClusterShape, name: &GroupId, releases: Option<RollbackRelea
 fn left_updated(shape: &ClusterShape, failed: &GroupId) -> Option<String> {
     let last = shape.origin().releases.list.iter().rfind(|it| it.kind == Kind::Deploy)?;
     last.groups.get(failed)?;
-    let has_it = |group: &&GroupId| {
-        last.groups
-            .get(*group)
-            .zip(shape.group(group))
-            .is_some_and(|(step, now)| step.to == now.revision)
-    };
-    let undone = restore(shape, &[], None).ok()?.groups.into_iter().map(|kept| &kept.group);
-    let names: Vec<_> = undone.filter(has_it).map(GroupId::as_str).collect();
+
+    let left = last.groups.iter().filter(|(name, step)| {
+        last.is_plain_deploy()
+            && step.parent.is_some()
+            && !runs_at_deploy(shape, name)
+            && shape.group(name).is_some_and(|group| group.revision == step.to)
+    });
+    let names: Vec<_> = left.map(|(name, _)| name.as_str()).collect();
     (!names.is_empty()).then(|| {
         format!(
             ". Release {} still runs in {}; `levelhead rollback` undoes that too",
@@ -72,7 +74,7 @@ fn left_updated(shape: &ClusterShape, failed: &GroupId) -> Option<String> {
 
 /// The shape of a journal row. Release 0.1 recorded a failed update only in the row's `who` text.
 pub fn shape_of_row(row: &ShapeRow) -> Arc<ClusterShape> {
-    let shape = row.shape.redigested();
+    let shape = row.shape.with_old_history_adopted().redigested();
     if row.source != ShapeSource::Driver || shape.failed_updates().next().is_some() {
         return Arc::new(shape);
     }

@@ -50,13 +50,10 @@ impl StateRef<'_> {
             Edit::Pause { groups } => return self.may_pause(groups, true),
             Edit::Resume { groups } => return self.may_pause(groups, false),
             Edit::Rollback { groups } => self.rolled_back(groups)?,
-            Edit::Restore { groups, .. }
-                if !live.origin().down && self.course(edit).earlier().is_some() =>
-            {
-                self.all_known(groups)?;
+            Edit::Restore { groups, .. } => {
+                self.check_restorable(groups)?;
                 ClusterShape::clone(live)
             }
-            Edit::Restore { groups, to } => self.restored(groups, *to)?,
             Edit::Recover { operation, verb } => match self.recovered(*operation, *verb)? {
                 Some(target) => target,
                 None => return Ok(Arc::clone(live)),
@@ -84,10 +81,7 @@ impl StateRef<'_> {
                 live.without(&names).map_err(|error| still_needed(&error))?
             }
         };
-        let mut target = self.with_earlier_shape(edit, target)?;
-        if matches!(edit, Edit::Restore { .. }) {
-            target = reconciler_core::release::with_later_variables(live, &target);
-        }
+        let target = self.restored(edit, target)?;
         let target = self.with_callers_restarted(target);
         let target = job::with_runs(self.cluster, live, &target, resumes(edit));
         let target =

@@ -530,7 +530,7 @@ impl Planner {
         // These return to a revision that has run before, even if none of its nodes is left.
         for need in &mut needs {
             need.is_in_use |= matches!(edit, Edit::Recover { .. } | Edit::Restore { .. })
-                || state.course(edit).earlier().is_some();
+                || state.course(edit).rollback().is_some();
         }
         let with_data = target.groups().filter(|group| {
             // Such a group surges only if its nodes have no data.
@@ -556,11 +556,7 @@ impl Planner {
             ),
             restores: state.rollback_notes(edit, &target),
             job_notes: [not_resumed, super::releases::rerun_notes(state.shape, edit)].concat(),
-            returns_to: if let Edit::Restore { groups, to: None } = edit {
-                release::rollback_number(state.cluster, state.shape, groups)
-            } else {
-                None
-            },
+            returns_to: state.returns_to(edit),
             after_success: state
                 .stage(edit, &target)
                 .pending

@@ -1,7 +1,7 @@
 //! The parts of a plan that concern releases: a rollback to an earlier one, and the machines that
 //! get the code of a new one.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use driver_protocol::{
     Edit, Refusal, RefusalCode, RefusalKind, history::Deploying, refusal::refuse,
@@ -13,19 +13,14 @@ use reconciler_core::{
     id::{GroupId, LogicalNodeId},
     observed::ClusterState,
     placement::Forecast,
-    release::{self, Busy, End, NoRollback, restore},
-    tree::CollectTree as _,
+    release::{self, Busy, NoRollback, Outcome},
 };
 
 use crate::state::StateRef;
 
 impl StateRef<'_> {
-    /// The live shape with `groups` as an earlier release had them.
-    pub(super) fn restored(
-        &self,
-        groups: &[GroupId],
-        to: Option<u64>,
-    ) -> Result<ClusterShape, Refusal> {
+    /// Refuses a rollback of unknown groups, or of a run that is down.
+    pub(super) fn check_restorable(&self, groups: &[GroupId]) -> Result<(), Refusal> {
         self.all_known(groups)?;
         if self.shape.origin().down {
             let hint = Some("`levelhead up -d` starts it with the code that is on disk".to_owned());
@@ -34,8 +29,7 @@ impl StateRef<'_> {
                 ..refuse(RefusalKind::Invalid, "the run is down".to_owned())
             });
         }
-        let found = restore(self.shape, groups, to).map_err(|why| no_rollback(&why))?;
-        Ok(found.applied_to(self.shape))
+        Ok(())
     }
 
     /// Refuses a deploy while another one is preparing, or if it would end a running migration.
@@ -127,11 +121,9 @@ pub fn deploy_in_progress(busy: Busy<'_>) -> Refusal {
         .with_code(RefusalCode::DeployInProgress { deploying })
 }
 
-pub(super) const JOB_STAYS: &str =
-    "This job does not run again, and what it changed, such as a schema, is not undone.";
-
 /// The sentences about the variables of `group`, which goes back to `spec` of release `number`.
 pub(super) fn variables_note(
+    cluster: &ClusterState,
     live: &ClusterShape,
     group: &GroupId,
     spec: &NodeSpec,
@@ -147,7 +139,7 @@ pub(super) fn variables_note(
     let unfinished = later.clone().find(|release| {
         let step = &release.groups[group];
         release.refresh == Some(release::Refresh::Variables)
-            && matches!(step.end, None | Some(release::End::Unfinished))
+            && matches!(cluster.result_of(release), None | Some(Outcome::Superseded))
             && values.staged.is_some()
             && values.on_trial.contains_key(&step.to)
     });
@@ -194,63 +186,6 @@ fn secrets_note(
         older.join(", "),
         newer.join(", ")
     )
-}
-
-/// Says what a rollback does to each group that the undone releases changed.
-pub(super) fn rollback_notes(
-    cluster: &ClusterState,
-    live: &ClusterShape,
-    groups: &[GroupId],
-    to: Option<u64>,
-) -> Vec<(GroupId, String)> {
-    let Ok(found) = restore(live, groups, to) else { return Vec::new() };
-    let target = release::with_later_variables(live, &found.applied_to(live));
-    let returns = found.groups.iter().map(|kept| {
-        let number =
-            live.origin().releases.number_of(&kept.group, kept.revision, to.unwrap_or(u64::MAX));
-        let name =
-            to.or(number).map_or("its previous release".to_owned(), |it| format!("release {it}"));
-        let release = live.origin().releases.list.iter().find(|it| Some(it.number) == number);
-        let end = release.and_then(|release| release.groups.get(&kept.group)?.end);
-        let has_failed = end == Some(End::Failed)
-            || release.is_some_and(|release| {
-                cluster.result_of(release) == Some(release::Outcome::Failed)
-            });
-        let warning = if has_failed { ", which failed" } else { "" };
-        let spec = target.group(&kept.group).map_or(&kept.spec, |group| &group.spec);
-        let secrets = variables_note(live, &kept.group, spec, number);
-        (kept.group.clone(), format!("It goes back to {name}{warning}.{secrets}"))
-    });
-    // A job that the named groups wait for is left alone too.
-    let gates = found.groups.iter().filter_map(|kept| live.group(&kept.group));
-    let awaited = gates.flat_map(|group| group.policy.after.keys());
-    let awaited = awaited.filter(|name| release::runs_at_deploy(live, name));
-    let jobs = found.jobs.iter().chain(awaited).map(|name| (name.clone(), JOB_STAYS.to_owned()));
-    let newer = "It stays, although that release did not have it.";
-    let newer = found.newer.iter().map(|name| (name.clone(), newer.to_owned()));
-    // A renamed group has no earlier release under its name.
-    let snapshot = |spec: &NodeSpec| spec.source().map(|source| source.snapshot);
-    let undone: Vec<_> = found
-        .groups
-        .iter()
-        .filter_map(|kept| {
-            snapshot(&live.group(&kept.group)?.spec)
-                .filter(|id| snapshot(&kept.spec).as_ref() != Some(id))
-        })
-        .collect();
-    let keeps_code = live.groups().filter(|group| {
-        groups.is_empty() && snapshot(&group.spec).is_some_and(|id| undone.contains(&id))
-    });
-    let warning = "Warning: it stays on the code that the other groups leave. To take it back too, check out the earlier version and run `up`.";
-    let keeps_code = keeps_code.map(|group| (group.group.clone(), warning.to_owned()));
-    // The last note for a group wins.
-    newer
-        .chain(keeps_code)
-        .chain(returns)
-        .chain(jobs)
-        .collect_tree::<BTreeMap<_, _>>()
-        .into_iter()
-        .collect()
 }
 
 /// Warns if `edit` runs a migration whose code a rollback has taken from the groups that wait for it.

@@ -91,7 +91,7 @@ impl StateRef<'_> {
         jobs.extend(updates.flat_map(|group| jobs_released_with(self.shape, group)));
         for group in groups {
             if let Some(job) = jobs.iter().find(|job| job.group == *group) {
-                shape = shape.with_own(group, &job.probes, &job.hooks);
+                shape = shape.with_own(group, &job.policy.probes, &job.policy.hooks);
                 specs.push((group.clone(), Arc::clone(&job.spec)));
                 continue;
             }

@@ -7,23 +7,15 @@ use std::{
 
 use reconciler_core::{
     desired::ClusterShape,
-    release::{End, Release},
+    release::{Release, is_in_effect},
 };
 
 /// The warning for the checkout of `who` in `dir`, if one is due.
 pub(super) fn warning(live: &ClusterShape, dir: &Path, who: &str) -> Option<String> {
     // A release that was rolled back has nothing left to undo.
-    let is_live = |release: &Release| {
-        let mut steps = release.groups.iter();
-        release.end.is_none()
-            && steps.any(|(name, step)| {
-                step.end == Some(End::Replaced)
-                    || live.group(name).is_some_and(|group| group.revision == step.to)
-            })
-    };
     let mut deploys =
         live.origin().releases.list.iter().filter(|release| release.is_plain_deploy());
-    let last = deploys.rfind(|release| is_live(release))?;
+    let last = deploys.rfind(|release| is_in_effect(live, release))?;
     let Release { number, author, commit, committed_at, .. } = &**last;
     let author = author.to_string();
     let commit = commit.as_ref().map(ToString::to_string);

@@ -154,6 +154,6 @@ fn read_secrets(
 }
 
 fn may_return(live: &ClusterShape, group: &str) -> bool {
-    let earlier = live.origin().releases.earlier.iter().map(|earlier| &earlier.shape);
+    let earlier = live.origin().releases.shapes.iter().map(|kept| &kept.shape);
     earlier.chain([live]).flat_map(ClusterShape::groups).any(|known| known.group.as_str() == group)
 }

@@ -339,18 +339,20 @@ pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
     }
     if let Some(row) = &mut recovered.shape {
         let mut origin = row.shape.origin().clone();
-        let (releases, oldest) = (&mut origin.releases, row.shape.origin().releases.kept.first());
+        let (releases, oldest) = (&mut origin.releases, row.shape.origin().releases.shapes.first());
         if matches!(defect, Some(Defect::ReleasesForgotten | Defect::DeployForgotten)) {
             releases.list.clear();
         } else if defect == Some(Defect::OldCodeForgotten) {
-            releases.kept.clear();
+            releases.shapes.clear();
         } else if defect == Some(Defect::RollbackForgotten) {
             for release in &mut releases.list {
                 Arc::make_mut(release).kind = Kind::Deploy;
             }
             releases.undone.clear();
         } else if defect == Some(Defect::BaselineForgotten) {
-            releases.earlier.clear();
+            if let Some(pending) = &mut releases.pending {
+                Arc::make_mut(pending).baseline = u64::MAX;
+            }
         } else if defect == Some(Defect::AwaitedForgotten) {
             if let Some(pending) = &mut releases.pending {
                 Arc::make_mut(pending).awaited.clear();
@@ -360,10 +362,9 @@ pub(crate) fn corrupt(defect: Option<Defect>, recovered: &mut Recovered) {
         } else if defect == Some(Defect::SecretsPromoted) {
             releases.values.current = releases.values.staged.clone().unwrap_or_default();
         } else if let Some(oldest) = oldest.filter(|_| defect == Some(Defect::KeptMixedUp)) {
-            releases
-                .kept
-                .iter_mut()
-                .for_each(|it| Arc::make_mut(it).spec = Arc::clone(&oldest.spec));
+            for kept in &mut releases.shapes {
+                Arc::make_mut(kept).shape = oldest.shape.clone();
+            }
         }
         row.shape = Arc::new(row.shape.with_origin(origin));
     }

@@ -423,15 +423,17 @@ fn is_restart(sim: &Simulation, before: &NodeRecord, after: &NodeRecord) -> bool
         && wanted.is_some_and(|wanted| !wanted.power.is_off(after.slot.index))
 }
 
-/// True if `new` undoes an open atomic release. That is a release even if no revision goes back.
+/// True if `new` opens or undoes an atomic release. That is a release even if no revision changes.
 fn rejects_release(old: Option<&ClusterShape>, new: &ClusterShape) -> bool {
     let Some(before) = old.map(|old| &old.origin().releases) else { return false };
     let last = new.origin().releases.list.last();
-    before.baseline().is_some()
-        && last.is_some_and(|last| {
-            last.number > before.last_number()
-                && last.kind != reconciler_core::release::Kind::Deploy
-        })
+    let opens = before.baseline().is_none() && new.origin().releases.baseline().is_some();
+    opens
+        || before.baseline().is_some()
+            && last.is_some_and(|last| {
+                last.number > before.last_number()
+                    && last.kind != reconciler_core::release::Kind::Deploy
+            })
 }
 
 /// The groups of `new` that have another revision than in `old`.
@@ -444,11 +446,7 @@ pub(crate) fn revised<'a>(old: Option<&ClusterShape>, new: &'a ClusterShape) -> 
             group.count > 0
                 && old.group(&group.group).is_some_and(|before| before.count == 0)
                 && new.requested_generation() == new.generation
-                && old
-                    .origin()
-                    .releases
-                    .last_of(&group.group)
-                    .is_some_and(|(_, step)| step.end.is_some())
+                && old.origin().releases.cut_short.contains(&group.group)
         })
     };
     declared

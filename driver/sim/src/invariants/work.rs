@@ -203,10 +203,9 @@ fn setup_before_commit(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     );
     // A group without nodes has no machine to run the setup on, and a rollback may return to that.
     for group in row.shape.groups().filter(|group| group.count > 0 && has_bad_setup(&group.spec)) {
-        let was_accepted = written.shape.is_some_and(|before| {
-            let kept = before.origin().releases.kept.iter().map(|kept| &kept.spec);
-            before.groups().map(|group| &group.spec).chain(kept).any(|spec| has_bad_setup(spec))
-        });
+        let was_accepted = written
+            .shape
+            .is_some_and(|before| before.needed_specs().any(|spec| has_bad_setup(spec)));
         unless(!was_accepted && !lacks_hosts(sim, &row.shape, group), || {
             format!("{} is deployed although its setup fails", group.group)
         })?;

@@ -6,8 +6,7 @@ use alloc::{collections::BTreeSet, sync::Arc, vec::Vec};
 
 use crate::{
     desired::{
-        ClusterShape, GateCondition, GroupKind, RunNodeGroupSpec,
-        settings::releases::{Kept, Outcome},
+        ClusterShape, GateCondition, GroupKind, RunNodeGroupSpec, settings::releases::Outcome,
     },
     id::{GroupId, ResourceId},
     observed::ClusterState,
@@ -66,7 +65,7 @@ pub fn stand_in(
     Some(RunNodeGroupSpec {
         spec: Arc::clone(&kept.spec),
         revision: kept.revision,
-        policy: declared.policy.with_own(&kept.probes, &kept.hooks),
+        policy: declared.policy.with_own(&kept.policy.probes, &kept.policy.hooks),
         ..RunNodeGroupSpec::clone(declared)
     })
 }
@@ -76,15 +75,14 @@ pub fn last_restorable<'a>(
     observed: &ClusterState,
     live: &'a ClusterShape,
     group: &GroupId,
-) -> Option<&'a Kept> {
-    let revision = live.origin().releases.last_whole(group)?;
-    let kept = live.restorable().find(|kept| kept.group == *group && kept.revision == revision)?;
+) -> Option<&'a RunNodeGroupSpec> {
+    let kept = live.origin().releases.last_served(group)?;
     let has_resources = kept
         .spec
         .resources()
         .iter()
         .all(|id| live.resources().contains_key(id) || is_kept_volume(observed, id));
-    (has_resources && live.group(group)?.revision != revision).then_some(kept)
+    (has_resources && live.can_return_to(kept)).then_some(kept)
 }
 
 /// A volume that a release has undeclared still has the data that the earlier one served.

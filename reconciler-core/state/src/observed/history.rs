@@ -3,7 +3,7 @@
 //! Earlier releases stored them with the shape, and the released API passes firings in it. The shape's
 //! then count in place of the record's. The target of a plan uses that to request a run of a job.
 
-use alloc::{boxed::Box, collections::BTreeSet, sync::Arc};
+use alloc::{boxed::Box, collections::BTreeSet};
 
 use super::ClusterState;
 use crate::{
@@ -40,24 +40,25 @@ impl ClusterState {
 
     /// The result of `release`, once it is final.
     pub fn result_of(&self, release: &Release) -> Option<Outcome> {
-        release.old_result.or_else(|| self.run_record().results.get(&release.number).copied())
+        self.run_record().results.get(&release.number).copied()
     }
 
     /// Takes the history that `shape` carries into the record. Returns the shape without it, if it has any.
     pub fn take_history(&mut self, shape: &ClusterShape) -> Option<ClusterShape> {
-        let releases = &shape.origin().releases.list;
         if shape.timetable.subjects().next().is_none()
             && shape.reported.is_empty()
             && shape.volume_moves.failed.is_empty()
-            && releases.iter().all(|release| release.old_result.is_none())
+            && shape.origin().releases.carried_results.is_empty()
         {
             return None;
         }
         let mut origin = shape.origin().clone();
         let mut results = self.run_record().results.clone();
-        for release in &mut origin.releases.list {
-            if let Some(result) = Arc::make_mut(release).old_result.take() {
-                results.insert(release.number, result);
+        for (number, result) in core::mem::take(&mut origin.releases.carried_results) {
+            // Version 0.1.4 has left a result as it was when the release was rolled back later.
+            let known = results.entry(number).or_insert(result);
+            if *known == Outcome::Deployed || result == Outcome::RolledBack {
+                *known = result.max(*known);
             }
         }
         self.fold_run_record(RunFact::Results(results));
@@ -81,11 +82,7 @@ impl RunRecord {
     /// `shape` with this history, for a store or a reader that knows no record.
     pub fn carried_by(&self, shape: &ClusterShape) -> ClusterShape {
         let mut origin = shape.origin().clone();
-        for release in &mut origin.releases.list {
-            if let Some(result) = self.results.get(&release.number) {
-                Arc::make_mut(release).old_result = Some(*result);
-            }
-        }
+        origin.releases.carried_results = self.results.clone().into_iter().collect();
         let mut carrier = shape.with_origin(origin);
         carrier.timetable.clone_from(&self.timetable);
         carrier.volume_moves.failed.clone_from(&self.failed_moves);

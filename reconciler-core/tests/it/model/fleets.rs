@@ -8,7 +8,6 @@ use reconciler_core::{
     desired::{ClusterShape, DesiredRunState, Hooks, Probes},
     observed::ClusterState,
     reconcile::{Reason, reconcile},
-    redact::Redacted,
     release::{Kind, Release, Step},
     time::Timestamp,
 };
@@ -68,34 +67,9 @@ fn model_agrees_on_cautious_updates() {
 /// `shape`, as if a person's rollback had given each group its revision.
 fn rolled_back(shape: &ClusterShape) -> ClusterShape {
     let from = Some(node_spec("v9").revision());
-    let step = |to| Step {
-        from,
-        to,
-        keys: Vec::new(),
-        files: None,
-        variables: None,
-        restores: None,
-        end: None,
-    };
-    let release = Release {
-        committed_at: None,
-        setups: std::collections::BTreeMap::new(),
-        removed: std::collections::BTreeMap::new(),
-        old_result: None,
-        parent: None,
-        refresh: None,
-        reshapes: false,
-        callers: Vec::new(),
-        unready_callers: Vec::new(),
-        end: None,
-        number: 1,
-        at: at(0),
-        author: Redacted::default(),
-        kind: Kind::Rollback,
-        commit: None,
-        message: None,
-        groups: shape.groups().map(|spec| (spec.group.clone(), step(spec.revision))).collect(),
-    };
+    let steps = shape.groups().map(|spec| (spec.group.clone(), Step::new(from, spec.revision)));
+    let release =
+        Release { number: 1, kind: Kind::Rollback, groups: steps.collect(), ..Release::default() };
     let mut origin = shape.origin().clone();
     origin.releases.list.push(release.into());
     shape.with_origin(origin)

@@ -9,7 +9,7 @@ use driver_api::query::console::Workloads;
 use driver_client::DriverClient;
 use driver_protocol::{
     Edit, RunView,
-    history::{HistoryEntry, Preparation},
+    history::{self, HistoryEntry, Preparation},
     query,
 };
 use reconciler_core::{
@@ -173,7 +173,7 @@ impl Deploy {
         let Some(own) = own else {
             let mut lines = Vec::new();
             if !is_held {
-                let current = history.iter().rfind(|release| release.result == Outcome::Deployed);
+                let current = history::serving(&history);
                 lines.extend(current.map(|release| format!("{run}: still at {}", name(release))));
             }
             return lines;
@@ -232,10 +232,23 @@ fn success(own: &HistoryEntry, history: &[HistoryEntry]) -> String {
     if own.kind == Kind::Deploy {
         return format!("deployed {}", name(own));
     }
-    match own.groups.iter().filter_map(|group| group.restores).max() {
-        Some(number) => format!("rolled back to {}", name_of(number, history)),
-        None => "rolled back".to_owned(),
+    if let Some(number) = own.restores {
+        return format!("rolled back to {}", name_of(number, history));
     }
+
+    // No earlier release had this mix of groups.
+    let mut by_release: BTreeMap<u64, Vec<&GroupId>> = BTreeMap::new();
+    for change in &own.groups {
+        if let Some(number) = change.restores {
+            by_release.entry(number).or_default().push(&change.group);
+        }
+    }
+    let mut parts = Vec::new();
+    for (number, groups) in by_release {
+        let groups: Vec<_> = groups.iter().map(ToString::to_string).collect();
+        parts.push(format!(" {} to {}", listed(&groups), name_of(number, history)));
+    }
+    format!("rolled back{}", parts.join(";"))
 }
 
 /// One line for each release that has ready nodes in the services that `own` was to change, and

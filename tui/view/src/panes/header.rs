@@ -114,10 +114,14 @@ fn present(parts: &mut Parts, model: &Model, view: &RunView) {
         parts.add(Rank::Url, Role::Plain, url);
     }
 
-    // A rollback is a release of its own, whose number would contradict the one that is serving.
+    // After a failure, the headline names the release that is serving.
     let has_rollback = view.outstanding.iter().any(OutstandingView::is_rollback);
-    let deployed = model.facts.releases.first().filter(|newest| newest.result == Outcome::Deployed);
-    if !has_rollback && let Some(release) = deployed {
+    let releases = &model.facts.releases;
+    let is_rolled_out = releases.first().is_some_and(|newest| newest.result == Outcome::Deployed);
+    if !has_rollback
+        && is_rolled_out
+        && let Some(release) = driver_protocol::history::serving(releases)
+    {
         parts.add(Rank::Detail, Role::Plain, format!("release {}", release.number));
     }
     parts.add(Rank::Pass, Role::Faint, format!("pass {}", view.pass));

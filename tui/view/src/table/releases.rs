@@ -27,9 +27,16 @@ fn author(release: &HistoryEntry) -> &str {
     release.author.strip_prefix("op:").unwrap_or(&release.author)
 }
 
-/// The groups that are at `release` now.
-fn current_groups(release: &HistoryEntry) -> String {
-    listed(release.groups.iter().filter(|change| change.current).map(|change| &change.group))
+/// The groups that are at release `number` now. A rollback leaves them at the release that it has restored.
+fn current_groups(model: &Model, number: u64) -> String {
+    let mut groups = Vec::new();
+    for release in &model.facts.releases {
+        let current = release.groups.iter().filter(|change| change.current);
+        let at_it = current.filter(|change| change.restores.unwrap_or(release.number) == number);
+        groups.extend(at_it.map(|change| &change.group));
+    }
+    groups.sort();
+    listed(groups.into_iter())
 }
 
 pub(super) fn cells(model: &Model, number: u64) -> Option<Vec<Line>> {
@@ -45,7 +52,7 @@ pub(super) fn cells(model: &Model, number: u64) -> Option<Vec<Line>> {
         plain(number.to_string()),
         plain(clock::length(model.now.wall.since(release.at))),
         Line::of(role, release.result_text()),
-        plain(current_groups(release)),
+        plain(current_groups(model, number)),
         plain(release.commit.clone().unwrap_or_default()),
         plain(author(release)),
         plain(release_text::changes(release)),

@@ -73,12 +73,13 @@ fn atomic_restores_all(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let Some(earlier) = sim.truth.replaced.get(&failed.number) else { return Ok(()) };
     sim.coverage.count();
 
-    if result_of(sim, failed) != Some(Outcome::Deployed) {
+    // The pending part of a release ends when that is reported as deployed.
+    let Some(deployed) = sim.truth.replaced.get(&rollback.number) else { return Ok(()) };
+    if deployed.origin().releases.pending.is_some() {
         return compare(&observable(earlier), &observable(&row.shape));
     }
 
     // A login that was reported as deployed stays, as in a manual rollback.
-    let Some(deployed) = sim.truth.replaced.get(&rollback.number) else { return Ok(()) };
     only_logins_differ(earlier, deployed, &row.shape)
 }
 

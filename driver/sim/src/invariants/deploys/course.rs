@@ -127,7 +127,15 @@ fn results_final(sim: &Simulation, event: &Event<'_>) -> CheckResult {
             let Some(earlier) = written.run_record.results.get(&release.number) else { continue };
             let later = stored.results.get(&release.number);
             sim.coverage.count();
-            unless(later != Some(earlier), || {
+            // Only a rollback changes a result: it undoes the release, or deploys it again.
+            let (_, successors) = row.shape.origin().releases.split_after(release.number);
+            let is_corrected = successors.iter().any(|next| match later {
+                Some(Outcome::Deployed) => next.restores == Some(release.number),
+                Some(Outcome::RolledBack) => next.kind == Kind::Rollback,
+                Some(Outcome::Failed) => next.kind == Kind::AutomaticRollback,
+                _ => false,
+            });
+            unless(later != Some(earlier) && !is_corrected, || {
                 format!("release {} was {earlier:?}, and is {later:?}", release.number)
             })?;
         }
@@ -147,9 +155,9 @@ fn secrets_belong(sim: &Simulation, event: &Event<'_>) -> CheckResult {
     let before = &old.origin().releases.values;
     let releases = &new.origin().releases;
     for group in new.groups().filter(|group| group.policy.kind == GroupKind::Service) {
-        let is_deployed = releases
-            .last_of(&group.group)
-            .is_some_and(|(release, step)| release.kind == Kind::Deploy && step.end.is_none());
+        let is_deployed =
+            releases.last_of(&group.group).is_some_and(|(release, _)| release.kind == Kind::Deploy)
+                && !releases.cut_short.contains(&group.group);
         let outdated = nodes(sim, &group.group)
             .filter(|node| node.revision != group.revision && node.is_ready());
         for node in outdated.filter(|node| {
@@ -267,18 +275,18 @@ fn atomic_goes_back(sim: &Simulation, event: &Event<'_>) -> CheckResult {
         && list.len() > old.origin().releases.list.len()
         && result_of(sim, good) == Some(Outcome::Deployed)
         && failed.kind == Kind::Deploy
-        && failed.groups.values().any(|step| step.end.is_some())
+        && failed.groups.keys().any(|name| rollback.groups.contains_key(name))
         && rollback.kind == Kind::AutomaticRollback;
-    for (name, step) in
-        failed.groups.iter().filter(|(name, _)| is_due && good.groups.contains_key(*name))
-    {
+    for name in failed.groups.keys().filter(|name| is_due && good.groups.contains_key(*name)) {
+        let stays =
+            !rollback.groups.contains_key(name) && !new.origin().releases.cut_short.contains(name);
         let is_service =
             new.group(name).is_some_and(|group| group.policy.kind == GroupKind::Service);
         let is_held =
             sim.status.as_ref().is_some_and(|status| status.held.contains(&name.to_string()));
         let has_moved = new.origin().migrations.contains_key(name);
         sim.coverage.count_if(is_service && !is_held && !has_moved && failed.groups.len() > 1);
-        unless(is_service && step.end.is_none() && !is_held && !has_moved, || {
+        unless(is_service && stays && !is_held && !has_moved, || {
             format!("{name} stays at release {}, which has failed", failed.number)
         })?;
     }

@@ -92,8 +92,13 @@ fn served_before(known: &Rollout, state: &GroupState, group: &GroupContext<'_>) 
         return Some(Prior::of(record));
     }
     // A fix may supersede the rollback before that has restored any node.
-    let kept = group.shape.origin().releases.kept_of(&group.name, known.target)?.clone();
-    Some(Prior { revision: kept.revision, spec: kept.spec, probes: kept.probes, hooks: kept.hooks })
+    let kept = group.shape.origin().releases.kept_of(&group.name, known.target)?;
+    Some(Prior {
+        revision: kept.revision,
+        spec: kept.spec.clone(),
+        probes: kept.policy.probes.clone(),
+        hooks: kept.policy.hooks.clone(),
+    })
 }
 
 /// A rollback target for an update that has none, if another revision now has a ready node. The

@@ -1,4 +1,4 @@
-//! The groups, routes and schedules that a release is about to get, and those that it has replaced.
+//! The groups, routes and schedules that a release is about to get.
 #![allow(missing_docs, reason = "internal")]
 
 use alloc::{
@@ -20,22 +20,15 @@ use crate::{
     util::tree::CollectTree as _,
 };
 
-/// The shape that a release has replaced. It has no releases of its own.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Earlier {
-    /// The number of that release.
-    pub until: u64,
-    pub shape: ClusterShape,
-}
-
 /// The part of a confirmed change that takes effect once its nodes have proved themselves.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Pending {
     /// The groups that must succeed first.
     pub awaited: BTreeSet<GroupId>,
-    /// True if a failure restores the last [`Earlier`] shape.
+    /// True if a failure restores the shape of release `baseline`.
     pub is_atomic: bool,
+    pub baseline: u64,
     pub removed_groups: BTreeSet<GroupId>,
     pub removed_resources: BTreeSet<ResourceId>,
     /// The services whose routes change.

@@ -1,8 +1,10 @@
-//! The releases of a run, as the journal stores them with its shape.
+//! The releases of a run. None is edited once it is listed; the run's record has their results.
+//!
+//! They travel with the live shape, and the journal stores them [apart from it](super::stored).
 #![allow(missing_docs, reason = "internal")]
 
 use alloc::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     string::{String, ToString as _},
     sync::Arc,
     vec::Vec,
@@ -12,11 +14,12 @@ use core::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    application::{Earlier, Pending},
+    application::Pending,
+    old_form::{Earlier, Kept, OldRelease},
     values::{BootEdit, Values, ValuesInUse},
 };
 use crate::{
-    desired::{ClusterShape, Hooks, NodeSpec, Probes, RunNodeGroupSpec, compact_serde::is_default},
+    desired::{ClusterShape, NodeSpec, Origin, RunNodeGroupSpec, compact_serde::is_default},
     id::{GroupId, ProviderName, RevisionDigest},
     redact::Redacted,
     time::Timestamp,
@@ -30,11 +33,14 @@ pub const KEPT: usize = 5;
 #[serde(default)]
 pub struct Releases {
     /// In the order in which they took effect. A rollback can overtake a release that is preparing.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[serde(rename = "applied", skip_serializing_if = "Vec::is_empty")]
     pub list: Vec<Arc<Release>>,
-    /// The revisions that the last releases replaced.
+    /// The shapes that a rollback can restore, oldest first. The last release has the live shape.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub kept: Vec<Arc<Kept>>,
+    pub shapes: Vec<Arc<KeptShape>>,
+    /// The groups that lost their nodes before their revision was rolled out, as at a `down`.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub cut_short: BTreeSet<GroupId>,
     /// For each group that a person rolled back, the written digest of the spec that was undone.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub undone: BTreeMap<GroupId, RevisionDigest>,
@@ -54,15 +60,26 @@ pub struct Releases {
     pub values: ValuesInUse,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pending: Option<Arc<Pending>>,
-    /// The shapes that `atomic`, `strict` or `judge_for` may restore, oldest first.
+    /// Results from an earlier version, or for a store that keeps no record of the run. A driver
+    /// takes them into that record.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub earlier: Vec<Arc<Earlier>>,
+    pub carried_results: Vec<(u64, Outcome)>,
+    /// In the shape's row of a journal: the order of the releases, which have rows of their own.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(super) order: Vec<u64>,
+    #[serde(rename = "list", skip_serializing_if = "Vec::is_empty")]
+    pub(super) old_list: Vec<OldRelease>,
+    #[serde(rename = "kept", skip_serializing_if = "Vec::is_empty")]
+    pub(super) old_kept: Vec<Kept>,
+    #[serde(rename = "earlier", skip_serializing_if = "Vec::is_empty")]
+    pub(super) old_earlier: Vec<Earlier>,
 }
 
 impl Releases {
     pub(crate) const NONE: Self = Self {
         list: Vec::new(),
-        kept: Vec::new(),
+        shapes: Vec::new(),
+        cut_short: BTreeSet::new(),
         undone: BTreeMap::new(),
         contexts: BTreeMap::new(),
         preparing: None,
@@ -70,12 +87,36 @@ impl Releases {
         retiring: BTreeMap::new(),
         values: ValuesInUse::NONE,
         pending: None,
-        earlier: Vec::new(),
+        carried_results: Vec::new(),
+        order: Vec::new(),
+        old_list: Vec::new(),
+        old_kept: Vec::new(),
+        old_earlier: Vec::new(),
     };
 
+    pub fn get(&self, number: u64) -> Option<&Release> {
+        self.list.iter().map(Arc::as_ref).find(|release| release.number == number)
+    }
+
+    /// The shape of release `number`, unless it was dropped or is the live one.
+    pub fn shape(&self, number: u64) -> Option<&KeptShape> {
+        self.shapes.iter().map(Arc::as_ref).find(|kept| kept.release == number)
+    }
+
+    /// The number of the release that took effect last, or zero.
+    pub fn newest(&self) -> u64 {
+        self.list.last().map_or(0, |release| release.number)
+    }
+
+    /// The name of release `number` for people: a rollback goes by the release that it has restored.
+    pub fn known_as(&self, number: u64) -> Option<u64> {
+        self.get(number).map(|release| release.restores.unwrap_or(number))
+    }
+
     /// The shape that returns if the open atomic release fails.
-    pub fn baseline(&self) -> Option<&Arc<Earlier>> {
-        if self.pending.as_ref()?.is_atomic { self.earlier.last() } else { None }
+    pub fn baseline(&self) -> Option<&KeptShape> {
+        let pending = self.pending.as_ref().filter(|pending| pending.is_atomic)?;
+        self.shape(pending.baseline)
     }
 
     /// True if the pending part of a release waits for `group`.
@@ -99,10 +140,11 @@ impl Releases {
             .filter(|release| release.number == self.last_number())
     }
 
-    /// Splits the list behind release `number`. If that is not listed, all releases are earlier.
+    /// Splits the list behind release `number`, or behind the lower numbers if that is not listed.
     pub fn split_after(&self, number: u64) -> (&[Arc<Release>], &[Arc<Release>]) {
-        let later = self.list.iter().rev().position(|release| release.number == number);
-        self.list.split_at(self.list.len().saturating_sub(later.unwrap_or(0)))
+        let last = self.list.iter().rposition(|release| release.number == number);
+        let last = last.or_else(|| self.list.iter().rposition(|release| release.number < number));
+        self.list.split_at(last.map_or(0, |index| index.saturating_add(1)))
     }
 
     /// The last release that changed `group`, with that change.
@@ -110,22 +152,37 @@ impl Releases {
         self.list.iter().rev().find_map(|release| Some((&**release, release.groups.get(group)?)))
     }
 
-    /// The last revision of `group` that was rolled out whole, apart from its present one.
-    pub fn last_whole(&self, group: &GroupId) -> Option<RevisionDigest> {
-        let mut earliest = None;
-        for release in self.list.iter().rev() {
-            let Some(step) = release.groups.get(group) else { continue };
-            let was_restored = release.kind != Kind::Deploy && step.end.is_some();
-            if step.end == Some(End::Replaced) || was_restored {
-                return Some(step.to);
-            }
-            earliest = Some(step.from?);
-        }
-        earliest
+    /// The change that `group` had last when release `number` took effect.
+    pub fn step_at(&self, group: &GroupId, number: u64) -> Option<&Step> {
+        self.split_after(number).0.iter().rev().find_map(|release| release.groups.get(group))
     }
 
-    pub fn kept_of(&self, group: &GroupId, revision: RevisionDigest) -> Option<&Kept> {
-        self.kept.iter().map(Arc::as_ref).find(|it| it.group == *group && it.revision == revision)
+    /// The deploy whose code `group` had in release `number`. Zero if that is too long ago.
+    pub fn code_at(&self, group: &GroupId, number: u64) -> u64 {
+        self.step_at(group, number).map_or(0, |step| step.code)
+    }
+
+    /// The deploy whose code `group` has now.
+    pub fn code_of(&self, group: &GroupId) -> u64 {
+        self.last_of(group).map_or(0, |(_, step)| step.code)
+    }
+
+    /// `group` as it last served before its present revision.
+    pub fn last_served(&self, group: &GroupId) -> Option<&RunNodeGroupSpec> {
+        let (_, step) = self.last_of(group)?;
+        self.shape(step.parent?)?.shape.group(group).map(Arc::as_ref)
+    }
+
+    /// `group` as it was when it last had `revision`.
+    pub fn kept_of(&self, group: &GroupId, revision: RevisionDigest) -> Option<&RunNodeGroupSpec> {
+        let groups = self.shapes.iter().rev().filter_map(|kept| kept.shape.group(group));
+        groups.map(Arc::as_ref).find(|kept| kept.revision == revision)
+    }
+
+    /// True if a rollback has restored the whole shape from before the deploy `release`.
+    pub fn is_undone_whole(&self, release: &Release) -> bool {
+        let (_, later) = self.split_after(release.number);
+        release.is_plain_deploy() && later.iter().any(|later| later.base < release.number)
     }
 
     /// The revision that a person rolled `group` back from, if that was its last release.
@@ -146,47 +203,36 @@ impl Releases {
         let last = latest
             .find(|release| release.groups.contains_key(group) || release.groups.contains_key(job));
         last.is_some_and(|release| {
-            release.end.is_some()
+            self.is_undone_whole(release)
                 || (release.kind != Kind::Deploy && !release.groups.contains_key(job))
         })
     }
 
-    /// True while the values that came with `step` have yet to prove themselves.
-    pub fn is_on_trial(&self, step: &Step) -> bool {
-        step.end.is_none() && self.values.on_trial.contains_key(&step.to)
-    }
-
-    /// `revision` as it was deployed. A rollback may have given it newer variables since.
-    pub fn deployed_revision(&self, group: &GroupId, revision: RevisionDigest) -> RevisionDigest {
-        let mut steps = self.list.iter().rev().filter_map(|release| release.groups.get(group));
-        steps.find(|step| step.to == revision).and_then(|step| step.restores).unwrap_or(revision)
-    }
-
     /// The number of the last deploy up to release `until` that gave `group` this revision.
     pub fn number_of(&self, group: &GroupId, revision: RevisionDigest, until: u64) -> Option<u64> {
-        let revision = self.deployed_revision(group, revision);
+        let step = self.step_to(group, revision, until)?;
+        (step.brought_by > 0).then_some(step.brought_by)
+    }
+
+    pub(super) fn step_to(
+        &self,
+        group: &GroupId,
+        revision: RevisionDigest,
+        until: u64,
+    ) -> Option<&Step> {
         let earlier = self.split_after(until).0.iter().rev();
-        let mut deploys = earlier.filter(|release| release.kind == Kind::Deploy);
-        let found = deploys.find(|it| it.groups.get(group).is_some_and(|step| step.to == revision));
-        found.map(|release| release.number)
+        earlier.filter_map(|release| release.groups.get(group)).find(|step| step.to == revision)
     }
 }
 
 #[doc(hidden)]
 impl ClusterShape {
-    /// True if a rollback may restore the whole shape from before a finished release.
-    pub fn keeps_earlier_shapes(&self) -> bool {
-        let mut settings = self.groups().filter_map(|group| self.settings(&group.group));
-        self.run_settings().strict || settings.any(|own| own.judge_for.is_some())
-    }
-
     /// The specs whose code and secrets the run may still need.
     pub fn needed_specs(&self) -> impl Iterator<Item = &Arc<NodeSpec>> {
         let releases = &self.origin().releases;
         let retiring = releases.retiring.values().map(|retiring| &retiring.group);
-        let earlier = releases.earlier.iter().flat_map(|earlier| earlier.shape.groups());
-        let groups = self.groups().chain(retiring).chain(earlier).map(|group| &group.spec);
-        groups.chain(releases.kept.iter().map(|kept| &kept.spec))
+        let kept = releases.shapes.iter().flat_map(|kept| kept.shape.groups());
+        self.groups().chain(retiring).chain(kept).map(|group| &group.spec)
     }
 
     /// The variables that tell the nodes of `revision` their run, their release and its commit.
@@ -197,22 +243,14 @@ impl ClusterShape {
     ) -> Vec<(&'static str, String)> {
         let releases = &self.origin().releases;
         let mut variables = Vec::from([("LEVELHEAD_RUN_NAME", self.run.to_string())]);
-        let Some(number) = releases.number_of(group, revision, u64::MAX) else { return variables };
-        variables.push(("LEVELHEAD_RELEASE", number.to_string()));
-        // A restart has the code of the revision that it has replaced.
-        let mut wanted = Some(releases.deployed_revision(group, revision));
-        for release in releases.list.iter().rev().filter(|release| release.kind == Kind::Deploy) {
-            let Some(step) = release.groups.get(group).filter(|step| Some(step.to) == wanted)
-            else {
-                continue;
-            };
-            if release.is_plain_deploy() {
-                variables.extend(
-                    release.commit.iter().map(|commit| ("LEVELHEAD_COMMIT", commit.to_string())),
-                );
-                break;
-            }
-            wanted = step.from.map(|from| releases.deployed_revision(group, from));
+        if let Some(number) = releases.number_of(group, revision, u64::MAX) {
+            variables.push(("LEVELHEAD_RELEASE", number.to_string()));
+        }
+        if let Some(step) = releases.step_to(group, revision, u64::MAX)
+            && let Some(deploy) = releases.get(step.code)
+            && let Some(commit) = &deploy.commit
+        {
+            variables.push(("LEVELHEAD_COMMIT", commit.to_string()));
         }
         variables
     }
@@ -238,32 +276,62 @@ impl ClusterShape {
 
     /// The kept revisions that a rollback can return to. It does not move a group to another
     /// provider, and does not start a run that is down.
-    pub fn restorable(&self) -> impl Iterator<Item = &Kept> {
-        let origin = self.origin();
-        origin.releases.kept.iter().map(Arc::as_ref).filter(|kept| {
-            let group = self.group(&kept.group).filter(|_| !origin.down);
-            !kept.spec.is_unbuilt()
-                && group.is_some_and(|group| group.spec.provider == kept.spec.provider)
-        })
+    pub fn restorable(&self) -> impl Iterator<Item = &RunNodeGroupSpec> {
+        let kept = self.origin().releases.shapes.iter().flat_map(|kept| kept.shape.groups());
+        kept.map(Arc::as_ref).filter(|kept| self.can_return_to(kept))
+    }
+
+    /// True if `kept` is another revision of a live group, and one of [`Self::restorable`].
+    pub fn can_return_to(&self, kept: &RunNodeGroupSpec) -> bool {
+        let Some(group) = self.group(&kept.group) else { return false };
+        !self.origin().down
+            && !kept.spec.is_unbuilt()
+            && group.revision != kept.revision
+            && group.spec.provider == kept.spec.provider
     }
 }
 
-/// A replaced revision, with everything that a rollback restores.
+/// The whole shape of a release, without releases of its own.
+///
+/// It is taken when the next release takes effect, and so includes the changes that are no releases,
+/// such as another count or probe.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Kept {
-    pub group: GroupId,
-    pub revision: RevisionDigest,
-    pub spec: Arc<NodeSpec>,
-    #[serde(default, skip_serializing_if = "Probes::is_empty")]
-    pub probes: Probes,
-    #[serde(default, skip_serializing_if = "Hooks::is_empty")]
-    pub hooks: Hooks,
+pub struct KeptShape {
+    /// Zero for a shape from before the first listed release.
+    pub release: u64,
+    pub shape: ClusterShape,
+    /// True if the run was down and had no counts, or if an earlier version kept only the code.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub has_only_code: bool,
+}
+
+impl KeptShape {
+    pub fn of(release: u64, live: &ClusterShape) -> Self {
+        let mut origin = Origin::default();
+        origin.groups.clone_from(&live.origin().groups);
+        origin.defaults.clone_from(&live.origin().defaults);
+
+        let shape = live.without_expiry().with_origin(origin).with_failed_updates([]);
+        Self { release, shape, has_only_code: live.origin().down }
+    }
 }
 
 /// One confirmed change that gave groups other revisions or, with `strict`, changed the application.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Release {
     pub number: u64,
+    /// The release that a rollback of this one restores. That skips those which never served.
+    #[serde(default, rename = "previous", skip_serializing_if = "is_default")]
+    pub parent: Option<u64>,
+    /// For a rollback after which every group is as in one earlier release: that release.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub restores: Option<u64>,
+    /// The deploy whose list of groups, routes and schedules it has.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub base: u64,
+    /// The id of its variables on the driver's server.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub variables: Option<String>,
     pub at: Timestamp,
     pub author: Redacted,
     pub kind: Kind,
@@ -271,13 +339,11 @@ pub struct Release {
     pub commit: Option<Redacted>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub message: Option<Redacted>,
+    #[serde(default)]
     pub groups: BTreeMap<GroupId, Step>,
     /// The time of `commit`, in seconds since 1970.
     #[serde(default, skip_serializing_if = "is_default")]
     pub committed_at: Option<u64>,
-    /// The result that 0.1.3 has stored. A driver takes it into the run's record.
-    #[serde(default, rename = "result", skip_serializing_if = "is_default")]
-    pub old_result: Option<Outcome>,
     /// While it is preparing, or has ended there: the provider that has the output of each group's setup.
     #[serde(default, skip_serializing_if = "is_default")]
     pub setups: BTreeMap<GroupId, ProviderName>,
@@ -285,8 +351,8 @@ pub struct Release {
     #[serde(default, skip_serializing_if = "is_default")]
     pub removed: BTreeMap<GroupId, ProviderName>,
     /// The first parent of `commit`.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub parent: Option<String>,
+    #[serde(default, rename = "parent", skip_serializing_if = "is_default")]
+    pub parent_commit: Option<String>,
     /// Set if it has only replaced nodes, with the code that they had.
     #[serde(default, skip_serializing_if = "is_default")]
     pub refresh: Option<Refresh>,
@@ -299,9 +365,6 @@ pub struct Release {
     /// Those behind a service that were not ready. It needs them too, but they cannot roll it back.
     #[serde(default, skip_serializing_if = "is_default")]
     pub unready_callers: Vec<GroupId>,
-    /// Set once the whole shape from before it was restored.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub end: Option<End>,
 }
 
 impl Release {
@@ -332,17 +395,19 @@ pub enum Outcome {
     Failed,
 }
 
-impl fmt::Display for Outcome {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Deployed => "deployed",
-            Self::Superseded => "superseded",
-            Self::RolledBack => "rolled back",
-            Self::InProgress => "in progress",
-            Self::Paused => "paused",
-            Self::Held => "held",
-            Self::Failed => "failed",
-        })
+impl Outcome {
+    /// The word for people, for a release of this `kind`.
+    pub const fn text_for(self, kind: Kind) -> &'static str {
+        match (self, kind) {
+            (Self::Deployed, Kind::Deploy) => "deployed",
+            (Self::Deployed, Kind::Rollback | Kind::AutomaticRollback) => "restored",
+            (Self::Superseded, _) => "superseded",
+            (Self::RolledBack, _) => "rolled back",
+            (Self::InProgress, _) => "in progress",
+            (Self::Paused, _) => "paused",
+            (Self::Held, _) => "held",
+            (Self::Failed, _) => "failed",
+        }
     }
 }
 
@@ -366,9 +431,10 @@ pub struct Retiring {
     pub overlaps: bool,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Kind {
+    #[default]
     Deploy,
     /// A person went back.
     Rollback,
@@ -388,29 +454,25 @@ pub struct Step {
     pub keys: Vec<String>,
     #[serde(default, skip_serializing_if = "is_default")]
     pub files: Option<FileCounts>,
-    /// The change of `env set` or `env unset`. It is dropped if that does not succeed.
+    /// The change of `env set` or `env unset`.
     #[serde(default, skip_serializing_if = "is_default")]
     pub variables: Option<BootEdit>,
-    /// For a rollback that has kept such changes: the revision without them.
+    /// For a deploy, the last release in which the group has served. `None` if it never has.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub restores: Option<RevisionDigest>,
-    /// `None` while no later release has changed the group.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub end: Option<End>,
+    pub parent: Option<u64>,
+    /// The release that has brought the revision. For a rollback, that is an earlier one, or zero.
+    #[serde(default)]
+    pub brought_by: u64,
+    /// The deploy that has brought the code, or zero. A restart and `env set` keep the code.
+    #[serde(default)]
+    pub code: u64,
 }
 
-/// How a later release ended a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub enum End {
-    /// It had been rolled out.
-    Replaced,
-    /// Its update was still in progress.
-    Unfinished,
-    /// It was held, or the driver rolled it back.
-    Failed,
-    /// A person rolled it back.
-    Undone,
+impl Step {
+    pub const fn new(from: Option<RevisionDigest>, to: RevisionDigest) -> Self {
+        let keys = Vec::new();
+        Self { from, to, keys, files: None, variables: None, parent: None, brought_by: 0, code: 0 }
+    }
 }
 
 /// The difference between two snapshots.

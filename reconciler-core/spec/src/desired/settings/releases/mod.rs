@@ -2,13 +2,18 @@
 
 mod application;
 mod history;
+mod link;
+mod old_form;
+mod stored;
 mod values;
 
 pub use self::{
-    application::{Earlier, Pending},
+    application::Pending,
     history::{
-        Abandoned, End, FileCounts, KEPT, Kept, Kind, Outcome, Refresh, Release, ReleaseNote,
+        Abandoned, FileCounts, KEPT, KeptShape, Kind, Outcome, Refresh, Release, ReleaseNote,
         Releases, Retiring, Step,
     },
+    link::Link,
+    stored::Row,
     values::{BootEdit, EnvFiles, Fallback, KeptVariable, Offer, Values, ValuesInUse},
 };
