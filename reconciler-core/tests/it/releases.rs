@@ -3,10 +3,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use reconciler_core::{
-    desired::{
-        ClusterShape, GateCondition, GroupKind, GroupSettings, JobSchedule, NodeSpec,
-        settings::releases::Row,
-    },
+    desired::{ClusterShape, GateCondition, GroupKind, GroupSettings, JobSchedule, NodeSpec},
     observed::{ClusterState, NodeStage, StageName},
     release::{
         Deploy, Kind, NoRollback, Outcome, Pointers, Refresh, ReleaseNote, Rollback, Source,
@@ -190,7 +187,7 @@ fn no_later_change_edits_a_release_or_its_shape() {
 fn a_stored_shape_has_only_the_present_releases_and_the_code_that_may_still_run() {
     let mut run = Run::new();
     (2..=9).for_each(|version| run.deploy("migrate web worker", &version.to_string()));
-    let (plain, mut rows) = run.0.split_history();
+    let (plain, rows) = run.0.split_history();
 
     let json = serde_json::to_value(&plain).unwrap();
     let old_form = &json["origin"]["releases"];
@@ -198,7 +195,6 @@ fn a_stored_shape_has_only_the_present_releases_and_the_code_that_may_still_run(
     let kept = old_form["kept"].as_array().unwrap().iter();
     assert_eq!(kept.map(|kept| &kept["spec"]["shape"]["image"]).collect::<Vec<_>>(), ["8"; 3]);
 
-    rows.sort_by_key(Row::key);
     let stored: ClusterShape = serde_json::from_value(json).unwrap();
     assert_eq!(stored.join_history(rows), run.0);
     assert_eq!(stored.join_history(Vec::new()).origin().releases.last_number(), 9);
